@@ -39,20 +39,23 @@ leads() { kv status && [ "$status" -eq 0 ] && grep ' leader ' <<<"$out"; }
 settled() { grep 'listening on' tcpdump.log || ! kill -0 "$capture"; } # it captures, or may not
 # Three nodes of protocol $1 on ports of their own, with what is on their wire in wire-$1.pcap.
 cluster() {
-    free_ports 20000 22
-    local peers=127.0.0.1:$base,127.0.0.1:$((base + 10)),127.0.0.1:$((base + 20)) id
-    export HARROW_NODES=127.0.0.1:$((base + 1)),127.0.0.1:$((base + 11)),127.0.0.1:$((base + 21))
+    local peers id
+    reserve_ports 7 # nobody listens on the last one
+    peers=$(addresses "${ports[@]:0:3}")
+    HARROW_NODES=$(addresses "${ports[@]:3:3}")
+    export HARROW_NODES
     capture=
     rm -f tcpdump.log # of the cluster before, which would count as settled
     if command -v tcpdump >/dev/null && command -v tshark >/dev/null; then
-        tcpdump --immediate-mode -B 65536 -i lo -U -w "wire-$1.pcap" "tcp portrange $base-$((base + 21))" \
-            2>tcpdump.log &
+        tcpdump --immediate-mode -B 65536 -i lo -U -w "wire-$1.pcap" \
+            "tcp port ${ports[0]}$(printf ' or %s' "${ports[@]:1:5}")" 2>tcpdump.log &
         capture=$!
         await settled || true
         grep -q 'listening on' tcpdump.log || { kill "$capture" 2>/dev/null || true; capture=; }
     fi
     for id in 1 2 3; do
-        "$harrow" node --id $id --peers "$peers" --protocol "$1" --data "$1-$id" --record "$1-$id.rec" 2>"log$id" &
+        "$harrow" node --id $id --peers "$peers" --clients "$HARROW_NODES" --protocol "$1" --data "$1-$id" \
+            --record "$1-$id.rec" 2>"log$id" &
         pids+=($!)
     done
 }
@@ -106,7 +109,7 @@ kv add greeting x
 expect "kv: a bad number is refused" 254 'not a 64-bit integer'
 kv get greeting --nodes nonsense
 expect "kv: a bad address is refused" 254 'HOST:PORT'
-kv put x y --nodes 127.0.0.1:1 --timeout 0.3
+kv put x y --nodes "127.0.0.1:${ports[6]}" --timeout 0.3
 expect "kv: what was never sent did not happen" 2 'did not happen'
 await leads || true
 expect "kv status: a line per node, one leads" 0 ' leader '

@@ -62,16 +62,22 @@ tree_files() {
     fi
 }
 
-# free_ports FROM COUNT: sets `base`, the first of so many ports in a row that nobody listens on. Each test has its own
-# FROM, 8,000 apart, below what the system hands out by itself: so no two that run at once take the same.
-port_free() { ! (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
-free_ports() {
-    local offset
-    for _ in $(seq 50); do
-        base=$(($1 + RANDOM % (8000 - $2)))
-        for offset in $(seq 0 $(($2 - 1))); do port_free $((base + offset)) || continue 2; done
-        return 0
-    done
-    not_ok "there are $2 free ports in a row from $1"
-    finish
+# reserve_ports COUNT: sets the array `ports` to ports on loopback that belong to this test until it ends. A process
+# binds port 0 and keeps the sockets without listening; a node can still bind them with SO_REUSEADDR (socket(7)).
+# shellcheck disable=SC2016,SC2034
+reserve_ports() {
+    read -ra ports < <(exec perl -MSocket -e '
+        my ($count, $test) = @ARGV;
+        my @sockets = map {
+            my $s;
+            socket($s, AF_INET, SOCK_STREAM, 0) && setsockopt($s, SOL_SOCKET, SO_REUSEADDR, 1)
+                && bind($s, sockaddr_in(0, INADDR_LOOPBACK)) or die "cannot reserve a port: $!";
+            $s;
+        } 1 .. $count;
+        exit if fork;
+        print join(" ", map { (sockaddr_in(getsockname $_))[0] } @sockets), "\n";
+        close STDOUT;
+        close STDERR;
+        select undef, undef, undef, 0.2 while kill 0, $test;' "$1" $$)
 }
+addresses() { printf '127.0.0.1:%s\n' "$@" | paste -sd ,; } # of ports, as --peers and --nodes take them

@@ -22,14 +22,15 @@ expect_soon() { # WHAT COMMAND...: until the command succeeds
     shift
     if await "$@"; then ok "$what"; else not_ok "$what" "$(tail -n 5 log* 2>/dev/null)"; fi
 }
-free_ports 12000 10
-peers=127.0.0.1:$base,127.0.0.1:$((base + 3)),127.0.0.1:$((base + 6))
-HARROW_NODES=127.0.0.1:$((base + 1)),127.0.0.1:$((base + 4)),127.0.0.1:$((base + 7))
+reserve_ports 11 # three each for peers, clients and metrics, and two for a process that must not start
+peers=$(addresses "${ports[@]:0:3}")
+HARROW_NODES=$(addresses "${ports[@]:3:3}")
+alone=(--id 1 --peers "127.0.0.1:${ports[0]}" --clients "127.0.0.1:${ports[3]}" --metrics "${ports[6]}")
 export HARROW_NODES
 
 start() { # number
-    "$harrow" node --id "$1" --peers $peers --data "data$1" --metrics $((base + 3 * $1 - 1)) --snapshot-entries 500 \
-        2>>"log$1" &
+    "$harrow" node --id "$1" --peers "$peers" --clients "$HARROW_NODES" --metrics "${ports[5 + $1]}" --data "data$1" \
+        --snapshot-entries 500 2>>"log$1" &
     pids[$1]=$!
 }
 end() { # number, signal
@@ -45,7 +46,7 @@ http() { # port, first line of the request
     cat <&4
     exec 4>&-
 }
-metric() { http $((base + 3 * $1 - 1)) 'GET /metrics HTTP/1.1' | sed -n "s/^harrow_$2 //p"; } # node, name
+metric() { http "${ports[5 + $1]}" 'GET /metrics HTTP/1.1' | sed -n "s/^harrow_$2 //p"; } # node, name
 leader() {
     local i
     for i in 1 2 3; do
@@ -78,9 +79,10 @@ refused() { # what, status, pattern, arguments of node...
 refused "node without options is bad usage" 254 '--id N' --data x
 refused "an unknown option is named" 254 '--elction-timeout' --elction-timeout 5
 refused "a bad address is named" 254 'nowhere' --id 1 --peers nowhere --data x
-refused "an id beyond the peers is refused" 254 '--id 4' --id 4 --peers $peers --data x
-refused "a heartbeat slower than elections is refused" 254 '--heartbeat' --id 1 --peers $peers --data x --heartbeat 900
-refused "a mutant that is not there is refused" 254 'raft/none' --id 1 --peers $peers --data x --mutant raft/none
+refused "an id beyond the peers is refused" 254 '--id 4' --id 4 --peers "$peers" --data x
+refused "a heartbeat slower than elections is refused" 254 '--heartbeat' \
+    --id 1 --peers "$peers" --data x --heartbeat 900
+refused "a mutant that is not there is refused" 254 'raft/none' --id 1 --peers "$peers" --data x --mutant raft/none
 
 # --- three nodes ---
 
@@ -105,8 +107,9 @@ for i in 1 2 3; do start $i; done
 expect_soon "after kill -9 of all what was acknowledged is there" is two kv get second
 
 refused "a second process on the same folder is refused" 2 'used by another process' \
-    --id 1 --peers 127.0.0.1:$((base + 9)) --data data1
-refused "an address that is taken is named" 2 'cannot listen' --id 1 --peers $peers --data other
+    --id 1 --peers "127.0.0.1:${ports[9]}" --clients "127.0.0.1:${ports[10]}" --data data1
+refused "an address that is taken is named" 2 'cannot listen' --id 1 --peers "$peers" --clients "$HARROW_NODES" \
+    --data other
 
 # --- garbage ---
 
@@ -115,10 +118,7 @@ garbage() { # port
     (exec 5<>"/dev/tcp/127.0.0.1/$1" && printf 'hrw1\001\000\000\000\012\000\000\000garbagegarbagegarbage' >&5) \
         2>/dev/null || true
 }
-for i in 1 2 3; do
-    garbage $((base + 3 * i - 3))
-    garbage $((base + 3 * i - 2))
-done
+for port in "${ports[@]:0:6}"; do garbage "$port"; done
 expect_soon "after garbage on every port the cluster serves" kv put third three
 for i in 1 2 3; do
     expect_soon "and node $i says why it closed them" grep '"connection_refused".*not a frame' log$i
@@ -126,8 +126,8 @@ done
 
 # --- metrics and logs ---
 
-http_port=$((base + 2))
-metrics=$(http $http_port 'GET /metrics HTTP/1.1' | sed '1,/^\r$/d')
+http_port=${ports[6]}
+metrics=$(http "$http_port" 'GET /metrics HTTP/1.1' | sed '1,/^\r$/d')
 comment='^# (HELP|TYPE) harrow_[a-z_]+ .+$'
 sample='^harrow_[a-z_]+(\{[a-z]+="[^"]*"\})? [0-9.e+-]+$'
 bad=$(grep -Ev "$comment|$sample" <<<"$metrics" || true)
@@ -137,9 +137,9 @@ for name in term leader_id commit_index fsync_duration_seconds_count responses_t
     grep -q "^harrow_$name" <<<"$metrics" || not_ok "metrics have $name"
 done
 expect_found "sums of histograms are exact to the nanosecond" '_sum [0-9]*\.[0-9]{7,}$' "$metrics"
-expect_found "anything else is 404" '^HTTP/1.1 404' "$(http $http_port 'GET /nothing HTTP/1.1')"
-expect_found "a bad request is 400" '^HTTP/1.1 400' "$(http $http_port 'nonsense')"
-expect_found "a node that serves is healthy" '^HTTP/1.1 200' "$(http $http_port 'GET /health HTTP/1.1')"
+expect_found "anything else is 404" '^HTTP/1.1 404' "$(http "$http_port" 'GET /nothing HTTP/1.1')"
+expect_found "a bad request is 400" '^HTTP/1.1 400' "$(http "$http_port" 'nonsense')"
+expect_found "a node that serves is healthy" '^HTTP/1.1 200' "$(http "$http_port" 'GET /health HTTP/1.1')"
 if command -v python3 >/dev/null; then
     if python3 -c 'import json, sys
 for line in sys.stdin:
@@ -180,7 +180,8 @@ for i in "${!pids[@]}"; do end "$i" TERM; done
 
 file=$(find data1 -type f -size +1k | sort | head -n 1)
 printf 'XXXXXXXXXXXXXXXX' | dd of="$file" bs=1 seek=200 conv=notrunc 2>/dev/null
-refused "a log that is corrupt is refused and named" 2 "$(basename "$file")" --id 1 --peers $peers --data data1
+refused "a log that is corrupt is refused and named" 2 "$(basename "$file")" --id 1 --peers "$peers" \
+    --clients "$HARROW_NODES" --data data1
 
 # --- a full disk ---
 
@@ -194,7 +195,7 @@ small_node() { # options of tmpfs, options of node...; its folder is small/, its
     rm -f log_full
     # shellcheck disable=SC2016
     unshare -m sh -c 'options=$1; shift; mount -t tmpfs -o "$options" none small && exec "$@"' sh "$options" \
-        "$harrow" node --id 1 --peers 127.0.0.1:$base --data small/data --metrics $((base + 2)) "$@" 2>log_full &
+        "$harrow" node "${alone[@]}" --data small/data "$@" 2>log_full &
     pids[1]=$!
 }
 restart_there() { # in the file system of the node that runs; options of node...
@@ -204,7 +205,7 @@ restart_there() { # in the file system of the node that runs; options of node...
     shift
     # shellcheck disable=SC2016
     nsenter --mount=/proc/self/fd/6 sh -c 'cd "$1" && shift && exec "$@"' sh "$PWD" \
-        "$harrow" node --id 1 --peers 127.0.0.1:$base --data small/data --metrics $((base + 2)) "$@" 2>>log_full &
+        "$harrow" node "${alone[@]}" --data small/data "$@" 2>>log_full &
     pids[1]=$!
     exec 6<&-
 }
@@ -220,13 +221,13 @@ filled() { # by one put after another, each of its own key; `last`: of those tha
     is 1 metric 1 disk_full
 }
 mkdir small
-export HARROW_NODES=127.0.0.1:$((base + 1))
+export HARROW_NODES=127.0.0.1:${ports[3]}
 small_node size=32m
 expect_soon "a node alone serves" kv put before full
 filler=/proc/${pids[1]}/root$PWD/small/filler
 fill
 expect_soon "on a full disk it says so" strained
-expect_found "and is not healthy" '^HTTP/1.1 503' "$(http $((base + 2)) 'GET /health HTTP/1.1')"
+expect_found "and is not healthy" '^HTTP/1.1 503' "$(http "$http_port" 'GET /health HTTP/1.1')"
 expect_found "its log says why" '"disk_full".*No space left' "$(cat log_full)"
 if kv put during full --timeout 1 >/dev/null; then
     not_ok "and acknowledges nothing"
