@@ -86,7 +86,9 @@ static bool log_holds(const struct history *h) {
 static void test_logs_agree_with_their_definitions(void **state) {
     struct tally t = {0};
     uint32_t seen = 0, count = rounds(20000);
-    for (uint32_t seed = 0; seed < count; seed++) {
+    const uint32_t all = (1u << ANOMALIES) - 1;
+    /* A quick run has too few rounds for the rarest anomaly. */
+    for (uint32_t seed = 0; seed < count || (seen != all && seed < 10000); seed++) {
         struct prng p;
         prng_seed(&p, seed, 2);
         struct stream_shape shape = random_shape(&p);
@@ -109,7 +111,7 @@ static void test_logs_agree_with_their_definitions(void **state) {
     if (getenv("HARROW_TEST_LONG"))
         fprintf(stderr, "%u valid, %u invalid, %u unknown\n", t.valid, t.invalid, t.unknown);
     assert_true(t.valid > count / 20 && t.invalid > count / 20);
-    assert_int_equal(seen, (1u << ANOMALIES) - 1);
+    assert_int_equal(seen, all);
 }
 
 /* --- by hand ------------------------------------------------------------------------------------------------------ */
