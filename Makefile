@@ -50,10 +50,11 @@ warning_flags := -Wall -Wextra -Wno-missing-field-initializers -Wno-unused-param
 clear_flags := $(shell $(CC) -mmemset-strategy=libcall:-1:noalign -E -x c /dev/null >/dev/null 2>&1 && \
 	echo -mmemset-strategy=libcall:-1:noalign)
 compile = $(CC) -std=c17 -D_GNU_SOURCE $(OPT) -g -pthread $(warning_flags) $(clear_flags) \
-	$(call sanitize_flags,$(SANITIZE)) -I. $(PACKAGES_CFLAGS) $(CFLAGS) $(shared_flags)
+	$(call sanitize_flags,$(SANITIZE)) -I. $(PACKAGES_CFLAGS) $(CFLAGS) $(object_flags)
 link = $(CC) $(OPT) -g -pthread $(call sanitize_flags,$(SANITIZE)) $(LDFLAGS)
-link_fuzzer = $(CC) $(OPT) -g -pthread $(call sanitize_flags,$(subst fuzzer-no-link,fuzzer,$(SANITIZE))) \
-	$(LDFLAGS)
+# There are a hundred test programs, and lld links each in a fraction of the time.
+link_test = $(link) $(if $(shell command -v ld.lld),-fuse-ld=lld)
+link_fuzzer = $(subst fuzzer-no-link,fuzzer,$(link_test))
 libs := $(PACKAGES_LIBS) -lm
 # Of what is in the library of checkers: one object serves the program, the archive and the shared library.
 library_flags := -fPIC -fvisibility=hidden
@@ -112,7 +113,10 @@ $(program): $(objects) $(BUILD)/files
 
 archive = $(Q)mkdir -p $(@D) && rm -f $@ && $(AR) rcsD $@ $(filter %.o,$^)
 
-$(call object_of,$(check_library_sources)): private shared_flags = $(library_flags)
+$(call object_of,$(check_library_sources)): private object_flags = $(library_flags)
+# With sanitizers, optimizing the test cases takes much longer than running them.
+$(call object_of,$(test_sources)): private object_flags = \
+	$(if $(findstring fuzzer,$(SANITIZE)),-O0 -fno-sanitize=fuzzer-no-link)
 
 # One object in which only what harrow-check.h declares is still visible: no name of it meets one of a user's.
 $(BUILD)/obj/libharrow-check.o: $(call object_of,$(check_library_sources)) $(BUILD)/files
@@ -133,7 +137,7 @@ $(test_library): $(filter-out $(main_object),$(objects)) $(call object_of,$(test
 
 $(BUILD)/tests/test_%: $(BUILD)/obj/tests/test_%.o $(test_library)
 	$(call say,LD)
-	$(Q)$(link) -o $@ $^ $(libs) -lcmocka
+	$(Q)$(link_test) -o $@ $^ $(libs) -lcmocka
 
 $(BUILD)/tests/fuzz_%: $(BUILD)/obj/tests/fuzz_%.o $(test_library)
 	$(call say,LD)
