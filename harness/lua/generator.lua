@@ -17,6 +17,8 @@ local core = ...
 local gen = {}
 local PENDING = setmetatable({}, { __name = "pending" })
 local EMPTY_STEPS_MAX = 10000 -- of functions or filters that yield nothing, before it is an error
+local type, rawget, getmetatable, setmetatable = type, rawget, getmetatable, setmetatable
+local classes = {} -- the set of all kinds of objects
 local ask, tell
 
 -- People put the generator first.
@@ -94,12 +96,12 @@ end
 local function class()
   local methods = { __name = "generator", ask = ask_around, pass = pass, tell = tell_around }
   methods.__index = methods
+  classes[methods] = true
   return methods
 end
 
 local function is_object(g)
-  local methods = type(g) == "table" and getmetatable(g)
-  return methods and methods.__name == "generator"
+  return classes[getmetatable(g)]
 end
 
 local function is_operation(g)
@@ -154,15 +156,15 @@ end
 -- Asks any generator.
 function ask(g, ctx)
   if g == nil then return nil end
+  if classes[getmetatable(g)] then return g:ask(ctx) end
   local kind = type(g)
   if kind == "function" then return ask_calls(g, nil, ctx) end
   if kind == "table" then
-    if rawget(g, "f") ~= nil and not is_object(g) then
+    if rawget(g, "f") ~= nil then
       local op = core.operation(g, ctx.free, ctx.is_free, ctx.now)
       if op then return op, nil end
       return PENDING, g
     end
-    if is_object(g) then return g:ask(ctx) end
     if getmetatable(g) == nil and (#g > 0 or next(g) == nil) then return Sequence.ask({ given = g, state = 1 }, ctx) end
   end
   local words = { table = "a table without f", userdata = "a workload" }
@@ -173,7 +175,7 @@ end
 -- Tells any generator of an event; returns what it becomes. An event has type ("invoke", "ok", "fail", "info"), client,
 -- process, f, key, now, time, and value: of a read that is ok what was read, else what the operation was given.
 function tell(g, ctx, event)
-  if is_object(g) then return g:tell(ctx, event) end
+  if g and classes[getmetatable(g)] then return g:tell(ctx, event) end
   return g
 end
 

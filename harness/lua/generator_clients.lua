@@ -34,8 +34,8 @@ local function add(gen, protocol)
   end
 
   local function copy_parts(self)
-    local gens, answers = {}, {}
-    for i = 1, #self.lists do gens[i], answers[i] = self.gens[i], self.answers[i] end
+    local count = #self.lists
+    local gens, answers = { table.unpack(self.gens, 1, count) }, { table.unpack(self.answers, 1, count) }
     return setmetatable({ lists = self.lists, of = self.of, gens = gens, answers = answers, refill = self.refill,
       state = self.state }, Parts)
   end

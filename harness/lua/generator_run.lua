@@ -3,14 +3,16 @@
 local core = ...
 local recipe = core.import("harness/lua/recipe.lua")
 
+core.sources = {} -- of the library's workloads, by their generator: the Lua that makes them
+
 local function add(gen, protocol)
   local PENDING, EMPTY_STEPS_MAX, ask, tell = protocol.PENDING, protocol.EMPTY_STEPS_MAX, protocol.ask, protocol.tell
   local is_object, is_operation = protocol.is_object, protocol.is_operation
   local nanoseconds, copy_list = protocol.nanoseconds, protocol.copy_list
 
   -- What the loop in C speaks to. peek(now, free, is_free, process) returns the time of the next operation, or of when
-  -- to ask again, nil (wait for a completion) or false (over); take() commits to the operation; update(...) tells of an
-  -- end.
+  -- to ask again, nil (wait for a completion) or false (over); its second result is true for an operation. take(now)
+  -- commits to the operation; update(...) tells of an end.
   local function driver(g, clients, recipes)
     local all, announced, following, open, running = {}, nil, nil, {}, {}
     for client = 1, clients do all[client] = client end
@@ -19,7 +21,7 @@ local function add(gen, protocol)
 
     function self.peek(now, free, is_free, process)
       ctx = { now = now, time = core.seconds(now), clients = all, free = free, is_free = is_free, process = process }
-      if announced then return announced.time end -- nothing has happened since
+      if announced then return announced.time, true end -- nothing has happened since
       for _ = 1, EMPTY_STEPS_MAX do
         local op, rest, wake = ask(g, ctx)
         if op == nil then
@@ -34,7 +36,7 @@ local function add(gen, protocol)
           if not is_free[op.client] then core.fail("gen.map: the function chose a client that is busy") end
           op.time = math.max(op.time, 0)
           announced, following = op, rest
-          return op.time
+          return op.time, true
         elseif op.time > now then
           return op.time
         else
@@ -46,7 +48,6 @@ local function add(gen, protocol)
     end
 
     function self.update(now, kind, client, process, f, key, value)
-      if kind == "invoke" then return end -- take has told of it
       local op = open[client]
       if f ~= "read" and op and not op.composite then value = op.value end
       open[client] = nil
@@ -67,8 +68,12 @@ local function add(gen, protocol)
       return verb, result, why
     end
 
-    function self.take()
+    function self.take(now)
       local op = announced
+      if now ~= ctx.now then
+        ctx = { now = now, time = core.seconds(now), clients = all, free = ctx.free, is_free = ctx.is_free,
+          process = ctx.process }
+      end
       op.composite = recipes ~= nil and recipes.by_name[op.f] ~= nil
       g, announced, open[op.client] = following, nil, op
       g = tell(g, ctx, { type = "invoke", client = op.client, process = ctx.process[op.client], f = op.f, key = op.key,
@@ -110,7 +115,7 @@ local function add(gen, protocol)
         process = process[op.client], time = core.seconds(now_ns) }
     end
     local function invoke()
-      local op = run.take()
+      local op = run.take(now_ns)
       count = count + 1
       note("invoke", op, op.value)
       local kind, value = outcome(options.result, op)
@@ -200,11 +205,11 @@ local function add(gen, protocol)
       checks = given.checks }, Workload)
   end
 
-  -- For the loader: generator, clients, final generator, recipes and checks of what a scenario gives as its workload.
+  -- For the loader: generator, clients, final generator, recipes, checks and source of a scenario's workload.
   local function prepare(workload, clients, clients_given)
     if getmetatable(workload) == Workload then
       return workload.body, clients_given and clients or workload.clients or clients, workload.final, workload.recipes,
-        workload.checks
+        workload.checks, core.sources[workload.body]
     end
     if type(workload) == "table" and not is_object(workload) and not is_operation(workload) and #workload == 0 then
       core.fail("the workload is a table without a generator; write, for example, workload = register { rate = 100 }")

@@ -11,22 +11,22 @@ struct generator_call { /* the arguments of one entry, for the protected body */
     const struct gen_context *context;
     const struct gen_event *event;
     enum gen_state state;
-    uint64_t due_ns;
     struct gen_op *op;
     uint32_t client;
     const struct gen_answer *answer;
     struct gen_step *next;
 };
 
-/* Pushes the function of the driver. */
+/* Pushes the function of the driver. Counting instructions slows Lua down; the library's workloads need no limit. */
 static void push_driver(lua_State *L, const struct lua_generator *g, const char *function) {
+    if (g->script->workload_source) lua_sethook(L, NULL, 0, 0);
     lua_rawgeti(L, LUA_REGISTRYINDEX, g->driver);
     lua_getfield(L, -1, function);
     lua_remove(L, -2);
 }
 
-/* driver.peek(now, free clients, which are free, process of each client) -> due time, or nil (pending), or false
- * (over) */
+/* driver.peek(now, free clients, which are free, process of each client) -> due time and whether an operation is
+ * due then, or nil (pending), or false (over) */
 static int peek_body(lua_State *L) {
     struct generator_call *call = lua_touserdata(L, 1);
     const struct gen_context *c = call->context;
@@ -46,14 +46,16 @@ static int peek_body(lua_State *L) {
         lua_pushinteger(L, i + 1);
         lua_rawseti(L, 3, ++count);
     }
-    lua_call(L, 4, 1);
+    lua_call(L, 4, 2);
+    call->g->announced = lua_toboolean(L, -1);
+    lua_pop(L, 1);
     if (lua_isnil(L, -1)) {
         call->state = GEN_PENDING;
     } else if (lua_isboolean(L, -1)) {
         call->state = GEN_DONE;
     } else {
         call->state = GEN_READY;
-        call->due_ns = (uint64_t)lua_tointeger(L, -1);
+        call->g->due_ns = (uint64_t)lua_tointeger(L, -1);
     }
     return 0;
 }
@@ -87,7 +89,8 @@ static int take_body(lua_State *L) {
     struct generator_call *call = lua_touserdata(L, 1);
     lua_settop(L, 0);
     push_driver(L, call->g, "take");
-    lua_call(L, 0, 1);
+    lua_pushinteger(L, (lua_Integer)call->context->now_ns);
+    lua_call(L, 1, 1);
     read_op(L, lua_gettop(L), call->context->history, call->op);
     return 0;
 }
@@ -100,7 +103,7 @@ static int update_body(lua_State *L) {
     lua_settop(L, 0);
     push_driver(L, call->g, "update");
     lua_pushinteger(L, (lua_Integer)call->context->now_ns);
-    lua_pushstring(L, ev->completion ? history_status_names[ev->status] : "invoke");
+    lua_pushstring(L, history_status_names[ev->status]);
     lua_pushinteger(L, (lua_Integer)ev->client + 1);
     lua_pushinteger(L, ev->process);
     lua_pushstring(L, history_function_name(h, ev->f));
@@ -146,13 +149,15 @@ static int enter(struct generator *g, const struct gen_context *c, struct genera
                  struct error *e) {
     call->g = (struct lua_generator *)g;
     call->context = c;
+    if (body != step_body) call->g->announced = false;
     return script_protect(call->g->script, &call->g->prng, body, call, e);
 }
 
 static enum gen_state lua_peek(struct generator *g, const struct gen_context *c, uint64_t *due_ns, struct error *e) {
-    struct generator_call call = {.state = GEN_FAILED};
-    if (enter(g, c, &call, peek_body, e)) return GEN_FAILED;
-    *due_ns = call.due_ns;
+    const struct lua_generator *own = (struct lua_generator *)g;
+    struct generator_call call = {.state = GEN_READY};
+    if (!own->announced && enter(g, c, &call, peek_body, e)) return GEN_FAILED;
+    *due_ns = own->due_ns;
     return call.state;
 }
 
@@ -163,7 +168,7 @@ static int lua_take(struct generator *g, const struct gen_context *c, struct gen
 
 static int lua_update(struct generator *g, const struct gen_context *c, const struct gen_event *ev, struct error *e) {
     struct generator_call call = {.event = ev};
-    return enter(g, c, &call, update_body, e);
+    return ev->completion ? enter(g, c, &call, update_body, e) : 0; /* take has told of the invocation */
 }
 
 static int lua_step(struct generator *g, const struct gen_context *c, uint32_t client, const struct gen_answer *answer,

@@ -61,6 +61,8 @@ struct lua_generator {
     struct prng prng;
     int driver; /* registry reference of what gen.driver returned */
     uint32_t clients;
+    bool announced; /* the driver stands by an operation that is due at due_ns, until something happens */
+    uint64_t due_ns;
 };
 
 struct script {
@@ -96,6 +98,7 @@ struct script {
     int checks_ref;  /* registry: list of check functions */
     struct workload_config workload_config;
     bool workload_is_lua;
+    const char *workload_source; /* of a workload of the library: the Lua that makes it; else NULL */
     const char *workload_checks[WORKLOAD_CHECKS_MAX]; /* of a Lua workload: rows of checkers_all, as far as given */
     struct lua_generator lua_workload, lua_final;
 

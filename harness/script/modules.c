@@ -79,14 +79,26 @@ static void push_core(lua_State *L) {
     lua_setfield(L, LUA_REGISTRYINDEX, "harrow.core");
 }
 
+static void load_module(lua_State *L, const struct embedded_file *file) {
+    static struct buffer *compiled; /* by embedded file */
+    if (!compiled) compiled = xcalloc(embedded_files_count, sizeof *compiled);
+    struct buffer *code = &compiled[file - embedded_files];
+    if (code->size) {
+        load(L, code->data, code->size, file->name, "b");
+        return;
+    }
+    load(L, file->text, file->size, lua_pushfstring(L, "@%s", file->name), "t");
+    lua_remove(L, -2);
+    lua_dump(L, write_code, code, 0);
+}
+
 void script_module(lua_State *L, const char *file) {
     luaL_checkstack(L, 8, NULL);
     if (lua_getfield(L, LUA_REGISTRYINDEX, file) == LUA_TTABLE) return;
     lua_pop(L, 1);
     const struct embedded_file *source = embedded_find(file);
     if (!source) script_fail(L, "this build of harrow lacks the library file %s", file);
-    load(L, source->text, source->size, lua_pushfstring(L, "@%s", file), "t");
-    lua_remove(L, -2);
+    load_module(L, source);
     push_core(L);
     lua_call(L, 1, 1);
     assert(lua_istable(L, -1));

@@ -228,8 +228,8 @@ static void keep_checks(lua_State *L) {
     }
 }
 
-/* Lets the generator library judge the value, which returns generator, clients, final generator, recipes, and the names
- * of the checks that fit. */
+/* Lets the generator library judge the value, which returns generator, clients, final generator, recipes, the names of
+ * the checks that fit, and its source. */
 static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_given) {
     lua_State *L = f->L;
     struct script *s = script_of(L);
@@ -239,7 +239,9 @@ static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_pushvalue(L, value);
     lua_pushinteger(L, clients);
     lua_pushboolean(L, clients_given);
-    lua_call(L, 3, 5);
+    lua_call(L, 3, 6);
+    if (lua_isstring(L, -1)) s->workload_source = arena_copy(&s->arena, lua_tostring(L, -1), lua_rawlen(L, -1) + 1);
+    lua_pop(L, 1);
     keep_checks(L);
     lua_pop(L, 1);
     int generator = value + 2;

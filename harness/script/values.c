@@ -38,14 +38,14 @@ static struct value list_from_lua(lua_State *L, int at, struct history *h, const
     lua_pop(L, 1);
     if (count > LIST_MAX) script_fail(L, "%s: the list has more than %d elements", what, LIST_MAX);
     luaL_checkstack(L, 4, NULL);
-    struct value *elements = lua_newuserdatauv(L, (count + 1) * sizeof *elements, 0);
+    struct value few[16], *elements = count <= 16 ? few : lua_newuserdatauv(L, count * sizeof *elements, 0);
     for (size_t i = 0; i < count; i++) {
         lua_rawgeti(L, at, (lua_Integer)i + 1);
         elements[i] = from_lua(L, lua_gettop(L), h, what, depth + 1);
         lua_pop(L, 1);
     }
     struct value list = history_list(h, elements, (uint32_t)count);
-    lua_pop(L, 1);
+    if (elements != few) lua_pop(L, 1);
     return list;
 }
 

@@ -44,8 +44,8 @@ void kv_table_erase(struct kv_table *t, uint32_t entry);
 static inline uint32_t kv_table_count(const struct kv_table *t) {
     return t->entries_count - t->free_count;
 }
-/* Those whose keys begin with the prefix, in the order of their keys; the caller frees the list. */
-struct kv_entry **kv_table_sorted(const struct kv_table *t, struct bytes prefix, uint32_t *count);
+/* Those whose keys begin with the prefix and, unless it is 0, belong to the lease; by key. The caller frees it. */
+struct kv_entry **kv_table_sorted(const struct kv_table *t, struct bytes prefix, uint64_t lease, uint32_t *count);
 void kv_table_clear(struct kv_table *t);
 void kv_table_free(struct kv_table *t);
 

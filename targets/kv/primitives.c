@@ -107,7 +107,7 @@ static enum kv_status compare(const struct kv *kv, const struct kv_target *t, co
 
 static enum kv_status range(struct kv *kv, struct bytes prefix, int64_t limit) {
     uint32_t count;
-    struct kv_entry **found = kv_table_sorted(&kv->table, prefix, &count);
+    struct kv_entry **found = kv_table_sorted(&kv->table, prefix, 0, &count);
     if (limit > 0 && limit < count) count = (uint32_t)limit;
     for (uint32_t i = 0; i < count && kv->rows.size <= KV_VALUE_BYTES_MAX; i++) {
         struct kv_row row = kv_row_of(found[i]);
@@ -122,9 +122,8 @@ static enum kv_status range(struct kv *kv, struct bytes prefix, int64_t limit) {
 static void revoke(struct kv *kv, struct kv_lease *lease) {
     uint32_t count;
     uint64_t name_hash = lease->name_hash, deleted = 0;
-    struct kv_entry **all = kv_table_sorted(&kv->table, bytes_of(NULL, 0), &count);
+    struct kv_entry **all = kv_table_sorted(&kv->table, bytes_of(NULL, 0), name_hash, &count);
     for (uint32_t i = 0; i < count; i++) {
-        if (all[i]->content.lease != name_hash) continue;
         if (kv->rules.leave_a_key && deleted) break;
         struct kv_row row = deletion(key_of(all[i]), kv->revision + 1);
         if (!kv->rules.hide_expiry) kv_change_add(&kv->changes, &row);

@@ -78,11 +78,12 @@ static int by_key(const void *a, const void *b) {
     return kv_key_order(bytes_of(x->data, x->size), bytes_of(y->data, y->size));
 }
 
-struct kv_entry **kv_table_sorted(const struct kv_table *t, struct bytes prefix, uint32_t *count) {
+struct kv_entry **kv_table_sorted(const struct kv_table *t, struct bytes prefix, uint64_t lease, uint32_t *count) {
     struct kv_entry **sorted = xmalloc(((size_t)kv_table_count(t) + 1) * sizeof *sorted);
     *count = 0;
     for (uint32_t i = 0; i < t->entries_count; i++) {
         struct kv_entry *e = &t->entries[i];
+        if (lease && e->content.lease != lease) continue;
         bool there = e->in_table && e->content.kind != KV_ABSENT && e->key.size >= prefix.size;
         if (there && (prefix.size == 0 || memcmp(e->key.data, prefix.data, prefix.size) == 0)) sorted[(*count)++] = e;
     }

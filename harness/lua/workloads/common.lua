@@ -50,6 +50,20 @@ function common.options(name, defaults, given)
   return options
 end
 
+-- Lets the workloads of a file remember how they were called, so that a hunt can write them into a scenario.
+function common.library(workloads)
+  local out = {}
+  for name, make in pairs(workloads) do
+    out[name] = function(given)
+      local workload, fields = make(given), {}
+      for field, value in pairs(given or {}) do fields[#fields + 1] = " " .. field .. " = " .. tostring(value) end
+      core.sources[workload.body] = name .. " {" .. table.concat(fields, ",") .. (#fields > 0 and " }" or "}")
+      return workload
+    end
+  end
+  return out
+end
+
 common.TRIES = 10 -- of an operation that others overtake again and again
 
 -- A lease with a name that no other one has.

@@ -70,4 +70,4 @@ function workloads.leases(given)
   }
 end
 
-return workloads
+return common.library(workloads)

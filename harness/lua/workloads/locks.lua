@@ -104,4 +104,4 @@ function workloads.election(given)
   return workloads.lock { clients = o.clients, keys = 1, ttl = o.ttl, hold = o.reign, pause = o.reign / 4 }
 end
 
-return workloads
+return common.library(workloads)

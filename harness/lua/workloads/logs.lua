@@ -54,4 +54,4 @@ function workloads.log(given)
   }
 end
 
-return workloads
+return common.library(workloads)

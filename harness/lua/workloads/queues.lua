@@ -145,4 +145,4 @@ function workloads.jobs(given)
   }
 end
 
-return workloads
+return common.library(workloads)

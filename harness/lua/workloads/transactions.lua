@@ -109,4 +109,4 @@ function workloads.write_skew(given)
   }
 end
 
-return workloads
+return common.library(workloads)

@@ -145,4 +145,4 @@ function workloads.registry(given)
   }
 end
 
-return workloads
+return common.library(workloads)
