@@ -2,6 +2,8 @@
 -- is late, and the others elect a new leader. The old one must not take a late answer for a new one and serve a read
 -- from what it knows: etcd 3.4 does (github.com/etcd-io/etcd/issues/20418). The clients stay with their nodes, so that
 -- somebody asks the old leader.
+local lag = param("known_bugs", "find") == "avoid" and 0.02 or 0.7 -- of each step
+
 local function fall_behind(cluster)
   while true do
     sleep(uniform(0.5, 2))
@@ -9,7 +11,7 @@ local function fall_behind(cluster)
     local others = cluster:without(leader)
     local faults = {}
     for step = 1, 5 do
-      faults[step] = cluster:start(network.delay { from = others, to = leader, by = 0.7, jitter = 0 })
+      faults[step] = cluster:start(network.delay { from = others, to = leader, by = lag, jitter = 0 })
       sleep(1)
     end
     sleep(uniform(3, 5))

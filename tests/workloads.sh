@@ -26,6 +26,10 @@ done
 run test "${everywhere[@]}" --target epaxos "${short[@]}"
 expect_status "those that need no order of all changes are valid on epaxos" 0
 
+run test calm watch lagging-leader --set known_bugs=avoid --seeds 1 "${short[@]}"
+expect_status "a suite can avoid known bugs, even if some scenarios trigger none" 0
+expect_refused "a misspelt way to treat known bugs" 'find or avoid' run watch --set known_bugs=avoids
+
 run mutants store --hunt --for 600 -j 1
 expect_status "each planted bug of the store is found" 0
 finish

@@ -76,6 +76,9 @@ static void refuse_unknown_sets(lua_State *L, bool c_workload) {
     struct script *s = script_of(L);
     const char *names[OVERRIDES_COUNT + 256];
     size_t count = 0;
+    const char *known_bugs = setup_take_set(s, "known_bugs"); /* for whole suites: not every scenario has a trigger */
+    if (known_bugs && strcmp(known_bugs, "find") != 0 && strcmp(known_bugs, "avoid") != 0)
+        script_fail_at(L, 0, "--set known_bugs=%s: expected find or avoid", known_bugs);
     for (void *at = json_object_iter(s->params); at && count < 250; at = json_object_iter_next(s->params, at))
         names[count++] = json_object_iter_key(at);
     for (size_t i = 0; i < OVERRIDES_COUNT; i++) names[count++] = overrides[i].name;
