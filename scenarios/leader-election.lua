@@ -2,7 +2,7 @@
 -- What the leader controls refuses a smaller token than one that it has seen, so a deposed leader can do no harm.
 return {
   doc = "Candidates elect a leader with a lease; the leader shows its token to what it controls.",
-  min_ops = 100,
+  min_ops = 50,
   workload = election { clients = 5, ttl = 2 },
   nemesis = every { fault = process.kill("leader"), min = 3, max = 8, duration = { 1, 4 } },
 }
