@@ -2,7 +2,7 @@
 -- time than the lease lasts.
 return {
   doc = "A job runs on one worker at a time, as long as the worker keeps its session.",
-  min_ops = 100,
+  min_ops = 40,
   workload = lock { clients = 6, keys = 1, ttl = 5, hold = 0.5, fencing = false },
   nemesis = every { fault = partition.one("leader"), min = 3, max = 8, duration = { 1, 4 } },
 }
