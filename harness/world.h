@@ -24,6 +24,10 @@ struct world_config {
     uint32_t clients;   /* client slots, 1..4096 */
     uint64_t seed;
     bool invariants; /* online oracles on */
+    bool unhashed;   /* nobody reads trace_hash, so the world may save the work */
+    /* Chance depends on the place and the time, not on how much was drawn before. So a small change of the scenario
+     * changes little of the run. */
+    bool stable;
     enum read_mode reads;
     bool clients_pinned;     /* a client asks its own node only (slot % nodes) and does not follow redirects */
     uint64_t op_timeout_ns;  /* the client gives up: info */
@@ -88,6 +92,27 @@ struct world_counters { /* of all nodes together, since some moment before time 
 };
 #define COUNT_UNKNOWN UINT64_MAX
 
+struct trace_note { /* what a line of the trace means */
+    enum note_kind {
+        NOTE_STEP,   /* the node gets an input; the notes up to the next input are what it does */
+        NOTE_EFFECT, /* such as an append */
+        NOTE_TURN,   /* an effect that seldom happens: a new role, a truncation, a snapshot that is installed */
+        NOTE_SEND,
+        NOTE_DOWN,  /* the node dies */
+        NOTE_STATE, /* after the step; has no line */
+        NOTE_ENDED, /* an operation ends */
+    } kind;
+    uint64_t time_ns;
+    uint8_t node, peer; /* endpoints; the peer sent or gets the message */
+    uint64_t message;   /* STEP, SEND: the number of the message, or 0 for another input; ENDED: of the operation */
+    const char *text;
+    struct frame_fate fate; /* SEND */
+    uint8_t role;           /* STATE */
+    uint64_t term, last_index, durable_index, commit_index;
+};
+
+#define WAKE_NODE_SHIFT 32 /* where the tag of a wake-up at a moment has the number of the node */
+
 enum world_end {
     WORLD_TIME,      /* ran until the given time */
     WORLD_STOPPED,   /* the host set `stopping` */
@@ -118,6 +143,10 @@ struct world_ops {
     bool (*has_operation)(const struct world *w, const char *function);
     /* At the end of a run: what the world counted, as samples (SAMPLE_LINK), into the history. NULL: nothing. */
     void (*sum_up)(struct world *w);
+    /* With FAULT_AIMED: wakes the host once, when one of these nodes next reaches the moment. -1: there is no such. */
+    int (*wake_at_moment)(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
+    /* Simulated worlds: from now on, chance comes from this seed. */
+    void (*reseed)(struct world *w, uint64_t seed);
 };
 struct world {
     const struct world_ops *ops;
@@ -128,7 +157,9 @@ struct world {
     uint64_t events, trace_hash; /* so far; real time has no order that could be hashed */
     /* Set by the host of a simulated world, to get a line of text about every event; NULL: off. */
     void (*trace)(void *ctx, const char *line);
+    void (*note)(void *ctx, const struct trace_note *n); /* the same as data, where a world can; needs `trace` */
     void *trace_ctx;
+    uint32_t dead; /* set by the host: mask of nodes that are dead for good */
     /* Where time is real, the world can be late beyond its bound: how often so far, in windows of 0.1 s, and the worst
      * of it. What was timed there says nothing about the system. */
     bool real_time;

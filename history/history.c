@@ -87,7 +87,7 @@ struct history *history_new(void) {
 
 void history_free(struct history *h) {
     if (!h) return;
-    void *const owned[] = {h->columns, h->pool, h->strings.texts, h->faults, h->samples};
+    void *const owned[] = {h->columns, h->pool, h->strings.texts, h->faults, h->samples, h->moments};
     for (size_t i = 0; i < sizeof owned / sizeof *owned; i++) free(owned[i]);
     map64_free(&h->lists_read);
     map64_free(&h->strings.by_hash);
@@ -96,7 +96,7 @@ void history_free(struct history *h) {
 }
 
 void history_clear(struct history *h) {
-    h->count = h->pool_count = h->custom_count = h->faults_count = h->samples_count = 0;
+    h->count = h->pool_count = h->custom_count = h->faults_count = h->samples_count = h->moments_count = 0;
     if (h->lists_read.count) map64_clear(&h->lists_read);
     if (h->strings.count == 0) return;
     h->strings.count = 0;
@@ -346,6 +346,17 @@ void history_fault_end(struct history *h, uint32_t fault, uint64_t now_ns, uint6
     record->end_ns = now_ns;
     record->affected = affected;
     record->offered = offered;
+}
+
+void history_moment(struct history *h, const char *text, uint64_t count) {
+    uint32_t i = 0;
+    text = history_text(h, history_intern(h, text));
+    while (i < h->moments_count && h->moments[i].text != text) i++;
+    if (i == h->moments_count) {
+        ARRAY_ROOM(h->moments, h->moments_count, h->moments_capacity);
+        h->moments[h->moments_count++] = (struct moment_count){.text = text};
+    }
+    h->moments[i].count += count;
 }
 
 void history_sample(struct history *h, struct sample s) {

@@ -72,6 +72,11 @@ struct sample {                          /* an observation, mostly about a node 
     uint32_t text; /* intern id or NO_STRING */
 };
 
+struct moment_count { /* of a situation that tests should reach */
+    const char *text;
+    uint64_t count;
+};
+
 /* Columns, indexed by operation number in order of invocation (invoke_ns never falls). */
 struct history {
     uint32_t count, capacity;
@@ -98,6 +103,8 @@ struct history {
     uint32_t faults_count, faults_capacity;
     struct sample *samples;
     uint32_t samples_count, samples_capacity;
+    struct moment_count *moments; /* in memory only */
+    uint32_t moments_count, moments_capacity;
 };
 
 int history_name_index(struct bytes name, const char *const *names, size_t count); /* -1: it is none of these */
@@ -151,6 +158,7 @@ uint32_t history_fault_start(struct history *h, uint64_t now_ns, const char *nam
 uint32_t history_fault_add(struct history *h, struct fault_record fault); /* a whole record: for readers of files */
 void history_fault_end(struct history *h, uint32_t fault, uint64_t now_ns, uint64_t affected, uint64_t offered);
 void history_sample(struct history *h, struct sample s);
+void history_moment(struct history *h, const char *text, uint64_t count); /* count 0 only makes it known */
 
 /* Latency quantiles, to 3 significant digits, over one function's ok operations, or all of them with f = UINT16_MAX;
  * latency counts from intended_ns. */

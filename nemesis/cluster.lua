@@ -39,11 +39,7 @@ end
 
 -- Where no node leads, a live one chosen at random stands in for the leader, and the run's log says so.
 local function stand_in(cluster)
-  local peers = {}
-  for _, node in ipairs(cluster.nodes) do
-    local status = core.status(node)
-    if status.up and status.role == "peer" then peers[#peers + 1] = node end
-  end
+  local peers = core.peers()
   if #peers == 0 then return nil end
   if not cluster.leaderless then print("this target has no leader; harrow uses a random node instead") end
   cluster.leaderless = true
@@ -66,6 +62,13 @@ function Cluster:await_leader(timeout)
   return leader
 end
 
+-- Sleeps until the protocol reaches that moment on one of the nodes (by default all). Returns the node, which "there"
+-- selects from then on.
+function Cluster:await(moment, who)
+  self.there = core.await { moment = moment, nodes = self:pick(who or "all") }
+  return self.there
+end
+
 function Cluster:followers()
   return self:without(self:leader())
 end
@@ -83,7 +86,7 @@ function Cluster:random_node()
   return random(self.size)
 end
 
--- up, paused, role, leader, term, commit_index, applied_index, last_index
+-- up, paused, dead, role, leader, term, commit_index, applied_index, last_index
 function Cluster:status(node)
   return core.status(node)
 end
@@ -111,6 +114,9 @@ local selectors = {
   majority = function(cluster) return subset(cluster.nodes, cluster.majority) end,
   some = function(cluster) return subset(cluster.nodes) end,
   all = function(cluster) return cluster.nodes end,
+  there = function(cluster)
+    return { cluster.there or core.fail("\"there\" is the node of a moment; add when = MOMENT or call cluster:await") }
+  end,
 }
 
 -- A function that makes a fault was itself given as one, and so got the cluster where it expects nodes or options.
@@ -127,7 +133,7 @@ local function check_who(who)
   refuse_cluster(who)
   if type(who) == "string" and not rawget(selectors, who) then
     core.fail("unknown selection of nodes '" .. who .. "'; use a number, a list, or one of: leader, follower, "
-      .. "followers, random, minority, majority, some, all")
+      .. "followers, random, minority, majority, some, all, there")
   end
   if type(who) == "table" and next(who) ~= nil and who[1] == nil then
     core.fail("the first argument must select nodes, as in disk.power_loss(\"leader\", { keep = 0 })")

@@ -25,6 +25,13 @@ struct fault_evidence disk_evidence(const struct disk_counters *c) {
                                    c->syncs + c->writes + c->reads};
 }
 
+size_t disk_choose_byte(struct bytes file, uint64_t *seen, struct prng *p) {
+    size_t chosen = SIZE_MAX;
+    for (size_t i = 0; i < file.size; i++)
+        if (file.data[i] && prng_below(p, ++*seen) == 0) chosen = i;
+    return chosen;
+}
+
 enum change_kind { CHANGE_WRITE, CHANGE_TRUNCATE };
 struct change { /* an unsynced change of a file */
     enum change_kind kind;
@@ -71,6 +78,7 @@ struct sim_disk_state {
     size_t syncs_count, syncs_capacity;
     uint32_t *handles; /* inode + 1 by index; 0: closed */
     size_t handles_count, handles_capacity;
+    struct buffer image; /* of each file: its name, its size, its bytes */
     uint32_t generation; /* rises at each crash, so that a handle of before is known as such */
 };
 
@@ -82,7 +90,8 @@ static bool is_listed(const struct directory *d, uint32_t inode) {
 
 /* Whether a name, a change of names, a handle or a sync refers to it; else it is free. */
 static bool is_used(const struct sim_disk_state *s, uint32_t inode) {
-    bool used = is_listed(&s->visible, inode) || is_listed(&s->durable, inode);
+    if (is_listed(&s->visible, inode) || is_listed(&s->durable, inode)) return true;
+    bool used = false;
     for (size_t i = 0; i < s->name_changes_count; i++) used |= s->name_changes[i].inode == inode;
     for (size_t i = 0; i < s->handles_count; i++) used |= s->handles[i] == inode + 1;
     for (size_t i = 0; i < s->syncs_count; i++) used |= s->syncs[i].inode == inode;
@@ -460,6 +469,43 @@ static void names_meet_fate(struct sim_disk *d, struct disk_crash chances) {
     s->name_changes_count = 0;
 }
 
+static void take_image(struct sim_disk_state *s) {
+    s->image.size = 0;
+    for (const struct entry *e = s->durable.entries; e != NULL && e < s->durable.entries + s->durable.count; e++) {
+        const struct buffer *file = &s->inodes[e->inode].durable;
+        buffer_append(&s->image, e->name, sizeof e->name);
+        buffer_append(&s->image, &(uint32_t){(uint32_t)file->size}, sizeof(uint32_t));
+        buffer_append(&s->image, file->data, file->size);
+    }
+}
+
+static void restore_image(struct sim_disk_state *s) {
+    s->visible.count = s->durable.count = 0;
+    for (struct reader r = {.data = s->image.data, .size = s->image.size}; r.offset < r.size;) {
+        const char *name = (const char *)reader_take(&r, DISK_NAME_MAX + 1);
+        struct bytes file = read_bytes(&r);
+        uint32_t inode = inode_new(s);
+        buffer_append(&s->inodes[inode].visible, file.data, file.size);
+        buffer_append(&s->inodes[inode].durable, file.data, file.size);
+        directory_set(&s->visible, name, inode);
+        directory_set(&s->durable, name, inode);
+    }
+}
+
+static void flip_bit(struct sim_disk *d) {
+    struct inode *chosen = NULL;
+    size_t offset = 0;
+    uint64_t seen = 0;
+    for (size_t i = 0; i < d->state->durable.count; i++) {
+        struct inode *inode = &d->state->inodes[d->state->durable.entries[i].inode];
+        size_t at = disk_choose_byte(bytes_of(inode->durable.data, inode->durable.size), &seen, d->prng);
+        if (at == SIZE_MAX) continue;
+        chosen = inode;
+        offset = at;
+    }
+    if (chosen) chosen->visible.data[offset] = chosen->durable.data[offset] ^= (uint8_t)(1u << prng_below(d->prng, 8));
+}
+
 void sim_disk_power_loss(struct sim_disk *d, struct disk_crash fate) {
     struct sim_disk_state *s = d->state;
     sim_disk_process_crash(d);
@@ -475,6 +521,9 @@ void sim_disk_power_loss(struct sim_disk *d, struct disk_crash fate) {
     s->visible.count = 0;
     for (size_t i = 0; i < s->durable.count; i++)
         directory_set(&s->visible, s->durable.entries[i].name, s->durable.entries[i].inode);
+    if (fate.backup) take_image(s);
+    if (fate.restore) restore_image(s);
+    if (fate.flip) flip_bit(d);
 }
 
 uint64_t sim_disk_unsynced(const struct sim_disk *d) {
@@ -494,6 +543,7 @@ void sim_disk_init(struct sim_disk *d, struct prng *prng, void (*on_sync)(void *
 }
 
 void sim_disk_clear(struct sim_disk *d) {
+    d->state->image.size = 0;
     struct sim_disk_state *s = d->state;
     for (size_t i = 0; i < s->inodes_count; i++) inode_empty(&s->inodes[i]);
     s->visible.count = s->durable.count = 0;
@@ -517,6 +567,7 @@ void sim_disk_free(struct sim_disk *d) {
     free(s->name_changes);
     free(s->syncs);
     free(s->handles);
+    buffer_free(&s->image);
     free(s);
     d->state = NULL;
 }

@@ -17,6 +17,10 @@ struct disk_counters {
 };
 struct fault_evidence disk_evidence(const struct disk_counters *c); /* of faults: calls that were hit, and all */
 
+/* Chooses a byte to damage among all files of a disk. Call it for each file, with *seen 0 at first; the last result
+ * other than SIZE_MAX is the offset. Zeros are never chosen, because most of them are reserved space. */
+size_t disk_choose_byte(struct bytes file, uint64_t *seen, struct prng *p);
+
 struct sim_disk {
     struct disk base; /* first: a struct disk * to this is a struct sim_disk * */
     struct disk_condition condition;

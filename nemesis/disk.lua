@@ -13,6 +13,31 @@ function disk.power_loss(who, options)
   return on_nodes("power", "power loss", who, options)
 end
 
+local function lose_power(name, nodes, field)
+  return { kind = "power", name = name, nodes = nodes, detail = lib.names(nodes), keep = 1, [field] = true }
+end
+
+-- The nodes go down, and one bit of the data on each disk is flipped for good. They start again at the end.
+function disk.damage(who)
+  lib.check_who(who)
+  return lib.primitive("disk damage", lib.colours.power, function(cluster)
+    return lose_power(nil, cluster:pick(who), "flip")
+  end)
+end
+
+-- The nodes restart once, so that harrow can take images of their disks. After `age` seconds they go down, and at the
+-- end they start from these images.
+function disk.restore(who, options)
+  lib.check_who(who)
+  options = lib.options_of("disk.restore", options, { age = 3 })
+  return lib.primitive("disk restore", lib.colours.power, function(cluster)
+    local nodes = cluster:pick(who)
+    cluster:lift(cluster:inject(lose_power("disk backup", nodes, "backup")))
+    sleep(lib.draw("disk.restore: age", options.age))
+    return lose_power(nil, nodes, "restore")
+  end)
+end
+
 -- Makes the function disk.<what> with one option, which is the strength of that field.
 local function fault(what, key, default, field)
   return function(who, options)

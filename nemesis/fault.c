@@ -8,10 +8,22 @@ const struct fault_kind_row fault_kinds[FAULT_KINDS] = {
 
 const struct fault_field fault_fields[] = {
 #define FAULT_FIELD(kind, member, name, unit, low, high, combination, needs, sentence)                                 \
-    {FAULT_##kind, FAULT_##unit, name, sentence, offsetof(struct fault_spec, member), low, high},
+    {FAULT_##kind, FAULT_##unit, name, sentence, offsetof(struct fault_spec, member), sizeof(FAULT_TYPE_##unit),       \
+     low,          high},
 #include "nemesis/faults.def"
 };
 const size_t fault_fields_count = sizeof fault_fields / sizeof *fault_fields;
+
+/* harrow runs on little-endian machines only. */
+int64_t fault_field_get(const struct fault_field *row, const struct fault_spec *spec) {
+    int64_t value = 0;
+    memcpy(&value, (const char *)spec + row->offset, row->size);
+    return row->unit == FAULT_DRIFT ? (int32_t)value : value;
+}
+
+void fault_field_set(const struct fault_field *row, struct fault_spec *spec, int64_t value) {
+    memcpy((char *)spec + row->offset, &value, row->size);
+}
 
 int fault_kind_find(const char *name) {
     for (int i = 0; i < FAULT_KINDS; i++)
@@ -22,6 +34,7 @@ int fault_kind_find(const char *name) {
 uint32_t fault_needs(const struct fault_spec *spec) {
     uint32_t needs = 1u << spec->kind;
     if (spec->kind == FAULT_LINK && spec->filter[0]) needs |= FAULT_LINK_FILTERS;
+    if (spec->message[0]) needs |= FAULT_AIMED;
 #define FAULT_FIELD(field_kind, member, name, unit, low, high, combination, field_needs, sentence)                     \
     if (spec->kind == FAULT_##field_kind && spec->member) needs |= field_needs;
 #include "nemesis/faults.def"
@@ -32,7 +45,8 @@ const char *fault_capability(uint32_t needs) {
     static const char *const names[] = {
 #define FAULT_KIND(constant, name, colour, sentence) name " faults",
 #include "nemesis/faults.def"
-        "link filters", "disks in FUSE (for disk.full, disk.rot, disk.read_error and disk.slow)"};
+        "link filters", "disks in FUSE (for disk.full, disk.rot, disk.read_error and disk.slow)",
+        "faults aimed at moments or messages (only simulated bundled protocols show these)"};
     return names[__builtin_ctz(needs)];
 }
 

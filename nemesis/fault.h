@@ -12,6 +12,7 @@
 #define REGIONS_MAX 15
 #define ENDPOINTS_MAX (NODES_MAX + REGIONS_MAX)
 #define FAULT_FILTER_MAX 256
+#define MESSAGE_NAME_MAX 32
 
 enum fault_kind {
 #define FAULT_KIND(constant, ...) FAULT_##constant,
@@ -22,6 +23,8 @@ enum fault_kind {
 #define FAULT_LINK_FILTERS (UINT32_C(1) << FAULT_KINDS)
 /* Likewise: disk faults that only a file system of our own can give, not a filter on system calls. */
 #define FAULT_WHOLE_DISKS (UINT32_C(2) << FAULT_KINDS)
+/* Likewise: faults at moments of a protocol or on its messages, which a world has to see. */
+#define FAULT_AIMED (UINT32_C(4) << FAULT_KINDS)
 
 /* How a field is kept in C, by its unit in faults.def. */
 #define FAULT_TYPE_SWITCH bool
@@ -61,8 +64,10 @@ struct fault_spec {
     uint32_t nodes;                /* mask; every kind but LINK */
     uint32_t links[ENDPOINTS_MAX]; /* LINK: mask of receivers per sender */
     struct link_condition link;
-    bool corrupt_regardless;       /* LINK: corrupt_ppm also for a target that trusts the kernel's checksums */
-    char filter[FAULT_FILTER_MAX]; /* LINK: only frames that match this tcpdump expression; "": all */
+    bool corrupt_regardless;        /* LINK: corrupt_ppm also for a target that trusts the kernel's checksums */
+    char filter[FAULT_FILTER_MAX];  /* LINK: only frames that match this tcpdump expression; "": all */
+    char message[MESSAGE_NAME_MAX]; /* LINK: only messages that traces call so; "": all */
+    uint32_t nth;                   /* LINK: only this one of them, counted from 1 since the fault began; 0: all */
     struct kill_condition kill;
     struct clock_condition clock;
     struct disk_condition disk;
@@ -87,12 +92,14 @@ struct fault_field {
         FAULT_MOMENT
     } unit;
     const char *name, *sentence;
-    size_t offset; /* in struct fault_spec */
+    size_t offset, size; /* in struct fault_spec */
     double low, high;
 };
 extern const struct fault_kind_row fault_kinds[FAULT_KINDS];
 extern const struct fault_field fault_fields[];
 extern const size_t fault_fields_count;
+int64_t fault_field_get(const struct fault_field *row, const struct fault_spec *spec);
+void fault_field_set(const struct fault_field *row, struct fault_spec *spec, int64_t value);
 int fault_kind_find(const char *name); /* -1: none */
 /* What the fault needs of a world: a mask of kinds and of the bits above. */
 uint32_t fault_needs(const struct fault_spec *spec);
@@ -116,7 +123,7 @@ struct disk_condition disk_condition_add(struct disk_condition a, struct disk_co
  * order (reordered) or be changed in flight. The same code serves the simulated network and the libpcap switch. */
 struct frame_fate {
     uint8_t copies;
-    bool reordered, corrupted, damaged;
+    bool reordered, late, corrupted, damaged;
     uint64_t delay_ns[2]; /* not negative in sum with base_ns: clamped */
 };
 struct frame_fate frame_decide(const struct link_condition *c, uint64_t base_ns, struct prng *p);

@@ -6,7 +6,8 @@ void faults_reset(struct faults *all, const struct fault_ops *ops, void *world) 
     while (all->slots) all->list[--all->slots].id = 0;
     all->ops = ops;
     all->world = world;
-    all->made = 0;
+    all->made = all->dead = 0;
+    all->aims = false;
 }
 
 static bool hits(const struct fault_in_force *f, uint32_t node) {
@@ -14,7 +15,7 @@ static bool hits(const struct fault_in_force *f, uint32_t node) {
 }
 
 struct node_condition faults_on_node(const struct faults *all, uint8_t node) {
-    struct node_condition c = {0};
+    struct node_condition c = {.down = all->dead >> node & 1};
     for (const struct fault_in_force *f = all->list; f < all->list + all->slots; f++) {
         const struct fault_spec *spec = &f->spec;
         if (!hits(f, node)) continue;
@@ -77,6 +78,13 @@ static int check(const struct faults *all, const struct fault_spec *spec, struct
         return error_set(e, "the fault names no node, or a node beyond n%u", all->nodes);
     if (spec->kill.grace_ns && spec->kill.failed_starts)
         return error_set(e, "grace and failed_starts cannot be combined in one fault");
+    if (spec->kill.forever && 2 * (uint32_t)__builtin_popcount(all->dead | spec->nodes) >= all->nodes)
+        return error_set(e, "only a minority of the %u nodes can be dead for good", all->nodes);
+    if (spec->nth && !spec->message[0])
+        return error_set(e, "nth needs the name of a message, as in message = \"vote\"");
+    if (spec->message[0] && (spec->link.hold || spec->link.reset_ns || spec->link.rate_bytes_per_s))
+        return error_set(e, "hold, reset and rate apply to whole links, not to messages");
+    if (spec->link.late_ppm && !spec->link.late_ns) return error_set(e, "late needs late_by, a number of seconds");
     if (spec->kind == FAULT_SLOW && (spec->slow_percent < 1 || spec->slow_percent > 99))
         return error_set(e, "slow needs 1 to 99 percent, not %u", spec->slow_percent);
     for (uint32_t i = 0; i < ENDPOINTS_MAX && spec->kind == FAULT_LINK; i++)
@@ -87,6 +95,7 @@ static int check(const struct faults *all, const struct fault_spec *spec, struct
 
 static int kill_nodes(struct faults *all, struct fault_in_force *f, struct error *e) {
     f->evidence.offered += (uint64_t)__builtin_popcount(f->spec.nodes);
+    if (f->spec.kind == FAULT_KILL && f->spec.kill.forever) all->dead |= f->spec.nodes;
     if (all->ops->kill(all->world, &f->spec, &f->reached, e)) return -1;
     if (!f->spec.kill.grace_ns) f->evidence.affected += (uint64_t)__builtin_popcount(f->reached);
     for (uint8_t i = 0; i < all->nodes && f->spec.kill.failed_starts; i++)
@@ -105,6 +114,7 @@ uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct 
     struct fault_in_force *f = &all->list[slot];
     if (slot == all->slots) all->slots++;
     *f = (struct fault_in_force){.id = ++all->made, .spec = *spec, .before = count(all, spec, false)};
+    all->aims |= spec->message[0] != 0;
     int failed = 0;
     if (spec->kind == FAULT_LINK)
         failed = all->ops->link(all->world, f, true, e);
@@ -142,20 +152,33 @@ struct fault_evidence faults_end(struct faults *all, uint32_t id) {
     return f->evidence;
 }
 
+static bool is_on_link(const struct fault_in_force *f, uint8_t from, uint8_t to) {
+    return f->id && f->spec.kind == FAULT_LINK && (f->spec.links[from] >> to & 1);
+}
+
 uint32_t faults_on_link(const struct faults *all, uint8_t from, uint8_t to, struct link_condition *c) {
     uint32_t found = 0;
     for (const struct fault_in_force *f = all->list; f < all->list + all->slots; f++) {
-        if (!f->id || f->spec.kind != FAULT_LINK || !(f->spec.links[from] >> to & 1)) continue;
-        *c = link_condition_add(*c, f->spec.link);
+        if (!is_on_link(f, from, to)) continue;
+        if (!f->spec.message[0]) *c = link_condition_add(*c, f->spec.link);
         found++;
     }
     return found;
 }
 
+void faults_on_message(struct faults *all, uint8_t from, uint8_t to, const char *name, struct link_condition *c) {
+    for (struct fault_in_force *f = all->list; f < all->list + all->slots; f++) {
+        if (!is_on_link(f, from, to) || strcmp(f->spec.message, name) != 0) continue;
+        f->hits_message = ++f->messages == f->spec.nth || f->spec.nth == 0;
+        if (f->hits_message) *c = link_condition_add(*c, f->spec.link);
+    }
+}
+
 void faults_on_frame(struct faults *all, uint8_t from, uint8_t to, const struct frame_fate *fate, bool late) {
     for (struct fault_in_force *f = all->list; f < all->list + all->slots; f++) {
-        if (!f->id || f->spec.kind != FAULT_LINK || !(f->spec.links[from] >> to & 1)) continue;
+        if (!is_on_link(f, from, to)) continue;
         f->evidence.offered++;
-        f->evidence.affected += frame_marked(&f->spec.link, fate, late);
+        f->evidence.affected += (f->hits_message || !f->spec.message[0]) && frame_marked(&f->spec.link, fate, late);
+        f->hits_message = false;
     }
 }

@@ -22,6 +22,8 @@ struct fault_in_force {
     struct fault_evidence before; /* what the world had counted when it began */
     uint32_t reached;             /* KILL, POWER: nodes whose processes were killed or told to end */
     uint32_t failed_starts[NODES_MAX];
+    uint32_t messages; /* LINK, aimed at messages: how many of that name it has seen, */
+    bool hits_message; /* and whether it applies to the last message on its links */
 };
 
 struct fault_ops {
@@ -45,6 +47,8 @@ struct faults {
     void *world;
     uint32_t nodes, endpoints;
     uint32_t capabilities; /* of the world, as in world.h */
+    uint32_t dead;         /* mask of nodes that never start again */
+    bool aims;             /* some fault has been aimed at messages */
     uint32_t made;         /* so far */
     uint32_t slots;        /* of list that may be in use */
     struct fault_in_force list[FAULTS_MAX];
@@ -64,5 +68,7 @@ bool faults_fail_start(struct faults *all, uint8_t node);
 
 /* Adds the conditions in force on a link to *c; returns how many faults there are. */
 uint32_t faults_on_link(const struct faults *all, uint8_t from, uint8_t to, struct link_condition *c);
+/* Counts a message that is being sent, and adds to *c the conditions that are aimed at it. */
+void faults_on_message(struct faults *all, uint8_t from, uint8_t to, const char *name, struct link_condition *c);
 /* Counts the fate of a frame as evidence of the faults on its link. */
 void faults_on_frame(struct faults *all, uint8_t from, uint8_t to, const struct frame_fate *fate, bool late);

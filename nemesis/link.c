@@ -10,7 +10,7 @@ static uint64_t draw_delay(const struct link_condition *c, uint64_t base_ns, str
 
 struct frame_fate frame_decide(const struct link_condition *c, uint64_t base_ns, struct prng *p) {
     struct frame_fate f = {.copies = 1};
-    if (c->cut || (c->loss_ppm && prng_chance(p, c->loss_ppm))) {
+    if (c->cut || c->hold || (c->loss_ppm && prng_chance(p, c->loss_ppm))) {
         f.copies = 0;
         return f;
     }
@@ -23,6 +23,10 @@ struct frame_fate frame_decide(const struct link_condition *c, uint64_t base_ns,
         f.reordered = true; /* late enough for others to overtake */
         f.delay_ns[0] += prng_below(p, 10 * base_ns + 1);
     }
+    if (c->late_ppm && prng_chance(p, c->late_ppm)) {
+        f.reordered = f.late = true;
+        f.delay_ns[0] += c->late_ns;
+    }
     f.corrupted = c->corrupt_ppm && prng_chance(p, c->corrupt_ppm);
     f.damaged = c->damage_ppm && prng_chance(p, c->damage_ppm);
     return f;
@@ -34,6 +38,7 @@ struct frame_fate frame_decide(const struct link_condition *c, uint64_t base_ns,
 #define MARK_HELD_UP late
 #define MARK_DOUBLED (fate->copies == 2)
 #define MARK_REORDERED (fate->copies && fate->reordered)
+#define MARK_LATE (fate->copies && fate->late)
 #define MARK_CORRUPTED (fate->copies && fate->corrupted)
 #define MARK_DAMAGED (fate->copies && fate->damaged)
 

@@ -5,6 +5,7 @@
 --   from =, to =    what these send to those (one direction)
 --   clients = true  the links between clients and the nodes in question, too
 --   filter =        only frames that match this tcpdump expression, such as "tcp port 7400" (real networks only)
+--   message =       only messages of this name, such as "vote"; with nth = 2, only the second one (simulator only)
 -- A strength may be a number, or { low, high } to draw from at each start.
 local core = ...
 local lib = core.import("nemesis/cluster.lua")
@@ -33,18 +34,22 @@ end
 
 -- Makes the function for one kind of trouble; strengths: names of the primitive's fields and their defaults.
 local function trouble(what, name, strengths, regardless)
-  local defaults = { nodes = lib.none, from = lib.none, to = lib.none, clients = false, filter = lib.none }
+  local defaults = { nodes = lib.none, from = lib.none, to = lib.none, clients = false, filter = lib.none,
+    message = lib.none, nth = lib.none }
   for key, value in pairs(strengths) do defaults[key] = value end
   return function(options)
     options = lib.options_of("network." .. what, options, defaults)
+    core.need("link", options.message)
     for _, key in ipairs { "nodes", "from", "to" } do lib.check_who(options[key]) end
     for key in pairs(strengths) do lib.check_range("network." .. what .. ": " .. key, options[key] or 0) end
     return lib.primitive(name, colour, function(cluster)
-      local spec = { kind = "link", filter = options.filter, corrupt_regardless = regardless }
+      local spec = { kind = "link", filter = options.filter, corrupt_regardless = regardless,
+        message = options.message, nth = options.nth }
       spec.links, spec.detail = links_of(cluster, options)
       for key in pairs(strengths) do
         local strength = options[key] and lib.draw("network." .. what .. ": " .. key, options[key])
         local field = key == "by" and "delay" or key == "p" and what or key == "bytes_per_s" and "rate" or key
+        if field == "delay" and what == "late" then field = "late_by" end
         if field == "rate" then strength = strength and math.tointeger(strength // 1) end
         spec[field] = strength
       end
@@ -54,6 +59,7 @@ local function trouble(what, name, strengths, regardless)
 end
 
 network.delay = trouble("delay", "delay", { by = 0.1, jitter = 0.02 }) -- seconds, one way
+network.late = trouble("late", "late messages", { p = 0.05, by = { 1, 5 } }) -- the others overtake them
 network.loss = trouble("loss", "packet loss", { p = 0.2 })
 network.duplicate = trouble("duplicate", "duplication", { p = 0.2 })
 network.reorder = trouble("reorder", "reordering", { p = 0.3, jitter = 0.005 })
@@ -83,6 +89,60 @@ function network.reset(options)
     local links, detail = links_of(cluster, options)
     return { kind = "link", reset = true, links = links, detail = detail, filter = options.filter }
   end)
+end
+
+-- A delay that grows by `step` seconds at a time until it is `by`, so that nobody misses a heartbeat.
+function network.lag(options)
+  options = lib.options_of("network.lag", options,
+    { nodes = lib.none, from = lib.none, to = lib.none, by = 3, step = 0.2 })
+  for _, key in ipairs { "nodes", "from", "to" } do lib.check_who(options[key]) end
+  return {
+    name = "lag",
+    colour = colour,
+    start = function(cluster)
+      local by, step = lib.draw("network.lag: by", options.by), lib.draw("network.lag: step", options.step)
+      if step <= 0 or by / step > 100 then core.fail("network.lag: step must be at least a hundredth of by") end
+      local links, detail = links_of(cluster, options)
+      local handle
+      for i = 1, math.ceil(by / step) do
+        if handle then cluster:lift(handle) end
+        handle = cluster:inject { kind = "link", name = "lag", colour = colour, links = links, detail = detail,
+          delay = math.min(by, i * step) }
+        sleep(1.5 * step)
+      end
+      return handle
+    end,
+    stop = function(cluster, handle) return handle and cluster:lift(handle) end,
+  }
+end
+
+-- Clogs the links of some nodes, one node after another, `step` seconds apart. At the end it releases them in reverse
+-- order, and what waited arrives. FoundationDB calls this swizzle-clogging.
+function network.clog(options)
+  options = lib.options_of("network.clog", options, { nodes = "some", step = { 0.05, 0.5 } })
+  lib.check_who(options.nodes)
+  lib.check_range("network.clog: step", options.step)
+  local function step() sleep(lib.draw("network.clog: step", options.step)) end
+  return {
+    name = "clog",
+    colour = colour,
+    start = function(cluster)
+      local handles = {}
+      for i, node in ipairs(shuffle(cluster:pick(options.nodes))) do
+        if i > 1 then step() end
+        local links, detail = links_of(cluster, { nodes = node })
+        handles[i] = cluster:inject { kind = "link", name = "clog", colour = colour, hold = true, links = links,
+          detail = detail }
+      end
+      return handles
+    end,
+    stop = function(cluster, handles)
+      for i = #handles, 1, -1 do
+        cluster:lift(handles[i])
+        if i > 1 then step() end
+      end
+    end,
+  }
 end
 
 -- Several at once, as one fault.

@@ -11,6 +11,30 @@ function process.kill(who)
   return on_nodes("kill", "kill", who, {})
 end
 
+-- Killed for good: the other nodes have to go on alone, and the end of the run leaves the dead out. Of the nodes that
+-- `who` means, only so many die that all dead nodes are still a minority.
+function process.destroy(who)
+  lib.check_who(who)
+  return {
+    name = "destroy",
+    colour = lib.colours.kill,
+    start = function(cluster)
+      local left, nodes = cluster.minority, {}
+      if left == 0 then core.fail("process.destroy: the cluster needs at least three nodes") end
+      local chosen = cluster:pick(who)
+      for _, node in ipairs(cluster.nodes) do
+        if cluster:status(node).dead then left = left - 1 end
+      end
+      for _, node in ipairs(chosen) do
+        if #nodes < left and not cluster:status(node).dead then nodes[#nodes + 1] = node end
+      end
+      if #nodes == 0 then return end
+      core.begin { kind = "kill", name = "destroy", colour = lib.colours.kill, nodes = nodes, detail = lib.names(nodes),
+        forever = true }
+    end,
+  }
+end
+
 -- SIGTERM at the start: it may end in order, and what it does about that is part of the test. After `grace` seconds
 -- (10) it is killed. Started again at the end.
 function process.terminate(who, options)

@@ -33,6 +33,7 @@ end
 --   fault = a fault, or function(cluster) that returns one (or nil: not this time)
 --   min = 2, max = 8: seconds of rest before each; or mean = seconds, exponentially distributed
 --   duration = { 2, 6 }: seconds it lasts; a number or { low, high }
+--   when: a moment of the protocol; after each rest, the fault waits for it
 --   times: how often; without it, to the end
 local function every(options)
   local given = options
@@ -40,7 +41,7 @@ local function every(options)
     core.fail("every repeats a single fault: every { fault = ... }; for several faults, use swarm { faults = { ... } }")
   end
   options = lib.options_of("every", given, {
-    fault = lib.none, min = 2, max = 8, mean = lib.none, duration = { 2, 6 }, times = math.huge },
+    fault = lib.none, min = 2, max = 8, mean = lib.none, duration = { 2, 6 }, times = math.huge, when = lib.none },
     'every { fault = process.kill("leader"), min = 3, max = 3 }')
   lib.check_range("every: duration", options.duration)
   for _, key in ipairs { "min", "max", "mean", "times" } do
@@ -48,6 +49,7 @@ local function every(options)
       core.fail("every: " .. key .. ": expected a number, not a " .. type(options[key]))
     end
   end
+  if options.when then core.need(nil, true) end
   if not options.fault then core.fail("every: the fault is missing; write every { fault = partition.halves() }") end
   if type(options.fault) ~= "function" then lib.check_fault(options.fault) end
   if given.min and not given.max then options.max = math.max(options.max, options.min) end
@@ -58,6 +60,7 @@ local function every(options)
     local count = 0
     while count < options.times do
       sleep(options.mean and exponential(options.mean) or uniform(options.min, options.max))
+      if options.when then cluster:await(options.when) end
       local fault = next_fault(options.fault, cluster)
       if fault then cluster:during(fault, lib.draw("every: duration", options.duration)) end
       count = count + 1

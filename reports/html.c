@@ -31,6 +31,7 @@ static void view_init(struct view *v, const struct report_input *in) {
         if (c->verdict != VERDICT_VALID && (!v->culprit || c->verdict > v->culprit->verdict)) v->culprit = c;
     }
     if (v->culprit) marks_collect(v);
+    explanation_load(v);
     late_collect(v);
 }
 
@@ -60,7 +61,9 @@ static void section_time(struct buffer *out, const struct view *v, const struct 
     buffer_printf(out,
                   "<section id=time><h2>Over time<small>faults are shaded%s%s; point anywhere to read the time"
                   "</small></h2>\n",
-                  v->has_window ? "; red marks the offending operations" : "",
+                  v->explanation  ? "; red marks <a href=\"#story\">where it went wrong</a>"
+                  : v->has_window ? "; red marks the offending operations"
+                                  : "",
                   v->bands_count ? "; grey bands mark times when harrow itself was late" : "");
     fault_timeline(out, v);
     leader_timeline(out, v);
@@ -82,6 +85,7 @@ static void page_print(struct buffer *out, const struct view *v, const struct pl
     section_banner(out, v);
     buffer_printf(out, "<main>\n");
     section_failures(out, v);
+    section_explanation(out, v);
     section_checks(out, v);
     section_facts(out, v);
     section_time(out, v, p);
@@ -104,6 +108,7 @@ static int page_write(const struct report_input *in, const char *path, struct er
     page_print(&page, &v, &plots);
     plots_free(&plots);
     late_free(&v);
+    json_decref(v.explanation);
     int failed = file_replace(path, &page, e);
     buffer_free(&page);
     return failed;

@@ -102,7 +102,8 @@ struct view { /* what every section needs, computed once */
     /* What the charts mark red: the window, or each operation where the window is most of the run. */
     struct span marks[LANE_OPS_MAX];
     uint32_t marks_count;
-    bool real_time; /* the run was in a world that can be late: */
+    json_t *explanation; /* may be NULL */
+    bool real_time;      /* the run was in a world that can be late: */
     struct late *late;
     uint32_t late_count; /* windows, in order of time */
     struct span bands[LATE_BANDS_MAX];
@@ -183,6 +184,10 @@ void leader_timeline(struct buffer *out, const struct view *v);
 /* p may be NULL: its first order says which operations are left over. */
 void lane_chart(struct buffer *out, const struct view *v, const uint32_t *ops, uint32_t count, const struct picture *p);
 void failure_print(struct buffer *out, const struct view *v, const struct check_result *c);
+
+/* explanation.c */
+void explanation_load(struct view *v); /* and marks its moment in the charts */
+void section_explanation(struct buffer *out, const struct view *v);
 
 /* picture.c */
 void picture_section(struct buffer *out, const struct view *v, const struct picture *p);

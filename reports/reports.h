@@ -2,6 +2,8 @@
  * network), its plots by gnuplot, and JUnit XML for a suite. A missing plot tool costs the plot, never the verdict. */
 #pragma once
 
+#include <jansson.h>
+
 #include "checkers/checkers.h"
 #include "history/store.h"
 
@@ -21,6 +23,10 @@ struct report_input {
  * .svg: `gnuplot latency.gp` in FOLDER draws one again. Returns 0 also when plots are missing: `warning` then says what
  * and why (empty otherwise). -1: the report itself could not be written; one that was there before is still whole. */
 int report_html(const struct report_input *in, char *path, size_t path_size, struct error *warning, struct error *e);
+
+/* When and how a run went wrong (docs/hunt.md). If this file is in the folder, the report shows it. */
+#define EXPLANATION_FILE "explanation.json"
+void report_explanation_text(const json_t *explanation, struct buffer *out); /* for a terminal */
 
 /* One checked history as a page of its own, with the picture of its counterexample if it is invalid. `name` is that of
  * the history. 0, or -1 with e; a file that was there before is then still whole. */

@@ -43,6 +43,7 @@ local refused = {
 }
 
 local function unanswered(reason, sent)
+  sometimes("a request waited while the leader changed", reason == "etcdserver: leader changed")
   if busy[reason] then return retry(reason) end
   return sent and not refused[reason] and info(reason) or fail(reason)
 end
@@ -350,6 +351,7 @@ local function watch(connection, beginning, first)
     local result = line and (json.decode(line) or {}).result
     if not result or result.compact_revision then
       if word ~= "timeout" then end_watch(connection) end
+      sometimes("a watch was overtaken by a compaction", result)
       if result then return { "compacted", math.tointeger(result.compact_revision) } end
       if word ~= "timeout" and #changes == 0 then return nil, word or line or "lost" end
       break

@@ -206,6 +206,27 @@ static void an_open_file_outlives_its_name(void **state) {
 
 /* --- power loss --------------------------------------------------------------------------------------------------- */
 
+static void an_image_replaces_the_disk(void **state) {
+    struct place p;
+    setup(&p);
+    ok(&p, "mkdir d; printf old >d/f; printf x >removed");
+    power_loss(&p, (struct disk_crash){.keep_ppm = 1000000, .backup = true});
+    ok(&p, "printf newer >d/f; rm removed; printf y >added");
+    power_loss(&p, (struct disk_crash){.keep_ppm = 1000000, .restore = true});
+    ok(&p, "test \"$(cat d/f removed)\" = oldx && test ! -e added");
+    teardown(&p);
+}
+
+static void damage_changes_one_byte_for_good(void **state) {
+    struct place p;
+    setup(&p);
+    ok(&p, "seq 1000 >f");
+    power_loss(&p, (struct disk_crash){.keep_ppm = 1000000, .flip = true});
+    power_loss(&p, all_lost);
+    ok(&p, "test $(seq 1000 | cmp -l - f | wc -l) = 1");
+    teardown(&p);
+}
+
 static void a_power_loss_takes_what_was_not_synced(void **state) {
     struct place p;
     setup(&p);
@@ -538,6 +559,8 @@ int main(void) {
         cmocka_unit_test(random_operations_give_the_same_as_on_a_plain_folder),
         cmocka_unit_test(an_open_file_outlives_its_name),
         cmocka_unit_test(a_power_loss_takes_what_was_not_synced),
+        cmocka_unit_test(an_image_replaces_the_disk),
+        cmocka_unit_test(damage_changes_one_byte_for_good),
         cmocka_unit_test(what_was_synced_is_kept),
         cmocka_unit_test(what_was_cut_off_or_written_over_comes_back),
         cmocka_unit_test(names_come_back_and_go),

@@ -158,7 +158,7 @@ static void texts_that_are_no_scenario(void **state) {
          "test.lua:2: the scenario: checks is a list, but also has a field 'linearizable'; write checks = { "
          "linearizable() }"},
         {"return { workload = register {},\n nemesis = process }",
-         "test.lua:2: the scenario: nemesis is a list, but also has a field 'kill'; write nemesis = every { ..."},
+         "test.lua:2: the scenario: nemesis is a list, but also has a field 'destroy'; write nemesis = every { ..."},
         {"return { workload = register {},\n nemesis = { fault = partition.halves(), min = 1 } }",
          "test.lua:2: the scenario: nemesis is a list, but also has a field 'fault'; write nemesis = every { ..."},
     };
@@ -187,7 +187,8 @@ static void a_nemesis_that_starts_nothing(void **state) {
         "the nemesis returned a fault instead of starting it; write nemesis = every { fault = FAULT }");
     expect_nemesis_error("function(c) return every { fault = partition.halves() } end", "instead of starting it");
     expect_nemesis_error("function(c) c:kil('leader') end", "did you mean 'kill'?");
-    expect_nemesis_error("function(c) c:kill_leader() end", "the methods of a cluster are: await_leader, during, ");
+    expect_nemesis_error("function(c) c:kill_leader() end",
+                         "the methods of a cluster are: await, await_leader, during, ");
     expect_nemesis_error("function(c) sleep('1s') end", "expected a number of seconds, not the string \"1s\"");
     expect_nemesis_error("function(c) sleep() end", "expected a number of seconds, not nothing");
 }

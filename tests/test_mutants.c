@@ -169,7 +169,8 @@ static void mutants_are_seen_without_invariants(void **state) {
 static void every_bundled_mutant_is_hunted(void **state) {
     const struct mutant *m;
     for (size_t k = 0; (m = mutant_at(k)); k++) {
-        bool hunted = mutant_is_of(m, "store"); /* by scenarios with workloads of their own: tests/workloads.sh */
+        /* By tests/workloads.sh and tests/hunt.sh. */
+        bool hunted = mutant_is_of(m, "store") || strcmp(m->scenario, "anything") == 0;
         for (size_t i = 0; i < sizeof hunts / sizeof *hunts; i++) hunted |= strcmp(hunts[i].mutant, m->id) == 0;
         if (!hunted) fail_msg("no settings for %s", m->id);
     }

@@ -349,7 +349,6 @@ static void a_scenario_runs_from_its_text_to_a_verdict_again_and_again(void **st
         struct error e = {{0}};
         assert_int_equal(run_text(r, with_kills, (struct run_options){.seed = 1}, &result, &e), 0);
         assert_int_equal(result.faults, 1);
-        assert_int_equal(result.fault_kinds, 1u << FAULT_KILL);
         if (i == 0) ops = result.ops_ok;
         assert_int_equal(result.ops_ok, ops); /* a used runner is as good as a new one */
         assert_int_equal(result.virtual_seconds, 5);

@@ -38,6 +38,7 @@ static int run_for(struct cli *c, struct runner *r, const char *scenario, uint64
     if (cli_source_load(&source, scenario, e)) return -1;
     struct run_options o = cli_source_options(&source, c);
     uint64_t start_ns = monotonic_ns(), now_ns = start_ns;
+    o.unhashed = true; /* as in a hunt */
     double cpu_start = cpu_now_seconds();
     int failed = 0;
     for (o.seed = 1; !cli_interrupted && (o.seed <= 2 || now_ns - start_ns < wall_ns); o.seed++) {
@@ -114,8 +115,9 @@ int command_bench(struct cli *c) {
     const char *name = c->arguments_count ? c->arguments[0] : "sim";
     if (strcmp(name, "sim") == 0) return bench_sim(c);
     if (strcmp(name, "check") == 0) return bench_check(c);
+    if (strcmp(name, "hunt") == 0) return bench_hunt(c);
     if (strcmp(name, "local") == 0) return bench_local(c);
     if (strcmp(name, "real") == 0) return bench_real(c);
     if (strcmp(name, "switch") == 0) return bench_switch(c);
-    return cli_usage(c, "there is no benchmark \"%s\"; choose sim, check, local, real or switch", name);
+    return cli_usage(c, "there is no benchmark \"%s\"; choose sim, check, hunt, local, real or switch", name);
 }

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "harness/run/run.h"
+#include "harness/hunt/hunt.h"
 #include "history/import.h"
 
 #define HARROW_VERSION "0.1.0"
@@ -124,6 +124,7 @@ void cli_remember_target(const char *target, const char *path);
 /* place.c: finds a foreign target's file (o->adapter) and, for the local world, moves the process into namespaces: call
  * it before anything is open that must not be shared with the process that stays outside. */
 int cli_place(struct run_options *o, struct error *e);
+int cli_find_target(struct run_options *o, struct error *e); /* only the first part of that */
 bool cli_is_bundled(const char *target);
 /* After a scenario was refused: names the target's own settings, if a --set was meant for one of them. */
 void cli_hint_settings(const struct run_options *o, struct error *e);
@@ -132,11 +133,10 @@ void cli_hint_settings(const struct run_options *o, struct error *e);
 struct pool_report { /* what a worker says about one index: one atomic write into a pipe */
     uint64_t index;
     enum verdict verdict;
-    bool interrupted, refused, crashed; /* refused: bad scenario; crashed: the worker died */
-    uint32_t fault_kinds;
-    uint64_t ops_ok, events, trace_hash, end_ns; /* end_ns: virtual */
+    bool interrupted, refused, crashed;               /* refused: bad scenario; crashed: the worker died */
+    uint64_t ops, ops_ok, events, trace_hash, end_ns; /* end_ns: virtual */
     double wall_seconds;
-    char check[64], why[900];
+    char check[64], cause[128], why[900];
     char run[128]; /* its id, if it is stored */
 };
 struct pool {
@@ -160,20 +160,41 @@ const struct history *pool_run_scenario(const struct cli *c, const struct run_op
                                         struct run_result *result);
 bool pool_failed(const struct pool_report *r); /* invalid, refused or crashed */
 
-/* shrink.c: makes a failing run smaller while the same check still fails. */
+/* shrink.c: a small scenario that fails for the same cause as the run. */
 struct shrunk {
-    struct run_options options; /* what still fails; sets in the array below */
-    struct script_set sets[2 * SETS_MAX];
-    char *values[2 * SETS_MAX]; /* owned texts of changed sets */
-    size_t values_count;
-    uint32_t runs;
-    bool smaller;
+    struct buffer text;                /* the caller frees it */
+    uint64_t seed, nodes, faults, ops; /* ops: the final reads, too */
+    double wall_seconds;
 };
-void shrink(const struct run_options *o, const struct pool_report *failure, struct shrunk *out);
-void shrunk_free(struct shrunk *s);
+int shrink(const struct run_options *o, const struct pool_report *failure, uint32_t jobs, struct shrunk *out,
+           struct error *e);
+
+/* explain.c: run_options.explain, with little effort. */
+void cli_explain_for_report(const struct run_options *o, const struct run_result *r, const struct history *h,
+                            const char *folder);
+/* draw.c: the scenario with what the seed draws, as a file; false: it draws nothing. */
+bool cli_drawn_scenario(const struct run_options *o, struct buffer *out, struct error *e);
+/* mutants.c: hunts with the options from their seed on, until a run fails or the time is over. */
+struct found {
+    bool caught;
+    struct pool_report first; /* the lowest seed that failed */
+    uint64_t seeds_run;
+    double wall_seconds;
+    char by[64];
+};
+int cli_find_failure(const struct cli *c, const struct run_options *o, uint64_t for_ns, struct found *out,
+                     struct error *e);
+struct mutant;
+/* Whether the arguments from `first` on name the mutant, or its protocol; true if there are none. */
+bool cli_names_mutant(const struct cli *c, size_t first, const struct mutant *m);
+int cli_check_mutants(const struct cli *c, size_t first, struct error *e);
 
 /* replay.c: runs `o` with every event as a line of the file, if it can be written; returns what runner_run does. */
 int cli_trace(const struct run_options *o, const char *path, uint64_t *lines, struct run_result *out, struct error *e);
+
+/* Calls `repeat` with the stored run that the first argument names, if it is simulated; returns an exit status. */
+int cli_repeat_run(struct cli *c,
+                   int (*repeat)(struct cli *, const struct run_info *, struct run_options *, const char *folder));
 
 /* print.c: what run, replay and hunt show of one run. */
 void print_header(FILE *out, const struct run_options *o);
@@ -197,6 +218,7 @@ void progress_line_clear(struct progress_line *p);
 #include "harness/cli/commands.def"
 int command_replay_node(struct cli *c); /* replay_node.c: the recording of one node (targets/node/record.h) */
 int bench_check(struct cli *c);
+int bench_hunt(struct cli *c);
 int bench_local(struct cli *c);
 int bench_real(struct cli *c);
 int bench_switch(struct cli *c);

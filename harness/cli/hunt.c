@@ -10,6 +10,8 @@
 
 #define FAILURES_MAX 1000u /* listed with --keep-going; the rest is counted */
 
+#define SHOWN_BYTES_MAX 4096u /* of a shrunk scenario on the terminal */
+
 struct hunt {
     struct cli *c;
     struct source source;
@@ -18,6 +20,8 @@ struct hunt {
     struct progress_line line;
     struct pool_report *failures;
     size_t failures_count;
+    json_t *causes; /* by cause: count, and the lowest seed with its why */
+    struct coverage *coverage;
     uint64_t failed, run, unknown, first_unknown, events, ops_ok;
     char unknown_why[256];
     double wall_seconds;
@@ -25,17 +29,30 @@ struct hunt {
     bool repeatable;     /* as far as is known */
 };
 
-/* --- running the seeds --- */
-
 static void work(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     struct hunt *h = ctx;
     struct run_options o = h->options;
     o.report = cli_is_local(h->c) && !h->c->given[OPTION_NO_REPORT];
-    pool_run_scenario(h->c, &o, h->seeds.first + index, interrupted, out, NULL);
+    const struct history *history = pool_run_scenario(h->c, &o, h->seeds.first + index, interrupted, out, NULL);
+    if (history) coverage_add(h->coverage, history);
+}
+
+static json_int_t integer_at(const json_t *object, const char *key) {
+    return json_integer_value(json_object_get(object, key));
+}
+
+static void note_cause(struct hunt *h, const struct pool_report *r) {
+    const char *cause = *r->cause ? r->cause : r->check;
+    const json_t *known = json_object_get(h->causes, cause);
+    json_int_t seed = (json_int_t)(h->seeds.first + r->index), count = integer_at(known, "count") + 1;
+    if (!known || seed < integer_at(known, "seed"))
+        json_object_set_new(h->causes, cause, json_pack("{s:I, s:o}", "seed", seed, "why", json_text(r->why)));
+    json_object_set_new(json_object_get(h->causes, cause), "count", json_integer(count));
 }
 
 static void note_failure(struct hunt *h, const struct pool_report *r) {
     h->failed++;
+    note_cause(h, r);
     if (h->failures_count == FAILURES_MAX) return;
     size_t at = h->failures_count++;
     h->failures = xrealloc(h->failures, h->failures_count * sizeof *h->failures);
@@ -83,6 +100,8 @@ static int run_seeds(struct hunt *h, struct error *e) {
         .on_tick = on_tick,
         .ctx = h,
     };
+    h->causes = json_object();
+    h->coverage = coverage_new(&h->options);
     progress_line_start(&h->line, h->c);
     cli_catch_interrupts();
     int failed = pool_run(&p, e);
@@ -90,8 +109,6 @@ static int run_seeds(struct hunt *h, struct error *e) {
     progress_line_clear(&h->line);
     return failed;
 }
-
-/* --- the first failure --- */
 
 static const struct pool_report *first_failure(const struct hunt *h) {
     return h->failures_count ? &h->failures[0] : NULL;
@@ -168,67 +185,55 @@ static void run_failure_again(struct hunt *h, struct run_result *result) {
         show_failure(h, result);
     } else {
         FILE *say = cli_say(h->c);
-        h->repeatable = result->trace_hash == first_failure(h)->trace_hash;
+        const struct pool_report *f = first_failure(h);
+        h->repeatable = o.adapter ? result->trace_hash == f->trace_hash
+                                  : result->events == f->events && result->verdict == f->verdict;
         if (!h->repeatable)
-            fprintf(say, "\nwarning: two runs with seed %lu differ (trace hashes %016lx and %016lx); %s\n", o.seed,
-                    first_failure(h)->trace_hash, result->trace_hash,
+            fprintf(say, "\nwarning: two runs with seed %lu differ; %s\n", o.seed,
                     o.adapter ? "this failure is not reproducible, and harrow looks for no smaller run"
                               : "this is a bug in harrow, please report it");
+        struct buffer drawn = {0};
         fprintf(say, "\nseed %lu\n", o.seed);
+        if (!h->c->quiet && cli_drawn_scenario(&o, &drawn, NULL)) fprintf(say, "%s\n", (char *)drawn.data);
+        buffer_free(&drawn);
         print_result(say, result, &o, h->c->quiet);
         if (*result->run_id) trace_failure(h, &o, result->run_id);
     }
     store_close(o.store);
 }
 
-/* The original text below a line that pins what fails. */
-static int write_scenario(const struct hunt *h, const struct run_options *o, struct error *e) {
-    const char *path = h->c->given[OPTION_WRITE];
-    for (size_t i = 0; i < o->sets_count; i++)
-        if (strpbrk(o->sets[i].value, " \t\r\n"))
-            return error_set(
-                e, "cannot write %s: a scenario file cannot store --set %s, because the value contains a space", path,
-                o->sets[i].key);
-    struct buffer text = {0};
-    const struct pool_report *f = first_failure(h);
-    buffer_printf(&text, "-- Found by harrow hunt%s%s: %s\n-- harrow: --target %s --seed %lu",
-                  *o->mutant ? " with mutant " : "", o->mutant, f->check, o->target, o->seed);
-    if (o->time_ns) buffer_printf(&text, " --time %lu.%09lu", o->time_ns / NS_PER_S, o->time_ns % NS_PER_S);
-    for (size_t i = 0; i < o->sets_count; i++) buffer_printf(&text, " --set %s=%s", o->sets[i].key, o->sets[i].value);
-    bool min_ops = false; /* shrunk, it may do too little to be judged: the pinned failure is what counts */
-    for (size_t i = 0; i < o->sets_count; i++) min_ops |= strcmp(o->sets[i].key, "min_ops") == 0;
-    if (!min_ops) buffer_printf(&text, " --set min_ops=1");
-    for (int k = 0; k < FAULT_KINDS; k++)
-        if (o->without & (1u << k)) buffer_printf(&text, " --without %s", fault_kinds[k].name);
-    buffer_printf(&text, "\n");
-    buffer_append(&text, o->scenario_text.data, o->scenario_text.size);
-    int failed = file_replace(path, &text, e);
-    buffer_free(&text);
-    if (failed) return -1;
-    fprintf(cli_say(h->c), "written  %s\n", path);
-    return 0;
-}
-
-static char *shrink_failure(struct hunt *h, struct error *e, int *failed) {
+/* Writes it where --write says, or else into the folder of the run. *command runs it; NULL if there is no file. */
+static int shrink_failure(struct hunt *h, const char *run, char **command, struct error *e) {
     struct run_options o = failing_options(h);
     struct shrunk s;
-    shrink(&o, first_failure(h), &s);
-    char *command = NULL;
-    if (s.smaller) {
-        command = run_replay_command(&s.options);
-        fprintf(cli_say(h->c), "shrunk   %s\n", command);
+    FILE *say = cli_say(h->c);
+    const char *write = h->c->given[OPTION_WRITE];
+    fflush(say);
+    if (shrink(&o, first_failure(h), cli_jobs(h->c), &s, e)) return -1;
+    fprintf(say, "\nThe same failure with %lu node%s, %lu fault%s and %lu operation%s, found in %.1f s\n", s.nodes,
+            plural(s.nodes), s.faults, plural(s.faults), s.ops, plural(s.ops), s.wall_seconds);
+    if (!h->c->quiet && s.text.size <= SHOWN_BYTES_MAX) fprintf(say, "%s\n", (char *)s.text.data);
+    char *path = write ? xstrdup(write) : *run ? xformat("%s/%s/shrunk.lua", cli_store_path(h->c), run) : NULL;
+    int failed = path ? file_replace(path, &s.text, e) : 0;
+    if (path && !failed) {
+        *command = run_replay_command(&(struct run_options){.scenario_name = path,
+                                                            .target = o.target,
+                                                            .world = o.world,
+                                                            .mutant = o.mutant,
+                                                            .seed = s.seed,
+                                                            .invariants = o.invariants});
+        fprintf(say, "shrunk   %s\n", *command);
+        if (write) fprintf(say, "written  %s\n", path);
     }
-    if (h->c->given[OPTION_WRITE]) *failed = write_scenario(h, &s.options, e);
-    shrunk_free(&s);
-    return command;
+    free(path);
+    buffer_free(&s.text);
+    return failed;
 }
-
-/* --- the outcome --- */
 
 static enum verdict verdict_of(const struct hunt *h) {
     if (h->failed) return first_failure(h)->verdict == VERDICT_INVALID ? VERDICT_INVALID : VERDICT_UNKNOWN;
     /* Of scenarios that are drawn, some test nothing, such as a fault without effect. */
-    uint64_t bearable = h->c->arguments_count ? 0 : h->run - 1;
+    uint64_t bearable = h->c->arguments_count ? 0 : h->run / 2;
     return h->run == 0 || h->unknown > bearable || cli_interrupted ? VERDICT_UNKNOWN : VERDICT_VALID;
 }
 
@@ -239,6 +244,29 @@ static int status_of(const struct hunt *h) {
     return cli_verdict_status(verdict_of(h));
 }
 
+static void print_causes(const struct hunt *h, FILE *say) {
+    const char *cause;
+    const json_t *first;
+    fprintf(say, "%lu seed%s failed:\n", h->failed, plural(h->failed));
+    json_object_foreach(h->causes, cause, first) {
+        fprintf(say, "  seed %lld", integer_at(first, "seed"));
+        if (integer_at(first, "count") > 1) fprintf(say, " and %lld more like it", integer_at(first, "count") - 1);
+        fprintf(say, ": %s\n", json_string_value(json_object_get(first, "why")));
+    }
+}
+
+static void print_coverage(const struct hunt *h, FILE *say) {
+    json_t *all = coverage_json(h->coverage), *runs;
+    const char *moment;
+    size_t never = 0;
+    json_object_foreach(all, moment, runs) {
+        if (json_integer_value(runs) == 0)
+            fprintf(say, "%s  %s\n", never++ ? "" : "never happened, so not tested:\n", moment);
+    }
+    if (!never && json_object_size(all)) fprintf(say, "every marked moment happened (%zu)\n", json_object_size(all));
+    json_decref(all);
+}
+
 static void print_summary(const struct hunt *h) {
     FILE *say = cli_say(h->c);
     double minutes = h->wall_seconds / 60;
@@ -246,11 +274,8 @@ static void print_summary(const struct hunt *h) {
             plural(h->run), h->seeds.first, h->wall_seconds, minutes > 0 ? (double)h->run / minutes : 0,
             h->wall_seconds > 0 ? (double)h->events / h->wall_seconds : 0, h->ops_ok);
     if (cli_interrupted) fprintf(say, "interrupted\n");
-    if (h->failed) {
-        fprintf(say, "%lu seed%s:\n", h->failed, h->failed == 1 ? " failed" : "s failed");
-        for (size_t i = 0; i < h->failures_count && i < 20; i++)
-            fprintf(say, "  seed %lu: %s\n", h->seeds.first + h->failures[i].index, h->failures[i].why);
-    }
+    if (h->failed) print_causes(h, say);
+    if (!h->c->quiet && (!h->failed || h->c->given[OPTION_KEEP_GOING])) print_coverage(h, say);
     if (h->unknown)
         fprintf(say, "%lu seed%s undecided (verdict unknown); the first one is %lu: %s\n", h->unknown,
                 h->unknown == 1 ? " is" : "s are", h->seeds.first + h->first_unknown, h->unknown_why);
@@ -283,6 +308,8 @@ static void print_json(const struct hunt *h, const struct run_result *stored, co
     json_object_set_new(root, "seeds_unknown", json_integer((json_int_t)h->unknown));
     json_object_set_new(root, "seeds_failed", json_integer((json_int_t)h->failed));
     json_object_set_new(root, "failures", failures_json(h));
+    json_object_set(root, "causes", h->causes);
+    json_object_set_new(root, "moments", coverage_json(h->coverage));
     json_object_set_new(root, "first_failure_seed",
                         f ? json_integer((json_int_t)(h->seeds.first + f->index)) : json_null());
     json_object_set_new(root, "wall_seconds", json_real(h->wall_seconds));
@@ -325,7 +352,8 @@ static int finish(struct hunt *h) {
         show_failure(h, &stored);
     } else if (f) {
         run_failure_again(h, &stored);
-        if (!cli_interrupted && h->repeatable) shrunk = shrink_failure(h, &e, &failed);
+        if (!cli_interrupted && h->repeatable && !h->c->given[OPTION_NO_SHRINK])
+            failed = shrink_failure(h, stored.run_id, &shrunk, &e);
         if (failed) status = cli_unwritten(status, h->c, &e);
     }
     if (!f && h->options.adapter && !cli_is_local(h->c) && h->first_hash) repeat_first_seed(h);
@@ -344,6 +372,10 @@ int command_hunt(struct cli *c) {
     if (c->given[OPTION_SEEDS]) h.seeds = c->seeds;
     if (write && cli_is_local(c))
         return cli_usage(c, "--write needs a failure that can be reproduced, which only --world sim guarantees");
+    if (write && c->given[OPTION_NO_SHRINK]) return cli_usage(c, "--write saves the shrunk run; remove --no-shrink");
+    for (size_t i = 0; write && i < c->sets_count; i++)
+        if (strpbrk(c->sets[i].value, " \t\r\n"))
+            return cli_usage(c, "--write cannot save --set %s, because the value contains a space", c->sets[i].key);
     if ((write && cli_check_writable(write, &e)) ||
         cli_source_load(&h.source, c->arguments_count ? c->arguments[0] : "anything", &e))
         return cli_fail(EXIT_USAGE, c, &e);
@@ -364,6 +396,8 @@ int command_hunt(struct cli *c) {
         status = finish(&h);
     }
     free(h.failures);
+    json_decref(h.causes);
+    coverage_free(h.coverage);
     cli_source_free(&h.source);
     return status;
 }

@@ -124,3 +124,17 @@ int command_models(struct cli *c) {
     cli_print_json(c, array);
     return EXIT_VALID;
 }
+
+int command_moments(struct cli *c) {
+    const char *name = c->arguments_count ? c->arguments[0] : protocol_at(0)->name, *texts[MOMENTS_MAX];
+    if (!protocol_find(name))
+        return cli_usage(c, "\"%s\" is not a bundled protocol; `harrow targets` lists them", name);
+    json_t *array = json_array();
+    protocol_moments(protocol_find(name), texts);
+    for (size_t i = 0; i < MOMENTS_MAX; i++) {
+        if (texts[i]) json_array_append_new(array, json_string(texts[i]));
+        if (texts[i] && !c->json) puts(texts[i]);
+    }
+    cli_print_json(c, array);
+    return EXIT_VALID;
+}

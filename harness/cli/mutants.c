@@ -11,13 +11,6 @@
 
 #define HUNT_DEFAULT_NS (60 * NS_PER_S)
 
-struct found { /* what a hunt of one mutant came to */
-    bool caught;
-    struct pool_report first; /* the lowest seed that caught it */
-    uint64_t seeds_run;
-    double wall_seconds;
-    char by[64];
-};
 struct mutant_hunt {
     const struct cli *c;
     struct run_options options;
@@ -30,7 +23,7 @@ static uint64_t seed_of(const struct found *f) {
 
 static void work(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     struct mutant_hunt *h = ctx;
-    pool_run_scenario(h->c, &h->options, 1 + index, interrupted, out, NULL);
+    pool_run_scenario(h->c, &h->options, h->options.seed + index, interrupted, out, NULL);
 }
 
 static void on_report(void *ctx, const struct pool_report *r) {
@@ -54,33 +47,38 @@ static void caught_by(const struct pool_report *r, char *out, size_t size) {
     snprintf(out, size, "%.*s", (int)length, name);
 }
 
-static int hunt_one(struct cli *c, const struct mutant *m, bool alone, struct found *out, struct error *e) {
-    struct source source;
-    struct mutant_hunt h = {.c = c, .out = out};
-    struct cli one = *c;
+int cli_find_failure(const struct cli *c, const struct run_options *o, uint64_t for_ns, struct found *out,
+                     struct error *e) {
+    struct mutant_hunt h = {c, *o, out};
     *out = (struct found){0};
-    one.given[OPTION_MUTANT] = m->id;
-    one.given[OPTION_NO_INVARIANTS] = alone ? "" : NULL;
-    if (cli_source_load(&source, m->scenario, e)) return -1;
-    h.options = cli_source_options(&source, &one);
     uint64_t start_ns = monotonic_ns();
     struct pool p = {.jobs = cli_jobs(c),
                      .count = SEED_MAX - 1,
-                     .deadline_wall_ns = start_ns + cli_number(c, OPTION_FOR, HUNT_DEFAULT_NS),
+                     .deadline_wall_ns = start_ns + for_ns,
                      .stop_at_failure = true,
                      .work = work,
                      .on_report = on_report,
                      .ctx = &h};
     int failed = pool_run(&p, e);
     out->wall_seconds = (double)(monotonic_ns() - start_ns) / 1e9;
-    cli_source_free(&source);
     if (failed || !out->caught) return failed;
     caught_by(&out->first, out->by, sizeof out->by);
     if (!out->first.crashed && !out->first.refused) return 0;
-    return error_set(e, "%s, seed %lu: %s", m->id, seed_of(out), out->first.why);
+    return error_set(e, "%s, seed %lu: %s", o->mutant, o->seed + out->first.index, out->first.why);
 }
 
-/* --- what is shown --- */
+static int hunt_one(struct cli *c, const struct mutant *m, bool alone, struct found *out, struct error *e) {
+    struct source source;
+    struct cli one = *c;
+    one.given[OPTION_MUTANT] = m->id;
+    if (cli_source_load(&source, m->scenario, e)) return -1;
+    struct run_options o = cli_source_options(&source, &one);
+    o.seed = 1;
+    o.invariants = !alone;
+    int failed = cli_find_failure(c, &o, cli_number(c, OPTION_FOR, HUNT_DEFAULT_NS), out, e);
+    cli_source_free(&source);
+    return failed;
+}
 
 static json_t *found_json(const struct found *f) {
     return json_pack("{s:o, s:I, s:f, s:o, s:o}", "seed",
@@ -137,22 +135,19 @@ static void print_hunted(const struct cli *c, const struct mutant *m, const stru
     fflush(say);
 }
 
-/* --- the command --- */
-
 /* An argument is a mutant's id, a protocol, or "store". */
 static bool means(const char *argument, const struct mutant *m) {
     return mutant_is_of(m, argument) || strcmp(argument, m->id) == 0;
 }
 
-/* Without arguments all are meant. */
-static bool wanted(const struct cli *c, const struct mutant *m) {
-    for (size_t i = 0; i < c->arguments_count; i++)
+bool cli_names_mutant(const struct cli *c, size_t first, const struct mutant *m) {
+    for (size_t i = first; i < c->arguments_count; i++)
         if (means(c->arguments[i], m)) return true;
-    return c->arguments_count == 0;
+    return c->arguments_count == first;
 }
 
-static int check_arguments(const struct cli *c, struct error *e) {
-    for (size_t i = 0; i < c->arguments_count; i++) {
+int cli_check_mutants(const struct cli *c, size_t first, struct error *e) {
+    for (size_t i = first; i < c->arguments_count; i++) {
         size_t k = 0;
         while (mutant_at(k) && !means(c->arguments[i], mutant_at(k))) k++;
         if (!mutant_at(k))
@@ -160,6 +155,11 @@ static int check_arguments(const struct cli *c, struct error *e) {
                              "\"%s\" is neither a mutant nor a protocol that has mutants; `harrow mutants` lists them",
                              c->arguments[i]);
     }
+    return 0;
+}
+
+static int check_arguments(const struct cli *c, struct error *e) {
+    if (cli_check_mutants(c, 0, e)) return -1;
     if (c->given[OPTION_MARKDOWN] && c->json) return error_set(e, "--markdown and --json cannot be combined");
     if (c->given[OPTION_FOR] && !c->given[OPTION_HUNT])
         return error_set(e, "--for limits the time of --hunt and needs that option");
@@ -171,7 +171,7 @@ static void list(struct cli *c) {
     print_heading(c, "", "", 0);
     const struct mutant *m;
     for (size_t i = 0; (m = mutant_at(i)); i++) {
-        if (!wanted(c, m)) continue;
+        if (!cli_names_mutant(c, 0, m)) continue;
         json_array_append_new(array, mutant_json(m));
         print_listed(c, m);
     }
@@ -196,7 +196,7 @@ static int hunt_all(struct cli *c) {
     const struct mutant *m;
     for (size_t i = 0; (m = mutant_at(i)) && !cli_interrupted; i++) {
         struct found with, without;
-        if (!wanted(c, m)) continue;
+        if (!cli_names_mutant(c, 0, m)) continue;
         progress_line_text(&line, "%s on %s", m->id, m->scenario);
         if (hunt_one(c, m, false, &with, &e) || hunt_one(c, m, true, &without, &e)) {
             progress_line_clear(&line);

@@ -91,8 +91,12 @@ static int check_settings(const struct run_options *o, struct error *e) {
     return settings ? 0 : -1;
 }
 
+int cli_find_target(struct run_options *o, struct error *e) {
+    return find_adapter(o->target, &o->adapter, e) || (o->adapter && check_settings(o, e)) ? -1 : 0;
+}
+
 int cli_place(struct run_options *o, struct error *e) {
-    if (find_adapter(o->target, &o->adapter, e) || (o->adapter && check_settings(o, e))) return -1;
+    if (cli_find_target(o, e)) return -1;
     if (strcmp(o->world, "local") == 0) return namespaces_enter(e);
     if (o->pcap || o->record) return error_set(e, "--pcap and --record need real processes: add --world local");
     return o->adapter ? namespaces_enter(e) : 0;

@@ -245,6 +245,7 @@ const struct history *pool_run_scenario(const struct cli *c, const struct run_op
     struct run_result own;
     struct run_options o = *options;
     o.seed = seed;
+    o.unhashed = !result && !o.adapter;
     o.interrupted = interrupted;
     if (!runner) runner = runner_new();
     if (!store && strcmp(o.world, "local") == 0)
@@ -267,8 +268,9 @@ const struct history *pool_run_scenario(const struct cli *c, const struct run_op
     const struct check_result *decides = run_deciding_check(r);
     out->verdict = r->verdict;
     out->interrupted = o.interrupted && *o.interrupted && r->verdict == VERDICT_UNKNOWN;
-    out->fault_kinds = r->fault_kinds;
     out->ops_ok = r->ops_ok;
+    out->ops = r->ops_ok + r->ops_fail + r->ops_info;
+    run_cause(r, out->cause, sizeof out->cause);
     out->events = r->events;
     out->trace_hash = r->trace_hash;
     out->end_ns = (uint64_t)(r->virtual_seconds * 1e9);

@@ -130,10 +130,9 @@ static int refuse_local(const struct cli *c, const struct run_info *info, struct
     return status;
 }
 
-int command_replay(struct cli *c) {
+int cli_repeat_run(struct cli *c,
+                   int (*repeat)(struct cli *, const struct run_info *, struct run_options *, const char *folder)) {
     struct error e = {{0}};
-    if (c->given[OPTION_NODE]) return command_replay_node(c);
-    if (c->arguments_count == 0) return cli_usage(c, "name a run or use --node FILE; see `harrow help replay`");
     struct store *s = cli_open_store(c, true, &e);
     if (!s) return cli_fail(EXIT_USAGE, c, &e);
     struct run_info info = {0};
@@ -152,10 +151,16 @@ int command_replay(struct cli *c) {
         if (simulated && cli_place(&o, &e))
             status = cli_fail(status, c, &e);
         else
-            status = simulated ? run_again(c, &info, &o, folder) : refuse_local(c, &info, &o, folder);
+            status = simulated ? repeat(c, &info, &o, folder) : refuse_local(c, &info, &o, folder);
     }
     stored_options_free(stored);
     run_info_free(&info);
     store_close(s);
     return status;
+}
+
+int command_replay(struct cli *c) {
+    if (c->given[OPTION_NODE]) return command_replay_node(c);
+    if (c->arguments_count == 0) return cli_usage(c, "name a run or use --node FILE; see `harrow help replay`");
+    return cli_repeat_run(c, run_again);
 }

@@ -7,7 +7,6 @@
 
 #include "targets/node/catalogue.h"
 
-#define PRAGMA "-- harrow:"
 #define WORDS_MAX 64
 
 static const struct command pragma = {
@@ -106,13 +105,15 @@ struct run_options cli_source_options(struct source *s, const struct cli *c) {
         .pcap = c->given[OPTION_PCAP] || c->given[OPTION_PCAP_SNAP],
         .pcap_snap_bytes = (uint32_t)c->number[OPTION_PCAP_SNAP],
         .record = c->given[OPTION_RECORD],
+        .explain = cli_explain_for_report,
         .interrupted = &cli_interrupted,
     };
 }
 
 int cli_source_check(const struct run_options *o, struct script **loaded, struct error *e) {
-    struct script_options so = {.seed = o->seed, .sets = o->sets, .sets_count = o->sets_count};
-    struct script *s = script_load(o->scenario_name, o->scenario_text, &so, e);
+    struct run_options with_target = *o; /* a scenario may adapt to it */
+    cli_find_target(&with_target, &(struct error){""});
+    struct script *s = run_load_script(&with_target, e);
     if (!s) cli_hint_settings(o, e);
     if (loaded)
         *loaded = s;

@@ -1,143 +1,173 @@
-/* Makes a failing run smaller: shorter, with fewer kinds of faults, with fewer clients and a lower rate. A step stays
- * when the same check is still invalid. Every try is a run in a process of its own, so that a crash is only a "no". */
+/* Makes a failing run smaller. It tries the edits of harness/hunt/ on the plan of the run, and keeps each after which
+ * the run still fails for the same cause. An edit also changes the timing, so later rounds give it more seeds.
+ *
+ * The lowest try that fails wins, and effort is counted in events. So the result depends neither on the number of
+ * workers nor on the machine, unless the time runs out. */
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
 
 #include "base/clock.h"
 
-#define TRIES_MAX 40u
-#define WALL_MAX_NS (20 * NS_PER_S)
-#define TIME_STEP_NS (NS_PER_S / 10)
-#define SEEDS_PER_CHANGE 4u /* a changed workload is another schedule: some other seeds are worth a try */
-
-/* Parameters that make a run smaller when they are: every scenario knows clients, the others may declare them. */
-static const char *const sizes[] = {"clients", "rate", "keys"};
+#define WALL_MAX_NS (25 * NS_PER_S)
+#define WALL_MAX_EXTERNAL_NS (120 * NS_PER_S)
+#define EFFORT_MAX 30000000u /* events, after which nothing more is removed */
+#define EFFORT_OF_A_RUN 500u /* beside its events */
 
 struct search {
-    const char *check; /* the one that must stay invalid */
-    struct shrunk *best;
-    uint64_t deadline_wall_ns;
-    const struct run_options *candidate;
-    struct pool_report report; /* of the last try */
-    bool reported;
+    const char *cause;
+    uint32_t jobs;
+    uint64_t deadline_wall_ns, effort, effort_max;
+    struct plan best;
+    struct pool_report result; /* of its run */
+    /* The round under way tries these edits, each with the seed of the best plan, then each with the next seed, ... */
+    const struct edit *edit;
+    uint32_t *numbers, count;
+    struct pool_report lowest;
 };
 
+static struct plan candidate(const struct search *s, uint64_t index) {
+    struct plan p = plan_copy(&s->best);
+    s->edit->apply(&p, s->numbers[index % s->count]);
+    if (index >= s->count) p.seed = 1 + hash_mix(s->effort, index) % 9999;
+    return p;
+}
+
 static void work(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    const struct search *s = ctx;
+    struct buffer text = {0};
+    struct plan p = candidate(s, index);
+    struct run_options o = plan_write(&p, &text);
+    pool_run_scenario(NULL, &o, o.seed, interrupted, out, NULL);
+    if (out->verdict != VERDICT_INVALID || strcmp(out->cause, s->cause) != 0)
+        *out = (struct pool_report){.index = index};
+    buffer_free(&text);
+    plan_free(&p);
+}
+
+static void on_report(void *ctx, const struct pool_report *r) {
     struct search *s = ctx;
-    pool_run_scenario(NULL, s->candidate, s->candidate->seed, interrupted, out, NULL);
+    if (r->verdict == VERDICT_INVALID && r->index < s->lowest.index) s->lowest = *r;
 }
 
-static void on_report(void *ctx, const struct pool_report *report) {
-    struct search *s = ctx;
-    s->report = *report;
-    s->reported = true;
+/* Tries the edits of a family, from the one with the number *next on. True: one of them was kept. */
+static bool try_edits(struct search *s, const struct edit *edit, uint32_t *next, uint32_t seeds) {
+    if (s->effort >= s->effort_max || monotonic_ns() >= s->deadline_wall_ns || cli_interrupted) return false;
+    uint32_t all = edit->count(&s->best);
+    s->edit = edit;
+    s->numbers = xrealloc(s->numbers, (all + 1) * sizeof *s->numbers);
+    s->count = 0;
+    for (uint32_t n = *next; n < all; n++) {
+        struct plan p = plan_copy(&s->best);
+        if (edit->apply(&p, n)) s->numbers[s->count++] = n;
+        plan_free(&p);
+    }
+    uint64_t cost = s->result.events + EFFORT_OF_A_RUN, affordable = (s->effort_max - s->effort) / cost + 1;
+    struct pool pool = {.jobs = s->jobs,
+                        .count = s->count * seeds < affordable ? s->count * seeds : affordable,
+                        .deadline_wall_ns = s->deadline_wall_ns,
+                        .stop_at_failure = true,
+                        .work = work,
+                        .on_report = on_report,
+                        .ctx = s};
+    s->lowest.index = pool.count;
+    bool kept = pool.count && pool_run(&pool, NULL) == 0 && s->lowest.index < pool.count;
+    if (kept) {
+        struct plan p = candidate(s, s->lowest.index);
+        plan_free(&s->best);
+        s->best = p;
+        s->best.end_ns = s->lowest.end_ns;
+        s->result = s->lowest;
+        *next = s->numbers[s->lowest.index % s->count];
+    }
+    s->effort += (s->lowest.index + kept) * cost;
+    return kept;
 }
 
-static bool out_of_budget(const struct search *s) {
-    return s->best->runs >= TRIES_MAX || monotonic_ns() >= s->deadline_wall_ns || cli_interrupted;
+static bool try_all(struct search *s, const struct edit *edits, uint32_t seeds) {
+    bool progress = false;
+    for (const struct edit *edit = edits; edit->count; edit++)
+        for (uint32_t next = 0; try_edits(s, edit, &next, seeds);) progress = true;
+    return progress;
 }
 
-static bool still_fails(struct search *s, const struct run_options *candidate) {
-    if (out_of_budget(s)) return false;
-    struct error ignored; /* a try that cannot be made is a try that did not fail */
-    struct pool p = {.jobs = 1, .count = 1, .work = work, .on_report = on_report, .ctx = s};
-    s->candidate = candidate;
-    s->reported = false;
-    s->best->runs++;
-    return pool_run(&p, &ignored) == 0 && s->reported && s->report.verdict == VERDICT_INVALID &&
-           strcmp(s->report.check, s->check) == 0;
+static void remove_all(struct search *s, uint32_t seeds) {
+    while (try_all(s, edits_that_remove, seeds)) {
+    }
 }
 
-static bool accept_if_fails(struct search *s, const struct run_options *candidate) {
-    if (!still_fails(s, candidate)) return false;
-    s->best->options = *candidate;
-    s->best->smaller = true;
+static uint32_t one(const struct plan *p) {
+    return 1;
+}
+
+static bool leave(struct plan *p, uint32_t n) {
     return true;
 }
 
-/* What an invariant found at some moment needs no time after it. Otherwise the time is halved while that fails. */
-static void shrink_time(struct search *s, uint64_t end_ns) {
-    struct run_options o = s->best->options;
-    uint64_t high_ns = o.time_ns ? o.time_ns : end_ns, low_ns = 0;
-    if (strcmp(s->check, "invariants") == 0) {
-        o.time_ns = (end_ns / TIME_STEP_NS + 1) * TIME_STEP_NS;
-        if (o.time_ns < high_ns || !s->best->options.time_ns) accept_if_fails(s, &o);
+static bool reproduces(struct search *s, uint32_t seeds) {
+    return try_edits(s, &(struct edit){one, leave}, &(uint32_t){0}, seeds);
+}
+
+/* Lists cannot express everything, such as a nemesis that steers a generator. Then more of the original stays. */
+static void find_a_start(struct search *s, uint32_t seeds) {
+    if (reproduces(s, seeds)) return;
+    s->best.has_ops = false;
+    s->best.ops_count = 0;
+    if (reproduces(s, seeds)) return;
+    s->best.has_timeline = false;
+    s->best.events_count = 0;
+}
+
+/* "The second vote from n3 is lost" survives a change of the protocol; "a fifth of all messages" needs its seed. */
+static void name_messages(struct search *s) {
+    struct plan before = plan_copy(&s->best);
+    struct pool_report result = s->result;
+    bool named = plan_name_messages(&s->best) && reproduces(s, 16);
+    if (named) remove_all(s, 1);
+    if (named && s->best.events_count <= (before.events_count < 4 ? 4 : before.events_count)) {
+        plan_free(&before);
         return;
     }
-    for (uint32_t i = 0; i < 6 && high_ns - low_ns > NS_PER_S && !out_of_budget(s); i++) {
-        o.time_ns = (low_ns + (high_ns - low_ns) / 2) / TIME_STEP_NS * TIME_STEP_NS;
-        if (accept_if_fails(s, &o))
-            high_ns = o.time_ns;
-        else
-            low_ns = o.time_ns;
+    plan_free(&s->best);
+    s->best = before;
+    s->result = result;
+}
+
+static void search(struct search *s, bool external) {
+    uint64_t wall_ns = external ? WALL_MAX_EXTERNAL_NS : WALL_MAX_NS;
+    s->deadline_wall_ns = monotonic_ns() + wall_ns / 4 * 3;
+    s->effort_max = external ? UINT64_MAX / 2 : EFFORT_MAX;
+    find_a_start(s, external ? 2 : 16);
+    for (uint32_t seeds = 1; seeds <= 64; seeds *= 4) remove_all(s, seeds);
+    s->deadline_wall_ns += wall_ns / 4;
+    s->effort_max += EFFORT_MAX / 4;
+    name_messages(s);
+    s->effort_max += EFFORT_MAX / 4;
+    for (uint32_t seeds = 1; seeds <= 16; seeds *= 16) {
+        try_all(s, edits_that_simplify, seeds);
+        remove_all(s, 1);
     }
 }
 
-static uint64_t drop_faults(struct search *s, uint32_t kinds, uint64_t end_ns) {
-    for (uint32_t kind = 0; kind < FAULT_KINDS; kind++) {
-        struct run_options o = s->best->options;
-        if (!(kinds & (1u << kind)) || (o.without & (1u << kind))) continue;
-        o.without |= 1u << kind;
-        if (accept_if_fails(s, &o)) end_ns = s->report.end_ns;
+int shrink(const struct run_options *o, const struct pool_report *failure, uint32_t jobs, struct shrunk *out,
+           struct error *e) {
+    struct plan_origin origin;
+    struct search s = {.cause = failure->cause, .jobs = jobs, .result = *failure};
+    uint64_t start_ns = monotonic_ns();
+    int failed = plan_record(o, &origin, &s.best, e);
+    if (!failed) {
+        search(&s, o->adapter != NULL);
+        *out = (struct shrunk){.seed = s.best.seed,
+                               .nodes = s.best.world.nodes,
+                               .ops = s.result.ops,
+                               .faults = s.best.has_timeline ? s.best.events_count : origin.history->faults_count,
+                               .wall_seconds = (double)(monotonic_ns() - start_ns) / 1e9};
+        buffer_printf(&out->text, "-- Found by harrow hunt%s%s:\n-- %.*s\n", *o->mutant ? " with the mutant " : "",
+                      o->mutant, (int)strcspn(s.result.why, "\r\n"), s.result.why);
+        plan_write(&s.best, &out->text);
     }
-    return end_ns;
-}
-
-/* The candidate with `key` set to value; the text is kept by the search's result. */
-static struct run_options with_set(struct search *s, const char *key, uint64_t value) {
-    struct shrunk *best = s->best;
-    struct run_options o = best->options;
-    char *text = xformat("%lu", value);
-    best->values[best->values_count++] = text;
-    size_t at = 0;
-    while (at < o.sets_count && strcmp(best->sets[at].key, key) != 0) at++;
-    if (at == o.sets_count) o.sets_count++;
-    best->sets[at] = (struct script_set){key, text};
-    return o;
-}
-
-/* Tries one value under the failing seed and a few others; what does not fail leaves the sets as they were. */
-static bool try_size(struct search *s, const char *key, uint64_t value) {
-    struct shrunk *best = s->best;
-    if (best->values_count == 2 * SETS_MAX || best->options.sets_count == 2 * SETS_MAX) return false;
-    struct script_set before[2 * SETS_MAX];
-    memcpy(before, best->sets, sizeof before);
-    uint64_t seed = best->options.seed;
-    struct run_options o = with_set(s, key, value);
-    for (uint64_t i = 0; i < SEEDS_PER_CHANGE; i++) {
-        o.seed = i == 0 ? seed : i;
-        if (accept_if_fails(s, &o)) return true;
-    }
-    memcpy(best->sets, before, sizeof before);
-    return false;
-}
-
-static void shrink_sizes(struct search *s) {
-    struct script *script;
-    struct error ignored;
-    if (cli_source_check(&s->best->options, &script, &ignored)) return;
-    json_t *root = json_loads(script_scenario(script)->options_json, 0, NULL);
-    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
-        uint64_t now = (uint64_t)json_number_value(json_object_get(root, sizes[i]));
-        while (now > 1 && !out_of_budget(s) && try_size(s, sizes[i], now / 2)) now /= 2;
-    }
-    json_decref(root);
-    script_free(script);
-}
-
-void shrink(const struct run_options *o, const struct pool_report *failure, struct shrunk *out) {
-    *out = (struct shrunk){.options = *o};
-    memcpy(out->sets, o->sets, o->sets_count * sizeof *o->sets);
-    out->options.sets = out->sets;
-    out->options.store = NULL;
-    struct search s = {.check = failure->check, .best = out, .deadline_wall_ns = monotonic_ns() + WALL_MAX_NS};
-    shrink_time(&s, failure->end_ns);
-    uint64_t end_ns = drop_faults(&s, failure->fault_kinds, failure->end_ns);
-    if (end_ns < failure->end_ns) shrink_time(&s, end_ns);
-    shrink_sizes(&s);
-}
-
-void shrunk_free(struct shrunk *s) {
-    for (size_t i = 0; i < s->values_count; i++) free(s->values[i]);
+    free(s.numbers);
+    plan_free(&s.best);
+    plan_origin_free(&origin);
+    return failed;
 }

@@ -1,11 +1,15 @@
 /* The client's state machine: open a session, try, follow the leader, try again, end. */
 #include "harness/client/client.h"
 
+#include "targets/node/catalogue.h"
+
 #define BACKOFF_NS (20 * NS_PER_MS)
 #define HOME_NS (5 * NS_PER_S)
 
 struct client_rules client_rules_of(const struct world_config *c) {
+    const struct mutant *m = c->mutant && *c->mutant ? mutant_find(c->mutant) : NULL;
     return (struct client_rules){.nodes = c->nodes,
+                                 .timeout_fails = m && m->kv_rules && m->kv_rules->timeout_fails,
                                  .pinned = c->clients_pinned,
                                  .backoff_ns = BACKOFF_NS,
                                  .home_ns = c->regions.count ? HOME_NS : 0};

@@ -42,6 +42,7 @@ struct client_action {
 struct client_rules { /* how clients behave in this run */
     uint32_t nodes;
     bool pinned;
+    bool timeout_fails;  /* a planted bug */
     uint64_t backoff_ns; /* mean pause before a refused try is repeated */
     uint64_t home_ns;    /* so long after it left its own node, it tries that one again; 0: it stays away */
 };

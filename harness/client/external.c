@@ -43,6 +43,12 @@ int external_load(const struct world_config *c, struct foreign_target **target, 
     return missing ? error_set(e, "cannot run %s here: %s", c->target, missing) : 0;
 }
 
+void external_moments(const struct foreign_target *t, struct history *h) {
+    uint64_t count;
+    const char *text;
+    for (size_t i = 0; (text = foreign_moment(t, i, &count)); i++) history_moment(h, text, count);
+}
+
 void external_clients_open(struct external_clients *x) {
     x->list = xcalloc(x->config->clients, sizeof *x->list);
     for (uint32_t slot = 0; slot < x->config->clients; slot++) {

@@ -25,6 +25,8 @@ int external_check(const struct world_config *c, struct error *e);
 /* The target's file and its settings; what was loaded is the caller's, also after an error. */
 int external_load(const struct world_config *c, struct foreign_target **target, char ***settings, struct error *e);
 
+void external_moments(const struct foreign_target *t, struct history *h); /* adds those of the target's file */
+
 void external_clients_open(struct external_clients *x);
 void external_clients_close(struct external_clients *x);
 uint8_t external_clients_submit(struct external_clients *x, uint32_t slot, const struct world_op *op);

@@ -23,6 +23,8 @@ static void arm(struct client_slot *c) {
 }
 
 static void send_now(struct client_slot *c) {
+    while (c->client.pending.anywhere && c->all->world->dead >> c->client.node & 1)
+        c->client.node = (uint8_t)((c->client.node + 1u) % c->all->config->nodes);
     c->token = ((uint64_t)c->number + 1) << 32 | ((c->token + 1) & UINT32_MAX);
     c->send_sequence = 0;
     c->try_deadline_ns = now_ns(c) + c->all->config->try_timeout_ns;
@@ -75,7 +77,9 @@ void slot_on_timer(struct client_slot *c) {
     } else if (c->client.state == CLIENT_IDLE) {
         return;
     } else if (now >= c->op_deadline_ns) {
-        slot_act(c, client_on_op_timeout(&c->client, c->all->world->host.history));
+        struct client_action end = client_on_op_timeout(&c->client, c->all->world->host.history);
+        if (c->all->rules.timeout_fails) end.completion.status = OP_FAIL;
+        slot_act(c, end);
     } else if (now >= c->try_deadline_ns) {
         slot_act(c, client_on_try_timeout(&c->client, &c->all->rules));
     } else {

@@ -130,6 +130,7 @@ void local_look_at_machine(struct local *l) {
 static void sum_up(struct world *w) {
     local_look_at_machine((struct local *)w);
     counters_sum_up((struct local *)w);
+    if (((struct local *)w)->target) external_moments(((struct local *)w)->target, w->host.history);
 }
 
 static void close_handle(uv_handle_t *h, void *unused) {

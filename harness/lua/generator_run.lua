@@ -16,7 +16,7 @@ local function add(gen, protocol)
   local function driver(g, clients, recipes)
     local all, announced, following, open, running = {}, nil, nil, {}, {}
     for client = 1, clients do all[client] = client end
-    local ctx
+    local ctx, adopted = nil, {}
     local self = {}
 
     function self.peek(now, free, is_free, process)
@@ -59,13 +59,19 @@ local function add(gen, protocol)
     -- The next step of the composite operation that the client has open, as recipe.lua defines it.
     function self.step(client, now, status, value, reason)
       if not running[client] then
-        local op, process = open[client], ctx.process[client]
+        local op, process = open[client], adopted[client] or ctx.process[client]
         recipes.memory[process] = recipes.memory[process] or {}
         running[client] = recipe.start(recipes.by_name[op.f], op, process, recipes.memory[process])
       end
       local verb, result, why = running[client](now, status, value, reason)
       if verb ~= "txn" and verb ~= "sleep" then running[client] = nil end
       return verb, result, why
+    end
+
+    -- Instead of peek and take: an operation that the scenario lists.
+    function self.adopt(op, process)
+      op.composite = recipes ~= nil and recipes.by_name[op.f] ~= nil
+      open[op.client], adopted[op.client] = op, process
     end
 
     function self.take(now)

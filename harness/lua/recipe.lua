@@ -19,6 +19,12 @@ local Ended = { __name = "end of a recipe" }
 
 local reads = { r = true, read = true, compare = true, range = true, changes = true, revision = true, ["else"] = true }
 
+local function branches(steps)
+  for _, step in ipairs(steps) do
+    if step[1] == "else" then return true end
+  end
+end
+
 function Store:txn(steps)
   if type(steps) ~= "table" then
     core.fail('store:txn expects a list of steps, as in store:txn { { "read", "x" } }, not a ' .. type(steps))
@@ -29,6 +35,9 @@ function Store:txn(steps)
   local answers = {}
   for i, step in ipairs(steps) do
     answers[i] = result[i][3]
+    if step[1] == "revision" and not answers[i] and not branches(steps) then
+      error(setmetatable({ status = "info", reason = "the answer lacks the revision" }, Ended), 0)
+    end
     self.changed = self.changed or not reads[step[1]]
   end
   return answers
@@ -56,7 +65,7 @@ local function resume(co, ...)
   if fine and coroutine.status(co) == "dead" then return "ok", value end
   if fine and (value == "txn" or value == "sleep") then return value, what end
   if fine then core.fail("coroutine.yield cannot pause a recipe; use store:sleep(seconds)") end
-  if getmetatable(value) == Ended then return "fail", nil, value.reason end
+  if getmetatable(value) == Ended then return value.status or "fail", nil, value.reason end
   error(value, 0)
 end
 

@@ -8,8 +8,8 @@
 static int disturb_links(void *world, struct fault_in_force *f, bool begins, struct error *e) {
     struct real *r = world;
     const struct link_condition *c = &f->spec.link;
-    bool other = c->cut || c->loss_ppm || c->damage_ppm || c->corrupt_ppm || c->delay_ns || c->jitter_ns ||
-                 c->rate_bytes_per_s || c->reset_ns;
+    bool other = c->cut || c->hold || c->late_ppm || c->loss_ppm || c->damage_ppm || c->corrupt_ppm || c->delay_ns ||
+                 c->jitter_ns || c->rate_bytes_per_s || c->reset_ns;
     if (begins && !other)
         return error_set(e, "duplicated and reordered packets do not reach programs, because TCP hides them; use loss "
                             "or delay");

@@ -147,7 +147,13 @@ void real_look_at_machine(struct real *r) {
     if (r->config.folder) machine_look(&r->machine, r->config.folder, 0);
 }
 
+static void reseed(struct world *w, uint64_t seed) {
+    prng_seed(&of(w)->network_prng, seed, 0);
+    prng_seed(&of(w)->sync_prng, seed, 1);
+}
+
 static void sum_up(struct world *w) {
+    external_moments(of(w)->target, w->host.history);
     real_look_at_machine(of(w));
 }
 
@@ -176,6 +182,7 @@ static const struct world_ops real_ops = {
     .counters = counters,
     .has_operation = has_operation,
     .sum_up = sum_up,
+    .reseed = reseed,
 };
 
 /* --- beginning --- */

@@ -204,6 +204,10 @@ static void judge_faults(struct runner *r, struct check_result *out) {
     if (r->options->without) {
         out->verdict = VERDICT_VALID;
         out->detail = xstrdup("not checked, because --without skips some kinds of faults");
+    } else if (r->script && script_missed_event(r->script)) {
+        out->verdict = VERDICT_UNKNOWN;
+        out->detail = xformat("the event \"%s\" of the timeline never began: its time or its moment did not come",
+                              script_missed_event(r->script));
     } else if (r->scenario->nemeses && r->history->faults_count == 0) {
         out->verdict = VERDICT_UNKNOWN;
         out->detail = xformat(
@@ -341,7 +345,6 @@ static void summarize(const struct runner *r, struct run_result *out) {
     out->events = r->world->events;
     out->trace_hash = r->world->trace_hash;
     out->virtual_seconds = (double)r->world->ops->now_ns(r->world) / 1e9;
-    out->fault_kinds = r->scenario->fault_kinds;
     out->main_ns = r->main_end_ns;
     out->counters = r->counters;
     out->nodes = r->scenario->world.nodes;

@@ -328,10 +328,21 @@ static void advance(struct runner *r, uint64_t until_ns) {
     }
 }
 
+/* Lets the other seed take over if it is time; returns how far the run may go on. */
+static uint64_t branch_or_stop_at(struct runner *r, uint64_t end_ns) {
+    const struct run_options *o = r->options;
+    if (now_ns(r) < o->branch_ns) return o->branch_ns < end_ns ? o->branch_ns : end_ns;
+    r->branched = true;
+    r->world->ops->reseed(r->world, o->branch_seed);
+    script_reseed(r->script, o->branch_seed);
+    return end_ns;
+}
+
 /* One stretch of the world's time. Counting begins anew where the warm-up ends. */
 static void run_slice(struct runner *r, uint64_t until_ns) {
     uint64_t from_ns = now_ns(r), end_ns = from_ns + SLICE_NS, warm_ns = r->options->warmup_ns;
     if (from_ns < warm_ns && warm_ns < end_ns) end_ns = warm_ns;
+    if (r->options->branch_seed && !r->branched) end_ns = branch_or_stop_at(r, end_ns);
     advance(r, end_ns < until_ns ? end_ns : until_ns);
     if (from_ns < warm_ns && warm_ns <= now_ns(r)) r->world->ops->counters(r->world, &r->counted_before);
 }

@@ -68,17 +68,20 @@ static bool is_healthy(const struct runner *r, struct recovery *v) {
     bool opaque = false, told = false; /* a third-party system tells what it can: a leader perhaps, no indices */
     bool leaderless = true;
     struct node_status status[NODES_MAX];
-    uint32_t nodes = r->scenario->world.nodes, leaders = 0, leader = 0;
+    uint32_t nodes = r->scenario->world.nodes, leaders = 0;
+    uint32_t dead = r->world->dead, leader = (uint32_t)__builtin_ctz(~dead);
     char *missing = v->missing;
     const size_t size = sizeof v->missing;
     v->dead = false;
     for (uint32_t i = 0; i < nodes && !v->dead; i++) {
+        if (dead >> i & 1) continue;
         status[i] = r->world->ops->node_status(r->world, (uint8_t)i);
         v->dead = !status[i].up && is_dead(r->history, i, v->healed_ns, now_ns(r));
         if (v->dead) tell_down(r->history, i, "down", missing, size);
     }
     if (v->dead) return false;
     for (uint32_t i = 0; i < nodes; i++) {
+        if (dead >> i & 1) continue;
         if (!status[i].up || status[i].paused) {
             if (!status[i].up && status[i].opaque && !has_ended(r->history, i))
                 snprintf(missing, size, "n%u runs, but is not ready to serve requests; see n%u/log", i + 1, i + 1);
@@ -101,11 +104,17 @@ static bool is_healthy(const struct runner *r, struct recovery *v) {
     const struct node_status *l = &status[leader];
     for (uint32_t i = 0; i < nodes; i++) {
         const struct node_status *n = &status[i];
+        if (dead >> i & 1) continue;
         if (!leaderless && n->leader != leader) {
             snprintf(missing, size, "n%u does not follow the leader n%u", i + 1, leader + 1);
             return false;
         }
         if (opaque) continue;
+        if (i == leader && n->applied_index != n->last_index) {
+            snprintf(missing, size, "n%u has %lu log entries and applied only %lu", i + 1, n->last_index,
+                     n->applied_index);
+            return false;
+        }
         if (n->last_index != l->last_index || n->applied_index != l->applied_index ||
             n->applied_index != n->last_index) {
             snprintf(missing, size, "n%u has %lu log entries and applied %lu; %sn%u has %lu and applied %lu", i + 1,

@@ -120,6 +120,10 @@ static void finish_row(struct runner *r, const char *state, const char *verdict,
 
 static void write_report(struct runner *r, struct run_result *out) {
     struct error warning = {{0}}, e = {{0}};
+    char folder[4096];
+    if (out->verdict == VERDICT_INVALID && r->options->explain &&
+        store_run_folder(r->options->store, r->info.run, folder, sizeof folder, &e) == 0)
+        r->options->explain(r->options, out, r->history, folder);
     if (run_write_report(r->options->store, &r->info, r->history, out->checks, out->checks_count, out->report_path,
                          sizeof out->report_path, &warning, &e))
         snprintf(out->warning, sizeof out->warning, "cannot write the report: %.480s", e.text);

@@ -149,6 +149,23 @@ char *run_compare_command(const struct run_options *o, const char *targets, uint
     return add_settings(&all, &out);
 }
 
+void run_cause(const struct run_result *r, char *out, size_t size) {
+    const struct check_result *c = run_deciding_check(r);
+    snprintf(out, size, "%s", c ? c->name : "");
+    if (!c) return;
+    bool invariant = strcmp(c->name, "invariants") == 0;
+    size_t used = strlen(out);
+    if (c->violations) snprintf(out + used, size - used, ": kind %d", __builtin_ctz(c->violations) + 1);
+    if (!invariant && strcmp(c->name, "recovers") != 0) return;
+    const char *end = c->detail + strcspn(c->detail, invariant && strncmp(c->detail, "assertion", 9) ? ":" : "(;");
+    used += (size_t)snprintf(out + used, size - used, ": ");
+    for (const char *at = c->detail; at < end && used + 1 < size; at++) {
+        bool digit = *at >= '0' && *at <= '9';
+        if (!digit || out[used - 1] != 'N') out[used++] = digit ? 'N' : *at;
+    }
+    out[used] = 0;
+}
+
 void run_result_free(struct run_result *r) {
     for (size_t i = 0; i < r->checks_count; i++) check_result_free(&r->checks[i]);
     free(r->checks);

@@ -50,6 +50,7 @@ static int ready_world(struct runner *r, struct error *e) {
     c.mutant = o->mutant ? o->mutant : "";
     c.seed = o->seed;
     c.invariants = o->invariants;
+    c.unhashed = o->unhashed;
     if (c.clients == 0 || c.clients > CLIENTS_MAX)
         return error_set(e, "%s: %u clients are not supported; use 1 to %u", o->scenario_name, c.clients, CLIENTS_MAX);
     c.adapter = o->adapter;
@@ -122,28 +123,39 @@ static int check_workload(const struct runner *r, struct error *e) {
 static bool target_supports(const void *options, const char *what) {
     const struct run_options *o = options;
     bool order = strcmp(what, "order") == 0;
+    bool claim = strncmp(what, "survives_", strlen("survives_")) == 0;
     if (!o->adapter) {
         const struct protocol *p = protocol_find(o->target);
-        return !order || !p || p->orders_all;
+        if (strcmp(what, "transfer") == 0) return p && !p->leaderless;
+        return !claim && (!order || !p || p->orders_all);
     }
-    if (strcmp(what, "disorder") == 0) return false; /* TCP hides it from programs */
     struct error ignored;
     struct foreign_target *t = foreign_load(o->target, *o->adapter, &ignored);
-    bool found = t && foreign_has_operation(t, order ? "txn" : what);
+    bool found = t && (foreign_has_operation(t, order ? "txn" : what) || foreign_has(t, what));
     if (t) foreign_free(t);
     return found;
 }
 
-static int make_ready(struct runner *r, struct error *e) {
-    const struct run_options *o = r->options;
-    if (choose_world(r, e)) return -1;
+struct script *run_load_script(const struct run_options *o, struct error *e) {
+    const char *moments[MOMENTS_MAX];
+    const struct protocol *p = strcmp(o->world, "sim") == 0 ? protocol_find(o->target) : NULL;
+    if (p) protocol_moments(p, moments);
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,
                                 .without = o->without,
                                 .supports = target_supports,
-                                .target = o};
-    r->script = script_load(o->scenario_name, o->scenario_text, &so, e);
+                                .target = o,
+                                .moments = moments,
+                                .moments_count = p ? MOMENTS_MAX : 0,
+                                .journal = o->journal};
+    return script_load(o->scenario_name, o->scenario_text, &so, e);
+}
+
+static int make_ready(struct runner *r, struct error *e) {
+    const struct run_options *o = r->options;
+    if (choose_world(r, e)) return -1;
+    r->script = run_load_script(o, e);
     if (!r->script) return -1;
     r->scenario = script_scenario(r->script);
     r->workload = r->scenario->workload;
@@ -157,6 +169,8 @@ static int make_ready(struct runner *r, struct error *e) {
     r->recovery = (struct recovery){0};
     r->main_end_ns = r->interrupted_ns = 0;
     r->world->trace = o->trace_line;
+    r->world->note = o->trace_note;
+    r->branched = false;
     r->world->trace_ctx = o->trace_ctx;
     if (script_start(r->script, r->world, r->history, e) == 0) return 0;
     script_end_faults(r->script);

@@ -12,6 +12,8 @@
 #include "history/failures.h"
 #include "history/store.h"
 
+struct run_result;
+
 struct run_options {
     const char *scenario_name; /* for messages and the store */
     struct bytes scenario_text;
@@ -23,14 +25,21 @@ struct run_options {
     const struct script_set *sets;
     size_t sets_count;
     bool invariants;   /* online oracles (default on; --no-invariants) */
+    bool unhashed;     /* as in world_config */
     uint32_t without;  /* mask of enum fault_kind that is left out, though the scenario asks for it (shrinking) */
     bool pcap, record; /* worlds with real frames and processes: capture the links, record the bundled nodes */
     uint32_t pcap_snap_bytes; /* of each frame; 0: the beginning */
     /* The online oracle's finding ends the run at once with "invalid". Called now and then; wall-clock paced. */
     void (*progress)(void *ctx, double fraction, const struct history *h);
     void *progress_ctx;
-    void (*trace_line)(void *ctx, const char *line); /* full tracing; NULL: off */
+    void (*trace_line)(void *ctx, const char *line);           /* full tracing; NULL: off */
+    void (*trace_note)(void *ctx, const struct trace_note *n); /* the same as data; needs trace_line */
     void *trace_ctx;
+    struct journal *journal;         /* gets what the nemeses did; may be NULL */
+    uint64_t branch_ns, branch_seed; /* from then on, chance comes from this seed; branch_seed 0: never */
+    /* Called for an invalid run before its report is written into the folder; may be NULL. */
+    void (*explain)(const struct run_options *o, const struct run_result *r, const struct history *h,
+                    const char *folder);
     const char *disks_folder; /* where a third-party system's simulated disks are copied to at the end; NULL: nowhere */
     struct store *store;      /* NULL: nothing is stored or reported (hunt) */
     bool report;
@@ -54,7 +63,6 @@ struct run_result {
     struct world_counters counters; /* of the main phase, but for the options' warmup_ns */
     uint32_t nodes, clients;
     struct regions regions; /* where nodes and processes are */
-    uint32_t fault_kinds;   /* mask of enum fault_kind that the nemeses asked for */
 };
 
 /* A runner keeps a world and a history for many runs (hunt, test, bench): cheap reuse, same results as a fresh one. */
@@ -65,6 +73,10 @@ const struct history *runner_history(const struct runner *r); /* of the last run
 
 /* 0: ran and judged (also invalid or unknown). 254: bad scenario or options; 255: internal error; e says. */
 int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e);
+/* The scenario as such a run would load it. NULL with e set. */
+struct script *run_load_script(const struct run_options *o, struct error *e);
+/* Equal for runs that failed in the same way: the check, and the invariant or kind of violation. */
+void run_cause(const struct run_result *r, char *out, size_t size);
 void run_result_free(struct run_result *r);
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out); /* run --json */
 /* jansson takes UTF-8 only. What is not (an operation's value, say) has those bytes replaced by '?', rather than lose

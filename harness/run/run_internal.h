@@ -49,6 +49,7 @@ struct runner {
     uint64_t time_ns;                         /* of the main phase */
     uint64_t main_end_ns;                     /* when it really ended */
     uint64_t interrupted_ns; /* when the user asked for an end, before all phases were done; 0: never */
+    bool branched;           /* the options' branch_seed has taken over */
     enum halt halt;
     struct error failure;
     struct recovery recovery;
@@ -73,8 +74,6 @@ struct runner {
     uint64_t wall_start_ns, wall_tick_ns, wall_stored_ns;
     struct run_info info;       /* the run's row; info.run is NULL when nothing is stored */
     struct error store_failure; /* empty: none */
-
-    /* faults on their way from script to world (run.c) */
 };
 
 static inline uint64_t now_ns(const struct runner *r) {

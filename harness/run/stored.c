@@ -133,8 +133,7 @@ int run_write_report(struct store *s, const struct run_info *info, const struct 
     struct stored_options *stored = run_options_of(info, &o, e);
     if (!stored) return -1;
     char *command = run_replay_command(&o);
-    struct script_options so = {.seed = o.seed, .sets = o.sets, .sets_count = o.sets_count};
-    struct script *script = script_load(o.scenario_name, o.scenario_text, &so, NULL);
+    struct script *script = run_load_script(&o, NULL);
     struct report_input in = {
         .run = info,
         .history = h,

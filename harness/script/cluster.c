@@ -45,12 +45,32 @@ static void read_links(struct fields *f, struct fault_spec *spec, uint32_t endpo
     lua_pop(L, 1);
 }
 
-static void read_filter(struct fields *f, struct fault_spec *spec) {
-    const char *filter = "";
-    fields_string(f, "filter", &filter);
-    if (strlen(filter) >= sizeof spec->filter)
-        fields_fail(f, "filter", "filter must be shorter than %zu characters", sizeof spec->filter);
-    memcpy(spec->filter, filter, strlen(filter) + 1);
+uint32_t cluster_nodes_field(struct fields *f) {
+    return fields_table(f, "nodes") ? endpoint_mask(f, "nodes", script_of(f->L)->scenario.world.nodes) : 0;
+}
+
+static void read_text(struct fields *f, const char *field, char *out, size_t size) {
+    const char *text = "";
+    fields_string(f, field, &text);
+    if (strlen(text) >= size) fields_fail(f, field, "%s must be shorter than %zu characters", field, size);
+    memcpy(out, text, strlen(text) + 1);
+}
+
+/* Returns the event's place in the journal. */
+static size_t write_journal(struct script *s, const struct fault_spec *spec, bool transfer) {
+    struct journal *j = s->journal;
+    const struct nemesis *n = s->running;
+    if (!j) return 0;
+    ARRAY_ROOM(j->events, j->count, j->capacity);
+    struct journal_event *e = &j->events[j->count];
+    *e = (struct journal_event){*spec, transfer, .at_ns = s->world->ops->now_ns(s->world), .lasts_ns = UINT64_MAX};
+    if (n && n->moment) {
+        snprintf(e->moment, sizeof e->moment, "%s", n->moment);
+        e->moment_node = n->moment_node;
+        e->waited_ns = e->at_ns - n->waiting_since_ns;
+        e->at_ns = n->waiting_since_ns;
+    }
+    return j->count++;
 }
 
 /* Reads the field of that row of faults.def, and keeps it as fault.h says. */
@@ -73,10 +93,8 @@ static void read_field(struct fields *f, const struct fault_field *row, struct f
         if (fields_boolean(f, row->name, &now)) *(uint64_t *)out = now;
         break;
     default:
-        if (!fields_integer(f, row->name, (int64_t)row->low, (int64_t)row->high, &whole)) break;
-        if (row->unit == FAULT_BYTES) *(uint64_t *)out = (uint64_t)whole;
-        if (row->unit == FAULT_COUNT) *(uint32_t *)out = (uint32_t)whole;
-        if (row->unit == FAULT_DRIFT) *(int32_t *)out = (int32_t)whole;
+        if (fields_integer(f, row->name, (int64_t)row->low, (int64_t)row->high, &whole))
+            fault_field_set(row, spec, whole);
     }
 }
 
@@ -93,15 +111,18 @@ static int core_begin(lua_State *L) {
     const char *name = "fault", *detail = "", *colour = "#888888";
     struct fields f = fields_of(L, 1, "fault");
     size_t kind = FAULT_KINDS;
+    fields_survey(&f);
     fields_string(&f, "name", &name);
     f.what = name;
     fields_string(&f, "detail", &detail);
     fields_string(&f, "colour", &colour);
     if (!fields_choice(&f, "kind", kinds, FAULT_KINDS, &kind)) script_fail(L, "%s: the kind of fault is missing", name);
     spec.kind = (enum fault_kind)kind;
-    if (fields_table(&f, "nodes")) spec.nodes = endpoint_mask(&f, "nodes", nodes);
+    spec.nodes = cluster_nodes_field(&f);
     read_links(&f, &spec, regions_endpoints(&s->scenario.world.regions, nodes));
-    read_filter(&f, &spec);
+    read_text(&f, "filter", spec.filter, sizeof spec.filter);
+    read_text(&f, "message", spec.message, sizeof spec.message);
+    fields_count(&f, "nth", 1, UINT32_MAX, &spec.nth);
     fields_boolean(&f, "corrupt_regardless", &spec.corrupt_regardless);
     for (size_t i = 0; i < fault_fields_count; i++) read_field(&f, &fault_fields[i], &spec);
     fields_end(&f, false);
@@ -110,9 +131,9 @@ static int core_begin(lua_State *L) {
     bool left_out = s->without >> kind & 1;
     uint32_t id = left_out ? 0 : w->ops->fault_begin(w, &spec, &e);
     if (!id && !left_out) script_fail(L, "%s: %s", name, e.text);
-    s->scenario.fault_kinds |= 1u << kind;
     uint32_t record = history_fault_start(s->history, w->ops->now_ns(w), name, detail, colour);
-    s->faults[s->faults_count++] = (struct script_fault){.world_id = id, .record = record};
+    s->faults[s->faults_count++] = (struct script_fault){id, record, id ? write_journal(s, &spec, false) : 0};
+    if (id && spec.kind == FAULT_KILL && spec.kill.forever) w->dead |= spec.nodes;
     lua_pushinteger(L, record);
     return 1;
 }
@@ -122,6 +143,10 @@ uint64_t cluster_end_fault(struct script *s, size_t at) {
     memmove(&s->faults[at], &s->faults[at + 1], (--s->faults_count - at) * sizeof *s->faults);
     struct fault_evidence evidence = {0};
     if (fault.world_id) evidence = s->world->ops->fault_end(s->world, fault.world_id);
+    if (s->journal && fault.world_id && !s->ended) {
+        struct journal_event *event = &s->journal->events[fault.event];
+        event->lasts_ns = s->world->ops->now_ns(s->world) - event->at_ns - event->waited_ns;
+    }
     history_fault_end(s->history, fault.record, s->world->ops->now_ns(s->world), evidence.affected, evidence.offered);
     return evidence.affected;
 }
@@ -145,6 +170,19 @@ static int core_leader(lua_State *L) {
     return 1;
 }
 
+/* peers(): the nodes that run, of a protocol without a leader. */
+static int core_peers(lua_State *L) {
+    struct world *w = world_of(L);
+    lua_newtable(L);
+    for (uint8_t node = 0, count = 0; node < script_of(L)->scenario.world.nodes; node++) {
+        struct node_status status = w->ops->node_status(w, node);
+        if (!status.up || status.role != ROLE_PEER) continue;
+        lua_pushinteger(L, node + 1);
+        lua_rawseti(L, -2, ++count);
+    }
+    return 1;
+}
+
 static uint8_t node_argument(lua_State *L, int at) {
     int is_integer;
     lua_Integer node = lua_tointegerx(L, at, &is_integer);
@@ -159,6 +197,8 @@ static int core_transfer(lua_State *L) {
     struct world *w = world_of(L);
     uint8_t to = node_argument(L, 1);
     lua_pushboolean(L, w->ops->transfer && w->ops->transfer(w, to));
+    if (lua_toboolean(L, -1))
+        write_journal(script_of(L), &(struct fault_spec){.kind = FAULT_KINDS, .nodes = 1u << to}, true);
     return 1;
 }
 
@@ -167,6 +207,7 @@ static int core_status(lua_State *L) {
     struct node_status status = w->ops->node_status(w, node_argument(L, 1));
     lua_createtable(L, 0, 8);
     set_boolean(L, "up", status.up);
+    set_boolean(L, "dead", w->dead >> node_argument(L, 1) & 1);
     set_boolean(L, "paused", status.paused);
     if (status.up && status.role < ROLES) set_string(L, "role", history_role_names[status.role]);
     if (status.leader != NODE_UNKNOWN) set_integer(L, "leader", status.leader + 1);
@@ -215,11 +256,17 @@ static int core_parameters(lua_State *L) {
 }
 
 void cluster_core(lua_State *L) {
-    static const luaL_Reg functions[] = {{"begin", core_begin},           {"finish", core_finish},
-                                         {"leader", core_leader},         {"transfer", core_transfer},
-                                         {"status", core_status},         {"fail", core_fail},
-                                         {"import", core_import},         {"nearest", core_nearest},
-                                         {"parameters", core_parameters}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"begin", core_begin},
+                                         {"finish", core_finish},
+                                         {"leader", core_leader},
+                                         {"transfer", core_transfer},
+                                         {"status", core_status},
+                                         {"fail", core_fail},
+                                         {"import", core_import},
+                                         {"nearest", core_nearest},
+                                         {"parameters", core_parameters},
+                                         {"peers", core_peers},
+                                         {NULL, NULL}};
     script_functions(L, functions);
     lua_createtable(L, 0, FAULT_KINDS); /* colours, by kind */
     for (size_t i = 0; i < FAULT_KINDS; i++) set_string(L, fault_kinds[i].name, fault_kinds[i].colour);

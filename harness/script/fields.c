@@ -44,10 +44,21 @@ static void make_room(struct fields *f) {
     f->known = larger;
 }
 
+static uint64_t bit_of(const char *field) {
+    return UINT64_C(1) << (*field ? (field[0] * 11 + field[1]) & 63 : 0);
+}
+
+void fields_survey(struct fields *f) {
+    f->absent = UINT64_MAX;
+    for (lua_pushnil(f->L); lua_next(f->L, f->table); lua_pop(f->L, 1))
+        if (lua_type(f->L, -2) == LUA_TSTRING) f->absent &= ~bit_of(lua_tostring(f->L, -2));
+}
+
 /* Pushes the field's value and notes its name; false (and nothing pushed) when it is nil. */
 bool fields_any(struct fields *f, const char *field) {
     if (f->known_count == f->known_capacity) make_room(f);
     f->known[f->known_count++] = field;
+    if (f->absent & bit_of(field)) return false;
     lua_pushstring(f->L, field);
     if (lua_rawget(f->L, f->table) != LUA_TNIL) return true;
     lua_pop(f->L, 1);

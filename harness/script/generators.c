@@ -18,8 +18,8 @@ struct generator_call { /* the arguments of one entry, for the protected body */
 };
 
 /* Pushes the function of the driver. Counting instructions slows Lua down; the library's workloads need no limit. */
-static void push_driver(lua_State *L, const struct lua_generator *g, const char *function) {
-    if (g->script->workload_source) lua_sethook(L, NULL, 0, 0);
+void generators_push_driver(lua_State *L, const struct lua_generator *g, const char *function) {
+    if (g->script->scenario.workload_source) lua_sethook(L, NULL, 0, 0);
     lua_rawgeti(L, LUA_REGISTRYINDEX, g->driver);
     lua_getfield(L, -1, function);
     lua_remove(L, -2);
@@ -31,7 +31,7 @@ static int peek_body(lua_State *L) {
     struct generator_call *call = lua_touserdata(L, 1);
     const struct gen_context *c = call->context;
     lua_settop(L, 0);
-    push_driver(L, call->g, "peek");
+    generators_push_driver(L, call->g, "peek");
     lua_pushinteger(L, (lua_Integer)c->now_ns);
     lua_createtable(L, (int)c->free_clients, 0);
     lua_createtable(L, (int)c->clients, 0);
@@ -60,7 +60,7 @@ static int peek_body(lua_State *L) {
     return 0;
 }
 
-static void read_op(lua_State *L, int at, struct history *h, struct gen_op *op) {
+void generators_read_operation(lua_State *L, int at, struct history *h, struct gen_op *op) {
     lua_getfield(L, at, "f");
     op->f = history_function(h, lua_tostring(L, -1));
     if (op->f == FUNCTION_NONE) script_fail(L, "the generator uses too many different operations");
@@ -88,10 +88,10 @@ static void read_op(lua_State *L, int at, struct history *h, struct gen_op *op) 
 static int take_body(lua_State *L) {
     struct generator_call *call = lua_touserdata(L, 1);
     lua_settop(L, 0);
-    push_driver(L, call->g, "take");
+    generators_push_driver(L, call->g, "take");
     lua_pushinteger(L, (lua_Integer)call->context->now_ns);
     lua_call(L, 1, 1);
-    read_op(L, lua_gettop(L), call->context->history, call->op);
+    generators_read_operation(L, lua_gettop(L), call->context->history, call->op);
     return 0;
 }
 
@@ -101,7 +101,7 @@ static int update_body(lua_State *L) {
     const struct gen_event *ev = call->event;
     const struct history *h = call->context->history;
     lua_settop(L, 0);
-    push_driver(L, call->g, "update");
+    generators_push_driver(L, call->g, "update");
     lua_pushinteger(L, (lua_Integer)call->context->now_ns);
     lua_pushstring(L, history_status_names[ev->status]);
     lua_pushinteger(L, (lua_Integer)ev->client + 1);
@@ -122,7 +122,7 @@ static int step_body(lua_State *L) {
     const struct gen_answer *answer = call->answer;
     struct gen_step *next = call->next;
     lua_settop(L, 0);
-    push_driver(L, call->g, "step");
+    generators_push_driver(L, call->g, "step");
     lua_pushinteger(L, (lua_Integer)call->client + 1);
     lua_pushinteger(L, (lua_Integer)call->context->now_ns);
     if (answer) {
@@ -196,10 +196,10 @@ void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream s
 
 void generators_start(struct script *s) {
     if (s->workload_is_lua) {
-        s->scenario.workload = &s->lua_workload.base;
+        s->scenario.workload = s->listed ? s->listed : &s->lua_workload.base;
         s->scenario.final_reads = s->lua_final.script ? &s->lua_final.base : NULL;
     } else {
-        s->scenario.workload = workload_new(&s->workload_config, s->seed);
+        s->scenario.workload = s->listed ? s->listed : workload_new(&s->workload_config, s->seed);
         s->scenario.final_reads = workload_final_reads(&s->workload_config);
     }
 }

@@ -13,6 +13,9 @@
  *   scenario.c     the returned table into struct scenario; setup.c: the constructors it is written with
  *   nemesis.c      coroutines on the world's clock; cluster.c: what they can do to a cluster
  *   generators.c   Lua generators behind struct generator; values.c: Lua values from and to history values
+ *   operations.c   a list of operations instead of those that the workload would generate
+ *   moments.c      sometimes(), waiting for moments, and what timelines need
+ *   drawn.c        between() and drawn(): what a scenario leaves to the seed
  *   view.c         the history as Lua checks see it
  *   model.c        models for linearizable(); states.c: their states as texts of bytes
  *
@@ -39,6 +42,7 @@ enum script_stream { /* of random numbers: drawing from one shifts no other */
                      STREAM_GENERATOR,
                      STREAM_FINAL,
                      STREAM_CHECK,
+                     STREAM_BETWEEN,
                      STREAM_NEMESIS = 0x5d00000000, /* plus the coroutine's number */
 };
 
@@ -49,10 +53,14 @@ struct nemesis {
     bool started, sleeping;
     uint64_t resumed_ns; /* when it last ran, and how often it has at that moment */
     uint32_t resumes;
+    const char *moment; /* that it waits for, or that has just woken it; else NULL */
+    uint8_t moment_node;
+    uint64_t waiting_since_ns;
 };
 
 struct script_fault {          /* in force */
     uint32_t world_id, record; /* of the world (0: left out) and of the history */
+    size_t event;              /* in the journal */
 };
 
 struct lua_generator {
@@ -89,7 +97,12 @@ struct script {
 
     uint64_t seed;
     struct prng *random; /* the stream that draws come from now */
-    struct prng load_prng, check_prng;
+    struct prng load_prng, check_prng, between_prng;
+    struct between *betweens; /* drawn while loading */
+    size_t betweens_count, betweens_capacity;
+    bool reseeded;
+    struct journal *journal;
+    json_t *expected; /* the names of events that have not begun yet, as keys */
 
     struct scenario scenario;
     uint32_t needs; /* scenario.needs, found when the text was compiled */
@@ -98,7 +111,7 @@ struct script {
     int checks_ref;  /* registry: list of check functions */
     struct workload_config workload_config;
     bool workload_is_lua;
-    const char *workload_source; /* of a workload of the library: the Lua that makes it; else NULL */
+    struct generator *listed;                         /* the field `operations`, or NULL */
     const char *workload_checks[WORKLOAD_CHECKS_MAX]; /* of a Lua workload: rows of checkers_all, as far as given */
     struct lua_generator lua_workload, lua_final;
 
@@ -140,6 +153,7 @@ int script_error_of_thread(struct script *s, lua_State *co, int status, struct e
 _Noreturn void script_fail(lua_State *L, const char *format, ...) PRINTF_LIKE(2, 3);
 /* The same with a line found in the source text; 0: only the file is known. */
 _Noreturn void script_fail_at(lua_State *L, uint32_t line, const char *format, ...) PRINTF_LIKE(3, 4);
+int script_line(struct script *s, lua_State *L); /* of the scenario, which the thread executes; 0: none */
 /* Takes from the budget for work that Lua's count of instructions does not see. */
 void script_charge(lua_State *L, uint64_t instructions);
 /* Adds functions to the table at the top. */
@@ -180,6 +194,7 @@ bool modules_find(lua_State *L, const char *name); /* pushes a global that a mod
 const char *modules_nearest(const char *name);     /* of such globals; NULL: none is near */
 /* Checks and compiles the scenario, or finds it compiled, and pushes its function. Raises. */
 void modules_compile(lua_State *L, struct bytes text);
+void modules_compile_once(lua_State *L, struct bytes text); /* the same, for a text that will not come again */
 /* Pushes the table that a library module returned, loading it at first use. Raises. */
 void script_module(lua_State *L, const char *file);
 
@@ -209,7 +224,9 @@ struct fields {
     bool top;           /* the returned table or one in it: lines come from the source text */
     const char **known; /* every field asked for, for "did you mean"; in the script's arena */
     size_t known_count, known_capacity;
+    uint64_t absent; /* a Bloom filter of the table's keys, inverted */
 };
+void fields_survey(struct fields *f); /* saves time where most fields are absent, and the table does not change */
 struct fields fields_of(lua_State *L, int at, const char *what);
 struct fields fields_within(const struct fields *f, const char *outer, const char *what); /* the table at the top */
 _Noreturn void fields_fail(const struct fields *f, const char *field, const char *format, ...) PRINTF_LIKE(3, 4);
@@ -256,6 +273,14 @@ void scenario_read(lua_State *L);
 void nemesis_open(lua_State *L); /* sleep, now and spawn into the globals table at the top */
 void cluster_core(lua_State *L); /* what only library modules may call, into the table at the top */
 uint64_t cluster_end_fault(struct script *s, size_t at);
+uint32_t cluster_nodes_field(struct fields *f);                        /* the mask of the field `nodes` */
+struct nemesis *nemesis_about_to_wait(lua_State *L, const char *what); /* raises if this thread cannot */
+void moments_open(lua_State *L);
+void moments_core(lua_State *L);
+void drawn_open(lua_State *L);
+void operations_read(struct fields *scenario); /* after the workload */
+void generators_read_operation(lua_State *L, int at, struct history *h, struct gen_op *op);
+void generators_push_driver(lua_State *L, const struct lua_generator *g, const char *function);
 
 /* Makes the C workload, or takes the Lua one. */
 void generators_start(struct script *s);

@@ -19,6 +19,7 @@ static const struct module modules[] = {
 };
 /* Only for scenarios that use a name of theirs: the others would pay for them in each run. */
 static const struct module modules_on_demand[] = {
+    {"nemesis/timeline.lua", {"timeline"}},
     {"harness/lua/generator.lua", {"gen", "generator"}},
     {"harness/lua/workloads/transactions.lua", {"bank", "config", "write_skew", "long_fork"}},
     {"harness/lua/workloads/queues.lua", {"queue", "jobs"}},
@@ -46,22 +47,28 @@ static void load(lua_State *L, const void *code, size_t size, const char *chunk,
     if (luaL_loadbufferx(L, size ? code : "", size, chunk, mode) != LUA_OK) lua_error(L);
 }
 
+void modules_compile_once(lua_State *L, struct bytes text) {
+    struct script *s = script_of(L);
+    struct error e;
+    if (source_check(s->name, text, &e)) {
+        lua_pushstring(L, e.text);
+        lua_error(L);
+    }
+    load(L, text.data, text.size, s->chunk, "t");
+    s->needs = source_needs(text);
+}
+
 void modules_compile(lua_State *L, struct bytes text) {
     struct script *s = script_of(L);
     if (!last.chunk || strcmp(last.chunk, s->chunk) != 0 ||
         !bytes_equal(bytes_of(last.text.data, last.text.size), text)) {
-        struct error e;
-        if (source_check(s->name, text, &e)) {
-            lua_pushstring(L, e.text);
-            lua_error(L);
-        }
-        load(L, text.data, text.size, s->chunk, "t");
+        modules_compile_once(L, text);
         free(last.chunk);
         last.chunk = xstrdup(s->chunk);
         last.text.size = last.code.size = 0;
         buffer_append(&last.text, text.data, text.size);
         lua_dump(L, write_code, &last.code, 0);
-        last.needs = source_needs(text);
+        last.needs = s->needs;
     } else {
         load(L, last.code.data, last.code.size, s->chunk, "b");
     }
@@ -74,6 +81,7 @@ static void push_core(lua_State *L) {
     lua_pop(L, 1);
     lua_newtable(L);
     cluster_core(L);
+    moments_core(L);
     generators_core(L);
     lua_pushvalue(L, -1);
     lua_setfield(L, LUA_REGISTRYINDEX, "harrow.core");

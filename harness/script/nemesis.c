@@ -12,11 +12,16 @@ static struct nemesis *running(lua_State *L, const char *what) {
     return s->running;
 }
 
-/* Where sleep would yield: the nemesis itself, not a coroutine that it made. */
+struct nemesis *nemesis_about_to_wait(lua_State *L, const char *what) {
+    struct nemesis *n = running(L, what);
+    if (n->co != L) script_fail(L, "%s cannot be called in a coroutine; call it in the nemesis itself", what);
+    n->moment = NULL;
+    return n;
+}
+
 static int nemesis_sleep(lua_State *L) {
     struct script *s = script_of(L);
-    struct nemesis *n = running(L, "sleep");
-    if (n->co != L) script_fail(L, "sleep cannot be called in a coroutine; call it in the nemesis itself");
+    struct nemesis *n = nemesis_about_to_wait(L, "sleep");
     int64_t ns = random_seconds_argument(L, 1, "sleep", 0);
     uint64_t at_ns = s->world->ops->now_ns(s->world) + (uint64_t)ns;
     s->world->ops->wake_at(s->world, at_ns, SCRIPT_TAG | (uint64_t)(n - s->nemeses));
@@ -127,7 +132,7 @@ static bool is_stuck(struct nemesis *n, uint64_t now_ns) {
 
 int script_wake(struct script *s, uint64_t tag, struct error *e) {
     assert(tag & SCRIPT_TAG);
-    uint64_t number = tag & ~SCRIPT_TAG;
+    uint32_t number = (uint32_t)tag;
     if (s->ended || number >= s->nemeses_count || s->nemeses[number].anchor == LUA_NOREF) return 0;
     struct nemesis *n = &s->nemeses[number];
     if (is_stuck(n, s->world->ops->now_ns(s->world))) {
@@ -137,6 +142,7 @@ int script_wake(struct script *s, uint64_t tag, struct error *e) {
     script_enter(s, &n->prng);
     s->running = n;
     n->sleeping = false;
+    n->moment_node = (uint8_t)(tag >> WAKE_NODE_SHIFT);
     int count, status = lua_resume(n->co, s->L, n->started ? 0 : 1, &count);
     s->running = NULL;
     n->started = true;

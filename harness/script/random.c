@@ -146,18 +146,10 @@ static int draw_subset(lua_State *L) {
     return 1;
 }
 
-/* between(low, high): what a scenario leaves to the seed; whole if both limits are. */
-static int draw_between(lua_State *L) {
-    if (lua_type(L, 1) != LUA_TNUMBER || lua_type(L, 2) != LUA_TNUMBER)
-        script_fail(L, "between: expected two numbers, as in nodes = between(3, 7)");
-    return lua_isinteger(L, 1) && lua_isinteger(L, 2) ? draw_random(L) : draw_uniform(L);
-}
-
 void random_open(lua_State *L) {
     static const luaL_Reg draws[] = {
-        {"exponential", draw_exponential}, {"uniform", draw_uniform}, {"chance", draw_chance},
-        {"random", draw_random},           {"choose", draw_choose},   {"shuffle", draw_shuffle},
-        {"subset", draw_subset},           {"between", draw_between}, {NULL, NULL}};
+        {"exponential", draw_exponential}, {"uniform", draw_uniform}, {"chance", draw_chance}, {"random", draw_random},
+        {"choose", draw_choose},           {"shuffle", draw_shuffle}, {"subset", draw_subset}, {NULL, NULL}};
     static const luaL_Reg replaced[] = {{"random", draw_random}, {"randomseed", refuse_randomseed}, {NULL, NULL}};
     static const char *const inexact[] = {"acos", "asin",  "atan", "cos", "cosh", "deg",  "exp", "frexp", "ldexp",
                                           "log",  "log10", "pow",  "rad", "sin",  "sinh", "tan", "tanh"};

@@ -17,7 +17,7 @@
 #define PROTECTED_DEPTH_MAX 1000
 
 /* The line of the scenario that the thread executes: of the innermost function that stands in the scenario's file. */
-static int script_line(struct script *s, lua_State *L) {
+int script_line(struct script *s, lua_State *L) {
     lua_Debug frame;
     for (int level = 0; lua_getstack(L, level, &frame); level++) {
         lua_getinfo(L, "Sl", &frame);
@@ -339,6 +339,8 @@ static int open_all(lua_State *L) {
     random_open(L);
     setup_open(L);
     nemesis_open(L);
+    moments_open(L);
+    drawn_open(L);
     modules_open(L);
     lua_createtable(L, 0, 3);
     script_functions(L, guards);

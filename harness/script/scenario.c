@@ -142,13 +142,14 @@ static uint32_t read_leader(struct fields *f, const struct world_config *w) {
     return mask;
 }
 
+const char *const script_read_modes[4] = {
+    [READ_LOG] = "log", [READ_INDEX] = "index", [READ_LEASE] = "lease", [READ_LOCAL] = "local"};
+
 static void read_cluster(struct fields *outer, struct world_config *w) {
-    static const char *const modes[] = {
-        [READ_LOG] = "log", [READ_INDEX] = "index", [READ_LEASE] = "lease", [READ_LOCAL] = "local"};
     if (!fields_table(outer, "cluster")) return;
     struct fields f = fields_within(outer, "cluster", "cluster");
     size_t mode = w->reads;
-    fields_choice(&f, "reads", modes, 4, &mode);
+    fields_choice(&f, "reads", script_read_modes, 4, &mode);
     fields_seconds(&f, "election_timeout", 0.001, TIMEOUT_MAX_S, &w->election_timeout_ns);
     fields_seconds(&f, "heartbeat", 0.0001, TIMEOUT_MAX_S, &w->heartbeat_ns);
     fields_count(&f, "clock_drift_ppm", 0, 500000, &w->clock_drift_ppm_max);
@@ -207,6 +208,7 @@ static void read_c_workload(struct fields *f, const struct setup_workload *w, ui
     struct workload_config *c = &s->workload_config;
     double value;
     *c = w->config;
+    s->scenario.workload_config = c;
     if (clients_given) c->clients = clients;
     if (workload_override(f->L, "rate", 0, 1e6, false, &value)) c->rate_hz_milli = (uint32_t)(value * 1000 + 0.5);
     if (workload_override(f->L, "keys", 1, 100000, true, &value)) c->keys = (uint32_t)value;
@@ -243,7 +245,8 @@ static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_pushinteger(L, clients);
     lua_pushboolean(L, clients_given);
     lua_call(L, 3, 6);
-    if (lua_isstring(L, -1)) s->workload_source = arena_copy(&s->arena, lua_tostring(L, -1), lua_rawlen(L, -1) + 1);
+    if (lua_isstring(L, -1))
+        s->scenario.workload_source = arena_copy(&s->arena, lua_tostring(L, -1), lua_rawlen(L, -1) + 1);
     lua_pop(L, 1);
     keep_checks(L);
     lua_pop(L, 1);
@@ -251,6 +254,7 @@ static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     s->scenario.world.clients = (uint32_t)lua_tointeger(L, generator + 1);
     s->workload_is_lua = true;
     if (lua_istable(L, generator + 3)) {
+        s->scenario.own_recipes = !s->scenario.workload_source;
         lua_getfield(L, generator + 3, "ordered");
         s->scenario.ordered = lua_toboolean(L, -1);
         lua_pop(L, 1);
@@ -437,33 +441,40 @@ static void read_checks(struct fields *f) {
         }
         lua_pop(L, 1);
     }
-    if (s->scenario.checks_count == 0) add_checks_of_workload(s);
+    s->scenario.own_checks = s->scenario.checks_count > 0;
+    if (!s->scenario.own_checks) add_checks_of_workload(s);
     s->checks_ref = luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
 /* They behave like a local network: half a millisecond one way, syncs as on a small solid-state disk. */
+static const struct world_config default_world = {.target = "raft",
+                                                  .mutant = "",
+                                                  .nodes = 5,
+                                                  .clients = 10,
+                                                  .invariants = true,
+                                                  .reads = READ_INDEX,
+                                                  .op_timeout_ns = 5 * NS_PER_S,
+                                                  .try_timeout_ns = NS_PER_S,
+                                                  .election_timeout_ns = 300 * NS_PER_MS,
+                                                  .heartbeat_ns = 50 * NS_PER_MS,
+                                                  .clock_drift_ppm_max = 50000,
+                                                  .snapshot_entries = 500,
+                                                  .message_bytes = 16384,
+                                                  .latency_ns = 500 * NS_PER_US,
+                                                  .jitter_ns = 200 * NS_PER_US,
+                                                  .sync_min_ns = 200 * NS_PER_US,
+                                                  .sync_max_ns = 2 * NS_PER_MS};
+
+const struct world_config *script_default_world(void) {
+    return &default_world;
+}
+
 static void set_defaults(struct scenario *out) {
     out->time_ns = 60 * NS_PER_S;
     out->settle_ns = 10 * NS_PER_S;
     out->min_ops = 500;
     out->doc = "";
-    out->world = (struct world_config){.target = "raft",
-                                       .mutant = "",
-                                       .nodes = 5,
-                                       .clients = 10,
-                                       .invariants = true,
-                                       .reads = READ_INDEX,
-                                       .op_timeout_ns = 5 * NS_PER_S,
-                                       .try_timeout_ns = NS_PER_S,
-                                       .election_timeout_ns = 300 * NS_PER_MS,
-                                       .heartbeat_ns = 50 * NS_PER_MS,
-                                       .clock_drift_ppm_max = 50000,
-                                       .snapshot_entries = 500,
-                                       .message_bytes = 16384,
-                                       .latency_ns = 500 * NS_PER_US,
-                                       .jitter_ns = 200 * NS_PER_US,
-                                       .sync_min_ns = 200 * NS_PER_US,
-                                       .sync_max_ns = 2 * NS_PER_MS};
+    out->world = default_world;
 }
 
 static void note_options(struct script *s, bool c_workload) {
@@ -498,6 +509,8 @@ void scenario_read(lua_State *L) {
     fields_seconds(&f, "settle", 0.1, TIME_MAX_S, &out->settle_ns);
     fields_count(&f, "min_ops", 0, 1000000000, &out->min_ops);
     bool c_workload = read_workload(&f);
+    operations_read(&f);
+    fields_boolean(&f, "stable", &out->world.stable);
     read_nemeses(&f);
     read_checks(&f);
     read_network(&f, &out->world); /* before the cluster, whose leader may be a region's */

@@ -55,6 +55,8 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
     s->params = json_object();
     s->sets_used = xcalloc(s->options->sets_count + 1, sizeof *s->sets_used);
     prng_seed(&s->load_prng, s->seed, STREAM_LOAD);
+    prng_seed(&s->between_prng, s->seed, STREAM_BETWEEN);
+    s->journal = s->options->journal;
     struct error encoding;
     int failed = lua_source(&s->text, &encoding) ? error_set(e, "%s %s", name, encoding.text) : 0;
     failed = failed || sandbox_open(s, e) || script_protect(s, &s->load_prng, body, NULL, e);
@@ -83,11 +85,25 @@ void script_free(struct script *s) {
     arena_free(&s->arena);
     json_decref(s->params);
     free(s->faults);
+    free(s->betweens);
+    json_decref(s->expected);
     free(s);
 }
 
 const struct scenario *script_scenario(const struct script *s) {
     return &s->scenario;
+}
+
+bool script_uses_up(const struct script *s, const char *parameter) {
+    return s->scenario.drawn && json_object_get(s->params, parameter) && strcmp(parameter, "known_bugs") != 0;
+}
+
+void script_reseed(struct script *s, uint64_t seed) {
+    s->seed = seed;
+    s->reseeded = true;
+    for (uint32_t i = 0; i < s->nemeses_count; i++) prng_seed(&s->nemeses[i].prng, seed, STREAM_NEMESIS + i);
+    prng_seed(&s->lua_workload.prng, seed, STREAM_GENERATOR);
+    if (!s->workload_is_lua && !s->listed) workload_reseed(s->scenario.workload, seed);
 }
 
 static int read_whole(FILE *file, struct buffer *out) {

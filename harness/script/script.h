@@ -14,6 +14,20 @@ struct script;
 struct script_set { /* --set K=V */
     const char *key, *value;
 };
+/* What the nemeses of a run did, in the order in which it began. */
+struct journal_event {
+    struct fault_spec spec;
+    bool transfer;            /* of the leadership to spec.nodes, instead of a fault */
+    uint64_t at_ns, lasts_ns; /* lasts_ns UINT64_MAX: until the main phase ends */
+    char moment[128];         /* that the nemesis waited for from at_ns on, or "" */
+    uint8_t moment_node;
+    uint64_t waited_ns;
+};
+struct journal {
+    struct journal_event *events; /* the owner frees them */
+    size_t count, capacity;
+};
+
 struct script_options {
     uint64_t seed;
     const struct script_set *sets;
@@ -24,6 +38,9 @@ struct script_options {
     /* Whether the target has the operation, or "order": one order of all changes. NULL: it has everything. */
     bool (*supports)(const void *target, const char *what);
     const void *target;
+    const char *const *moments; /* the target's: moments_count texts or NULLs */
+    size_t moments_count;
+    struct journal *journal; /* to be filled; may be NULL */
 };
 
 struct scenario_check {
@@ -45,12 +62,15 @@ struct scenario { /* everything that is plain data; owned by the script */
     struct world_config world; /* target, mutant, seed, invariants are filled in by the run */
     uint32_t leader_nodes;     /* mask of those of which one is to lead, where one leads; 0: any */
     uint32_t needs; /* mask of fault kinds (and FAULT_LINK_FILTERS) that the script names at load, as far as known */
-    uint32_t fault_kinds; /* mask of those that the nemeses have asked for */
     struct scenario_check *checks;
     size_t checks_count;
-    const char *options_json;                 /* parameters in force, for the report */
-    struct generator *workload, *final_reads; /* final_reads: NULL: none */
-    uint32_t nemeses;                         /* how many coroutines */
+    const char *options_json;                      /* parameters in force, for the report */
+    struct generator *workload, *final_reads;      /* final_reads: NULL: none */
+    uint32_t nemeses;                              /* how many coroutines */
+    const char *workload_source;                   /* of a workload of the library: the Lua that makes it; else NULL */
+    const struct workload_config *workload_config; /* of a workload in C; else NULL */
+    bool own_recipes, own_checks;                  /* the scenario has recipes of its own; it names its checks */
+    const char *drawn;                             /* the text that was passed to drawn(), or NULL */
     bool ordered; /* the workload needs one order of all changes: ranges, revisions, leases */
 };
 
@@ -66,6 +86,15 @@ int script_start(struct script *s, struct world *w, struct history *h, struct er
 int script_wake(struct script *s, uint64_t tag, struct error *e);
 /* No nemesis runs any more, and every fault still in force is ended. Idempotent; also after an error. */
 void script_end_faults(struct script *s);
+/* From now on, nemeses and workload draw from this seed, and the events of a timeline come a little late. */
+void script_reseed(struct script *s, uint64_t seed);
+const char *script_missed_event(const struct script *s); /* the first event of a timeline that never began, or NULL */
+/* The scenario, whose file has this text, with what the seed has drawn in place of drawn() and between(). The caller
+ * frees it. NULL: it uses neither. */
+char *script_drawn_text(const struct script *s, struct bytes text);
+bool script_uses_up(const struct script *s, const char *parameter); /* whether that text has no use for this --set */
+extern const char *const script_read_modes[4];
+const struct world_config *script_default_world(void);
 /* Runs the Lua check of that index on the finished history. */
 void script_check(struct script *s, int lua_index, const struct history *h, struct check_result *out);
 

@@ -21,9 +21,7 @@ static uint64_t schedule(struct world *w, uint64_t time_ns, bool send, uint32_t 
 }
 
 static void ended(struct world *w, const struct completion *c) {
-    if (w->trace)
-        trace_event((struct sim *)w, "client %u: operation %u ends %s", c->client, c->op,
-                    history_status_names[c->status]);
+    if (w->trace) trace_ended((struct sim *)w, c);
 }
 
 void clients_reset(struct sim *s) {
@@ -58,7 +56,8 @@ void clients_on_answer(struct sim *s, const struct frame *f) {
     struct client_slot *c = &s->clients[f->client].slot;
     if (!c->waiting || c->token != f->token) return; /* of an earlier try */
     uint64_t session = c->client.session;
-    struct client_action next = client_on_reply(&c->client, &s->slots.rules, s->world.host.history, &s->clients_prng,
+    struct client_action next = client_on_reply(&c->client, &s->slots.rules, s->world.host.history,
+                                                sim_chance(s, &s->clients_prng, STREAM_CLIENTS, f->client),
                                                 (enum status)f->status, f->leader, bytes_of(f->data, f->size));
     if (s->config.invariants && c->client.session != session && c->client.session != 0)
         oracle_session(s->oracle, f->from, c->client.session);

@@ -3,7 +3,7 @@
 
 static int link(void *world, struct fault_in_force *f, bool begins, struct error *e) {
     if (begins) link_condition_begin(&f->spec.link, ((struct sim *)world)->now_ns);
-    network_refresh(world);
+    network_refresh(world, f->spec.links);
     return 0;
 }
 
@@ -28,7 +28,8 @@ static bool end_grace(void *world, uint8_t node) {
 
 static void start(void *world, uint8_t node) {
     struct sim *s = world;
-    node_schedule_boot(&s->node[node], prng_between(&s->boot_prng, 20 * NS_PER_MS, 100 * NS_PER_MS));
+    node_schedule_boot(&s->node[node],
+                       prng_between(sim_chance(s, &s->boot_prng, STREAM_BOOT, node), 20 * NS_PER_MS, 100 * NS_PER_MS));
 }
 
 static bool apply(void *world, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
@@ -41,7 +42,7 @@ static bool apply(void *world, uint8_t node, enum fault_kind kind, const struct 
         node_set_clock(n, c->clock.drift_ppm, c->clock.wall_offset_ns);
     if (kind != FAULT_PAUSE || c->paused == n->paused) return false;
     n->paused = c->paused;
-    if (s->world.trace) trace_event(s, "n%u %s", n->id + 1u, n->paused ? "is stopped" : "continues");
+    if (s->world.trace) trace_node(s, NOTE_STEP, n->id, "%s", n->paused ? "is stopped" : "continues");
     if (!n->paused) node_resume(n);
     return false;
 }

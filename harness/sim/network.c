@@ -10,40 +10,57 @@ static uint64_t base_latency(const struct world_config *c, uint32_t nodes, uint3
     return c->regions.count ? regions_one_way_ns(&c->regions, nodes, from, to) : c->latency_ns;
 }
 
-void network_refresh(struct sim *s) {
+static void transmit(struct sim *s, uint32_t id, bool was_held);
+
+static void release_held(struct sim *s) {
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < s->held_count; i++) {
+        const struct frame *f = &s->frames[s->held[i]];
+        if (s->links[f->from][f->to].condition.hold)
+            s->held[kept++] = s->held[i];
+        else
+            transmit(s, s->held[i], true);
+    }
+    s->held_count = kept;
+}
+
+void network_refresh(struct sim *s, const uint32_t *links) {
     for (uint8_t from = 0; from < s->endpoints; from++) {
         for (uint8_t to = 0; to < s->endpoints; to++) {
+            if (links && !(links[from] >> to & 1)) continue;
             struct link *l = &s->links[from][to];
             l->condition = (struct link_condition){.jitter_ns = s->config.jitter_ns};
             l->faults = faults_on_link(&s->faults, from, to, &l->condition);
         }
     }
+    release_held(s);
 }
 
 void network_reset(struct sim *s) {
     s->free_frame = NO_FRAME;
-    for (uint32_t i = s->frames_count; i-- > 0;) frame_release(s, i);
+    s->frames_sent = s->held_count = 0;
+    s->frames_used = 0;
     for (uint32_t from = 0; from < s->endpoints; from++) {
         for (uint32_t to = 0; to < s->endpoints; to++) {
             s->links[from][to] = (struct link){.base_ns = base_latency(&s->config, s->nodes, from, to)};
         }
     }
-    network_refresh(s);
+    network_refresh(s, NULL);
 }
 
 void network_release(struct sim *s) {
     for (uint32_t i = 0; i < s->frames_count; i++) free(s->frames[i].data);
     free(s->frames);
+    free(s->held);
 }
 
 uint32_t frame_new(struct sim *s, struct bytes bytes) {
     uint32_t id = s->free_frame;
     if (id != NO_FRAME) {
         s->free_frame = s->frames[id].next_free;
-    } else {
+    } else if ((id = s->frames_used++) == s->frames_count) {
         ARRAY_ROOM(s->frames, s->frames_count, s->frames_capacity);
-        id = s->frames_count++;
-        s->frames[id] = (struct frame){.data = xmalloc(FRAME_SMALL), .capacity = FRAME_SMALL};
+        s->frames[s->frames_count++] = (struct frame){.data = xmalloc(FRAME_SMALL), .capacity = FRAME_SMALL};
     }
     struct frame *f = &s->frames[id];
     if (bytes.size > f->capacity) {
@@ -94,12 +111,22 @@ static bool lost_by_reset(const struct link *l, uint64_t sent_ns) {
     return l->faults && c->reset_ns && sent_ns < c->reset_ns + 2 * (l->base_ns + c->delay_ns);
 }
 
-void network_send(struct sim *s, uint32_t id) {
+static struct frame_fate decide(struct sim *s, const struct link *l, const struct frame *f) {
+    uint64_t where = (uint64_t)f->kind << 16 | (uint64_t)f->from << 8 | f->to;
+    struct prng *p = sim_chance(s, &s->network_prng, STREAM_NETWORK, where);
+    if (lost_by_reset(l, s->now_ns)) return (struct frame_fate){.copies = 0};
+    if (!l->faults || !s->faults.aims) return frame_decide(&l->condition, l->base_ns, p);
+    char name[MESSAGE_NAME_MAX];
+    struct link_condition c = l->condition;
+    frame_name(s, f, name);
+    faults_on_message(&s->faults, f->from, f->to, name, &c);
+    return frame_decide(&c, l->base_ns, p);
+}
+
+static void transmit(struct sim *s, uint32_t id, bool was_held) {
     struct frame *f = &s->frames[id];
     struct link *l = &s->links[f->from][f->to];
-    f->sent_ns = s->now_ns;
-    struct frame_fate fate = lost_by_reset(l, s->now_ns) ? (struct frame_fate){.copies = 0}
-                                                         : frame_decide(&l->condition, l->base_ns, &s->network_prng);
+    struct frame_fate fate = decide(s, l, f);
     uint64_t queueing = 0;
     if (fate.copies && l->condition.rate_bytes_per_s) {
         uint64_t start = l->free_at_ns > s->now_ns ? l->free_at_ns : s->now_ns;
@@ -108,7 +135,7 @@ void network_send(struct sim *s, uint32_t id) {
     }
     if (l->faults) faults_on_frame(&s->faults, f->from, f->to, &fate, queueing > 0);
     bool first_arrives = fate.copies && !fate.damaged; /* the receiving kernel drops a damaged frame */
-    if (s->world.trace) trace_frame(s, first_arrives ? "sends" : fate.copies ? "DAMAGED" : "LOST", f);
+    if (s->world.trace && !was_held) trace_send(s, f, &fate);
     if (!first_arrives) {
         if (fate.copies == 2) arrive(s, l, frame_copy(s, id), fate.delay_ns[1] + queueing, false);
         frame_release(s, id);
@@ -119,19 +146,33 @@ void network_send(struct sim *s, uint32_t id) {
     arrive(s, l, id, fate.delay_ns[0] + queueing, !fate.reordered);
 }
 
+void network_send(struct sim *s, uint32_t id) {
+    struct frame *f = &s->frames[id];
+    f->sent_ns = s->now_ns;
+    f->serial = ++s->frames_sent;
+    if (!s->links[f->from][f->to].condition.hold) {
+        transmit(s, id, false);
+        return;
+    }
+    faults_on_frame(&s->faults, f->from, f->to, &(struct frame_fate){.copies = 0}, false);
+    if (s->world.trace) trace_send(s, f, &(struct frame_fate){.copies = 1});
+    ARRAY_ROOM(s->held, s->held_count, s->held_capacity);
+    s->held[s->held_count++] = id;
+}
+
 void network_deliver(struct sim *s, uint32_t id) {
     struct frame *f = &s->frames[id];
     const struct link *l = &s->links[f->from][f->to];
-    sim_mix(s, hash_bytes(bytes_of(f->data, f->size), (uint64_t)f->from << 8 | f->to));
+    if (!s->config.unhashed) sim_mix(s, hash_bytes(bytes_of(f->data, f->size), (uint64_t)f->from << 8 | f->to));
     if (l->condition.cut || lost_by_reset(l, f->sent_ns)) { /* nothing arrives, also not what was under way */
         struct frame_fate lost = {.copies = 0};
         faults_on_frame(&s->faults, f->from, f->to, &lost, false);
-        if (s->world.trace) trace_frame(s, "LOSES (link cut or reset in flight)", f);
+        if (s->world.trace) trace_arrival(s, f, "LOSES (link cut or reset in flight)");
         return;
     }
     bool intact = !f->corrupted || hash_bytes(bytes_of(f->data, f->size), 0) == f->checksum;
     bool down = f->to < s->nodes && !s->node[f->to].up;
-    if (s->world.trace) trace_frame(s, down ? "MISSES (down)" : intact ? "gets" : "DISCARDS (bad checksum)", f);
+    if (s->world.trace) trace_arrival(s, f, down ? "MISSES (down)" : intact ? NULL : "DISCARDS (bad checksum)");
     if (!intact || down) return;
     /* Clients speak over connections, where the receiver drops what comes twice. Else a late copy could take effect
      * after its original was refused, and the client be wrong to call that a failure. */
@@ -142,6 +183,7 @@ void network_deliver(struct sim *s, uint32_t id) {
     }
     struct sim_node *n = &s->node[f->to];
     struct bytes bytes = bytes_of(f->data, f->size);
+    if (f->kind) oracle_input(s->oracle, bytes);
     if (is_client(s, f->from))
         replica_request(n->replica, node_clock(n), f->token, bytes);
     else

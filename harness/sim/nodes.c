@@ -116,7 +116,7 @@ static void env_fatal(void *ctx, bool assertion, const char *reason) {
     struct sim_node *n = ctx;
     struct sim *s = n->sim;
     if (assertion && s->config.invariants) oracle_assertion(s->oracle, n->id, reason);
-    if (s->world.trace) trace_event(s, "n%u stops itself: %s", n->id + 1u, reason);
+    if (s->world.trace) trace_node(s, NOTE_TURN, n->id, "stops itself: %s", reason);
     world_sample(&s->world, (struct sample){.kind = SAMPLE_LOG, .node = n->id}, reason);
 }
 
@@ -146,7 +146,8 @@ static void on_disk_sync(void *ctx, uint32_t file, uint64_t cookie) {
     while (slot < SYNCS_MAX && n->syncs[slot].open) slot++;
     assert(slot < SYNCS_MAX);
     n->syncs[slot] = (struct sync_request){.file = file, .cookie = cookie, .open = true};
-    uint64_t duration = prng_between(&n->sync_prng, s->config.sync_min_ns, s->config.sync_max_ns);
+    uint64_t duration =
+        prng_between(sim_chance(s, &n->sync_prng, STREAM_SYNC, n->id), s->config.sync_min_ns, s->config.sync_max_ns);
     const struct disk_condition *slow = &n->disk.condition;
     /* The simulated disk has no clock: the delay of the writes that a sync waits for is paid at the sync, once. */
     duration += slow->sync_stall_ns + slow->io_delay_ns;
@@ -181,6 +182,7 @@ void node_reset(struct sim *s, uint8_t id) {
     n->up = n->stopping = n->paused = false;
     n->slow_percent = 0;
     n->generation = 0;
+    n->luck = 0;
     n->backlog_count = 0;
     n->inputs = n->inputs_waited = n->clock_readings = n->clock_readings_off = 0;
     memset(n->timer_sequence, 0, sizeof n->timer_sequence);
@@ -203,7 +205,7 @@ void node_boot(struct sim_node *n) {
     struct sim *s = n->sim;
     if (n->up || faults_on_node(&s->faults, n->id).down) return;
     if (faults_fail_start(&s->faults, n->id)) {
-        if (s->world.trace) trace_event(s, "n%u does not start: a fault prevents it", n->id + 1u);
+        if (s->world.trace) trace_node(s, NOTE_DOWN, n->id, "does not start: a fault prevents it");
         node_schedule_boot(n, NS_PER_S);
         return;
     }
@@ -214,18 +216,21 @@ void node_boot(struct sim_node *n) {
                               .respond = env_respond,
                               .fatal = env_fatal,
                               .observe = env_observe,
-                              .durable = env_durable};
+                              .durable = env_durable,
+                              .moment = moments_on_reached,
+                              .luck = &n->luck};
     struct config c = replica_config(s, n->id);
     c.seed = hash_mix(c.seed, n->generation);
     struct error e = {0};
-    if (s->world.trace) trace_event(s, "n%u boots", n->id + 1u);
+    if (s->world.trace) trace_node(s, NOTE_STEP, n->id, "boots");
     s->booting = s->config.invariants;
     n->up = true;
     memset(&n->probe, 0, sizeof n->probe);
     if (replica_start(n->replica, &c, &env, node_clock(n), &e) != 0) {
         n->up = false;
         s->booting = false;
-        if (s->world.trace) trace_event(s, "n%u does not start: %s", n->id + 1u, e.text);
+        if (s->world.trace) trace_node(s, NOTE_DOWN, n->id, "does not start: %s", e.text);
+        world_sample(&s->world, (struct sample){.kind = SAMPLE_LOG, .node = n->id}, e.text);
         node_schedule_boot(n, NS_PER_S);
         return;
     }
@@ -246,7 +251,7 @@ void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
         sim_disk_power_loss(&n->disk, *power_loss);
     else
         sim_disk_process_crash(&n->disk);
-    if (n->sim->world.trace) trace_event(n->sim, "n%u %s", n->id + 1u, power_loss ? "loses power" : "is killed");
+    if (n->sim->world.trace) trace_node(n->sim, NOTE_DOWN, n->id, "%s", power_loss ? "loses power" : "is killed");
     if (n->up) sample(n, SAMPLE_NODE_DOWN);
     n->sim->counters.fast_commits += n->probe.fast_commits;
     n->sim->counters.slow_commits += n->probe.slow_commits;
@@ -262,7 +267,7 @@ void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
 void node_terminate(struct sim_node *n, uint64_t grace_ns) {
     struct sim *s = n->sim;
     if (!n->up || n->stopping) return;
-    if (s->world.trace) trace_event(s, "n%u is told to stop", n->id + 1u);
+    if (s->world.trace) trace_node(s, NOTE_STEP, n->id, "is told to stop");
     n->stopping = true;
     bool hears = !n->paused; /* to a stopped process the signal waits */
     uint64_t within_ns = hears && grace_ns > STOP_WITHIN_NS ? STOP_WITHIN_NS : grace_ns;
@@ -286,6 +291,7 @@ void node_after_step(struct sim_node *n) {
     struct sim *s = n->sim;
     uint64_t applied = n->probe.applied_index;
     replica_probe(n->replica, &n->probe);
+    if (s->world.trace) trace_state(n);
     if (s->config.invariants) { /* of a replica that stopped, too: what it answered in its last step counts */
         bool changed = n->probe.applied_index != applied;
         oracle_step(s->oracle, n->id, &n->probe, changed ? replica_state_hash(n->replica) : 0);
@@ -335,6 +341,7 @@ void node_resume(struct sim_node *n) {
 void node_on_timer(struct sim_node *n, uint8_t id, uint64_t sequence) {
     if (!n->up || n->timer_sequence[id] != sequence) return; /* cancelled or replaced */
     n->timer_sequence[id] = 0;
+    if (n->sim->world.trace) trace_node(n->sim, NOTE_STEP, n->id, "is woken by a timer");
     replica_timer(n->replica, node_clock(n), id);
     node_after_step(n);
 }
@@ -344,6 +351,7 @@ void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation) {
     struct sync_request r = n->syncs[slot];
     n->syncs[slot].open = false;
     int status = sim_disk_sync_done(&n->disk, r.file, r.cookie);
+    if (n->sim->world.trace) trace_node(n->sim, NOTE_STEP, n->id, status ? "fails to sync" : "finishes a sync");
     replica_synced(n->replica, node_clock(n), r.cookie, status);
     node_after_step(n);
 }

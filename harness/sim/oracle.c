@@ -38,6 +38,7 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes) {
     choose_protocol(o, p);
     o->orders_all = p->orders_all;
     o->seen.nodes = nodes;
+    o->seen.input.size = 0;
     memset(o->seen.node, 0, sizeof o->seen.node);
     if (o->hash_at) memset(o->hash_at, 0, o->hash_used * sizeof *o->hash_at);
     o->hash_used = 0;
@@ -55,6 +56,10 @@ void oracle_boot(struct oracle *o, uint8_t node, const struct durable *d) {
 void oracle_crash(struct oracle *o, uint8_t node) {
     o->seen.node[node].role = PROTOCOL_FOLLOWER;
     if (o->own && o->own->crash) o->own->crash(&o->seen, node);
+}
+
+void oracle_input(struct oracle *o, struct bytes message) {
+    o->seen.input = message;
 }
 
 void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e) {
@@ -100,6 +105,8 @@ void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, uint64_t
                          U(p->applied_index), U(p->commit_index));
     if (o->orders_all && p->applied_index != n->applied) check_state_hash(o, node, p->applied_index, state_hash);
     if (o->answered != o->answered_checked) check_answered(o, node);
+    o->seen.input.size = 0;
+    n->leader = p->leader;
     n->term = p->term;
     n->commit = p->commit_index;
     n->applied = p->applied_index;
@@ -110,13 +117,13 @@ void oracle_answered(struct oracle *o, uint64_t index) {
 }
 
 uint64_t oracle_read_floor(const struct oracle *o) {
-    return o->answered;
+    return o->own && o->own->reads_see_commits ? o->own->committed(&o->seen) : o->answered;
 }
 
 void oracle_read(struct oracle *o, uint8_t node, uint64_t floor, uint64_t index) {
     if (o->orders_all && index < floor)
         invariant_broken(&o->seen, "reads are current",
-                         "n%u answered a read from index %llu although index %llu had been answered before "
+                         "n%u answered a read from index %llu although index %llu had been committed before "
                          "the read was asked",
                          node + 1u, U(index), U(floor));
 }

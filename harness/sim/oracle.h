@@ -14,7 +14,8 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes);
 
 /* A node booted with this on its disk. */
 void oracle_boot(struct oracle *o, uint8_t node, const struct durable *d);
-void oracle_crash(struct oracle *o, uint8_t node); /* what was not durable is gone, or not: the boot tells */
+void oracle_crash(struct oracle *o, uint8_t node);         /* what was not durable is gone, or not: the boot tells */
+void oracle_input(struct oracle *o, struct bytes message); /* before the step that it causes */
 /* The node carries out an effect; a SEND when it really leaves. */
 void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e);
 void oracle_durable(struct oracle *o, uint8_t node, uint64_t written);

@@ -18,6 +18,29 @@ void sim_mix(struct sim *s, uint64_t word) {
     s->world.trace_hash = hash_mix(s->world.trace_hash, word);
 }
 
+void sim_seed_stream(struct sim *s, struct prng *stream, uint64_t place) {
+    uint64_t hash = hash_u64(place);
+    uint32_t span = (uint32_t)(s->now_ns >> 26); /* 67 ms */
+    struct place *p = &s->places[hash % PLACES];
+    if (p->span != span) *p = (struct place){.span = span};
+    prng_seed(stream, s->config.seed ^ hash, (uint64_t)span << 32 | p->draws++);
+}
+
+/* With stable chance, a node keeps its election timeout for a while, however often it resets its timer. */
+static void renew_luck(struct sim *s) {
+    uint64_t span_ns = 2 * s->config.election_timeout_ns, span = s->now_ns / span_ns;
+    s->luck_until_ns = (span + 1) * span_ns;
+    for (uint32_t i = 0; i < s->nodes; i++) s->node[i].luck = hash_mix(hash_mix(s->config.seed, span), i) | 1;
+}
+
+static void reseed(struct world *w, uint64_t seed) {
+    struct sim *s = (struct sim *)w;
+    s->config.seed = seed;
+    s->config.stable = true;
+    s->luck_until_ns = 0;
+    for (uint32_t i = 0; i < s->nodes; i++) prng_seed(&s->node[i].disk_prng, seed, STREAM_DISK + (uint64_t)i);
+}
+
 static uint64_t now_ns(const struct world *w) {
     return ((const struct sim *)w)->now_ns;
 }
@@ -48,8 +71,10 @@ static void run_event(struct sim *s, const struct heap_item *item) {
     uint64_t detail = item->payload >> 16;
     struct sim_node *n = &s->node[node < NODES_MAX ? node : 0];
     s->world.events++;
-    sim_mix(s, item->time_ns);
-    sim_mix(s, item->payload);
+    if (!s->config.unhashed) {
+        sim_mix(s, item->time_ns);
+        sim_mix(s, item->payload);
+    }
     switch ((enum event_type)(item->payload & 0xff)) {
     case EV_FRAME: run_frame(s, item, node); break;
     case EV_TIMER:
@@ -82,6 +107,7 @@ static enum world_end run_until(struct world *w, uint64_t time_ns) {
         struct heap_item item = heap_pop(&s->heap);
         assert(item.time_ns >= s->now_ns);
         s->now_ns = item.time_ns;
+        if (s->now_ns >= s->luck_until_ns) renew_luck(s);
         run_event(s, &item);
         if (s->config.invariants && oracle_violation(s->oracle, NULL)) return WORLD_VIOLATION;
         if (s->world.stopping) return WORLD_STOPPED;
@@ -106,6 +132,7 @@ static bool transfer(struct world *w, uint8_t to) {
     uint8_t from = leader(w);
     if (from == NODE_UNKNOWN || to >= s->nodes || s->node[from].paused) return false;
     struct sim_node *n = &s->node[from];
+    if (w->trace) trace_node(s, NOTE_STEP, from, "is asked to hand over to n%u", to + 1u);
     replica_transfer(n->replica, node_clock(n), to);
     node_after_step(n);
     return true;
@@ -156,6 +183,7 @@ static void sim_free(struct world *w) {
     oracle_free(s->oracle);
     heap_free(&s->heap);
     free(s->wakes);
+    free(s->waiters);
     free(s->free_wakes);
     free(s);
 }
@@ -174,6 +202,9 @@ static const struct world_ops sim_ops = {
     .node_status = node_status,
     .counters = counters,
     .violation = violation,
+    .sum_up = moments_sum_up,
+    .wake_at_moment = moments_wake_at,
+    .reseed = reseed,
 };
 
 /* Zero means the target's default. */
@@ -204,6 +235,7 @@ static int choose_target(struct sim *s, const struct world_config *c, struct err
         free_nodes(s);
         s->protocol = p;
         s->mutant = m;
+        protocol_moments(p, s->moments);
         s->nodes = c->nodes;
         s->config = *c;
         for (uint8_t i = 0; i < s->nodes; i++) node_init(s, i);
@@ -222,6 +254,10 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     s->counters = (struct world_counters){0};
     heap_clear(&s->heap);
     s->booting = false;
+    s->luck_until_ns = c->stable ? 0 : UINT64_MAX;
+    s->waiters_count = s->world.dead = 0;
+    memset(s->places, 0, sizeof s->places);
+    memset(s->moment_counts, 0, sizeof s->moment_counts);
     s->world.trace = NULL;
     s->world.partial_order = !s->protocol->orders_all;
     prng_seed(&s->network_prng, c->seed, STREAM_NETWORK);
@@ -239,8 +275,8 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
 
 struct world *sim_new(const struct world_config *c, struct world_host host, struct error *e) {
     struct sim *s = xcalloc(1, sizeof *s);
-    s->world =
-        (struct world){.ops = &sim_ops, .host = host, .capabilities = ((1u << FAULT_KINDS) - 1) | FAULT_WHOLE_DISKS};
+    s->world = (struct world){
+        .ops = &sim_ops, .host = host, .capabilities = ((1u << FAULT_KINDS) - 1) | FAULT_WHOLE_DISKS | FAULT_AIMED};
     s->oracle = oracle_new();
     if (sim_reset(&s->world, c, e) != 0) {
         sim_free(&s->world);

@@ -4,6 +4,7 @@
  *   network.c  frames and links
  *   clients.c  the clients' side of it
  *   faults.c   what faults do to links, processes, clocks and disks
+ *   moments.c  the moments that protocols reach, and who waits for them
  *   trace.c    events as text
  *   oracle.c   the invariants */
 #pragma once
@@ -28,7 +29,7 @@ struct frame {        /* one message on its way; also requests of clients and an
     uint32_t client;        /* requests and answers */
     uint32_t next_free;
     uint64_t token, index;
-    uint64_t sent_ns;
+    uint64_t sent_ns, serial;
     uint64_t checksum; /* of the bytes as sent; only set when corrupted */
     uint32_t size, capacity;
     uint8_t *data;
@@ -63,6 +64,7 @@ struct sim_node {
     struct heap_item *backlog;                                          /* inputs of a paused process */
     size_t backlog_count, backlog_capacity;
     struct probe probe;
+    uint64_t luck; /* as in struct effects */
 };
 
 struct link {
@@ -75,6 +77,17 @@ struct link {
 struct sim_client {
     struct client_slot slot;
     uint64_t read_floor;
+};
+
+struct waiter { /* for a moment */
+    const char *moment;
+    uint32_t nodes;
+    uint64_t tag;
+};
+
+enum { PLACES = 1024 };
+struct place { /* of stable chance: how much was drawn there in which span of time */
+    uint32_t span, draws;
 };
 
 struct sim {
@@ -90,7 +103,15 @@ struct sim {
     struct sim_node node[NODES_MAX];
     struct link links[ENDPOINTS_MAX][ENDPOINTS_MAX];
     struct frame *frames;
-    uint32_t frames_count, frames_capacity, free_frame;
+    uint32_t frames_used, frames_count, frames_capacity, free_frame;
+    uint64_t frames_sent;
+    uint32_t *held, held_count, held_capacity; /* frames on clogged links, in the order in which they were sent */
+    struct place places[PLACES];
+    uint64_t luck_until_ns;           /* when the nodes get new luck */
+    const char *moments[MOMENTS_MAX]; /* by number; NULL: of another protocol */
+    uint32_t moment_counts[MOMENTS_MAX];
+    struct waiter *waiters;
+    uint32_t waiters_count, waiters_capacity;
     struct sim_client *clients;
     struct client_slots slots;
     uint64_t *wakes; /* tags by slot */
@@ -112,6 +133,13 @@ static inline uint8_t client_endpoint(const struct sim *s, uint32_t client) {
 /* Schedules and returns the sequence number. */
 uint64_t sim_schedule(struct sim *s, uint64_t time_ns, uint64_t payload);
 void sim_mix(struct sim *s, uint64_t word); /* into the trace hash */
+
+/* The stream, ready for a draw. With stable chance, it is seeded from the time and from this place of the cluster. */
+void sim_seed_stream(struct sim *s, struct prng *stream, uint64_t place);
+static inline struct prng *sim_chance(struct sim *s, struct prng *stream, enum stream kind, uint64_t where) {
+    if (s->config.stable) sim_seed_stream(s, stream, where << 8 | kind);
+    return stream;
+}
 
 /* nodes.c */
 void node_init(struct sim *s, uint8_t id);
@@ -136,7 +164,7 @@ void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation);
 /* network.c */
 void network_reset(struct sim *s);
 void network_release(struct sim *s);
-void network_refresh(struct sim *s); /* link conditions from the faults in force */
+void network_refresh(struct sim *s, const uint32_t *links); /* after the faults on these links changed; NULL: all */
 uint32_t frame_new(struct sim *s, struct bytes bytes);
 void network_send(struct sim *s, uint32_t frame); /* takes the frame */
 void network_deliver(struct sim *s, uint32_t frame);
@@ -153,7 +181,16 @@ void sim_faults_reset(struct sim *s);
 uint32_t sim_fault_begin(struct world *w, const struct fault_spec *spec, struct error *e);
 struct fault_evidence sim_fault_end(struct world *w, uint32_t id);
 
-/* trace.c */
-void trace_event(struct sim *s, const char *format, ...) PRINTF_LIKE(2, 3);
-void trace_frame(struct sim *s, const char *what, const struct frame *f);
+/* moments.c */
+void moments_on_reached(void *node, uint8_t number);
+int moments_wake_at(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
+void moments_sum_up(struct world *w);
+
+/* trace.c: all but frame_name only while there is a trace. */
+void frame_name(const struct sim *s, const struct frame *f, char name[MESSAGE_NAME_MAX]);
+void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *format, ...) PRINTF_LIKE(4, 5);
+void trace_send(struct sim *s, const struct frame *f, const struct frame_fate *fate);
+void trace_arrival(struct sim *s, const struct frame *f, const char *problem); /* problem NULL: it is delivered */
 void trace_effect(struct sim *s, uint8_t node, const struct effect *e);
+void trace_state(const struct sim_node *n);
+void trace_ended(struct sim *s, const struct completion *c);

@@ -1,9 +1,10 @@
-/* Events as lines of text, for `harrow replay`: virtual time in seconds, then who does what. */
+/* Events as lines of text, for `harrow replay`: virtual time in seconds, then who does what. And the same as notes, for
+ * shrinking and explaining. */
 #include <stdio.h>
 
 #include "harness/sim/sim_internal.h"
 
-void trace_event(struct sim *s, const char *format, ...) {
+PRINTF_LIKE(2, 3) static void print(struct sim *s, const char *format, ...) {
     char line[512];
     int n = snprintf(line, sizeof line, "%12.6f  ", (double)s->now_ns / 1e9);
     va_list args;
@@ -13,6 +14,25 @@ void trace_event(struct sim *s, const char *format, ...) {
     s->world.trace(s->world.trace_ctx, line);
 }
 
+static void note(struct sim *s, struct trace_note n) {
+    n.time_ns = s->now_ns;
+    if (s->world.note) s->world.note(s->world.trace_ctx, &n);
+}
+
+void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *format, ...) {
+    char text[400];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    print(s, "n%u %s", node + 1u, text);
+    note(s, (struct trace_note){.kind = kind, .node = node, .text = text});
+}
+
+struct frame_words {
+    char from[16], to[16], text[200];
+};
+
 static void endpoint_name(const struct sim *s, uint8_t endpoint, uint32_t client, char out[16]) {
     if (is_client(s, endpoint))
         snprintf(out, 16, "c%u", client);
@@ -20,25 +40,72 @@ static void endpoint_name(const struct sim *s, uint8_t endpoint, uint32_t client
         snprintf(out, 16, "n%u", endpoint + 1u);
 }
 
-void trace_frame(struct sim *s, const char *what, const struct frame *f) {
-    char from[16], to[16], text[200];
-    endpoint_name(s, f->from, f->client, from);
-    endpoint_name(s, f->to, f->client, to);
-    bool sending = what[0] == 's' || what[0] == 'L';
+static void frame_text(const struct sim *s, const struct frame *f, char *out, size_t size) {
+    struct kv_command c;
     if (f->kind)
-        s->protocol->describe(bytes_of(f->data, f->size), text, sizeof text);
+        s->protocol->describe(bytes_of(f->data, f->size), out, size);
+    else if (is_client(s, f->to) && f->status == STATUS_OK && f->index != NO_INDEX)
+        snprintf(out, size, "answer ok index=%lu", f->index);
     else if (is_client(s, f->to))
-        snprintf(text, sizeof text, "answer %s index=%llu", replica_status_names[f->status & 3],
-                 (unsigned long long)f->index);
+        snprintf(out, size, "answer %s", replica_status_names[f->status & 3]);
+    else if (!kv_command_decode(bytes_of(f->data, f->size), &c))
+        snprintf(out, size, "request of %u bytes", f->size);
+    else if (c.ops_count == 0)
+        snprintf(out, size, "request for a session");
     else
-        snprintf(text, sizeof text, "request, %u bytes", f->size);
-    if (sending)
-        trace_event(s, "%s %s %s: %s", from, what, to, text);
-    else
-        trace_event(s, "%s %s from %s: %s", to, what, from, text);
+        snprintf(out, size, "request to %s %.*s%s", kv_command_reads_only(&c) ? "read" : "change",
+                 (int)c.ops[0].key.size, c.ops[0].key.size ? (const char *)c.ops[0].key.data : "",
+                 c.ops_count > 1 ? " and more" : "");
+}
+
+static struct frame_words words_of(const struct sim *s, const struct frame *f) {
+    struct frame_words w;
+    endpoint_name(s, f->from, f->client, w.from);
+    endpoint_name(s, f->to, f->client, w.to);
+    frame_text(s, f, w.text, sizeof w.text);
+    return w;
+}
+
+void frame_name(const struct sim *s, const struct frame *f, char name[MESSAGE_NAME_MAX]) {
+    frame_text(s, f, name, MESSAGE_NAME_MAX);
+    name[strcspn(name, " ")] = 0;
+}
+
+void trace_send(struct sim *s, const struct frame *f, const struct frame_fate *fate) {
+    struct frame_words w = words_of(s, f);
+    print(s, "%s %s %s: %s", w.from, !fate->copies ? "LOST" : fate->damaged ? "DAMAGED" : "sends", w.to, w.text);
+    note(s,
+         (struct trace_note){
+             .kind = NOTE_SEND, .node = f->from, .peer = f->to, .message = f->serial, .text = w.text, .fate = *fate});
+}
+
+void trace_arrival(struct sim *s, const struct frame *f, const char *problem) {
+    struct frame_words w = words_of(s, f);
+    print(s, "%s %s from %s: %s", w.to, problem ? problem : "gets", w.from, w.text);
+    if (!problem)
+        note(s, (struct trace_note){
+                    .kind = NOTE_STEP, .node = f->to, .peer = f->from, .message = f->serial, .text = w.text});
 }
 
 void trace_effect(struct sim *s, uint8_t node, const struct effect *e) {
     char text[128];
-    if (effect_text(e, text, sizeof text)) trace_event(s, "n%u %s", node + 1u, text);
+    bool turn = (e->kind == EFFECT_ROLE && e->role != PROTOCOL_PEER) || e->kind == EFFECT_TRUNCATE ||
+                (e->kind == EFFECT_SNAPSHOT_RECEIVE && e->last);
+    if (effect_text(e, text, sizeof text)) trace_node(s, turn ? NOTE_TURN : NOTE_EFFECT, node, "%s", text);
+}
+
+void trace_state(const struct sim_node *n) {
+    const struct probe *p = &n->probe;
+    note(n->sim, (struct trace_note){.kind = NOTE_STATE,
+                                     .node = n->id,
+                                     .role = p->role,
+                                     .term = p->term,
+                                     .last_index = p->last_index,
+                                     .durable_index = p->durable_index,
+                                     .commit_index = p->commit_index});
+}
+
+void trace_ended(struct sim *s, const struct completion *c) {
+    print(s, "client %u: operation %u ends %s", c->client, c->op, history_status_names[c->status]);
+    note(s, (struct trace_note){.kind = NOTE_ENDED, .message = c->op});
 }

@@ -99,5 +99,6 @@ struct workload_config {
     bool registers;              /* transactions write, instead of appending to lists */
 };
 struct generator *workload_new(const struct workload_config *c, uint64_t seed);
+void workload_reseed(struct generator *workload, uint64_t seed);
 /* The final phase's operations: one read per key (append, counter) spread over clients; NULL if none are wanted. */
 struct generator *workload_final_reads(const struct workload_config *c);

@@ -245,6 +245,13 @@ static uint32_t sum_of(const struct workload_config *c) {
     return sum;
 }
 
+void workload_reseed(struct generator *workload, uint64_t seed) {
+    struct workload *w = (struct workload *)workload;
+    prng_seed(&w->arrivals, seed, STREAM_ARRIVALS);
+    prng_seed(&w->keys, seed, STREAM_KEYS);
+    prng_seed(&w->values, seed, STREAM_VALUES);
+}
+
 struct generator *workload_new(const struct workload_config *c, uint64_t seed) {
     static const struct generator_ops ops = {.peek = workload_peek,
                                              .take = workload_take,
@@ -258,9 +265,7 @@ struct generator *workload_new(const struct workload_config *c, uint64_t seed) {
     if (sum_of(c) == 0) memcpy(w->config.weights, workload_kinds[c->kind].weights, sizeof c->weights);
     w->weights_sum = sum_of(&w->config);
     if (c->rate_hz_milli) w->gap_ns = 1000 * NS_PER_S / c->rate_hz_milli;
-    prng_seed(&w->arrivals, seed, STREAM_ARRIVALS);
-    prng_seed(&w->keys, seed, STREAM_KEYS);
-    prng_seed(&w->values, seed, STREAM_VALUES);
+    workload_reseed(&w->base, seed);
     if (c->zipf_permille) zipf_init(&w->zipf, c->keys, c->zipf_permille);
     w->last_client = c->clients - 1;
     w->clients = xcalloc(c->clients, sizeof *w->clients);

@@ -312,6 +312,7 @@ int filesystem_power_loss(struct filesystem *f, struct disk_crash fate, struct e
     int failed = names_power_loss(f, fate);
     if (!error) error = failed;
     nodes_free(f);
+    if (!error) error = offline_change(f, fate);
     if (!error) error = node_open_root(f);
     if (error)
         return error_set(e, "%s: cannot discard the writes that the power loss did not keep: %s", f->backing,

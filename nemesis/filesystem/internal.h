@@ -165,3 +165,6 @@ void names_forget(struct filesystem *f); /* all changes are durable */
 /* serve.c */
 
 extern const struct fuse_lowlevel_ops serve_ops;
+
+/* offline.c: the backup, restore and flip of a power loss; 0 or an errno value. */
+int offline_change(struct filesystem *f, struct disk_crash fate);

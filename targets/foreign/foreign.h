@@ -57,6 +57,8 @@ const char *foreign_missing(struct foreign_target *t);
 /* Whether the file has this function, or says true to it: "leader", "status", "transfer", "checksums", "stays_down". */
 bool foreign_has(const struct foreign_target *t, const char *field);
 bool foreign_has_operation(const struct foreign_target *t, const char *f);
+/* The texts that the file has passed to sometimes(), and how often each happened; NULL after the last one. */
+const char *foreign_moment(const struct foreign_target *t, size_t i, uint64_t *count);
 
 /* What can be set, by name. A target with settings is written NAME:SETTING=VALUE:SETTING=VALUE, as in
  * "etcd:reads=serializable" or "./store.lua:flush=never"; a value has no colon. */

@@ -12,7 +12,13 @@
 #define FOREIGN_ANSWER_BYTES_MAX ((size_t)16 << 20) /* of one answer; more is an error, not a heap that grows */
 #define FOREIGN_LOAD_NS (2 * NS_PER_S)              /* for running the file and for node() */
 
+#define FOREIGN_MOMENTS_MAX 64u
+
 struct foreign_target {
+    struct foreign_moment { /* the only part that threads change */
+        char *_Atomic text;
+        _Atomic uint64_t count;
+    } moments[FOREIGN_MOMENTS_MAX];
     char *file_name, *folder, *name, *doc, *package, *command;
     char *missing; /* foreign_missing's last answer */
     struct buffer text;

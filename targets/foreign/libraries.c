@@ -3,6 +3,7 @@
 
 #include <lualib.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 
 #include "base/embedded.h"
@@ -84,6 +85,27 @@ static void open_update(lua_State *L) {
     lua_setglobal(L, "with_update");
 }
 
+/* sometimes(text), sometimes(text, condition) */
+static int note_moment(lua_State *L) {
+    const char *text = luaL_checkstring(L, 1);
+    struct foreign_moment *all = (struct foreign_moment *)(uintptr_t)state_of(L)->target->moments;
+    for (struct foreign_moment *m = all; m < all + FOREIGN_MOMENTS_MAX; m++) {
+        char *none = NULL, *copy = m->text ? NULL : xstrdup(text);
+        if (copy && !atomic_compare_exchange_strong(&m->text, &none, copy)) free(copy);
+        if (strcmp(m->text, text) != 0) continue;
+        m->count += lua_isnone(L, 2) || lua_toboolean(L, 2);
+        return 0;
+    }
+    return luaL_error(L, "sometimes: more than %d different texts; use a fixed text for each moment",
+                      (int)FOREIGN_MOMENTS_MAX);
+}
+
+const char *foreign_moment(const struct foreign_target *t, size_t i, uint64_t *count) {
+    if (i == FOREIGN_MOMENTS_MAX) return NULL;
+    *count = t->moments[i].count;
+    return t->moments[i].text;
+}
+
 void libraries_open(lua_State *L) {
     static const luaL_Reg libraries[] = {
         {"_G", luaopen_base},   {"string", luaopen_string},       {"table", luaopen_table}, {"math", luaopen_math},
@@ -91,7 +113,8 @@ void libraries_open(lua_State *L) {
         {"tcp", tcp_module},    {"process", process_module},      {"json", json_open},      {"base64", base64_open}};
     /* xpcall's handler runs inside of the hook that raised, where nothing counts instructions. */
     static const char *const refused[] = {"dofile", "loadfile", "load", "collectgarbage", "xpcall", "warn"};
-    static const luaL_Reg own[] = {{"setmetatable", guarded_setmetatable}, {"print", print_to_stderr}, {NULL, NULL}};
+    static const luaL_Reg own[] = {
+        {"setmetatable", guarded_setmetatable}, {"print", print_to_stderr}, {"sometimes", note_moment}, {NULL, NULL}};
     static const luaL_Reg os[] = {{"time", os_time}, {"clock", os_clock}, {NULL, NULL}};
     for (size_t i = 0; i < sizeof libraries / sizeof *libraries; i++) {
         lua_pushcfunction(L, libraries[i].func);

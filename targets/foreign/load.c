@@ -13,11 +13,22 @@ static const struct field {
     int type; /* LUA_T... */
     bool needed;
 } fields[] = {
-    {"doc", LUA_TSTRING, true},          {"install", LUA_TTABLE, false},     {"ports", LUA_TTABLE, false},
-    {"node", LUA_TFUNCTION, true},       {"ready", LUA_TFUNCTION, true},     {"leader", LUA_TFUNCTION, false},
-    {"status", LUA_TFUNCTION, false},    {"open", LUA_TFUNCTION, true},      {"close", LUA_TFUNCTION, false},
-    {"operations", LUA_TTABLE, true},    {"settings", LUA_TTABLE, false},    {"checksums", LUA_TBOOLEAN, false},
-    {"stays_down", LUA_TBOOLEAN, false}, {"transfer", LUA_TFUNCTION, false},
+    {"doc", LUA_TSTRING, true},
+    {"install", LUA_TTABLE, false},
+    {"ports", LUA_TTABLE, false},
+    {"node", LUA_TFUNCTION, true},
+    {"ready", LUA_TFUNCTION, true},
+    {"leader", LUA_TFUNCTION, false},
+    {"status", LUA_TFUNCTION, false},
+    {"open", LUA_TFUNCTION, true},
+    {"close", LUA_TFUNCTION, false},
+    {"operations", LUA_TTABLE, true},
+    {"settings", LUA_TTABLE, false},
+    {"checksums", LUA_TBOOLEAN, false},
+    {"stays_down", LUA_TBOOLEAN, false},
+    {"transfer", LUA_TFUNCTION, false},
+    {"survives_damage", LUA_TBOOLEAN, false},
+    {"survives_restore", LUA_TBOOLEAN, false},
 };
 #define FIELDS_COUNT (sizeof fields / sizeof *fields)
 
@@ -178,6 +189,7 @@ void foreign_free(struct foreign_target *t) {
     free(t->command);
     free(t->missing);
     settings_free(t);
+    for (size_t i = 0; i < FOREIGN_MOMENTS_MAX; i++) free(t->moments[i].text);
     buffer_free(&t->text);
     free(t);
 }

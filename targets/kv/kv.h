@@ -137,6 +137,7 @@ uint32_t kv_footprint(struct bytes command, struct footprint out[FOOTPRINT_MAX])
 
 struct kv_rules {                     /* what a mutant may change; NULL means all correct */
     bool forget_sessions_in_snapshot; /* K1 */
+    bool timeout_fails;               /* K8, a bug of the client */
     bool refuse_cas_unordered;        /* P9 */
     /* As the rows of mutants.c describe them: */
     bool keep_half, half_after_restart, revision_falls, range_lags, compare_lags;

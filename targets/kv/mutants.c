@@ -38,5 +38,9 @@ const struct mutant kv_mutants[] = {
      "etcd#20221", RULES(forget_changes_in_snapshot)},
     {"store/silent-expiry", "S8", "service-discovery", "a watch does not show the keys that end with their lease",
      "a deletion that bypasses the event log", RULES(hide_expiry)},
+    {"store/sessions-not-in-snapshot", "K1", "snapshot-storm", "leaves the table of sessions out of its snapshots",
+     "openraft#2096", RULES(forget_sessions_in_snapshot)},
+    {"store/timeout-is-failure", "K8", "anything", "the client reports a timeout as a definite failure", "summitdb#5",
+     RULES(timeout_fails)},
     {.id = NULL},
 };

@@ -1,6 +1,8 @@
 /* The tables of catalogue.h. */
 #include "targets/node/catalogue.h"
 
+#include <stdio.h>
+
 #include "targets/kv/kv.h"
 
 #define PROTOCOL(name) extern const struct protocol name##_protocol;
@@ -66,4 +68,16 @@ int target_find(const char *protocol, const char *mutant, const struct protocol 
     if (!correct && (!*m || (!is_of_store(mutant) && protocol_of_mutant(mutant) != *p)))
         return error_set(e, "there is no mutant \"%s\" of %s; `harrow mutants` lists them", mutant, protocol);
     return 0;
+}
+
+void protocol_moments(const struct protocol *p, const char *texts[MOMENTS_MAX]) {
+    size_t count = (size_t)(__stop_harrow_moments - __start_harrow_moments);
+    char folder[64];
+    assert(count <= MOMENTS_MAX);
+    snprintf(folder, sizeof folder, "protocols/%s/", p->name);
+    memset(texts, 0, MOMENTS_MAX * sizeof *texts);
+    for (size_t i = 0; i < count; i++) {
+        const struct moment *m = __start_harrow_moments[i];
+        if (strstr(m->file, folder) || !strstr(m->file, "protocols/")) texts[i] = m->text;
+    }
 }

@@ -14,3 +14,6 @@ const struct protocol *protocol_of_mutant(const char *id);   /* whose name the i
 /* A protocol and one of its mutants ("" or NULL: the correct code, m is NULL). -1: there is no such thing. */
 int target_find(const char *protocol, const char *mutant, const struct protocol **p, const struct mutant **m,
                 struct error *e);
+
+/* The text of each moment that a replica of this protocol can reach, by its number; NULL for the others. */
+void protocol_moments(const struct protocol *p, const char *texts[MOMENTS_MAX]);

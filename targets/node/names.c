@@ -14,7 +14,8 @@ bool effect_text(const struct effect *e, char *out, size_t size) {
         return true;
     case EFFECT_TRUNCATE: snprintf(out, size, "removes its log from index %llu on", index); return true;
     case EFFECT_META:
-        snprintf(out, size, "writes term %llu, vote n%u", term, e->to == NODE_NONE ? 0u : e->to + 1u);
+        snprintf(out, size, e->to == NODE_NONE ? "writes term %llu, no vote" : "writes term %llu, vote n%u", term,
+                 e->to + 1u);
         return true;
     case EFFECT_APPLY: snprintf(out, size, "applies index %llu of term %llu", index, term); return true;
     case EFFECT_ROLE: snprintf(out, size, "is %s of term %llu", replica_role_names[e->role & 3], term); return true;

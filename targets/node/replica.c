@@ -50,6 +50,7 @@ struct replica {
     uint64_t last_index, durable_last_index, durable_written;
     struct pending_read *reads;
     uint32_t *free_reads, free_reads_count;
+    uint32_t reads_used, reads_made; /* slots that were used since the start, and ever; the others are untouched */
     struct pending_snapshot taken, received;
     struct buffer receiving, snapshot; /* chunks so far; the newest durable snapshot */
     uint8_t *result;                   /* KV_RESULT_BYTES_MAX */
@@ -73,8 +74,8 @@ struct replica *replica_new(const struct protocol *p, const struct mutant *m, co
     r->kv = kv_new(kv_rules_of(r));
     r->leases.impatient = kv_rules_of(r)->expire_at_failover;
     kv_set_partial_order(r->kv, !p->orders_all);
-    r->reads = xcalloc(c->limits.reads_max, sizeof *r->reads);
-    r->free_reads = xcalloc(c->limits.reads_max, sizeof *r->free_reads);
+    r->reads = xmalloc(c->limits.reads_max * sizeof *r->reads);
+    r->free_reads = xmalloc(c->limits.reads_max * sizeof *r->free_reads);
     r->result = xmalloc(KV_RESULT_BYTES_MAX);
     return r;
 }
@@ -82,7 +83,7 @@ struct replica *replica_new(const struct protocol *p, const struct mutant *m, co
 void replica_free(struct replica *r) {
     if (!r) return;
     replica_stop(r);
-    for (uint32_t i = 0; i < r->config.limits.reads_max; i++) buffer_free(&r->reads[i].command);
+    for (uint32_t i = 0; i < r->reads_made; i++) buffer_free(&r->reads[i].command);
     buffer_free(&r->withheld_bytes);
     lease_clock_free(&r->leases);
     buffer_free(&r->taken.data);
@@ -129,6 +130,7 @@ static void send_or_withhold(struct replica *r, const struct effect *e) {
         r->env.send(r->env.ctx, e->to, e->message_kind, e->bytes);
         return;
     }
+    sometimes(&r->fx, true, "a message waited for an unsynced write");
     if (r->withheld_count == WITHHELD_MAX) return; /* a message may always be lost */
     r->withheld[r->withheld_count++] =
         (struct withheld){e->barrier, e->to, e->message_kind, r->withheld_bytes.size, e->bytes.size};
@@ -215,6 +217,7 @@ static int restore(struct kv *kv, struct bytes snapshot, struct bytes *header, s
 
 static void take_snapshot(struct replica *r, const struct effect *e) {
     struct pending_snapshot *s = &r->taken;
+    sometimes(&r->fx, true, "a snapshot was being written");
     uint32_t header_size = (uint32_t)e->bytes.size;
     s->data.size = 0;
     buffer_append(&s->data, &header_size, sizeof header_size);
@@ -240,6 +243,8 @@ static void receive_snapshot(struct replica *r, const struct effect *e) {
     if (e->offset == 0) buffer_free(&r->receiving); /* of an earlier transfer, perhaps a large one */
     assert(e->offset == r->receiving.size);
     buffer_append(&r->receiving, e->bytes.data, e->bytes.size);
+    sometimes(&r->fx, !e->last, "part of a snapshot had arrived");
+    sometimes(&r->fx, e->last, "a received snapshot was being installed");
     if (!e->last) return;
     if (!restores(r, bytes_of(r->receiving.data, r->receiving.size))) {
         stop_for(r, true, "a snapshot from another replica does not restore");
@@ -286,12 +291,16 @@ static void carry_out(struct replica *r, const struct effect *e) {
 static void carry_out_all(struct replica *r) {
     for (uint32_t i = 0; i < r->fx.count && r->running; i++) carry_out(r, &r->fx.items[i]);
     if (r->running && wal_flush(r->wal) != 0) stop_for(r, false, wal_error(r->wal));
+    for (uint32_t i = 0; i < r->fx.moments.count && r->env.moment; i++)
+        r->env.moment(r->env.ctx, r->fx.moments.numbers[i]);
+    r->fx.moments.count = 0;
 }
 
 static void step(struct replica *r, const struct event *ev) {
     r->fx.count = 0;
     r->fx.scratch_size = 0;
     r->now_ns = ev->now_ns;
+    if (r->env.luck) r->fx.luck = *r->env.luck;
     r->protocol->step(r->state, ev, &r->fx);
     carry_out_all(r);
 }
@@ -324,6 +333,9 @@ static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now
     r->fx.scratch_size = 0;
     r->fx.written = wal_written(r->wal);
     r->fx.refused_messages = 0;
+    r->fx.luck = r->env.luck ? *r->env.luck : 0;
+    sometimes(&r->fx, rec->entries_count, "a node recovered its log");
+    sometimes(&r->fx, rec->snapshot_index, "a node recovered from a snapshot");
     r->protocol->start(r->state, &r->config, &d, now_ns, &r->fx);
     carry_out_all(r);
     r->recovered = NULL;
@@ -345,8 +357,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->durable_written = 0;
     r->taken.written = r->received.written = 0;
     r->receiving.size = 0;
-    r->free_reads_count = 0;
-    for (uint32_t i = c->limits.reads_max; i-- > 0;) free_read(r, i);
+    r->free_reads_count = r->reads_used = 0;
     struct wal_recovered rec;
     if (wal_open(env->disk, (struct wal_options){0}, &r->wal, &rec, e) != WAL_OK) {
         r->wal = NULL;
@@ -418,11 +429,12 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
         step(r, &ev);
         return;
     }
-    if (r->free_reads_count == 0) {
+    if (r->free_reads_count == 0 && r->reads_used == r->config.limits.reads_max) {
         r->env.respond(r->env.ctx, token, STATUS_BUSY, NODE_NONE, bytes_of(NULL, 0), 0);
         return;
     }
-    uint32_t slot = r->free_reads[--r->free_reads_count];
+    uint32_t slot = r->free_reads_count ? r->free_reads[--r->free_reads_count] : r->reads_used++;
+    if (slot == r->reads_made) r->reads[r->reads_made++] = (struct pending_read){0};
     struct pending_read *pending = &r->reads[slot];
     pending->token = token;
     pending->command.size = 0;

@@ -20,6 +20,9 @@ struct replica_env {
      * NULL. */
     void (*observe)(void *ctx, const struct effect *e);
     void (*durable)(void *ctx, uint64_t written);
+    /* The simulator's, else NULL: told of the moments that a step reached, and asked for the luck of each step. */
+    void (*moment)(void *ctx, uint8_t number);
+    const uint64_t *luck;
 };
 
 #define NO_INDEX UINT64_MAX

@@ -11,7 +11,7 @@
 
 struct node_seen { /* as of the node's last probe; the role as of its last ROLE effect */
     uint64_t term, commit, applied;
-    uint8_t role;
+    uint8_t role, leader;
 };
 
 struct observer {
@@ -19,6 +19,7 @@ struct observer {
     void *state; /* what its invariants remember */
     uint32_t nodes;
     struct node_seen node[PROTOCOL_NODES_MAX];
+    struct bytes input;         /* the message that caused the present step; empty for any other input */
     char broken[64], text[400]; /* the first violation: name of the invariant and explanation; empty while all hold */
 };
 
@@ -32,6 +33,7 @@ struct invariants { /* from `boot` on each may be NULL */
     void (*durable)(struct observer *o, uint8_t node, uint64_t written);
     void (*step)(struct observer *o, uint8_t node, const struct probe *p); /* node[node] is still that of before */
     uint64_t (*committed)(const struct observer *o); /* the last index that anyone committed; orders_all only */
+    bool reads_see_commits; /* a read reflects all that was committed before it, even what no client was told */
 };
 
 /* Reports a violation. Only the first counts: later ones follow from it. */

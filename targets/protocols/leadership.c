@@ -57,6 +57,7 @@ bool leadership_on_answer(struct leadership *l, const struct config *c, uint32_t
     m->contact_ns = now_ns;
     if (round <= m->round || round > l->round) return false;
     m->round = round;
+    if (round <= l->round_confirmed) return false;
     uint64_t confirmed = leadership_reached(l, c, offsetof(struct member, round), l->round, quorum);
     if (confirmed <= l->round_confirmed) return false;
     l->round_confirmed = confirmed;
@@ -125,7 +126,8 @@ static void arm(struct election_timer *t, uint8_t timer, uint64_t now_ns, struct
 
 void election_timer_reset(struct election_timer *t, uint8_t timer, const struct config *c, uint64_t now_ns,
                           struct prng *prng, struct effects *fx) {
-    t->deadline_ns = now_ns + c->election_timeout_ns + prng_below(prng, c->election_timeout_ns);
+    uint64_t timeout_ns = c->election_timeout_ns;
+    t->deadline_ns = now_ns + timeout_ns + (fx->luck ? fx->luck % timeout_ns : prng_below(prng, timeout_ns));
     /* A timer that fires early is set again for the rest: cheaper than moving it at every heartbeat. */
     if (t->armed_ns && t->armed_ns <= t->deadline_ns) return;
     arm(t, timer, now_ns, fx);

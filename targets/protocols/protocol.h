@@ -26,7 +26,7 @@
  * Other files are named after the terms of the protocol's paper. Protocols share the files beside this header. */
 #pragma once
 
-#include "base/base.h"
+#include "targets/protocols/moments.h"
 
 #define PROTOCOL_NODES_MAX 15
 #define PROTOCOL_META_MAX 64
@@ -184,6 +184,8 @@ struct effects {
      * call. */
     uint64_t snapshot_index, snapshot_term;
     struct bytes snapshot;
+    struct moments_reached moments;
+    uint64_t luck; /* if not 0, the driver's random number for this step, which election timeouts then come from */
 };
 
 static inline struct effect *effect_add(struct effects *fx, enum effect_kind kind) {

@@ -12,6 +12,7 @@ static bool is_mine(const struct instance *i, const struct epaxos_message *m, ui
 
 static void propose_noop(struct epaxos *e, struct instance *i, struct effects *fx) {
     static const struct epaxos_attributes nothing;
+    sometimes(fx, true, "a recovery gave a command up");
     commit_propose(e, i, i->p.ballot, ENTRY_NOOP, &nothing, fx);
 }
 
@@ -35,6 +36,7 @@ static bool is_bare(const struct epaxos *e, const struct proposal *p) {
 }
 
 static void wait_for_others(struct epaxos *e, struct instance *i, struct effects *fx) {
+    sometimes(fx, true, "a recovery waited for a conflicting command");
     i->waiting = (uint8_t)members_of(i->p.unchanged);
     i->p.phase = PHASE_IDLE;
     struct epaxos_message m = {.kind = EPAXOS_WAITING, .id = i->id, .count = i->waiting};
@@ -65,6 +67,7 @@ static void merge_try(struct proposal *p, uint8_t from, const struct epaxos_mess
 
 static void try_preaccept(struct epaxos *e, struct instance *i, struct effects *fx) {
     struct proposal *p = &i->p;
+    sometimes(fx, true, "a recovery tried a command for conflicts");
     p->phase = PHASE_TRY;
     p->quorum = p->replies;
     p->replies = 0;
@@ -91,7 +94,7 @@ void recovery_on_try(struct epaxos *e, uint8_t from, const struct epaxos_message
         /* Only who promised is asked: a higher ballot than the promised one is not of this protocol. */
         if (m->ballot > i->promised || !epaxos_keep_command(e, i, m->data)) return;
         note_try(e, i, &m->at, fx);
-        epaxos_conflicts(e, i, m->at.deps, &reply);
+        if (!e->rules->ignores_conflicts) epaxos_conflicts(e, i, m->at.deps, &reply);
     }
     epaxos_send(e, from, &reply, i->written, fx);
 }
@@ -158,7 +161,10 @@ static void start(struct epaxos *e, struct instance *i, struct effects *fx) {
     if (i->attempts < UINT8_MAX) i->attempts++;
     epaxos_record(e, i, fx);
     i->p = (struct proposal){.phase = PHASE_PREPARE, .ballot = ballot};
-    merge_prepare(&i->p, e->c.self, i->status, voted, i->entry_kind, i->original, &i->at);
+    merge_prepare(&i->p, e->c.self, i->status, voted, i->entry_kind, i->original || e->rules->trusts_own_preaccept,
+                  &i->at);
+    sometimes(fx, true, "the recovery of an instance began");
+    sometimes(fx, highest > 0, "an instance was recovered a second time");
     epaxos_set_due(e, i);
     struct epaxos_message m = {.kind = EPAXOS_PREPARE, .id = i->id, .ballot = ballot};
     epaxos_send_masked(e, epaxos_others(e), &m, i->written, fx);

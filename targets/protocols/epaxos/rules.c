@@ -94,5 +94,13 @@ const struct mutant epaxos_mutants[] = {
      .client_visible = true, .rules = BROKEN(.executes_before = by_seq_alone)},
     {"epaxos/execute-early", "E10", "calm", "executes before the dependencies are committed",
      "Moraru et al. 2013, section 4.3.2", .client_visible = true, .rules = BROKEN(.may_execute = any)},
+    {"epaxos/no-preaccept-fsync", "E11", "anything", "answers PreAccept before the instance is durable", "epaxos#28",
+     .unbarriered_mask = 1u << EPAXOS_PREACCEPT_REPLY},
+    {"epaxos/no-commit-fsync", "E12", "anything", "tells of a fast commit that a crash can still undo", "cf. epaxos#27",
+     .unbarriered_mask = 1u << EPAXOS_COMMIT},
+    {"epaxos/conflicts-not-reported", "E13", "anything", "answers TryPreAccept without the conflicts that it knows",
+     "swiftpaxos#3", .rules = BROKEN(.ignores_conflicts = true)},
+    {"epaxos/own-preaccept-trusted", "E14", "anything", "recovers with its own attributes as if they were the leader's",
+     "epaxos#29", .rules = BROKEN(.trusts_own_preaccept = true)},
     {.id = NULL},
 };

@@ -37,6 +37,7 @@ static bool propose_again(struct multipaxos *p, uint64_t number, struct effects 
         value = slots_value(&p->slots, slot->place, &kind);
     else if (!p->rules->fills_gaps())
         return true;
+    sometimes(fx, !found && !(slot && slot->ballot), "a new leader filled a gap");
     p->pending_bytes += value.size;
     if (slot && slot->ballot && !found) return slots_accept(&p->slots, number, p->promised, kind, value, fx) != NULL;
     return mp_accept(p, number, p->promised, kind, value, fx);
@@ -61,6 +62,8 @@ static void count_promises(struct multipaxos *p, struct effects *fx) {
         return;
     }
     mp_set_role(p, PROTOCOL_LEADER, fx);
+    sometimes(fx, true, "a leader was elected");
+    sometimes(fx, p->found_top > p->commit + 1, "a new leader had uncommitted entries");
     mp_lead(p, fx);
 }
 
@@ -80,6 +83,7 @@ static void canvass(struct multipaxos *p, struct effects *fx) {
 void mp_campaign(struct multipaxos *p, bool handover, struct effects *fx) {
     p->canvassing = false;
     p->handover_campaign = handover;
+    sometimes(fx, true, "an election began");
     p->leader = NODE_NONE;
     mp_promise(p, next_ballot(p), fx);
     mp_set_role(p, PROTOCOL_CANDIDATE, fx);
@@ -166,6 +170,7 @@ void mp_on_prepare(struct multipaxos *p, uint8_t from, const struct multipaxos_m
     } else {
         mp_reset_election_timer(p, fx); /* the candidate is reading on: give it the time */
     }
+    sometimes(fx, true, "a node granted its vote");
     promise_page(p, from, m->slot, fx);
 }
 
@@ -200,7 +205,8 @@ void mp_on_promise(struct multipaxos *p, uint8_t from, const struct multipaxos_m
         if (!m->canvass && m->ballot >= p->promised) mp_become_follower(p, NODE_NONE, fx);
         return;
     }
-    if (m->ballot != (p->canvassing ? next_ballot(p) : p->promised)) return;
+    sometimes(fx, !m->canvass && m->ballot < p->promised, "a vote arrived in a later election");
+    if (m->ballot != (p->canvassing ? next_ballot(p) : p->promised) && !p->rules->counts_old_promises) return;
     if (!p->canvassing) {
         if (m->slot != p->page_from[from])
             return; /* a duplicate; to ask again for what follows would double them all */

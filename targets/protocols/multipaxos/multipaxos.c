@@ -32,6 +32,7 @@ void mp_set_role(struct multipaxos *p, uint8_t role, struct effects *fx) {
 void mp_become_follower(struct multipaxos *p, uint8_t leader, struct effects *fx) {
     if (p->role == PROTOCOL_LEADER) {
         effect_timer(TIMER_HEARTBEAT, UINT64_MAX, fx);
+        sometimes(fx, p->lead.reads.count, "a read waited while its leader was deposed");
         leadership_end(&p->lead, fx);
     }
     p->leader = leader;

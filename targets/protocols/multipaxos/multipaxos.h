@@ -69,6 +69,7 @@ struct multipaxos_rules {
     uint64_t (*read_from)(uint64_t commit, uint64_t found);
     /* Is a lease still good now? */
     bool (*lease_holds)(uint64_t now_ns, uint64_t until_ns);
+    bool counts_old_promises, counts_old_accepts; /* mistakes, as the rows of rules.c describe them */
 };
 extern const struct multipaxos_rules multipaxos_rules_correct;
 

@@ -126,7 +126,9 @@ void mp_on_accepted(struct multipaxos *p, uint8_t from, const struct multipaxos_
         if (m->ballot > p->promised && p->role != PROTOCOL_FOLLOWER) mp_become_follower(p, NODE_NONE, fx);
         return;
     }
-    if (p->role != PROTOCOL_LEADER || m->ballot != p->promised) return;
+    if (p->role != PROTOCOL_LEADER) return;
+    sometimes(fx, m->ballot < p->promised, "a leader got an answer from an earlier ballot");
+    if (m->ballot != p->promised && !p->rules->counts_old_accepts) return;
     uint64_t top = p->slots.top;
     if (m->held > top || m->index > top || m->slot > top + 1 || m->entries > top + 1 - m->slot) return; /* not sent */
     struct peer *peer = &p->peers[from];

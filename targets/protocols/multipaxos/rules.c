@@ -69,5 +69,9 @@ const struct mutant multipaxos_mutants[] = {
     {"multipaxos/small-quorum", "P13", "majority-split",
      "takes a value for chosen that one replica too few has accepted", "Howard et al. 2016, Flexible Paxos",
      .client_visible = true, .rules = BROKEN(.accept_quorum = one_too_few)},
+    {"multipaxos/old-promise-counted", "P14", "anything", "counts a promise for an earlier ballot", "MyPaxos#18",
+     .rules = BROKEN(.counts_old_promises = true)},
+    {"multipaxos/old-accept-counted", "P15", "anything", "counts an acceptance at an earlier ballot",
+     "cf. nats-server#7955", .rules = BROKEN(.counts_old_accepts = true)},
     {.id = NULL},
 };

@@ -7,6 +7,7 @@ void mp_on_transfer(struct multipaxos *p, uint8_t to, struct effects *fx) {
 
 void mp_transfer_progress(struct multipaxos *p, struct effects *fx) {
     if (!leadership_hands_over(&p->lead, p->slots.top)) return;
+    sometimes(fx, true, "a leader handed over");
     struct multipaxos_message m = {.kind = MULTIPAXOS_HANDOVER, .ballot = p->promised};
     mp_send(p, p->lead.transfer_to, &m, 0, fx);
 }

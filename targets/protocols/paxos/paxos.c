@@ -162,7 +162,8 @@ static void start(void *state, const struct config *c, const struct durable *d, 
     while (slots_accepted_at(&p->slots, p->commit + 1) == BALLOT_CHOSEN) p->commit++;
     p->durable_written = fx->written;
     p->rtt_ns = c->heartbeat_ns / 4;
-    p->read_round = p->read_confirmed = now_ns; /* else late answers from before a restart would count */
+    /* Late answers from before a restart must not count. */
+    p->read_round = p->read_confirmed = p->rules->reuses_read_rounds ? 0 : now_ns;
     effect_role(PROTOCOL_PEER, 0, fx);
     effect_timer(TIMER_GOSSIP, c->heartbeat_ns, fx);
     px_apply(p, fx);

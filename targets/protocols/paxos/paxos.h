@@ -60,6 +60,7 @@ struct paxos_rules {
     uint64_t (*bound)(uint64_t promised, uint64_t accepted);
     /* What a replica tells a read, given the last slot in which it accepted, and the last that it knows as chosen */
     uint64_t (*read_to)(uint64_t accepted, uint64_t chosen);
+    bool counts_old_promises, reuses_read_rounds; /* mistakes, as the rows of rules.c describe them */
 };
 extern const struct paxos_rules paxos_rules_correct;
 

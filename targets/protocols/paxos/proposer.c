@@ -120,6 +120,7 @@ static void accept_phase(struct paxos *p, struct effects *fx) {
         back_off(p, fx);
         return;
     }
+    sometimes(fx, p->found_ballot, "a proposer took over an accepted value");
     if (p->found_ballot == 0) {
         struct bytes value = p->queue.count ? batch(p) : (struct bytes){0};
         remember(p, 0, value.size ? ENTRY_COMMAND : ENTRY_NOOP, value);
@@ -146,6 +147,7 @@ static void count_accepts(struct paxos *p, struct effects *fx) {
     if (members_of(p->accepts) < p->rules->accept_quorum(p->c.nodes)) return;
     measure_phase(p);
     p->backoffs = 0;
+    sometimes(fx, true, "only the proposer knew that a value was chosen");
     uint64_t slot = p->slot;
     px_learn(p, p->found_kind, bytes_of(p->found, p->found_size), fx);
     if (p->commit < slot) { /* no room to record it; it is fetched, or proposed again */
@@ -174,13 +176,16 @@ static bool refused(struct paxos *p, const struct paxos_message *m, struct effec
     if (m->success) return false;
     if (m->ballot > p->seen) p->seen = m->ballot;
     p->contended = true;
+    sometimes(fx, m->ballot > p->ballot, "two proposers competed for a slot");
     if (m->ballot > p->ballot) back_off(p, fx);
     return true;
 }
 
 void px_on_promise(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx) {
     if (p->proposer != PROPOSER_PREPARING || m->slot != p->slot || refused(p, m, fx)) return;
-    if (m->ballot != p->ballot || m->data.size > p->c.limits.message_bytes_max) return;
+    sometimes(fx, m->ballot < p->ballot, "a promise arrived during a later ballot");
+    if (m->ballot != p->ballot && !p->rules->counts_old_promises) return;
+    if (m->data.size > p->c.limits.message_bytes_max) return;
     if (p->rules->prefers(m->accepted, p->found_ballot)) remember(p, m->accepted, m->value_kind, m->data);
     p->promises |= 1u << from;
     count_promises(p, fx);

@@ -48,5 +48,9 @@ const struct mutant paxos_mutants[] = {
      .client_visible = true, .kv_rules = &(const struct kv_rules){.refuse_cas_unordered = true}},
     {"paxos/small-quorum", "P13", "majority-split", "takes a value for chosen that one replica too few has accepted",
      "Howard et al. 2016, Flexible Paxos", .client_visible = true, .rules = BROKEN(.accept_quorum = one_too_few)},
+    {"paxos/old-promise-counted", "P14", "anything", "counts a promise for an earlier ballot", "MyPaxos#18",
+     .rules = BROKEN(.counts_old_promises = true)},
+    {"paxos/read-round-reused", "P16", "anything", "takes answers from before its restart for those of a new read",
+     "cf. etcd#20418", .client_visible = true, .rules = BROKEN(.reuses_read_rounds = true)},
     {.id = NULL},
 };

@@ -19,6 +19,8 @@ static void ask_for_votes(struct raft *r, struct effects *fx) {
 
 static void become_leader(struct raft *r, struct effects *fx) {
     assert(r->role == PROTOCOL_CANDIDATE && !r->pre_voting);
+    sometimes(fx, true, "a leader was elected");
+    sometimes(fx, r->log.last > r->commit + 1, "a new leader had uncommitted entries");
     r->leader = r->c.self;
     raft_set_role(r, PROTOCOL_LEADER, fx);
     replication_start(r, fx);
@@ -49,6 +51,7 @@ static void start_pre_vote(struct raft *r, struct effects *fx) {
 void election_campaign(struct raft *r, bool transfer, struct effects *fx) {
     r->pre_voting = false;
     r->transfer_campaign = transfer;
+    sometimes(fx, true, "an election began");
     r->leader = NODE_NONE;
     raft_write_meta(r, r->term + 1, r->c.self, fx);
     raft_set_role(r, PROTOCOL_CANDIDATE, fx);
@@ -107,6 +110,8 @@ void election_on_request(struct raft *r, uint8_t from, const struct raft_message
     reply.term = r->term;
     bool undecided = r->role == PROTOCOL_FOLLOWER || r->pre_voting;
     reply.success = m->term == r->term && undecided && free_to_vote && log_suffices(r, m);
+    sometimes(fx, reply.success, "a node granted its vote");
+    sometimes(fx, m->term == r->term && !free_to_vote, "two candidates competed in one term");
     if (reply.success) {
         if (r->pre_voting) raft_become_follower(r, r->term, NODE_NONE, fx);
         if (r->vote == NODE_NONE) raft_write_meta(r, r->term, from, fx);
@@ -117,7 +122,8 @@ void election_on_request(struct raft *r, uint8_t from, const struct raft_message
 
 void election_on_reply(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
     if (r->role != PROTOCOL_CANDIDATE || m->pre_vote != r->pre_voting || !m->success) return;
-    if (m->term != (r->pre_voting ? r->term + 1 : r->term)) return;
+    sometimes(fx, !m->pre_vote && m->term < r->term, "a vote arrived in a later election");
+    if (m->term != (r->pre_voting ? r->term + 1 : r->term) && !r->rules->counts_old_votes) return;
     r->votes_mask |= 1u << from;
     r->votes_replies++;
     count_votes(r, fx);

@@ -2,7 +2,8 @@
 #include "targets/protocols/raft/raft_internal.h"
 
 bool follower_accept_leader(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
-    if (m->term < r->term) return false;
+    sometimes(fx, m->term < r->term, "a message of a deposed leader arrived");
+    if (m->term < r->term && !(r->rules->obeys_old_leader && r->leader == NODE_NONE)) return false;
     if (m->term == r->term && r->role == PROTOCOL_LEADER) {
         effect_add(fx, EFFECT_FATAL)->reason = "two leaders in one term";
         return false;
@@ -12,6 +13,7 @@ bool follower_accept_leader(struct raft *r, uint8_t from, const struct raft_mess
     else
         election_reset_timer(r, fx);
     r->contact_ns = r->now;
+    if (r->rules->clears_vote_for_leader && r->vote != NODE_NONE) raft_write_meta(r, r->term, NODE_NONE, fx);
     return true;
 }
 
@@ -50,6 +52,7 @@ static bool cut_log(struct raft *r, uint64_t index, struct effects *fx) {
         return false;
     }
     follower_forget_requests(r, index, r->log.last, fx);
+    sometimes(fx, true, "a follower truncated its log");
     log_cut(&r->log, index);
     struct effect *e = effect_add(fx, EFFECT_TRUNCATE);
     e->index = index;

@@ -9,6 +9,7 @@
 
 struct link_of_chain {
     uint64_t term, chain;
+    uint64_t committed_in; /* in the committed log: the term of the leader that committed the entry */
 };
 struct chain { /* links[i] belongs to log index i; links[0] is the empty log */
     struct link_of_chain *links;
@@ -25,7 +26,7 @@ struct raft_node {
     struct chain log, disk;    /* as the replica has it, and as its disk surely does */
     struct disk_write *writes; /* a queue */
     uint32_t writes_first, writes_count, writes_capacity;
-    uint64_t disk_term;
+    uint64_t term, disk_term;
     uint8_t disk_vote;
     uint64_t disk_last_least; /* after a crash: truncations under way may be on the disk, or not */
     uint64_t installing;      /* index of a snapshot whose write is under way; 0: none */
@@ -46,7 +47,7 @@ static struct raft_observed *of(const struct observer *o) {
 
 static void chain_set(struct chain *c, uint64_t index, uint64_t term, uint64_t chain) {
     INDEX_ROOM(c->links, index, c->capacity);
-    c->links[index] = (struct link_of_chain){term, chain};
+    c->links[index] = (struct link_of_chain){.term = term, .chain = chain};
     c->last = index;
 }
 
@@ -80,7 +81,7 @@ static void reset(struct observer *o) {
         chain_reset(&n->log);
         chain_reset(&n->disk);
         n->writes_first = n->writes_count = 0;
-        n->disk_term = n->installing = 0;
+        n->term = n->disk_term = n->installing = 0;
         n->disk_vote = NODE_NONE;
         n->disk_last_least = UINT64_MAX;
     }
@@ -165,7 +166,7 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
         invariant_broken(o, "recovery", "n%u booted with a log up to %llu after %llu was durable", node + 1u, U(last),
                          U(least));
     n->disk_last_least = UINT64_MAX;
-    n->disk_term = o->node[node].term = term;
+    n->term = n->disk_term = o->node[node].term = term;
     n->disk_vote = vote;
     uint64_t base =
         d->entries_count && d->entries[0].index <= d->snapshot_index ? d->entries[0].index - 1 : d->snapshot_index;
@@ -208,11 +209,28 @@ static void on_truncate(struct observer *o, uint8_t node, const struct effect *e
     if (o->node[node].role == PROTOCOL_LEADER)
         invariant_broken(o, "leader append-only", "n%u removed entries from index %llu on while leading term %llu",
                          node + 1u, U(e->index), U(o->node[node].term));
-    if (e->index <= of(o)->committed.last && n->log.links[e->index].chain == of(o)->committed.links[e->index].chain)
+    /* A late message from a leader of before the commit may still replace the entry. That is harmless: a node in so old
+     * a term was not among those whose copies were counted. */
+    const struct link_of_chain *committed =
+        e->index <= of(o)->committed.last ? &of(o)->committed.links[e->index] : NULL;
+    if (committed && n->log.links[e->index].chain == committed->chain && n->term >= committed->committed_in)
         invariant_broken(o, "committed entries stay", "n%u removed the committed entry at index %llu from its log",
                          node + 1u, U(e->index));
     n->log.last = e->index - 1;
     queue_write(n, (struct disk_write){.written = e->written, .kind = EFFECT_TRUNCATE, .index = e->index});
+}
+
+/* A leader that asks for votes has stepped down. To refuse it out of loyalty only prolongs the outage. */
+static void on_refusal(struct observer *o, uint8_t node, uint8_t candidate) {
+    const struct chain *log = &of(o)->node[node].log;
+    struct raft_message asked;
+    if (o->node[node].leader != candidate || !raft_message_decode(o->input, &asked) || asked.kind != RAFT_VOTE_REQUEST)
+        return;
+    if (asked.pre_vote && asked.term > o->node[node].term && asked.index >= log->last &&
+        asked.log_term >= log->links[log->last].term)
+        invariant_broken(o, "leaders may return",
+                         "n%u refused the pre-vote of its own leader n%u, whose log is up to date", node + 1u,
+                         candidate + 1u);
 }
 
 /* What leaves a node must be covered by its disk: "persist before you answer". */
@@ -221,7 +239,9 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct raft_message m;
     bool answers = e->message_kind == RAFT_VOTE_REPLY || e->message_kind == RAFT_APPEND_REPLY ||
                    e->message_kind == RAFT_SNAPSHOT_REPLY;
-    if (!answers || !raft_message_decode(e->bytes, &m) || !m.success || m.pre_vote) return;
+    if (!answers || !raft_message_decode(e->bytes, &m)) return;
+    if (m.pre_vote && !m.success) on_refusal(o, node, e->to);
+    if (m.pre_vote || !m.success) return;
     if (m.kind != RAFT_VOTE_REPLY) {
         /* An acknowledgement that waited for the disk may leave after its entries were cut by a later term's leader. It
          * can do no harm: whoever elected that leader never had them, and is a majority. */
@@ -273,6 +293,7 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     case EFFECT_APPEND: on_append(o, node, e); break;
     case EFFECT_TRUNCATE: on_truncate(o, node, e); break;
     case EFFECT_META:
+        n->term = e->term;
         queue_write(n, (struct disk_write){.written = e->written, .kind = EFFECT_META, .term = e->term, .vote = e->to});
         break;
     case EFFECT_SEND: on_send(o, node, e); break;
@@ -326,7 +347,7 @@ static void on_commit(struct observer *o, uint8_t node, const struct probe *p) {
             invariant_broken(o, "only leaders commit first",
                              "n%u, a follower, committed index %llu before any leader did", node + 1u, U(i));
         chain_set(&of(o)->committed, i, link->term, link->chain);
-        of(o)->committed_in = p->term;
+        of(o)->committed_in = of(o)->committed.links[i].committed_in = p->term;
     }
     if (p->role != PROTOCOL_LEADER || p->commit_index != of(o)->committed.last) return;
     uint32_t holders = 0;
@@ -358,4 +379,5 @@ static uint64_t committed(const struct observer *o) {
     return of(o)->committed.last;
 }
 
-const struct invariants raft_invariants = {create, destroy, reset, boot, crash, effect, durable, step, committed};
+const struct invariants raft_invariants = {create, destroy, reset, boot,      crash,
+                                           effect, durable, step,  committed, .reads_see_commits = true};

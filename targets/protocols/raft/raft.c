@@ -27,6 +27,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint8_t leader, struct 
     bool changed = term != r->term || r->role != PROTOCOL_FOLLOWER;
     if (r->role == PROTOCOL_LEADER) {
         effect_timer(TIMER_HEARTBEAT, UINT64_MAX, fx);
+        sometimes(fx, r->lead.reads.count, "a read waited while its leader was deposed");
         leadership_end(&r->lead, fx);
     }
     bool later = term > r->term;
@@ -189,7 +190,7 @@ static void start(void *state, const struct config *c, const struct durable *d, 
     r->durable_index = r->log.last;
     r->leader = NODE_NONE;
     /* A lease granted by this replica before a crash may still run: stay as sticky as if a leader had just spoken. */
-    r->contact_ns = now_ns;
+    r->contact_ns = r->rules->disloyal_after_restart ? 0 : now_ns;
     raft_set_role(r, PROTOCOL_FOLLOWER, fx);
     election_reset_timer(r, fx);
 }

@@ -75,6 +75,9 @@ struct raft_rules {
     bool (*read_needs_round)(void);
     /* From when does a lease count, given when its round was sent and when its quorum was complete? (thesis 6.4.1) */
     uint64_t (*lease_start)(uint64_t sent_ns, uint64_t acknowledged_ns);
+    /* Mistakes in the handling of late messages and restarts, as the rows of rules.c describe them: */
+    bool counts_old_votes, counts_old_replies, obeys_old_leader, clears_vote_for_leader, lets_match_fall,
+        stops_at_old_entry, lease_after_transfer, disloyal_after_restart, reads_by_earlier_round;
 };
 extern const struct raft_rules raft_rules_correct;
 

@@ -7,7 +7,11 @@ void reads_on_request(struct raft *r, uint64_t token, struct effects *fx) {
     uint64_t index = current || r->commit >= r->term_start_index ? r->commit : r->term_start_index;
     bool leased = r->c.reads == PROTOCOL_READ_LEASE && r->now < r->lead.lease_until_ns && !r->lead.lease_forbidden;
     bool certain = leased || !r->rules->read_needs_round();
-    if (leadership_add_read(&r->lead, token, index, certain)) replication_new_round(r, fx);
+    sometimes(fx, !current, "a read arrived before the new leader's first commit");
+    if (r->rules->reads_by_earlier_round && !certain && r->lead.round_confirmed < r->lead.round)
+        read_queue_add(&r->lead.reads, token, index, r->lead.round_confirmed + 1);
+    else if (leadership_add_read(&r->lead, token, index, certain))
+        replication_new_round(r, fx);
     reads_on_round(r, fx);
 }
 

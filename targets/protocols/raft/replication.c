@@ -105,7 +105,10 @@ void replication_on_timer(struct raft *r, struct effects *fx) {
 void replication_advance_commit(struct raft *r, struct effects *fx) {
     uint64_t index =
         leadership_reached(&r->lead, &r->c, offsetof(struct member, match), r->durable_index, raft_quorum(r));
-    if (index <= r->commit || !r->rules->may_commit(log_term(&r->log, index), r->term)) return;
+    if (index == r->commit || (index < r->commit && !r->rules->lets_match_fall)) return;
+    uint64_t term = log_term(&r->log, r->rules->stops_at_old_entry ? r->commit + 1 : index);
+    sometimes(fx, term < r->term, "a majority held an uncommitted entry of an earlier term");
+    if (!r->rules->may_commit(term, r->term)) return;
     r->commit = index;
     raft_apply(r, fx);
     reads_on_round(r, fx);
@@ -113,6 +116,7 @@ void replication_advance_commit(struct raft *r, struct effects *fx) {
 
 static void on_contact(struct raft *r, uint8_t from, uint64_t round, struct effects *fx) {
     if (!leadership_on_answer(&r->lead, &r->c, raft_quorum(r), from, round, r->now)) return;
+    if (r->rules->lease_after_transfer && r->lead.transfer_to == NODE_NONE) r->lead.lease_forbidden = false;
     uint64_t sent_ns = leadership_confirmed_sent_ns(&r->lead);
     leadership_extend_lease(&r->lead, &r->c, r->rules->lease_start(sent_ns, r->now));
     reads_on_round(r, fx);
@@ -122,7 +126,7 @@ static void on_matched(struct raft *r, uint8_t from, uint64_t index, struct effe
     struct peer *p = &r->peers[from];
     uint64_t *match = &r->lead.members[from].match;
     if (index > r->log.last) return; /* never sent: a reply that no leader of this term caused */
-    if (index > *match) *match = index;
+    if (index > *match || r->rules->lets_match_fall) *match = index;
     if (p->next <= *match) p->next = *match + 1;
     if (p->state == PEER_SNAPSHOT && *match < r->log.base_index) return;
     if (p->state != PEER_REPLICATE) replication_peer_become(r, from, PEER_REPLICATE);
@@ -133,7 +137,9 @@ static void on_matched(struct raft *r, uint8_t from, uint64_t index, struct effe
 }
 
 void replication_on_append_reply(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
-    if (r->role != PROTOCOL_LEADER || m->term != r->term) return;
+    if (r->role != PROTOCOL_LEADER) return;
+    sometimes(fx, m->term < r->term, "a leader got an answer from an earlier term");
+    if (m->term != r->term && !r->rules->counts_old_replies) return;
     struct peer *p = &r->peers[from];
     on_contact(r, from, m->round, fx);
     if (m->success) {

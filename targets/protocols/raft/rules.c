@@ -95,6 +95,10 @@ static bool loyal_to_whom_it_knows(uint8_t leader, uint8_t candidate, uint64_t s
     return leader != NODE_NONE || silence_ns < election_timeout_ns;
 }
 
+static bool never_loyal(uint8_t leader, uint8_t candidate, uint64_t silence_ns, uint64_t election_timeout_ns) {
+    return false;
+}
+
 static uint64_t from_acknowledgement(uint64_t sent_ns, uint64_t acknowledged_ns) {
     return acknowledged_ns;
 }
@@ -138,5 +142,26 @@ const struct mutant raft_mutants[] = {
     {"raft/disturbed-by-the-cut-off", "R26", "one-way-cut", "has neither pre-vote nor check-quorum",
      "Ongaro's thesis, sections 6.2 and 9.6", .client_visible = true,
      .rules = BROKEN(.pre_votes = never, .checks_quorum = never)},
+    {"raft/old-vote-counted", "R27", "anything", "counts a vote from an earlier election", "little-raft#44",
+     .rules = BROKEN(.counts_old_votes = true)},
+    {"raft/old-reply-counted", "R28", "anything", "counts an acknowledgement from an earlier term",
+     "cf. nats-server#7955", .rules = BROKEN(.counts_old_replies = true)},
+    {"raft/lease-after-transfer", "R29", "anything", "trusts its lease again after it gave up a transfer",
+     "raft-rs#234", .client_visible = true, .rules = BROKEN(.lease_after_transfer = true)},
+    {"raft/vote-despite-lease", "R30", "anything", "votes while the leader's lease is running", "sofa-jraft#25",
+     .client_visible = true, .rules = BROKEN(.is_loyal = never_loyal)},
+    {"raft/vote-after-restart", "R31", "anything", "votes at once after a restart, while the leader's lease is running",
+     "cf. sofa-jraft#25", .client_visible = true, .rules = BROKEN(.disloyal_after_restart = true)},
+    {"raft/vote-cleared-by-leader", "R32", "anything", "forgets its vote when it hears from the leader", "camunda#5356",
+     .rules = BROKEN(.clears_vote_for_leader = true)},
+    {"raft/read-by-earlier-round", "R33", "anything", "confirms a read by a round that began before it", "etcd#20418",
+     .client_visible = true, .rules = BROKEN(.reads_by_earlier_round = true)},
+    {"raft/commit-stops-at-old-entry", "R34", "anything",
+     "never commits beyond an uncommitted entry of an earlier term", "raftos#30", .client_visible = true,
+     .rules = BROKEN(.stops_at_old_entry = true)},
+    {"raft/old-leader-obeyed", "R35", "anything", "follows the leader of an earlier term until it knows the new one",
+     "nebula#2405", .rules = BROKEN(.obeys_old_leader = true)},
+    {"raft/match-falls", "R36", "anything", "a late answer lowers the match index, and with it the commit index",
+     "raft.tla#18", .rules = BROKEN(.lets_match_fall = true)},
     {.id = NULL},
 };

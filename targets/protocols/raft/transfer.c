@@ -7,6 +7,7 @@ void transfer_on_request(struct raft *r, uint8_t to, struct effects *fx) {
 
 void transfer_progress(struct raft *r, struct effects *fx) {
     if (!leadership_hands_over(&r->lead, r->log.last)) return;
+    sometimes(fx, true, "a leader handed over");
     struct raft_message m = {.kind = RAFT_TIMEOUT_NOW, .term = r->term};
     raft_send(r, r->lead.transfer_to, &m, 0, fx);
 }

@@ -1,0 +1,281 @@
+/* The ways to make a plan smaller or simpler. Each edit makes progress, so that shrinking ends. */
+#include "harness/hunt/hunt.h"
+
+#include <stdlib.h>
+
+#define TENTH_NS (NS_PER_S / 10)
+#define PARTS_MAX 64u /* a longer list must first lose some of its parts */
+
+/* The parts of a list: all of it, its halves, its quarters, and so on down to single items (delta debugging: Zeller and
+ * Hildebrandt, IEEE TSE 2002). */
+static uint32_t parts_of(uint32_t count) {
+    uint32_t parts = 1;
+    while (parts < count && parts < PARTS_MAX) parts *= 2;
+    return count ? 2 * parts - 1 : 0;
+}
+
+static bool remove_part(void *items, uint32_t *count, size_t size, uint32_t n) {
+    uint32_t parts = 1u << (31 - __builtin_clz(n + 1)), part = n + 1 - parts;
+    uint32_t from = part * *count / parts, to = (part + 1) * *count / parts;
+    memmove((char *)items + from * size, (char *)items + to * size, (*count - to) * size);
+    *count -= to - from;
+    return from < to;
+}
+
+static uint32_t count_event_parts(const struct plan *p) {
+    return parts_of(p->events_count);
+}
+
+static bool remove_events(struct plan *p, uint32_t n) {
+    return remove_part(p->events, &p->events_count, sizeof *p->events, n);
+}
+
+static uint32_t count_op_parts(const struct plan *p) {
+    return parts_of(p->ops_count);
+}
+
+static bool remove_ops(struct plan *p, uint32_t n) {
+    return remove_part(p->ops, &p->ops_count, sizeof *p->ops, n);
+}
+
+static uint32_t eight(const struct plan *p) {
+    return 8;
+}
+
+/* Operations that are spread over the whole run: every other one, or those of one function, key or kind of client. */
+static bool thin_ops(struct plan *p, uint32_t n) {
+    uint32_t count = p->ops_count;
+    p->ops_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct plan_op *op = &p->ops[i];
+        const uint32_t traits[] = {i, p->origin->history->f[op->op] == OP_READ, op->key, op->client % p->world.nodes};
+        if (traits[n / 2] % 2 == n % 2) p->ops[p->ops_count++] = *op;
+    }
+    return p->ops_count < count;
+}
+
+/* Where the failure ended the run, or after some eighths of the time. */
+static bool end_earlier(struct plan *p, uint32_t n) {
+    uint64_t time_ns = ((n == 0 ? p->end_ns : p->time_ns / 8 * n) / TENTH_NS + 1) * TENTH_NS;
+    if (time_ns >= p->time_ns) return false;
+    p->time_ns = time_ns;
+    while (p->ops_count && p->ops[p->ops_count - 1].at_ns >= time_ns) p->ops_count--;
+    while (p->events_count && p->events[p->events_count - 1].at_ns >= time_ns) p->events_count--;
+    return true;
+}
+
+static uint64_t without_span(uint64_t ns, uint64_t from_ns, uint64_t size_ns) {
+    return ns <= from_ns ? ns : ns < from_ns + size_ns ? from_ns : ns - size_ns;
+}
+
+/* Cuts a half, a quarter or an eighth out of the run, with all that lies within. The first election stays. */
+static bool skip_time(struct plan *p, uint32_t n) {
+    uint64_t first_ns = 2 * p->world.election_timeout_ns;
+    if (p->time_ns <= first_ns || !p->has_timeline) return false;
+    uint32_t parts = 1u << (31 - __builtin_clz(n + 2)), ops = p->ops_count, events = p->events_count;
+    uint64_t size_ns = (p->time_ns - first_ns) / parts / TENTH_NS * TENTH_NS,
+             from_ns = first_ns + (n + 2 - parts) * size_ns;
+    p->ops_count = p->events_count = 0;
+    for (uint32_t i = 0; i < ops; i++) {
+        struct plan_op op = p->ops[i];
+        op.at_ns = without_span(op.at_ns, from_ns, size_ns);
+        if (op.at_ns != from_ns || ops <= 8) p->ops[p->ops_count++] = op;
+    }
+    for (uint32_t i = 0; i < events; i++) {
+        struct journal_event e = p->events[i];
+        uint64_t at_ns = without_span(e.at_ns, from_ns, size_ns);
+        if (e.lasts_ns != UINT64_MAX && !e.moment[0])
+            e.lasts_ns = without_span(e.at_ns + e.lasts_ns, from_ns, size_ns) - at_ns;
+        e.at_ns = at_ns;
+        if (e.lasts_ns) p->events[p->events_count++] = e;
+    }
+    p->time_ns -= size_ns;
+    return size_ns >= 2 * TENTH_NS;
+}
+
+static uint32_t count_spans(const struct plan *p) {
+    return 2 + 4 + 8;
+}
+
+static uint32_t without_bit(uint32_t mask, uint32_t bit) {
+    return (mask & ((1u << bit) - 1)) | mask >> (bit + 1) << bit;
+}
+
+static void remove_node(struct plan *p, uint32_t node) {
+    uint32_t nodes = p->world.nodes--, events = p->events_count;
+    uint8_t *region = &p->world.regions.of_node[node];
+    memmove(region, region + 1, nodes - 1 - node);
+    p->events_count = 0;
+    for (uint32_t i = 0; i < events; i++) {
+        struct journal_event e = p->events[i];
+        uint32_t left = e.spec.nodes = without_bit(e.spec.nodes, node);
+        for (uint32_t from = 0; from < ENDPOINTS_MAX - 1; from++)
+            left |= e.spec.links[from] = without_bit(e.spec.links[from + (from >= node)], node);
+        if (!left || (e.moment[0] && e.moment_node == node)) continue;
+        if (e.moment_node > node) e.moment_node--;
+        p->events[p->events_count++] = e;
+    }
+    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count;
+         op++) { /* a client keeps the node that it asks first */
+        uint32_t home = op->client % nodes;
+        op->client = op->client / nodes * (nodes - 1) + (home - (home > node)) % (nodes - 1);
+    }
+}
+
+static uint32_t count_node_pairs(const struct plan *p) {
+    return plan_stands_alone(p) && p->world.nodes > 3 ? p->world.nodes * p->world.nodes : 0;
+}
+
+/* Two nodes, or one if the pair has it twice. Three remain, because smaller clusters are special cases. */
+static bool remove_nodes(struct plan *p, uint32_t n) {
+    uint32_t nodes = p->world.nodes, high = nodes - 1 - n / nodes, low = n % nodes;
+    if (low > high || (low < high) != (nodes % 2 == 1)) return false;
+    remove_node(p, high);
+    if (low < high) remove_node(p, low);
+    return true;
+}
+
+static bool make_stable(struct plan *p, uint32_t n) {
+    if (n > 0 || p->world.stable || p->origin->options.adapter) return false;
+    return p->world.stable = true;
+}
+
+static bool remove_regions(struct plan *p, uint32_t n) {
+    if (n > 1 || !p->world.regions.count || p->origin->timed) return false;
+    p->world.regions.count = 0;
+    if (n == 1) p->world.latency_ns = p->world.election_timeout_ns / 20;
+    return plan_stands_alone(p);
+}
+
+static uint32_t count_event_pairs(const struct plan *p) {
+    return p->events_count <= 12 ? p->events_count * p->events_count : 0;
+}
+
+/* One fault lasts until the end of a later one of its kind, which goes. */
+static bool merge_events(struct plan *p, uint32_t n) {
+    struct journal_event *first = &p->events[n / p->events_count], *later = &p->events[n % p->events_count];
+    if (later <= first || first->spec.kind != later->spec.kind || first->lasts_ns == UINT64_MAX) return false;
+    first->lasts_ns = later->lasts_ns == UINT64_MAX ? UINT64_MAX : later->at_ns + later->lasts_ns - first->at_ns;
+    memmove(later, later + 1, (size_t)(p->events + --p->events_count - later) * sizeof *later);
+    return true;
+}
+
+const struct edit edits_that_remove[] = {{eight, end_earlier},
+                                         {eight, make_stable},
+                                         {eight, remove_regions},
+                                         {count_event_parts, remove_events},
+                                         {eight, thin_ops},
+                                         {count_op_parts, remove_ops},
+                                         {count_node_pairs, remove_nodes},
+                                         {count_spans, skip_time},
+                                         {count_event_pairs, merge_events},
+                                         {NULL, NULL}};
+
+#define SETTING(first, last)                                                                                           \
+    {                                                                                                                  \
+        offsetof(struct world_config, first),                                                                          \
+            offsetof(struct world_config, last) + sizeof((struct world_config *)0)->last                               \
+    }
+static const struct {
+    size_t from, to;
+} settings[] = {SETTING(reads, reads),
+                SETTING(clients_pinned, clients_pinned),
+                SETTING(op_timeout_ns, try_timeout_ns),
+                SETTING(election_timeout_ns, heartbeat_ns),
+                SETTING(snapshot_entries, snapshot_entries),
+                SETTING(message_bytes, message_bytes),
+                SETTING(latency_ns, jitter_ns),
+                SETTING(sync_min_ns, sync_max_ns)};
+
+static uint32_t count_settings(const struct plan *p) {
+    return plan_stands_alone(p) && !p->origin->timed ? sizeof settings / sizeof *settings : 0;
+}
+
+static bool reset_setting(struct plan *p, uint32_t n) {
+    char *own = (char *)&p->world + settings[n].from;
+    const char *usual = (const char *)script_default_world() + settings[n].from;
+    size_t size = settings[n].to - settings[n].from;
+    return memcmp(own, usual, size) != 0 && memcpy(own, usual, size);
+}
+
+/* One client for all, one for each node, or the lowest numbers that leave each client with its node. */
+static bool renumber_clients(struct plan *p, uint32_t n) {
+    if (n > 2 || !plan_stands_alone(p) || !p->has_ops || p->world.regions.count) return false;
+    uint32_t before = p->world.clients, nodes = p->world.nodes, used[NODES_MAX] = {0};
+    uint32_t *numbers = xcalloc(before, sizeof *numbers);
+    p->world.clients = 1;
+    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++) {
+        uint32_t home = n == 0 ? 0 : op->client % nodes, *number = &numbers[op->client];
+        if (*number == 0) *number = 1 + home + (n == 2 ? nodes * used[home]++ : 0);
+        if (*number > p->world.clients) p->world.clients = *number;
+        op->client = *number - 1;
+    }
+    free(numbers);
+    return p->world.clients < before && (n == 2 || p->origin->scenario->workload_config);
+}
+
+/* Small values, and the first key for all. */
+static bool simplify_values(struct plan *p, uint32_t n) {
+    const struct history *h = p->origin->history;
+    if (n > 1 || !p->origin->scenario->workload_config || !p->ops_count) return false;
+    if (n == 0) return !p->renumbered && (p->renumbered = true);
+    uint32_t first = 0, changed = 0;
+    while (first < h->count && strcmp(history_text(h, h->key[first]), "k0") != 0) first++;
+    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count && first < h->count; op++) {
+        changed += op->key != h->key[first];
+        op->key = h->key[first];
+    }
+    return changed;
+}
+
+enum { EVENT_EDITS = NODES_MAX + 1 };
+
+static uint32_t count_event_edits(const struct plan *p) {
+    return p->events_count * (EVENT_EDITS + (uint32_t)fault_fields_count);
+}
+
+/* A fault lasts to the end, spares a node, or does without one of its fields. */
+static bool simplify_event(struct plan *p, uint32_t n) {
+    struct journal_event *e = &p->events[n % p->events_count], before = *e;
+    n /= p->events_count;
+    if (n == 0 && !p->origin->timed) e->lasts_ns = UINT64_MAX;
+    if (n > 0 && n < EVENT_EDITS && e->spec.nodes != 1u << (n - 1)) e->spec.nodes &= ~(1u << (n - 1));
+    if (n < EVENT_EDITS) return e->lasts_ns != before.lasts_ns || e->spec.nodes != before.spec.nodes;
+    const struct fault_field *row = &fault_fields[n - EVENT_EDITS];
+    fault_field_set(row, &e->spec, 0);
+    return row->kind == e->spec.kind && fault_field_get(row, &before.spec) != 0;
+}
+
+static bool round_to(uint64_t *ns, uint64_t grain_ns) {
+    if (*ns == UINT64_MAX || *ns % grain_ns == 0 || *ns < grain_ns / 2) return false;
+    *ns = (*ns + grain_ns / 2) / grain_ns * grain_ns;
+    return true;
+}
+
+enum { GRAINS = 4 };
+
+static uint32_t count_roundings(const struct plan *p) {
+    uint32_t items = p->events_count + p->ops_count;
+    return GRAINS * (1 + (items <= PARTS_MAX ? items : 0));
+}
+
+/* All times at once, then those of each event and operation. */
+static bool round_times(struct plan *p, uint32_t n) {
+    static const uint64_t grains_ns[GRAINS] = {TENTH_NS, 10 * NS_PER_MS, NS_PER_MS, 10 * NS_PER_US};
+    uint64_t grain_ns = grains_ns[n % GRAINS];
+    uint32_t only = n / GRAINS, item = 0;
+    bool changed = false;
+    for (struct journal_event *e = p->events; e < p->events + p->events_count; e++) {
+        uint64_t *times[] = {&e->at_ns, &e->lasts_ns, &e->spec.link.delay_ns, &e->spec.link.late_ns};
+        item++;
+        for (size_t i = 0; i < 4 && (!only || only == item); i++) changed |= round_to(times[i], grain_ns);
+    }
+    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++)
+        if (only == ++item || !only) changed |= round_to(&op->at_ns, grain_ns);
+    plan_sort(p);
+    return changed;
+}
+
+const struct edit edits_that_simplify[] = {{count_settings, reset_setting}, {eight, renumber_clients},
+                                           {eight, simplify_values},        {count_event_edits, simplify_event},
+                                           {count_roundings, round_times},  {NULL, NULL}};

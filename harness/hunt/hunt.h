@@ -1,0 +1,85 @@
+/* hunt: what harrow does with a failing simulated run, and what it learns from many runs.
+ *
+ *   anything.lua  the scenario in which the seed draws everything
+ *   coverage.c    the moments that the runs of a hunt have reached
+ *   plan.c        what really happened in a run, as lists of faults and operations
+ *   plan_text.c   a plan as a scenario file
+ *   edits.c       the ways to make a plan smaller or simpler
+ *   story.c       the few steps of a run that lead to its failure
+ *
+ * The searches that use these on several processors are cli/shrink.c and cli/explain.c. */
+#pragma once
+
+#include "harness/run/run.h"
+
+#define PRAGMA "-- harrow:" /* a line of a scenario that pins options */
+
+/* Shared with the processes that are forked later. */
+struct coverage;
+struct coverage *coverage_new(const struct run_options *o);
+void coverage_free(struct coverage *c);
+void coverage_add(struct coverage *c, const struct history *h);
+json_t *coverage_json(const struct coverage *c); /* by the text of each moment: in how many runs it happened */
+
+struct plan_op {
+    uint64_t at_ns;
+    uint32_t client, key;
+    uint32_t op; /* in the history of the origin */
+};
+
+struct plan_origin { /* the run that plans come from */
+    struct run_options options;
+    struct runner *runner;
+    struct script *script;
+    const struct scenario *scenario;
+    const struct history *history;
+    char *text;              /* of its scenario, as it was drawn */
+    struct script_set *sets; /* those of the options that the text still needs */
+    size_t sets_count;
+    bool avoids;   /* the first of them is known_bugs, which workloads look at */
+    char *check;   /* that failed */
+    bool timed;    /* the failure is one of liveness, which other settings could cause by themselves */
+    bool internal; /* it is a broken invariant, which ends a run at once */
+};
+
+struct plan {
+    const struct plan_origin *origin;
+    uint64_t seed, time_ns;
+    uint64_t end_ns; /* of its last run */
+    struct world_config world;
+    bool has_timeline, has_ops; /* else the origin's nemeses, or its workload, run as they are */
+    bool renumbered;            /* the values of the operations are 1, 2, 3, ... */
+    struct journal_event *events;
+    struct plan_op *ops;
+    uint32_t events_count, ops_count;
+};
+
+/* Repeats the failing run and lists what happened. `origin` must outlive all plans. 0, or -1 with e set. */
+int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out, struct error *e);
+void plan_origin_free(struct plan_origin *origin);
+struct plan plan_copy(const struct plan *p);
+void plan_free(struct plan *p);
+void plan_sort(struct plan *p);
+/* Replaces the faults that hit messages by chance with one fault for each message that they hit. False: there are no
+ * such faults, or too many messages. */
+bool plan_name_messages(struct plan *p);
+
+/* Whether its file can do without the origin's scenario. Only then can the cluster be changed. */
+bool plan_stands_alone(const struct plan *p);
+/* Writes the file into `text`, and returns the options that run it. */
+struct run_options plan_write(const struct plan *p, struct buffer *text);
+/* The line "-- harrow: ..." that pins these options, but for the mutant and the parameters that `drawn` has used up. */
+void pragma_write(const struct run_options *o, const struct script *drawn, struct buffer *text);
+
+struct edit { /* a family of changes, the boldest first */
+    uint32_t (*count)(const struct plan *p);
+    bool (*apply)(struct plan *p, uint32_t n); /* false: the nth one would change nothing */
+};
+extern const struct edit edits_that_remove[], edits_that_simplify[]; /* each ends with count NULL */
+
+/* When a run's failure became visible. */
+uint64_t story_failure_ns(const struct run_result *r, const struct history *h);
+/* Repeats the run, which failed as `failure` says, and adds "steps" and "trace" to the explanation (docs/hunt.md).
+ * `certain_ns` is when the failure became certain, or failure_ns if that is not known. */
+void story_tell(const struct run_options *o, const struct run_result *failure, const struct history *h,
+                uint64_t certain_ns, json_t *explanation);

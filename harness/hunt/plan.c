@@ -1,0 +1,181 @@
+/* Plans: what really happened in a run, as lists of faults and operations that can be edited and run again. */
+#include "harness/hunt/hunt.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define OPS_MAX 12000u    /* so that the file stays below the limit of a scenario */
+#define MESSAGES_MAX 200u /* each is a fault in force, of which there can be FAULTS_MAX */
+
+/* Leaving operations out must not make a correct system look wrong. It would where a check relies on how the clients
+ * behave: that they keep trying, or give a lock back before its lease ends. */
+static bool can_list_ops(const struct plan_origin *origin, const char *check) {
+    const struct scenario *k = origin->scenario;
+    if (k->own_recipes || origin->history->count > OPS_MAX || strstr(check, "mutex")) return false;
+    for (const struct scenario_check *c = k->checks; c < k->checks + k->checks_count; c++)
+        if (strcmp(c->name, check) == 0 &&
+            (c->kind == CHECK_AVAILABLE || c->kind == CHECK_LATENCY || c->kind == CHECK_LUA))
+            return false;
+    return true;
+}
+
+static void list_ops(struct plan *p) {
+    const struct history *h = p->origin->history;
+    p->ops = xcalloc(h->count + 1, sizeof *p->ops);
+    for (uint32_t op = 0; op < h->count && p->has_ops; op++)
+        if (!h->final_phase[op])
+            p->ops[p->ops_count++] =
+                (struct plan_op){h->invoke_ns[op], h->process[op] % p->world.clients, h->key[op], op};
+}
+
+static void keep_sets(struct plan_origin *origin) {
+    const struct run_options *o = &origin->options;
+    origin->sets = xcalloc(o->sets_count + 1, sizeof *o->sets);
+    for (size_t i = 0; i < o->sets_count; i++) {
+        if (script_uses_up(origin->script, o->sets[i].key)) continue;
+        size_t at = strcmp(o->sets[i].key, "known_bugs") == 0 ? 0 : origin->sets_count;
+        origin->avoids |= strcmp(o->sets[i].key, "known_bugs") == 0;
+        origin->sets[origin->sets_count++] = origin->sets[at];
+        origin->sets[at] = o->sets[i];
+    }
+}
+
+int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out, struct error *e) {
+    struct journal journal = {0};
+    struct run_result result;
+    *origin = (struct plan_origin){.options = *o, .runner = runner_new(), .script = run_load_script(o, e)};
+    origin->options.store = NULL;
+    struct run_options recorded = origin->options;
+    recorded.journal = &journal;
+    int failed = !origin->script || runner_run(origin->runner, &recorded, &result, e);
+    *out = (struct plan){origin, o->seed, .has_timeline = true, .events = journal.events,
+                         .events_count = (uint32_t)journal.count};
+    if (failed) return -1;
+    const char *check = result.verdict == VERDICT_INVALID ? run_deciding_check(&result)->name : "";
+    origin->scenario = script_scenario(origin->script);
+    origin->history = runner_history(origin->runner);
+    origin->text = script_drawn_text(origin->script, o->scenario_text);
+    if (!origin->text) origin->text = xformat("%.*s", (int)o->scenario_text.size, o->scenario_text.data);
+    origin->internal = strcmp(check, "invariants") == 0;
+    out->has_ops = can_list_ops(origin, check);
+    origin->timed = !strcmp(check, "recovers") || !strcmp(check, "available") || !strcmp(check, "latency");
+    origin->check = xstrdup(check);
+    out->time_ns = o->time_ns ? o->time_ns : origin->scenario->time_ns;
+    out->end_ns = result.main_ns;
+    out->world = origin->scenario->world;
+    keep_sets(origin);
+    list_ops(out);
+    plan_sort(out);
+    run_result_free(&result);
+    return 0;
+}
+
+void plan_origin_free(struct plan_origin *origin) {
+    script_free(origin->script);
+    runner_free(origin->runner);
+    free(origin->text);
+    free(origin->check);
+    free(origin->sets);
+}
+
+struct plan plan_copy(const struct plan *p) {
+    struct plan copy = *p;
+    copy.events = xcalloc(p->events_count + 1, sizeof *p->events);
+    copy.ops = xcalloc(p->ops_count + 1, sizeof *p->ops);
+    if (p->events_count) memcpy(copy.events, p->events, p->events_count * sizeof *p->events);
+    if (p->ops_count) memcpy(copy.ops, p->ops, p->ops_count * sizeof *p->ops);
+    return copy;
+}
+
+void plan_free(struct plan *p) {
+    free(p->events);
+    free(p->ops);
+}
+
+static int by_time(const void *a, const void *b) {
+    const struct plan_op *x = a, *y = b;
+    return x->at_ns != y->at_ns ? order_u64(&x->at_ns, &y->at_ns) : order_u32(&x->op, &y->op);
+}
+
+void plan_sort(struct plan *p) {
+    qsort(p->ops, p->ops_count, sizeof *p->ops, by_time);
+    for (uint32_t i = 1; i < p->events_count; i++) { /* stable, unlike qsort */
+        for (struct journal_event *e = &p->events[i]; e > p->events && e[-1].at_ns > e->at_ns; e--) {
+            struct journal_event later = e[-1];
+            e[-1] = *e;
+            *e = later;
+        }
+    }
+}
+
+struct naming {
+    const struct plan *plan;
+    struct map64 seen; /* by fault, link and name: how many messages */
+    struct journal named;
+};
+
+static bool is_by_chance(const struct journal_event *e) {
+    const struct link_condition *c = &e->spec.link;
+    return e->spec.kind == FAULT_LINK && !e->spec.nth && !e->moment[0] &&
+           (c->loss_ppm || c->duplicate_ppm || c->late_ppm || c->reorder_ppm);
+}
+
+static struct link_condition condition_of(const struct frame_fate *fate, uint64_t latency_ns) {
+    if (!fate->copies || fate->corrupted || fate->damaged) return (struct link_condition){.loss_ppm = PPM};
+    uint64_t late_ns = fate->reordered && fate->delay_ns[0] > latency_ns ? fate->delay_ns[0] - latency_ns : 0;
+    return (struct link_condition){
+        .duplicate_ppm = fate->copies == 2 ? PPM : 0, .late_ppm = late_ns ? PPM : 0, .late_ns = late_ns};
+}
+
+static void name_message(void *ctx, const struct trace_note *n) {
+    struct naming *x = ctx;
+    bool hit = n->fate.copies != 1 || n->fate.reordered || n->fate.corrupted || n->fate.damaged;
+    for (uint32_t i = 0; i < x->plan->events_count && n->kind == NOTE_SEND; i++) {
+        const struct journal_event *e = &x->plan->events[i];
+        if (!is_by_chance(e) || n->time_ns < e->at_ns || n->time_ns - e->at_ns >= e->lasts_ns ||
+            !(e->spec.links[n->node] >> n->peer & 1))
+            continue;
+        struct bytes name = bytes_of(n->text, strcspn(n->text, " "));
+        uint64_t nth = ++*map64_put(&x->seen, hash_bytes(name, i << 16 | (uint32_t)n->node << 8 | n->peer), NULL);
+        if (!hit || !frame_marked(&e->spec.link, &n->fate, false) || x->named.count > MESSAGES_MAX) continue;
+        hit = false;
+        struct journal_event one = {
+            {.kind = FAULT_LINK, .nth = (uint32_t)nth}, .at_ns = e->at_ns, .lasts_ns = UINT64_MAX};
+        one.spec.link = condition_of(&n->fate, x->plan->world.latency_ns);
+        one.spec.links[n->node] = UINT32_C(1) << n->peer;
+        snprintf(one.spec.message, sizeof one.spec.message, "%.*s", (int)name.size, n->text);
+        ARRAY_ROOM(x->named.events, x->named.count, x->named.capacity);
+        x->named.events[x->named.count++] = one;
+    }
+}
+
+static void ignore_line(void *ctx, const char *line) {
+}
+
+bool plan_name_messages(struct plan *p) {
+    if (p->origin->options.adapter) return false;
+    struct naming x = {.plan = p};
+    struct buffer text = {0};
+    struct run_result result;
+    struct runner *r = runner_new();
+    struct run_options o = plan_write(p, &text);
+    o.trace_line = ignore_line;
+    o.trace_note = name_message;
+    o.trace_ctx = &x;
+    bool named = runner_run(r, &o, &result, &(struct error){""}) == 0 && x.named.count && x.named.count <= MESSAGES_MAX;
+    for (uint32_t i = 0; i < p->events_count; i++) {
+        ARRAY_ROOM(x.named.events, x.named.count, x.named.capacity);
+        if (!is_by_chance(&p->events[i])) x.named.events[x.named.count++] = p->events[i];
+    }
+    free(named ? p->events : x.named.events);
+    if (named) {
+        p->events = x.named.events;
+        p->events_count = (uint32_t)x.named.count;
+        plan_sort(p);
+    }
+    run_result_free(&result);
+    runner_free(r);
+    buffer_free(&text);
+    map64_free(&x.seen);
+    return named;
+}

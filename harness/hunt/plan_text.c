@@ -1,0 +1,290 @@
+/* A plan as a scenario file. If the plan needs Lua from the scenario that it came from, the file contains that scenario
+ * and replaces some of its fields. */
+#include "harness/hunt/hunt.h"
+
+#include <stdlib.h>
+
+#include "base/lua_source.h"
+
+static void put_seconds(struct buffer *out, const char *before, uint64_t ns) {
+    buffer_printf(out, "%s%lu.%09lu", before, ns / NS_PER_S, ns % NS_PER_S);
+    while (out->data[out->size - 1] == '0') out->size--;
+    if (out->data[out->size - 1] == '.') out->size--;
+}
+
+static void put_string(struct buffer *out, const char *before, struct bytes text) {
+    buffer_printf(out, "%s\"", before);
+    for (const uint8_t *c = text.data; c < text.data + text.size; c++) {
+        if (*c < ' ' || *c > '~' || *c == '"' || *c == '\\')
+            buffer_printf(out, "\\%03u", *c);
+        else
+            buffer_append(out, c, 1);
+    }
+    buffer_append(out, "\"", 1);
+}
+
+static void put_nodes(struct buffer *out, const char *before, uint32_t mask) {
+    buffer_printf(out, "%s{", before);
+    for (; mask; mask &= mask - 1) buffer_printf(out, " %d%s", __builtin_ctz(mask) + 1, mask & (mask - 1) ? "," : " ");
+    buffer_printf(out, "}");
+}
+
+static bool links_are(const uint32_t *links, uint32_t from, uint32_t to, bool both_ways) {
+    for (uint32_t i = 0; i < ENDPOINTS_MAX; i++)
+        if (links[i] != (((from >> i & 1 ? to : 0) | (both_ways && to >> i & 1 ? from : 0)) & ~(1u << i))) return false;
+    return true;
+}
+
+static void put_links(struct buffer *out, const uint32_t *links, uint32_t nodes) {
+    uint32_t from = 0, to = 0, all = (1u << nodes) - 1;
+    for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) {
+        from |= (uint32_t)(links[i] != 0) << i;
+        to |= links[i];
+    }
+    uint32_t side = from ? links[__builtin_ctz(from)] : 0;
+    if (links_are(links, all, all, false)) return;
+    if (links_are(links, from & ~side, side, true)) {
+        put_nodes(out, ", between = { ", from & ~side);
+        put_nodes(out, ", ", side);
+        buffer_printf(out, " }");
+    } else if (links_are(links, from, to, false)) {
+        put_nodes(out, ", from = ", from);
+        put_nodes(out, ", to = ", to);
+    } else {
+        for (uint32_t i = 0; from >> i; i++) put_nodes(out, i ? ", " : ", links = { ", links[i]);
+        buffer_printf(out, " }");
+    }
+}
+
+static void put_field(struct buffer *out, const struct fault_field *row, const struct fault_spec *spec) {
+    int64_t value = fault_field_get(row, spec);
+    if (row->kind != spec->kind || value == 0) return;
+    buffer_printf(out, ", %s = ", row->name);
+    switch (row->unit) {
+    case FAULT_SWITCH:
+    case FAULT_MOMENT: buffer_printf(out, "true"); break;
+    case FAULT_SHARE: put_seconds(out, "", (uint64_t)value * (NS_PER_S / PPM)); break;
+    case FAULT_SECONDS:
+    case FAULT_OFFSET: put_seconds(out, value < 0 ? "-" : "", (uint64_t)labs(value)); break;
+    default: buffer_printf(out, "%ld", value);
+    }
+}
+
+static void put_event(struct buffer *out, const struct journal_event *e, uint32_t nodes) {
+    buffer_printf(out, "    { \"%s\"", e->transfer ? "transfer" : fault_kinds[e->spec.kind].name);
+    put_seconds(out, ", at = ", e->at_ns);
+    if (e->moment[0]) {
+        put_string(out, ", when = ", bytes_str(e->moment));
+        buffer_printf(out, ", on = %u", e->moment_node + 1u);
+    }
+    if (e->lasts_ns != UINT64_MAX) put_seconds(out, ", lasts = ", e->lasts_ns);
+    for (size_t i = 0; i < fault_fields_count; i++) put_field(out, &fault_fields[i], &e->spec);
+    if (e->spec.message[0]) put_string(out, ", message = ", bytes_str(e->spec.message));
+    if (e->spec.nth) buffer_printf(out, ", nth = %u", e->spec.nth);
+    if (e->transfer)
+        buffer_printf(out, ", to = %d", __builtin_ctz(e->spec.nodes) + 1);
+    else if (e->spec.kind == FAULT_LINK)
+        put_links(out, e->spec.links, nodes);
+    else
+        put_nodes(out, ", nodes = ", e->spec.nodes);
+    buffer_printf(out, " },\n");
+}
+
+/* `numbers` may be NULL; else it gives each integer the next free number. */
+static void put_value(struct buffer *out, const char *before, const struct history *h, struct value v,
+                      struct map64 *numbers) {
+    if (v.kind == VALUE_INT && numbers) {
+        uint64_t *number = map64_put(numbers, (uint64_t)v.integer, NULL);
+        if (*number == 0) *number = numbers->count;
+        v.integer = (int64_t)*number;
+    }
+    if (v.kind == VALUE_NIL) buffer_printf(out, "%snil", before);
+    if (v.kind == VALUE_INT) buffer_printf(out, "%s%ld", before, v.integer);
+    if (v.kind == VALUE_STRING) put_string(out, before, history_text_bytes(h, v.string));
+    if (v.kind != VALUE_LIST) return;
+    buffer_printf(out, "%s{", before);
+    for (uint32_t i = 0; i < v.size; i++) put_value(out, i ? ", " : " ", h, h->pool[v.first + i], numbers);
+    if (v.size && h->pool[v.first + v.size - 1].kind == VALUE_NIL) buffer_printf(out, ", n = %u", v.size);
+    buffer_printf(out, " }");
+}
+
+/* The history may record an operation under the name of another one. */
+static const char *function_of(const struct plan *p, uint32_t op) {
+    const struct workload_config *c = p->origin->scenario->workload_config;
+    uint16_t recorded = p->origin->history->f[op];
+    for (uint16_t f = 0; c && f < OP_CUSTOM; f++)
+        if (workload_kinds[c->kind].functions >> f & 1 && known_operations[f].recorded == recorded)
+            return known_operations[f].name;
+    return history_function_name(p->origin->history, recorded);
+}
+
+static void put_ops(struct buffer *out, const struct plan *p) {
+    const struct history *h = p->origin->history;
+    struct map64 numbers = {0};
+    buffer_printf(out, "  operations = {%s", p->ops_count ? "\n" : "");
+    for (const struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++) {
+        put_seconds(out, "    { at = ", op->at_ns);
+        buffer_printf(out, ", client = %u", op->client + 1);
+        put_string(out, ", f = ", bytes_str(function_of(p, op->op)));
+        if (op->key != NO_STRING) put_string(out, ", key = ", history_text_bytes(h, op->key));
+        if (h->argument[op->op].kind != VALUE_NIL)
+            put_value(out, ", value = ", h, h->argument[op->op], p->renumbered ? &numbers : NULL);
+        buffer_printf(out, " },\n");
+    }
+    buffer_printf(out, "%s},\n", p->ops_count ? "  " : "");
+    map64_free(&numbers);
+}
+
+/* With as many keys as the operations need, which is what the final reads then read. */
+static void put_workload(struct buffer *out, const struct plan *p) {
+    const struct scenario *k = p->origin->scenario;
+    const struct workload_config *c = k->workload_config;
+    unsigned long keys = 1;
+    for (const struct plan_op *op = p->ops; c && op < p->ops + p->ops_count; op++) {
+        unsigned long key = op->key == NO_STRING ? 0 : strtoul(history_text(p->origin->history, op->key) + 1, NULL, 10);
+        if (key >= keys) keys = key + 1;
+    }
+    if (p->has_ops && p->ops_count == 0)
+        buffer_printf(out, "  workload = register { keys = 1 },\n");
+    else if (c)
+        buffer_printf(out, "  workload = %s { keys = %lu%s },\n", workload_kinds[c->kind].name, keys,
+                      c->registers ? ", lists = false" : "");
+    else
+        buffer_printf(out, "  workload = %s,\n", k->workload_source);
+}
+
+/* The check that failed, if it is one that the scenario names. */
+static const struct scenario_check *own_check(const struct plan_origin *origin) {
+    const struct scenario *k = origin->scenario;
+    for (size_t i = 0; i < k->checks_count && k->own_checks; i++)
+        if (strcmp(k->checks[i].name, origin->check) == 0) return &k->checks[i];
+    return NULL;
+}
+
+static void put_check(struct buffer *out, const struct scenario_check *c) {
+    buffer_printf(out, "  checks = { %s(", c->kind == CHECK_NAMED ? "check" : "linearizable");
+    if (*c->model) put_string(out, "", bytes_str(c->model));
+    if (c->consistency) buffer_printf(out, ", { consistency = \"%s\" }", c->consistency);
+    buffer_printf(out, ") },\n");
+}
+
+/* Takes `fields` over, each of which begins with a comma. */
+static void put_table(struct buffer *out, const char *name, struct buffer *fields) {
+    if (fields->size) buffer_printf(out, "  %s = {%.*s },\n", name, (int)fields->size - 1, fields->data + 1);
+    fields->size = 0;
+}
+
+static void put_regions(struct buffer *out, const struct world_config *w) {
+    const struct regions *r = &w->regions;
+    for (uint32_t i = 0; i < r->count; i++)
+        put_string(out, i ? ", " : ", regions = { names = { ", bytes_str(r->name[i]));
+    for (uint32_t i = 0; i < w->nodes; i++)
+        buffer_printf(out, "%s%u", i ? ", " : " }, placement = { ", r->of_node[i] + 1u);
+    for (uint32_t i = 0; i < r->count; i++) {
+        put_string(out, i ? ", [" : " },\n    clients = { [", bytes_str(r->name[i]));
+        buffer_printf(out, "] = %u", r->clients[i]);
+    }
+    for (uint32_t from = 0; from < r->count; from++)
+        for (uint32_t to = 0; to < r->count; to++)
+            put_seconds(out, to ? ", " : from ? " }, { " : " }, rtt = { { ", 2 * r->one_way_ns[from][to]);
+    buffer_printf(out, " } } }");
+}
+
+static void put_settings(struct buffer *out, const struct world_config *w) {
+    const struct world_config *usual = script_default_world();
+    struct buffer f = {0};
+    if (w->reads != usual->reads) buffer_printf(&f, ", reads = \"%s\"", script_read_modes[w->reads]);
+    if (w->election_timeout_ns != usual->election_timeout_ns)
+        put_seconds(&f, ", election_timeout = ", w->election_timeout_ns);
+    if (w->heartbeat_ns != usual->heartbeat_ns) put_seconds(&f, ", heartbeat = ", w->heartbeat_ns);
+    if (w->clock_drift_ppm_max != usual->clock_drift_ppm_max)
+        buffer_printf(&f, ", clock_drift_ppm = %u", w->clock_drift_ppm_max);
+    if (w->snapshot_entries != usual->snapshot_entries)
+        buffer_printf(&f, ", snapshot_entries = %u", w->snapshot_entries);
+    if (w->message_bytes != usual->message_bytes) buffer_printf(&f, ", message_bytes = %u", w->message_bytes);
+    if (w->sync_min_ns != usual->sync_min_ns || w->sync_max_ns != usual->sync_max_ns) {
+        put_seconds(&f, ", sync = { ", w->sync_min_ns);
+        put_seconds(&f, ", ", w->sync_max_ns);
+        buffer_printf(&f, " }");
+    }
+    put_table(out, "cluster", &f);
+    if (w->op_timeout_ns != usual->op_timeout_ns) put_seconds(&f, ", timeout = ", w->op_timeout_ns);
+    if (w->try_timeout_ns != usual->try_timeout_ns) put_seconds(&f, ", try_timeout = ", w->try_timeout_ns);
+    if (w->clients_pinned) buffer_printf(&f, ", pinned = true");
+    put_table(out, "client", &f);
+    if (w->latency_ns != usual->latency_ns || w->jitter_ns != usual->jitter_ns) {
+        put_seconds(&f, ", latency = ", w->latency_ns);
+        put_seconds(&f, ", jitter = ", w->jitter_ns);
+    }
+    if (w->regions.count) put_regions(&f, w);
+    put_table(out, "network", &f);
+    buffer_free(&f);
+}
+
+bool plan_stands_alone(const struct plan *p) {
+    const struct scenario *k = p->origin->scenario;
+    const struct scenario_check *c = own_check(p->origin);
+    return p->has_timeline && (k->workload_source || (k->workload_config && p->has_ops)) &&
+           (!c || c->kind == CHECK_NAMED || c->kind == CHECK_LINEARIZABLE);
+}
+
+/* Without the options that it pins. */
+static void put_original(struct buffer *out, const char *original) {
+    struct bytes text = bytes_str(original);
+    lua_source(&text, NULL);
+    buffer_printf(out, "local scenario = (function()\n");
+    for (const char *line = (const char *)text.data; *line;) {
+        size_t size = strcspn(line, "\n");
+        if (strncmp(line, PRAGMA, strlen(PRAGMA)) != 0) buffer_printf(out, "%.*s\n", (int)size, line);
+        line += size + (line[size] != 0);
+    }
+    buffer_printf(out, "end)()\n\n");
+}
+
+void pragma_write(const struct run_options *o, const struct script *drawn, struct buffer *text) {
+    buffer_printf(text, PRAGMA " --target %s --seed %lu", o->target, o->seed);
+    if (o->time_ns) put_seconds(text, " --time ", o->time_ns);
+    for (const struct script_set *s = o->sets; s < o->sets + o->sets_count; s++)
+        if (!script_uses_up(drawn, s->key)) buffer_printf(text, " --set %s=%s", s->key, s->value);
+    for (int k = 0; k < FAULT_KINDS; k++)
+        if (o->without >> k & 1) buffer_printf(text, " --without %s", fault_kinds[k].name);
+    buffer_printf(text, "\n");
+}
+
+static struct run_options options_of(const struct plan *p, bool alone) {
+    struct run_options o = p->origin->options;
+    o.seed = p->seed;
+    o.time_ns = alone ? 0 : p->time_ns;
+    o.sets = p->origin->sets;
+    o.sets_count = alone ? p->origin->avoids : p->origin->sets_count;
+    if (p->has_timeline) o.without = 0;
+    return o;
+}
+
+struct run_options plan_write(const struct plan *p, struct buffer *out) {
+    bool alone = plan_stands_alone(p);
+    struct run_options o = options_of(p, alone);
+    pragma_write(&o, p->origin->script, out);
+    if (alone) {
+        buffer_printf(out, "return {\n  nodes = %u, clients = %u", p->world.nodes, p->world.clients);
+        put_seconds(out, ", time = ", p->time_ns);
+        put_seconds(out, ", settle = ", p->origin->scenario->settle_ns);
+    } else {
+        put_original(out, p->origin->text);
+    }
+    buffer_printf(out, "%s min_ops = 1%s,\n", alone ? "," : "local changes = {\n ",
+                  p->world.stable ? ", stable = true" : "");
+    if (alone) {
+        put_settings(out, &p->world);
+        put_workload(out, p);
+        if (own_check(p->origin)) put_check(out, own_check(p->origin));
+    }
+    if (p->has_ops) put_ops(out, p);
+    if (p->has_timeline) buffer_printf(out, "  nemesis = %s", p->events_count ? "timeline {\n" : "{},\n");
+    for (uint32_t i = 0; i < p->events_count; i++) put_event(out, &p->events[i], p->world.nodes);
+    buffer_printf(out, "%s}\n", p->events_count ? "  },\n" : "");
+    if (!alone)
+        buffer_printf(out, "for field, value in pairs(changes) do scenario[field] = value end\nreturn scenario\n");
+    o.scenario_text = bytes_of(out->data, out->size);
+    return o;
+}

@@ -1,0 +1,77 @@
+-- timeline {}: a nemesis that is a plain list of events, as `harrow hunt --write` saves them. docs/hunt.md describes
+-- the fields. A run in which one of the events found nothing to hit is unknown.
+local core = ...
+local lib = core.import("nemesis/cluster.lua")
+
+local function take(spec, field)
+  local value = spec[field]
+  spec[field] = nil
+  return value
+end
+
+local function describe_links(cluster, spec)
+  local function endpoints(who) return type(who) == "table" and who or cluster:pick(who or "all") end
+  local between, from, to = take(spec, "between"), take(spec, "from"), take(spec, "to")
+  if spec.links then return end
+  if between then from, to = between[1], between[2] end
+  from, to = endpoints(from), endpoints(to)
+  spec.links = (between and lib.both_ways or lib.directed)(from, to)
+  spec.detail = lib.names(from) .. (between and " | " or " -> ") .. lib.names(to)
+end
+
+-- "loss of vote 2"
+local function name_of(spec)
+  local name = spec.kind
+  for _, field in ipairs { "delay", "reorder", "duplicate", "late", "loss", "hold", "cut", "stall" } do
+    if spec[field] then name = field end
+  end
+  return name .. (spec.message and " of " .. spec.message .. (spec.nth and " " .. spec.nth or "") or "")
+end
+
+local function run(cluster, spec)
+  local lasts, when, on = take(spec, "lasts"), take(spec, "when"), take(spec, "on")
+  sleep(core.jitter())
+  if when then cluster:await(when, on) end
+  if spec.kind == "transfer" then return cluster:transfer(spec.to) and core.expect(spec.name, true) end
+  if spec.kind == "link" then
+    describe_links(cluster, spec)
+  else
+    spec.nodes = cluster:pick(spec.nodes)
+    spec.detail = lib.names(spec.nodes)
+  end
+  local handle = cluster:inject(spec)
+  core.expect(spec.name, true)
+  if not lasts then return end
+  sleep(lasts)
+  cluster:lift(handle)
+end
+
+local function timeline(events)
+  local form = 'timeline { { "kill", at = 1, lasts = 2, nodes = 3 } }'
+  if type(events) ~= "table" or #events == 0 then core.fail("timeline: expected a list of events, as in " .. form) end
+  for i, event in ipairs(events) do
+    if type(event) ~= "table" or type(event[1]) ~= "string" or type(event.at) ~= "number" then
+      core.fail("timeline: event " .. i .. " needs a kind and a time, as in " .. form)
+    end
+    if i > 1 and event.at < events[i - 1].at then
+      core.fail("timeline: event " .. i .. " is earlier than the one before it; sort them by their time")
+    end
+    core.need(event[1], event.when or event.message)
+  end
+  return function()
+    local specs = {}
+    for i, event in ipairs(events) do
+      local spec = lib.copy(event)
+      spec.kind, spec.at = take(spec, 1), nil
+      spec.name = (spec.name or name_of(spec)) .. " #" .. i
+      core.expect(spec.name, false)
+      specs[i] = spec
+    end
+    for i, spec in ipairs(specs) do
+      sleep(math.max(0, events[i].at - now()))
+      spawn(function(cluster) run(cluster, spec) end)
+    end
+  end
+end
+
+return { timeline = timeline }

@@ -1,0 +1,214 @@
+/* When and how a run went wrong: the share of failing continuations over time, and the steps that led to the failure,
+ * as a space-time diagram for the page and as text for the terminal. */
+#include "reports/internal.h"
+
+#include <stdlib.h>
+
+enum { CURVE_TOP = 8, CURVE_BOTTOM = 108, LANE_WIDTH = 64 };
+
+static double number(const json_t *object, const char *key) {
+    return json_number_value(json_object_get(object, key));
+}
+
+static const char *string(const json_t *object, const char *key) {
+    return text_or(json_string_value(json_object_get(object, key)), "");
+}
+
+static bool flag(const json_t *object, const char *key) {
+    return json_is_true(json_object_get(object, key));
+}
+
+static uint64_t time_ns(const json_t *object, const char *key) {
+    return (uint64_t)(number(object, key) * 1e9);
+}
+
+static bool has(const json_t *object, const char *key) {
+    return json_is_number(json_object_get(object, key));
+}
+
+static const char *summary(const json_t *x) {
+    const char *visible = text_printf("It showed at %.3f s.", number(x, "visible"));
+    if (!has(x, "certain")) return text_printf("The failure showed at %.3f s.", number(x, "visible"));
+    if (number(x, "certain") == 0)
+        return text_printf("The failure needed no luck: all %.0f other seeds failed, too. %s", number(x, "seeds"),
+                           visible);
+    const char *likely = number(x, "likely") == 0 ? "was likely from the start and became"
+                                                  : text_printf("became likely at %.3f s and", number(x, "likely"));
+    return text_printf("The failure %s certain at %.3f s. %s", likely, number(x, "certain"), visible);
+}
+
+static const char *state_text(const json_t *step) {
+    const json_t *s = json_object_get(step, "state");
+    if (!s) return "";
+    const char *role =
+        strcmp(string(s, "role"), "peer") ? text_printf("%s in term %.0f, ", string(s, "role"), number(s, "term")) : "";
+    return text_printf("%slog to %.0f, durable to %.0f, committed to %.0f", role, number(s, "last"),
+                       number(s, "durable"), number(s, "commit"));
+}
+
+void report_explanation_text(const json_t *x, struct buffer *out) {
+    size_t i;
+    const json_t *item, *curve = json_object_get(x, "curve");
+    buffer_printf(out, "%s\n\n%s\n", string(x, "why"), summary(x));
+    if (json_array_size(curve))
+        buffer_printf(out, "Of %.0f continuations with other seeds, so many fail:\n", number(x, "seeds"));
+    json_array_foreach(curve, i, item) {
+        double failed = number(item, "failed");
+        if (i > 0 && failed == number(json_array_get(curve, i - 1), "failed")) continue;
+        buffer_printf(out, "  from %8.4f s %3.0f  %.*s\n", number(item, "time"), failed,
+                      (int)(20 * failed / number(x, "seeds")), "####################");
+    }
+    buffer_printf(out, "\n");
+    json_array_foreach(json_object_get(x, "steps"), i, item) {
+        buffer_printf(out, "%2s %8.4f s  %s\n", flag(item, "offending") ? "=>" : "", number(item, "time"),
+                      string(item, "text"));
+        if (*string(item, "effects")) buffer_printf(out, "%18s%s\n", "", string(item, "effects"));
+        if (flag(item, "offending"))
+            buffer_printf(out, "%18snow %s\n%18sThis is the offending step: line %.0f of the trace.\n", "",
+                          state_text(item), "", number(item, "line"));
+    }
+    texts_free();
+}
+
+void explanation_load(struct view *v) {
+    json_t *x = v->explanation = json_load_file(text_printf("%s/" EXPLANATION_FILE, v->in->folder), 0, NULL);
+    if (!x) return;
+    if (time_ns(x, "visible") > v->end_ns) v->end_ns = time_ns(x, "visible");
+    uint64_t at_ns = time_ns(x, number(x, "certain") > 0 ? "certain" : "visible");
+    if (v->marks_count < LANE_OPS_MAX) v->marks[v->marks_count++] = (struct span){at_ns, at_ns};
+}
+
+static void curve_print(struct buffer *out, const struct view *v) {
+    size_t i;
+    const json_t *point, *x = v->explanation;
+    struct buffer line = {0};
+    buffer_printf(out,
+                  "<div class=chart><h3>Continuations that fail<small>the run is repeated up to a time, and continued "
+                  "with %.0f other seeds</small></h3>",
+                  number(x, "seeds"));
+    chart_open(out, v, "Share of continuations that fail", CURVE_BOTTOM + 6);
+    chart_row(out, CURVE_TOP, 0, bytes_str("all"));
+    chart_row(out, CURVE_BOTTOM, 0, bytes_str("none"));
+    chart_time_axis(out, v, CURVE_BOTTOM + 6);
+    json_array_foreach(json_object_get(x, "curve"), i, point) {
+        double left = chart_x(v, time_ns(point, "time"));
+        double top = CURVE_BOTTOM - (CURVE_BOTTOM - CURVE_TOP) * number(point, "failed") / number(x, "seeds");
+        buffer_printf(&line, "%.1f,%.1f ", left, top);
+        buffer_printf(
+            out, "<circle class=none cx=\"%.1f\" cy=\"%.1f\" r=\"3\"><title>from %.4f s: %.0f fail</title></circle>",
+            left, top, number(point, "time"), number(point, "failed"));
+    }
+    buffer_printf(out, "<polyline class=risk points=\"%s\"/></svg></div>\n", text_keep(&line).data);
+}
+
+/* The diagram stands beside the rows of text, which all have one height; so its coordinates are percentages. */
+static double lane_x(const json_t *x, double node) {
+    return 100 * (node - 0.5) / number(x, "nodes");
+}
+
+static double row_y(const json_t *steps, double row) {
+    return 100 * (row + 0.5) / (double)json_array_size(steps);
+}
+
+static void line_print(struct buffer *out, const char *class, double x1, double y1, double x2, double y2) {
+    buffer_printf(out, "<line class=\"%s\" x1=\"%.2f%%\" y1=\"%.2f%%\" x2=\"%.2f%%\" y2=\"%.2f%%\"/>", class, x1, y1,
+                  x2, y2);
+}
+
+/* From the step that sent the message, or from between the rows where that step would stand. */
+static void arrow_print(struct buffer *out, const json_t *x, const json_t *steps, size_t row) {
+    const json_t *step = json_array_get(steps, row);
+    double from = (double)row - 0.5, sent = number(step, "sent_line");
+    for (size_t i = row; i-- > 0;) {
+        double line = number(json_array_get(steps, i), "line");
+        if (line > 0 && line >= sent) from = (double)i - (line == sent ? 0 : 0.5);
+    }
+    line_print(out, flag(step, "offending") ? "message wrong" : "message", lane_x(x, number(step, "from")),
+               row_y(steps, from), lane_x(x, number(step, "node")), row_y(steps, (double)row));
+}
+
+static void diagram_print(struct buffer *out, const json_t *x, const json_t *steps) {
+    size_t i;
+    const json_t *step;
+    buffer_printf(
+        out,
+        "<svg role=img aria-label=\"Nodes and messages\"><marker id=tip viewBox=\"0 0 8 8\" refX=\"19\" refY=\"4\" "
+        "markerUnits=userSpaceOnUse markerWidth=\"8\" markerHeight=\"8\" orient=auto><path d=\"M0 0L8 4L0 "
+        "8z\"/></marker>");
+    for (uint32_t n = 1; n <= number(x, "nodes") && n <= NODE_ROWS_MAX; n++) {
+        line_print(out, "life", lane_x(x, n), 0, lane_x(x, n), 100);
+        buffer_printf(out, "<text x=\"%.2f%%\" y=\"-8\">n%u</text>", lane_x(x, n), n);
+    }
+    json_array_foreach(steps, i, step) {
+        if (has(step, "from")) arrow_print(out, x, steps, i);
+    }
+    json_array_foreach(steps, i, step) {
+        if (!has(step, "node")) continue;
+        const json_t *state = json_object_get(step, "state");
+        double left = lane_x(x, number(step, "node")), top = row_y(steps, (double)i);
+        const char *label = flag(step, "down")          ? "\u2715"
+                            : number(state, "term") > 0 ? text_printf("%.0f", number(state, "term"))
+                                                        : "";
+        buffer_printf(out,
+                      "<g class=\"is-%s%s\"><circle cx=\"%.2f%%\" cy=\"%.2f%%\" r=\"10\"/><text x=\"%.2f%%\" "
+                      "y=\"%.2f%%\" dy=\"4\">%s</text></g>",
+                      flag(step, "down") ? "down" : html(string(state, "role")),
+                      flag(step, "offending") ? " wrong" : "", left, top, left, top, label);
+    }
+    buffer_printf(out, "</svg>");
+}
+
+static void story_print(struct buffer *out, const json_t *x) {
+    size_t i;
+    const json_t *step, *steps = json_object_get(x, "steps");
+    buffer_printf(out,
+                  "<h3>The steps that matter<small>time runs down; a circle shows the term or ballot, and is filled "
+                  "for a leader; arrows are messages</small></h3>"
+                  "<div class=story style=\"--lanes:min(%.0fpx,38%%)\">",
+                  LANE_WIDTH * number(x, "nodes"));
+    json_array_foreach(steps, i, step) {
+        const char *effects = string(step, "effects");
+        buffer_printf(out, "<p class=\"%s\"><span><time>%.4f s</time> <b>%s</b>%s%s",
+                      flag(step, "offending") ? "wrong"
+                      : has(step, "node")     ? ""
+                                              : "cause",
+                      number(step, "time"), html(string(step, "text")), *effects ? " \u2192 " : "", html(effects));
+        buffer_printf(out, "<small>%s%s</small></span></p>\n", html(state_text(step)),
+                      flag(step, "offending")
+                          ? text_printf(" \u00b7 <a href=\"#line%.0f\">the offending step, in the trace</a>",
+                                        number(step, "line"))
+                          : "");
+    }
+    diagram_print(out, x, steps);
+    buffer_printf(out, "</div>\n");
+}
+
+static void trace_print(struct buffer *out, const json_t *trace) {
+    size_t i;
+    const json_t *line;
+    buffer_printf(out,
+                  "<h3>The trace up to the failure<small>from line %.0f; <code>harrow replay</code> writes all of it "
+                  "to trace.txt</small></h3><pre class=trace>",
+                  number(trace, "first_line"));
+    json_array_foreach(json_object_get(trace, "lines"), i, line) {
+        buffer_printf(out, "<span id=line%.0f>%s</span>\n", number(trace, "first_line") + (double)i,
+                      html(json_string_value(line)));
+    }
+    buffer_printf(out, "</pre>\n");
+}
+
+void section_explanation(struct buffer *out, const struct view *v) {
+    const json_t *x = v->explanation, *trace = json_object_get(x, "trace");
+    if (!v->culprit || v->culprit->verdict != VERDICT_INVALID || strcmp(text_or(v->run->world, ""), "sim") != 0) return;
+    buffer_printf(out, "<section id=story class=bad-edge><h2>How it went wrong</h2>\n");
+    if (x) buffer_printf(out, "<p class=lead>%s</p>\n", summary(x));
+    if (json_array_size(json_object_get(x, "curve")))
+        curve_print(out, v);
+    else
+        buffer_printf(out,
+                      "<p class=note><code>harrow explain %s</code> finds out when the failure became certain.</p>\n",
+                      html(v->run->run));
+    if (json_array_size(json_object_get(x, "steps"))) story_print(out, x);
+    if (json_array_size(json_object_get(trace, "lines"))) trace_print(out, trace);
+    buffer_printf(out, "</section>\n");
+}

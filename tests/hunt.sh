@@ -1,0 +1,99 @@
+#!/usr/bin/env bash
+# What docs/hunt.md promises: drawn scenarios, aimed and late faults, moments, shrinking and explaining.
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/program.bash"
+tree=$OLDPWD
+
+scenario() { # NEMESIS [FIELDS]: writes s.lua
+    echo "return { nodes = 3, time = 6, min_ops = 1, workload = register { rate = 20 }, nemesis = $1, ${2:-} }" >s.lua
+}
+traced() { # NEMESIS [FIELDS]: runs it, and leaves its events in trace.txt
+    scenario "$@"
+    run run s.lua --seed 1 --no-report
+    run replay last
+    cp "$(sed -nE 's/^trace +([^ ]+).*/\1/p' out.txt)" trace.txt
+}
+once() { echo "every { min = 1, max = 1, times = 1, duration = 2, fault = $1 }"; }
+of_faults() { echo "checks = { check('windows', function(h) local f = h:faults() return $1 end) }"; }
+time_of() { awk -v after="${2:-0}" "\$1 > after && /$1/ { print \$1; exit }" trace.txt; } # the first such event
+# shellcheck disable=SC2317
+holds() { awk "BEGIN { exit !($1) }"; }
+hash_of() { "$harrow" run "$@" --no-report --json 2>/dev/null | field trace_hash || true; }
+
+for target in raft multipaxos paxos epaxos; do
+    run hunt --target $target --seeds 1..150 -j 1
+    expect_status "a hunt without a scenario does not accuse $target" 0
+    "$harrow" draw --target $target --seed 7 >drawn.lua
+    hash=$(hash_of drawn.lua)
+    expect "what it draws for $target is a scenario that gives the same run" \
+        [ "${hash:-none}" = "$(hash_of anything --target $target --seed 7)" ]
+done
+run test "$tree/tests/regressions/late-truncation.lua"
+expect_status "runs that once raised a false alarm, or showed a bug, are valid" 0
+run draw --seed 3 --set nodes=9 --set workload=bank --set faults=clog
+expect_says "--set fixes what a seed would draw" "$(tr -d '\n' <out.txt)" 'nodes = 9,.* bank .*network.clog'
+expect_refused "a misspelt kind of fault" 'faults=klog: .* clog' hunt --for 1 --set faults=klog
+scenario nil 'clients = between(4, 6)'
+values=$(seq 20 | xargs -n 1 "$harrow" draw s.lua --seed | grep -o 'clients = [0-9]*' | sort -u | xargs)
+expect "between() draws each value of its range" [ "$values" = 'clients = 4 clients = 5 clients = 6' ]
+
+traced "$(once 'network.clog { nodes = 1 }')"
+expect_status "a cluster bears clogged links" 0
+expect "nothing passes them until they are released" holds "$(time_of 'n1 gets from n' 1.1) >= 3"
+expect "and nothing is lost" [ "$(grep -c '^ *[12]\..* n[23] sends n1' trace.txt)" -le \
+    "$(grep -c '^ *3\.0.* n1 gets from n' trace.txt)" ]
+traced "$(once 'network.clog { nodes = "all" }')" "$(of_faults 'f[1].started < f[2].started and
+    f[2].started < f[3].started and f[3].ended < f[2].ended and f[2].ended < f[1].ended')"
+expect_status "links are clogged one after another, and released in reverse order" 0
+traced "$(once 'network.lag { by = 0.6, step = 0.1 }')" "$(of_faults '#f == 6 and f[6].affected > 0')"
+expect_status "a lag grows in steps" 0
+traced 'timeline { { "link", at = 0, late = 1, late_by = 4, message = "vote", nth = 1 } }'
+expect "a late message arrives seconds after its election" holds "$(time_of 'gets from n.: vote ' 2) > 4"
+traced "$(once 'process.destroy("all")')"
+expect_status "a majority goes on without the dead" 0
+expect "who never start again" [ "$(grep -c ' boots$' trace.txt)" = 3 ]
+expect "and answer nothing" [ "$(awk '$1 > 1.1 && /n. sends/ { print $2 }' trace.txt | sort -u | wc -l)" = 2 ]
+traced "$(once 'disk.damage(1)')"
+expect_says "a node notices lasting damage of its log" "$out" 'recovers +invalid +n1 is down: .*changed durable data'
+traced "$(once 'disk.restore(1, { age = 1 })')"
+expect_says "a node that was restored from an image has forgotten something" "$out" 'invalid +recovery: n1 '
+traced 'every { min = 0.01, max = 0.01, times = 1, when = "a leader was elected", fault = process.kill("there") }'
+expect "a fault hits at its moment" holds "$(time_of 'is killed') == $(time_of 'is leader')"
+scenario 'every { min = 1, max = 1, when = "a leader was erected", fault = process.kill("there") }'
+expect_refused "a misspelt moment" 'a leader was elected|harrow moments' run s.lua
+
+scenario 'function() sometimes("it began"); sometimes("it was late", now() > 100) end'
+run hunt s.lua --seeds 1..3 --json
+expect_says "a hunt counts the moments of a scenario" "$out" '"it began": 3'
+expect_says "and those of the protocol" "$out" '"a leader was elected": 3'
+expect "it lists what never happened" [ "$(sed -n '/^never/,$p' err.txt | grep -cE 'handed over|it was late')" = 2 ]
+for event in '"link", at = 1, loss = 1, message = "vote", nth = 99' '"kill", at = 1, when = "a leader handed over"'; do
+    scenario "timeline { { 'pause', at = 1, lasts = 1, nodes = 1 }, { $event } }"
+    run run s.lua --seed 1 --no-report
+    expect_says "an event that finds nothing to hit makes the run unknown: $event" "$out" 'faults +unknown .*#2'
+done
+scenario 'timeline { { "kill" } }'
+expect_refused "an event without a time" 's.lua:1: timeline: event 1 needs a kind and a time' run s.lua
+
+mutant=(--mutant raft/old-vote-counted)
+run hunt "${mutant[@]}" --seeds 1..400 --keep-going --write small.lua --no-report
+expect_says "failures are grouped by cause" "$out" '^  seed [0-9]+ and [0-9]+ more like it: invariants: election quorum'
+expect_says "the shrunk run lists its events" "$(cat small.lua)" 'nemesis = timeline'
+run test small.lua
+expect "the correct code does not fail in it" [ "$status" -eq 0 -o "$status" -eq 2 ]
+run run small.lua "${mutant[@]}"
+expect_says "the mutant fails in it for the same cause" "$out" '^why +invariants: election quorum'
+expect_says "the report of a failure explains it" "$(cat store/small-*/report.html)" 'offending'
+run explain last --json
+expect "explain --json is JSON" is_json <out.txt
+expect "a failure is certain before it shows" holds "$(field certain <out.txt) <= $(field visible <out.txt)"
+expect_says "the offending step is the one that counts the old vote" "$err" '^=> .* gets "vote term=[0-9]+ yes"'
+run run calm --time 6 --no-report
+expect_refused "a valid run has no explanation" 'no failure to explain' explain last
+
+# No scenario was written for these bugs. Repetitions have fixed seeds; `harrow bench hunt` measures the rare ones.
+rare='vote-after-restart|vote-despite-lease|lease-after-transfer|old-reply|old-accept|read-round-reused|store/'
+mapfile -t bugs < <("$harrow" mutants | awk '/ anything / { print $1 }' | grep -vE "$rare")
+run bench hunt "${bugs[@]}" --seeds 1 --no-shrink --for 2000 -j 1
+for bug in "${bugs[@]}"; do expect_says "a hunt without a scenario finds $bug" "$out" "^$bug +1 of +1 "; done
+finish
