@@ -374,10 +374,12 @@ static void run(struct task *t) {
             stops = v->stops;
         } else if (errno == EINTR) {
             alarms++;
-            t->blocked = is_blocked(t, alarms);
-            bool spins = !t->blocked && is_spinning(t, alarms);
+            bool blocked = is_blocked(t, alarms), spins = is_spinning(t, alarms);
+            /* On a busy machine, more alarms come before an interrupted thread stops. They must not change why. */
+            if (!blocked && !spins) continue;
             if (spins) alarms = 0;
-            if (t->blocked || spins) ptrace(PTRACE_INTERRUPT, t->tid, NULL, NULL);
+            t->blocked = blocked;
+            ptrace(PTRACE_INTERRUPT, t->tid, NULL, NULL);
         } else {
             assert(errno == ECHILD);
             t->state = TASK_GONE;
