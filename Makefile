@@ -18,6 +18,7 @@ WERROR := -Werror
 CFLAGS :=
 LDFLAGS :=
 PREFIX := /usr/local
+LIBDIR := lib
 DESTDIR :=
 JOBS := $(shell nproc 2>/dev/null || echo 2)
 FUZZ_SECONDS := 300
@@ -66,7 +67,8 @@ sources := $(sort $(shell find base history checkers nemesis targets reports har
 check_library_sources := $(filter-out history/store% base/embedded%,$(filter base/% history/% checkers/%,$(sources)))
 # Text files that become part of the program.
 embedded_files := $(sort $(wildcard nemesis/*.lua targets/*.lua targets/foreign/*.lua harness/lua/*.lua \
-	harness/lua/workloads/*.lua harness/bench/*.lua harness/hunt/*.lua scenarios/*.lua reports/*.css reports/*.js))
+	harness/lua/workloads/*.lua harness/bench/*.lua harness/hunt/*.lua scenarios/*.lua reports/*.css reports/*.js \
+	harness/demo.sh))
 test_sources := $(wildcard tests/test_*.c)
 fuzz_sources := $(wildcard tests/fuzz_*.c)
 test_support_sources := $(filter-out $(test_sources) $(fuzz_sources),$(wildcard tests/*.c))
@@ -94,7 +96,7 @@ say = @printf '  %-5s %s\n' $(1) $@
 .DELETE_ON_ERROR:
 .SECONDARY:
 .PHONY: all libraries deps demo check check-all test bench install uninstall format lint fuzz fuzz-smoke valgrind \
-	clean help unit-tests fuzzers variants FORCE
+	dist deb clean help unit-tests fuzzers variants FORCE
 
 all: $(program) $(check_library) $(check_shared) $(dissector) ## build program and libraries (the default)
 
@@ -191,7 +193,7 @@ deps: ## install what building and checking need (Debian, Ubuntu), if it is miss
 demo: ## build harrow, run a scenario that holds and one that does not, leave the reports in build/demo
 	@.ci/deps build
 	+@$(MAKE) --no-print-directory -j$(JOBS) all
-	@harness/demo.sh $(program) $(BUILD)/demo
+	@$(program) demo --out $(BUILD)/demo
 
 check: deps ## what to run before each commit: takes some minutes
 	$(call run_tests,) check
@@ -223,29 +225,49 @@ lint: ## formatting, layers, style, and a static analyser if one is here
 
 # --- installing ------------------------------------------------------------------------------------------------------
 
-root = $(DESTDIR)$(PREFIX)
+# Quotes allow spaces in PREFIX, but keep the shell from expanding a tilde.
+override PREFIX := $(patsubst ~/%,$(HOME)/%,$(PREFIX))
+root = "$(DESTDIR)$(PREFIX)"
+libdir = $(if $(filter /%,$(LIBDIR)),,$(PREFIX)/)$(LIBDIR)
+lib = "$(DESTDIR)$(libdir)"
+bash_completion = $(root)/share/bash-completion/completions/harrow
+zsh_completion = $(root)/share/zsh/$(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)/_harrow
+fish_completion = $(root)/share/fish/vendor_completions.d/harrow.fish
+version := $(shell sed -n 's/^\#define HARROW_VERSION "\(.*\)"/\1/p' base/version.h)
 
-install: all ## install program, man page, scenarios, targets and library under PREFIX=/usr/local (and DESTDIR)
-	install -d $(root)/bin $(root)/share/man/man1 $(root)/share/harrow/scenarios $(root)/lib/pkgconfig
-	install -m 755 $(program) $(root)/bin/harrow
-	install -m 644 docs/harrow.1 $(root)/share/man/man1/harrow.1
+install: all ## install everything under PREFIX=/usr/local, the library in LIBDIR=PREFIX/lib; also takes DESTDIR
+	install -D -m 755 -t $(root)/bin $(program)
+	install -D -m 644 -t $(root)/share/man/man1 docs/harrow.1
 	install -D -m 644 $(dissector) $(root)/share/harrow/wireshark/harrow.lua
-	$(if $(wildcard scenarios/*.lua),install -m 644 $(wildcard scenarios/*.lua) $(root)/share/harrow/scenarios)
-	install -D -m 644 -t $(root)/share/harrow/targets $(wildcard targets/*.lua)
-	install -m 644 $(check_library) $(root)/lib/libharrow-check.a
-	install -m 755 $(check_shared) $(root)/lib/$(notdir $(check_shared))
-	ln -sf $(notdir $(check_shared)) $(root)/lib/$(check_soname)
-	ln -sf $(check_soname) $(root)/lib/libharrow-check.so
+	install -D -m 644 -t $(root)/share/harrow/scenarios scenarios/*.lua
+	install -D -m 644 -t $(root)/share/harrow/targets targets/*.lua
+	install -D -m 644 -t $(root)/share/harrow/examples docs/examples/*
+	install -D -m 644 packaging/completion.bash $(bash_completion)
+	install -D -m 644 packaging/completion.zsh $(zsh_completion)
+	install -D -m 644 packaging/completion.fish $(fish_completion)
+	install -d $(lib)/pkgconfig
+	install -m 644 $(check_library) $(lib)
+	install -m 755 $(check_shared) $(lib)
+	ln -sf $(notdir $(check_shared)) $(lib)/$(check_soname)
+	ln -sf $(check_soname) $(lib)/libharrow-check.so
 	install -D -m 644 -t $(root)/include checkers/harrow-check.h
 	install -D -m 644 -t $(root)/share/man/man3 docs/libharrow-check.3
-	install -D -m 644 -t $(root)/share/harrow/examples $(wildcard docs/examples/*)
-	sed 's|@PREFIX@|$(PREFIX)|; s|@VERSION@|$(check_version)|' checkers/harrow-check.pc.in \
-		>$(root)/lib/pkgconfig/harrow-check.pc
+	sed 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(libdir)|; s|@VERSION@|$(check_version)|' checkers/harrow-check.pc.in \
+		>$(lib)/pkgconfig/harrow-check.pc
+	@[ -n "$(DESTDIR)" ] || echo "To use the shared library, run ldconfig as root or add $(libdir) to LD_LIBRARY_PATH."
 
 uninstall: ## remove what install installed
 	rm -f $(root)/bin/harrow $(root)/share/man/man1/harrow.1 $(root)/share/man/man3/libharrow-check.3 \
-		$(root)/lib/libharrow-check.* $(root)/lib/pkgconfig/harrow-check.pc $(root)/include/harrow-check.h
+		$(lib)/libharrow-check.* $(lib)/pkgconfig/harrow-check.pc $(root)/include/harrow-check.h \
+		$(bash_completion) $(zsh_completion) $(fish_completion)
 	rm -rf $(root)/share/harrow
+
+dist: ## the source archive build/harrow-VERSION.tar.gz
+	@packaging/dist.sh $(version) $(BUILD)
+
+deb: dist ## Debian packages, in build/deb
+	@.ci/deps deb
+	@packaging/deb.sh $(version) $(BUILD)
 
 clean: ## remove everything that was built
 	rm -rf build

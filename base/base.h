@@ -113,6 +113,9 @@ static inline const char *plural(uint64_t count) { /* what follows "operation" *
 /* The size of the UTF-8 sequence at the front (RFC 3629), or 0: neither overlong forms nor surrogates are any. */
 size_t utf8_size(struct bytes text);
 void utf8_put(struct buffer *out, uint32_t code);
+#define BASE64_SIZE(size) (((size) + 2) / 3 * 4)
+extern const char base64_alphabet[65];
+void base64_encode(struct bytes in, char *out); /* RFC 4648: writes BASE64_SIZE characters, and no NUL */
 /* What a misspelt name may mean, or NULL: one of few other letters, or one that begins so. */
 const char *nearest_name(const char *typed, const char *const *names, size_t count);
 

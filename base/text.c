@@ -57,3 +57,13 @@ const char *nearest_name(const char *typed, const char *const *names, size_t cou
     }
     return nearest;
 }
+
+const char base64_alphabet[65] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+void base64_encode(struct bytes in, char *out) {
+    for (size_t i = 0; i < in.size; i += 3) {
+        uint32_t bits = 0;
+        for (size_t k = 0; k < 3; k++) bits = bits << 8 | (i + k < in.size ? in.data[i + k] : 0u);
+        for (size_t k = 0; k < 4; k++) *out++ = i + k <= in.size ? base64_alphabet[bits >> (18 - 6 * k) & 63] : '=';
+    }
+}

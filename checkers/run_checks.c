@@ -196,6 +196,11 @@ void check_latency(const struct history *h, uint64_t p99_limit_ns, struct check_
     print_duration(q.p99_ns, &p99);
     print_duration(p99_limit_ns, &limit);
     bool good = q.p99_ns <= p99_limit_ns;
+    if (!good && strcmp(buffer_text(&p99), buffer_text(&limit)) == 0) { /* rounding hides the difference */
+        p99.size = limit.size = 0;
+        buffer_printf(&p99, "%.12g ms", (double)q.p99_ns / 1e6);
+        buffer_printf(&limit, "%.12g ms", (double)p99_limit_ns / 1e6);
+    }
     result_set(out, good ? VERDICT_VALID : VERDICT_INVALID, "p99 %s %s %s", buffer_text(&p99),
                good ? "is within" : "exceeds", buffer_text(&limit));
     buffer_free(&p99);

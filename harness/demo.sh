@@ -1,13 +1,11 @@
 #!/usr/bin/env bash
-# What `make demo` shows: a cluster that keeps its promises under faults, one with a planted bug that does not, and,
+# What `harrow demo` shows: a cluster that keeps its promises under faults, one with a planted bug that does not, and,
 # where the machine can, a cluster of real processes.
 # Takes the program and a folder for the reports. Leaves with 0 when the first is found valid and the second invalid.
 set -euo pipefail
 
 harrow=$1
 out=$2
-rm -rf "$out"
-mkdir -p "$out"
 
 show() { # the wanted status, arguments of harrow...
     local wanted=$1 status=0
@@ -34,7 +32,7 @@ status=0
 printf '\n$ %s %s\n' "$harrow" "run leader-isolation --world local --time 15 --seed 1 --out $out"
 "$harrow" run leader-isolation --world local --time 15 --seed 1 --out "$out" || status=$?
 case $status in
-0) ;;
+0 | 2) ;; # a busy machine can make a run in real time unknown
 254) echo "The local world is not available here (the reason is above); 'harrow doctor' tells how to get it." ;;
 *)
     echo "demo: that ended with status $status where 0 was expected" >&2

@@ -35,6 +35,10 @@ int main(int argc, char **argv) {
         print_usage(stdout);
         return flushed(EXIT_VALID);
     }
+    if (strcmp(argv[1], "--complete") == 0) {
+        print_completions(argv + 2, (size_t)argc - 2);
+        return flushed(EXIT_VALID);
+    }
     struct cli *c = xcalloc(1, sizeof *c);
     c->command = command_find(argv[1]);
     struct error e = {{0}};

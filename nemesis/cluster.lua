@@ -132,6 +132,8 @@ local function check_who(who)
   if who == nil or (math.type(who) == "integer" and who > 0) then return who end -- as most are
   refuse_cluster(who)
   if type(who) == "string" and not rawget(selectors, who) then
+    local number = who:match("^n?(%d+)$")
+    if number then core.fail("nodes are numbers; write " .. number .. ", not '" .. who .. "'") end
     core.fail("unknown selection of nodes '" .. who .. "'; use a number, a list, or one of: leader, follower, "
       .. "followers, random, minority, majority, some, all, there")
   end
@@ -468,10 +470,11 @@ local function refuse_surplus(name, parameters, ...)
 end
 
 -- The function f, which refuses surplus arguments instead of ignoring them. `name` is what scenarios call it.
-local function strict(name, f)
+local function strict(name, f, owner)
   local parameters = core.parameters(f)
   local count = #parameters
   return function(...)
+    if owner and ... == owner then core.fail("write " .. name .. "(...), with a dot") end
     if select("#", ...) > count then
       f(...) -- what it says about the other arguments is more to the point
       refuse_surplus(name, parameters, ...)
@@ -482,7 +485,7 @@ end
 
 -- Makes all functions of a library table strict.
 local function library(name, functions)
-  for key, f in pairs(functions) do functions[key] = strict(name .. "." .. key, f) end
+  for key, f in pairs(functions) do functions[key] = strict(name .. "." .. key, f, functions) end
   return { [name] = functions }
 end
 

@@ -19,13 +19,14 @@ local function describe_links(cluster, spec)
   spec.detail = lib.names(from) .. (between and " | " or " -> ") .. lib.names(to)
 end
 
--- "loss of vote 2"
+-- For example: loss of "vote" 2
 local function name_of(spec)
   local name = spec.kind
   for _, field in ipairs { "delay", "reorder", "duplicate", "late", "loss", "hold", "cut", "stall" } do
     if spec[field] then name = field end
   end
-  return name .. (spec.message and " of " .. spec.message .. (spec.nth and " " .. spec.nth or "") or "")
+  if not spec.message then return name end
+  return (name == "late" and "delay" or name) .. ' of "' .. spec.message .. '"' .. (spec.nth and " " .. spec.nth or "")
 end
 
 local function run(cluster, spec)

@@ -7,8 +7,9 @@
 #include <stdlib.h>
 
 static const struct compare_row figures[MEASURES] = {
-    [MEASURE_THROUGHPUT] = {.metric = "throughput", .unit = "ops/s", .label = "committed"},
-    [MEASURE_AVAILABILITY] = {.metric = "availability", .unit = "%", .label = "availability"},
+    [MEASURE_THROUGHPUT] = {.metric = "throughput", .unit = "ops/s", .label = "committed", .more_is_better = true},
+    [MEASURE_CALM_LATENCY] = {.metric = "calm_latency_p50", .unit = "ms", .label = "p50 without faults"},
+    [MEASURE_AVAILABILITY] = {.metric = "availability", .unit = "%", .label = "availability", .more_is_better = true},
     [MEASURE_OUTAGE] = {.metric = "longest_outage", .unit = "ms", .label = "longest outage"},
     [MEASURE_FAILOVER_MEDIAN] = {.metric = "failover_median", .unit = "ms", .label = "failover, median"},
     [MEASURE_FAILOVER_MAX] = {.metric = "failover_max", .unit = "ms", .label = "failover, longest"},
@@ -29,6 +30,21 @@ static const struct {
     uint32_t permille;
     const char *metric, *label;
 } quantiles[] = {{500, "latency_p50", "p50"}, {990, "latency_p99", "p99"}, {999, "latency_p999", "p99.9"}};
+
+struct compare_row compare_row_of(enum measure measure) {
+    struct compare_row row = figures[measure];
+    row.measure = measure;
+    return row;
+}
+
+static struct compare_row latency_row(size_t q) {
+    return (struct compare_row){MEASURES, quantiles[q].permille, quantiles[q].metric, "ms", quantiles[q].label};
+}
+
+struct compare_row compare_key_figure(size_t number) {
+    return number < 2 ? latency_row(number)
+                      : compare_row_of(number == 2 ? MEASURE_AVAILABILITY : MEASURE_FAILOVER_MEDIAN);
+}
 
 static const struct latency *find_latency(const struct measured *m, const char *operation, const char *region) {
     for (uint32_t i = 0; i < m->latencies_count; i++)
@@ -67,11 +83,7 @@ static void add_latencies(struct rows *r, const struct measured *m) {
     for (uint32_t i = 0; i < m->latencies_count; i++) {
         if (has_row(r, &m->latencies[i])) continue;
         for (size_t q = 0; q < sizeof quantiles / sizeof *quantiles; q++) {
-            struct compare_row row = {.measure = MEASURES,
-                                      .permille = quantiles[q].permille,
-                                      .metric = quantiles[q].metric,
-                                      .unit = "ms",
-                                      .label = quantiles[q].label};
+            struct compare_row row = latency_row(q);
             memcpy(row.operation, m->latencies[i].operation, sizeof row.operation);
             memcpy(row.region, m->latencies[i].region, sizeof row.region);
             add_row(r, row);
@@ -100,9 +112,7 @@ struct compare_row *compare_rows(const struct comparison *c, uint32_t *count) {
             if (c->targets[t].runs[i].done) add_latencies(&latencies, c->targets[t].runs[i].measured);
     if (latencies.count) qsort(latencies.items, latencies.count, sizeof *latencies.items, by_operation);
     for (enum measure m = 0; m < MEASURES; m++) {
-        struct compare_row row = figures[m];
-        row.measure = m;
-        if (any_has(c, m)) add_row(&r, row);
+        if (any_has(c, m)) add_row(&r, compare_row_of(m));
         for (uint32_t i = 0; m == MEASURE_THROUGHPUT && i < latencies.count; i++) add_row(&r, latencies.items[i]);
     }
     free(latencies.items);
@@ -110,13 +120,19 @@ struct compare_row *compare_rows(const struct comparison *c, uint32_t *count) {
     return r.items;
 }
 
-struct spread compare_spread(const struct compare_row *row, const struct compared_target *t) {
+double *compare_values(const struct compare_row *row, const struct compared_target *t, uint32_t *count) {
     double *values = xmalloc((t->runs_count + (size_t)1) * sizeof *values);
-    uint32_t count = 0;
+    *count = 0;
     for (uint32_t i = 0; i < t->runs_count; i++) {
         double value = t->runs[i].done ? compare_value(row, t->runs[i].measured) : NAN;
-        if (!isnan(value)) values[count++] = value;
+        if (!isnan(value)) values[(*count)++] = value;
     }
+    return values;
+}
+
+struct spread compare_spread(const struct compare_row *row, const struct compared_target *t) {
+    uint32_t count;
+    double *values = compare_values(row, t, &count);
     struct spread s = spread_of(values, count);
     free(values);
     return s;
@@ -208,7 +224,7 @@ void compare_print_table(const struct comparison *c, uint32_t columns, struct bu
 }
 
 /* A field of CSV, as of RFC 4180. */
-static const char *field(const char *text) {
+const char *csv_field(const char *text) {
     if (!strpbrk(text, ",\"\r\n")) return text;
     struct buffer out = {0};
     for (; *text; text++) buffer_printf(&out, "%s%c", *text == '"' ? "\"" : "", *text);
@@ -225,9 +241,10 @@ void compare_print_csv(const struct comparison *c, struct buffer *out) {
             for (uint32_t r = 0; r < count && run->done; r++) {
                 double value = compare_value(&rows[r], run->measured);
                 if (isnan(value)) continue;
-                buffer_printf(out, "%s,%s,%s,%" PRIu64 ",%s,%s,%s,%s,%s,%.9g\n", field(c->scenario), field(c->world),
-                              field(c->targets[t].name), run->seed, verdict_name(run->verdict), rows[r].metric,
-                              field(rows[r].operation), field(rows[r].region), rows[r].unit, value);
+                buffer_printf(out, "%s,%s,%s,%" PRIu64 ",%s,%s,%s,%s,%s,%.9g\n", csv_field(c->scenario),
+                              csv_field(c->world), csv_field(c->targets[t].name), run->seed, verdict_name(run->verdict),
+                              rows[r].metric, csv_field(rows[r].operation), csv_field(rows[r].region), rows[r].unit,
+                              value);
             }
         }
     }

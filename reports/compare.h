@@ -20,6 +20,7 @@
 
 enum measure {
     MEASURE_THROUGHPUT,   /* committed operations per second */
+    MEASURE_CALM_LATENCY, /* ms; the median of the operations that met no fault */
     MEASURE_AVAILABILITY, /* percent of the windows with an operation to answer in which one ended ok */
     MEASURE_OUTAGE,       /* ms; the longest wait for a success by whoever had asked for something */
     /* From a fault's start until an operation issued after it ended ok. */
@@ -92,6 +93,7 @@ struct compared_target {
     const struct compared_run *runs;
     uint32_t runs_count, valid, invalid, unknown, broken;
 };
+#define COMPARE_TARGETS_MAX 16u
 struct comparison { /* all borrowed */
     const char *scenario, *doc, *world, *command;
     bool virtual_time;
@@ -104,7 +106,10 @@ struct compare_row {      /* one figure to compare the targets by */
     uint32_t permille;
     const char *metric, *unit, *label;                              /* label: in words */
     char operation[MEASURE_NAME_BYTES], region[MEASURE_NAME_BYTES]; /* of a latency; "": of all together */
+    bool more_is_better;
 };
+#define KEY_FIGURES 4u /* that baselines and trends follow */
+struct compare_row compare_key_figure(size_t number);
 /* All figures that any run has, in the order of the table. The caller frees. */
 struct compare_row *compare_rows(const struct comparison *c, uint32_t *count);
 double compare_value(const struct compare_row *row, const struct measured *m); /* NAN: it has none */
@@ -116,6 +121,10 @@ struct spread { /* over the runs of a target that have the figure; quartiles bet
 struct spread spread_of(double *values, uint32_t count); /* sorts them */
 struct spread compare_spread(const struct compare_row *row, const struct compared_target *t);
 
+/* By how many standard deviations of chance the values of `a` lie above those of `b`. */
+double rank_distance(const double *a, uint32_t a_count, const double *b, uint32_t b_count);
+
+void compare_print_answer(const struct comparison *c, struct buffer *out); /* who is best at what, in a few lines */
 void compare_print_table(const struct comparison *c, uint32_t columns, struct buffer *out);
 /* One row per target, seed and figure, under a line of names. */
 void compare_print_csv(const struct comparison *c, struct buffer *out);

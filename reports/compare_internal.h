@@ -9,6 +9,16 @@ const char *compare_figure(double value); /* three digits that count, more of wh
 const char *compare_row_label(const struct compare_row *row);
 const char *compare_verdicts(const struct compared_target *t); /* "19 valid, 1 invalid" */
 
+struct compare_row compare_row_of(enum measure measure);
+double *compare_values(const struct compare_row *row, const struct compared_target *t,
+                       uint32_t *count); /* to be freed */
+
+struct ranking {
+    uint32_t measured, best;         /* masks of targets; best: not worse than the first by more than noise */
+    double best_median, next_median; /* of the first, and of the first that is not among the best */
+};
+struct ranking compare_rank(const struct comparison *c, const struct compare_row *row);
+
 struct compare_plots { /* of the first CURVES_MAX targets; each empty where it could not be drawn */
     struct buffer latency, recovery, throughput[CURVES_MAX];
     struct error why; /* of the first that is missing */

@@ -3,6 +3,7 @@
 #include "reports/compare_internal.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdlib.h>
 
 #define FAULTY_RUNS_MAX 50u
@@ -19,16 +20,53 @@ static enum verdict worst(const struct comparison *c) {
 
 static void banner(struct buffer *out, const struct comparison *c) {
     const struct compared_target *first = &c->targets[0];
-    const char *names = "", *why = c->doc;
+    const char *names = "";
+    struct buffer answer = {0};
     for (uint32_t t = 0; t < c->targets_count; t++)
         names = text_printf("%s%s%s", names, t ? ", " : "", html(c->targets[t].name));
-    if (worst(c) != VERDICT_VALID) why = "Some runs are not valid, so their figures are not comparable.";
+    compare_print_answer(c, &answer);
     buffer_printf(out,
                   "<header class=\"banner %s\"><div class=inside><p class=over>%s \u00b7 %s world \u00b7 seeds %" PRIu64
-                  " to %" PRIu64 "</p><h1>%s</h1><p class=why>%s</p>"
+                  " to %" PRIu64 "</p><h1>%s</h1><p class=\"why answer\">%s</p>"
                   "<div class=replay><b>Run again</b><code>%s</code></div></div></header>\n<main>\n",
                   verdict_name(worst(c)), html(c->scenario), c->world, first->runs[0].seed,
-                  first->runs[first->runs_count - 1].seed, names, html(why), html(c->command));
+                  first->runs[first->runs_count - 1].seed, names, html_clip(text_keep(&answer), TEXT_BYTES_MAX),
+                  html(c->command));
+}
+
+static void small_chart(struct buffer *out, const struct comparison *c, struct compare_row row) {
+    struct ranking r = compare_rank(c, &row);
+    bool decided = r.best != r.measured && worst(c) == VERDICT_VALID;
+    double most = 0;
+    for (uint32_t t = 0; t < c->targets_count; t++) most = fmax(most, compare_spread(&row, &c->targets[t]).max);
+    if (most == 0) return;
+    buffer_printf(out, "<div><h3>%s <small>%s</small></h3>", compare_row_label(&row),
+                  r.best == r.measured ? "no clear difference" : "");
+    for (uint32_t t = 0; t < c->targets_count; t++) {
+        struct spread s = compare_spread(&row, &c->targets[t]);
+        bool best = decided && (r.best >> t & 1);
+        buffer_printf(out,
+                      "<p class=pair><span>%s</span><span>%s%s</span></p><svg class=\"bar%s\"><rect height=\"10\" "
+                      "width=\"%.1f%%\"/>"
+                      "<line y1=\"5\" y2=\"5\" x1=\"%.1f%%\" x2=\"%.1f%%\"/></svg>\n",
+                      html(c->targets[t].name), best ? "<b>best</b> " : "",
+                      s.count ? compare_figure(s.median) : "\u2013", best ? " best" : "", 100 * s.median / most,
+                      100 * s.min / most, 100 * s.max / most);
+    }
+    buffer_printf(out, "</div>\n");
+}
+
+static void small_charts(struct buffer *out, const struct comparison *c) {
+    static const enum measure more[] = {MEASURE_OUTAGE, MEASURE_THROUGHPUT, MEASURE_MESSAGES, MEASURE_BYTES,
+                                        MEASURE_SYNCS};
+    buffer_printf(out,
+                  "<section id=glance><h2>At a glance <small>bars are medians; lines span all runs</small></h2><p "
+                  "class=doc>%s</p><div class=cards>\n",
+                  html(c->doc));
+    small_chart(out, c, compare_row_of(MEASURE_CALM_LATENCY));
+    for (size_t i = 0; i < KEY_FIGURES; i++) small_chart(out, c, compare_key_figure(i));
+    for (size_t i = 0; i < sizeof more / sizeof *more; i++) small_chart(out, c, compare_row_of(more[i]));
+    buffer_printf(out, "</div></section>\n");
 }
 
 static void faulty_runs(struct buffer *out, const struct comparison *c) {
@@ -65,8 +103,8 @@ static void figure_cells(struct buffer *out, const struct compare_row *row, cons
 static void table(struct buffer *out, const struct comparison *c) {
     uint32_t count = 0;
     struct compare_row *rows = compare_rows(c, &count);
-    buffer_printf(out, "<section id=figures><h2>Figures<small>median of the runs, with minimum and "
-                       "maximum</small></h2><div class=wide><table><thead><tr><th></th>");
+    buffer_printf(out, "<section id=figures><details><summary>All figures<small>median of the runs, with minimum and "
+                       "maximum</small></summary><div class=wide><table><thead><tr><th></th>");
     for (uint32_t t = 0; t < c->targets_count; t++)
         buffer_printf(out, "<th class=r colspan=2>%s</th>", html(c->targets[t].name));
     buffer_printf(out, "</tr></thead><tbody>\n<tr><td class=k>runs</td>");
@@ -82,7 +120,7 @@ static void table(struct buffer *out, const struct comparison *c) {
         out,
         "</tbody></table></div>\n"
         "<p class=note>Figures per operation count only operations that succeeded in the main phase. "
-        "%s</p></section>\n",
+        "%s</p></details></section>\n",
         c->virtual_time
             ? "Messages and bytes are those of the protocol. CPU time is that of the whole simulator, including "
               "clients, network and invariants; it is the only figure that changes when you repeat the comparison."
@@ -112,19 +150,15 @@ static void plots(struct buffer *out, const struct comparison *c, const struct c
 int compare_write_page(const struct comparison *c, const char *folder, struct error *warning, struct error *e) {
     struct compare_plots p;
     struct buffer page = {0};
-    char *path = xformat("%s/compare.html", folder);
     warning->text[0] = 0;
     compare_plots_make(c, folder, &p);
-    if (p.why.text[0]) error_set(warning, "plots are missing from %s: %.300s", path, p.why.text);
+    if (p.why.text[0]) error_set(warning, "plots are missing from %s/compare.html: %.300s", folder, p.why.text);
     page_open(&page, "compare", c->scenario);
     banner(&page, c);
     faulty_runs(&page, c);
+    small_charts(&page, c);
     plots(&page, c, &p);
     table(&page, c);
-    page_close(&page);
-    int failed = file_replace(path, &page, e);
     compare_plots_free(&p);
-    buffer_free(&page);
-    free(path);
-    return failed;
+    return page_save(&page, folder, "compare.html", e);
 }

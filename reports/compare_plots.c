@@ -58,7 +58,8 @@ static void latency_plot(const struct comparison *c, const char *folder, struct 
         return;
     }
     plot_latency_axis(&p, 'x');
-    buffer_printf(&p.settings, "set yrange [0:100]\nset ytics 25\nset format y \"%%g %%%%\"\n");
+    buffer_printf(&p.settings, "set key at graph 1, 0.03 right bottom vertical\nset yrange [0:100]\nset ytics 25\nset "
+                               "format y \"%%g %%%%\"\n");
     (void)plot_draw(folder, 0, 0, &p, &out->latency, &out->why);
 }
 
@@ -145,6 +146,12 @@ static void put_times(struct plot *p, const struct compared_target *t, double ce
     buffer_printf(&p->data, "NaN NaN\n\n\n"); /* a block is never empty: they are told apart by number */
 }
 
+/* So that the names of mutants fit side by side. */
+static const char *in_two_lines(const char *name) {
+    size_t first = strcspn(name, "/:");
+    return name[first] ? text_printf("%.*s\\n%s", (int)first + 1, name, name + first + 1) : name;
+}
+
 static void recovery_plot(const struct comparison *c, const char *folder, struct compare_plots *out) {
     struct plot p = {.name = "compare_recovery", .height = 300};
     const char *names = "", *muted = palette_light("muted");
@@ -152,7 +159,7 @@ static void recovery_plot(const struct comparison *c, const char *folder, struct
     for (uint32_t t = 0; t < shown(c); t++) {
         put_times(&p, &c->targets[t], t + 0.8, true);
         put_times(&p, &c->targets[t], t + 1.2, false);
-        names = text_printf("%s%s\"%s\" %u", names, t ? ", " : "", plot_name(c->targets[t].name), t + 1);
+        names = text_printf("%s%s\"%s\" %u", names, t ? ", " : "", in_two_lines(plot_name(c->targets[t].name)), t + 1);
         plot_curve(&p, text_printf("\"%s.dat\" index %u with points pt 7 ps 0.5 lc rgb \"%s\" notitle", p.name, 2 * t,
                                    palette_curve(t)));
         plot_curve(&p, text_printf("\"\" index %u with points pt 9 ps 0.6 lc rgb \"%s\" notitle", 2 * t + 1,
@@ -168,7 +175,7 @@ static void recovery_plot(const struct comparison *c, const char *folder, struct
     (void)plot_ms(&p, LEAST_RECOVERY_NS);
     (void)plot_ms(&p, 10 * LEAST_RECOVERY_NS);
     plot_latency_axis(&p, 'y');
-    buffer_printf(&p.settings, "set xrange [0.5:%u.5]\nset xtics (%s)\n", shown(c), names);
+    buffer_printf(&p.settings, "set bmargin at screen 0.16\nset xrange [0.5:%u.5]\nset xtics (%s)\n", shown(c), names);
     (void)plot_draw(folder, 0, 0, &p, &out->recovery, &out->why);
 }
 

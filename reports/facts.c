@@ -94,6 +94,7 @@ static const char *regions_text(const json_t *regions) {
 /* Options that say nothing: absent, empty, zero, off, or told elsewhere in the list. */
 static bool option_is_silent(const char *key, const json_t *value) {
     if (strcmp(key, "nodes") == 0 || strcmp(key, "time") == 0 || strcmp(key, "sets") == 0) return true;
+    if (strcmp(key, "without") == 0 || strcmp(key, "pcap_snap_bytes") == 0) return true; /* in the replay command */
     if (strcmp(key, "invariants") == 0) return json_is_true(value); /* on is the rule; off must be told */
     return json_is_null(value) || json_is_false(value) || (json_is_integer(value) && json_integer_value(value) == 0) ||
            (json_is_array(value) && json_array_size(value) == 0);
@@ -109,6 +110,8 @@ static void option_facts(struct buffer *out, json_t *options, bool inside, size_
             option_facts(out, value, true, shown);
         } else if (++*shown > OPTIONS_MAX) {
             return;
+        } else if (strcmp(key, "time_ns") == 0 && !inside) {
+            fact(out, "main phase", html_duration((uint64_t)json_integer_value(value)));
         } else if (strcmp(key, "regions") == 0) {
             fact(out, "regions", regions_text(value));
         } else {

@@ -70,11 +70,11 @@ static void bar_flush(struct buffer *out, const struct view *v, struct kind *row
 }
 
 static void bars_draw(struct buffer *out, const struct view *v, struct kinds *k) {
-    double pixel_ns = (double)v->end_ns / (CHART_RIGHT - CHART_LEFT);
+    double pixel_ns = (double)shown_ns(v) / (CHART_RIGHT - CHART_LEFT);
     for (uint32_t i = 0; i < v->h->faults_count; i++) {
         const struct fault_record *f = &v->h->faults[i];
         struct kind *row = kind_of(k, f->name);
-        if (!row) continue;
+        if (!row || !is_shown(v, f->start_ns, f->end_ns)) continue;
         struct fault_record *m = &row->merged;
         bool near = row->merged_count && m->end_ns != UINT64_MAX &&
                     (double)f->start_ns < (double)m->end_ns + pixel_ns && f->start_ns >= m->start_ns;

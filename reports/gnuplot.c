@@ -14,7 +14,7 @@
 
 #define TIMEOUT_MS_USUAL 10000u
 #define SVG_BYTES_MAX ((size_t)1 << 20) /* far above what SCATTER_POINTS_MAX can need */
-#define NAME_BYTES_MAX 24u
+#define NAME_BYTES_MAX 60u
 #define BINS_MIN 30u
 #define OPS_PER_BIN 10u /* on average, while there are more than BINS_MIN bins */
 #define TICKS_MAX 10u
@@ -41,30 +41,33 @@ void plot_shade(struct plot *p, double from_s, double to_s, const char *colour, 
 
 /* One pixel at least: also the shortest fault is seen. */
 static double hair(const struct view *v) {
-    return seconds(v->end_ns) / (CHART_RIGHT - CHART_LEFT);
+    return seconds(shown_ns(v)) / (CHART_RIGHT - CHART_LEFT);
 }
 
 /* Pixel by pixel, so that thousands of faults give few shades. Of faults at once, the later one shows. */
 static void shade_faults(struct plot *p, const struct view *v) {
     enum { PIXELS = CHART_RIGHT - CHART_LEFT };
     const char *colours[PIXELS + 1] = {0}; /* the last: none */
+    double left = seconds(v->shown.start_ns);
     for (uint32_t i = 0; i < v->h->faults_count; i++) {
         const struct fault_record *f = &v->h->faults[i];
-        double to = seconds(fault_end_ns(f, v->end_ns)) / hair(v);
-        for (double at = seconds(f->start_ns) / hair(v); at < PIXELS && floor(at) <= to; at++)
+        double to = (seconds(fault_end_ns(f, v->end_ns)) - left) / hair(v);
+        for (double at = fmax(0, seconds(f->start_ns) - left) / hair(v); at < PIXELS && floor(at) <= to; at++)
             colours[(size_t)at] = fault_colour(v->h, f);
     }
     for (size_t from = 0, to; from < PIXELS; from = to) {
         for (to = from + 1; to < PIXELS && colours[to] == colours[from];) to++;
-        if (colours[from]) plot_shade(p, (double)from * hair(v), (double)to * hair(v), colours[from], 0.16);
+        if (colours[from])
+            plot_shade(p, left + (double)from * hair(v), left + (double)to * hair(v), colours[from], 0.16);
     }
 }
 
-static void time_axis(struct plot *p, const struct view *v) {
-    uint64_t step = nice_step(v->end_ns, TICKS_MAX);
-    buffer_printf(&p->settings, "set xrange [0:%.9f]\nset xtics (", seconds(v->end_ns));
-    for (uint64_t t = 0; t <= v->end_ns; t += step) {
-        buffer_printf(&p->settings, "%s\"%s\" %.9f", t ? ", " : "", time_label(t, step), seconds(t));
+void plot_time_axis(struct plot *p, const struct view *v) {
+    uint64_t step = nice_step(shown_ns(v), TICKS_MAX), first = (v->shown.start_ns + step - 1) / step * step;
+    p->start_ns = v->shown.start_ns;
+    buffer_printf(&p->settings, "set xrange [%.9f:%.9f]\nset xtics (", seconds(p->start_ns), seconds(v->shown.end_ns));
+    for (uint64_t t = first; t <= v->shown.end_ns; t += step) {
+        buffer_printf(&p->settings, "%s\"%s\" %.9f", t > first ? ", " : "", time_label(t, step), seconds(t));
         if (t > UINT64_MAX - step) break;
     }
     buffer_printf(&p->settings, ")\n");
@@ -114,7 +117,7 @@ static void latency_curves(struct plot *p, const struct series *s, size_t index)
     buffer_printf(&p->data, "# per bin of time: middle_s p50_ms p99_ms\n");
     for (uint32_t i = 0; i < s->bins_count; i++) {
         const struct bin *bin = &s->bins[i];
-        double middle = seconds(i * s->width_ns) + seconds(s->width_ns) / 2, end = seconds(s->end_ns);
+        double middle = seconds(s->start_ns + i * s->width_ns) + seconds(s->width_ns) / 2, end = seconds(s->end_ns);
         /* A bin without any is a gap in the curve. Not an empty line: two of those would begin a new block. */
         const char *figures = "NaN NaN";
         if (bin->latencies) figures = text_printf("%.6g %.6g", plot_ms(p, bin->p50_ns), plot_ms(p, bin->p99_ns));
@@ -148,9 +151,9 @@ static int latency_plot(const struct view *v, const struct series *s, struct plo
                                    colour, d->title));
         if (ok) latency_curves(&p, s, index++);
     }
-    time_axis(&p, v);
+    plot_time_axis(&p, v);
     plot_latency_axis(&p, 'y');
-    return plot_draw(v->in->folder, v->in->plot_timeout_ms, v->end_ns, &p, &out->latency, &out->why);
+    return plot_draw(v->in->folder, v->in->plot_timeout_ms, v->shown.end_ns, &p, &out->latency, &out->why);
 }
 
 static int throughput_plot(const struct view *v, const struct series *s, struct plots *out) {
@@ -162,16 +165,18 @@ static int throughput_plot(const struct view *v, const struct series *s, struct 
                  {"$2", "rateok", "ok"}};
     struct plot p = {.name = "throughput", .height = 210, .over_time = true};
     bool any[] = {false, false, true};
+    double highest = 0;
     buffer_printf(&p.data, "# bin_start_s ok_per_s fail_per_s info_per_s\n");
     for (uint32_t i = 0; i <= s->bins_count; i++) {
         uint32_t last = s->bins_count - 1, n = i < last ? i : last; /* which also ends the last step */
         const struct bin *bin = &s->bins[n];
-        uint64_t covered = s->end_ns - n * s->width_ns;
+        uint64_t covered = s->end_ns - s->start_ns - n * s->width_ns;
         if (covered > s->width_ns) covered = s->width_ns;
         if (covered < s->width_ns / 4) covered = s->width_ns / 4; /* a sliver at the end is not blown up */
         double width = seconds(covered);
-        buffer_printf(&p.data, "%.6f %.6g %.6g %.6g\n", seconds(i > last ? s->end_ns : i * s->width_ns),
+        buffer_printf(&p.data, "%.6f %.6g %.6g %.6g\n", seconds(i > last ? s->end_ns : s->start_ns + i * s->width_ns),
                       (double)bin->ok / width, (double)bin->fail / width, (double)bin->info / width);
+        highest = fmax(highest, (double)(bin->ok + bin->fail + bin->info) / width);
         any[0] |= bin->info > 0;
         any[1] |= bin->fail > 0;
     }
@@ -181,9 +186,10 @@ static int throughput_plot(const struct view *v, const struct series *s, struct 
                        text_printf("\"throughput.dat\" using 1:(%s) with fillsteps fs solid 1 noborder lc rgb \"%s\" "
                                    "title \"%s\"",
                                    rates[i].sum, palette_light(rates[i].colour), rates[i].title));
-    time_axis(&p, v);
-    buffer_printf(&p.settings, "set yrange [0:*]\nset format y \"%%g/s\"\nset ytics autofreq\n");
-    return plot_draw(v->in->folder, v->in->plot_timeout_ms, v->end_ns, &p, &out->throughput, &out->why);
+    plot_time_axis(&p, v);
+    buffer_printf(&p.settings, "set yrange [0:*]\nset format y \"%%g/s\"\nset ytics %lu\n",
+                  nice_step((uint64_t)highest + 1, 4));
+    return plot_draw(v->in->folder, v->in->plot_timeout_ms, v->shown.end_ns, &p, &out->throughput, &out->why);
 }
 
 struct timed {
@@ -209,7 +215,7 @@ static void quantile_curve(struct plot *p, const struct timed *t, size_t n) {
 }
 
 const char *plot_name(const char *name) {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-. ";
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-. /:=+";
     struct buffer out = {0};
     for (size_t i = 0; i < NAME_BYTES_MAX && name[i]; i++)
         buffer_printf(&out, "%c", strchr(plain, name[i]) ? name[i] : '?');
@@ -290,7 +296,8 @@ static int svg_adopt(struct buffer *out, struct buffer *svg, uint64_t end_ns, co
     buffer_printf(out, "<svg class=\"plot%s\" viewBox=\"0 0 %d %d\" role=img aria-label=\"%s\"",
                   plot->over_time ? " time" : "", CHART_WIDTH, plot->height, plot->name);
     if (plot->over_time)
-        buffer_printf(out, " data-end=\"%.9f\" data-bottom=\"%d\"", seconds(end_ns), plot->height - 26);
+        buffer_printf(out, " data-end=\"%.9f\" data-start=\"%.9f\" data-bottom=\"%d\"", seconds(end_ns),
+                      seconds(plot->start_ns), plot->height - 26);
     buffer_printf(out, ">\n");
     for (char *line; (line = strsep(&rest, "\n"));) {
         line += strspn(line, " \t");
@@ -318,6 +325,11 @@ static void script_print(struct buffer *out, const struct plot *p) {
     buffer_append(out, p->settings.data, p->settings.size);
     buffer_append(out, p->curves.data, p->curves.size);
     buffer_append(out, "\n", 1);
+    if (p->png)
+        buffer_printf(
+            out,
+            "set term pngcairo size %d,%d font \"sans,18\" linewidth 2 noenhanced\nset output \"%s.png\"\nreplot\n",
+            2 * CHART_WIDTH, 2 * p->height, name);
 }
 
 int plot_draw(const char *folder, uint64_t timeout_ms, uint64_t end_ns, struct plot *p, struct buffer *out,
@@ -339,9 +351,10 @@ int plot_draw(const char *folder, uint64_t timeout_ms, uint64_t end_ns, struct p
 
 void plots_make(const struct view *v, struct plots *p) {
     struct series s;
-    uint32_t bins = v->h->count / OPS_PER_BIN < BINS_MIN ? BINS_MIN : v->h->count / OPS_PER_BIN;
+    uint32_t bins =
+        (uint32_t)fmax(BINS_MIN, fmin(BINS_MAX, v->h->count * seconds(shown_ns(v)) / seconds(v->end_ns) / OPS_PER_BIN));
     *p = (struct plots){0};
-    series_make(&s, v->h, v->end_ns, nice_step(v->end_ns, bins < BINS_MAX ? bins : BINS_MAX));
+    series_make(&s, v->h, v->shown, nice_step(shown_ns(v), bins));
     bool any_ok = s.points_count && s.points[0].status == OP_OK;
     if (s.points_count == 0)
         error_set(&p->why, "no operation was completed: there is nothing to plot");

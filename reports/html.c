@@ -24,7 +24,7 @@ static void marks_collect(struct view *v) {
     v->marks_count = 1;
 }
 
-static void view_init(struct view *v, const struct report_input *in) {
+void view_init(struct view *v, const struct report_input *in) {
     *v = (struct view){.in = in, .run = in->run, .h = in->history, .end_ns = history_end_ns(in->history)};
     for (size_t i = 0; i < in->checks_count; i++) {
         const struct check_result *c = &in->checks[i];
@@ -32,7 +32,13 @@ static void view_init(struct view *v, const struct report_input *in) {
     }
     if (v->culprit) marks_collect(v);
     explanation_load(v);
+    v->shown = in->span.end_ns ? in->span : (struct span){0, v->end_ns};
     late_collect(v);
+}
+
+void view_free(struct view *v) {
+    late_free(v);
+    json_decref(v->explanation);
 }
 
 void page_open(struct buffer *out, const char *verdict, const char *name) {
@@ -65,25 +71,43 @@ static void section_time(struct buffer *out, const struct view *v, const struct 
                   : v->has_window ? "; red marks the offending operations"
                                   : "",
                   v->bands_count ? "; grey bands mark times when harrow itself was late" : "");
+    buffer_printf(out,
+                  "<p class=note>To zoom in, drag across a chart and run <code>harrow report %s --span <b "
+                  "id=span>FROM..TO</b></code></p>\n",
+                  html(v->run->run));
     fault_timeline(out, v);
     leader_timeline(out, v);
     plot_print(out, &p->throughput, "Throughput", &p->why);
     plot_print(out, &p->latency, "Latency", &p->why);
-    fault_table(out, v);
+    if (!v->in->span.end_ns) fault_table(out, v);
     buffer_printf(out, "</section>\n");
 }
 
 void page_close(struct buffer *out) {
-    buffer_printf(out, "<footer>Written by harrow. This page needs no other file and no network.</footer>\n</main>\n");
+    buffer_printf(out, "<footer>Written by harrow %s. This page needs no network.</footer>\n</main>\n", HARROW_VERSION);
     scripts_print(out);
     buffer_printf(out, "</body>\n</html>\n");
     texts_free();
+}
+
+int page_save(struct buffer *page, const char *folder, const char *name, struct error *e) {
+    char *path = xformat("%s/%s", folder, name);
+    page_close(page);
+    int failed = file_replace(path, page, e);
+    buffer_free(page);
+    free(path);
+    return failed;
 }
 
 static void page_print(struct buffer *out, const struct view *v, const struct plots *p) {
     page_open(out, text_or(v->run->verdict, "unknown"), v->run->scenario);
     section_banner(out, v);
     buffer_printf(out, "<main>\n");
+    if (v->in->span.end_ns) {
+        section_time(out, v, p);
+        page_close(out);
+        return;
+    }
     section_failures(out, v);
     section_explanation(out, v);
     section_checks(out, v);
@@ -107,8 +131,7 @@ static int page_write(const struct report_input *in, const char *path, struct er
     if (plots.why.text[0]) error_set(warning, "plots are missing from %s: %.300s", path, plots.why.text);
     page_print(&page, &v, &plots);
     plots_free(&plots);
-    late_free(&v);
-    json_decref(v.explanation);
+    view_free(&v);
     int failed = file_replace(path, &page, e);
     buffer_free(&page);
     return failed;

@@ -6,6 +6,7 @@
  * out. */
 #pragma once
 
+#include "base/version.h"
 #include "reports/reports.h"
 
 #define CHART_WIDTH 1120
@@ -71,21 +72,17 @@ struct bin {
     uint64_t latencies;      /* how many these are */
 };
 struct series {
-    uint64_t end_ns, width_ns;
+    uint64_t start_ns, end_ns, width_ns;
     struct bin *bins;
     uint32_t bins_count;
     struct point *points; /* sorted by status, bin, latency */
     size_t points_count;
 };
-void series_make(struct series *s, const struct history *h, uint64_t end_ns, uint64_t width_ns);
+void series_make(struct series *s, const struct history *h, struct span when, uint64_t width_ns);
 void series_free(struct series *s);
 /* Keeps at most `max` points of points[0..count) (one status, sorted as above): of each bin the fastest, the slowest
  * and evenly spaced ranks between. In place; returns how many are left. */
 size_t points_thin(struct point *points, size_t count, size_t max);
-
-struct span {
-    uint64_t start_ns, end_ns;
-};
 
 struct late { /* a window of LATE_WINDOW_NS in which harrow itself was late */
     uint64_t start_ns, late_ns, dropped;
@@ -96,6 +93,7 @@ struct view { /* what every section needs, computed once */
     const struct run_info *run;
     const struct history *h;
     uint64_t end_ns;
+    struct span shown;                  /* by the charts */
     const struct check_result *culprit; /* the first of the worst checks that did not pass, or NULL */
     bool has_window;                    /* the culprit names operations; they lie within: */
     struct span window;
@@ -110,6 +108,15 @@ struct view { /* what every section needs, computed once */
     uint32_t bands_count; /* these windows, those beside each other as one */
 };
 
+void view_init(struct view *v, const struct report_input *in);
+void view_free(struct view *v);
+static inline uint64_t shown_ns(const struct view *v) {
+    return v->shown.end_ns - v->shown.start_ns;
+}
+static inline bool is_shown(const struct view *v, uint64_t start_ns, uint64_t end_ns) {
+    return start_ns <= v->shown.end_ns && end_ns >= v->shown.start_ns;
+}
+
 /* gnuplot.c: each plot is an <svg> ready for the page, or empty, and then `why` says what is missing. */
 struct plots {
     struct buffer latency, throughput, quantiles;
@@ -123,12 +130,15 @@ struct plot {
     const char *name; /* of its files, without suffix: letters, digits and _ */
     int height;
     bool over_time;                       /* gets the page's cursor */
+    bool png;                             /* is drawn as NAME.png, too */
+    uint64_t start_ns;                    /* of its time axis */
     struct buffer settings, curves, data; /* what makes it differ from other plots */
     uint64_t least_ns, most_ns;           /* of all that passed plot_ms */
 };
-double plot_ms(struct plot *p, uint64_t ns);        /* milliseconds, for an axis of latencies */
-void plot_latency_axis(struct plot *p, char axis);  /* logarithmic, 'x' or 'y', with room for all of these */
-void plot_curve(struct plot *p, const char *curve); /* one more of what gnuplot's command `plot` draws */
+double plot_ms(struct plot *p, uint64_t ns);               /* milliseconds, for an axis of latencies */
+void plot_latency_axis(struct plot *p, char axis);         /* logarithmic, 'x' or 'y', with room for all of these */
+void plot_curve(struct plot *p, const char *curve);        /* one more of what gnuplot's command `plot` draws */
+void plot_time_axis(struct plot *p, const struct view *v); /* with the shades of faults */
 /* A stretch of time in the background. */
 void plot_shade(struct plot *p, double from_s, double to_s, const char *colour, double opacity);
 const char *plot_name(const char *name); /* of others' making: what could do harm becomes '?' */
@@ -140,7 +150,14 @@ int plot_draw(const char *folder, uint64_t timeout_ms, uint64_t end_ns, struct p
 /* html.c: how every page begins and ends, and a plot on it, or why there is none. */
 void page_open(struct buffer *out, const char *verdict, const char *name);
 void page_close(struct buffer *out);
+int page_save(struct buffer *page, const char *folder, const char *name, struct error *e); /* closes and frees it */
 void plot_print(struct buffer *out, const struct buffer *svg, const char *title, const struct error *why);
+
+const char *csv_field(const char *text);
+
+/* hdr.c: `sorted` has at least one latency; `tag` may be "". */
+void hdr_print_header(struct buffer *out, int64_t start_s);
+void hdr_print_interval(struct buffer *out, const char *tag, struct span when, const uint64_t *sorted, size_t count);
 
 /* child.c: runs `gnuplot -d script` in folder, killed when it takes longer. */
 int gnuplot_run(const char *folder, const char *script, uint64_t timeout_ms, struct error *e);

@@ -33,6 +33,7 @@ static void bar_draw(struct tally *t, const struct view *v, uint32_t node, uint6
     struct lane *l = &t->lanes[node];
     double from = chart_x(v, l->since_ns), to = chart_x(v, end_ns);
     if (l->state == STATE_QUIET || l->row >= NODE_ROWS_MAX || to < l->drawn_to + 0.5) return;
+    if (!is_shown(v, l->since_ns, end_ns)) return;
     if (from < l->drawn_to) from = l->drawn_to;
     if (to - from < 1) to = from + 1;
     l->drawn_to = to;

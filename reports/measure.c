@@ -258,6 +258,24 @@ static void measure_latency(const struct work *w, struct measured *out) {
     free(all);
 }
 
+/* Faults are in the order of their starts, and operations in that of their invocations. */
+static void measure_calm_latency(const struct measure_input *in, struct measured *out) {
+    const struct history *h = in->history;
+    double *latencies_ms = xmalloc((h->count + (size_t)1) * sizeof *latencies_ms);
+    uint32_t count = 0, next = 0;
+    uint64_t calm_from_ns = 0;
+    for (uint32_t op = 0; op < h->count; op++) {
+        for (; next < h->faults_count && h->faults[next].start_ns <= h->invoke_ns[op]; next++)
+            if (h->faults[next].end_ns > calm_from_ns) calm_from_ns = h->faults[next].end_ns;
+        bool calm = h->intended_ns[op] >= calm_from_ns &&
+                    (next == h->faults_count || h->complete_ns[op] < h->faults[next].start_ns);
+        if (calm && committed(in, op))
+            latencies_ms[count++] = (double)(h->complete_ns[op] - h->intended_ns[op]) / (double)NS_PER_MS;
+    }
+    if (count) out->values[MEASURE_CALM_LATENCY] = spread_of(latencies_ms, count).median;
+    free(latencies_ms);
+}
+
 /* A candidate that tells of itself again, in a later term or after a vote before the vote, is in the same election. */
 static void measure_elections(const struct measure_input *in, struct measured *out) {
     const struct history *h = in->history;
@@ -317,30 +335,11 @@ void measure_run(const struct measure_input *in, struct measured *out) {
     measure_rate(&w);
     measure_faults(&w, out);
     measure_latency(&w, out);
+    measure_calm_latency(in, out);
     measure_costs(in, out);
     measure_elections(in, out);
     free(w.moments);
     free(w.ends_ns);
     free(w.successes);
     free(w.wanted);
-}
-
-/* Between the neighbours of rank (count - 1) * share: Hyndman and Fan (The American Statistician, 1996), definition
- * 7. */
-static double quantile_of(const double *sorted, uint32_t count, double share) {
-    double at = share * (count - 1);
-    uint32_t below = (uint32_t)at;
-    if (below + 1 >= count) return sorted[count - 1];
-    return sorted[below] + (at - below) * (sorted[below + 1] - sorted[below]);
-}
-
-struct spread spread_of(double *values, uint32_t count) {
-    if (count == 0) return (struct spread){0};
-    qsort(values, count, sizeof *values, order_double);
-    return (struct spread){.count = count,
-                           .min = values[0],
-                           .q1 = quantile_of(values, count, 0.25),
-                           .median = quantile_of(values, count, 0.5),
-                           .q3 = quantile_of(values, count, 0.75),
-                           .max = values[count - 1]};
 }

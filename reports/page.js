@@ -26,11 +26,27 @@ for (const chart of charts) {
   chart.svg.onpointermove = e => {
     const box = chart.svg.getBoundingClientRect(), {left, right, width} = CHART;
     const x = Math.min(right, Math.max(left, (e.clientX - box.left) / box.width * width));
-    const at = (x - left) / (right - left) * chart.svg.dataset.end;
+    const {start, end} = chart.svg.dataset, at = +start + (x - left) / (right - left) * (end - start);
+    const span = document.getElementById('span');
+    chart.from = e.buttons ? chart.from ?? at : null;
+    if (span && e.buttons) span.textContent = [chart.from, at].sort((a, b) => a - b).map(t => t.toFixed(3)).join('..');
     for (const other of charts) show(other, x, at.toFixed(3) + ' s');
   };
   chart.svg.onpointerleave = () => charts.forEach(other => show(other, 0, ''));
 }
+// On a phone, each row of a table wraps, so its cells need the names of their columns; and ticks need a larger font.
+for (const table of all('table')) {
+  const names = all('thead th', table).flatMap(th => [th.textContent, ...Array(th.colSpan - 1).fill('')]);
+  for (const row of all('tbody tr', table)) {
+    let column = 0;
+    for (const cell of row.cells) {
+      if (names[column]) cell.dataset.name = names[column];
+      column += cell.colSpan;
+    }
+  }
+}
+for (const text of all('svg.plot text, svg.time text.tick'))
+  text.classList.toggle('figure', /^\s*(?!0\/s|0 %)\d.{0,6}\s*$/.test(text.textContent));
 const glow = (e, on) => {
   const it = e.target.closest && e.target.closest('[data-op]');
   if (it) all('[data-op="' + it.dataset.op + '"]').forEach(same => same.classList.toggle('hot', on));
@@ -39,6 +55,7 @@ addEventListener('mouseover', e => glow(e, true));
 addEventListener('mouseout', e => glow(e, false));
 for (const input of all('input[type=search]')) input.oninput = () => {
   const wanted = input.value.toLowerCase();
+  for (const folded of all('details', input.closest('section'))) folded.open = true;
   for (const row of all('tbody tr', input.closest('section')))
     row.hidden = !row.textContent.toLowerCase().includes(wanted);
 };

@@ -3,9 +3,14 @@
 #pragma once
 
 #include <jansson.h>
+#include <stdio.h>
 
 #include "checkers/checkers.h"
 #include "history/store.h"
+
+struct span {
+    uint64_t start_ns, end_ns;
+};
 
 struct report_input {
     const struct run_info *run;
@@ -17,6 +22,7 @@ struct report_input {
     const char *replay_command; /* the exact command that replays the run */
     const char *folder;         /* where report.html, plots and their data go */
     uint32_t plot_timeout_ms;   /* for each run of gnuplot; 0 means 10,000. After one that hangs no other is tried */
+    struct span span;           /* if it is given, the page has only the charts of this time */
 };
 
 /* Writes FOLDER/report.html (path returned in `path`), and beside it latency, throughput and quantiles as .gp, .dat and
@@ -33,13 +39,22 @@ void report_explanation_text(const json_t *explanation, struct buffer *out); /* 
 int report_counterexample(const char *path, const char *name, const struct history *h, const struct check_result *r,
                           struct error *e);
 
-struct junit_case { /* borrowed strings */
-    const char *suite, *name;
+/* Writes latency.html, latency.csv, plots and HdrHistogram logs into the folder of the first input. */
+int report_latency(const struct report_input *runs, size_t count, struct error *warning, struct error *e);
+/* Writes FOLDER/index.html. `results` are objects as in `harrow runs --json` and in the store's journal. */
+int report_index(const char *folder, const json_t *results, struct error *e);
+
+enum case_result { CASE_PASSED, CASE_FAILED, CASE_ERROR, CASE_SKIPPED, CASE_RESULTS };
+struct test_case { /* of a suite; borrowed strings */
+    const char *file, *name;
     double seconds;
-    enum verdict verdict;
-    const char *detail, *output; /* output: how to replay, where the report is; may be NULL */
+    enum case_result result;
+    const char *detail; /* lines: what happened, and how to reproduce it; may be NULL if it passed */
+    const char *report; /* its path, or NULL */
 };
-int report_junit(const char *path, const char *suite, const struct junit_case *cases, size_t count, struct error *e);
+int report_junit(const char *path, const struct test_case *cases, size_t count, struct error *e);
+int report_summary(const char *path, const struct test_case *cases, size_t count, struct error *e); /* appends */
+void report_annotations(FILE *out, const struct test_case *cases, size_t count);
 
 /* Throughput and p99 latency over time as text for a terminal (UTF-8): at most 14 lines of 78 columns, no gnuplot. */
 void report_terminal_plot(const struct history *h, struct buffer *out);

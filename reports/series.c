@@ -41,7 +41,7 @@ static int by_status_bin_latency(const void *left, const void *right) {
 }
 
 static uint32_t bin_at(const struct series *s, uint64_t ns) {
-    uint64_t bin = ns / s->width_ns;
+    uint64_t bin = (ns - s->start_ns) / s->width_ns;
     return bin < s->bins_count ? (uint32_t)bin : s->bins_count - 1;
 }
 
@@ -57,21 +57,21 @@ static void bin_quantiles(struct series *s) {
     }
 }
 
-void series_make(struct series *s, const struct history *h, uint64_t end_ns, uint64_t width_ns) {
-    assert(end_ns > 0 && width_ns > 0 && end_ns / width_ns < 100000);
-    *s = (struct series){.end_ns = end_ns, .width_ns = width_ns};
-    s->bins_count = (uint32_t)((end_ns - 1) / width_ns + 1);
+void series_make(struct series *s, const struct history *h, struct span when, uint64_t width_ns) {
+    assert(when.end_ns > when.start_ns && width_ns > 0 && (when.end_ns - when.start_ns) / width_ns < 100000);
+    *s = (struct series){.start_ns = when.start_ns, .end_ns = when.end_ns, .width_ns = width_ns};
+    s->bins_count = (uint32_t)((when.end_ns - when.start_ns - 1) / width_ns + 1);
     s->bins = xcalloc(s->bins_count, sizeof *s->bins);
     s->points = xmalloc((h->count + (size_t)1) * sizeof *s->points);
     for (uint32_t i = 0; i < h->count; i++) {
         if (h->status[i] == OP_PENDING) continue;
-        struct bin *bin = &s->bins[bin_at(s, h->complete_ns[i])];
-        if (h->status[i] == OP_OK)
-            bin->ok++;
-        else if (h->status[i] == OP_FAIL)
-            bin->fail++;
-        else
-            bin->info++;
+        if (when.start_ns <= h->complete_ns[i] && h->complete_ns[i] <= when.end_ns) {
+            struct bin *bin = &s->bins[bin_at(s, h->complete_ns[i])];
+            bin->ok += h->status[i] == OP_OK;
+            bin->fail += h->status[i] == OP_FAIL;
+            bin->info += h->status[i] == OP_INFO;
+        }
+        if (h->invoke_ns[i] < when.start_ns || h->invoke_ns[i] > when.end_ns) continue;
         s->points[s->points_count++] = (struct point){
             .at_ns = h->invoke_ns[i],
             .latency_ns = h->complete_ns[i] - h->intended_ns[i],

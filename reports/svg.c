@@ -6,15 +6,15 @@
 #define TICKS_MAX 10u
 
 double chart_x(const struct view *v, uint64_t ns) {
-    double share = (double)ns / (double)v->end_ns;
+    double share = ns > v->shown.start_ns ? (double)(ns - v->shown.start_ns) / (double)shown_ns(v) : 0;
     return CHART_LEFT + (share < 1 ? share : 1) * (CHART_RIGHT - CHART_LEFT);
 }
 
 void chart_open(struct buffer *out, const struct view *v, const char *label, double bottom) {
     buffer_printf(out,
                   "<svg class=time viewBox=\"0 0 %d %.0f\" role=img aria-label=\"%s\" data-end=\"%.9f\" "
-                  "data-bottom=\"%.0f\">",
-                  CHART_WIDTH, bottom + 22, label, seconds(v->end_ns), bottom);
+                  "data-start=\"%.9f\" data-bottom=\"%.0f\">",
+                  CHART_WIDTH, bottom + 22, label, seconds(v->shown.end_ns), seconds(v->shown.start_ns), bottom);
 }
 
 void chart_row(struct buffer *out, double y, double height, struct bytes label) {
@@ -37,14 +37,15 @@ const char *time_label(uint64_t ns, uint64_t step_ns) {
 
 static void stretch(struct buffer *out, const struct view *v, const char *class, struct span s, double margin,
                     double bottom) {
+    if (!is_shown(v, s.start_ns, s.end_ns)) return;
     double from = chart_x(v, s.start_ns) - margin, to = chart_x(v, s.end_ns) + margin;
     buffer_printf(out, "<rect class=%s x=\"%.1f\" y=\"0\" width=\"%.1f\" height=\"%.1f\"/>", class, from,
                   to - from < 1 ? 1 : to - from, bottom);
 }
 
 void chart_time_axis(struct buffer *out, const struct view *v, double bottom) {
-    uint64_t step = nice_step(v->end_ns, TICKS_MAX);
-    for (uint64_t t = 0; t <= v->end_ns; t += step) {
+    uint64_t step = nice_step(shown_ns(v), TICKS_MAX);
+    for (uint64_t t = (v->shown.start_ns + step - 1) / step * step; t <= v->shown.end_ns; t += step) {
         double x = chart_x(v, t);
         buffer_printf(out, "<path class=grid d=\"M%.1f 0V%.1f\"/><text class=tick x=\"%.1f\" y=\"%.1f\">%s</text>", x,
                       bottom, x, bottom + 16, time_label(t, step));

@@ -119,7 +119,7 @@ static void axis_row(struct buffer *out, const struct series *s) {
 void report_terminal_plot(const struct history *h, struct buffer *out) {
     uint64_t end_ns = history_end_ns(h);
     struct series s;
-    series_make(&s, h, end_ns, (end_ns + COLUMNS - 1) / COLUMNS);
+    series_make(&s, h, (struct span){0, end_ns}, (end_ns + COLUMNS - 1) / COLUMNS);
     if (s.points_count == 0) {
         buffer_printf(out, "no operation was completed, so there is nothing to plot\n");
     } else {

@@ -28,8 +28,8 @@ for target in raft multipaxos paxos epaxos; do
     expect "what it draws for $target is a scenario that gives the same run" \
         [ "${hash:-none}" = "$(hash_of anything --target $target --seed 7)" ]
 done
-run test "$tree/tests/regressions/late-truncation.lua"
-expect_status "runs that once raised a false alarm, or showed a bug, are valid" 0
+run test "$tree/tests/regressions"
+expect_status "what earlier hunts found behaves as expected" 0
 run draw --seed 3 --set nodes=9 --set workload=bank --set faults=clog
 expect_says "--set fixes what a seed would draw" "$(tr -d '\n' <out.txt)" 'nodes = 9,.* bank .*network.clog'
 expect_refused "a misspelt kind of fault" 'faults=klog: .* clog' hunt --for 1 --set faults=klog

@@ -188,7 +188,7 @@ return {
 LUA
     local target=(--target "$temporary/store/store.lua" --world local --seed 1 --out "$1" --no-report)
     store_with ''
-    run run "$temporary/power.lua" "${target[@]}"
+    run run "$temporary/power.lua" "${target[@]}" --keep-disks
     if [ "$status" -eq 254 ] && grep -q 'power faults, which the local world does not support' err.txt; then
         skip "disks of third-party systems: $(tail -n 1 err.txt)"
         return
@@ -198,10 +198,12 @@ LUA
     store_with 's/os.fsync(.*/pass/'
     run run "$temporary/power.lua" "${target[@]}"
     expect_status "a store that never syncs loses what it acknowledged" 1
+    expect_found "the disks of an invalid run are kept" '^2$' "$(find "$1"/power-* -name disk | wc -l)"
     expect_found "and the clients' history shows it" '^ *linearizable +invalid' "$(cat out.txt)"
     store_with "s|\"log\"|\"$temporary/elsewhere\"|"
     run run "$temporary/power.lua" "${target[@]}"
     expect_status "a power loss of a store that keeps its data elsewhere proves nothing" 2
+    expect_found "the disks of other runs are removed" '^2$' "$(find "$1"/power-* -name disk | wc -l)"
     expect_found "and it is said why it had no effect" \
         '^ *faults +unknown +.*power.*n1: the node has not written any file to node.folder' "$(cat out.txt)"
     sed 's/disk.power_loss(1, {.*})/disk.error(1, { sync = 1 })/' "$temporary/power.lua" >"$temporary/error.lua"

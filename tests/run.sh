@@ -219,7 +219,7 @@ static_analysis() {
         start_program lint cppcheck echo "skip cppcheck is not installed"
     fi
     if command -v shellcheck >/dev/null; then
-        start_program lint shellcheck shellcheck tests/*.sh harness/*.sh .ci/run .ci/deps
+        start_program lint shellcheck shellcheck tests/*.sh harness/*.sh packaging/*.sh .ci/run .ci/deps
     else
         start_program lint shellcheck echo "skip shellcheck is not installed"
     fi

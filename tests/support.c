@@ -2,7 +2,6 @@
 #include "tests/support.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <poll.h>
 #include <seccomp.h>
 #include <setjmp.h>
@@ -15,14 +14,6 @@
 #include <cmocka.h>
 
 enum { PATIENCE_MS = 60000, CLOSE_RANGE_NUMBER = 436 /* on every architecture */ };
-
-static int remove_one(const char *path, const struct stat *about, int kind, struct FTW *at) {
-    return remove(path);
-}
-
-int folder_remove(const char *path) {
-    return nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
-}
 
 void read_line(int fd, char *line, size_t size) {
     struct pollfd f = {.fd = fd, .events = POLLIN};

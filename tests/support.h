@@ -4,8 +4,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Removes a folder with all that is in it, mounts and links not followed. 0, or -1 with errno set. */
-int folder_remove(const char *path);
+#include "history/store_folder.h"
+
 /* Reads one line, without its newline, into line[size]; fails the test if it does not come in time. */
 void read_line(int fd, char *line, size_t size);
 /* How often a test goes round: a twentieth with HARROW_TEST_QUICK (valgrind), twenty times with HARROW_TEST_LONG. */

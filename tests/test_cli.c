@@ -84,7 +84,9 @@ static void seconds_are_exact(void **state) {
     assert_int_equal(parse_seconds("1.0000000019", &ns), 0);
     assert_int_equal(ns, NS_PER_S + 1);
     assert_int_equal(parse_seconds("", &ns), -1);
-    assert_int_equal(parse_seconds("1m", &ns), -1);
+    assert_int_equal(parse_seconds("1x", &ns), -1);
+    assert_int_equal(parse_seconds("1.5m", &ns), 0);
+    assert_int_equal(ns, 90 * NS_PER_S);
     assert_int_equal(parse_seconds("99999999999999999999", &ns), -1);
 }
 

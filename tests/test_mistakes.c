@@ -117,13 +117,13 @@ static void a_table_may_have_any_number_of_fields(void **state) {
 static void texts_instead_of_numbers(void **state) {
     static const struct mistake mistakes[] = {
         {"return { workload = register {},\n time = '5s' }",
-         "test.lua:2: the scenario: time must be a number of seconds, not the string \"5s\""},
+         "test.lua:2: the scenario: time must be a number of seconds, not the string \"5s\"; write 5"},
         {"return { workload = register {},\n nodes = 'five' }",
          "test.lua:2: the scenario: nodes must be a whole number, not the string \"five\""},
         {"return { workload = register {},\n network = { latency = '5ms' } }",
-         "test.lua:2: network: latency must be a number of seconds, not the string \"5ms\""},
+         "test.lua:2: network: latency must be a number of seconds, not the string \"5ms\"; write 0.005"},
         {"\nlocal w = register { rate = '100' }",
-         "test.lua:2: register: rate must be a number, not the string \"100\""},
+         "test.lua:2: register: rate must be a number, not the string \"100\"; write 100 without quotes"},
     };
     expect_all(mistakes, sizeof mistakes / sizeof *mistakes);
 }

@@ -605,19 +605,19 @@ static void a_page_that_cannot_be_put_in_place_leaves_nothing_behind(void **stat
 
 static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
     struct fixture *f = *state;
-    const struct junit_case cases[] = {
-        {"scenarios", "calm", 0.25, VERDICT_VALID, "", "seed 1"},
-        {"scenarios", "split", 1.5, VERDICT_INVALID, "stale read\nof k1", "harrow replay split-1"},
-        {"scenarios", "slow", 2, VERDICT_UNKNOWN, "budget spent", NULL},
-        {HOSTILE, HOSTILE "\xef\xbf\xbf", 0, VERDICT_INVALID, HOSTILE "]]>", HOSTILE},
-        {NULL, NULL, 0, VERDICT_UNKNOWN, NULL, NULL},
+    const struct test_case cases[] = {
+        {"calm.lua", "calm", 0.25, CASE_PASSED},
+        {"split.lua", "split", 1.5, CASE_FAILED, "stale read\nof k1\nharrow replay split-1", "split-1/report.html"},
+        {"slow.lua", "slow", 2, CASE_ERROR, "budget spent"},
+        {HOSTILE, HOSTILE "\xef\xbf\xbf", 0, CASE_FAILED, HOSTILE "]]>", HOSTILE},
+        {NULL, NULL, 0, CASE_ERROR},
     };
     char *path = xformat("%s/junit.xml", f->folder);
-    assert_int_equal(report_junit(path, "all of them", cases, 5, &f->error), 0);
+    assert_int_equal(report_junit(path, cases, 5, &f->error), 0);
     f->page = file_text(path);
     assert_balanced(f->page, false);
     assert_clean_utf8(f->page);
-    assert_true(has(f->page, "<testsuite name=\"all of them\" tests=\"5\" failures=\"2\" errors=\"2\" time=\"3.750\""));
+    assert_true(has(f->page, "<testsuite name=\"harrow\" tests=\"5\" failures=\"2\" errors=\"2\" time=\"3.750\""));
     assert_int_equal(times(f->page, "<testcase "), 5);
     assert_int_equal(times(f->page, "<failure "), 2);
     assert_int_equal(times(f->page, "<error "), 2);
@@ -631,7 +631,7 @@ static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
         free(command);
     }
     char *nowhere = xformat("%s/absent/junit.xml", f->folder);
-    assert_int_equal(report_junit(nowhere, "x", cases, 5, &f->error), -1);
+    assert_int_equal(report_junit(nowhere, cases, 5, &f->error), -1);
     assert_true(has(f->error.text, nowhere));
     free(nowhere);
     free(path);
@@ -684,7 +684,7 @@ static void bins_count_every_completed_operation_once(void **state) {
     history_invoke(f->h, 60 * NS_PER_S, 60 * NS_PER_S, 99, 0, OP_READ, NO_STRING, VALUE_OF_NIL);
     struct series s;
     uint64_t end_ns = history_end_ns(f->h), counts[4] = {0}, binned[4] = {0};
-    series_make(&s, f->h, end_ns, nice_step(end_ns, BINS_MAX));
+    series_make(&s, f->h, (struct span){0, end_ns}, nice_step(end_ns, BINS_MAX));
     assert_true(s.bins_count <= BINS_MAX);
     for (uint32_t i = 0; i < f->h->count; i++) counts[f->h->status[i]]++;
     for (uint32_t i = 0; i < s.bins_count; i++) {

@@ -8,8 +8,8 @@
 
 #include "harness/hunt/hunt.h"
 #include "history/import.h"
-
-#define HARROW_VERSION "0.1.0"
+#include "reports/compare.h"
+#include "reports/reports.h"
 
 /* Exit statuses: Jepsen's. */
 #define EXIT_VALID 0
@@ -29,7 +29,8 @@ enum option {
 #include "harness/cli/options.def"
     OPTIONS_COUNT
 };
-#define OPTION_BIT(option) (UINT64_C(1) << (option))
+__extension__ typedef unsigned __int128 option_mask;
+#define OPTION_BIT(option) ((option_mask)1 << (option))
 
 struct seed_range {
     uint64_t first, last; /* both included */
@@ -61,15 +62,18 @@ struct command {
     size_t arguments_required, arguments_optional;
     int (*run)(struct cli *c);
     const char *doc, *help; /* one line; more, with examples */
-    uint64_t options;       /* a mask; of harrow node's own table, for that one */
+    option_mask options;    /* of harrow node's own table, for that one */
 };
-int refuse_command(const char *typed); /* there is none of that name */
+extern const struct command commands[]; /* until one without a name */
+int refuse_command(const char *typed);  /* there is none of that name */
 const struct command *command_find(const char *name);
 
 /* options.c. -1 with e set; help_asked when -h or --help was there. */
 int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct error *e);
+const struct option_row *options_of(const struct command *k); /* the table that its mask refers to */
 void options_print(const struct command *k, FILE *out);
 int parse_seconds(const char *text, uint64_t *ns);
+int parse_size(const char *text, uint64_t *bytes);
 int parse_number(const char *text, uint64_t low, uint64_t high, uint64_t *out);
 static inline uint64_t cli_number(const struct cli *c, uint32_t option, uint64_t otherwise) {
     return c->given[option] ? c->number[option] : otherwise;
@@ -93,7 +97,9 @@ int cli_check_store(const struct cli *c, struct error *e);
 int cli_check_writable(const char *path, struct error *e);
 /* After the work: says what could not be written, and returns the status, which still tells of an invalid run. */
 int cli_unwritten(int status, const struct cli *c, const struct error *e);
-void cli_print_json(const struct cli *c, json_t *root); /* if it was asked for; takes it over */
+void cli_print_json(const struct cli *c, json_t *root);              /* if it was asked for; takes it over */
+int cli_write_json(const char *path, json_t *root, struct error *e); /* both add harrow's version to an object */
+char *cli_report_path(const struct cli *c, const char *run);         /* the caller frees it; NULL: it has no report */
 uint64_t cli_random_seed(void);
 uint32_t cli_jobs(const struct cli *c);    /* by default one in the local world: a cluster keeps a machine busy */
 void cli_machine(char *text, size_t size); /* processor, cores */
@@ -138,13 +144,17 @@ struct pool_report { /* what a worker says about one index: one atomic write int
     double wall_seconds;
     char check[64], cause[128], why[900];
     char run[128]; /* its id, if it is stored */
+    bool measured;
+    double figures[KEY_FIGURES];
 };
+#define POOL_NO_INDEX UINT64_MAX
 struct pool {
     uint32_t jobs;
-    uint64_t count;            /* indices 0 .. count - 1, handed out in order */
-    uint64_t deadline_wall_ns; /* none is handed out after it; 0: no deadline */
-    uint64_t hang_ns;          /* a run without progress for so long is killed; 0: 10 minutes */
-    bool stop_at_failure;      /* none above the lowest failing index counts */
+    uint64_t count;               /* indices 0 .. count - 1, handed out in order */
+    uint64_t deadline_wall_ns;    /* none is handed out after it; 0: no deadline */
+    uint64_t hang_ns;             /* a run without progress for so long is killed; 0: 10 minutes */
+    bool stop_at_failure;         /* none above the lowest failing index counts */
+    uint64_t (*claim)(void *ctx); /* lets a worker choose its next index, or POOL_NO_INDEX; may be NULL */
     void (*work)(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out);
     void (*on_report)(void *ctx, const struct pool_report *report); /* but for interrupted runs; may be NULL */
     void (*on_tick)(void *ctx); /* about ten times a second; NULL: `line`, if there is one, tells how far it is */
@@ -152,13 +162,35 @@ struct pool {
     void *ctx;
 };
 int pool_run(const struct pool *p, struct error *e);
-/* The worker's part that all commands share: one run, stored if it is of the local world. `result` may be NULL; else it
- * tells what the run was like, until run_result_free. Returns the history, as long as there is no other run here; NULL:
- * the run was refused or broke, and there is no result. */
+/* The worker's part that all commands share: one run, stored if it is of the local world or is to get a report.
+ * `result` may be NULL; else it tells what the run was like, until run_result_free. Returns the history, as long as
+ * there is no other run here; NULL: the run was refused or broke, and there is no result. */
 const struct history *pool_run_scenario(const struct cli *c, const struct run_options *options, uint64_t seed,
                                         const volatile sig_atomic_t *interrupted, struct pool_report *out,
                                         struct run_result *result);
 bool pool_failed(const struct pool_report *r); /* invalid, refused or crashed */
+
+/* figures.c: pool_run_scenario with the figures of the run. `probes`: a second run may measure failover. */
+void cli_run_measured(const struct cli *c, const struct run_options *o, bool probes,
+                      const volatile sig_atomic_t *interrupted, struct pool_report *out, struct measured *m);
+json_t *cli_stored_figures(struct store *s, const struct run_info *info); /* its key figures; NULL unless it is valid */
+
+/* runs.c */
+int cli_list_runs(const struct cli *c, struct run_info **runs, size_t *count, struct error *e);
+json_t *cli_run_json(const struct run_info *r);
+void cli_note_store_size(const struct cli *c); /* says so if it is large */
+
+/* index.c */
+struct search_result { /* of many seeds of one scenario */
+    enum verdict verdict;
+    uint64_t seeds;
+    double seconds;
+    const char *why, *run;
+    json_t *figures; /* taken over; may be NULL */
+};
+void cli_log_search(const struct cli *c, const struct run_options *o,
+                    const struct search_result *r); /* if there is a store */
+int cli_write_index(const struct cli *c, struct error *e);
 
 /* shrink.c: a small scenario that fails for the same cause as the run. */
 struct shrunk {
@@ -226,3 +258,4 @@ void bench_print_figures(const struct cli *c, const char *name, json_t *figures)
 extern const struct option_row node_options[];
 void print_command_help(const struct command *k, FILE *out);
 void print_usage(FILE *out);
+void print_completions(char **words, size_t count);

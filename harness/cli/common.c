@@ -104,7 +104,27 @@ int cli_check_writable(const char *path, struct error *e) {
     return 0;
 }
 
+char *cli_report_path(const struct cli *c, const char *run) {
+    char *path = xformat("%s/%s/report.html", cli_store_path(c), run);
+    if (*run && access(path, F_OK) == 0) return path;
+    free(path);
+    return NULL;
+}
+
+int cli_write_json(const char *path, json_t *root, struct error *e) {
+    struct buffer file = {0};
+    json_object_set_new(root, "version", json_string(HARROW_VERSION));
+    char *text = json_dumps(root, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
+    buffer_printf(&file, "%s\n", text);
+    int failed = file_replace(path, &file, e);
+    buffer_free(&file);
+    free(text);
+    return failed;
+}
+
 void cli_print_json(const struct cli *c, json_t *root) {
+    if (json_is_object(root) && !json_object_get(root, "version"))
+        json_object_set_new(root, "version", json_string(HARROW_VERSION));
     if (c->json) json_dumpf(root, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
     if (c->json) putchar('\n');
     json_decref(root);

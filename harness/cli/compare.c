@@ -13,7 +13,6 @@
 #include "reports/reports.h"
 #include "targets/node/catalogue.h"
 
-#define TARGETS_MAX 16u
 #define RUNS_MAX 10000u
 static_assert(REGIONS_MAX <= MEASURE_REGIONS_MAX, "every region has its figures");
 #define FAULTY_SHOWN_MAX 10u
@@ -23,6 +22,8 @@ struct side { /* a target and its runs */
     char *name, *target;
     const char *mutant;
     struct run_options options;
+    char *settings; /* what `sets` point into */
+    struct script_set sets[3 * SETS_MAX];
     struct compared_run *runs;
 };
 struct result {                /* of a run; in memory that all processes share */
@@ -34,16 +35,15 @@ struct compare {
     struct cli *c;
     struct source source;
     struct seed_range seeds;
+    struct run_options common; /* without the settings of a side */
     uint32_t seeds_count, sides_count;
-    struct side sides[TARGETS_MAX];
-    struct compared_target targets[TARGETS_MAX];
+    struct side sides[COMPARE_TARGETS_MAX];
+    struct compared_target targets[COMPARE_TARGETS_MAX];
     struct result *results; /* by index of the pool */
     struct progress_line line;
     char *command, *doc; /* of all; the scenario's */
     struct comparison comparison;
 };
-
-/* --- the targets -------------------------------------------------------------------------------------------------- */
 
 static int refuse_target(const char *name, struct error *e) {
     const char *names[64];
@@ -56,14 +56,36 @@ static int refuse_target(const char *name, struct error *e) {
                      name, near ? ", did you mean " : "", near ? near : "", near ? "?" : "");
 }
 
+/* The settings in raft:reads=lease:nodes=3 are those of --set, for this side only. */
+static int add_settings(struct side *s, char *rest, struct error *e) {
+    size_t count = s->options.sets_count;
+    s->options.sets = memcpy(s->sets, s->options.sets, count * sizeof *s->sets);
+    for (char *value; (value = strsep(&rest, ":"));) {
+        const char *key = strsep(&value, "=");
+        size_t at = 0;
+        if (!value || count >= 2 * SETS_MAX)
+            return error_set(e, "%s: write settings as in raft:reads=lease:nodes=3", s->name);
+        while (at < count && strcmp(s->sets[at].key, key) != 0) at++;
+        s->sets[at] = (struct script_set){key, value};
+        count += at == count;
+    }
+    s->options.sets_count = count;
+    return 0;
+}
+
 static int add_side(struct compare *k, const char *name, struct error *e) {
     if (!*name) return error_set(e, "--targets contains an empty name; write a list such as raft,epaxos");
     for (uint32_t i = 0; i < k->sides_count; i++)
         if (strcmp(k->sides[i].name, name) == 0) return error_set(e, "--targets contains %s twice", name);
-    if (k->sides_count == TARGETS_MAX) return error_set(e, "--targets takes at most %u targets", TARGETS_MAX);
+    if (k->sides_count == COMPARE_TARGETS_MAX)
+        return error_set(e, "--targets takes at most %u targets", COMPARE_TARGETS_MAX);
     struct side *s = &k->sides[k->sides_count++];
-    const struct mutant *mutant = mutant_find(name);
+    char *settings = s->settings = xstrdup(name);
+    const char *base = strsep(&settings, ":");
+    const struct mutant *mutant = mutant_find(base);
+    bool bundled = mutant || cli_is_bundled(base);
     s->name = xstrdup(name);
+    if (bundled) name = base;
     s->target = xstrdup(mutant ? protocol_of_mutant(name)->name : name);
     s->mutant = mutant ? mutant->id : "";
     if (!mutant && strchr(name, '/') && !strstr(name, ".lua") && access(name, F_OK) != 0) return refuse_target(name, e);
@@ -75,6 +97,8 @@ static int add_side(struct compare *k, const char *name, struct error *e) {
         k->seeds = (struct seed_range){s->options.seed, s->options.seed};
     s->options.seed = k->seeds.first;
     s->options.warmup_ns = k->c->number[OPTION_WARMUP];
+    k->common = s->options;
+    if (bundled && add_settings(s, settings, e)) return -1;
     if (cli_source_check(&s->options, NULL, e) || cli_place(&s->options, e)) return -1;
     if (!s->options.adapter && !cli_is_bundled(s->target)) return refuse_target(name, e);
     return 0;
@@ -107,44 +131,16 @@ static int read_scenario(struct compare *k, struct error *e) {
                      (double)o->warmup_ns / 1e9, (double)time_ns / 1e9);
 }
 
-/* --- runs --------------------------------------------------------------------------------------------------------- */
-
 static const struct side *side_of(const struct compare *k, uint64_t index) {
     return &k->sides[index % k->sides_count];
-}
-
-static void measure(const struct run_result *r, uint64_t warmup_ns, const struct history *h, struct measured *out) {
-    const char *names[REGIONS_MAX];
-    uint8_t *region_of_client = xmalloc(r->clients);
-    for (uint32_t i = 0; i < r->regions.count; i++) names[i] = r->regions.name[i];
-    for (uint32_t i = 0; i < r->clients; i++) region_of_client[i] = (uint8_t)regions_of_process(&r->regions, i);
-    struct measure_input in = {.history = h,
-                               .warmup_ns = warmup_ns,
-                               .main_ns = r->main_ns,
-                               .clients = r->clients,
-                               .messages = r->counters.messages,
-                               .message_bytes = r->counters.message_bytes,
-                               .syncs = r->counters.syncs,
-                               .fast_commits = r->counters.fast_commits,
-                               .slow_commits = r->counters.slow_commits,
-                               .cpu_ns = r->counters.cpu_ns};
-    if (r->regions.count) in.region_of_client = region_of_client;
-    in.region_names = names;
-    in.regions_count = r->regions.count;
-    measure_run(&in, out);
-    free(region_of_client);
 }
 
 static void work(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     struct compare *k = ctx;
     struct run_options o = side_of(k, index)->options;
-    struct run_result result;
-    uint64_t seed = k->seeds.first + index / k->sides_count;
+    o.seed = k->seeds.first + index / k->sides_count;
     o.report = cli_is_local(k->c);
-    const struct history *h = pool_run_scenario(k->c, &o, seed, interrupted, out, &result);
-    if (!h) return;
-    measure(&result, o.warmup_ns, h, &k->results[index].measured);
-    run_result_free(&result);
+    cli_run_measured(k->c, &o, true, interrupted, out, &k->results[index].measured);
 }
 
 static void on_report(void *ctx, const struct pool_report *r) {
@@ -173,8 +169,6 @@ static int run_all(struct compare *k, struct error *e) {
     progress_line_clear(&k->line);
     return failed;
 }
-
-/* --- put side by side --------------------------------------------------------------------------------------------- */
 
 static void take_run(struct compare *k, struct side *s, uint32_t number) {
     struct compared_target *t = &k->targets[s - k->sides];
@@ -207,7 +201,7 @@ static void put_together(struct compare *k) {
         k->targets[i] = (struct compared_target){.name = s->name, .runs = s->runs, .runs_count = k->seeds_count};
         for (uint32_t n = 0; n < k->seeds_count; n++) take_run(k, s, n);
     }
-    k->command = run_compare_command(&k->sides[0].options, k->c->given[OPTION_TARGETS], k->seeds.last);
+    k->command = run_compare_command(&k->common, k->c->given[OPTION_TARGETS], k->seeds.last);
     k->comparison = (struct comparison){.scenario = k->source.name,
                                         .doc = k->doc,
                                         .world = k->sides[0].options.world,
@@ -216,8 +210,6 @@ static void put_together(struct compare *k) {
                                         .targets = k->targets,
                                         .targets_count = k->sides_count};
 }
-
-/* --- JSON --------------------------------------------------------------------------------------------------------- */
 
 static json_t *row_json(const struct compare_row *row) {
     return json_pack("{s:s, s:o?, s:o?, s:s}", "metric", row->metric, "operation",
@@ -310,8 +302,6 @@ static json_t *compare_json(const struct compare *k) {
                      (double)MEASURE_WINDOW_NS / 1e6, "again", json_text(k->comparison.command), "targets", targets);
 }
 
-/* --- the folder --------------------------------------------------------------------------------------------------- */
-
 /* Says before the runs, not after them, that nothing could be written. */
 static int make_folder(const char *path, struct error *e) {
     if (mkdir(path, 0755) != 0 && errno != EEXIST)
@@ -331,23 +321,20 @@ static int write_file(const char *folder, const char *name, const struct buffer 
 
 static int write_folder(const struct compare *k, struct error *e) {
     const char *folder = k->c->given[OPTION_OUT];
-    struct buffer csv = {0}, json = {0};
+    struct buffer csv = {0};
     struct error warning = {{0}};
     json_t *root = compare_json(k);
-    json.data = (uint8_t *)json_dumps(root, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
-    json.size = strlen((const char *)json.data);
+    char *json_path = xformat("%s/compare.json", folder);
     compare_print_csv(&k->comparison, &csv);
-    int failed = write_file(folder, "compare.csv", &csv, e) || write_file(folder, "compare.json", &json, e) ||
+    int failed = write_file(folder, "compare.csv", &csv, e) || cli_write_json(json_path, root, e) ||
                  compare_write_page(&k->comparison, folder, &warning, e);
     if (*warning.text) fprintf(cli_say(k->c), "note     %s\n", warning.text);
     if (!failed) fprintf(cli_say(k->c), "page     %s/compare.html\n", folder);
     buffer_free(&csv);
-    free(json.data);
+    free(json_path);
     json_decref(root);
     return failed ? -1 : 0;
 }
-
-/* --- the outcome -------------------------------------------------------------------------------------------------- */
 
 static void print_faulty(const struct compare *k, FILE *say) {
     uint32_t faulty = 0, shown = 0, all = k->sides_count * k->seeds_count;
@@ -388,6 +375,8 @@ static int finish(struct compare *k) {
         compare_print_csv(&k->comparison, &text);
         fwrite(text.data, 1, text.size, stdout);
     } else if (!k->c->json) {
+        compare_print_answer(&k->comparison, &text);
+        buffer_printf(&text, "\n");
         compare_print_table(&k->comparison, COLUMNS, &text);
         fwrite(text.data, 1, text.size, stdout);
     }
@@ -404,9 +393,8 @@ static void print_head(const struct compare *k) {
     if (k->c->quiet) return;
     fprintf(say, "%s in the %s world, seeds %lu..%lu", k->source.name, k->sides[0].options.world, k->seeds.first,
             k->seeds.last);
-    for (size_t i = 0; i < k->sides[0].options.sets_count; i++)
-        fprintf(say, "%s%s=%s", i ? " " : ", with ", k->sides[0].options.sets[i].key,
-                k->sides[0].options.sets[i].value);
+    for (size_t i = 0; i < k->common.sets_count; i++)
+        fprintf(say, "%s%s=%s", i ? " " : ", with ", k->common.sets[i].key, k->common.sets[i].value);
     if (k->c->given[OPTION_WARMUP])
         fprintf(say, ", excluding the first %.3g s", (double)k->c->number[OPTION_WARMUP] / 1e9);
     fprintf(say,
@@ -441,6 +429,7 @@ static void tear_down(struct compare *k) {
             free((void *)(uintptr_t)k->sides[i].runs[n].replay);
         free(k->sides[i].runs);
         free(k->sides[i].name);
+        free(k->sides[i].settings);
         free(k->sides[i].target);
     }
     if (k->results) munmap(k->results, (uint64_t)k->sides_count * k->seeds_count * sizeof *k->results);

@@ -80,6 +80,7 @@ static json_t *explain(const struct run_options *o, const struct run_result *r, 
                       .seeds = runs / POINTS_MAX > SEEDS_MAX ? SEEDS_MAX : (uint32_t)(runs / POINTS_MAX)};
     uint64_t failure_ns = story_failure_ns(r, h);
     c.options.store = NULL;
+    c.options.report = false;
     c.options.progress = NULL;
     struct run_options repeated = c.options;
     if (c.seeds < SEEDS_MIN) c.seeds = SEEDS_MIN;
@@ -101,10 +102,9 @@ static json_t *explain(const struct run_options *o, const struct run_result *r, 
     return x;
 }
 
-static int save(const json_t *explanation, const char *folder, struct error *e) {
-    char *path = xformat("%s/" EXPLANATION_FILE, folder), *text = json_dumps(explanation, JSON_INDENT(2));
-    int failed = file_replace(path, &(struct buffer){.data = (uint8_t *)text, .size = strlen(text)}, e);
-    free(text);
+static int save(json_t *explanation, const char *folder, struct error *e) {
+    char *path = xformat("%s/" EXPLANATION_FILE, folder);
+    int failed = cli_write_json(path, explanation, e);
     free(path);
     return failed;
 }

@@ -4,7 +4,7 @@
 #define OPT(name) OPTION_BIT(OPTION_##name)
 #define WHAT_RUNS                                                                                                      \
     (OPT(TARGET) | OPT(WORLD) | OPT(MUTANT) | OPT(TIME) | OPT(SET) | OPT(WITHOUT) | OPT(NO_INVARIANTS) | OPT(PCAP) |   \
-     OPT(PCAP_SNAP) | OPT(RECORD))
+     OPT(PCAP_SNAP) | OPT(RECORD) | OPT(KEEP_DISKS))
 #define COMMON (OPT(QUIET) | OPT(JSON))
 
 static const char exit_statuses[] =

@@ -161,8 +161,8 @@ static void show_failure(struct hunt *h, struct run_result *result) {
     struct run_options o = failing_options(h);
     *result = (struct run_result){.verdict = f->verdict, .why = xstrdup(f->why)};
     snprintf(result->run_id, sizeof result->run_id, "%s", f->run);
-    char *report = xformat("%s/%s/report.html", cli_store_path(h->c), f->run);
-    if (*f->run && access(report, F_OK) == 0) snprintf(result->report_path, sizeof result->report_path, "%s", report);
+    char *report = cli_report_path(h->c, f->run);
+    if (report) snprintf(result->report_path, sizeof result->report_path, "%s", report);
     free(report);
     FILE *say = cli_say(h->c);
     fprintf(say, "\nseed %lu\n", o.seed);
@@ -357,6 +357,10 @@ static int finish(struct hunt *h) {
         if (failed) status = cli_unwritten(status, h->c, &e);
     }
     if (!f && h->options.adapter && !cli_is_local(h->c) && h->first_hash) repeat_first_seed(h);
+    cli_log_search(
+        h->c, &h->options,
+        &(struct search_result){verdict_of(h), h->run, h->wall_seconds, f ? f->why : h->unknown_why, stored.run_id});
+    cli_note_store_size(h->c);
     if (h->c->json) print_json(h, &stored, shrunk);
     free(shrunk);
     run_result_free(&stored);

@@ -24,6 +24,12 @@ int parse_number(const char *text, uint64_t low, uint64_t high, uint64_t *out) {
     return parse_u64(text, high, out, &end) || *end || *out < low ? -1 : 0;
 }
 
+/* 0: it is no unit of time. */
+static uint64_t unit_seconds(const char *unit) {
+    if (strlen(unit) != 1) return 0;
+    return *unit == 's' ? 1 : *unit == 'm' ? 60 : *unit == 'h' ? 3600 : *unit == 'd' ? 86400 : 0;
+}
+
 int parse_seconds(const char *text, uint64_t *ns) {
     const uint64_t seconds_max = UINT64_C(1000000);
     const char *at = NULL;
@@ -34,12 +40,32 @@ int parse_seconds(const char *text, uint64_t *ns) {
         uint64_t unit = NS_PER_S / 10;
         for (at++; *at >= '0' && *at <= '9'; at++, unit /= 10) *ns += (uint64_t)(*at - '0') * unit;
     }
-    if (*at == 's') at++;
-    return *at || *ns == 0 ? -1 : 0;
+    if (strcmp(at, "ms") == 0) return (*ns /= 1000) ? 0 : -1;
+    if (unit_seconds(at) > 3600) return -1;
+    if (*at) *ns *= unit_seconds(at);
+    return *ns == 0 || *ns / NS_PER_S > seconds_max ? -1 : 0;
+}
+
+/* Without its unit, "30" would remove all but the last half minute. */
+static int parse_age(const char *text, uint64_t *seconds) {
+    const char *at = NULL;
+    return parse_u64(text, UINT32_MAX, seconds, &at) || (*seconds *= unit_seconds(at)) == 0 ? -1 : 0;
+}
+
+static int parse_percent(const char *text, uint64_t *percent) {
+    const char *at = NULL;
+    return parse_u64(text, 1000, percent, &at) || (*at && strcmp(at, "%") != 0) ? -1 : 0;
+}
+
+static int parse_outcome(const char *text, uint64_t *number) {
+    static const char *const names[] = {"valid", "invalid", "unknown", "running", "interrupted", "failed"};
+    for (*number = 0; *number < sizeof names / sizeof *names; ++*number)
+        if (strcmp(text, names[*number]) == 0) return 0;
+    return -1;
 }
 
 /* A number and its unit: without one it would be bytes, which nobody means. */
-static int parse_size(const char *text, uint64_t *bytes) {
+int parse_size(const char *text, uint64_t *bytes) {
     static const char units[] = "KMGT";
     const char *at = NULL, *unit;
     uint64_t count = 0;
@@ -115,7 +141,7 @@ static const struct option_row rows[] = {
     [OPTIONS_COUNT] = {0},
 };
 
-static const struct option_row *table_of(const struct command *k) {
+const struct option_row *options_of(const struct command *k) {
     return k->run == command_node ? node_options : rows;
 }
 
@@ -124,7 +150,7 @@ static bool takes(const struct command *k, int option) {
 }
 
 void options_print(const struct command *k, FILE *out) {
-    const struct option_row *table = table_of(k);
+    const struct option_row *table = options_of(k);
     for (int i = 0; table[i].name; i++) {
         const struct option_row *row = &table[i];
         char letter[8] = "", left[40];
@@ -140,7 +166,7 @@ void options_print(const struct command *k, FILE *out) {
 
 /* The option of the command that the word begins with, as -n or --name; -1: it takes none of that name. */
 static int find_option(const struct command *k, const char *word) {
-    const struct option_row *table = table_of(k);
+    const struct option_row *table = options_of(k);
     bool is_long = word[1] == '-';
     size_t size = is_long ? strcspn(word + 2, "=") : 0;
     for (int i = 0; table[i].name; i++) {
@@ -152,7 +178,7 @@ static int find_option(const struct command *k, const char *word) {
 }
 
 static int refuse_option(const struct cli *c, const char *typed, struct error *e) {
-    const struct option_row *table = table_of(c->command);
+    const struct option_row *table = options_of(c->command);
     const char *names[OPTIONS_COUNT], *near;
     size_t count = 0;
     for (int i = 0; table[i].name; i++)
@@ -171,7 +197,7 @@ static int refuse_value(const struct option_row *row, const char *value, struct 
 
 /* -1 when the value makes no sense. */
 static int take_value(struct cli *c, int option, char *value) {
-    const struct option_row *row = &table_of(c->command)[option];
+    const struct option_row *row = &options_of(c->command)[option];
     c->given[option] = value;
     if (row == &rows[OPTION_SET]) return parse_set(c, value);
     if (row == &rows[OPTION_SEEDS]) return parse_seeds(value, &c->seeds);
@@ -186,7 +212,7 @@ static int parse_option(struct cli *c, int argc, char **argv, int *at, struct er
     char *value = word[1] == '-' ? (equals ? equals + 1 : NULL) : word[2] ? word + 2 : NULL;
     int option = find_option(c->command, word);
     if (option < 0) return refuse_option(c, word, e);
-    const struct option_row *row = &table_of(c->command)[option];
+    const struct option_row *row = &options_of(c->command)[option];
     if (!row->value && value) return error_set(e, "--%s takes no value", row->name);
     if (row->value && !value) {
         if (*at + 1 >= argc) return error_set(e, "--%s needs a value: --%s %s", row->name, row->name, row->value);
@@ -219,7 +245,7 @@ int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct
         }
     }
     const struct command *k = c->command;
-    bool common = table_of(k) == rows;
+    bool common = options_of(k) == rows;
     size_t arguments_max = k->arguments_required + k->arguments_optional;
     c->json = common && c->given[OPTION_JSON];
     c->quiet = common && c->given[OPTION_QUIET];

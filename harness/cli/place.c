@@ -99,6 +99,9 @@ int cli_place(struct run_options *o, struct error *e) {
     if (cli_find_target(o, e)) return -1;
     if (strcmp(o->world, "local") == 0) return namespaces_enter(e);
     if (o->pcap || o->record) return error_set(e, "--pcap and --record need real processes: add --world local");
+    if (o->keep_disks)
+        return error_set(
+            e, "--keep-disks needs --world local; `harrow replay` saves the simulated disks of a third-party system");
     return o->adapter ? namespaces_enter(e) : 0;
 }
 

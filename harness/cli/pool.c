@@ -19,7 +19,6 @@
 #include "base/clock.h"
 
 #define TICK_MS 100
-#define INDEX_NONE UINT64_MAX
 /* A run that shows no life for longer hangs: its worker is killed and the index reported. */
 #define HANG_DEFAULT_NS (600 * NS_PER_S)
 
@@ -42,6 +41,8 @@ struct running {
     int read_end, write_end;
 };
 static struct slot *own_slot; /* of this process, if it is a worker */
+static struct runner *runner;
+static struct store *store;
 static_assert(sizeof(struct pool_report) <= PIPE_BUF, "a report must be one atomic write");
 
 bool pool_failed(const struct pool_report *r) {
@@ -59,6 +60,8 @@ static void lower_limit(struct shared *s, uint64_t to) {
 static void work(struct running *r, uint32_t me) {
     struct shared *s = r->shared;
     struct slot *slot = own_slot = &s->slots[me];
+    runner = NULL; /* a worker's own workers, which explain its failure, must not use what it has open */
+    store = NULL;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     signal(SIGINT, SIG_IGN); /* the parent tells when to stop */
     signal(SIGTERM, SIG_IGN);
@@ -66,6 +69,7 @@ static void work(struct running *r, uint32_t me) {
         const struct pool *p = r->pool;
         if (p->deadline_wall_ns && monotonic_ns() >= p->deadline_wall_ns) break;
         uint64_t index = atomic_fetch_add(&s->next, 1);
+        if (p->claim && index < p->count) index = p->claim(p->ctx);
         if (index >= atomic_load(&s->limit)) break;
         atomic_store(&slot->alive_ns, monotonic_ns());
         atomic_store(&slot->index, index);
@@ -74,10 +78,10 @@ static void work(struct running *r, uint32_t me) {
         if (index >= atomic_load(&s->limit)) report.interrupted = true; /* a lower one has failed meanwhile */
         if (p->stop_at_failure && pool_failed(&report)) lower_limit(s, index + 1);
         if (write(r->write_end, &report, sizeof report) != (ssize_t)sizeof report) _exit(1);
-        atomic_store(&slot->index, INDEX_NONE);
+        atomic_store(&slot->index, POOL_NO_INDEX);
     }
     /* A goodbye, so that the parent need not wait for its next tick to notice. */
-    struct pool_report goodbye = {.index = INDEX_NONE, .ops_ok = me};
+    struct pool_report goodbye = {.index = POOL_NO_INDEX, .ops_ok = me};
     _exit(write(r->write_end, &goodbye, sizeof goodbye) == (ssize_t)sizeof goodbye ? 0 : 1);
 }
 
@@ -85,7 +89,7 @@ static void work(struct running *r, uint32_t me) {
 
 static int start_worker(struct running *r, uint32_t me, struct error *e) {
     struct slot *slot = &r->shared->slots[me];
-    atomic_store(&slot->index, INDEX_NONE);
+    atomic_store(&slot->index, POOL_NO_INDEX);
     slot->interrupt = 0;
     r->hung[me] = false;
     fflush(NULL);
@@ -115,7 +119,7 @@ static void drain(struct running *r) {
     struct pollfd ready = {.fd = r->read_end, .events = POLLIN};
     while (poll(&ready, 1, 0) > 0 && (ready.revents & POLLIN)) {
         if (read(r->read_end, &report, sizeof report) != (ssize_t)sizeof report) return;
-        if (report.index == INDEX_NONE)
+        if (report.index == POOL_NO_INDEX)
             bury(r, (uint32_t)report.ops_ok);
         else if (!report.interrupted)
             tell(r, &report);
@@ -160,7 +164,7 @@ static int reap(struct running *r, struct error *e) {
         r->pids[i] = 0;
         r->alive--;
         uint64_t index = atomic_load(&r->shared->slots[i].index);
-        if (index == INDEX_NONE) return error_set(e, "a worker process exited unexpectedly with status %d", status);
+        if (index == POOL_NO_INDEX) return error_set(e, "a worker process exited unexpectedly with status %d", status);
         report_crash(r, i, index, status);
         if (atomic_load(&r->shared->next) < atomic_load(&r->shared->limit) && start_worker(r, i, e)) return -1;
     }
@@ -174,7 +178,7 @@ static void police(struct running *r) {
     for (uint32_t i = 0; i < r->pool->jobs; i++) {
         struct slot *slot = &r->shared->slots[i];
         uint64_t index = atomic_load(&slot->index);
-        if (!r->pids[i] || index == INDEX_NONE) continue;
+        if (!r->pids[i] || index == POOL_NO_INDEX) continue;
         slot->interrupt = index >= limit ? 2 : cli_interrupted;
         uint64_t alive = atomic_load(&slot->alive_ns);
         if (now < alive || now - alive < hang_ns(r->pool)) continue;
@@ -239,18 +243,16 @@ static void show_life(void *slot, double fraction, const struct history *h) {
 const struct history *pool_run_scenario(const struct cli *c, const struct run_options *options, uint64_t seed,
                                         const volatile sig_atomic_t *interrupted, struct pool_report *out,
                                         struct run_result *result) {
-    static struct runner *runner; /* of this worker, and its store */
-    static struct store *store;
     struct error e = {{0}};
     struct run_result own;
     struct run_options o = *options;
     o.seed = seed;
-    o.unhashed = !result && !o.adapter;
+    bool stored = o.report || strcmp(o.world, "local") == 0;
+    o.unhashed = !result && !o.adapter && !stored;
     o.interrupted = interrupted;
     if (!runner) runner = runner_new();
-    if (!store && strcmp(o.world, "local") == 0)
-        store = cli_open_store(c, false, &e); /* without one the runner refuses, and says why */
-    o.store = store;
+    if (!store && stored) store = cli_open_store(c, false, &e); /* without one the runner refuses, and says why */
+    o.store = stored ? store : NULL;
     if (own_slot) {
         o.progress = show_life;
         o.progress_ctx = own_slot;

@@ -9,10 +9,22 @@
 #include "harness/real/real.h"
 #include "targets/node/catalogue.h"
 
+#define TRACE_SAMPLE_BYTES 2e6 /* after which its size is estimated */
+#define TRACE_LARGE_BYTES 1e8
+
 struct trace {
     FILE *out;
     uint64_t lines;
+    bool announced;
 };
+
+static void announce_size(void *ctx, double fraction, const struct history *h) {
+    struct trace *t = ctx;
+    double written = (double)ftello(t->out);
+    if (t->announced || written < TRACE_SAMPLE_BYTES || fraction <= 0 || written / fraction < TRACE_LARGE_BYTES) return;
+    t->announced = true;
+    fprintf(stderr, "note     the whole trace will take about %.1f GB; ^C stops it\n", written / fraction / 1e9);
+}
 
 static void trace_line(void *ctx, const char *line) {
     struct trace *t = ctx;
@@ -23,8 +35,10 @@ static void trace_line(void *ctx, const char *line) {
 
 static int compare(struct cli *c, const struct run_info *info, const struct run_result *result) {
     FILE *say = cli_say(c);
-    if (strcmp(info->state, "done") != 0) {
-        fprintf(say, "hash     %016lx; not compared, because the stored run is %s\n", result->trace_hash, info->state);
+    bool cut_short = strstr(info->detail, "complete: interrupted") == info->detail;
+    if (cut_short || strcmp(info->state, "done") != 0) {
+        fprintf(say, "hash     %016lx; not compared, because the stored run is %s\n", result->trace_hash,
+                cut_short ? "interrupted" : info->state);
         return 0;
     }
     if (info->trace_hash == result->trace_hash) {
@@ -48,7 +62,8 @@ int cli_trace(const struct run_options *o, const char *path, uint64_t *lines, st
     struct trace t = {.out = fopen(path, "w")};
     struct run_options traced = *o;
     if (t.out) traced.trace_line = trace_line;
-    traced.trace_ctx = &t;
+    traced.progress = t.out ? announce_size : NULL;
+    traced.trace_ctx = traced.progress_ctx = &t;
     traced.store = NULL;
     if (!t.out) fprintf(stderr, "harrow: cannot write the trace %s: %s\n", path, strerror(errno));
     struct runner *r = runner_new();

@@ -47,6 +47,7 @@ int command_run(struct cli *c) {
         o.report = !c->given[OPTION_NO_REPORT];
         status = run_and_print(c, &o);
         store_close(o.store);
+        cli_note_store_size(c);
     }
     cli_source_free(&source);
     return status;

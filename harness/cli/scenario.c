@@ -104,6 +104,7 @@ struct run_options cli_source_options(struct source *s, const struct cli *c) {
         .without = (uint32_t)(c->number[OPTION_WITHOUT] | p->number[OPTION_WITHOUT]),
         .pcap = c->given[OPTION_PCAP] || c->given[OPTION_PCAP_SNAP],
         .pcap_snap_bytes = (uint32_t)c->number[OPTION_PCAP_SNAP],
+        .keep_disks = c->given[OPTION_KEEP_DISKS],
         .record = c->given[OPTION_RECORD],
         .explain = cli_explain_for_report,
         .interrupted = &cli_interrupted,

@@ -1,4 +1,4 @@
-/* harrow runs, show and report: what the store holds. */
+/* harrow show and report: one stored run. */
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
@@ -6,72 +6,6 @@
 #include "reports/reports.h"
 
 #define OPS_SHOWN_DEFAULT 20u
-
-/* --- runs --- */
-
-static json_t *info_json(const struct run_info *r) {
-    json_t *o = json_object();
-    json_object_set_new(o, "run", json_text(r->run));
-    json_object_set_new(o, "scenario", json_text(r->scenario));
-    json_object_set_new(o, "target", json_text(r->target));
-    json_object_set_new(o, "world", json_text(r->world));
-    json_object_set_new(o, "mutant", json_text_or_null(r->mutant));
-    json_object_set_new(o, "seed", json_integer((json_int_t)r->seed));
-    json_object_set_new(o, "state", json_text(r->state));
-    json_object_set_new(o, "verdict", json_text_or_null(r->verdict));
-    json_object_set_new(o, "why", json_text(r->detail));
-    json_object_set_new(o, "started_at", json_text(r->started_at));
-    json_object_set_new(o, "ops",
-                        json_pack("{s:I, s:I, s:I}", "ok", (json_int_t)r->ops_ok, "fail", (json_int_t)r->ops_fail,
-                                  "info", (json_int_t)r->ops_info));
-    json_object_set_new(o, "faults", json_integer((json_int_t)r->faults));
-    json_object_set_new(o, "virtual_seconds", json_real(r->virtual_seconds));
-    json_object_set_new(o, "wall_seconds", json_real(r->wall_seconds));
-    json_object_set_new(o, "events", json_integer((json_int_t)r->events));
-    json_object_set_new(o, "trace_hash", json_sprintf("%016lx", r->trace_hash));
-    return o;
-}
-
-/* What stands in a table for the outcome: the verdict, or the state of a run that has none. */
-static const char *outcome(const struct run_info *r) {
-    return strcmp(r->state, "done") == 0 && *r->verdict ? r->verdict : r->state;
-}
-
-static void print_runs(const struct run_info *runs, size_t count) {
-    if (count == 0) {
-        printf("the store has no runs yet; `harrow run calm` creates one\n");
-        return;
-    }
-    printf("%-46s %-11s %-26s %10s %9s %6s\n", "run", "outcome", "target", "seed", "ops ok", "faults");
-    for (size_t i = 0; i < count; i++) {
-        const struct run_info *r = &runs[i];
-        printf("%-46s %-11s %-26s %10lu %9lu %6lu\n", r->run, outcome(r), *r->mutant ? r->mutant : r->target, r->seed,
-               r->ops_ok, r->faults);
-    }
-}
-
-int command_runs(struct cli *c) {
-    struct error e = {{0}};
-    struct run_info *runs = NULL;
-    size_t count = 0;
-    struct store *s = cli_open_store(c, true, &e);
-    if (!s) return cli_fail(EXIT_USAGE, c, &e);
-    int failed = store_list(s, &runs, &count, &e);
-    store_close(s);
-    if (failed) return cli_fail(EXIT_USAGE, c, &e);
-    if (c->json) {
-        json_t *array = json_array();
-        for (size_t i = 0; i < count; i++) json_array_append_new(array, info_json(&runs[i]));
-        cli_print_json(c, array);
-    } else {
-        print_runs(runs, count);
-    }
-    for (size_t i = 0; i < count; i++) run_info_free(&runs[i]);
-    free(runs);
-    return EXIT_VALID;
-}
-
-/* --- one run --- */
 
 struct stored_run {
     struct store *store;
@@ -82,9 +16,9 @@ struct stored_run {
     struct check_result *checks;
 };
 
-static int load_run(struct cli *c, bool read_only, struct stored_run *r, struct error *e) {
+static int load_run(struct cli *c, size_t argument, bool read_only, struct stored_run *r, struct error *e) {
     r->store = cli_open_store(c, read_only, e);
-    if (!r->store || store_find(r->store, c->arguments[0], &r->info, e)) return -1;
+    if (!r->store || store_find(r->store, c->arguments[argument], &r->info, e)) return -1;
     r->history = history_new();
     if (store_load(r->store, r->info.run, r->history, e)) return -1;
     if (store_checks(r->store, r->info.run, &r->rows, &r->rows_count, e)) return -1;
@@ -99,8 +33,6 @@ static void free_run(struct stored_run *r) {
     run_info_free(&r->info);
     if (r->store) store_close(r->store);
 }
-
-/* --- show --- */
 
 static void print_info(const struct stored_run *r) {
     const struct run_info *i = &r->info;
@@ -203,7 +135,7 @@ static void show(struct cli *c, const struct stored_run *r) {
 }
 
 static void show_json(const struct cli *c, const struct stored_run *r) {
-    json_t *root = info_json(&r->info), *checks = json_array();
+    json_t *root = cli_run_json(&r->info), *checks = json_array();
     for (size_t i = 0; i < r->rows_count; i++)
         json_array_append_new(checks,
                               json_pack("{s:o, s:s, s:o}", "name", json_text(r->checks[i].name), "verdict",
@@ -217,7 +149,7 @@ int command_show(struct cli *c) {
     struct error e = {{0}};
     struct stored_run r = {0};
     int status = EXIT_VALID;
-    if (load_run(c, true, &r, &e))
+    if (load_run(c, 0, true, &r, &e))
         status = cli_fail(EXIT_USAGE, c, &e);
     else if (c->json)
         show_json(c, &r);
@@ -227,23 +159,61 @@ int command_show(struct cli *c) {
     return status;
 }
 
-/* --- report --- */
+static int read_span(const char *text, const struct run_info *info, struct span *out, struct error *e) {
+    const char *dots = strstr(text, "..");
+    char from[32];
+    snprintf(from, sizeof from, "%.*s", dots ? (int)(dots - text) : 0, text);
+    bool zero = from[strspn(from, "0.")] == 0;
+    if (!dots || (!zero && parse_seconds(from, &out->start_ns)) || parse_seconds(dots + 2, &out->end_ns) ||
+        out->start_ns + NS_PER_MS > out->end_ns)
+        return error_set(e, "--span cannot be \"%s\"; it takes two rising times in seconds, such as 120..135", text);
+    if (info->virtual_seconds > 0 && (double)out->start_ns / 1e9 >= info->virtual_seconds)
+        return error_set(e, "--span %s begins after the end of the run, which lasted %.1f s", text,
+                         info->virtual_seconds);
+    return 0;
+}
+
+/* A latency report or a span, in a folder inside that of the first run. */
+static int write_special(const struct cli *c, const struct stored_run *runs, struct span span, char *path, size_t size,
+                         struct error *warning, struct error *e) {
+    char folder[4000], *name = span.end_ns ? xformat("%s/span-%s", runs->info.run, c->given[OPTION_SPAN])
+                                           : xformat("%s/latency", runs->info.run);
+    struct report_input in[ARGUMENTS_MAX];
+    for (size_t i = 0; i < c->arguments_count; i++)
+        in[i] = (struct report_input){
+            &runs[i].info,    runs[i].history, runs[i].checks, runs[i].rows_count, run_info_nodes(&runs[i].info),
+            .folder = folder, .span = span};
+    int failed = store_run_folder(runs->store, name, folder, sizeof folder, e);
+    free(name);
+    snprintf(path, size, "%s/latency.html", folder);
+    return failed ||
+           (span.end_ns ? report_html(in, path, size, warning, e) : report_latency(in, c->arguments_count, warning, e));
+}
 
 int command_report(struct cli *c) {
     struct error e = {{0}}, warning = {{0}};
-    struct stored_run r = {0};
+    struct span span = {0};
     char path[4096];
-    int status = EXIT_VALID;
-    if (load_run(c, false, &r, &e)) {
+    bool latency = c->given[OPTION_LATENCY];
+    int status = EXIT_VALID, failed = 0;
+    if (!latency && c->arguments_count > 1)
+        return cli_usage(c, "unexpected argument \"%s\": only --latency takes several runs", c->arguments[1]);
+    if (latency && c->given[OPTION_SPAN])
+        return cli_usage(c, "--latency and --span write different pages; use one of them");
+    struct stored_run *r = xcalloc(c->arguments_count, sizeof *r);
+    for (size_t i = 0; i < c->arguments_count && !failed; i++) failed = load_run(c, i, false, &r[i], &e);
+    if (failed || (c->given[OPTION_SPAN] && read_span(c->given[OPTION_SPAN], &r->info, &span, &e))) {
         status = cli_fail(EXIT_USAGE, c, &e);
-    } else if (run_write_report(r.store, &r.info, r.history, r.checks, r.rows_count, path, sizeof path, &warning, &e)) {
+    } else if (latency || span.end_ns ? write_special(c, r, span, path, sizeof path, &warning, &e)
+                                      : run_write_report(r->store, &r->info, r->history, r->checks, r->rows_count, path,
+                                                         sizeof path, &warning, &e)) {
         status = cli_unwritten(status, c, &e);
     } else {
-        FILE *say = cli_say(c);
-        if (*warning.text) fprintf(say, "note     %s\n", warning.text);
-        fprintf(say, "report   %s\n", path);
-        cli_print_json(c, json_pack("{s:s, s:o}", "run", r.info.run, "report", json_text(path)));
+        if (*warning.text) fprintf(cli_say(c), "note     %s\n", warning.text);
+        fprintf(cli_say(c), "report   %s\n", path);
+        cli_print_json(c, json_pack("{s:s, s:o}", "run", r->info.run, "report", json_text(path)));
     }
-    free_run(&r);
+    for (size_t i = 0; i < c->arguments_count; i++) free_run(&r[i]);
+    free(r);
     return status;
 }

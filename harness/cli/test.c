@@ -1,289 +1,201 @@
-/* harrow test: scenarios as a regression suite. Every scenario runs with every seed over several processes; one line a
- * scenario, and how to replay what failed. A scenario that pins its seed (hunt --write) runs with that one only. */
-#include "harness/cli/cli.h"
+/* harrow test: runs the seeds of a suite's tests on several processes, and decides the exit status. */
+#include "harness/cli/suite_internal.h"
 
-#include <dirent.h>
-#include <errno.h>
-#include <fnmatch.h>
+#include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "base/embedded.h"
-#include "reports/reports.h"
+#include "base/clock.h"
 
-#define FAILURES_SHOWN_MAX 3u
+#define TIMED_FAILURES_MAX 10u /* with --for, a test then leaves its time to the others */
 
-struct entry { /* a scenario and how it fares */
-    struct source source;
-    struct run_options options;
-    struct seed_range seeds;
-    uint64_t first_index; /* of the pool */
-    uint64_t valid, invalid, unknown, broken, done;
-    uint64_t ops_ok, ops_ok_min;
-    double seconds;
-    struct pool_report worst[FAILURES_SHOWN_MAX]; /* not valid, lowest seeds first */
-    uint32_t worst_count;
-    bool printed;
-};
-struct suite {
-    struct cli *c;
-    struct entry *entries;
-    size_t count;
-    uint64_t total, done;
-    struct progress_line line;
-};
-
-/* --- what to run --- */
-
-struct names {
-    char **items;
-    size_t count;
-};
-
-static void add_name(struct names *n, char *owned) {
-    n->items = xrealloc(n->items, (n->count + 1) * sizeof *n->items);
-    n->items[n->count++] = owned;
+/* Workers spread over the tests, so that one that hangs does not hold up the others. */
+static bool goes_before(const struct suite *s, const struct test *a, const struct test *b) {
+    const struct test_progress *x = a->progress, *y = b->progress;
+    if (!s->timed) return x->running < y->running;
+    if (!x->spent_ns != !y->spent_ns) return x->spent_ns ? y->running > 0 : x->running == 0;
+    return x->spent_ns ? x->spent_ns / a->weight < y->spent_ns / b->weight : x->running < y->running;
 }
 
-static int is_scenario(const struct dirent *d) {
-    return fnmatch("*.lua", d->d_name, FNM_PERIOD) == 0;
-}
-
-static void add_shipped(struct names *n) {
-    for (size_t i = 0; i < embedded_files_count; i++)
-        if (embedded_is_in(&embedded_files[i], "scenarios")) add_name(n, xstrdup(embedded_files[i].name));
-}
-
-static int add_folder(struct names *n, const char *path, struct error *e) {
-    struct dirent **found;
-    int count = scandir(path, &found, is_scenario, alphasort);
-    if (count < 0) return error_set(e, "cannot read the folder %s: %s", path, strerror(errno));
-    size_t size = strlen(path);
-    while (size > 1 && path[size - 1] == '/') size--;
-    for (int i = 0; i < count; i++) {
-        add_name(n, xformat("%.*s/%s", (int)size, path, found[i]->d_name));
-        free(found[i]);
+/* An index of the pool is the number of a test, and in its lower half that of a seed. */
+static uint64_t claim(void *ctx) {
+    const struct suite *s = ctx;
+    for (;;) {
+        size_t best = SIZE_MAX;
+        for (size_t i = 0; i < s->count; i++) {
+            const struct test *t = s->tests[i];
+            if (t->error || t->progress->closed || t->progress->started == t->seeds) continue;
+            if (best == SIZE_MAX || goes_before(s, t, s->tests[best])) best = i;
+        }
+        if (best == SIZE_MAX) return POOL_NO_INDEX;
+        struct test_progress *p = s->tests[best]->progress;
+        uint64_t seed = p->started;
+        if (seed == s->tests[best]->seeds || !atomic_compare_exchange_strong(&p->started, &seed, seed + 1)) continue;
+        p->running++;
+        return (uint64_t)best << 32 | seed;
     }
-    free(found);
-    return count ? 0 : error_set(e, "the folder %s contains no scenario (*.lua)", path);
 }
 
-static int add_argument(struct names *n, const char *argument, struct error *e) {
-    struct stat st;
-    bool there = stat(argument, &st) == 0;
-    if (there && S_ISDIR(st.st_mode)) return add_folder(n, argument, e);
-    bool shipped = strcmp(argument, "scenarios") == 0 || strcmp(argument, "scenarios/") == 0;
-    if (!there && shipped)
-        add_shipped(n);
-    else
-        add_name(n, xstrdup(argument));
-    return 0;
-}
-
-static int load_entry(struct suite *s, const char *name, struct error *e) {
-    struct entry *t = &s->entries[s->count];
-    *t = (struct entry){0};
-    if (cli_source_load(&t->source, name, e)) return -1;
-    s->count++;
-    t->options = cli_source_options(&t->source, s->c);
-    t->seeds = s->c->given[OPTION_SEEDS] ? s->c->seeds : (struct seed_range){1, 3};
-    if (t->source.seed_known) t->seeds = (struct seed_range){t->options.seed, t->options.seed};
-    if (t->seeds.last - t->seeds.first >= UINT64_C(1000000000))
-        return error_set(e, "--seeds needs both limits and at most a billion seeds, for example --seeds 1..300");
-    t->options.seed = t->seeds.first;
-    t->first_index = s->total;
-    t->ops_ok_min = UINT64_MAX;
-    s->total += t->seeds.last - t->seeds.first + 1;
-    return cli_source_check(&t->options, NULL, e);
-}
-
-static int load_suite(struct suite *s, struct error *e) {
-    struct names n = {0};
-    int failed = 0;
-    for (size_t i = 0; i < s->c->arguments_count && !failed; i++) failed = add_argument(&n, s->c->arguments[i], e);
-    if (s->c->arguments_count == 0) add_shipped(&n);
-    if (!failed && n.count == 0)
-        failed = error_set(e, "this build of harrow contains no scenarios; name a file or a folder");
-    s->entries = xcalloc(n.count ? n.count : 1, sizeof *s->entries);
-    for (size_t i = 0; i < n.count && !failed; i++) failed = load_entry(s, n.items[i], e);
-    for (size_t i = 0; i < n.count; i++) free(n.items[i]);
-    free(n.items);
-    return failed;
-}
-
-/* --- running it --- */
-
-static struct entry *entry_of(struct suite *s, uint64_t index) {
-    struct entry *t = &s->entries[s->count - 1];
-    while (t->first_index > index) t--;
-    return t;
-}
-
-static uint64_t seed_of(const struct entry *t, uint64_t index) {
-    return t->seeds.first + (index - t->first_index);
+static enum outcome outcome_of(const struct test *t, const struct pool_report *r) {
+    if (r->crashed || r->refused) return r->crashed ? OUTCOME_CRASHED : OUTCOME_REFUSED;
+    if (r->verdict != VERDICT_INVALID) return r->verdict == VERDICT_VALID ? OUTCOME_VALID : OUTCOME_UNKNOWN;
+    return t->expected && (!*t->expected || strcmp(t->expected, r->check) == 0) ? OUTCOME_EXPECTED : OUTCOME_INVALID;
 }
 
 static void work(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
-    struct suite *s = ctx;
-    const struct entry *t = entry_of(s, index);
-    pool_run_scenario(s->c, &t->options, seed_of(t, index), interrupted, out, NULL);
-}
-
-/* Broken before invalid before unknown, then the lower seed. */
-static int rank(const struct pool_report *r) {
-    return r->crashed || r->refused ? 0 : r->verdict == VERDICT_INVALID ? 1 : 2;
-}
-
-static void keep_worst(struct entry *t, const struct pool_report *r) {
-    uint32_t at = 0;
-    while (at < t->worst_count &&
-           (rank(&t->worst[at]) < rank(r) || (rank(&t->worst[at]) == rank(r) && t->worst[at].index < r->index)))
-        at++;
-    if (at == FAILURES_SHOWN_MAX) return;
-    if (t->worst_count < FAILURES_SHOWN_MAX) t->worst_count++;
-    memmove(&t->worst[at + 1], &t->worst[at], (t->worst_count - at - 1) * sizeof *t->worst);
-    t->worst[at] = *r;
-}
-
-static enum verdict entry_verdict(const struct entry *t) {
-    if (t->invalid) return VERDICT_INVALID;
-    uint64_t seeds = t->seeds.last - t->seeds.first + 1;
-    return t->unknown || t->broken || t->done < seeds ? VERDICT_UNKNOWN : VERDICT_VALID;
-}
-
-static void print_worst(FILE *say, const struct entry *t) {
-    for (uint32_t i = 0; i < t->worst_count; i++) {
-        struct run_options o = t->options;
-        o.seed = seed_of(t, t->worst[i].index);
-        char *replay = run_replay_command(&o);
-        fprintf(say, "    seed %lu  %s\n      %s\n", o.seed, t->worst[i].why, replay);
-        free(replay);
+    const struct suite *s = ctx;
+    const struct test *t = s->tests[index >> 32];
+    uint64_t start_ns = monotonic_ns();
+    bool keeps = s->c->given[OPTION_OUT];
+    struct run_options o = t->options;
+    struct measured measured;
+    o.seed += (uint32_t)index;
+    o.report = keeps && cli_is_local(s->c);
+    if (keeps || s->baseline)
+        cli_run_measured(s->c, &o, s->baseline != NULL, interrupted, out, &measured);
+    else
+        pool_run_scenario(s->c, &o, o.seed, interrupted, out, NULL);
+    if (keeps && !o.report && !*interrupted && outcome_of(t, out) == OUTCOME_INVALID) {
+        struct pool_report stored = {0};
+        o.report = true;
+        pool_run_scenario(s->c, &o, o.seed, interrupted, &stored, NULL);
+        if (stored.verdict == VERDICT_INVALID) memcpy(out->run, stored.run, sizeof out->run);
     }
-}
-
-static void print_entry(struct suite *s, struct entry *t) {
-    FILE *say = cli_say(s->c);
-    t->printed = true;
-    progress_line_clear(&s->line);
-    fprintf(say, "%-36s %4lu seed%-1s  %6lu ops  %6.1f s  %s", t->source.name, t->done, plural(t->done),
-            (t->done ? t->ops_ok / t->done : 0), t->seconds, cli_verdict_text(entry_verdict(t), say));
-    if (entry_verdict(t) != VERDICT_VALID)
-        fprintf(say, " (%lu invalid, %lu unknown, %lu not completed)", t->invalid, t->unknown, t->broken);
-    fputc('\n', say);
-    print_worst(say, t);
-    fflush(say);
+    t->progress->spent_ns += monotonic_ns() - start_ns;
+    t->progress->running--;
 }
 
 static void on_report(void *ctx, const struct pool_report *r) {
     struct suite *s = ctx;
-    struct entry *t = entry_of(s, r->index);
-    s->done++;
-    t->done++;
+    struct test *t = s->tests[r->index >> 32];
+    enum outcome outcome = outcome_of(t, r);
+    while (t->results_count <= (uint32_t)r->index) {
+        ARRAY_ROOM(t->results, t->results_count, t->results_capacity);
+        t->results[t->results_count++] = (struct seed_result){0};
+    }
+    t->results[(uint32_t)r->index] =
+        outcome == OUTCOME_VALID
+            ? (struct seed_result){outcome, r->wall_seconds}
+            : (struct seed_result){outcome, r->wall_seconds, xstrdup(r->check), xstrdup(r->why), xstrdup(r->run)};
+    if (!t->done++ || r->ops_ok < t->ops_ok_min) t->ops_ok_min = r->ops_ok;
+    t->counts[outcome]++;
     t->ops_ok += r->ops_ok;
     t->seconds += r->wall_seconds;
-    if (r->ops_ok < t->ops_ok_min) t->ops_ok_min = r->ops_ok;
-    if (r->crashed || r->refused)
-        t->broken++;
-    else if (r->verdict == VERDICT_INVALID)
-        t->invalid++;
-    else if (r->verdict == VERDICT_UNKNOWN)
-        t->unknown++;
-    else
-        t->valid++;
-    if (rank(r) < 2 || r->verdict != VERDICT_VALID) keep_worst(t, r);
-    if (t->done == t->seeds.last - t->seeds.first + 1) print_entry(s, t);
+    s->done++;
+    s->unknown += outcome == OUTCOME_UNKNOWN && !t->expected;
+    if (outcome == OUTCOME_VALID && r->measured) baseline_note(t, r);
+    uint64_t failed = t->done - t->counts[OUTCOME_VALID] - t->counts[OUTCOME_UNKNOWN];
+    if (s->timed && (outcome == OUTCOME_EXPECTED || failed >= TIMED_FAILURES_MAX)) t->progress->closed = true;
+    if (t->done == t->seeds) test_print(s, t);
 }
 
-/* --- the outcome --- */
-
-static int write_junit(const struct suite *s, struct error *e) {
-    struct junit_case *cases = xcalloc(s->count, sizeof *cases);
-    char **owned = xcalloc(s->count * 2, sizeof *owned);
-    for (size_t i = 0; i < s->count; i++) {
-        const struct entry *t = &s->entries[i];
-        cases[i] = (struct junit_case){"harrow", t->source.name, t->seconds, entry_verdict(t), "", NULL};
-        owned[2 * i] =
-            xformat("valid seeds: %lu%s", t->valid, cli_interrupted ? ", then the suite was interrupted" : "");
-        if (t->worst_count) {
-            struct run_options o = t->options;
-            o.seed = seed_of(t, t->worst[0].index);
-            free(owned[2 * i]);
-            owned[2 * i] = xformat("seed %lu: %s", o.seed, t->worst[0].why);
-            owned[2 * i + 1] = run_replay_command(&o);
-        }
-        cases[i].detail = owned[2 * i];
-        cases[i].output = owned[2 * i + 1];
+/* Keeps the JUnit file current, so that not even kill -9 leaves none, or yesterday's. A pipe takes only one. */
+static void on_tick(void *ctx) {
+    struct suite *s = ctx;
+    struct stat about;
+    const char *junit = s->c->given[OPTION_JUNIT];
+    uint64_t now_ns = monotonic_ns();
+    if (s->interrupts_seen != cli_interrupted) {
+        s->interrupts_seen = cli_interrupted;
+        s->next_junit_ns = 0;
+        suite_print_running(s);
     }
-    int failed = report_junit(s->c->given[OPTION_JUNIT], "harrow", cases, s->count, e);
-    for (size_t i = 0; i < s->count * 2; i++) free(owned[i]);
-    free(owned);
-    free(cases);
-    return failed;
+    progress_line_text(&s->line, "%lu runs in %.0f s", s->done, progress_line_seconds(&s->line));
+    if (!junit || now_ns < s->next_junit_ns) return;
+    if (lstat(junit, &about) || S_ISREG(about.st_mode)) suite_write_junit(s, NULL); /* the last write reports errors */
+    s->next_junit_ns = now_ns + NS_PER_S / 2 + 50 * (monotonic_ns() - now_ns);
 }
 
-static void print_json(const struct suite *s, enum verdict verdict, double wall_seconds) {
-    json_t *array = json_array();
-    for (size_t i = 0; i < s->count; i++) {
-        const struct entry *t = &s->entries[i];
-        json_t *failures = json_array();
-        for (uint32_t n = 0; n < t->worst_count; n++)
-            json_array_append_new(failures,
-                                  json_pack("{s:I, s:o, s:o}", "seed", (json_int_t)seed_of(t, t->worst[n].index),
-                                            "check", json_text(t->worst[n].check), "why", json_text(t->worst[n].why)));
-        json_array_append_new(
-            array, json_pack("{s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:f, s:o}", "scenario",
-                             json_text(t->source.name), "verdict", verdict_name(entry_verdict(t)), "seeds",
-                             (json_int_t)t->done, "valid", (json_int_t)t->valid, "invalid", (json_int_t)t->invalid,
-                             "unknown", (json_int_t)t->unknown, "broken", (json_int_t)t->broken, "ops_ok_min",
-                             (json_int_t)(t->done ? t->ops_ok_min : 0), "seconds", t->seconds, "failures", failures));
-    }
-    cli_print_json(s->c, json_pack("{s:s, s:o, s:f}", "verdict", verdict_name(verdict), "scenarios", array,
-                                   "wall_seconds", wall_seconds));
+bool test_is_complete(const struct suite *s, const struct test *t) {
+    return !t->error && (t->done == t->seeds || (s->timed && s->ended && t->done && !cli_interrupted));
+}
+
+enum verdict test_expectation(const struct test *t) {
+    if (!t->expected || t->counts[OUTCOME_EXPECTED]) return VERDICT_VALID;
+    return t->counts[OUTCOME_VALID] == t->seeds ? VERDICT_INVALID : VERDICT_UNKNOWN;
+}
+
+/* Runs that are unknown count for the whole suite, by their share. */
+static enum verdict verdict_without_unknown_runs(const struct suite *s, const struct test *t) {
+    bool sound = test_is_complete(s, t) && !t->counts[OUTCOME_CRASHED] && !t->counts[OUTCOME_REFUSED];
+    if (t->counts[OUTCOME_INVALID]) return VERDICT_INVALID;
+    return sound ? verdict_merge(test_expectation(t), t->baseline) : VERDICT_UNKNOWN;
+}
+
+enum verdict test_verdict(const struct suite *s, const struct test *t) {
+    bool unknown = t->counts[OUTCOME_UNKNOWN] && !t->expected;
+    return verdict_merge(verdict_without_unknown_runs(s, t), unknown ? VERDICT_UNKNOWN : VERDICT_VALID);
+}
+
+bool suite_has_too_many_unknown(const struct suite *s) {
+    return s->unknown * 100 > s->done * s->c->number[OPTION_MAX_UNKNOWN];
 }
 
 static int finish(struct suite *s) {
-    enum verdict verdict = VERDICT_VALID;
-    uint64_t broken = 0;
-    double wall = progress_line_seconds(&s->line);
-    for (size_t i = 0; i < s->count; i++) {
-        struct entry *t = &s->entries[i];
-        if (!t->printed) print_entry(s, t);
-        verdict = verdict_merge(verdict, entry_verdict(t));
-        broken += t->broken;
-    }
-    FILE *say = cli_say(s->c);
-    fprintf(say, "%lu run%s of %zu scenario%s in %.1f s%s\nverdict  %s\n", s->done, plural(s->done), s->count,
-            plural(s->count), wall, cli_interrupted ? ", interrupted" : "", cli_verdict_text(verdict, say));
-    int status = verdict == VERDICT_UNKNOWN && broken ? EXIT_INTERNAL : cli_verdict_status(verdict);
     struct error e = {{0}};
-    if (s->c->json) print_json(s, verdict, wall);
-    if (s->c->given[OPTION_JUNIT] && write_junit(s, &e)) status = cli_unwritten(status, s->c, &e);
-    return status;
+    enum verdict verdict = suite_has_too_many_unknown(s) ? VERDICT_UNKNOWN : VERDICT_VALID;
+    bool crashed = false, refused = false;
+    for (size_t i = 0; i < s->count; i++) test_print(s, s->tests[i]);
+    int unwritten = s->baseline && baseline_judge(s, &e);
+    for (size_t i = 0; i < s->count; i++) {
+        const struct test *t = s->tests[i];
+        verdict = verdict_merge(verdict, verdict_without_unknown_runs(s, t));
+        crashed |= t->counts[OUTCOME_CRASHED] > 0;
+        refused |= t->error || t->counts[OUTCOME_REFUSED];
+    }
+    if (s->c->given[OPTION_OUT]) {
+        suite_log(s);
+        unwritten |= cli_interrupted < 2 && cli_write_index(s->c, &e);
+        cli_note_store_size(s->c);
+    }
+    suite_print_end(s, verdict);
+    int status = cli_verdict_status(verdict);
+    if (verdict != VERDICT_INVALID && (crashed || refused)) status = crashed ? EXIT_INTERNAL : EXIT_USAGE;
+    return unwritten ? cli_unwritten(status, s->c, &e) : status;
 }
 
-static int place_suite(struct suite *s, struct error *e) {
-    for (size_t i = 0; i < s->count; i++)
-        if (cli_place(&s->entries[i].options, e)) return -1;
-    if (s->c->given[OPTION_JUNIT] && cli_check_writable(s->c->given[OPTION_JUNIT], e)) return -1;
-    return cli_is_local(s->c) ? cli_check_store(s->c, e) : 0;
+static int run_suite(struct suite *s, struct test_progress *shared) {
+    struct pool p = {.jobs = cli_jobs(s->c),
+                     .count = (uint64_t)s->count << 32,
+                     .deadline_wall_ns = s->timed ? monotonic_ns() + s->c->number[OPTION_FOR] : 0,
+                     .claim = claim,
+                     .work = work,
+                     .on_report = on_report,
+                     .on_tick = on_tick,
+                     .ctx = s};
+    for (size_t i = 0; i < s->count; i++) {
+        s->tests[i]->progress = &shared[i];
+        if (s->tests[i]->error) test_print(s, s->tests[i]);
+    }
+    cli_catch_interrupts();
+    s->next_junit_ns = 0;
+    int failed = pool_run(&p, &s->error);
+    progress_line_clear(&s->line);
+    s->ended = true;
+    return failed ? cli_fail(EXIT_INTERNAL, s->c, &s->error) : finish(s);
+}
+
+static int prepare(struct suite *s, struct error *e) {
+    const struct cli *c = s->c;
+    return (c->given[OPTION_SUMMARY] && cli_check_writable(c->given[OPTION_SUMMARY], e)) || baseline_load(s, e) ||
+           suite_load(s, e) || ((cli_is_local(c) || c->given[OPTION_OUT]) && cli_check_store(c, e));
 }
 
 int command_test(struct cli *c) {
     struct error e = {{0}};
-    struct suite s = {.c = c};
-    int status = EXIT_USAGE;
-    if (load_suite(&s, &e) || place_suite(&s, &e)) {
-        cli_fail(status, c, &e);
-    } else {
-        struct pool p = {
-            .jobs = cli_jobs(c), .count = s.total, .work = work, .on_report = on_report, .line = &s.line, .ctx = &s};
-        progress_line_start(&s.line, c);
-        cli_catch_interrupts();
-        int failed = pool_run(&p, &e);
-        progress_line_clear(&s.line);
-        status = failed ? cli_fail(EXIT_INTERNAL, c, &e) : finish(&s);
-    }
-    for (size_t i = 0; i < s.count; i++) cli_source_free(&s.entries[i].source);
-    free(s.entries);
+    struct suite s = {.c = c, .timed = c->given[OPTION_FOR]};
+    if (c->given[OPTION_JUNIT] && cli_check_writable(c->given[OPTION_JUNIT], &e)) return cli_fail(EXIT_USAGE, c, &e);
+    on_tick(&s);
+    progress_line_start(&s.line, c);
+    bool refused = prepare(&s, &s.error);
+    size_t size = (s.count + 1) * sizeof(struct test_progress);
+    void *shared = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (shared == MAP_FAILED) out_of_memory(size);
+    int status = refused ? cli_fail(EXIT_USAGE, c, &s.error) : run_suite(&s, shared);
+    if (c->given[OPTION_JUNIT] && suite_write_junit(&s, &e)) status = cli_unwritten(status, c, &e);
+    if (suite_write_summary(&s, &e) && !refused) status = cli_unwritten(status, c, &e);
+    munmap(shared, size);
+    suite_free(&s);
     return status;
 }

@@ -269,6 +269,21 @@ static void judge_cause(const struct runner *r, struct checks *c, const char *na
     move_last(c, 0);
 }
 
+/* No system can recover in less time than its timeout, or than a message that is still under way. */
+static void judge_settings(struct runner *r, struct checks *c) {
+    const struct scenario *s = r->scenario;
+    bool timeout = !r->options->adapter && s->world.election_timeout_ns > s->longest_delay_ns;
+    uint64_t needed_ns = timeout ? s->world.election_timeout_ns : s->longest_delay_ns;
+    if (!r->recovery.tried || r->recovery.recovered || r->recovery.dead || runner_stopped(r) ||
+        needed_ns <= s->settle_ns)
+        return;
+    double needed = (double)needed_ns / 1e9;
+    judge_cause(
+        r, c, "settings", VERDICT_UNKNOWN,
+        xformat("%s of %g seconds leaves no time to recover; write %g if you meant milliseconds, or raise settle",
+                timeout ? "an election_timeout" : "a delay", needed, needed / 1000));
+}
+
 static void judge_machine(struct runner *r, struct checks *c) {
     const char *fault = r->world->machine_fault;
     if (fault) judge_cause(r, c, "machine", VERDICT_VALID, xstrdup(fault)); /* it did no harm where all is valid */
@@ -315,6 +330,7 @@ static void judge_history(struct runner *r, struct checks *c) {
     judge_answers(r->history, load);
     judge_faults(r, add(c));
     judge_lateness(r, c);
+    judge_settings(r, c);
     judge_machine(r, c);
     judge_target_file(r, c);
     lateness_free(&late);
@@ -343,6 +359,7 @@ static void summarize(const struct runner *r, struct run_result *out) {
     failures_find(h, FUNCTION_NONE, &out->failures);
     out->faults = h->faults_count;
     out->events = r->world->events;
+    out->try_timeout_ns = r->scenario->world.try_timeout_ns;
     out->trace_hash = r->world->trace_hash;
     out->virtual_seconds = (double)r->world->ops->now_ns(r->world) / 1e9;
     out->main_ns = r->main_end_ns;

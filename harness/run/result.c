@@ -69,6 +69,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "report", json_text_or_null(r->report_path));
     json_object_set_new(root, "warning", json_text_or_null(r->warning));
     json_object_set_new(root, "replay", json_text(replay));
+    json_object_set_new(root, "version", json_text(HARROW_VERSION));
     char *text = json_dumps(root, JSON_INDENT(2));
     buffer_append(out, text, strlen(text));
     free(text);
@@ -124,6 +125,10 @@ static char *add_settings(const struct run_options *o, struct buffer *out) {
     if (o->record) buffer_printf(out, " --record");
     buffer_append(out, "", 1);
     return (char *)out->data;
+}
+
+char *run_settings(const struct run_options *o) {
+    return add_settings(o, &(struct buffer){0});
 }
 
 char *run_replay_command(const struct run_options *o) {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "history/store_folder.h"
 #include "targets/foreign/foreign.h"
 #include "targets/node/catalogue.h"
 
@@ -177,11 +178,24 @@ static int make_ready(struct runner *r, struct error *e) {
     return -1;
 }
 
-static void put_away(struct runner *r) {
+/* They take most of a run's space, and no report needs them. */
+static void remove_disks(const struct runner *r) {
+    static const char *const names[] = {"data", "disk", "disk.image"};
+    for (uint32_t node = 1; node <= r->scenario->world.nodes; node++) {
+        for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+            char *path = xformat("%s/n%u/%s", r->folder, node, names[i]);
+            folder_remove(path);
+            free(path);
+        }
+    }
+}
+
+static void put_away(struct runner *r, bool failed) {
     if (r->world && !r->maker->reset) {
         r->world->ops->free(r->world);
         r->world = NULL;
     }
+    if (r->maker == &local_maker && !failed && !r->options->keep_disks) remove_disks(r);
     free(r->folder);
     r->folder = NULL;
     if (r->script) script_free(r->script);
@@ -215,6 +229,6 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     if (r->world->notice && !out->warning[0]) snprintf(out->warning, sizeof out->warning, "%s", r->world->notice);
     status = 0;
 out:
-    put_away(r);
+    put_away(r, status || out->verdict == VERDICT_INVALID);
     return status;
 }

@@ -8,6 +8,7 @@
 #include <jansson.h>
 #include <signal.h>
 
+#include "base/version.h"
 #include "harness/script/script.h"
 #include "history/failures.h"
 #include "history/store.h"
@@ -28,6 +29,7 @@ struct run_options {
     bool unhashed;     /* as in world_config */
     uint32_t without;  /* mask of enum fault_kind that is left out, though the scenario asks for it (shrinking) */
     bool pcap, record; /* worlds with real frames and processes: capture the links, record the bundled nodes */
+    bool keep_disks;   /* of real nodes, even if the run is not invalid */
     uint32_t pcap_snap_bytes; /* of each frame; 0: the beginning */
     /* The online oracle's finding ends the run at once with "invalid". Called now and then; wall-clock paced. */
     void (*progress)(void *ctx, double fraction, const struct history *h);
@@ -62,6 +64,7 @@ struct run_result {
     uint64_t main_ns;               /* when the main phase ended */
     struct world_counters counters; /* of the main phase, but for the options' warmup_ns */
     uint32_t nodes, clients;
+    uint64_t try_timeout_ns;
     struct regions regions; /* where nodes and processes are */
 };
 
@@ -85,6 +88,7 @@ json_t *json_text(const char *text);
 json_t *json_text_or_null(const char *text); /* null for "", too */
 /* The exact command that runs this again; the caller frees. */
 char *run_replay_command(const struct run_options *o);
+char *run_settings(const struct run_options *o); /* its part after the seed: " --set nodes=3", or "" */
 /* The same of a comparison, from the seed of `o` on. */
 char *run_compare_command(const struct run_options *o, const char *targets, uint64_t last_seed);
 /* The first check that is not valid and decides the verdict; NULL when all are valid. */
@@ -95,7 +99,8 @@ const struct check_result *run_deciding_check(const struct run_result *r);
 struct stored_options;
 struct stored_options *run_options_of(const struct run_info *info, struct run_options *o, struct error *e);
 void stored_options_free(struct stored_options *s);
-uint32_t run_info_nodes(const struct run_info *info); /* 0: not recorded */
+uint32_t run_info_nodes(const struct run_info *info);   /* 0: not recorded */
+uint64_t run_info_main_ns(const struct run_info *info); /* the length of its main phase */
 /* Checks to and from the rows of the store. The caller frees: check_rows_free; run_checks_free. */
 struct check_row *run_check_rows(const struct check_result *checks, size_t count);
 struct check_result *run_checks_of_rows(const struct check_row *rows, size_t count);

@@ -76,6 +76,14 @@ uint32_t run_info_nodes(const struct run_info *info) {
     return nodes;
 }
 
+uint64_t run_info_main_ns(const struct run_info *info) {
+    json_t *root = json_loads(info->options_json, 0, NULL);
+    double time = json_number_value(json_object_get(root, "time_ns")) / 1e9;
+    if (time == 0) time = json_number_value(json_object_get(json_object_get(root, "parameters"), "time"));
+    json_decref(root);
+    return (uint64_t)(1e9 * (time > 0 && time < info->virtual_seconds ? time : info->virtual_seconds));
+}
+
 struct stored_options *run_options_of(const struct run_info *info, struct run_options *o, struct error *e) {
     json_error_t where;
     json_t *root = json_loads(info->options_json ? info->options_json : "", 0, &where);

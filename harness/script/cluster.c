@@ -131,6 +131,8 @@ static int core_begin(lua_State *L) {
     bool left_out = s->without >> kind & 1;
     uint32_t id = left_out ? 0 : w->ops->fault_begin(w, &spec, &e);
     if (!id && !left_out) script_fail(L, "%s: %s", name, e.text);
+    uint64_t delay_ns = spec.link.delay_ns + spec.disk.sync_stall_ns + spec.disk.io_delay_ns;
+    if (id && delay_ns > s->scenario.longest_delay_ns) s->scenario.longest_delay_ns = delay_ns;
     uint32_t record = history_fault_start(s->history, w->ops->now_ns(w), name, detail, colour);
     s->faults[s->faults_count++] = (struct script_fault){id, record, id ? write_journal(s, &spec, false) : 0};
     if (id && spec.kind == FAULT_KILL && spec.kill.forever) w->dead |= spec.nodes;

@@ -4,6 +4,7 @@
 #include "harness/script/internal.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 const char *script_names(lua_State *L, const char *const *names, size_t count) {
     luaL_Buffer all;
@@ -65,11 +66,25 @@ bool fields_any(struct fields *f, const char *field) {
     return false;
 }
 
+/* The value at the top, which has the wrong type, and how to write it if it is a number or a boolean in a string. */
+static const char *with_correction(const struct fields *f) {
+    const char *text = lua_type(f->L, -1) == LUA_TSTRING ? lua_tostring(f->L, -1) : "", *shown = script_value(f->L, -1);
+    char *unit, number[32];
+    double value = strtod(text, &unit);
+    if ((unit > text && !*unit) || strcmp(text, "true") == 0 || strcmp(text, "false") == 0)
+        return lua_pushfstring(f->L, "%s; write %s without quotes", shown, text);
+    if (unit == text) return shown;
+    unit += *unit == ' ';
+    double factor = strcmp(unit, "ms") == 0 ? 0.001 : strcmp(unit, "s") == 0 ? 1 : strcmp(unit, "m") == 0 ? 60 : 0;
+    snprintf(number, sizeof number, "%g", value * factor);
+    return factor > 0 ? lua_pushfstring(f->L, "%s; write %s", shown, number) : shown;
+}
+
 bool fields_integer(struct fields *f, const char *field, int64_t low, int64_t high, int64_t *out) {
     if (!fields_any(f, field)) return false;
     int is_integer;
     lua_Integer value = lua_type(f->L, -1) == LUA_TNUMBER ? lua_tointegerx(f->L, -1, &is_integer) : (is_integer = 0);
-    if (!is_integer) fields_fail(f, field, "%s must be a whole number, not %s", field, script_value(f->L, -1));
+    if (!is_integer) fields_fail(f, field, "%s must be a whole number, not %s", field, with_correction(f));
     if (value < low || value > high) {
         fields_fail(f, field, "%s = %lld is out of range; it must be from %lld to %lld", field, (long long)value,
                     (long long)low, (long long)high);
@@ -89,8 +104,14 @@ bool fields_count(struct fields *f, const char *field, uint32_t low, uint32_t hi
 static bool read_number(struct fields *f, const char *field, const char *what, double low, double high, double *out) {
     if (!fields_any(f, field)) return false;
     if (lua_type(f->L, -1) != LUA_TNUMBER)
-        fields_fail(f, field, "%s must be %s, not %s", field, what, script_value(f->L, -1));
+        fields_fail(f, field, "%s must be %s, not %s", field, what, with_correction(f));
     double value = lua_tonumber(f->L, -1);
+    if (high == 1 && value >= 5 && value <= 100)
+        fields_fail(f, field, "%s = %g is out of range; it must be from %g to 1; for %g %%, write %g", field, value,
+                    low, value, value / 100);
+    if (high == 3600 && value > high && value <= 1000 * high)
+        fields_fail(f, field, "%s = %g is out of range; it must be from %g to %g seconds; for milliseconds, write %g",
+                    field, value, low, high, value / 1000);
     if (!(value >= low && value <= high)) {
         fields_fail(f, field, "%s = %s is out of range; it must be from %.14g to %.14g", field, text_of(f->L, -1), low,
                     high);
@@ -130,7 +151,7 @@ uint64_t fields_list_seconds(const struct fields *f, const char *field, int at, 
 bool fields_boolean(struct fields *f, const char *field, bool *out) {
     if (!fields_any(f, field)) return false;
     if (!lua_isboolean(f->L, -1)) {
-        fields_fail(f, field, "%s must be true or false, not %s", field, script_value(f->L, -1));
+        fields_fail(f, field, "%s must be true or false, not %s", field, with_correction(f));
     }
     *out = lua_toboolean(f->L, -1);
     lua_pop(f->L, 1);

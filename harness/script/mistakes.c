@@ -155,6 +155,10 @@ static void explain_method(const struct script *s, const char *name, char *text,
         add(text, size, "; call methods of the cluster with a colon: cluster:kill(\"leader\")");
         return;
     }
+    if (strcmp(word, "sleep") == 0 || strcmp(word, "wait") == 0) {
+        add(text, size, "; write sleep(SECONDS), without the cluster");
+        return;
+    }
     add(text, size, nearest ? "; did you mean '" : "; the methods of a cluster are: ");
     if (nearest) {
         add(text, size, nearest);

@@ -283,6 +283,16 @@ _Noreturn static void fail_without_workload(const struct fields *f) {
     fields_fail(f, "workload", "workload is missing; write, for example, workload = register { rate = 100 }");
 }
 
+/* Whether the value at the top is a function of harrow's own, such as register or bank. */
+static bool is_global_function(lua_State *L) {
+    bool found = lua_iscfunction(L, -1);
+    if (!lua_isfunction(L, -1)) return false;
+    lua_pushglobaltable(L);
+    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) found |= lua_rawequal(L, -1, -4);
+    lua_pop(L, 1);
+    return found;
+}
+
 static bool read_workload(struct fields *f) {
     bool clients_given;
     uint32_t clients = read_clients_field(f, &clients_given);
@@ -290,7 +300,7 @@ static bool read_workload(struct fields *f) {
     struct setup_workload *w = setup_to_workload(f->L, -1);
     if (w) {
         read_c_workload(f, w, clients, clients_given);
-    } else if (lua_iscfunction(f->L, -1)) {
+    } else if (is_global_function(f->L)) {
         fields_fail(f, "workload",
                     "workload is a function that creates a workload; call it, as in register { rate = 100 }");
     } else if (lua_istable(f->L, -1) || lua_isfunction(f->L, -1)) {
@@ -446,6 +456,74 @@ static void read_checks(struct fields *f) {
     s->checks_ref = luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
+/* One table, or a list of them. */
+static void read_expectations(struct fields *outer, struct scenario *out) {
+    lua_State *L = outer->L;
+    if (!fields_any(outer, "expect")) return;
+    size_t listed = lua_istable(L, -1) ? lua_rawlen(L, -1) : 0;
+    if (listed) list_length(outer, "expect", "{ { mutant = ... }, { target = ... } }");
+    out->expectations_count = listed ? listed : 1;
+    out->expectations = arena_alloc(&script_of(L)->arena, out->expectations_count * sizeof *out->expectations);
+    for (size_t i = 0; i < out->expectations_count; i++) {
+        struct expectation x = {"", "", ""};
+        if (listed) lua_rawgeti(L, -1, (lua_Integer)i + 1);
+        if (lua_istable(L, -1)) {
+            struct fields f = fields_within(outer, "expect", "expect");
+            fields_string(&f, "mutant", &x.mutant);
+            fields_string(&f, "target", &x.target);
+            fields_string(&f, "check", &x.check);
+            fields_end(&f, false);
+        }
+        if (!*x.mutant && !*x.target)
+            fields_fail(outer, "expect",
+                        "say what it is known to fail with: expect = { mutant = \"raft/forget-vote\" } or { target = "
+                        "\"etcd\" }");
+        out->expectations[i] = x;
+        lua_pop(L, listed ? 1 : 0);
+    }
+    lua_pop(L, 1);
+}
+
+/* Fields that exist, but not at the top of a scenario. */
+static void refuse_misplaced(const struct fields *f) {
+    static const char *const options[] = {"target", "seed", "world", "mutant"};
+    for (const struct override *o = overrides; o < overrides + OVERRIDES_COUNT; o++) {
+        if (lua_getfield(f->L, f->table, o->field) != LUA_TNIL && o->outer)
+            fields_fail(f, o->field, "%s belongs into %s; write %s = { %s = ... }", o->field, o->outer, o->outer,
+                        o->field);
+        lua_pop(f->L, 1);
+    }
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
+        if (lua_getfield(f->L, f->table, options[i]) != LUA_TNIL)
+            fields_fail(f, options[i], "%s is not a field; give --%s on the command line", options[i], options[i]);
+        lua_pop(f->L, 1);
+    }
+}
+
+/* With times so long, no leader could be elected and no operation could end. They were meant as milliseconds. */
+static void refuse_milliseconds(const struct fields *outer, const struct world_config *w) {
+    uint64_t rtt_ns = w->regions.count > 1 ? UINT64_MAX : 0;
+    for (uint32_t i = 0; i < w->regions.count; i++)
+        for (uint32_t k = 0; k < i; k++)
+            if (2 * w->regions.one_way_ns[i][k] < rtt_ns) rtt_ns = 2 * w->regions.one_way_ns[i][k];
+    const struct {
+        const char *outer, *field;
+        uint64_t ns;
+    } times[] = {{"network", "latency", w->latency_ns},
+                 {"network", "jitter", w->jitter_ns},
+                 {"network", "rtt", rtt_ns},
+                 {"cluster", "sync", w->sync_min_ns}};
+    for (size_t i = 0; i < sizeof times / sizeof *times; i++) {
+        if (times[i].ns < NS_PER_S || times[i].ns < 2 * w->election_timeout_ns || 2 * times[i].ns < w->op_timeout_ns)
+            continue;
+        struct fields f = fields_within(outer, times[i].outer, times[i].outer);
+        double time = ns_to_seconds(times[i].ns);
+        fields_fail(&f, times[i].field,
+                    "%s = %g means %g seconds, too long for the timeouts; for %g milliseconds, write %g",
+                    times[i].field, time, time, time, time / 1000);
+    }
+}
+
 /* They behave like a local network: half a millisecond one way, syncs as on a small solid-state disk. */
 static const struct world_config default_world = {.target = "raft",
                                                   .mutant = "",
@@ -516,6 +594,9 @@ void scenario_read(lua_State *L) {
     read_network(&f, &out->world); /* before the cluster, whose leader may be a region's */
     read_cluster(&f, &out->world);
     read_client(&f, &out->world);
+    read_expectations(&f, out);
+    refuse_misplaced(&f);
+    refuse_milliseconds(&f, &out->world);
     fields_end(&f, false);
     refuse_unknown_sets(L, c_workload);
     out->needs = s->needs;

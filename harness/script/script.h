@@ -54,6 +54,10 @@ struct scenario_check {
     int lua_index; /* LUA, MODEL */
 };
 
+struct expectation { /* the scenario is known to fail; "": not given */
+    const char *mutant, *target, *check;
+};
+
 struct scenario { /* everything that is plain data; owned by the script */
     const char *name, *doc;
     uint64_t time_ns;          /* of the main phase */
@@ -64,6 +68,9 @@ struct scenario { /* everything that is plain data; owned by the script */
     uint32_t needs; /* mask of fault kinds (and FAULT_LINK_FILTERS) that the script names at load, as far as known */
     struct scenario_check *checks;
     size_t checks_count;
+    struct expectation *expectations;
+    size_t expectations_count;
+    uint64_t longest_delay_ns;                     /* of a link or a disk, by the faults so far */
     const char *options_json;                      /* parameters in force, for the report */
     struct generator *workload, *final_reads;      /* final_reads: NULL: none */
     uint32_t nemeses;                              /* how many coroutines */

@@ -1,27 +1,17 @@
 /* The module `base64` (RFC 4648, with padding). */
 #include "targets/foreign/internal.h"
 
-static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-static int base64_encode(lua_State *L) {
+static int encode(lua_State *L) {
     size_t size;
     const uint8_t *in = (const uint8_t *)luaL_checklstring(L, 1, &size);
     luaL_Buffer b;
-    luaL_buffinit(L, &b);
-    for (size_t i = 0; i < size; i += 3) {
-        size_t left = size - i;
-        uint32_t bits = (uint32_t)in[i] << 16 | (left > 1 ? (uint32_t)in[i + 1] << 8 : 0) | (left > 2 ? in[i + 2] : 0u);
-        luaL_addchar(&b, alphabet[bits >> 18]);
-        luaL_addchar(&b, alphabet[bits >> 12 & 63]);
-        luaL_addchar(&b, left > 1 ? alphabet[bits >> 6 & 63] : '=');
-        luaL_addchar(&b, left > 2 ? alphabet[bits & 63] : '=');
-    }
-    luaL_pushresult(&b);
+    base64_encode(bytes_of(in, size), luaL_buffinitsize(L, &b, BASE64_SIZE(size)));
+    luaL_pushresultsize(&b, BASE64_SIZE(size));
     return 1;
 }
 
 /* decode(text) -> bytes, or nil and what is wrong */
-static int base64_decode(lua_State *L) {
+static int decode(lua_State *L) {
     size_t size;
     const char *in = luaL_checklstring(L, 1, &size);
     luaL_Buffer b;
@@ -33,9 +23,10 @@ static int base64_decode(lua_State *L) {
             size_t digits = i + 4 == size ? 4 - padding : 4;
             uint32_t bits = 0;
             for (size_t j = 0; j < 4; j++) {
-                const char *at = j < digits ? memchr(alphabet, in[i + j], sizeof alphabet - 1) : alphabet;
+                const char *at =
+                    j < digits ? memchr(base64_alphabet, in[i + j], sizeof base64_alphabet - 1) : base64_alphabet;
                 wrong = wrong || !at;
-                bits = bits << 6 | (at ? (uint32_t)(at - alphabet) : 0);
+                bits = bits << 6 | (at ? (uint32_t)(at - base64_alphabet) : 0);
             }
             for (size_t j = 0; j + 1 < digits; j++) luaL_addchar(&b, (char)(bits >> (16 - 8 * j) & 255));
         }
@@ -43,12 +34,12 @@ static int base64_decode(lua_State *L) {
     luaL_pushresult(&b);
     if (!wrong) return 1;
     lua_pushnil(L);
-    lua_pushliteral(L, "base64: not a multiple of four characters of its alphabet");
+    lua_pushliteral(L, "base64: not a multiple of four characters of its base64_alphabet");
     return 2;
 }
 
 int base64_open(lua_State *L) {
-    static const luaL_Reg functions[] = {{"encode", base64_encode}, {"decode", base64_decode}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"encode", encode}, {"decode", decode}, {NULL, NULL}};
     luaL_newlib(L, functions);
     return 1;
 }

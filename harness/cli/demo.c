@@ -1,0 +1,14 @@
+/* harrow demo: hands over to harness/demo.sh, which is part of the program. */
+#include "harness/cli/cli.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/embedded.h"
+
+int command_demo(struct cli *c) {
+    char self[4096];
+    if (realpath("/proc/self/exe", self))
+        execlp("bash", "bash", "-c", embedded_find("harness/demo.sh")->text, "demo", self, cli_store_path(c), NULL);
+    return cli_usage(c, "cannot start bash: %s", strerror(errno));
+}

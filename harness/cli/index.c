@@ -1,0 +1,77 @@
+/* harrow index: one page for all that a store holds. Hunts and suites store only their failures, so each of them also
+ * appends a line to the store's journal. */
+#include "harness/cli/cli.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+static FILE *open_journal(const struct cli *c, const char *mode) {
+    char *database = xformat("%s/harrow.db", cli_store_path(c)), *path = xformat("%s/journal.jsonl", cli_store_path(c));
+    FILE *journal = access(database, F_OK) == 0 ? fopen(path, mode) : NULL;
+    free(database);
+    free(path);
+    return journal;
+}
+
+void cli_log_search(const struct cli *c, const struct run_options *o, const struct search_result *r) {
+    char started[32], *settings = run_settings(o);
+    strftime(started, sizeof started, "%FT%TZ", gmtime(&(time_t){time(NULL) - (time_t)r->seconds}));
+    json_t *row =
+        json_pack("{s:s, s:s, s:s}", "version", HARROW_VERSION, "kind", c->command->name, "started_at", started);
+    json_object_set_new(row, "file", json_text(o->scenario_name));
+    json_object_set_new(row, "target", json_text(o->target));
+    json_object_set_new(row, "world", json_text(o->world));
+    json_object_set_new(row, "settings", json_text(settings));
+    json_object_set_new(row, "verdict", json_text(verdict_name(r->verdict)));
+    json_object_set_new(row, "why", json_text(r->why));
+    json_object_set_new(row, "seeds", json_integer((json_int_t)r->seeds));
+    json_object_set_new(row, "wall_seconds", json_real(r->seconds));
+    json_object_set_new(row, "run", json_text(r->run));
+    if (r->figures) json_object_set_new(row, "figures", r->figures);
+    FILE *journal = open_journal(c, "a");
+    if (journal) {
+        json_dumpf(row, journal, JSON_COMPACT | JSON_REAL_PRECISION(6));
+        fputc('\n', journal);
+        fclose(journal);
+    }
+    json_decref(row);
+    free(settings);
+}
+
+/* A line that a full disk has cut short is left out. */
+static json_t *read_journal(const struct cli *c) {
+    json_t *rows = json_array();
+    FILE *journal = open_journal(c, "r");
+    char *line = NULL;
+    for (size_t size = 0; journal && getline(&line, &size, journal) > 0;)
+        json_array_append_new(rows, json_loads(line, 0, NULL));
+    if (journal) fclose(journal);
+    free(line);
+    return rows;
+}
+
+int cli_write_index(const struct cli *c, struct error *e) {
+    struct run_info *runs = NULL;
+    size_t count = 0;
+    struct store *s = cli_open_store(c, true, e);
+    int failed = !s || store_list(s, &runs, &count, e);
+    if (!failed) {
+        json_t *rows = read_journal(c);
+        for (size_t i = count; i-- > 0;) {
+            json_t *row = cli_run_json(&runs[i]), *figures = cli_stored_figures(s, &runs[i]);
+            if (figures) json_object_set_new(row, "figures", figures);
+            json_array_append_new(rows, row);
+        }
+        failed = report_index(cli_store_path(c), rows, e);
+        json_decref(rows);
+        run_infos_free(runs, count);
+    }
+    if (!failed) fprintf(cli_say(c), "index    %s/index.html\n", cli_store_path(c));
+    store_close(s);
+    return failed;
+}
+
+int command_index(struct cli *c) {
+    struct error e = {{0}};
+    return cli_write_index(c, &e) ? cli_fail(EXIT_USAGE, c, &e) : EXIT_VALID;
+}

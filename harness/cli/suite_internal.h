@@ -1,0 +1,82 @@
+/* What the parts of harrow test share (docs/ci.md).
+ *
+ *   suite_load.c      finds the scenarios, and makes tests of them
+ *   test.c            hands their seeds out to workers, and decides the exit status
+ *   suite_baseline.c  compares their figures with those of an earlier suite
+ *   suite_report.c    the results for the console, as JSON, and as test cases for CI servers */
+#pragma once
+
+#include "harness/cli/cli.h"
+
+enum outcome {
+    OUTCOME_NONE,
+    OUTCOME_CRASHED,
+    OUTCOME_REFUSED,
+    OUTCOME_INVALID,
+    OUTCOME_UNKNOWN,
+    OUTCOME_EXPECTED,
+    OUTCOME_VALID,
+    OUTCOMES
+};
+
+struct seed_result {
+    enum outcome outcome; /* OUTCOME_NONE: its run has not ended */
+    double seconds;
+    char *check, *why, *run; /* NULL for a valid run */
+};
+
+struct test_progress { /* shared with the workers */
+    _Atomic uint64_t started, running, spent_ns;
+    _Atomic bool closed; /* no more seeds are wanted */
+};
+
+struct test { /* a scenario with its options */
+    char *file, *name;
+    char *error; /* why it cannot run; else NULL */
+    struct source source;
+    struct run_options options; /* with the first seed */
+    uint64_t seeds, weight;
+    char *expected; /* the check that is known to fail, or "" for any; NULL: the runs must be valid */
+    struct test_progress *progress;
+    struct seed_result *results; /* by seed, from the first */
+    size_t results_count, results_capacity;
+    uint64_t done, counts[OUTCOMES], ops_ok, ops_ok_min;
+    double seconds;
+    json_t *figures;        /* by name: the values of the valid runs */
+    struct buffer compared; /* what the baseline says about them, in lines */
+    enum verdict baseline;
+    bool printed;
+};
+
+struct suite {
+    struct cli *c;
+    struct test **tests;
+    size_t count, capacity;
+    bool timed, ended; /* with --for; no run is under way any more */
+    uint64_t done, unknown, next_junit_ns;
+    int interrupts_seen;
+    json_t *baseline;
+    struct error error; /* what stopped the whole suite, or "" */
+    struct progress_line line;
+};
+
+int suite_load(struct suite *s, struct error *e);
+void suite_free(struct suite *s);
+
+bool test_is_complete(const struct suite *s, const struct test *t);
+enum verdict test_expectation(const struct test *t); /* valid if it is met, or there is none */
+enum verdict test_verdict(const struct suite *s, const struct test *t);
+bool suite_has_too_many_unknown(const struct suite *s);
+
+#define BASELINE_RUNS_MIN 8u /* with fewer, no difference can be told from noise */
+int baseline_load(struct suite *s, struct error *e);
+void baseline_note(struct test *t, const struct pool_report *r);
+json_t *baseline_medians(const struct test *t);
+int baseline_judge(struct suite *s, struct error *e); /* and saves what is new */
+
+void test_print(struct suite *s, struct test *t);
+void suite_print_running(struct suite *s);
+void suite_print_end(struct suite *s, enum verdict verdict);
+void suite_log(const struct suite *s); /* in the store's journal */
+int suite_write_junit(const struct suite *s, struct error *e);
+int suite_write_summary(const struct suite *s, struct error *e);

@@ -1,0 +1,234 @@
+/* The latency report: percentiles of some runs as a whole, over time, and around each fault; for all operations, for
+ * each kind and for each region. An operation belongs to the time at which it was due, and its latency counts from
+ * then. So a stall shows where it began, and delayed operations are not omitted. */
+#include "reports/internal.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/clock.h"
+
+#define INTERVALS_MAX 120u
+#define FAULTS_SHOWN_MAX 40u /* on the page; the CSV has all */
+#define ALL UINT32_MAX
+
+static const struct {
+    uint32_t permille;
+    const char *name;
+} ranks[] = {{500, "p50"}, {900, "p90"}, {990, "p99"}, {999, "p99.9"}, {1000, "max"}};
+enum { RANKS = sizeof ranks / sizeof *ranks };
+
+struct group {
+    uint32_t f, region; /* or ALL */
+    const char *operation, *place, *name;
+};
+struct due {
+    uint64_t at_ns;
+    uint32_t op, region;
+};
+struct work {
+    const char *folder;
+    struct buffer page, csv, log;
+    struct error why; /* plots are missing */
+    struct view view; /* from here on: of one run */
+    size_t number;
+    struct due *ops;           /* of the main phase, by time */
+    uint64_t *due_ns, *sorted; /* their times; the latencies that `pick` found */
+    size_t ops_count, groups_count;
+    struct group *groups;
+};
+struct picked {
+    size_t ok, not_ok;
+    uint64_t ns[RANKS];
+};
+
+/* Also writes their row of the CSV. */
+static struct picked pick(struct work *w, const struct group *g, struct span when, const char *phase, uint32_t fault) {
+    const struct history *h = w->view.h;
+    struct picked p = {0};
+    for (size_t i = first_at_or_after(w->due_ns, w->ops_count, when.start_ns);
+         i < w->ops_count && w->due_ns[i] < when.end_ns; i++) {
+        uint32_t op = w->ops[i].op;
+        if ((g->f != ALL && g->f != h->f[op]) || (g->region != ALL && g->region != w->ops[i].region)) continue;
+        if (h->status[op] == OP_OK) w->sorted[p.ok++] = h->complete_ns[op] - h->intended_ns[op];
+        p.not_ok += h->status[op] != OP_OK;
+    }
+    qsort(w->sorted, p.ok, sizeof *w->sorted, order_u64);
+    buffer_printf(
+        &w->csv, "%s,%s,%s,%.6f,%.6f,%s,%s,%zu,%zu", csv_field(w->view.run->run), phase,
+        fault == ALL ? "," : text_printf("%u,%s", fault + 1, csv_field(history_text(h, h->faults[fault].name))),
+        seconds(when.start_ns), seconds(when.end_ns), csv_field(g->operation), csv_field(g->place), p.ok, p.not_ok);
+    for (size_t r = 0; r < RANKS; r++) {
+        if (p.ok) p.ns[r] = w->sorted[(p.ok * ranks[r].permille + 999) / 1000 - 1];
+        buffer_printf(&w->csv, p.ok ? ",%.6f" : ",", (double)p.ns[r] / 1e6);
+    }
+    buffer_printf(&w->csv, "\n");
+    return p;
+}
+
+static uint32_t region_of(const json_t *regions, uint32_t process) {
+    json_int_t clients = 0;
+    for (size_t i = 0; i < json_array_size(regions); i++)
+        clients += json_integer_value(json_object_get(json_array_get(regions, i), "clients"));
+    uint32_t region = 0;
+    for (json_int_t slot = clients > 0 ? process % clients : -1; slot >= 0; region++)
+        slot -= json_integer_value(json_object_get(json_array_get(regions, region), "clients"));
+    return region ? region - 1 : ALL;
+}
+
+static void add_groups(struct work *w, uint32_t f, const json_t *regions) {
+    const char *operation = f == ALL ? "" : history_function_name(w->view.h, (uint16_t)f);
+    w->groups = xrealloc(w->groups, (w->groups_count + 1 + json_array_size(regions)) * sizeof *w->groups);
+    w->groups[w->groups_count++] = (struct group){f, ALL, operation, "", text_or(operation, "all")};
+    for (uint32_t r = 0; r < json_array_size(regions); r++) {
+        const char *place = text_or(json_string_value(json_object_get(json_array_get(regions, r), "name")), "?");
+        w->groups[w->groups_count++] =
+            (struct group){f, r, operation, place, text_printf("%s in %s", text_or(operation, "all"), place)};
+    }
+}
+
+static void collect(struct work *w, const json_t *regions) {
+    const struct history *h = w->view.h;
+    w->ops = xrealloc(w->ops, (h->count + 1) * sizeof *w->ops);
+    w->due_ns = xrealloc(w->due_ns, (h->count + 1) * sizeof *w->due_ns);
+    w->sorted = xrealloc(w->sorted, (h->count + 1) * sizeof *w->sorted);
+    w->ops_count = w->groups_count = 0;
+    for (uint32_t op = 0; op < h->count; op++)
+        if (!h->final_phase[op])
+            w->ops[w->ops_count++] = (struct due){h->intended_ns[op], op, region_of(regions, h->process[op])};
+    qsort(w->ops, w->ops_count, sizeof *w->ops, order_u64);
+    for (size_t i = 0; i < w->ops_count; i++) w->due_ns[i] = w->ops[i].at_ns;
+    add_groups(w, ALL, regions);
+    for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
+        size_t i = 0;
+        while (i < w->ops_count && h->f[w->ops[i].op] != f) i++;
+        if (i < w->ops_count) add_groups(w, f, regions);
+    }
+}
+
+static const char *cell(const struct picked *p, size_t rank) {
+    return p->ok ? html_duration(p->ns[rank]) : "\u2013";
+}
+
+static void whole_run(struct work *w) {
+    buffer_printf(&w->page,
+                  "<h3>The whole run</h3><table><thead><tr><th></th><th class=r>ok</th><th class=r>not ok</th>");
+    for (size_t r = 0; r < RANKS; r++) buffer_printf(&w->page, "<th class=r>%s</th>", ranks[r].name);
+    buffer_printf(&w->page, "</tr></thead><tbody>\n");
+    for (const struct group *g = w->groups; g < w->groups + w->groups_count; g++) {
+        struct picked p = pick(w, g, (struct span){0, w->view.end_ns + 1}, "run", ALL);
+        buffer_printf(&w->page, "<tr><td class=k>%s</td><td class=r>%s</td><td class=r>%s</td>", html(g->name),
+                      count_text(p.ok), count_text(p.not_ok));
+        for (size_t r = 0; r < RANKS; r++) buffer_printf(&w->page, "<td class=r>%s</td>", cell(&p, r));
+        buffer_printf(&w->page, "</tr>\n");
+    }
+    buffer_printf(&w->page, "</tbody></table>\n");
+}
+
+static void draw(struct work *w, const struct group *g, struct plot *p) {
+    struct buffer svg = {0};
+    for (uint32_t r = RANKS; r-- > 0;)
+        plot_curve(p,
+                   text_printf("\"%s.dat\" using 1:%u with linespoints pt 7 ps 0.2 lw 1.5 lc rgb \"%s\" title \"%s\"",
+                               p->name, r + 2, palette_curve(r), ranks[r].name));
+    plot_time_axis(p, &w->view);
+    plot_latency_axis(p, 'y');
+    plot_draw(w->folder, 0, w->view.end_ns, p, &svg, &w->why);
+    plot_print(
+        &w->page, &svg,
+        text_printf(
+            "Over time: %s <small>faults are shaded; <a href=\"%s.png\">PNG</a>, <a href=\"%s.svg\">SVG</a></small>",
+            html(g->name), p->name, p->name),
+        &w->why);
+    buffer_free(&svg);
+}
+
+static void over_time(struct work *w, const struct group *g) {
+    struct plot p = {text_printf("run%zu_%td", w->number, g - w->groups), 260, .over_time = true, .png = true};
+    uint64_t step_ns = nice_step(w->view.end_ns, INTERVALS_MAX);
+    buffer_printf(&p.data, "# middle_s, then in ms: p50 p90 p99 p99.9 max\n");
+    for (struct span when = {0, step_ns}; when.start_ns <= w->view.end_ns;
+         when.start_ns = when.end_ns, when.end_ns += step_ns) {
+        struct picked got = pick(w, g, when, "interval", ALL);
+        if (got.ok) hdr_print_interval(&w->log, g == w->groups ? "" : g->name, when, w->sorted, got.ok);
+        buffer_printf(&p.data, "%.6f", seconds(when.start_ns + step_ns / 2));
+        for (size_t r = 0; r < RANKS; r++)
+            buffer_printf(&p.data, got.ok ? " %.6g" : " NaN", got.ok ? plot_ms(&p, got.ns[r]) : 0);
+        buffer_printf(&p.data, "\n");
+    }
+    if (p.most_ns && !*w->why.text && (g->f == ALL || g->region == ALL)) draw(w, g, &p);
+    buffer_free(&p.data);
+}
+
+/* "Before" and "after" are as long as the fault, and at least a second. */
+static void around_faults(struct work *w, const struct group *g) {
+    static const char *const phases[] = {"before", "during", "after"};
+    const struct history *h = w->view.h;
+    if (h->faults_count == 0) return;
+    buffer_printf(
+        &w->page,
+        "<h3>Around each fault: %s <small>p50 / p99</small></h3><table><thead><tr><th></th><th class=r>at</th>"
+        "<th class=r>before</th><th class=r>during</th><th class=r>after</th></tr></thead><tbody>\n",
+        html(g->name));
+    for (uint32_t i = 0; i < h->faults_count; i++) {
+        uint64_t start = h->faults[i].start_ns, end = fault_end_ns(&h->faults[i], w->view.end_ns);
+        uint64_t length = end - start > NS_PER_S ? end - start : NS_PER_S;
+        const uint64_t edges[] = {start > length ? start - length : 0, start, end, end + length};
+        const char *row = text_printf("<td class=k>%s</td><td class=r>%.1f s</td>", html_string(h, h->faults[i].name),
+                                      seconds(start));
+        for (size_t k = 0; k < 3; k++) {
+            struct picked p = pick(w, g, (struct span){edges[k], edges[k + 1]}, phases[k], i);
+            row = text_printf("%s<td class=r>%s / %s%s</td>", row, cell(&p, 0), cell(&p, 2),
+                              p.not_ok ? text_printf(" <span class=quiet>(%zu not ok)</span>", p.not_ok) : "");
+        }
+        if (i < FAULTS_SHOWN_MAX) buffer_printf(&w->page, "<tr>%s</tr>\n", row);
+    }
+    buffer_printf(&w->page, "</tbody></table>%s\n",
+                  h->faults_count > FAULTS_SHOWN_MAX ? "<p class=more>The CSV has the later faults.</p>" : "");
+}
+
+static int add_run(struct work *w, const struct report_input *in, struct error *e) {
+    const struct run_info *run = in->run;
+    const char *verdict = html(text_or(run->verdict, "unknown"));
+    struct tm started = {0};
+    json_t *options = json_loads(run->options_json, 0, NULL);
+    view_init(&w->view, in);
+    collect(w, json_object_get(options, "regions"));
+    w->log.size = 0;
+    hdr_print_header(&w->log, strptime(run->started_at, "%FT%TZ", &started) ? timegm(&started) : 0);
+    buffer_printf(&w->page,
+                  "<section class=latency><h2>%s on %s <span class=\"chip %s\">%s</span></h2><p class=note>%s, %s "
+                  "world, seed %lu; "
+                  "<a href=\"run%zu.hlog\">HdrHistogram log</a>%s</p>\n",
+                  html(run->scenario), html(run->target), verdict, verdict, html(run->run), html(run->world), run->seed,
+                  w->number, w->view.bands_count ? ". Grey bands mark times when harrow itself was late." : "");
+    whole_run(w);
+    for (size_t i = 0; i < w->groups_count; i++) {
+        buffer_printf(&w->page, "<details%s><summary>%s</summary>", i ? "" : " open", html(w->groups[i].name));
+        over_time(w, &w->groups[i]);
+        around_faults(w, &w->groups[i]);
+        buffer_printf(&w->page, "</details>\n");
+    }
+    buffer_printf(&w->page, "</section>\n");
+    view_free(&w->view);
+    json_decref(options);
+    return file_replace(text_printf("%s/run%zu.hlog", w->folder, w->number), &w->log, e);
+}
+
+int report_latency(const struct report_input *runs, size_t count, struct error *warning, struct error *e) {
+    struct work w = {.folder = runs->folder};
+    int failed = 0;
+    buffer_printf(
+        &w.csv,
+        "run,phase,fault,fault_name,start_s,end_s,operation,region,ok,not_ok,p50_ms,p90_ms,p99_ms,p999_ms,max_ms\n");
+    page_open(&w.page, "latency", runs->run->scenario);
+    buffer_printf(&w.page, "<main><h1>Latency</h1><p>From the time at which an operation was due until it succeeded. "
+                           "All figures are in <a href=\"latency.csv\">latency.csv</a>.</p>\n");
+    while (w.number < count && !failed) failed = add_run(&w, &runs[w.number++], e);
+    if (*w.why.text) error_set(warning, "plots are missing: %.300s", w.why.text);
+    failed = failed || file_replace(text_printf("%s/latency.csv", w.folder), &w.csv, e);
+    failed |= page_save(&w.page, w.folder, "latency.html", e);
+    void *const owned[] = {w.csv.data, w.log.data, w.ops, w.due_ns, w.sorted, w.groups};
+    for (size_t i = 0; i < sizeof owned / sizeof *owned; i++) free(owned[i]);
+    return failed;
+}
