@@ -39,7 +39,10 @@ PACKAGES_LIBS := $(shell pkg-config --libs $(PACKAGES) 2>/dev/null)
 VARIANT_gcc-O0 := CC=gcc OPT=-O0
 VARIANT_clang-O0 := CC=clang OPT=-O0
 VARIANT_clang-O2 := CC=clang OPT=-O2
-VARIANT_sanitize := CC=clang OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined CFLAGS=-gline-tables-only
+# Tracing comparisons guides a long search of the fuzzers, but slows all tests down.
+unguided := -fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls
+VARIANT_sanitize := CC=clang OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined \
+	CFLAGS="-gline-tables-only $(if $(HARROW_GUIDED),,$(unguided))"
 VARIANTS := gcc-O0 clang-O0 clang-O2 sanitize
 GOALS := all
 
@@ -116,7 +119,9 @@ $(program): $(objects) $(BUILD)/files
 archive = $(Q)mkdir -p $(@D) && rm -f $@ && $(AR) rcsD $@ $(filter %.o,$^)
 
 $(call object_of,$(check_library_sources)): private object_flags = $(library_flags)
-# With sanitizers, optimizing the test cases takes much longer than running them.
+# With sanitizers, optimizing the test cases and the code outside of hot loops takes much longer than running them.
+cold_sources := $(filter-out harness/sim/%,$(filter harness/% reports/% nemesis/% targets/foreign/%,$(sources)))
+$(call object_of,$(cold_sources)): private object_flags = $(if $(findstring fuzzer,$(SANITIZE)),-O0)
 $(call object_of,$(test_sources)): private object_flags = \
 	$(if $(findstring fuzzer,$(SANITIZE)),-O0 -fno-sanitize=fuzzer-no-link)
 

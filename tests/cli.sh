@@ -363,7 +363,7 @@ expect_status "a hunt of unknown runs is not valid: status 2" 2
 expect_refused "a hunt in which the script fails" 'fails.lua:7|1' hunt fails.lua --seeds 1..2
 
 mutant=raft/count-duplicate-votes scenario=packet-storm
-run hunt "$scenario" --mutant "$mutant" --seeds 1..100000 --for 600 -j 2 --json --write found.lua
+run hunt "$scenario" --mutant "$mutant" --time 8 --set rate=20 --for 600 -j 2 --json --write found.lua
 expect_status "a hunt catches $mutant on $scenario: status 1" 1
 seed=$(field first_failure_seed <out.txt)
 replay=$(sed -n 's/^replay *harrow //p' <<<"$err")

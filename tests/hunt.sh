@@ -93,6 +93,7 @@ expect_refused "a valid run has no explanation" 'no failure to explain' explain 
 
 # No scenario was written for these bugs. Repetitions have fixed seeds; `harrow bench hunt` measures the rare ones.
 rare='vote-after-restart|vote-despite-lease|lease-after-transfer|old-reply|old-accept|read-round-reused|store/'
+rare+='|earlier-round|old-promise|epaxos/(no-commit|own-pre|conflicts)'
 mapfile -t bugs < <("$harrow" mutants | awk '/ anything / { print $1 }' | grep -vE "$rare")
 run bench hunt "${bugs[@]}" --seeds 1 --no-shrink --for 2000 -j 1
 for bug in "${bugs[@]}"; do expect_says "a hunt without a scenario finds $bug" "$out" "^$bug +1 of +1 "; done

@@ -31,6 +31,7 @@ for folder in /usr/lib/ccache /usr/lib64/ccache; do [ ! -d $folder ] || PATH=$fo
 export CCACHE_DEPEND=1 # it takes the headers from the .d files instead of preprocessing each source twice
 
 export LC_ALL=C.UTF-8
+export HARROW_GUIDED=$fuzz_seconds
 export CMOCKA_MESSAGE_OUTPUT=TAP
 export HARROW=$PWD/build/harrow
 export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1

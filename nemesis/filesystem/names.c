@@ -65,7 +65,8 @@ int names_make(struct filesystem *f, struct node *folder, const char *name, cons
     int error = filesystem_host(f, make(folder, name, m));
     if (!error) {
         /* Our own umask and identity are not the caller's. */
-        if (m->kind == MAKE_FILE || m->kind == MAKE_FOLDER) fchmodat(folder->fd, name, m->mode & 07777, 0);
+        if ((m->kind == MAKE_FILE || m->kind == MAKE_FOLDER) && fchmodat(folder->fd, name, m->mode & 07777, 0))
+            errno = 0; /* a file system without modes */
         if (m->kind != MAKE_LINK && (m->uid != geteuid() || m->gid != getegid()) &&
             fchownat(folder->fd, name, m->uid, m->gid, AT_SYMLINK_NOFOLLOW))
             errno = 0; /* not ours to give away: it stays ours */
