@@ -67,6 +67,13 @@ END
     status=0
     "$harrow" compare kill.lua --targets raft,etcd --seeds 7 --out compared >out.txt 2>err.txt || status=$?
     expect_said "etcd can be compared with a bundled protocol" 0 '^runs +1 valid +1 valid'
+    cat >brief.lua <<'END'
+return { nodes = 1, time = 1, min_ops = 1, workload = jobs { visible_after = 0.1 }, operations = {
+  { at = 0.5, client = 1, f = "enqueue", key = "queue", value = 1 },
+  { at = 0.9, client = 1, f = "dequeue", key = "queue", value = 100 } } }
+END
+    run brief.lua --target etcd
+    expect_said "a task is not lost just because etcd prolongs a short lease" 0 'tasks +valid'
 }
 
 # Clients that run programs: one that talks, one that is not there, and one that never ends.

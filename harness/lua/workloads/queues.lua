@@ -137,7 +137,7 @@ function workloads.jobs(given)
     },
     checks = { "tasks" },
     final = {
-      gen.sleep(2 * o.visible_after + 1),
+      gen.sleep(2 * math.max(o.visible_after, 2) + 1), -- etcd grants no lease of less than two seconds
       gen.synchronize(gen.each_client(finish)),
       gen.synchronize(drained("dead-letter")),
     },
