@@ -102,7 +102,10 @@ struct buffer {
     uint8_t *data;
     size_t size, capacity;
 };
-void buffer_reserve(struct buffer *b, size_t more);
+void buffer_grow(struct buffer *b, size_t more);
+static inline void buffer_reserve(struct buffer *b, size_t more) {
+    if (more > b->capacity - b->size) buffer_grow(b, more);
+}
 void buffer_append(struct buffer *b, const void *data, size_t size);
 void buffer_printf(struct buffer *b, const char *format, ...) PRINTF_LIKE(2, 3);
 void buffer_free(struct buffer *b);
@@ -216,7 +219,9 @@ static inline uint64_t hash_mix(uint64_t h, uint64_t x) { /* order matters: a ro
 
 /* An open-addressing map from uint64_t to uint64_t. Iteration is not offered: hash order must not reach a schedule. */
 struct map64 {
-    uint64_t *keys, *values;
+    struct {
+        uint64_t key, value;
+    } * slots;
     uint8_t *used;
     size_t count, capacity; /* capacity is zero or a power of two */
 };

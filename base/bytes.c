@@ -10,8 +10,7 @@ _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "harrow runs on little
 
 #define BUFFER_BYTES_MIN ((size_t)64)
 
-void buffer_reserve(struct buffer *b, size_t more) {
-    if (more <= b->capacity - b->size) return;
+void buffer_grow(struct buffer *b, size_t more) {
     assert(more <= SIZE_MAX / 4 && b->size <= SIZE_MAX / 4);
     size_t capacity = b->capacity * 2;
     if (capacity < BUFFER_BYTES_MIN) capacity = BUFFER_BYTES_MIN;

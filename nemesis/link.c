@@ -1,7 +1,7 @@
 /* What the condition of a link does to one frame. */
 #include "nemesis/fault.h"
 
-static uint64_t draw_delay(const struct link_condition *c, uint64_t base_ns, struct prng *p) {
+uint64_t frame_delay(const struct link_condition *c, uint64_t base_ns, struct prng *p) {
     uint64_t middle = base_ns + c->delay_ns;
     if (c->jitter_ns == 0) return middle;
     uint64_t drawn = middle + prng_below(p, 2 * c->jitter_ns + 1);
@@ -14,10 +14,10 @@ struct frame_fate frame_decide(const struct link_condition *c, uint64_t base_ns,
         f.copies = 0;
         return f;
     }
-    f.delay_ns[0] = draw_delay(c, base_ns, p);
+    f.delay_ns[0] = frame_delay(c, base_ns, p);
     if (c->duplicate_ppm && prng_chance(p, c->duplicate_ppm)) {
         f.copies = 2;
-        f.delay_ns[1] = draw_delay(c, base_ns, p) + prng_below(p, 4 * base_ns + 1);
+        f.delay_ns[1] = frame_delay(c, base_ns, p) + prng_below(p, 4 * base_ns + 1);
     }
     if (c->reorder_ppm && prng_chance(p, c->reorder_ppm)) {
         f.reordered = true; /* late enough for others to overtake */

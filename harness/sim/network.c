@@ -111,9 +111,12 @@ static bool lost_by_reset(const struct link *l, uint64_t sent_ns) {
     return l->faults && c->reset_ns && sent_ns < c->reset_ns + 2 * (l->base_ns + c->delay_ns);
 }
 
+static struct prng *chance_of(struct sim *s, const struct frame *f) {
+    return sim_chance(s, &s->network_prng, STREAM_NETWORK, (uint64_t)f->kind << 16 | (uint64_t)f->from << 8 | f->to);
+}
+
 static struct frame_fate decide(struct sim *s, const struct link *l, const struct frame *f) {
-    uint64_t where = (uint64_t)f->kind << 16 | (uint64_t)f->from << 8 | f->to;
-    struct prng *p = sim_chance(s, &s->network_prng, STREAM_NETWORK, where);
+    struct prng *p = chance_of(s, f);
     if (lost_by_reset(l, s->now_ns)) return (struct frame_fate){.copies = 0};
     if (!l->faults || !s->faults.aims) return frame_decide(&l->condition, l->base_ns, p);
     char name[MESSAGE_NAME_MAX];
@@ -150,7 +153,12 @@ void network_send(struct sim *s, uint32_t id) {
     struct frame *f = &s->frames[id];
     f->sent_ns = s->now_ns;
     f->serial = ++s->frames_sent;
-    if (!s->links[f->from][f->to].condition.hold) {
+    struct link *l = &s->links[f->from][f->to];
+    if (!l->faults && !s->world.trace) { /* as most are: there is nothing to decide but the latency */
+        arrive(s, l, id, frame_delay(&l->condition, l->base_ns, chance_of(s, f)), true);
+        return;
+    }
+    if (!l->condition.hold) {
         transmit(s, id, false);
         return;
     }
