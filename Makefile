@@ -119,11 +119,11 @@ $(program): $(objects) $(BUILD)/files
 archive = $(Q)mkdir -p $(@D) && rm -f $@ && $(AR) rcsD $@ $(filter %.o,$^)
 
 $(call object_of,$(check_library_sources)): private object_flags = $(library_flags)
-# With sanitizers, optimizing the test cases and the code outside of hot loops takes much longer than running them.
+# Optimizing the test cases takes longer than running them. With sanitizers, so it is for all code outside of hot loops.
 cold_sources := $(filter-out harness/sim/%,$(filter harness/% reports/% nemesis/% targets/foreign/%,$(sources)))
 $(call object_of,$(cold_sources)): private object_flags = $(if $(findstring fuzzer,$(SANITIZE)),-O0)
 $(call object_of,$(test_sources)): private object_flags = \
-	$(if $(findstring fuzzer,$(SANITIZE)),-O0 -fno-sanitize=fuzzer-no-link)
+	-O0 $(if $(findstring fuzzer,$(SANITIZE)),-fno-sanitize=fuzzer-no-link)
 
 # One object in which only what harrow-check.h declares is still visible: no name of it meets one of a user's.
 $(BUILD)/obj/libharrow-check.o: $(call object_of,$(check_library_sources)) $(BUILD)/files

@@ -102,10 +102,10 @@ run_program() { # variant, name, command...
     return "$status"
 }
 
-# Starts a program as soon as a processor is free.
+# Starts a program as soon as there is room: for one more than there are processors, since many tests wait at times.
 start_program() {
     case " $real_time " in *" $2 "*) local priority=() ;; esac
-    while [ "$(jobs -rp | grep -cvxF "$lanes")" -ge "$jobs" ]; do wait -n || true; done
+    while [ "$(jobs -rp | grep -cvxF "$lanes")" -gt "$jobs" ]; do wait -n || true; done
     { run_program "$@" || true; } &
 }
 
@@ -257,7 +257,7 @@ check-all)
     build O0 build variant-gcc-O0 variant-clang-O0
     real_processes
     start_program check determinism tests/determinism.sh
-    shell_tests
+    HARROW_TEST_FULL=1 shell_tests
     valgrind_tests
     unit_tests gcc-O2 gcc-O2 env HARROW_TEST_FULL=1
     unit_tests sanitize sanitize env HARROW_TEST_QUICK=1
