@@ -90,6 +90,28 @@ expect "a failure is certain before it shows" holds "$(field certain <out.txt) <
 expect_says "the offending step is the one that counts the old vote" "$err" '^=> .* gets "vote term=[0-9]+ yes"'
 run run calm --time 6 --no-report
 expect_refused "a valid run has no explanation" 'no failure to explain' explain last
+cat >end.lua <<'LUA'
+-- harrow: --target raft --seed 32
+return {
+  nodes = 3, clients = 3, time = 0.9, settle = 36, min_ops = 1, stable = true,
+  cluster = { election_timeout = 0.15 },
+  network = { latency = 0.002, jitter = 0.001 },
+  workload = register { keys = 1 },
+  operations = {
+    { at = 0.84, client = 3, f = "read", key = "k0" },
+  },
+  nemesis = timeline {
+    { "link", at = 0.3, delay = 0.1, from = { 1, 2 }, to = { 3 } },
+    { "pause", at = 0.4, nodes = { 3 } },
+  },
+}
+LUA
+run run end.lua --mutant raft/leader-reads-locally --no-report
+run explain last
+expect_says "a failure at the very end of the main phase has a curve, too" "$out" 'certain at'
+
+run hunt --mutant raft/match-falls --no-invariants --seeds 100000043 --no-shrink --no-report
+expect "a commit index that falls below the log does not crash harrow" [ "$status" -le 2 ]
 
 # No scenario was written for these bugs. Repetitions have fixed seeds; `harrow bench hunt` measures the rare ones.
 rare='vote-after-restart|vote-despite-lease|lease-after-transfer|old-reply|old-accept|read-round-reused|store/'

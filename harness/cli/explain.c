@@ -86,7 +86,8 @@ static json_t *explain(const struct run_options *o, const struct run_result *r, 
     if (c.seeds < SEEDS_MIN) c.seeds = SEEDS_MIN;
     run_cause(r, c.cause, sizeof c.cause);
     /* Else the continuations would mostly show how often the scenario finds the bug again later. */
-    if (failure_ns >= r->main_ns && failure_ns - r->main_ns <= 1 && strncmp(c.cause, "invariants", 10) == 0)
+    if (failure_ns >= r->main_ns && failure_ns - r->main_ns <= 1 && failure_ns + NS_PER_S / 10 < r->time_ns &&
+        strncmp(c.cause, "invariants", 10) == 0)
         c.options.time_ns = failure_ns + NS_PER_S / 10;
     if (runs / c.seeds >= 2 * POINTS_FIRST)
         measure(&c, failure_ns, runs / c.seeds < POINTS_MAX ? (uint32_t)(runs / c.seeds) : POINTS_MAX, pool);

@@ -235,9 +235,9 @@ static uint32_t count_event_edits(const struct plan *p) {
 }
 
 /* A fault lasts to the end, spares a node, or does without one of its fields. */
-static bool simplify_event(struct plan *p, uint32_t n) {
-    struct journal_event *e = &p->events[n % p->events_count], before = *e;
-    n /= p->events_count;
+static bool simplify_event(struct plan *p, uint32_t number) {
+    struct journal_event *e = &p->events[number % p->events_count], before = *e;
+    uint32_t n = number / p->events_count;
     if (n == 0 && !p->origin->timed) e->lasts_ns = UINT64_MAX;
     if (n > 0 && n < EVENT_EDITS && e->spec.nodes != 1u << (n - 1)) e->spec.nodes &= ~(1u << (n - 1));
     if (n < EVENT_EDITS) return e->lasts_ns != before.lasts_ns || e->spec.nodes != before.spec.nodes;

@@ -359,6 +359,7 @@ static void summarize(const struct runner *r, struct run_result *out) {
     failures_find(h, FUNCTION_NONE, &out->failures);
     out->faults = h->faults_count;
     out->events = r->world->events;
+    out->time_ns = r->time_ns;
     out->try_timeout_ns = r->scenario->world.try_timeout_ns;
     out->trace_hash = r->world->trace_hash;
     out->virtual_seconds = (double)r->world->ops->now_ns(r->world) / 1e9;

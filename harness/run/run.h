@@ -64,8 +64,8 @@ struct run_result {
     uint64_t main_ns;               /* when the main phase ended */
     struct world_counters counters; /* of the main phase, but for the options' warmup_ns */
     uint32_t nodes, clients;
-    uint64_t try_timeout_ns;
-    struct regions regions; /* where nodes and processes are */
+    uint64_t time_ns, try_timeout_ns; /* as the scenario and the options set them */
+    struct regions regions;           /* where nodes and processes are */
 };
 
 /* A runner keeps a world and a history for many runs (hunt, test, bench): cheap reuse, same results as a fresh one. */

@@ -68,9 +68,10 @@ void raft_apply(struct raft *r, struct effects *fx) {
 enum { UNCOMMITTED_SHARE = 2 };
 
 static bool may_propose(const struct raft *r, size_t size) {
+    uint64_t committed = r->commit > r->applied ? r->commit : r->applied; /* a mutant lets the commit index fall */
     return r->lead.transfer_to == NODE_NONE && size <= r->c.limits.entry_bytes_max &&
            r->log.last - r->commit < r->c.limits.log_entries_max / UNCOMMITTED_SHARE &&
-           log_bytes_from(&r->log, r->commit + 1) + size <= r->log.bytes_capacity / UNCOMMITTED_SHARE;
+           log_bytes_from(&r->log, committed + 1) + size <= r->log.bytes_capacity / UNCOMMITTED_SHARE;
 }
 
 static void on_propose(struct raft *r, uint64_t token, struct bytes command, struct effects *fx) {
