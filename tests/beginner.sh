@@ -12,8 +12,9 @@ done <<'END'
 254|client = { pinned = "true" }|write true without quotes
 254|network = { latency = "50ms" }|write 0.05
 254|network = { latency = 50 }|for 50 milliseconds, write 0.05
-254|network = { jitter = 5 }|write 0.005
-254|cluster = { sync = 5 }|write 0.005
+2|network = { jitter = 5 }|write 0.005
+2|network = { latency = 2 }|write 0.002
+2|cluster = { sync = 5 }|write 0.005
 254|client = { timeout = 5000 }|for milliseconds, write 5
 254|latency = 0.01|write network = \{ latency
 254|target = "etcd"|give --target
@@ -28,6 +29,18 @@ done <<'END'
 2|cluster = { election_timeout = 300 }|write 0.3 if you meant milliseconds
 2|nemesis = network.delay { by = 100 }|write 0.1 if you meant milliseconds
 END
+
+verdict_of() { # FIELDS OPTIONS...
+    echo "return { time = 9, min_ops = 1, workload = register { keys = 1, rate = 300 }, $1 }" >s.lua
+    run run s.lua --seed 1 --no-report "${@:2}"
+}
+verdict_of 'nodes = 3, network = { latency = 50, regions = { names = { "a", "b" }, placement = { 1, 1, 2 },
+    clients = "a", rtt = { { 0.001, 3 }, { 3, 0.001 } } } }'
+expect_status "long times are accepted if the cluster works with them" 0
+verdict_of 'nemesis = network.delay { by = 100 }, checks = { check("mine", function() return false end) }'
+expect_status "a long delay does not excuse a scenario's own check" 1
+verdict_of 'cluster = { election_timeout = 11 }' --mutant epaxos/no-tie-break --no-invariants
+expect_says "a long timeout does not excuse different states" "$out" 'recovers +invalid .*states differ'
 
 run run calm --seed 1 --time 6
 expect_none "a report has no internal names" "$(grep -o time_ns store/calm-*/report.html || true)"

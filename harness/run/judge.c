@@ -269,19 +269,42 @@ static void judge_cause(const struct runner *r, struct checks *c, const char *na
     move_last(c, 0);
 }
 
-/* No system can recover in less time than its timeout, or than a message that is still under way. */
-static void judge_settings(struct runner *r, struct checks *c) {
+struct setting {
+    const char *name;
+    uint64_t ns, limit_ns;
+};
+
+/* A time that is too long for any cluster to recover; its name is NULL if there is none. */
+static struct setting overlong_setting(const struct runner *r) {
     const struct scenario *s = r->scenario;
-    bool timeout = !r->options->adapter && s->world.election_timeout_ns > s->longest_delay_ns;
-    uint64_t needed_ns = timeout ? s->world.election_timeout_ns : s->longest_delay_ns;
-    if (!r->recovery.tried || r->recovery.recovered || r->recovery.dead || runner_stopped(r) ||
-        needed_ns <= s->settle_ns)
-        return;
-    double needed = (double)needed_ns / 1e9;
-    judge_cause(
-        r, c, "settings", VERDICT_UNKNOWN,
-        xformat("%s of %g seconds leaves no time to recover; write %g if you meant milliseconds, or raise settle",
-                timeout ? "an election_timeout" : "a delay", needed, needed / 1000));
+    const struct world_config *w = &s->world;
+    const struct setting settings[] = {
+        {"an election_timeout", r->options->adapter ? 0 : w->election_timeout_ns, s->settle_ns},
+        {w->regions.count ? "an rtt" : "a latency",
+         w->regions.count ? 2 * w->regions.one_way_ns[0][w->regions.count - 1] : w->latency_ns, w->election_timeout_ns},
+        {"a jitter", w->jitter_ns, w->election_timeout_ns},
+        {"a sync", w->sync_min_ns, w->election_timeout_ns},
+    };
+    bool worked = false; /* then these settings are not to blame */
+    for (uint32_t op = 0; op < r->history->count; op++) worked |= r->history->status[op] == OP_OK;
+    for (size_t i = 0; i < sizeof settings / sizeof *settings && !worked; i++)
+        if (settings[i].ns >= NS_PER_S && settings[i].ns > settings[i].limit_ns) return settings[i];
+    return (struct setting){s->longest_delay_ns > s->settle_ns ? "a delay" : NULL, s->longest_delay_ns};
+}
+
+/* Such a time excuses only the checks that wait for the cluster. */
+static void judge_settings(struct runner *r, struct checks *c) {
+    const struct recovery *v = &r->recovery;
+    if (!v->tried || v->recovered || v->dead || v->diverged || runner_stopped(r)) return;
+    struct setting s = overlong_setting(r);
+    if (!s.name) return;
+    for (struct check_result *k = c->items; k < c->items + c->count; k++)
+        if (k->verdict == VERDICT_INVALID && (strcmp(k->name, "recovers") == 0 || strcmp(k->name, "available") == 0))
+            excuse(k, xstrdup("see settings"));
+    add_result(c, "settings", VERDICT_UNKNOWN,
+               xformat("the cluster cannot recover in time with %s of %g seconds; write %g if you meant milliseconds",
+                       s.name, (double)s.ns / 1e9, (double)s.ns / 1e12));
+    move_last(c, 0);
 }
 
 static void judge_machine(struct runner *r, struct checks *c) {

@@ -123,6 +123,7 @@ static bool is_healthy(const struct runner *r, struct recovery *v) {
             return false;
         }
         if (n->state_hash != l->state_hash) {
+            v->diverged = true;
             snprintf(missing, size, "n%u and n%u applied the same %lu entries, but their states differ", i + 1,
                      leader + 1, n->applied_index);
             return false;

@@ -29,8 +29,9 @@ struct world_maker { /* where worlds come from; the tests have another one */
 
 struct recovery { /* what settling found */
     bool tried, recovered;
-    bool dead;                  /* not recovered, because a node ended by itself and does not come back */
-    uint64_t healed_ns;         /* when every fault had ended */
+    bool dead;          /* not recovered, because a node ended by itself and does not come back */
+    bool diverged;      /* two nodes applied the same entries and have different states; waiting does not help */
+    uint64_t healed_ns; /* when every fault had ended */
     uint64_t from_ns, until_ns; /* from then, or the first final read, to success or giving up */
     uint64_t allowed_ns;        /* of that time; what lateness takes from it does not count */
     char missing[640];          /* what was not there in time */

@@ -500,28 +500,15 @@ static void refuse_misplaced(const struct fields *f) {
     }
 }
 
-/* With times so long, no leader could be elected and no operation could end. They were meant as milliseconds. */
+/* Refuses only what cannot work on any target. After a run, the check "settings" points out other such mistakes. */
 static void refuse_milliseconds(const struct fields *outer, const struct world_config *w) {
-    uint64_t rtt_ns = w->regions.count > 1 ? UINT64_MAX : 0;
-    for (uint32_t i = 0; i < w->regions.count; i++)
-        for (uint32_t k = 0; k < i; k++)
-            if (2 * w->regions.one_way_ns[i][k] < rtt_ns) rtt_ns = 2 * w->regions.one_way_ns[i][k];
-    const struct {
-        const char *outer, *field;
-        uint64_t ns;
-    } times[] = {{"network", "latency", w->latency_ns},
-                 {"network", "jitter", w->jitter_ns},
-                 {"network", "rtt", rtt_ns},
-                 {"cluster", "sync", w->sync_min_ns}};
-    for (size_t i = 0; i < sizeof times / sizeof *times; i++) {
-        if (times[i].ns < NS_PER_S || times[i].ns < 2 * w->election_timeout_ns || 2 * times[i].ns < w->op_timeout_ns)
-            continue;
-        struct fields f = fields_within(outer, times[i].outer, times[i].outer);
-        double time = ns_to_seconds(times[i].ns);
-        fields_fail(&f, times[i].field,
-                    "%s = %g means %g seconds, too long for the timeouts; for %g milliseconds, write %g",
-                    times[i].field, time, time, time, time / 1000);
-    }
+    if (w->regions.count || w->latency_ns < NS_PER_S || 2 * w->latency_ns <= w->op_timeout_ns + 2 * w->jitter_ns)
+        return;
+    struct fields f = fields_within(outer, "network", "network");
+    double time = ns_to_seconds(w->latency_ns);
+    fields_fail(&f, "latency",
+                "latency = %g means %g seconds, so every request would time out; for %g milliseconds, write %g", time,
+                time, time, time / 1000);
 }
 
 /* They behave like a local network: half a millisecond one way, syncs as on a small solid-state disk. */
