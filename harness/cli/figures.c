@@ -28,10 +28,15 @@ static void measure(const struct run_result *r, uint64_t warmup_ns, const struct
     free(region_of_client);
 }
 
+/* These hold whatever the clients' timeout is. */
+static bool is_safety_check(const char *name) {
+    return strcmp(name, "invariants") == 0 || strcmp(name, "linearizable") == 0 || checker_find(name);
+}
+
 /* While all clients wait for a dead node, none notices that the cluster is back. So failover comes from a second run,
  * whose clients soon try another node. */
 static void probe_failover(const struct cli *c, struct run_options o, uint64_t try_timeout_ns,
-                           const volatile sig_atomic_t *interrupted, struct measured *m) {
+                           const volatile sig_atomic_t *interrupted, struct pool_report *out, struct measured *m) {
     double patient_ms = (double)try_timeout_ns / 1e6,
            impatient_ms = fmax(IMPATIENT_NS / 1e6, 4 * m->values[MEASURE_CALM_LATENCY]);
     if (!(m->values[MEASURE_FAILOVER_MAX] >= 0.9 * patient_ms) || 2 * impatient_ms >= patient_ms) return;
@@ -47,7 +52,12 @@ static void probe_failover(const struct cli *c, struct run_options o, uint64_t t
     struct pool_report report = {0};
     struct measured probed;
     cli_run_measured(c, &o, false, interrupted, &report, &probed);
-    if (report.verdict == VERDICT_INVALID) {
+    if (report.verdict == VERDICT_INVALID && is_safety_check(report.check)) {
+        out->verdict = VERDICT_INVALID;
+        memcpy(out->check, report.check, sizeof out->check);
+        snprintf(out->why, sizeof out->why, "%.700s (in the run that measures failover: add --set try_timeout=%s)",
+                 report.why, value);
+    } else if (report.verdict == VERDICT_INVALID) {
         char *replay = run_replay_command(&o);
         fprintf(stderr, "warning: the run that measures failover is invalid: %s\n  %s\n", report.why, replay);
         free(replay);
@@ -67,7 +77,7 @@ void cli_run_measured(const struct cli *c, const struct run_options *o, bool pro
     const struct history *h = pool_run_scenario(c, o, o->seed, interrupted, out, &result);
     if (!h) return;
     measure(&result, o->warmup_ns, h, m);
-    if (probes && out->verdict == VERDICT_VALID) probe_failover(c, *o, result.try_timeout_ns, interrupted, m);
+    if (probes && out->verdict == VERDICT_VALID) probe_failover(c, *o, result.try_timeout_ns, interrupted, out, m);
     out->measured = true;
     for (size_t i = 0; i < KEY_FIGURES; i++) {
         struct compare_row row = compare_key_figure(i);
