@@ -40,8 +40,8 @@ expect "between() draws each value of its range" [ "$values" = 'clients = 4 clie
 traced "$(once 'network.clog { nodes = 1 }')"
 expect_status "a cluster bears clogged links" 0
 expect "nothing passes them until they are released" holds "$(time_of 'n1 gets from n' 1.1) >= 3"
-expect "and nothing is lost" [ "$(grep -c '^ *[12]\..* n[23] sends n1' trace.txt)" -le \
-    "$(grep -c '^ *3\.0.* n1 gets from n' trace.txt)" ]
+held=$(grep -c '^ *[12]\..* n[23] sends n1' trace.txt || true)
+expect "and nothing is lost" holds "$held > 0 && $held <= $(grep -c '^ *3\.0.* n1 gets from n' trace.txt)"
 traced "$(once 'network.clog { nodes = "all" }')" "$(of_faults 'f[1].started < f[2].started and
     f[2].started < f[3].started and f[3].ended < f[2].ended and f[2].ended < f[1].ended')"
 expect_status "links are clogged one after another, and released in reverse order" 0
@@ -113,10 +113,27 @@ expect_says "a failure at the very end of the main phase has a curve, too" "$out
 run hunt --mutant raft/match-falls --no-invariants --seeds 100000043 --no-shrink --no-report
 expect "a commit index that falls below the log does not crash harrow" [ "$status" -le 2 ]
 
-# No scenario was written for these bugs. Repetitions have fixed seeds; `harrow bench hunt` measures the rare ones.
-rare='vote-after-restart|vote-despite-lease|lease-after-transfer|old-reply|old-accept|read-round-reused|store/'
-rare+='|earlier-round|old-promise|epaxos/(no-commit|own-pre|conflicts)'
-mapfile -t bugs < <("$harrow" mutants | awk '/ anything / { print $1 }' | grep -vE "$rare")
-run bench hunt "${bugs[@]}" --seeds 1 --no-shrink --for 2000 -j 1
-for bug in "${bugs[@]}"; do expect_says "a hunt without a scenario finds $bug" "$out" "^$bug +1 of +1 "; done
+# No scenario was written for these bugs. To save time, the hunt for a rare one starts at a seed that finds it. If the
+# schedules change, it searches on from there.
+declare -A first_seed=(
+    [raft/old-reply-counted]=100012200
+    [raft/lease-after-transfer]=100010061
+    [raft/vote-despite-lease]=100002016
+    [raft/vote-after-restart]=100004964
+    [raft/read-by-earlier-round]=100000054
+    [multipaxos/old-promise-counted]=100000056
+    [multipaxos/old-accept-counted]=100005176
+    [paxos/read-round-reused]=100002514
+    [epaxos/no-commit-fsync]=100000306
+    [epaxos/conflicts-not-reported]=100000065
+    [epaxos/own-preaccept-trusted]=100000207
+)
+mapfile -t bugs < <("$harrow" mutants | awk '/ anything / { print $1 }')
+expect "there are bugs without a scenario" [ ${#bugs[@]} -ge 19 ]
+for bug in "${bugs[@]}"; do
+    run hunt --mutant "$bug" --seeds "${first_seed[$bug]:-100000000}.." --for 2000 -j 1 --no-shrink --no-report
+    expect_status "a hunt without a scenario finds $bug" 1
+done
+run bench hunt raft/forget-vote --seeds 1..2 --for 2000
+expect_says "bench hunt counts its repetitions" "$out" '^raft/forget-vote +2 of +2 '
 finish

@@ -257,7 +257,7 @@ check-all)
     build O0 build variant-gcc-O0 variant-clang-O0
     real_processes
     start_program check determinism tests/determinism.sh
-    HARROW_TEST_FULL=1 shell_tests
+    shell_tests
     valgrind_tests
     unit_tests gcc-O2 gcc-O2 env HARROW_TEST_FULL=1
     unit_tests sanitize sanitize env HARROW_TEST_QUICK=1

@@ -8,7 +8,7 @@
 
 /* Reads one line, without its newline, into line[size]; fails the test if it does not come in time. */
 void read_line(int fd, char *line, size_t size);
-/* How often a test goes round: `full` times with HARROW_TEST_FULL (make check-all), else a quarter of that; a twentieth
+/* How often a test goes round: `full` times with HARROW_TEST_FULL (make check-all), else half as often; a twentieth
  * with HARROW_TEST_QUICK (sanitizers, valgrind); twenty times as often with HARROW_TEST_LONG. */
 uint32_t rounds(uint32_t full);
 void sort_u64(uint64_t *values, size_t count);

@@ -146,7 +146,7 @@ static void every_mutant_breaks_an_invariant(void **state) {
 }
 
 static void mutants_are_seen_without_invariants(void **state) {
-    if (!getenv("HARROW_TEST_FULL")) skip(); /* make check-all */
+    if (getenv("HARROW_TEST_QUICK")) skip();
     for (size_t i = 0; i < sizeof hunts / sizeof *hunts; i++) {
         const struct hunt *h = &hunts[i];
         uint64_t seed = 0, found = 0;

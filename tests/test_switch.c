@@ -211,6 +211,24 @@ static void nothing_crosses_a_cut_and_all_crosses_again_after_it(void **state) {
     stage_close(&t);
 }
 
+static void a_hold_drops_frames_and_a_late_frame_is_overtaken(void **state) {
+    struct stage t;
+    struct message m;
+    const struct link_condition conditions[] = {{.hold = true}, {.late_ppm = PPM, .late_ns = 3600 * NS_PER_S}};
+    stage_open(&t, &(struct switch_options){0});
+    for (uint32_t i = 0; i < 2; i++) {
+        uint32_t id = rule(&t, 0, 1, conditions[i], NULL);
+        send_to(&t, 0, 1, PORT, i);
+        await_offered(&t, 0, 1, i + 1);
+        assert_int_equal(switch_rule_remove(t.s, id).affected, 1);
+    }
+    send_to(&t, 0, 1, PORT, 99);
+    assert_true(receive(t.udp[1], &m, WAIT_MS));
+    assert_int_equal(m.number, 99);
+    assert_int_equal(counters(&t, 0, 1).lost, 1);
+    stage_close(&t);
+}
+
 static void a_cut_drops_what_is_in_flight(void **state) {
     struct stage t;
     struct message m;
@@ -714,6 +732,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_crosses_a_cut_and_all_crosses_again_after_it),
         cmocka_unit_test(a_cut_drops_what_is_in_flight),
+        cmocka_unit_test(a_hold_drops_frames_and_a_late_frame_is_overtaken),
         cmocka_unit_test(only_unicast_between_endpoints_passes),
         cmocka_unit_test(bursts_keep_their_order_and_their_count),
         cmocka_unit_test(losses_are_as_many_as_asked_for_and_as_told),

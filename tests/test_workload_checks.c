@@ -478,6 +478,11 @@ static void latency_is_bounded_by_p99(void **state) {
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_non_null(strstr(r.detail, "exceeds 500 us"));
     check_result_free(&r);
+    history_clear(h);
+    add_op(h, 1, 0, 1006 * NS_PER_MS, OP_READ, "x", NIL, OP_OK, NIL);
+    check_latency(h, NS_PER_S, &r);
+    assert_string_equal(r.detail, "p99 1006 ms exceeds 1000 ms");
+    check_result_free(&r);
     history_free(h);
 }
 

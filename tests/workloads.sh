@@ -19,7 +19,6 @@ done
 expect "there are scenarios of the workloads" [ ${#ordered[@]} -ge 13 ]
 
 short=(--time 20 --set min_ops=30 -j 1)
-[ -n "${HARROW_TEST_FULL:-}" ] || short+=(--seeds 1)
 for target in raft multipaxos paxos; do
     run test "${ordered[@]}" --target $target "${short[@]}"
     expect_status "the workloads are valid on $target" 0
