@@ -67,3 +67,10 @@ void base64_encode(struct bytes in, char *out) {
         for (size_t k = 0; k < 4; k++) *out++ = i + k <= in.size ? base64_alphabet[bits >> (18 - 6 * k) & 63] : '=';
     }
 }
+
+void buffer_seconds(struct buffer *b, const char *before, uint64_t ns) {
+    buffer_printf(b, "%s%lu.%09lu", before, ns / NS_PER_S, ns % NS_PER_S);
+    while (b->data[b->size - 1] == '0') b->size--;
+    if (b->data[b->size - 1] == '.') b->size--;
+    b->data[b->size] = 0;
+}

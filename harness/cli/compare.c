@@ -23,7 +23,7 @@ struct side { /* a target and its runs */
     const char *mutant;
     struct run_options options;
     char *settings; /* what `sets` point into */
-    struct script_set sets[3 * SETS_MAX];
+    struct script_set sets[2 * SETS_MAX];
     struct compared_run *runs;
 };
 struct result {                /* of a run; in memory that all processes share */

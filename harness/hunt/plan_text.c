@@ -6,12 +6,6 @@
 
 #include "base/lua_source.h"
 
-static void put_seconds(struct buffer *out, const char *before, uint64_t ns) {
-    buffer_printf(out, "%s%lu.%09lu", before, ns / NS_PER_S, ns % NS_PER_S);
-    while (out->data[out->size - 1] == '0') out->size--;
-    if (out->data[out->size - 1] == '.') out->size--;
-}
-
 static void put_string(struct buffer *out, const char *before, struct bytes text) {
     buffer_printf(out, "%s\"", before);
     for (const uint8_t *c = text.data; c < text.data + text.size; c++) {
@@ -63,21 +57,21 @@ static void put_field(struct buffer *out, const struct fault_field *row, const s
     switch (row->unit) {
     case FAULT_SWITCH:
     case FAULT_MOMENT: buffer_printf(out, "true"); break;
-    case FAULT_SHARE: put_seconds(out, "", (uint64_t)value * (NS_PER_S / PPM)); break;
+    case FAULT_SHARE: buffer_seconds(out, "", (uint64_t)value * (NS_PER_S / PPM)); break;
     case FAULT_SECONDS:
-    case FAULT_OFFSET: put_seconds(out, value < 0 ? "-" : "", (uint64_t)labs(value)); break;
+    case FAULT_OFFSET: buffer_seconds(out, value < 0 ? "-" : "", (uint64_t)labs(value)); break;
     default: buffer_printf(out, "%ld", value);
     }
 }
 
 static void put_event(struct buffer *out, const struct journal_event *e, uint32_t nodes) {
     buffer_printf(out, "    { \"%s\"", e->transfer ? "transfer" : fault_kinds[e->spec.kind].name);
-    put_seconds(out, ", at = ", e->at_ns);
+    buffer_seconds(out, ", at = ", e->at_ns);
     if (e->moment[0]) {
         put_string(out, ", when = ", bytes_str(e->moment));
         buffer_printf(out, ", on = %u", e->moment_node + 1u);
     }
-    if (e->lasts_ns != UINT64_MAX) put_seconds(out, ", lasts = ", e->lasts_ns);
+    if (e->lasts_ns != UINT64_MAX) buffer_seconds(out, ", lasts = ", e->lasts_ns);
     for (size_t i = 0; i < fault_fields_count; i++) put_field(out, &fault_fields[i], &e->spec);
     if (e->spec.message[0]) put_string(out, ", message = ", bytes_str(e->spec.message));
     if (e->spec.nth) buffer_printf(out, ", nth = %u", e->spec.nth);
@@ -123,7 +117,7 @@ static void put_ops(struct buffer *out, const struct plan *p) {
     struct map64 numbers = {0};
     buffer_printf(out, "  operations = {%s", p->ops_count ? "\n" : "");
     for (const struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++) {
-        put_seconds(out, "    { at = ", op->at_ns);
+        buffer_seconds(out, "    { at = ", op->at_ns);
         buffer_printf(out, ", client = %u", op->client + 1);
         put_string(out, ", f = ", bytes_str(function_of(p, op->op)));
         if (op->key != NO_STRING) put_string(out, ", key = ", history_text_bytes(h, op->key));
@@ -186,7 +180,7 @@ static void put_regions(struct buffer *out, const struct world_config *w) {
     }
     for (uint32_t from = 0; from < r->count; from++)
         for (uint32_t to = 0; to < r->count; to++)
-            put_seconds(out, to ? ", " : from ? " }, { " : " }, rtt = { { ", 2 * r->one_way_ns[from][to]);
+            buffer_seconds(out, to ? ", " : from ? " }, { " : " }, rtt = { { ", 2 * r->one_way_ns[from][to]);
     buffer_printf(out, " } } }");
 }
 
@@ -195,26 +189,26 @@ static void put_settings(struct buffer *out, const struct world_config *w) {
     struct buffer f = {0};
     if (w->reads != usual->reads) buffer_printf(&f, ", reads = \"%s\"", script_read_modes[w->reads]);
     if (w->election_timeout_ns != usual->election_timeout_ns)
-        put_seconds(&f, ", election_timeout = ", w->election_timeout_ns);
-    if (w->heartbeat_ns != usual->heartbeat_ns) put_seconds(&f, ", heartbeat = ", w->heartbeat_ns);
+        buffer_seconds(&f, ", election_timeout = ", w->election_timeout_ns);
+    if (w->heartbeat_ns != usual->heartbeat_ns) buffer_seconds(&f, ", heartbeat = ", w->heartbeat_ns);
     if (w->clock_drift_ppm_max != usual->clock_drift_ppm_max)
         buffer_printf(&f, ", clock_drift_ppm = %u", w->clock_drift_ppm_max);
     if (w->snapshot_entries != usual->snapshot_entries)
         buffer_printf(&f, ", snapshot_entries = %u", w->snapshot_entries);
     if (w->message_bytes != usual->message_bytes) buffer_printf(&f, ", message_bytes = %u", w->message_bytes);
     if (w->sync_min_ns != usual->sync_min_ns || w->sync_max_ns != usual->sync_max_ns) {
-        put_seconds(&f, ", sync = { ", w->sync_min_ns);
-        put_seconds(&f, ", ", w->sync_max_ns);
+        buffer_seconds(&f, ", sync = { ", w->sync_min_ns);
+        buffer_seconds(&f, ", ", w->sync_max_ns);
         buffer_printf(&f, " }");
     }
     put_table(out, "cluster", &f);
-    if (w->op_timeout_ns != usual->op_timeout_ns) put_seconds(&f, ", timeout = ", w->op_timeout_ns);
-    if (w->try_timeout_ns != usual->try_timeout_ns) put_seconds(&f, ", try_timeout = ", w->try_timeout_ns);
+    if (w->op_timeout_ns != usual->op_timeout_ns) buffer_seconds(&f, ", timeout = ", w->op_timeout_ns);
+    if (w->try_timeout_ns != usual->try_timeout_ns) buffer_seconds(&f, ", try_timeout = ", w->try_timeout_ns);
     if (w->clients_pinned) buffer_printf(&f, ", pinned = true");
     put_table(out, "client", &f);
     if (w->latency_ns != usual->latency_ns || w->jitter_ns != usual->jitter_ns) {
-        put_seconds(&f, ", latency = ", w->latency_ns);
-        put_seconds(&f, ", jitter = ", w->jitter_ns);
+        buffer_seconds(&f, ", latency = ", w->latency_ns);
+        buffer_seconds(&f, ", jitter = ", w->jitter_ns);
     }
     if (w->regions.count) put_regions(&f, w);
     put_table(out, "network", &f);
@@ -243,7 +237,7 @@ static void put_original(struct buffer *out, const char *original) {
 
 void pragma_write(const struct run_options *o, const struct script *drawn, struct buffer *text) {
     buffer_printf(text, PRAGMA " --target %s --seed %lu", o->target, o->seed);
-    if (o->time_ns) put_seconds(text, " --time ", o->time_ns);
+    if (o->time_ns) buffer_seconds(text, " --time ", o->time_ns);
     for (const struct script_set *s = o->sets; s < o->sets + o->sets_count; s++)
         if (!script_uses_up(drawn, s->key)) buffer_printf(text, " --set %s=%s", s->key, s->value);
     for (int k = 0; k < FAULT_KINDS; k++)
@@ -251,7 +245,7 @@ void pragma_write(const struct run_options *o, const struct script *drawn, struc
     buffer_printf(text, "\n");
 }
 
-static struct run_options options_of(const struct plan *p, bool alone) {
+static struct run_options run_options_for(const struct plan *p, bool alone) {
     struct run_options o = p->origin->options;
     o.seed = p->seed;
     o.time_ns = alone ? 0 : p->time_ns;
@@ -263,12 +257,12 @@ static struct run_options options_of(const struct plan *p, bool alone) {
 
 struct run_options plan_write(const struct plan *p, struct buffer *out) {
     bool alone = plan_stands_alone(p);
-    struct run_options o = options_of(p, alone);
+    struct run_options o = run_options_for(p, alone);
     pragma_write(&o, p->origin->script, out);
     if (alone) {
         buffer_printf(out, "return {\n  nodes = %u, clients = %u", p->world.nodes, p->world.clients);
-        put_seconds(out, ", time = ", p->time_ns);
-        put_seconds(out, ", settle = ", p->origin->scenario->settle_ns);
+        buffer_seconds(out, ", time = ", p->time_ns);
+        buffer_seconds(out, ", settle = ", p->origin->scenario->settle_ns);
     } else {
         put_original(out, p->origin->text);
     }

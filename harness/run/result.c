@@ -94,15 +94,6 @@ static void add_word(struct buffer *out, const char *word) {
     buffer_printf(out, "'");
 }
 
-static void add_seconds(struct buffer *out, const char *option, uint64_t ns) {
-    buffer_printf(out, " %s %lu", option, ns / NS_PER_S);
-    char fraction[16];
-    snprintf(fraction, sizeof fraction, ".%09lu", ns % NS_PER_S);
-    size_t size = strlen(fraction);
-    while (fraction[size - 1] == '0') size--;
-    if (size > 1) buffer_append(out, fraction, size);
-}
-
 static void add_option(struct buffer *out, const char *option, const char *value) {
     buffer_printf(out, " %s", option);
     add_word(out, value);
@@ -110,7 +101,7 @@ static void add_option(struct buffer *out, const char *option, const char *value
 
 /* Returns the whole text. */
 static char *add_settings(const struct run_options *o, struct buffer *out) {
-    if (o->time_ns) add_seconds(out, "--time", o->time_ns);
+    if (o->time_ns) buffer_seconds(out, " --time ", o->time_ns);
     if (o->mutant && *o->mutant) add_option(out, "--mutant", o->mutant);
     for (size_t i = 0; i < o->sets_count; i++) {
         char *pair = xformat("%s=%s", o->sets[i].key, o->sets[i].value);
@@ -150,7 +141,7 @@ char *run_compare_command(const struct run_options *o, const char *targets, uint
     add_option(&out, "--targets", targets);
     if (strcmp(o->world, "sim") != 0) add_option(&out, "--world", o->world);
     buffer_printf(&out, " --seeds %lu..%lu", o->seed, last_seed);
-    if (o->warmup_ns) add_seconds(&out, "--warmup", o->warmup_ns);
+    if (o->warmup_ns) buffer_seconds(&out, " --warmup ", o->warmup_ns);
     return add_settings(&all, &out);
 }
 

@@ -11,6 +11,7 @@
  *   random.c       seeded draws, seconds to nanoseconds, and the small part of math that needs no libm
  *   fields.c       reading a table field by field with good messages
  *   scenario.c     the returned table into struct scenario; setup.c: the constructors it is written with
+ *   settings.c     its tables network, cluster and client
  *   nemesis.c      coroutines on the world's clock; cluster.c: what they can do to a cluster
  *   generators.c   Lua generators behind struct generator; values.c: Lua values from and to history values
  *   operations.c   a list of operations instead of those that the workload would generate
@@ -247,6 +248,7 @@ bool fields_table(struct fields *f, const char *field); /* pushes it */
 void fields_end(struct fields *f, bool list_allowed);
 
 /* The table at the top, which is network.regions; nodes and clients are known. */
+void world_settings_read(struct fields *scenario, struct world_config *w);
 void regions_read(struct fields *network, struct world_config *w);
 void regions_push(lua_State *L, const struct world_config *w);
 
