@@ -48,7 +48,7 @@ static const struct claim {
     const char *of_one, *of_several, *rest, *subject;
 } claims[] = {
     {MEASURE_CALM_LATENCY, "is", "are", "fastest without faults", "latency"},
-    {MEASURE_FAILOVER_MEDIAN, "serves", "serve", "again soonest after a fault", "failover"},
+    {MEASURE_FAILOVER_MEDIAN, "resumes", "resume", "service first after a fault", "failover"},
     {MEASURE_AVAILABILITY, "is", "are", "most available", "availability"},
     {MEASURE_THROUGHPUT, "has", "have", "the highest throughput", "throughput"},
 };

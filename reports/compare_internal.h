@@ -1,5 +1,5 @@
-/* Private to reports/: what the parts of a comparison share. compare.c the texts, compare_plots.c the plots,
- * compare_page.c the page around both. */
+/* Private to reports/: what the parts of a comparison share. compare.c has the table, compare_answer.c the ranking,
+ * compare_plots.c the plots, and compare_page.c the page. */
 #pragma once
 
 #include "reports/compare.h"

@@ -51,7 +51,7 @@ void report_explanation_text(const json_t *x, struct buffer *out) {
     const json_t *item, *curve = json_object_get(x, "curve");
     buffer_printf(out, "%s\n\n%s\n", string(x, "why"), summary(x));
     if (json_array_size(curve))
-        buffer_printf(out, "Of %.0f continuations with other seeds, so many fail:\n", number(x, "seeds"));
+        buffer_printf(out, "Of %.0f continuations with other seeds, this many fail:\n", number(x, "seeds"));
     json_array_foreach(curve, i, item) {
         double failed = number(item, "failed");
         if (i > 0 && failed == number(json_array_get(curve, i - 1), "failed")) continue;

@@ -1,5 +1,6 @@
-/* reports: from a stored run to things a person opens: one self-contained report.html per run (works from file://, no
- * network), its plots by gnuplot, and JUnit XML for a suite. A missing plot tool costs the plot, never the verdict. */
+/* reports: everything that a person opens. For a run, a report and a latency report; for a store, its index; for a
+ * suite, JUnit XML and a summary; and comparisons (compare.h). Pages need no network. Without gnuplot they lack their
+ * plots, but never the verdict. */
 #pragma once
 
 #include <jansson.h>

@@ -154,7 +154,7 @@ expect_refused "a bad scenario is refused" 254 'no-such' compare no-such --targe
 expect_refused "a bad setting is refused" 254 'nothing' compare cut.lua --targets raft,epaxos --set nothing=1
 run compare leader-kill --targets raft,raft:reads=lease,epaxos --seeds 1..4 --time 12
 expect "settings are compared like targets" says "$out" '^raft:reads=lease is fastest without faults'
-expect "the answer comes in sentences" says "$out" '^epaxos serves again soonest after a fault'
+expect "the answer comes in sentences" says "$out" '^epaxos resumes service first after a fault'
 expect "the client's timeout does not dominate failover" says "$out" '^failover, median, ms +[345][0-9][0-9] '
 run compare cut.lua --targets raft,raft:message_bytes=16000 --seeds 1..4
 expect "noise is called noise" says "$out" '^The differences in latency, .* are noise'

@@ -1,5 +1,6 @@
 /* cli: the command line, a thin layer over the run loop, the store, the checkers and the reports. Every command is one
- * function in a file of its own; all share one table of options (options.c) and what is declared here.
+ * function; all share one table of options (options.c) and what is declared here.
+ * suite_internal.h explains the parts of harrow test.
  *
  * Results go to standard output; with --json that is one JSON object, and everything else goes to standard error. */
 #pragma once

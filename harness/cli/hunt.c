@@ -232,9 +232,9 @@ static int shrink_failure(struct hunt *h, const char *run, char **command, struc
 
 static enum verdict verdict_of(const struct hunt *h) {
     if (h->failed) return first_failure(h)->verdict == VERDICT_INVALID ? VERDICT_INVALID : VERDICT_UNKNOWN;
-    /* Of scenarios that are drawn, some test nothing, such as a fault without effect. */
-    uint64_t bearable = h->c->arguments_count ? 0 : h->run / 2;
-    return h->run == 0 || h->unknown > bearable || cli_interrupted ? VERDICT_UNKNOWN : VERDICT_VALID;
+    /* Some drawn scenarios test nothing, for example because their fault has no effect. */
+    uint64_t tolerated = h->c->arguments_count ? 0 : h->run / 2;
+    return h->run == 0 || h->unknown > tolerated || cli_interrupted ? VERDICT_UNKNOWN : VERDICT_VALID;
 }
 
 static int status_of(const struct hunt *h) {

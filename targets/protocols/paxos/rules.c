@@ -50,7 +50,7 @@ const struct mutant paxos_mutants[] = {
      "Howard et al. 2016, Flexible Paxos", .client_visible = true, .rules = BROKEN(.accept_quorum = one_too_few)},
     {"paxos/old-promise-counted", "P14", "anything", "counts a promise for an earlier ballot", "MyPaxos#18",
      .rules = BROKEN(.counts_old_promises = true)},
-    {"paxos/read-round-reused", "P16", "anything", "takes answers from before its restart for those of a new read",
+    {"paxos/read-round-reused", "P16", "anything", "confirms a new read with answers from before its restart",
      "cf. etcd#20418", .client_visible = true, .rules = BROKEN(.reuses_read_rounds = true)},
     {.id = NULL},
 };

@@ -209,8 +209,8 @@ static void on_truncate(struct observer *o, uint8_t node, const struct effect *e
     if (o->node[node].role == PROTOCOL_LEADER)
         invariant_broken(o, "leader append-only", "n%u removed entries from index %llu on while leading term %llu",
                          node + 1u, U(e->index), U(o->node[node].term));
-    /* A late message from a leader of before the commit may still replace the entry. That is harmless: a node in so old
-     * a term was not among those whose copies were counted. */
+    /* A late message from an earlier leader may still replace the entry on a node that is in an earlier term. That is
+     * harmless, because this node's copy did not count towards the commit. */
     const struct link_of_chain *committed =
         e->index <= of(o)->committed.last ? &of(o)->committed.links[e->index] : NULL;
     if (committed && n->log.links[e->index].chain == committed->chain && n->term >= committed->committed_in)
