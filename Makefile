@@ -79,7 +79,15 @@ test_support_sources := $(filter-out $(test_sources) $(fuzz_sources),$(wildcard 
 object_of = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 embedded := $(BUILD)/gen/embedded.c
 main_object := $(call object_of,harness/main.c)
-objects := $(call object_of,$(sources)) $(BUILD)/obj/gen/embedded.o
+# What runs for each simulated event. gcc optimizes it as one unit, which makes hunts a tenth faster.
+ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
+hot_sources := $(filter harness/sim/% harness/client/% targets/node/replica.c targets/kv/% targets/wal/% \
+	nemesis/disk.c nemesis/in_force.c nemesis/link.c base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
+hot_object := $(BUILD)/obj/hot.o
+inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-slp-vectorize
+endif
+hot_parts := $(hot_sources:%.c=$(BUILD)/obj/hot/%.o)
+objects := $(call object_of,$(filter-out $(hot_sources),$(sources))) $(hot_object) $(BUILD)/obj/gen/embedded.o
 program := $(BUILD)/harrow
 check_library := $(BUILD)/libharrow-check.a
 check_version := $(shell sed -n 's/^\#define HARROW_CHECK_VERSION "\(.*\)"/\1/p' checkers/harrow-check.h)
@@ -125,6 +133,13 @@ $(call object_of,$(cold_sources)): private object_flags = $(if $(findstring fuzz
 $(call object_of,$(test_sources)): private object_flags = \
 	-O0 $(if $(findstring fuzzer,$(SANITIZE)),-fno-sanitize=fuzzer-no-link)
 
+$(call object_of,$(filter targets/protocols/%,$(sources))): private object_flags = $(inline_flags)
+$(hot_parts) $(hot_object): private object_flags = $(inline_flags) -flto=auto -fvisibility=hidden
+
+$(BUILD)/obj/hot.o: $(hot_parts)
+	$(call say,LTO)
+	$(Q)$(compile) -r -nostdlib -flinker-output=nolto-rel -o $@ $^
+
 # One object in which only what harrow-check.h declares is still visible: no name of it meets one of a user's.
 $(BUILD)/obj/libharrow-check.o: $(call object_of,$(check_library_sources)) $(BUILD)/files
 	$(call say,LD)
@@ -150,13 +165,19 @@ $(BUILD)/tests/fuzz_%: $(BUILD)/obj/tests/fuzz_%.o $(test_library)
 	$(call say,LD)
 	$(Q)$(link_fuzzer) -o $@ $^ $(libs)
 
+define compile_one
+$(call say,CC)
+$(Q)mkdir -p $(@D) && $(compile) -MMD -MP -c -o $@ $<
+endef
+
 $(BUILD)/obj/%.o: %.c $(BUILD)/flags
-	$(call say,CC)
-	$(Q)mkdir -p $(@D) && $(compile) -MMD -MP -c -o $@ $<
+	$(compile_one)
+
+$(BUILD)/obj/hot/%.o: %.c $(BUILD)/flags
+	$(compile_one)
 
 $(BUILD)/obj/gen/%.o: $(BUILD)/gen/%.c $(BUILD)/flags
-	$(call say,CC)
-	$(Q)mkdir -p $(@D) && $(compile) -MMD -MP -c -o $@ $<
+	$(compile_one)
 
 $(dissector): targets/node/dissector.lua $(wildcard targets/protocols/*/wireshark.lua) base/operations.def \
 		targets/kv/primitives.def
@@ -178,12 +199,12 @@ stamp = @mkdir -p $(@D) && { printf '%s\n' '$(1)' | cmp -s - $@ || printf '%s\n'
 $(BUILD)/flags: FORCE
 	@pkg-config --print-errors --exists '$(PACKAGES_LEAST)' || \
 		{ echo "libraries are missing or too old (see above); 'make deps' installs them" >&2; exit 1; }
-	$(call stamp,$(compile) $(library_flags))
+	$(call stamp,$(compile) $(library_flags) $(inline_flags) $(hot_sources))
 
 $(BUILD)/files: FORCE
 	$(call stamp,$(link) $(libs) $(objects) $(embedded_files) $(test_support_sources))
 
--include $(patsubst %.o,%.d,$(objects) $(call object_of,$(wildcard tests/*.c)))
+-include $(patsubst %.o,%.d,$(objects) $(hot_parts) $(call object_of,$(hot_sources) $(wildcard tests/*.c)))
 
 # --- checking --------------------------------------------------------------------------------------------------------
 

@@ -19,6 +19,7 @@
 #define NS_PER_S UINT64_C(1000000000)
 #define PPM UINT64_C(1000000)
 
+#define RARELY_CALLED __attribute__((cold, noinline)) /* the compiler moves calls of it out of the usual path */
 #define PRINTF_LIKE(format_at, args_at) __attribute__((format(printf, format_at, args_at)))
 
 /* --- errors: a message where a person can act on it --------------------------------------------------------------- */
@@ -138,7 +139,7 @@ struct reader {
 };
 
 static inline uint8_t *writer_claim(struct writer *w, size_t size) {
-    if (w->failed || size > w->capacity - w->size) {
+    if (__builtin_expect(w->failed || size > w->capacity - w->size, 0)) {
         w->failed = true;
         return NULL;
     }
@@ -147,7 +148,7 @@ static inline uint8_t *writer_claim(struct writer *w, size_t size) {
     return at;
 }
 static inline const uint8_t *reader_take(struct reader *r, size_t size) {
-    if (r->failed || size > r->size - r->offset) {
+    if (__builtin_expect(r->failed || size > r->size - r->offset, 0)) {
         r->failed = true;
         return NULL;
     }
@@ -291,18 +292,29 @@ struct heap_item {
     uint64_t sequence; /* unique: makes the order total */
     uint64_t payload;  /* the caller's */
 };
-struct heap { /* 4-ary, in one array; zero-initialise, heap_free at the end */
-    struct heap_item *items;
-    size_t count, capacity;
-    bool hole; /* the last pop left the first place empty */
+enum { HEAP_FRONT_MAX = 8 };
+struct heap { /* zero-initialise, heap_free at the end */
+    size_t count;
+    size_t front_count, capacity;
+    struct heap_item front[HEAP_FRONT_MAX]; /* earlier than all of `items`; sorted, the earliest last */
+    struct heap_item *items;                /* the others */
+    bool hole;                              /* the last pop from `items` left its first place empty */
 };
 void heap_place(struct heap *h, uint64_t time_ns, uint64_t sequence, uint64_t payload); /* private to heap_push */
 static inline void heap_push(struct heap *h, struct heap_item item) {
     heap_place(h, item.time_ns, item.sequence, item.payload); /* in registers: a copy of a fresh item stalls */
 }
-struct heap_item heap_pop(struct heap *h);                       /* h->count > 0 */
-void heap_close_hole(struct heap *h);                            /* private to heap_top */
+void heap_close_hole(struct heap *h);                     /* private to heap_pop and heap_top */
+static inline struct heap_item heap_pop(struct heap *h) { /* h->count > 0 */
+    assert(h->count > 0);
+    if (h->hole) heap_close_hole(h);
+    h->count--;
+    if (h->front_count) return h->front[--h->front_count];
+    h->hole = true;
+    return h->items[0];
+}
 static inline const struct heap_item *heap_top(struct heap *h) { /* NULL: empty; valid until the next call */
+    if (h->front_count) return &h->front[h->front_count - 1];
     if (h->hole) heap_close_hole(h);
     return h->count ? &h->items[0] : NULL;
 }

@@ -62,8 +62,14 @@ CODEC code_bytes(struct codec *c, struct bytes *field) {
 }
 
 CODEC codec_each_u64(struct codec *c, uint64_t *const *fields, size_t count) {
+    const uint8_t *from = c->reads ? reader_take(&c->in, 8 * count) : NULL;
+    uint8_t *to = c->reads ? NULL : writer_claim(&c->out, 8 * count);
 #pragma GCC unroll 8
-    for (size_t i = 0; i < count; i++) code_u64(c, fields[i]);
+    for (size_t i = 0; i < count; i++) {
+        if (from) memcpy(fields[i], from + 8 * i, 8);
+        if (to) memcpy(to + 8 * i, fields[i], 8);
+        if (c->reads && !from) *fields[i] = 0;
+    }
 }
 
 CODEC codec_each_u32(struct codec *c, uint32_t *const *fields, size_t count) {

@@ -1,6 +1,8 @@
 /* The event heap: four children per item, so half the depth of a binary heap and its children side by side in memory.
  * A pop leaves a hole at the top. Most events cause another, which sinks from there, in one pass. If none came, the
- * hole moves down to a leaf along the smallest children, and the last item rises from there: it seldom rises far. */
+ * hole moves down to a leaf along the smallest children, and the last item rises from there: it seldom rises far.
+ *
+ * In a quiet cluster, messages arrive before any timer expires. They pass through a short sorted array in front. */
 #include "base/base.h"
 
 #include <stdlib.h>
@@ -36,12 +38,12 @@ static inline size_t least_child(const struct heap_item *items, size_t child, si
 }
 
 void heap_close_hole(struct heap *h) {
+    size_t count = h->count - h->front_count, at = 0;
     h->hole = false;
-    if (h->count == 0) return;
-    struct heap_item last = h->items[h->count];
-    size_t at = 0;
-    for (size_t child; (child = 4 * at + 1) < h->count;) {
-        size_t least = least_child(h->items, child, h->count);
+    if (count == 0) return;
+    struct heap_item last = h->items[count];
+    for (size_t child; (child = 4 * at + 1) < count;) {
+        size_t least = least_child(h->items, child, count);
         h->items[at] = h->items[least];
         at = least;
     }
@@ -60,27 +62,38 @@ static void sink_from_top(struct heap_item *items, size_t count, struct heap_ite
     items[at] = item;
 }
 
-void heap_place(struct heap *h, uint64_t time_ns, uint64_t sequence, uint64_t payload) {
+static void place_behind(struct heap *h, uint64_t time_ns, uint64_t sequence, uint64_t payload) {
     struct heap_item item = {time_ns, sequence, payload};
+    size_t count = h->count++ - h->front_count;
     if (h->hole) {
         h->hole = false;
-        sink_from_top(h->items, ++h->count, item);
+        sink_from_top(h->items, count + 1, item);
         return;
     }
-    ARRAY_ROOM(h->items, h->count, h->capacity);
-    sift_up(h->items, h->count++, item);
+    ARRAY_ROOM(h->items, count, h->capacity);
+    sift_up(h->items, count, item);
 }
 
-struct heap_item heap_pop(struct heap *h) {
-    assert(h->count > 0);
-    if (h->hole) heap_close_hole(h);
-    h->hole = true;
+void heap_place(struct heap *h, uint64_t time_ns, uint64_t sequence, uint64_t payload) {
+    struct heap_item item = {time_ns, sequence, payload};
+    u128 order = order_of(&item);
+    if (h->hole || h->count == h->front_count || order > order_of(&h->items[0])) {
+        place_behind(h, time_ns, sequence, payload);
+        return;
+    }
+    size_t at = h->front_count++;
+    for (; at > 0 && order_of(&h->front[at - 1]) < order; at--) h->front[at] = h->front[at - 1];
+    h->front[at] = item;
+    h->count++;
+    if (h->front_count < HEAP_FRONT_MAX) return;
+    struct heap_item latest = h->front[0];
+    memmove(h->front, h->front + 1, --h->front_count * sizeof *h->front);
     h->count--;
-    return h->items[0];
+    place_behind(h, latest.time_ns, latest.sequence, latest.payload);
 }
 
 void heap_clear(struct heap *h) {
-    h->count = 0;
+    h->count = h->front_count = 0;
     h->hole = false;
 }
 

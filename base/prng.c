@@ -18,15 +18,17 @@ void prng_seed(struct prng *p, uint64_t seed, uint64_t stream) {
     if (!(p->s[0] | p->s[1] | p->s[2] | p->s[3])) p->s[0] = 1; /* the one state that xoshiro cannot leave */
 }
 
+RARELY_CALLED static u128 without_bias(struct prng *p, uint64_t bound, u128 product) {
+    uint64_t threshold = (0 - bound) % bound;
+    while ((uint64_t)product < threshold) product = (u128)prng_next(p) * bound;
+    return product;
+}
+
 /* Lemire, "Fast Random Integer Generation in an Interval" (2019): unbiased, almost never a division. */
 uint64_t prng_below(struct prng *p, uint64_t bound) {
     assert(bound > 0);
     u128 product = (u128)prng_next(p) * bound;
-    if ((uint64_t)product < bound) {
-        uint64_t threshold = (0 - bound) % bound;
-        while ((uint64_t)product < threshold) product = (u128)prng_next(p) * bound;
-    }
-    return (uint64_t)(product >> 64);
+    return (uint64_t)(((uint64_t)product < bound ? without_bias(p, bound, product) : product) >> 64);
 }
 
 uint64_t prng_between(struct prng *p, uint64_t low, uint64_t high) {

@@ -4,6 +4,7 @@
 local core = ...
 
 local colours = core.colours -- by kind of fault
+local names, contains = core.names, core.contains
 
 local Cluster = { __name = "cluster" }
 Cluster.__index = Cluster
@@ -21,20 +22,6 @@ local function new(nodes, drift_ppm, regions)
     self.clients[i], self.region_clients[region.name] = nodes + i, nodes + i
   end
   return setmetatable(self, Cluster)
-end
-
--- Text for a list of nodes.
-local function names(nodes)
-  local words = {}
-  for i, node in ipairs(nodes) do words[i] = "n" .. node end
-  return table.concat(words, " ")
-end
-
-local function contains(list, value)
-  for _, element in ipairs(list) do
-    if element == value then return true end
-  end
-  return false
 end
 
 -- Where no node leads, a live one chosen at random stands in for the leader, and the run's log says so.
@@ -98,11 +85,7 @@ end
 
 -- All nodes except those of a node, a list, or nil.
 function Cluster:without(who)
-  local out, rest = type(who) == "table" and who or { who }, {}
-  for _, node in ipairs(self.nodes) do
-    if not contains(out, node) then rest[#rest + 1] = node end
-  end
-  return rest
+  return core.without(self.nodes, who)
 end
 
 local selectors = {
@@ -129,9 +112,9 @@ end
 -- Whether `who` can mean nodes, as far as that can be told without a cluster; returns it. For functions that make
 -- faults, so that a mistake is found where the scenario makes it.
 local function check_who(who)
-  if who == nil or (math.type(who) == "integer" and who > 0) then return who end -- as most are
+  if who == nil or selectors[who] or (math.type(who) == "integer" and who > 0) then return who end -- as most are
   refuse_cluster(who)
-  if type(who) == "string" and not rawget(selectors, who) then
+  if type(who) == "string" then
     local number = who:match("^n?(%d+)$")
     if number then core.fail("nodes are numbers; write " .. number .. ", not '" .. who .. "'") end
     core.fail("unknown selection of nodes '" .. who .. "'; use a number, a list, or one of: leader, follower, "
@@ -140,7 +123,7 @@ local function check_who(who)
   if type(who) == "table" and next(who) ~= nil and who[1] == nil then
     core.fail("the first argument must select nodes, as in disk.power_loss(\"leader\", { keep = 0 })")
   end
-  if type(who) ~= "function" and type(who) ~= "string" then
+  if type(who) ~= "function" then
     for _, node in ipairs(type(who) == "table" and who or { who }) do
       if type(node) == "string" then
         core.fail("a list of nodes contains numbers only; write '" .. node .. "' without braces")
@@ -207,11 +190,10 @@ end
 -- links[from] = { to... }: everything that the nodes in `from` send to those in `to`. Adds to `links` when given.
 local function directed(from, to, links)
   links = links or {}
-  for _, a in ipairs(from) do
-    links[a] = links[a] or {}
-    for _, b in ipairs(to) do
-      if a ~= b and not contains(links[a], b) then table.insert(links[a], b) end
-    end
+  for i = 1, #from do
+    local sender = from[i]
+    local known, receivers = links[sender], core.without(to, sender)
+    links[sender] = known and table.move(receivers, 1, #receivers, #known + 1, known) or receivers
   end
   return links
 end
@@ -224,20 +206,17 @@ end
 function Cluster:inject(spec)
   spec.colour = spec.colour or colours[spec.kind]
   local handle = { id = core.begin(spec), kind = spec.kind, nodes = spec.nodes or {} }
-  table.insert(self.active, handle)
+  self.active[#self.active + 1] = handle
   return handle
 end
 
 -- Ends what inject started. Returns how often it had an effect; nil when it had ended before.
 function Cluster:lift(handle)
-  local affected = core.finish(handle.id)
-  for i, other in ipairs(self.active) do
-    if other == handle then
-      table.remove(self.active, i)
-      break
-    end
+  local active = self.active
+  for i = #active, 1, -1 do
+    if active[i] == handle then table.remove(active, i) end
   end
-  return affected
+  return core.finish(handle.id)
 end
 
 local function lift_where(cluster, condition)
@@ -249,16 +228,14 @@ local function lift_where(cluster, condition)
 end
 
 local function check_fault(fault)
+  if type(fault) == "table" and type(fault.start) == "function" and type(fault[1]) ~= "table" then return fault end
   if type(fault) == "function" then
     core.fail("expected a fault, not the function that creates it; call the function, as in partition.halves()")
   end
   if type(fault) == "table" and type(fault[1]) == "table" then
     core.fail("expected one fault, not a list; all_of(a, b) combines several faults into one")
   end
-  if type(fault) ~= "table" or type(fault.start) ~= "function" then
-    core.fail("expected a fault (a table with start and stop, such as partition.halves()), not a " .. type(fault))
-  end
-  return fault
+  core.fail("expected a fault (a table with start and stop, such as partition.halves()), not a " .. type(fault))
 end
 
 -- Starts any fault; the handle that comes back is for stop.
@@ -350,6 +327,8 @@ end
 Cluster.start_node = end_on_nodes("kill", "power") -- what this object killed; without an argument, all of it
 Cluster.resume = end_on_nodes("pause")
 
+local inject, lift = Cluster.inject, Cluster.lift -- without the guards that they get below
+
 -- A fault of one primitive. build(cluster) returns its spec at the time of the start.
 local function primitive(name, colour, build)
   return {
@@ -358,9 +337,9 @@ local function primitive(name, colour, build)
     start = function(cluster)
       local spec = build(cluster)
       spec.name, spec.colour = spec.name or name, colour
-      return cluster:inject(spec)
+      return inject(cluster, spec)
     end,
-    stop = function(cluster, handle) return cluster:lift(handle) end,
+    stop = lift,
   }
 end
 
@@ -472,15 +451,12 @@ end
 -- The function f, which refuses surplus arguments instead of ignoring them. `name` is what scenarios call it.
 local function strict(name, f, owner)
   local parameters = core.parameters(f)
-  local count = #parameters
-  return function(...)
+  return core.guarded(f, function(...)
     if owner and ... == owner then core.fail("write " .. name .. "(...), with a dot") end
-    if select("#", ...) > count then
-      f(...) -- what it says about the other arguments is more to the point
-      refuse_surplus(name, parameters, ...)
-    end
-    return f(...)
-  end
+    local result = f(...) -- what it says about the other arguments is more to the point
+    refuse_surplus(name, parameters, ...)
+    return result
+  end, #parameters, owner)
 end
 
 -- Makes all functions of a library table strict.
@@ -489,33 +465,16 @@ local function library(name, functions)
   return { [name] = functions }
 end
 
--- By the number of its arguments: a method that refuses surplus arguments, and calls without a colon, such as
--- cluster.kill("leader"). A nemesis calls methods all the time, and `...` would cost more than most of them do.
-local function is_cluster(value) return getmetatable(value) == Cluster end
-local guarded = {
-  [0] = function(f, refuse)
-    return function(self, x) return f(x == nil and is_cluster(self) and self or refuse(self, x)) end
-  end,
-  [1] = function(f, refuse)
-    return function(self, a, x) return f(x == nil and is_cluster(self) and self or refuse(self, a, x), a) end
-  end,
-  [2] = function(f, refuse)
-    return function(self, a, b, x) return f(x == nil and is_cluster(self) and self or refuse(self, a, b, x), a, b) end
-  end,
-  [3] = function(f, refuse)
-    return function(self, a, b, c, x)
-      return f(x == nil and is_cluster(self) and self or refuse(self, a, b, c, x), a, b, c)
-    end
-  end,
-}
+-- Methods refuse surplus arguments, and calls without a colon, such as cluster.kill("leader").
 for name, method in pairs(Cluster) do
   if type(method) == "function" then
     local parameters = core.parameters(method)
     table.remove(parameters, 1) -- self
-    Cluster[name] = guarded[#parameters](method, function(self, ...)
-      if not is_cluster(self) then core.fail("write cluster:" .. name .. "(...), with a colon") end
+    Cluster[name] = core.guarded(method, function(self, ...)
+      if getmetatable(self) ~= Cluster then core.fail("write cluster:" .. name .. "(...), with a colon") end
       refuse_surplus("cluster:" .. name, parameters, ...)
-    end)
+      return method(self, ...)
+    end, #parameters + 1, nil, Cluster)
   end
 end
 

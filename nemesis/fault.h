@@ -127,7 +127,13 @@ struct frame_fate {
     uint64_t delay_ns[2]; /* not negative in sum with base_ns: clamped */
 };
 struct frame_fate frame_decide(const struct link_condition *c, uint64_t base_ns, struct prng *p);
-uint64_t frame_delay(const struct link_condition *c, uint64_t base_ns, struct prng *p); /* only latency and jitter */
+static inline uint64_t frame_delay(const struct link_condition *c, uint64_t base_ns,
+                                   struct prng *p) { /* only latency and jitter */
+    uint64_t middle = base_ns + c->delay_ns;
+    if (c->jitter_ns == 0) return middle;
+    uint64_t drawn = middle + prng_below(p, 2 * c->jitter_ns + 1);
+    return drawn > c->jitter_ns ? drawn - c->jitter_ns : 0;
+}
 /* Did this condition, rather than the link's own nature or another fault, leave a mark on the frame? late: a rate limit
  * held it up or had no room for it. Where two faults could both have dropped a frame, both count it. */
 bool frame_marked(const struct link_condition *c, const struct frame_fate *fate, bool late);

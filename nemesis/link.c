@@ -1,13 +1,6 @@
 /* What the condition of a link does to one frame. */
 #include "nemesis/fault.h"
 
-uint64_t frame_delay(const struct link_condition *c, uint64_t base_ns, struct prng *p) {
-    uint64_t middle = base_ns + c->delay_ns;
-    if (c->jitter_ns == 0) return middle;
-    uint64_t drawn = middle + prng_below(p, 2 * c->jitter_ns + 1);
-    return drawn > c->jitter_ns ? drawn - c->jitter_ns : 0;
-}
-
 struct frame_fate frame_decide(const struct link_condition *c, uint64_t base_ns, struct prng *p) {
     struct frame_fate f = {.copies = 1};
     if (c->cut || c->hold || (c->loss_ppm && prng_chance(p, c->loss_ppm))) {

@@ -8,6 +8,7 @@ local partition = {}
 
 -- The options of partition.<what>, which all have a filter.
 local function options_of(what, given, defaults)
+  if given == nil and not defaults then return {} end
   defaults = defaults or {}
   defaults.filter = lib.none
   return lib.options_of("partition." .. what, given, defaults)
@@ -17,7 +18,7 @@ local function cut(name, options, plan)
   return lib.primitive(name, lib.colours.link, function(cluster)
     if cluster.size < 2 then core.fail(name .. ": a cluster of one node cannot be partitioned") end
     local links, detail = plan(cluster)
-    return { kind = "link", cut = true, links = links, detail = detail, filter = options.filter }
+    return { kind = "link", name = name, cut = true, links = links, detail = detail, filter = options.filter }
   end)
 end
 
@@ -141,11 +142,10 @@ function partition.one_way(from, to, options)
   lib.check_who(to)
   return cut("one-way cut", options_of("one_way", options), function(cluster)
     local senders = cluster:pick(from or "leader")
-    local others = cluster:without(senders)
-    if #others == 0 and not to then
+    if #senders == cluster.size and not to then
       core.fail("partition.one_way: all nodes are senders; at least one must be left to receive")
     end
-    local receivers = to and cluster:pick(to) or { choose(others) }
+    local receivers = to and cluster:pick(to) or { choose(cluster:without(senders)) }
     return lib.directed(senders, receivers), lib.names(senders) .. " -> " .. lib.names(receivers)
   end)
 end

@@ -78,8 +78,10 @@ static enum world_end fake_run_until(struct world *w, uint64_t time_ns) {
 static bool completion_is_due(struct fake *f) {
     (void)heap_top(&f->heap); /* so that the items stand from the first on */
     for (size_t i = 0; i < f->heap.count; i++) {
-        const struct fake_payload *p = (const struct fake_payload *)(uintptr_t)f->heap.items[i].payload;
-        if (p->kind == EVENT_COMPLETE && f->heap.items[i].time_ns <= f->now_ns) return true;
+        size_t front = f->heap.front_count;
+        const struct heap_item *item = i < front ? &f->heap.front[i] : &f->heap.items[i - front];
+        const struct fake_payload *p = (const struct fake_payload *)(uintptr_t)item->payload;
+        if (p->kind == EVENT_COMPLETE && item->time_ns <= f->now_ns) return true;
     }
     return false;
 }

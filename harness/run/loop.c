@@ -296,9 +296,8 @@ static void end_as_wished(struct runner *r) {
 static void tick(struct runner *r) {
     const struct run_options *o = r->options;
     end_as_wished(r);
-    uint64_t wall = monotonic_ns();
-    if (wall - r->wall_tick_ns < TICK_WALL_NS) return;
-    r->wall_tick_ns = wall;
+    if (clock_ns(CLOCK_MONOTONIC_COARSE) < r->wall_tick_ns + TICK_WALL_NS) return;
+    r->wall_tick_ns = monotonic_ns();
     if (o->progress) {
         double fraction = (double)now_ns(r) / (double)(r->time_ns ? r->time_ns : 1);
         o->progress(o->progress_ctx, fraction < 1 ? fraction : 1, r->history);

@@ -13,6 +13,7 @@
  *   scenario.c     the returned table into struct scenario; setup.c: the constructors it is written with
  *   settings.c     its tables network, cluster and client
  *   nemesis.c      coroutines on the world's clock; cluster.c: what they can do to a cluster
+ *   library.c      the helpers of the nemesis library that have to be fast
  *   generators.c   Lua generators behind struct generator; values.c: Lua values from and to history values
  *   operations.c   a list of operations instead of those that the workload would generate
  *   moments.c      sometimes(), waiting for moments, and what timelines need
@@ -127,9 +128,7 @@ struct script {
     uint32_t without;                            /* as in the options */
     struct script_fault *faults;
     size_t faults_count, faults_capacity;
-    const struct history *viewed;     /* during a Lua check */
-    const char *methods[METHODS_MAX]; /* of a cluster, for messages */
-    size_t methods_count;
+    const struct history *viewed; /* during a Lua check */
 };
 
 static inline struct script *script_of(lua_State *L) {
@@ -183,7 +182,7 @@ void mistakes_guard(lua_State *L, const char *name);
 int mistakes_undeclared(lua_State *L);
 void mistakes_note_methods(lua_State *L); /* of the cluster at the top */
 /* Adds to a message of Lua what was probably meant. Allocates nothing. */
-void mistakes_explain(const struct script *s, char *text, size_t size);
+void mistakes_explain(char *text, size_t size);
 
 /* A state that is ready for a scenario if one is kept (s->thawed), else an empty one; NULL without memory. */
 lua_State *region_open(struct script *s);
@@ -273,6 +272,7 @@ json_t *setup_number(double x); /* 50 rather than 50.0 */
 void scenario_read(lua_State *L);
 
 void nemesis_open(lua_State *L); /* sleep, now and spawn into the globals table at the top */
+void library_core(lua_State *L);
 void cluster_core(lua_State *L); /* what only library modules may call, into the table at the top */
 uint64_t cluster_end_fault(struct script *s, size_t at);
 uint32_t cluster_nodes_field(struct fields *f);                        /* the mask of the field `nodes` */

@@ -128,15 +128,17 @@ int mistakes_undeclared(lua_State *L) {
                 name);
 }
 
+static const char *methods[METHODS_MAX]; /* of a cluster; the same for all scripts */
+static size_t methods_count;
+
 void mistakes_note_methods(lua_State *L) {
-    struct script *s = script_of(L);
-    if (s->methods_count || !luaL_getmetafield(L, -1, "__index")) return;
+    if (methods_count || !luaL_getmetafield(L, -1, "__index")) return;
     int class = lua_gettop(L);
     lua_Integer keys = lua_istable(L, class) ? order_keys(L, class) : 0;
-    for (lua_Integer i = 1; i <= keys && s->methods_count < METHODS_MAX; i++, lua_pop(L, 1)) {
+    for (lua_Integer i = 1; i <= keys && methods_count < METHODS_MAX; i++, lua_pop(L, 1)) {
         lua_rawgeti(L, class + 1, i);
         const char *name = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : "__";
-        if (strncmp(name, "__", 2) != 0) s->methods[s->methods_count++] = arena_copy(&s->arena, name, strlen(name) + 1);
+        if (strncmp(name, "__", 2) != 0) methods[methods_count++] = xstrdup(name);
     }
     lua_settop(L, class - 1);
 }
@@ -147,10 +149,10 @@ static void add(char *text, size_t size, const char *more) {
 }
 
 /* After "...(method 'kil')". */
-static void explain_method(const struct script *s, const char *name, char *text, size_t size) {
+static void explain_method(const char *name, char *text, size_t size) {
     char word[64];
     snprintf(word, sizeof word, "%.*s", (int)strcspn(name, "'"), name);
-    const char *nearest = nearest_name(word, s->methods, s->methods_count);
+    const char *nearest = nearest_name(word, methods, methods_count);
     if (nearest && strcmp(nearest, word) == 0) { /* called with a dot, its caller had no cluster */
         add(text, size, "; call methods of the cluster with a colon: cluster:kill(\"leader\")");
         return;
@@ -165,17 +167,17 @@ static void explain_method(const struct script *s, const char *name, char *text,
         add(text, size, "'?");
         return;
     }
-    for (size_t i = 0; i < s->methods_count; i++) {
+    for (size_t i = 0; i < methods_count; i++) {
         if (i) add(text, size, ", ");
-        add(text, size, s->methods[i]);
+        add(text, size, methods[i]);
     }
 }
 
-void mistakes_explain(const struct script *s, char *text, size_t size) {
+void mistakes_explain(char *text, size_t size) {
     static const char no_method[] = "attempt to call a nil value (method '";
     const char *method = strstr(text, no_method), *brace = strstr(text, "'}' expected");
-    if (method && s->methods_count)
-        explain_method(s, method + sizeof no_method - 1, text, size);
+    if (method && methods_count)
+        explain_method(method + sizeof no_method - 1, text, size);
     else if (strstr(text, "unexpected symbol near '{'"))
         add(text, size, "; is 'return' missing before it?");
     else if (brace && strstr(brace, "near ':'"))

@@ -81,6 +81,7 @@ static void push_core(lua_State *L) {
     lua_pop(L, 1);
     lua_newtable(L);
     cluster_core(L);
+    library_core(L);
     moments_core(L);
     generators_core(L);
     lua_pushvalue(L, -1);

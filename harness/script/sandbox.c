@@ -41,7 +41,7 @@ static void error_text(struct script *s, lua_State *L, const char *message, char
             snprintf(out, size, "%s: %s", s->name, message);
         }
     }
-    mistakes_explain(s, out, size);
+    mistakes_explain(out, size);
 }
 
 static const char *memory_text(const struct script *s, char *out, size_t size) {
@@ -382,7 +382,9 @@ int sandbox_open(struct script *s, struct error *e) {
     if (s->thawed) return 0;
     lua_atpanic(s->L, on_panic);
     if (script_protect(s, &s->load_prng, open_all, NULL, e)) return -1;
-    region_freeze(s);
+    static bool compiled; /* the first state is full of the compiler's garbage; later ones load its bytecode */
+    if (compiled) region_freeze(s);
+    compiled = true;
     return 0;
 }
 

@@ -73,11 +73,6 @@ uint32_t frame_new(struct sim *s, struct bytes bytes) {
     return id;
 }
 
-void frame_release(struct sim *s, uint32_t id) {
-    s->frames[id].next_free = s->free_frame;
-    s->free_frame = id;
-}
-
 static void corrupt(struct sim *s, struct frame *f) {
     if (f->size == 0) return;
     f->checksum = hash_bytes(bytes_of(f->data, f->size), 0);

@@ -41,17 +41,6 @@ static struct config replica_config(const struct sim *s, uint8_t id) {
                            .limits = replica_limits(s)};
 }
 
-uint64_t node_clock(struct sim_node *n) {
-    const struct sim_clock *c = &n->clock;
-    uint64_t elapsed = n->sim->now_ns - c->base_true_ns;
-    int64_t extra =
-        c->drift_ppm ? (int64_t)(elapsed / PPM) * c->drift_ppm + (int64_t)(elapsed % PPM) * c->drift_ppm / (int64_t)PPM
-                     : 0;
-    n->clock_readings++;
-    n->clock_readings_off += c->drift_ppm != 0;
-    return c->base_local_ns + elapsed + (uint64_t)extra;
-}
-
 uint64_t node_wall_clock(struct sim_node *n) {
     return (uint64_t)((int64_t)(SIM_EPOCH_NS + n->sim->now_ns) + n->clock.wall_offset_ns);
 }

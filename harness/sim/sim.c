@@ -6,14 +6,6 @@
 #include "harness/sim/sim_internal.h"
 #include "targets/node/catalogue.h"
 
-uint64_t sim_schedule(struct sim *s, uint64_t time_ns, uint64_t payload) {
-    uint64_t sequence = ++s->sequence;
-    heap_push(&s->heap, (struct heap_item){.time_ns = time_ns < s->now_ns ? s->now_ns : time_ns,
-                                           .sequence = sequence,
-                                           .payload = payload});
-    return sequence;
-}
-
 void sim_mix(struct sim *s, uint64_t word) {
     s->world.trace_hash = hash_mix(s->world.trace_hash, word);
 }

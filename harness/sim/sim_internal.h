@@ -131,7 +131,13 @@ static inline uint8_t client_endpoint(const struct sim *s, uint32_t client) {
     return regions_client_endpoint(&s->config.regions, s->nodes, client);
 }
 /* Schedules and returns the sequence number. */
-uint64_t sim_schedule(struct sim *s, uint64_t time_ns, uint64_t payload);
+static inline uint64_t sim_schedule(struct sim *s, uint64_t time_ns, uint64_t payload) {
+    uint64_t sequence = ++s->sequence;
+    heap_push(&s->heap, (struct heap_item){.time_ns = time_ns < s->now_ns ? s->now_ns : time_ns,
+                                           .sequence = sequence,
+                                           .payload = payload});
+    return sequence;
+}
 void sim_mix(struct sim *s, uint64_t word); /* into the trace hash */
 
 /* The stream, ready for a draw. With stable chance, it is seeded from the time and from this place of the cluster. */
@@ -154,7 +160,16 @@ void node_schedule_boot(struct sim_node *n, uint64_t delay_ns);
 /* False when the input must wait (paused, slow): it was queued or rescheduled. */
 bool node_may_run(struct sim_node *n, const struct heap_item *item);
 void node_resume(struct sim_node *n);
-uint64_t node_clock(struct sim_node *n);      /* monotonic, at its own rate */
+static inline uint64_t node_clock(struct sim_node *n) { /* monotonic, at its own rate */
+    const struct sim_clock *c = &n->clock;
+    uint64_t elapsed = n->sim->now_ns - c->base_true_ns;
+    int64_t extra =
+        c->drift_ppm ? (int64_t)(elapsed / PPM) * c->drift_ppm + (int64_t)(elapsed % PPM) * c->drift_ppm / (int64_t)PPM
+                     : 0;
+    n->clock_readings++;
+    n->clock_readings_off += c->drift_ppm != 0;
+    return c->base_local_ns + elapsed + (uint64_t)extra;
+}
 uint64_t node_wall_clock(struct sim_node *n); /* since 1970; nothing in the bundled targets rests on it */
 void node_set_clock(struct sim_node *n, int64_t drift_ppm, int64_t wall_offset_ns);
 void node_after_step(struct sim_node *n);
@@ -168,7 +183,10 @@ void network_refresh(struct sim *s, const uint32_t *links); /* after the faults 
 uint32_t frame_new(struct sim *s, struct bytes bytes);
 void network_send(struct sim *s, uint32_t frame); /* takes the frame */
 void network_deliver(struct sim *s, uint32_t frame);
-void frame_release(struct sim *s, uint32_t frame);
+static inline void frame_release(struct sim *s, uint32_t id) {
+    s->frames[id].next_free = s->free_frame;
+    s->free_frame = id;
+}
 
 /* clients.c */
 void clients_reset(struct sim *s);

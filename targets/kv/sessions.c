@@ -54,8 +54,9 @@ static void expire_oldest(struct kv_sessions *s) {
 
 struct kv_session *kv_session_open(struct kv_sessions *s, uint64_t id) {
     assert(id > s->id_last || !kv_session_find(s, id));
-    if (!s->slots) s->slots = xcalloc(KV_SESSIONS_MAX, sizeof *s->slots);
+    if (!s->slots) s->slots = xmalloc(KV_SESSIONS_MAX * sizeof *s->slots);
     if (s->count == KV_SESSIONS_MAX) expire_oldest(s);
+    if (!s->free_first) s->slots[s->slots_count] = (struct kv_session){0};
     struct kv_session *session = &s->slots[s->free_first ? s->free_first - 1u : s->slots_count++];
     if (s->free_first) s->free_first = session->bucket_next;
     uint16_t *bucket = bucket_of(s, id);

@@ -42,8 +42,8 @@ struct replica {
     const struct durable *recovered;
     struct lease_clock leases;
 
-    struct withheld withheld[WITHHELD_MAX];
-    uint32_t withheld_count;
+    struct withheld *withheld;
+    uint32_t withheld_count, withheld_capacity;
     struct buffer withheld_bytes;
     struct log_mark *marks; /* a queue */
     uint32_t marks_first, marks_count, marks_capacity;
@@ -95,6 +95,7 @@ void replica_free(struct replica *r) {
     free(r->fx.items);
     free(r->fx.scratch);
     free(r->marks);
+    free(r->withheld);
     free(r->reads);
     free(r->free_reads);
     free(r->result);
@@ -132,6 +133,7 @@ static void send_or_withhold(struct replica *r, const struct effect *e) {
     }
     sometimes(&r->fx, true, "a message waited for an unsynced write");
     if (r->withheld_count == WITHHELD_MAX) return; /* a message may always be lost */
+    ARRAY_ROOM(r->withheld, r->withheld_count, r->withheld_capacity);
     r->withheld[r->withheld_count++] =
         (struct withheld){e->barrier, e->to, e->message_kind, r->withheld_bytes.size, e->bytes.size};
     buffer_append(&r->withheld_bytes, e->bytes.data, e->bytes.size);

@@ -37,7 +37,8 @@ struct invariants { /* from `boot` on each may be NULL */
 };
 
 /* Reports a violation. Only the first counts: later ones follow from it. */
-void invariant_broken(struct observer *o, const char *invariant, const char *format, ...) PRINTF_LIKE(3, 4);
+RARELY_CALLED void invariant_broken(struct observer *o, const char *invariant, const char *format, ...)
+    PRINTF_LIKE(3, 4);
 
 /* For an array by log index or slot: makes room for the item at `index`. New items are zero. */
 #define INDEX_ROOM(items, index, capacity)                                                                             \

@@ -58,9 +58,14 @@ bool leadership_on_answer(struct leadership *l, const struct config *c, uint32_t
     if (round <= m->round || round > l->round) return false;
     m->round = round;
     if (round <= l->round_confirmed) return false;
-    uint64_t confirmed = leadership_reached(l, c, offsetof(struct member, round), l->round, quorum);
-    if (confirmed <= l->round_confirmed) return false;
-    l->round_confirmed = confirmed;
+    uint32_t ahead = 1, current = 1; /* counting is cheaper than sorting, and mostly enough */
+    for (uint8_t i = 0; i < c->nodes; i++) {
+        ahead += l->members[i].round > l->round_confirmed;
+        current += l->members[i].round == l->round;
+    }
+    if (ahead < quorum) return false;
+    l->round_confirmed =
+        current >= quorum ? l->round : leadership_reached(l, c, offsetof(struct member, round), l->round, quorum);
     return true;
 }
 

@@ -22,22 +22,6 @@ void log_reset(struct log *log, uint64_t index, uint64_t term) {
     log->bytes_head = 0;
 }
 
-struct log_item *log_item(const struct log *log, uint64_t index) {
-    assert(index >= log->first && index <= log->last);
-    return &log->items[index & log->items_mask];
-}
-
-uint64_t log_term(const struct log *log, uint64_t index) {
-    if (index == log->base_index) return log->base_term;
-    if (index < log->first || index > log->last) return 0;
-    return log_item(log, index)->term;
-}
-
-struct bytes log_payload(const struct log *log, uint64_t index) {
-    const struct log_item *it = log_item(log, index);
-    return bytes_of(log->bytes + it->offset, it->size);
-}
-
 /* Where a payload of this size would go; UINT32_MAX if there is no room. The used bytes run from the first entry's
  * offset to bytes_head, around the end when bytes_head is the smaller. */
 static uint32_t place(const struct log *log, uint32_t size) {

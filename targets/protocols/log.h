@@ -20,9 +20,20 @@ struct log {
 
 size_t log_memory(const struct limits *l);
 void log_init(struct log *log, const struct limits *l, void *memory);
-uint64_t log_term(const struct log *log, uint64_t index); /* 0 when unknown: before base or past the end */
-struct log_item *log_item(const struct log *log, uint64_t index);
-struct bytes log_payload(const struct log *log, uint64_t index);
+static inline struct log_item *log_item(const struct log *log, uint64_t index) {
+    assert(index >= log->first && index <= log->last);
+    return &log->items[index & log->items_mask];
+}
+static inline uint64_t log_term(const struct log *log,
+                                uint64_t index) { /* 0 when unknown: before base or past the end */
+    if (index == log->base_index) return log->base_term;
+    if (index < log->first || index > log->last) return 0;
+    return log_item(log, index)->term;
+}
+static inline struct bytes log_payload(const struct log *log, uint64_t index) {
+    const struct log_item *it = log_item(log, index);
+    return bytes_of(log->bytes + it->offset, it->size);
+}
 uint64_t log_bytes_from(const struct log *log, uint64_t index); /* used by the payloads of index and after */
 bool log_append(struct log *log, uint64_t term, uint8_t kind, uint64_t token, struct bytes payload);
 /* The same, for the caller to fill in the payload; NULL: no room. */

@@ -1,13 +1,6 @@
 /* raft: starting and stepping a replica, its term and role, proposals and application. */
 #include "targets/protocols/raft/raft_internal.h"
 
-void raft_send(struct raft *r, uint8_t to, const struct raft_message *m, uint64_t barrier, struct effects *fx) {
-    struct writer w = effects_scratch(fx);
-    w.size = raft_message_encode(m, w.data, w.capacity);
-    /* A message of a term may leave only when the term is durable: a restart must not fall behind its own words. */
-    effect_send(to, m->kind, effects_keep(&w, fx), barrier > r->meta_written ? barrier : r->meta_written, fx);
-}
-
 void raft_write_meta(struct raft *r, uint64_t term, uint8_t vote, struct effects *fx) {
     assert(term >= r->term);
     r->term = term;
