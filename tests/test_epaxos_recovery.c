@@ -254,6 +254,62 @@ static void who_forgot_what_interferes_does_not_hold_a_recovery_up(void **state)
     step_free(c);
 }
 
+static uint32_t first_letter_is_key(struct bytes command, struct footprint *out) {
+    *out = (struct footprint){.key = command.data[0]};
+    return 1;
+}
+
+/* Recovers as often as it takes to get as far as Accept. */
+static struct epaxos_record insists(struct step_cluster *c, uint8_t node, uint32_t quorum, struct epaxos_id id) {
+    uint8_t other = (uint8_t)__builtin_ctz(quorum);
+    for (uint32_t round = 0; round < 10 && find(c, node, other, EPAXOS_ACCEPT, id) == SIZE_MAX; round++) {
+        loses_patience(c, node);
+        asks(c, node, quorum, EPAXOS_PREPARE, id);
+        if (find(c, node, other, EPAXOS_TRY_PREACCEPT, id) == SIZE_MAX) loses_patience(c, node);
+        asks(c, node, quorum, EPAXOS_TRY_PREACCEPT, id);
+    }
+    asks(c, node, quorum, EPAXOS_ACCEPT, id);
+    return committed(c, node, id);
+}
+
+/* Only B has heard of A's command. Only the first command of E interferes with it, and C and D
+ * have executed and forgotten that one. */
+static struct step_cluster *a_conflict_is_forgotten(void) {
+    struct config config = step_config();
+    config.footprint = first_letter_is_key;
+    struct step_cluster *c = step_new(&epaxos_protocol, 5, &config, 1);
+    step_propose(c, A, 1, "x of A");
+    reaches(c, A, B, EPAXOS_PREACCEPT, FIRST_OF_A, 1);
+    for (uint32_t k = 1; k <= 60; k++) {
+        struct epaxos_id id = {E, k};
+        step_propose(c, E, k + 1, k == 1 ? "x of E" : "y");
+        asks(c, E, 1u << C | 1u << D, EPAXOS_PREACCEPT, id);
+        for (uint8_t q = C; q <= D; q++) reaches(c, E, q, EPAXOS_COMMIT, id, 1);
+    }
+    for (uint8_t q = C; q <= D; q++) {
+        step_crash(c, q);
+        step_boot(c, q);
+    }
+    return c;
+}
+
+static void a_recovery_ends_if_all_survivors_forgot_what_interferes(void **state) {
+    struct step_cluster *c = a_conflict_is_forgotten();
+    struct epaxos_record a = insists(c, B, 1u << C | 1u << D, FIRST_OF_A);
+    assert_int_equal(a.entry_kind, ENTRY_COMMAND);
+    assert_int_equal(a.at.deps[E], 0); /* as A may have committed it */
+    assert_true(epaxos_reach(&a.at, E) >= 1);
+    assert_int_equal(c->node[B].applied_count, 0); /* C and D have executed E's command first, so B must too */
+    step_crash(c, A);
+    step_crash(c, E);
+    step_run(c, 10 * NS_PER_S);
+    for (uint8_t q = B; q <= D; q++) {
+        assert_int_equal(c->node[q].applied_count, 61);
+        assert_int_equal(c->node[q].applied[0], hash_bytes(bytes_str("x of E"), 0));
+    }
+    step_free(c);
+}
+
 /* --- no-op -------------------------------------------------------------------------------------------------------- */
 
 /* A's first command reaches nobody, its second tells B that there is a first. B gives that up. A, which lives, leads it
@@ -366,6 +422,7 @@ int main(void) {
         cmocka_unit_test(if_the_leader_is_ignored_it_is_committed_out_of_order),
         cmocka_unit_test(halves_of_an_even_cluster_do_not_recover_apart),
         cmocka_unit_test(who_forgot_what_interferes_does_not_hold_a_recovery_up),
+        cmocka_unit_test(a_recovery_ends_if_all_survivors_forgot_what_interferes),
         cmocka_unit_test(what_nobody_heard_of_is_given_up_and_led_again_once),
         cmocka_unit_test(fast_quorums_are_as_small_as_recovery_bears),
         cmocka_unit_test(with_a_minority_dead_for_good_all_that_was_begun_ends),

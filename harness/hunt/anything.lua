@@ -51,8 +51,7 @@ local linked = nodes >= 3 and 1 or 0
 local faults = offered({
   { "kill", 4, "process.kill($some)", "process.restart($some, { down = <0.01|0.1> })" },
   { "power", 2, "disk.power_loss($some, { keep = <0|0.3|0.9>, tear = <0|0.3> })" },
-  -- EPaxos is known to stall without two of its nodes: see "A remaining case" in docs/epaxos.md.
-  { "destroy", linked, bundled and not supports "order" and "process.destroy(1)" or "process.destroy($one)" },
+  { "destroy", linked, "process.destroy($one)" },
   { "cut", 6 * linked, "partition.one($one)", "partition.one($one)", "partition.<halves|bridge|ring>()",
     'partition.majority_minority { leader = "minority" }', 'partition.one_way("leader", "<follower|followers>")',
     'partition.one_way("<follower|followers>", "leader")' },

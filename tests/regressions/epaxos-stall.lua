@@ -1,7 +1,6 @@
--- The "remaining case" of docs/epaxos.md: two replicas are dead, and a third has forgotten what a recovery needs.
+-- Two replicas are dead, and a third has forgotten what a recovery needs: see "Weak dependencies" in docs/epaxos.md.
 -- harrow: --target epaxos --seed 7628
 return {
-  expect = { target = "epaxos", check = "recovers" },
   nodes = 5, clients = 20, time = 7.6, settle = 36, min_ops = 1, stable = true,
   cluster = { reads = "lease", election_timeout = 0.15, heartbeat = 0.03, snapshot_entries = 8 },
   client = { timeout = 3, try_timeout = 0.3, pinned = true },

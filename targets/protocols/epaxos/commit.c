@@ -167,7 +167,7 @@ static void commit(struct epaxos *e, struct instance *i, uint8_t entry_kind, con
     epaxos_enlist(e, &e->waiting, i);
     epaxos_touch(e, i);
     for (uint8_t r = 0; r < e->c.nodes; r++)
-        if (i->at.deps[r] > e->rows[r].high) epaxos_open(e, (struct epaxos_id){r, i->at.deps[r]});
+        if (epaxos_reach(at, r) > e->rows[r].high) epaxos_open(e, (struct epaxos_id){r, epaxos_reach(at, r)});
     epaxos_record(e, i, fx);
 }
 

@@ -45,9 +45,17 @@ static bool work_on(struct epaxos *e, struct instance *i, struct effects *fx) {
     return true;
 }
 
+/* A dependency that this replica knows only by name has no record, so a restart loses it. Without a place, it would
+ * never be recovered. */
+static void open_dependencies(struct epaxos *e) {
+    for (uint32_t slot = e->waiting.first; slot != NO_SLOT; slot = e->instances[slot].list_next)
+        epaxos_open(e, e->instances[slot].waits_for);
+}
+
 static void on_tick(struct epaxos *e, struct effects *fx) {
     effect_timer(EPAXOS_TIMER_TICK, e->c.heartbeat_ns, fx);
     catchup_on_tick(e, fx);
+    if (e->ticks % STATE_EVERY_TICKS == 0) open_dependencies(e);
     uint32_t work = 0;
     for (uint32_t slot = e->open.first; slot != NO_SLOT && work < TICK_WORK_MAX;) {
         struct instance *i = &e->instances[slot];
@@ -263,7 +271,7 @@ static uint32_t effects_needed(const struct config *c) {
 }
 
 static uint32_t scratch_needed(const struct config *c) {
-    uint32_t beside_command = 32 + 2 * c->nodes * (uint32_t)sizeof(uint32_t); /* of a record, at most */
+    uint32_t beside_command = 32 + 3 * c->nodes * (uint32_t)sizeof(uint32_t); /* of a record, at most */
     uint32_t records = c->limits.log_entries_max * beside_command + c->limits.log_bytes_max;
     return records + (2u * TICK_WORK_MAX + FETCH_MAX + 16) * (c->limits.message_bytes_max + 256) + 65536;
 }

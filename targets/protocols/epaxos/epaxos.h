@@ -27,7 +27,16 @@ static inline uint64_t epaxos_name(struct epaxos_id id) {
 struct epaxos_attributes {
     uint64_t seq;
     uint32_t deps[PROTOCOL_NODES_MAX];
+    /* Added by a recovery, for what replicas have forgotten. The command also follows the instances up to these
+     * numbers, unless they depend on it. See "Weak dependencies" in docs/epaxos.md. */
+    bool has_weak;
+    uint32_t weak[PROTOCOL_NODES_MAX];
 };
+
+/* Up to which instance of that replica all must be committed before the command is executed. */
+static inline uint32_t epaxos_reach(const struct epaxos_attributes *at, uint8_t replica) {
+    return at->has_weak && at->weak[replica] > at->deps[replica] ? at->weak[replica] : at->deps[replica];
+}
 
 enum epaxos_status {
     EPAXOS_NONE,        /* not heard of, or only promised */
@@ -65,6 +74,7 @@ struct epaxos_message {
     bool conflict;  /* TRY_PREACCEPT_REPLY: something interferes, and neither waits for the other */
     bool committed; /* TRY_PREACCEPT_REPLY: such a thing is committed */
     bool outvoted;  /* TRY_PREACCEPT_REPLY: such a thing has too many pre-accepts beside it (WAITING) */
+    bool executed;  /* TRY_PREACCEPT_REPLY: some replica has executed the instance, as a weak dependency shows */
     bool last;      /* SNAPSHOT_CHUNK */
     uint8_t status; /* PREPARE_REPLY */
     uint8_t entry_kind;

@@ -24,6 +24,7 @@ enum {
     TICK_WORK_MAX = 64,    /* instances that one tick sends for */
     FETCH_MAX = 32,        /* commits that one fetch brings */
     ATTEMPTS_MAX = 4,      /* doublings of a recovery's back-off */
+    PATIENT_ROUNDS = 6,    /* of recovery, in which it waits for a replica that remembers what others forgot */
     STATE_EVERY_TICKS = 10 /* between states of a replica to which nothing happens */
 };
 #define NO_SLOT UINT32_MAX
@@ -33,10 +34,10 @@ enum epaxos_phase { PHASE_IDLE, PHASE_PREACCEPT, PHASE_ACCEPT, PHASE_PREPARE, PH
 /* What a replica that drives an instance, as its leader or to recover it, has heard. */
 struct proposal {
     uint8_t phase, entry_kind;
-    bool conflict, committed, outvoted; /* TRY: as in the replies */
-    uint16_t leaders;                   /* TRY: of what interferes */
-    uint16_t quorum;                    /* TRY: who answered Prepare */
-    uint16_t replies;                   /* mask of replicas, itself included */
+    bool conflict, committed, outvoted, executed; /* TRY: as in the replies */
+    uint16_t leaders;                             /* TRY: of what interferes */
+    uint16_t quorum;                              /* TRY: who answered Prepare */
+    uint16_t replies;                             /* mask of replicas, itself included */
     uint16_t unchanged; /* PREACCEPT: mask of those that kept the leader's attributes; PREPARE: that hold them */
     uint32_t ballot;
     uint8_t best_status;    /* PREPARE: of the value in the highest ballot */
@@ -176,8 +177,7 @@ void epaxos_touch(struct epaxos *e, struct instance *i);
 /* Adds to `at` what is known here to interfere with `i`; `leads`: and what others said that they may have forgotten. */
 void epaxos_merge_known(const struct epaxos *e, const struct instance *i, bool leads, struct epaxos_attributes *at);
 bool epaxos_interfere(const struct epaxos *e, const struct instance *a, const struct instance *b);
-/* Fills what a reply to TryPreAccept says of `i` with these dependencies. What this replica has forgotten is a conflict
- * of which it knows nothing more. */
+/* Fills what a reply to TryPreAccept says of `i` with these dependencies. */
 void epaxos_conflicts(const struct epaxos *e, const struct instance *i, const uint32_t *deps,
                       struct epaxos_message *reply);
 static inline bool epaxos_same(const struct epaxos_attributes *a, const struct epaxos_attributes *b, uint8_t nodes) {

@@ -28,7 +28,8 @@ static bool is_blocked(const struct epaxos *e, const struct instance *i) {
 
 /* Looks for a dependency that is not committed. */
 static bool find_blocked(const struct epaxos *e, struct instance *i) {
-    for (uint8_t r = 0; r < e->c.nodes && !is_blocked(e, i); r++) i->waits_for = (struct epaxos_id){r, i->at.deps[r]};
+    for (uint8_t r = 0; r < e->c.nodes && !is_blocked(e, i); r++)
+        i->waits_for = (struct epaxos_id){r, epaxos_reach(&i->at, r)};
     return is_blocked(e, i);
 }
 
@@ -69,13 +70,15 @@ static uint32_t next_edge(struct epaxos *e, struct frame *f) {
     const struct instance *i = &e->instances[f->slot];
     while (f->replica < e->c.nodes) {
         struct epaxos_id id = {f->replica, f->next};
-        if (id.number > i->at.deps[id.replica]) {
+        if (id.number > epaxos_reach(&i->at, id.replica)) {
             f->replica++;
             f->next = f->replica < e->c.nodes ? e->rows[f->replica].frontier + 1 : 0;
             continue;
         }
         f->next++;
         const struct instance *to = epaxos_get(e, id);
+        bool weak = id.number > i->at.deps[id.replica];
+        if (to && weak && to->at.deps[i->id.replica] >= i->id.number) continue;
         if (to && to != i && epaxos_is_committed(e, to) && to->status == EPAXOS_COMMITTED &&
             to->entry_kind == ENTRY_COMMAND && epaxos_interfere(e, i, to))
             return epaxos_slot(e, id);

@@ -84,6 +84,10 @@ static void conflict_with(const struct epaxos *e, const struct instance *i, cons
     if (!other->has_command || !(committed ? other->entry_kind == ENTRY_COMMAND : other->knows_leader)) return;
     const uint32_t *deps = committed ? other->at.deps : other->leader_deps;
     if (deps[i->id.replica] >= i->id.number || !epaxos_interfere(e, i, other)) return;
+    if (committed && epaxos_reach(&other->at, i->id.replica) >= i->id.number) {
+        reply->executed = true;
+        return;
+    }
     uint32_t allowed = epaxos_rule_fast_quorum(e->c.nodes) + epaxos_majority(e) - e->c.nodes; /* n - f - e */
     reply->conflict = true;
     reply->committed |= committed;
@@ -96,9 +100,18 @@ void epaxos_conflicts(const struct epaxos *e, const struct instance *i, const ui
     for (uint8_t r = 0; r < e->c.nodes; r++) {
         const struct row *row = &e->rows[r];
         if (r == i->id.replica || highest_touching(e, i, r) <= deps[r]) continue;
-        uint32_t from = deps[r] + 1;
-        if (row->base > from || row->floor >= from) reply->conflict = true; /* perhaps: some of it is forgotten */
-        for (uint32_t k = from > row->base ? from : row->base; k <= row->high; k++)
-            conflict_with(e, i, epaxos_get(e, (struct epaxos_id){r, k}), reply);
+        uint32_t from = deps[r] + 1, forgotten = row->floor >= row->base ? row->floor : row->base - 1;
+        if (forgotten >= from && ballot_round(i->promised) <= PATIENT_ROUNDS) {
+            reply->conflict = true; /* perhaps */
+        } else if (forgotten >= from) {
+            reply->at.has_weak = true;
+            reply->at.weak[r] = forgotten;
+        }
+        for (uint32_t k = from > row->base ? from : row->base; k <= row->high; k++) {
+            const struct instance *other = epaxos_get(e, (struct epaxos_id){r, k});
+            bool unknown = other->status < EPAXOS_COMMITTED && !other->knows_leader;
+            if (unknown && k <= forgotten) reply->conflict = true; /* it must not become a weak dependency unseen */
+            conflict_with(e, i, other, reply);
+        }
     }
 }

@@ -189,7 +189,7 @@ static void on_commit(struct observer *o, uint8_t node, const struct epaxos_reco
         return;
     }
     v->value = value;
-    memcpy(v->deps, r->at.deps, sizeof v->deps);
+    for (uint8_t q = 0; q < o->nodes; q++) v->deps[q] = epaxos_reach(&r->at, q);
     if (r->entry_kind == ENTRY_COMMAND) use_keys(o, r->id, v, r->command);
 }
 

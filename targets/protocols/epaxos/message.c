@@ -46,7 +46,9 @@ CODEC code_attributes(struct codec *c, struct epaxos_attributes *at, uint8_t nod
 
 CODEC code_message(struct codec *c, struct epaxos_message *m, uint8_t nodes) {
     code_u8(c, &m->kind);
-    code_flags(c, &m->original, &m->refused, &m->conflict, &m->committed, &m->outvoted, &m->last);
+    code_flags(c, &m->original, &m->refused, &m->conflict, &m->committed, &m->outvoted, &m->last, &m->executed,
+               &m->at.has_weak);
+    if (m->at.has_weak) code_numbers(c, m->at.weak, nodes);
     uint32_t has = m->kind < EPAXOS_KIND_END ? fields[m->kind] : 0;
     if (has & HAS_ID) code_id(c, &m->id);
     if (has & HAS_BALLOT) code_u32(c, &m->ballot);
@@ -89,6 +91,7 @@ static bool message_is_sane(const struct epaxos_message *m, uint8_t nodes) {
     if ((has & HAS_ID) && !id_is_sane(m->id, nodes)) return false;
     if (!ballot_is_sane(m->ballot, nodes) || !ballot_is_sane(m->accepted, nodes)) return false;
     if ((has & HAS_AT) && !numbers_are_sane(m->at.deps, nodes)) return false;
+    if (m->at.has_weak && !numbers_are_sane(m->at.weak, nodes)) return false;
     if ((has & HAS_VECTOR) && !numbers_are_sane(m->vector, nodes)) return false;
     if ((has & HAS_FLOOR) && !numbers_are_sane(m->floor, nodes)) return false;
     if (m->status > EPAXOS_ACCEPTED || (m->entry_kind != ENTRY_COMMAND && m->entry_kind != ENTRY_NOOP)) return false;
@@ -127,6 +130,7 @@ size_t epaxos_message_describe(struct bytes message, char *out, size_t capacity)
     if (m.count) text_number(&t, " count=", m.count);
     if (m.index) text_number(&t, " index=", m.index);
     if (m.refused) text_add(&t, " no");
+    if (m.at.has_weak) text_add(&t, " weak");
     if (m.original) text_add(&t, " unchanged");
     return text_end(&t, m.conflict ? " conflict" : "");
 }
@@ -135,7 +139,8 @@ CODEC code_record(struct codec *c, struct epaxos_record *rec, uint8_t nodes) {
     code_id(c, &rec->id);
     code_u8(c, &rec->status);
     code_u8(c, &rec->entry_kind);
-    code_flags(c, &rec->original, &rec->fast, &rec->has_command, &rec->knows_leader);
+    code_flags(c, &rec->original, &rec->fast, &rec->has_command, &rec->knows_leader, &rec->at.has_weak);
+    if (rec->at.has_weak) code_numbers(c, rec->at.weak, nodes);
     code_u32(c, &rec->promised);
     code_u32(c, &rec->accepted);
     code_attributes(c, &rec->at, nodes);

@@ -47,7 +47,9 @@ static void wait_for_others(struct epaxos *e, struct instance *i, struct effects
 static void try_progress(struct epaxos *e, struct instance *i, struct effects *fx) {
     const struct proposal *p = &i->p;
     bool leader_outside = is_bare(e, p) && (p->leaders & ~p->quorum);
-    if (p->committed || p->outvoted || leader_outside)
+    if (p->executed)
+        commit_propose(e, i, p->ballot, ENTRY_COMMAND, &p->original, fx);
+    else if (p->committed || p->outvoted || leader_outside)
         propose_noop(e, i, fx); /* each settles it, whatever else is answered */
     else if (p->quorum & ~p->replies)
         return;
@@ -63,6 +65,10 @@ static void merge_try(struct proposal *p, uint8_t from, const struct epaxos_mess
     p->committed |= m->committed;
     p->outvoted |= m->outvoted;
     p->leaders |= m->leaders;
+    p->executed |= m->executed;
+    p->at.has_weak |= m->at.has_weak;
+    for (uint8_t r = 0; r < PROTOCOL_NODES_MAX; r++)
+        if (p->at.weak[r] < m->at.weak[r]) p->at.weak[r] = m->at.weak[r];
 }
 
 static void try_preaccept(struct epaxos *e, struct instance *i, struct effects *fx) {
@@ -76,7 +82,7 @@ static void try_preaccept(struct epaxos *e, struct instance *i, struct effects *
     note_try(e, i, &p->at, fx);
     epaxos_conflicts(e, i, p->at.deps, &own);
     merge_try(p, e->c.self, &own);
-    struct epaxos_message m = {.kind = EPAXOS_TRY_PREACCEPT, .id = i->id, .ballot = p->ballot, .at = p->at};
+    struct epaxos_message m = {.kind = EPAXOS_TRY_PREACCEPT, .id = i->id, .ballot = p->ballot, .at = p->original};
     m.entry_kind = ENTRY_COMMAND;
     m.data = epaxos_command(e, i);
     epaxos_send_masked(e, (uint16_t)(p->quorum & epaxos_others(e)), &m, i->written, fx);

@@ -11,6 +11,7 @@ add_fields({
   instance_number = ProtoField.uint32("harrow.epaxos.number", "Number"),
   seq = ProtoField.uint64("harrow.epaxos.seq", "Seq"),
   dependency = ProtoField.uint32("harrow.epaxos.dependency", "Depends up to"),
+  weak = ProtoField.uint32("harrow.epaxos.weak", "Depends weakly up to"),
   executed = ProtoField.uint32("harrow.epaxos.executed", "Executed up to"),
   floor = ProtoField.uint32("harrow.epaxos.floor", "Floor"),
   leaders = ProtoField.uint16("harrow.epaxos.leaders", "Leaders of conflicts", base.HEX),
@@ -22,12 +23,13 @@ local epaxos_parts = {
   id = { size = 5 }, ballot = { size = 4 }, accepted = { size = 5 }, at = { size = 8, vectors = 1 },
   leaders = { size = 2 }, count = { size = 4 }, vector = { size = 0, vectors = 1 }, floor = { size = 0, vectors = 1 },
   index = { size = 16 }, command = { size = 1, data = true }, data = { size = 0, data = true },
+  weak = { size = 0, vectors = 1 },
 }
 local epaxos_layouts = {
   { "id", "at", "command" }, { "id", "ballot", "at" }, { "id", "ballot", "at", "command" }, { "id", "ballot" },
   { "id", "at", "command" }, { "id", "ballot" }, { "id", "ballot", "accepted", "at", "command" },
   { "id", "ballot", "at", "command" }, { "id", "ballot", "leaders" }, { "id", "count" }, { "vector", "floor" },
-  { "id", "count" }, { "index" }, { "vector", "index" }, { "count", "vector", "index", "data" },
+  { "id", "count" }, { "index" }, { "count", "vector", "index" }, { "count", "vector", "index", "data" },
 }
 
 -- How many nodes there are: as many as make the message end where it does.
@@ -72,6 +74,10 @@ local read_epaxos = {
     for i = 1, nodes do numbers_of[i] = c:u32(f.executed) end
     return " executed " .. table.concat(numbers_of, " ")
   end,
+  weak = function(c, nodes)
+    for _ = 1, nodes do c:u32(f.weak) end
+    return " weak"
+  end,
   floor = function(c, nodes)
     for _ = 1, nodes do c:u32(f.floor) end
     return ""
@@ -90,6 +96,7 @@ local read_epaxos = {
 
 function messages.epaxos(c)
   local kind, flags, layout = begin(c, f.epaxos_kind, epaxos_layouts)
+  if flags >= 128 then layout = { "weak", table.unpack(layout) } end
   local nodes, text = epaxos_nodes(c.range, layout), epaxos_kinds[kind]
   for _, name in ipairs(layout) do text = text .. read_epaxos[name](c, nodes) end
   return text .. (flags % 2 == 1 and " unchanged" or "") .. (flags % 4 >= 2 and " refused" or "")
