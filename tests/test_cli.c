@@ -247,7 +247,7 @@ static void a_deadline_ends_a_pool_without_end(void **state) {
 /* --- runs that take long --- */
 
 struct long_run {
-    uint64_t start_ns, tick_ns, gap_ns; /* gap: the longest that the machine stood still */
+    uint64_t start_ns;
     bool crashed;
 };
 
@@ -268,24 +268,47 @@ static void long_run_ends(void *ctx, const struct pool_report *r) {
 
 static void interrupt_after_3_s(void *ctx) {
     struct long_run *l = ctx;
-    uint64_t now_ns = monotonic_ns();
-    if (now_ns - l->tick_ns > l->gap_ns) l->gap_ns = now_ns - l->tick_ns;
-    l->tick_ns = now_ns;
-    if (now_ns - l->start_ns > 3 * NS_PER_S) cli_interrupted = 2;
+    if (monotonic_ns() - l->start_ns > 3 * NS_PER_S) cli_interrupted = 2;
+}
+
+static bool counts_as_hung(struct pool p) {
+    struct long_run l = {.start_ns = monotonic_ns()};
+    struct error e;
+    p.jobs = 1;
+    p.count = 1;
+    p.ctx = &l;
+    p.on_report = long_run_ends;
+    assert_int_equal(pool_run(&p, &e), 0);
+    cli_interrupted = 0;
+    return l.crashed;
 }
 
 static void a_long_run_is_no_hang(void **state) {
-    struct long_run l;
-    do { /* again, if the machine stood still */
-        l = (struct long_run){.start_ns = monotonic_ns(), .tick_ns = monotonic_ns()};
-        struct pool p = {.jobs = 1, .count = 1, .hang_ns = 2 * NS_PER_S, .work = run_long, .ctx = &l};
-        p.on_report = long_run_ends;
-        p.on_tick = interrupt_after_3_s;
-        struct error e;
-        assert_int_equal(pool_run(&p, &e), 0);
-        cli_interrupted = 0;
-    } while (l.crashed && l.gap_ns > NS_PER_S / 2);
-    assert_false(l.crashed);
+    assert_false(
+        counts_as_hung((struct pool){.hang_ns = 2 * NS_PER_S, .work = run_long, .on_tick = interrupt_after_3_s}));
+}
+
+static void hang(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    pause();
+}
+
+static void a_run_without_progress_is_a_hang(void **state) {
+    assert_true(counts_as_hung((struct pool){.hang_ns = NS_PER_MS, .work = hang}));
+}
+
+static void await_interrupt(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted,
+                            struct pool_report *out) {
+    while (!*interrupted) usleep(10000);
+}
+
+static void stand_still_once(void *ctx) {
+    if (!cli_interrupted) sleep(4);
+    cli_interrupted = 2;
+}
+
+static void a_suspended_hunt_is_no_hang(void **state) {
+    assert_false(
+        counts_as_hung((struct pool){.hang_ns = 3 * NS_PER_S, .work = await_interrupt, .on_tick = stand_still_once}));
 }
 
 static void an_interrupt_ends_a_pool(void **state) {
@@ -313,6 +336,8 @@ int main(void) {
         cmocka_unit_test(a_deadline_ends_a_pool_without_end),
         cmocka_unit_test(an_interrupt_ends_a_pool),
         cmocka_unit_test(a_long_run_is_no_hang),
+        cmocka_unit_test(a_run_without_progress_is_a_hang),
+        cmocka_unit_test(a_suspended_hunt_is_no_hang),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

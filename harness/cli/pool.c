@@ -7,6 +7,7 @@
 #include "harness/cli/cli.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdatomic.h>
@@ -19,6 +20,8 @@
 #include "base/clock.h"
 
 #define TICK_MS 100
+#define GATHER_US 20000      /* for how long one worker's reports may pile up in the pipe */
+#define PIPE_BYTES (1 << 20) /* room for several hundred of them */
 /* A run that shows no life for longer hangs: its worker is killed and the index reported. */
 #define HANG_DEFAULT_NS (600 * NS_PER_S)
 
@@ -38,6 +41,7 @@ struct running {
     bool hung[JOBS_MAX];
     uint32_t alive;
     uint64_t reports;
+    uint64_t watched_ns, watching_since_ns; /* when the parent last looked for hangs; since when without a break */
     int read_end, write_end;
 };
 static struct slot *own_slot; /* of this process, if it is a worker */
@@ -174,6 +178,8 @@ static int reap(struct running *r, struct error *e) {
 /* Cuts short what no longer counts, and what hangs. */
 static void police(struct running *r) {
     uint64_t limit = atomic_load(&r->shared->limit), now = monotonic_ns();
+    if (now - r->watched_ns > NS_PER_S) r->watching_since_ns = now; /* Ctrl-Z stopped the workers, too */
+    r->watched_ns = now;
     if (cli_interrupted) atomic_store(&r->shared->next, r->pool->count);
     for (uint32_t i = 0; i < r->pool->jobs; i++) {
         struct slot *slot = &r->shared->slots[i];
@@ -181,6 +187,7 @@ static void police(struct running *r) {
         if (!r->pids[i] || index == POOL_NO_INDEX) continue;
         slot->interrupt = index >= limit ? 2 : cli_interrupted;
         uint64_t alive = atomic_load(&slot->alive_ns);
+        if (alive < r->watching_since_ns) alive = r->watching_since_ns;
         if (now < alive || now - alive < hang_ns(r->pool)) continue;
         r->hung[i] = true;
         kill(r->pids[i], SIGKILL);
@@ -190,6 +197,7 @@ static void police(struct running *r) {
 static int supervise(struct running *r, struct error *e) {
     while (r->alive > 0) {
         struct pollfd ready = {.fd = r->read_end, .events = POLLIN};
+        if (r->reports > 200) usleep(GATHER_US / r->pool->jobs); /* each wake-up takes a processor from a worker */
         (void)poll(&ready, 1, TICK_MS);
         drain(r);
         if (reap(r, e)) return -1;
@@ -221,6 +229,7 @@ int pool_run(const struct pool *p, struct error *e) {
         error_set(e, "cannot create a pipe for the worker processes: %s", strerror(errno));
         goto out;
     }
+    (void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_BYTES);
     r.read_end = ends[0];
     r.write_end = ends[1];
     atomic_store(&r.shared->limit, p->count);
