@@ -103,9 +103,9 @@ struct trace_note { /* what a line of the trace means */
         NOTE_ENDED, /* an operation ends */
     } kind;
     uint64_t time_ns;
-    uint8_t node, peer; /* endpoints; the peer sent or gets the message */
-    uint64_t message;   /* STEP, SEND: the number of the message, or 0 for another input; ENDED: of the operation */
-    const char *text;
+    uint8_t node, peer;     /* endpoints; the peer sent or gets the message */
+    uint64_t message;       /* STEP, SEND: the number of the message, or 0 for another input; ENDED: of the operation */
+    const char *text;       /* STATE: a constant, the protocol's word for a term */
     struct frame_fate fate; /* SEND */
     uint8_t role;           /* STATE */
     uint64_t term, last_index, durable_index, commit_index;

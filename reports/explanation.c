@@ -41,7 +41,10 @@ static const char *state_text(const json_t *step) {
     const json_t *s = json_object_get(step, "state");
     if (!s) return "";
     const char *role =
-        strcmp(string(s, "role"), "peer") ? text_printf("%s in term %.0f, ", string(s, "role"), number(s, "term")) : "";
+        strcmp(string(s, "role"), "peer")
+            ? text_printf("%s in %s %.0f, ", string(s, "role"),
+                          json_object_get(s, "term_name") ? string(s, "term_name") : "term", number(s, "term"))
+            : "";
     return text_printf("%slog to %.0f, durable to %.0f, committed to %.0f", role, number(s, "last"),
                        number(s, "durable"), number(s, "commit"));
 }
@@ -162,7 +165,7 @@ static void story_print(struct buffer *out, const json_t *x) {
     size_t i;
     const json_t *step, *steps = json_object_get(x, "steps");
     buffer_printf(out,
-                  "<h3>The steps that matter<small>time runs down; a circle shows the term or ballot, and is filled "
+                  "<h3>The steps that matter<small>time runs down; a circle shows the term or round, and is filled "
                   "for a leader; arrows are messages</small></h3>"
                   "<div class=story style=\"--lanes:min(%.0fpx,38%%)\">",
                   LANE_WIDTH * number(x, "nodes"));

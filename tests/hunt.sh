@@ -134,6 +134,9 @@ for bug in "${bugs[@]}"; do
     run hunt --mutant "$bug" --seeds "${first_seed[$bug]:-100000000}.." --for 2000 -j 1 --no-shrink --no-report
     expect_status "a hunt without a scenario finds $bug" 1
 done
+run hunt --mutant multipaxos/no-promise-fsync --seeds 1..20 --no-shrink --no-report
+run explain last
+expect_says "Paxos is explained in its own words" "$(tr -d '\n' <out.txt)" 'promises round=1 of n.* in round 1,'
 run bench hunt raft/forget-vote --seeds 1..2 --for 2000
 expect_says "bench hunt counts its repetitions" "$out" '^raft/forget-vote +2 of +2 '
 finish

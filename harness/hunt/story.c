@@ -164,9 +164,10 @@ static json_t *step_json(const struct story *s, uint32_t i) {
         json_object_set_new(o, "sent_line", json_integer((json_int_t)s->steps[step->cause].line));
     if (after->kind == NOTE_STATE)
         json_object_set_new(o, "state",
-                            json_pack("{s:s, s:I, s:I, s:I, s:I}", "role", history_role_names[after->role], "term",
-                                      (json_int_t)after->term, "last", (json_int_t)after->last_index, "durable",
-                                      (json_int_t)after->durable_index, "commit", (json_int_t)after->commit_index));
+                            json_pack("{s:s, s:s, s:I, s:I, s:I, s:I}", "role", history_role_names[after->role],
+                                      "term_name", after->text, "term", (json_int_t)after->term, "last",
+                                      (json_int_t)after->last_index, "durable", (json_int_t)after->durable_index,
+                                      "commit", (json_int_t)after->commit_index));
     buffer_free(&text);
     return o;
 }

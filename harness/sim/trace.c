@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "harness/sim/sim_internal.h"
+#include "targets/protocols/quorum.h"
 
 PRINTF_LIKE(2, 3) static void print(struct sim *s, const char *format, ...) {
     char line[512];
@@ -91,15 +92,17 @@ void trace_effect(struct sim *s, uint8_t node, const struct effect *e) {
     char text[128];
     bool turn = (e->kind == EFFECT_ROLE && e->role != PROTOCOL_PEER) || e->kind == EFFECT_TRUNCATE ||
                 (e->kind == EFFECT_SNAPSHOT_RECEIVE && e->last);
-    if (effect_text(e, text, sizeof text)) trace_node(s, turn ? NOTE_TURN : NOTE_EFFECT, node, "%s", text);
+    if (effect_text(s->protocol, e, text, sizeof text)) trace_node(s, turn ? NOTE_TURN : NOTE_EFFECT, node, "%s", text);
 }
 
 void trace_state(const struct sim_node *n) {
     const struct probe *p = &n->probe;
+    bool ballots = n->sim->protocol->ballots;
     note(n->sim, (struct trace_note){.kind = NOTE_STATE,
                                      .node = n->id,
                                      .role = p->role,
-                                     .term = p->term,
+                                     .term = ballots ? ballot_round(p->term) : p->term,
+                                     .text = ballots ? "round" : "term",
                                      .last_index = p->last_index,
                                      .durable_index = p->durable_index,
                                      .commit_index = p->commit_index});

@@ -2,11 +2,31 @@
 #include <stdio.h>
 
 #include "targets/node/replica.h"
+#include "targets/protocols/quorum.h"
+#include "targets/protocols/text.h"
 
 const char *const replica_status_names[4] = {"ok", "not leader", "busy", "unknown"};
 const char *const replica_role_names[4] = {"follower", "candidate", "leader", "peer"};
 
-bool effect_text(const struct effect *e, char *out, size_t size) {
+/* In the words of the Paxos family. False: they are the same as Raft's. */
+static bool ballot_effect_text(const struct protocol *p, const struct effect *e, struct text t) {
+    if (e->kind == EFFECT_APPEND) {
+        text_number(&t, "writes record ", e->index);
+    } else if (e->kind == EFFECT_APPLY) {
+        text_number(&t, "applies command ", e->index);
+    } else if (e->kind == EFFECT_META && p->leaderless) {
+        text_number(&t, "writes its commit index ", e->term);
+    } else if (e->kind == EFFECT_META || e->kind == EFFECT_ROLE) {
+        text_add(&t, e->kind == EFFECT_META ? "promises" : "is ");
+        if (e->kind == EFFECT_ROLE) text_add(&t, replica_role_names[e->role & 3]);
+        if (e->kind == EFFECT_ROLE && e->term) text_add(&t, " in");
+        if (e->term) text_ballot(&t, e->term);
+    }
+    return text_end(&t, "") > 0;
+}
+
+bool effect_text(const struct protocol *p, const struct effect *e, char *out, size_t size) {
+    if (p->ballots && ballot_effect_text(p, e, (struct text){.out = out, .capacity = size})) return true;
     unsigned long long index = e->index, term = e->term;
     switch ((enum effect_kind)e->kind) {
     case EFFECT_APPEND:

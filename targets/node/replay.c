@@ -76,7 +76,7 @@ static void env_fatal(void *ctx, bool assertion, const char *reason) {
 static void env_observe(void *ctx, const struct effect *e) {
     char text[128];
     struct replay *r = ctx;
-    if (r->trace && effect_text(e, text, sizeof text)) tell(r, "  %s", text);
+    if (r->trace && effect_text(r->protocol, e, text, sizeof text)) tell(r, "  %s", text);
 }
 static void env_durable(void *ctx, uint64_t written) {
     tell(ctx, "  is durable up to write %llu", (unsigned long long)written);

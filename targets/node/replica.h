@@ -60,4 +60,4 @@ const struct durable *replica_recovered(const struct replica *r); /* valid insid
 /* In names.c. */
 extern const char *const replica_status_names[4], *const replica_role_names[4]; /* by enum status, enum protocol_role */
 /* What the effect does to its replica, for traces. False: nothing, or its env tells of it. */
-bool effect_text(const struct effect *e, char *out, size_t size);
+bool effect_text(const struct protocol *p, const struct effect *e, char *out, size_t size);

@@ -239,6 +239,7 @@ struct protocol {
     const struct mutant *mutants;            /* ends with id NULL; may be NULL */
     const struct protocol_counter *counters; /* ends with name NULL; may be NULL */
     bool leaderless;                         /* any replica takes commands: nobody has the role of a leader */
+    bool ballots;         /* its terms are the ballots of quorum.h, and its log holds records, not commands */
     bool orders_all;      /* every replica applies the same sequence; else only what interferes is in one order */
     uint32_t reads_known; /* bit per protocol_reads that it offers; the driver falls back to PROTOCOL_READ_LOG */
     size_t (*state_size)(const struct config *c);

@@ -296,6 +296,7 @@ const struct protocol epaxos_protocol = {
     .doc = "Egalitarian Paxos (Moraru et al. 2013) with the recovery of Ryabinin et al. 2025; reads are commands",
     .invariants = &epaxos_invariants,
     .mutants = epaxos_mutants,
+    .ballots = true,
     .counters = counters,
     .leaderless = true,
     .reads_known = 1u << PROTOCOL_READ_LOG,

@@ -237,6 +237,7 @@ const struct protocol multipaxos_protocol = {
     .doc = "Multi-Paxos (Lamport 1998, 2001): a stable leader, pipelining, leases, snapshots",
     .invariants = &multipaxos_invariants,
     .mutants = multipaxos_mutants,
+    .ballots = true,
     .orders_all = true,
     .reads_known =
         1u << PROTOCOL_READ_LOG | 1u << PROTOCOL_READ_INDEX | 1u << PROTOCOL_READ_LEASE | 1u << PROTOCOL_READ_LOCAL,

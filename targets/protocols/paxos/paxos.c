@@ -220,6 +220,7 @@ const struct protocol paxos_protocol = {
     .doc = "Basic Paxos (Lamport 1998, 2001): no leader, every value through both phases, duelling proposers",
     .invariants = &paxos_invariants,
     .mutants = paxos_mutants,
+    .ballots = true,
     .leaderless = true,
     .orders_all = true,
     .reads_known = 1u << PROTOCOL_READ_LOG | 1u << PROTOCOL_READ_INDEX | 1u << PROTOCOL_READ_LOCAL,
