@@ -79,12 +79,13 @@ test_support_sources := $(filter-out $(test_sources) $(fuzz_sources),$(wildcard 
 object_of = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 embedded := $(BUILD)/gen/embedded.c
 main_object := $(call object_of,harness/main.c)
-# What runs for each simulated event. gcc optimizes it as one unit, which makes hunts a tenth faster.
+# What runs for each simulated event of the default target. gcc optimizes it as one unit, for a sixth more speed.
 ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
 hot_sources := $(filter harness/sim/% harness/client/% targets/node/replica.c targets/kv/% targets/wal/% \
+	$(wildcard targets/protocols/*.c) targets/protocols/raft/% base/operations.c \
 	nemesis/disk.c nemesis/in_force.c nemesis/link.c base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
 hot_object := $(BUILD)/obj/hot.o
-inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-slp-vectorize
+inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-vectorize -fno-plt
 endif
 hot_parts := $(hot_sources:%.c=$(BUILD)/obj/hot/%.o)
 objects := $(call object_of,$(filter-out $(hot_sources),$(sources))) $(hot_object) $(BUILD)/obj/gen/embedded.o

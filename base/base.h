@@ -20,6 +20,7 @@
 #define PPM UINT64_C(1000000)
 
 #define RARELY_CALLED __attribute__((cold, noinline)) /* the compiler moves calls of it out of the usual path */
+#define OUT_OF_LINE __attribute__((noinline))         /* keeps a hot caller small for the calls that do not get here */
 #define PRINTF_LIKE(format_at, args_at) __attribute__((format(printf, format_at, args_at)))
 
 /* --- errors: a message where a person can act on it --------------------------------------------------------------- */

@@ -62,7 +62,7 @@ static void sink_from_top(struct heap_item *items, size_t count, struct heap_ite
     items[at] = item;
 }
 
-static void place_behind(struct heap *h, uint64_t time_ns, uint64_t sequence, uint64_t payload) {
+OUT_OF_LINE static void place_behind(struct heap *h, uint64_t time_ns, uint64_t sequence, uint64_t payload) {
     struct heap_item item = {time_ns, sequence, payload};
     size_t count = h->count++ - h->front_count;
     if (h->hole) {

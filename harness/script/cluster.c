@@ -124,7 +124,7 @@ static int core_begin(lua_State *L) {
     read_text(&f, "message", spec.message, sizeof spec.message);
     fields_count(&f, "nth", 1, UINT32_MAX, &spec.nth);
     fields_boolean(&f, "corrupt_regardless", &spec.corrupt_regardless);
-    for (size_t i = 0; i < fault_fields_count; i++) read_field(&f, &fault_fields[i], &spec);
+    for (size_t i = 0; i < fault_fields_count && f.unread; i++) read_field(&f, &fault_fields[i], &spec);
     fields_end(&f, false);
     ARRAY_ROOM(s->faults, s->faults_count, s->faults_capacity);
     struct error e = {""};

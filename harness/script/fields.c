@@ -51,7 +51,7 @@ static uint64_t bit_of(const char *field) {
 
 void fields_survey(struct fields *f) {
     f->absent = UINT64_MAX;
-    for (lua_pushnil(f->L); lua_next(f->L, f->table); lua_pop(f->L, 1))
+    for (lua_pushnil(f->L); lua_next(f->L, f->table); lua_pop(f->L, 1), f->unread++)
         if (lua_type(f->L, -2) == LUA_TSTRING) f->absent &= ~bit_of(lua_tostring(f->L, -2));
 }
 
@@ -61,9 +61,12 @@ bool fields_any(struct fields *f, const char *field) {
     f->known[f->known_count++] = field;
     if (f->absent & bit_of(field)) return false;
     lua_pushstring(f->L, field);
-    if (lua_rawget(f->L, f->table) != LUA_TNIL) return true;
-    lua_pop(f->L, 1);
-    return false;
+    if (lua_rawget(f->L, f->table) == LUA_TNIL) {
+        lua_pop(f->L, 1);
+        return false;
+    }
+    f->unread--;
+    return true;
 }
 
 /* The value at the top, which has the wrong type, and how to write it if it is a number or a boolean in a string. */
@@ -208,6 +211,7 @@ static bool is_expected(const struct fields *f, int at, bool list_allowed) {
 
 void fields_end(struct fields *f, bool list_allowed) {
     lua_State *L = f->L;
+    if (f->absent && f->unread == 0) return;
     bool expected = true;
     for (lua_pushnil(L); lua_next(L, f->table); lua_pop(L, 1)) expected &= is_expected(f, -2, list_allowed);
     if (expected) return;

@@ -128,6 +128,7 @@ struct script {
     uint32_t without;                            /* as in the options */
     struct script_fault *faults;
     size_t faults_count, faults_capacity;
+    bool shipped; /* unchanged and without --set: it has no endless loop, and runs faster if nothing counts */
     const struct history *viewed; /* during a Lua check */
 };
 
@@ -224,6 +225,7 @@ struct fields {
     bool top;           /* the returned table or one in it: lines come from the source text */
     const char **known; /* every field asked for, for "did you mean"; in the script's arena */
     size_t known_count, known_capacity;
+    int unread;      /* after fields_survey: how many fields are left; none may be read twice */
     uint64_t absent; /* a Bloom filter of the table's keys, inverted */
 };
 void fields_survey(struct fields *f); /* saves time where most fields are absent, and the table does not change */

@@ -170,7 +170,7 @@ void script_enter(struct script *s, struct prng *random) {
     s->budget = (int64_t)s->instructions_max;
     s->exhausted = s->memory_refused = s->string_refused = false;
     s->random = random;
-    lua_sethook(s->L, on_count, LUA_MASKCOUNT, HOOK_STEP);
+    lua_sethook(s->L, on_count, s->shipped && !s->deadline_ns ? 0 : LUA_MASKCOUNT, HOOK_STEP);
 }
 
 void script_functions(lua_State *L, const luaL_Reg *functions) {

@@ -52,6 +52,8 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
     s->name = arena_copy(&s->arena, name, strlen(name) + 1);
     s->scenario.name = s->name;
     s->text = text;
+    const struct embedded_file *own = embedded_find(name);
+    s->shipped = own && bytes_equal(text, bytes_of(own->text, own->size)) && s->options->sets_count == 0;
     s->params = json_object();
     s->sets_used = xcalloc(s->options->sets_count + 1, sizeof *s->sets_used);
     prng_seed(&s->load_prng, s->seed, STREAM_LOAD);

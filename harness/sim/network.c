@@ -121,7 +121,7 @@ static struct frame_fate decide(struct sim *s, const struct link *l, const struc
     return frame_decide(&c, l->base_ns, p);
 }
 
-static void transmit(struct sim *s, uint32_t id, bool was_held) {
+OUT_OF_LINE static void transmit(struct sim *s, uint32_t id, bool was_held) {
     struct frame *f = &s->frames[id];
     struct link *l = &s->links[f->from][f->to];
     struct frame_fate fate = decide(s, l, f);

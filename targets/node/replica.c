@@ -112,7 +112,7 @@ bool replica_running(const struct replica *r) {
     return r->running;
 }
 
-static void stop_for(struct replica *r, bool assertion, const char *reason) {
+RARELY_CALLED static void stop_for(struct replica *r, bool assertion, const char *reason) {
     if (!r->running) return;
     r->running = false;
     r->env.fatal(r->env.ctx, assertion, reason);
@@ -217,7 +217,7 @@ static int restore(struct kv *kv, struct bytes snapshot, struct bytes *header, s
     return kv_restore(kv, bytes_of(snapshot.data + r.offset, r.size - r.offset), e);
 }
 
-static void take_snapshot(struct replica *r, const struct effect *e) {
+RARELY_CALLED static void take_snapshot(struct replica *r, const struct effect *e) {
     struct pending_snapshot *s = &r->taken;
     sometimes(&r->fx, true, "a snapshot was being written");
     uint32_t header_size = (uint32_t)e->bytes.size;
@@ -241,7 +241,7 @@ static bool restores(const struct replica *r, struct bytes snapshot) {
     return well;
 }
 
-static void receive_snapshot(struct replica *r, const struct effect *e) {
+RARELY_CALLED static void receive_snapshot(struct replica *r, const struct effect *e) {
     if (e->offset == 0) buffer_free(&r->receiving); /* of an earlier transfer, perhaps a large one */
     assert(e->offset == r->receiving.size);
     buffer_append(&r->receiving, e->bytes.data, e->bytes.size);

@@ -189,7 +189,7 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     n->disk.last = n->log.last;
 }
 
-static void on_append(struct observer *o, uint8_t node, const struct effect *e) {
+OUT_OF_LINE static void on_append(struct observer *o, uint8_t node, const struct effect *e) {
     struct raft_node *n = &of(o)->node[node];
     uint64_t chain = entry_chain(n->log.links[e->index - 1].chain, e->term, e->entry_kind, e->bytes);
     bool fresh;
@@ -204,7 +204,7 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
     queue_write(n, (struct disk_write){e->written, EFFECT_APPEND, 0, e->index, e->term, chain});
 }
 
-static void on_truncate(struct observer *o, uint8_t node, const struct effect *e) {
+RARELY_CALLED static void on_truncate(struct observer *o, uint8_t node, const struct effect *e) {
     struct raft_node *n = &of(o)->node[node];
     if (o->node[node].role == PROTOCOL_LEADER)
         invariant_broken(o, "leader append-only", "n%u removed entries from index %llu on while leading term %llu",
@@ -221,7 +221,7 @@ static void on_truncate(struct observer *o, uint8_t node, const struct effect *e
 }
 
 /* A leader that asks for votes has stepped down. To refuse it out of loyalty only prolongs the outage. */
-static void on_refusal(struct observer *o, uint8_t node, uint8_t candidate) {
+RARELY_CALLED static void on_refusal(struct observer *o, uint8_t node, uint8_t candidate) {
     const struct chain *log = &of(o)->node[node].log;
     struct raft_message asked;
     if (o->node[node].leader != candidate || !raft_message_decode(o->input, &asked) || asked.kind != RAFT_VOTE_REQUEST)
@@ -234,12 +234,10 @@ static void on_refusal(struct observer *o, uint8_t node, uint8_t candidate) {
 }
 
 /* What leaves a node must be covered by its disk: "persist before you answer". */
-static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
+OUT_OF_LINE static void on_answer(struct observer *o, uint8_t node, const struct effect *e) {
     struct raft_node *n = &of(o)->node[node];
     struct raft_message m;
-    bool answers = e->message_kind == RAFT_VOTE_REPLY || e->message_kind == RAFT_APPEND_REPLY ||
-                   e->message_kind == RAFT_SNAPSHOT_REPLY;
-    if (!answers || !raft_message_decode(e->bytes, &m)) return;
+    if (!raft_message_decode(e->bytes, &m)) return;
     if (m.pre_vote && !m.success) on_refusal(o, node, e->to);
     if (m.pre_vote || !m.success) return;
     if (m.kind != RAFT_VOTE_REPLY) {
@@ -265,7 +263,7 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     *map64_put(&of(o)->voters_of, key_of(m.term, e->to), &fresh) |= UINT64_C(1) << node;
 }
 
-static void on_leader(struct observer *o, uint8_t node, uint64_t term) {
+RARELY_CALLED static void on_leader(struct observer *o, uint8_t node, uint64_t term) {
     struct raft_node *n = &of(o)->node[node];
     bool fresh;
     uint64_t *leader = map64_put(&of(o)->leader_of, term, &fresh);
@@ -296,7 +294,11 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
         n->term = e->term;
         queue_write(n, (struct disk_write){.written = e->written, .kind = EFFECT_META, .term = e->term, .vote = e->to});
         break;
-    case EFFECT_SEND: on_send(o, node, e); break;
+    case EFFECT_SEND:
+        if (e->message_kind == RAFT_VOTE_REPLY || e->message_kind == RAFT_APPEND_REPLY ||
+            e->message_kind == RAFT_SNAPSHOT_REPLY)
+            on_answer(o, node, e);
+        break;
     case EFFECT_SNAPSHOT_RECEIVE:
         if (!e->last) break;
         n->installing = e->index;
@@ -314,7 +316,7 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
 }
 
 /* The log starts again after an installed snapshot. */
-static void install(struct observer *o, uint8_t node, const struct probe *p) {
+RARELY_CALLED static void install(struct observer *o, uint8_t node, const struct probe *p) {
     struct raft_node *n = &of(o)->node[node];
     uint64_t index = n->installing;
     n->installing = 0;
@@ -326,7 +328,7 @@ static void install(struct observer *o, uint8_t node, const struct probe *p) {
         o->node[node].commit = index; /* committed by its own kind, without being in this log */
 }
 
-static void on_commit(struct observer *o, uint8_t node, const struct probe *p) {
+OUT_OF_LINE static void on_commit(struct observer *o, uint8_t node, const struct probe *p) {
     struct raft_node *n = &of(o)->node[node];
     for (uint64_t i = o->node[node].commit + 1; i <= p->commit_index; i++) {
         if (i > n->log.last) {
