@@ -79,10 +79,12 @@ test_support_sources := $(filter-out $(test_sources) $(fuzz_sources),$(wildcard 
 object_of = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 embedded := $(BUILD)/gen/embedded.c
 main_object := $(call object_of,harness/main.c)
-# What runs for each simulated event of the default target. gcc optimizes it as one unit, for a sixth more speed.
+# What runs for each simulated event of the default target, and for each line of a history file. gcc optimizes it as
+# one unit, which is up to a sixth faster.
 ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
 hot_sources := $(filter harness/sim/% harness/client/% targets/node/replica.c targets/kv/% targets/wal/% \
 	$(wildcard targets/protocols/*.c) targets/protocols/raft/% base/operations.c \
+	$(addprefix history/,events.c history.c jsonl.c jsonl_usual.c line.c) \
 	nemesis/disk.c nemesis/in_force.c nemesis/link.c base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
 hot_object := $(BUILD)/obj/hot.o
 inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-vectorize -fno-plt

@@ -297,6 +297,16 @@ static bool name_value(struct json *j, struct value *out) {
     return !out || is_integer(name, out) || text_value(j, name, out);
 }
 
+/* Long lists mostly consist of integers, which need no recursion. False: something else comes. */
+static bool push_integer(struct json *j) {
+    bool negative;
+    uint64_t magnitude;
+    if (!usual_integer(j, &negative, &magnitude)) return false;
+    ARRAY_ROOM(j->stack, j->stack_count, j->stack_capacity);
+    j->stack[j->stack_count++] = VALUE_OF_INT((int64_t)(negative ? 0 - magnitude : magnitude));
+    return true;
+}
+
 /* An object becomes what a map in EDN does: a list of [key value] in ascending order. */
 static bool list_value(struct json *j, uint32_t depth, bool object, struct value *out) {
     char close = object ? '}' : ']';
@@ -305,6 +315,7 @@ static bool list_value(struct json *j, uint32_t depth, bool object, struct value
     if (depth + pairs >= VALUE_DEPTH_MAX) return json_fail(j, "nested more than %u levels deep", VALUE_DEPTH_MAX);
     if (!json_take(j, close)) {
         do {
+            if (out && !object && push_integer(j)) continue;
             struct value pair[2];
             if (object && !name_value(j, out ? &pair[0] : NULL)) return false;
             if (!value_in(j, depth + 1 + pairs, out ? &pair[1] : NULL)) return false;

@@ -3,14 +3,6 @@
 
 #include <stdlib.h>
 
-void element_range_add(struct element_range *r, struct value v) {
-    if (v.kind == VALUE_STRING) r->strings++;
-    if (v.kind != VALUE_INT) return;
-    if (r->integers == 0 || v.integer < r->lowest) r->lowest = v.integer;
-    if (r->integers == 0 || v.integer > r->highest) r->highest = v.integer;
-    r->integers++;
-}
-
 void element_range_add_any(struct element_range *r, const struct history *h, struct value v) {
     element_range_add(r, v);
     if (v.kind != VALUE_LIST) return;
@@ -48,7 +40,7 @@ static uint64_t place_of(struct value list) {
     return (uint64_t)list.first << 32 | list.size;
 }
 
-static uint32_t find_by_map(const struct element_table *t, struct value v) {
+OUT_OF_LINE static uint32_t find_by_map(const struct element_table *t, struct value v) {
     if (v.kind == VALUE_NIL) return NONE;
     const uint64_t *id =
         v.kind == VALUE_LIST ? map64_get(&t->by_place, place_of(v)) : map64_get(&t->sparse, (uint64_t)v.integer);

@@ -26,7 +26,13 @@ struct element_range { /* of the values that a table is going to hold; zero-init
     uint64_t integers, strings;
     uint64_t lists, in_lists; /* how many lists, and values in them; counted by element_range_add_any */
 };
-void element_range_add(struct element_range *r, struct value v);
+static inline void element_range_add(struct element_range *r, struct value v) {
+    if (v.kind == VALUE_STRING) r->strings++;
+    if (v.kind != VALUE_INT) return;
+    if (r->integers == 0 || v.integer < r->lowest) r->lowest = v.integer;
+    if (r->integers == 0 || v.integer > r->highest) r->highest = v.integer;
+    r->integers++;
+}
 /* The same where lists may be elements, too. */
 void element_range_add_any(struct element_range *r, const struct history *h, struct value v);
 /* False: it would not fit the budget. */

@@ -194,7 +194,7 @@ static void size_slots(struct tables *t) {
     t->slots_first = memory_zeros(&t->memory, t->keys, sizeof *t->slots_first);
     if (!t->slots_first) return;
     for (uint32_t m = 0; m < t->first[t->count]; m++)
-        if (t->micros[m].kind == MICRO_WRITE) t->slots_first[t->micros[m].key + 1]++;
+        t->slots_first[t->micros[m].key + 1] += t->micros[m].kind == MICRO_WRITE;
     for (uint32_t k = 0; k < t->keys; k++) {
         uint32_t size = 0, writes = t->slots_first[k + 1];
         while (writes && size < 2 * writes) size = size ? 2 * size : 2;

@@ -40,10 +40,15 @@ struct witness {
     struct memory memory;
 };
 
+/* Without a branch: reads and writes alternate at random. */
+static void count_read(struct witness *s, const struct micro *m, uint32_t by) {
+    uint32_t mask = 0u - m->external;
+    s->pending[m->version & mask] += by & mask;
+}
+
 static void count_reads(struct witness *s, uint32_t txn, uint32_t by) {
     const struct tables *t = s->t;
-    for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++)
-        if (t->micros[i].external) s->pending[t->micros[i].version] += by;
+    for (uint32_t i = t->first[txn], end = t->first[txn + 1]; i < end; i++) count_read(s, &t->micros[i], by);
 }
 
 /* Of a transaction's writes to a key the last is all that others see. */
@@ -58,7 +63,7 @@ static void count_links(struct witness *s, uint32_t txn, uint32_t by) {
     if (next != NONE) s->waits[next] += by;
     for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++) {
         uint32_t v = t->micros[i].version;
-        if (t->micros[i].external) s->pending[v] += by;
+        count_read(s, &t->micros[i], by);
         if (t->micros[i].kind != MICRO_WRITE || !t->next_first) continue;
         for (uint32_t n = t->next_first[v]; n < t->next_first[v + 1]; n++) {
             uint32_t writer = t->writer[NEXT_VERSION(t->next[n])];
@@ -72,7 +77,7 @@ static bool may_come_next(struct witness *s, uint32_t txn) {
     bool good = true;
     if (s->waits[txn]) return false;
     for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++)
-        if (t->micros[i].external && s->current[t->micros[i].key] != t->micros[i].version) return false;
+        if (t->micros[i].external & (s->current[t->micros[i].key] != t->micros[i].version)) return false;
     count_reads(s, txn, UINT32_MAX);
     for (uint32_t i = t->first[txn]; i < t->first[txn + 1] && good; i++)
         good = !takes_effect(s, &t->micros[i]) || s->pending[s->current[t->micros[i].key]] == 0;

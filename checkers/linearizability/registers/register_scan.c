@@ -99,18 +99,21 @@ static uint64_t span(int64_t least, int64_t most) {
 static bool all_read_or_write(struct scan *s) {
     const struct history *h = s->h;
     int64_t low = INT64_MAX, high = INT64_MIN;
+    uint32_t writes = 0, other_keys = 0;
     bool strange = false;
-    for (uint32_t op = 0; op < h->count; op++) {
+    for (uint32_t op = 0; op < h->count; op++) { /* no branch on the function, which changes at random */
         if (op % LOOK_AT_CLOCK_OPS == 0 && (strange || budget_spent_now(s->budget))) return false;
         bool write = h->f[op] == OP_WRITE;
-        s->one_key &= h->key[op] == h->key[0];
-        strange |= h->f[op] != OP_READ && (!write || h->argument[op].kind != VALUE_INT);
-        int64_t value = h->argument[op].integer;
-        int64_t at_least = write ? value : INT64_MAX, at_most = write ? value : INT64_MIN;
+        other_keys |= h->key[op] ^ h->key[0];
+        strange |= (h->f[op] != OP_READ) & !(write & (h->argument[op].kind == VALUE_INT));
+        int64_t mask = -(int64_t)write, value = h->argument[op].integer & mask;
+        int64_t at_least = value | (INT64_MAX & ~mask), at_most = value | (INT64_MIN & ~mask);
         low = at_least < low ? at_least : low;
         high = at_most > high ? at_most : high;
-        s->writes += write;
+        writes += write;
     }
+    s->writes = writes;
+    s->one_key = other_keys == 0;
     s->least = low;
     s->most = high;
     return !strange && s->writes > 0;
