@@ -188,6 +188,11 @@ LUA
 run check stale.jsonl --model model.lua
 expect_status "a stale read is invalid by a model in Lua, too" 1
 expect_says "and it says at which operation" "$out" 'model.lua allows includes read -> 1 by process 0$'
+seq 60000 | awk '{ for (i = 0; i < 2; i++)
+    printf "{\"process\":0,\"type\":\"%s\",\"f\":\"write\",\"key\":%d,\"value\":1}\n",
+        i ? "ok" : "invoke", $1 }' >keys.jsonl
+expect_says "a model's memory does not grow with the square of the keys" \
+    "$(ulimit -v 2000000 && "$harrow" check keys.jsonl --model model.lua 2>&1)" '60000 operations on 60000 objects'
 sed 's/value, value/value, vallue/' model.lua >broken.lua
 run check stale.jsonl --model broken.lua
 expect_status "a model that raises an error is unknown" 2

@@ -68,14 +68,14 @@ static void assign_classes(struct search *s) {
     map64_clear(&s->classes);
     for (uint32_t c = 0; c < p->count; c++) {
         const struct call *call = &p->calls[c];
-        s->class_of[c] = p->steps ? call->value : NONE;
-        if (p->steps || call->effect == EFFECT_NONE) continue; /* reads are never a choice */
+        s->class_of[c] = NONE;
+        if (call->effect == EFFECT_NONE) continue; /* reads are never a choice */
         bool inserted = false;
-        uint64_t *id = map64_put(&s->classes, class_key(call), &inserted);
+        uint64_t *id = map64_put(&s->classes, p->steps ? call->value : class_key(call), &inserted);
         if (inserted) *id = s->classes.count - 1;
         s->class_of[c] = (uint32_t)*id;
     }
-    s->classes_count = (uint32_t)(p->steps ? p->steps->classes.count : s->classes.count);
+    s->classes_count = (uint32_t)s->classes.count;
     s->class_stamp = zeroed(s, s->classes_count, sizeof *s->class_stamp);
     s->class_choice = arena_alloc(&s->arena, s->classes_count * sizeof *s->class_choice);
     s->class_state = arena_alloc(&s->arena, s->classes_count * sizeof *s->class_state);
