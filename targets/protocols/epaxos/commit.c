@@ -171,11 +171,16 @@ static void commit(struct epaxos *e, struct instance *i, uint8_t entry_kind, con
     epaxos_record(e, i, fx);
 }
 
-/* Its command was given up by a recovery; it never was executed and never will be by this instance. */
+/* Its command was given up by a recovery; it never was executed and never will be by this instance. A leader
+ * that no majority hears must stop at some point, or its commands pile up and delay all that interfere with them. */
 static void lead_again(struct epaxos *e, struct instance *i, struct effects *fx) {
     uint64_t token = i->token;
     i->token = 0;
-    if (!commit_lead(e, token, epaxos_command(e, i), fx)) effect_respond(token, STATUS_BUSY, NODE_NONE, fx);
+    uint8_t given_up = (uint8_t)(i->given_up + 1);
+    if (given_up < GIVEN_UP_MAX && commit_lead(e, token, epaxos_command(e, i), fx))
+        epaxos_get(e, (struct epaxos_id){e->c.self, e->rows[e->c.self].high})->given_up = given_up;
+    else
+        effect_respond(token, STATUS_BUSY, NODE_NONE, fx);
 }
 
 static void committed(struct epaxos *e, struct instance *i, struct effects *fx) {

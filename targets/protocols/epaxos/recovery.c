@@ -159,9 +159,15 @@ static void merge_prepare(struct proposal *p, uint8_t from, uint8_t status, uint
     p->at = *at;
 }
 
+/* A replica that reaches only a minority raises its ballot every half timeout: by up to 16 rounds while another one
+ * backs off. Whoever has been outrun like that skips twice as many. */
+static uint64_t rounds_to_skip(const struct instance *i) {
+    return i->attempts >= 2 && ballot_round(i->refused_by) > ballot_round(i->promised) + 2 ? 32 : 0;
+}
+
 static void start(struct epaxos *e, struct instance *i, struct effects *fx) {
     uint32_t highest = i->promised > i->refused_by ? i->promised : i->refused_by;
-    uint32_t ballot = (uint32_t)ballot_of(ballot_round(highest) + 1, e->c.self);
+    uint32_t ballot = (uint32_t)ballot_of(ballot_round(highest) + 1 + rounds_to_skip(i), e->c.self);
     uint32_t voted = e->rules->voted_ballot(i->promised, i->accepted);
     i->promised = ballot;
     if (i->attempts < UINT8_MAX) i->attempts++;

@@ -149,6 +149,11 @@ static void refuse_promise(struct multipaxos *p, uint8_t to, const struct multip
     mp_send(p, to, &reply, 0, fx);
 }
 
+static void note_page(struct multipaxos *p) {
+    uint64_t timeout_ns = p->c.election_timeout_ns;
+    if (p->now - p->promised_ns > timeout_ns / 2) p->paging_until_ns = p->now + timeout_ns / 2;
+}
+
 void mp_on_prepare(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx) {
     bool at_hand = m->slot > p->slots.base; /* else it has to learn from a snapshot first */
     if (m->ballot < p->promised || (m->canvass && m->ballot == p->promised) || !at_hand) {
@@ -156,6 +161,8 @@ void mp_on_prepare(struct multipaxos *p, uint8_t from, const struct multipaxos_m
         return;
     }
     if (m->ballot > p->promised && !m->handover && sticks_to_leader(p, from)) return;
+    /* A nearby acceptor sends its last page early, hears nothing more, and would depose the candidate every time. */
+    if (m->canvass && p->now < p->paging_until_ns && from != ballot_node(p->promised)) return;
     if (m->canvass) {
         struct multipaxos_message reply = {
             .kind = MULTIPAXOS_PROMISE, .canvass = true, .success = true, .ballot = m->ballot, .slot = m->slot};
@@ -169,6 +176,7 @@ void mp_on_prepare(struct multipaxos *p, uint8_t from, const struct multipaxos_m
         return; /* its own ballot: no other replica prepares that */
     } else {
         mp_reset_election_timer(p, fx); /* the candidate is reading on: give it the time */
+        note_page(p);
     }
     sometimes(fx, true, "a node granted its vote");
     promise_page(p, from, m->slot, fx);
@@ -219,6 +227,7 @@ void mp_on_promise(struct multipaxos *p, uint8_t from, const struct multipaxos_m
             struct multipaxos_message more = {.kind = MULTIPAXOS_PREPARE, .ballot = p->promised, .slot = m->index};
             mp_send(p, from, &more, 0, fx);
             mp_reset_election_timer(p, fx); /* many pages may take longer than an election timeout */
+            note_page(p);
             return;
         }
     }

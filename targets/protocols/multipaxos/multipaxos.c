@@ -21,6 +21,7 @@ void mp_promise(struct multipaxos *p, uint64_t ballot, struct effects *fx) {
     assert(ballot > p->promised);
     p->promised = ballot;
     mp_heard(p, ballot);
+    p->promised_ns = p->now;
     p->meta_written = effect_meta(bytes_of(&ballot, sizeof ballot), ballot, NODE_NONE, fx);
 }
 

@@ -40,7 +40,9 @@ struct multipaxos {
 
     uint8_t role, leader;
     uint64_t commit, applied;
-    uint64_t contact_ns; /* when a leader was last heard, or the start */
+    uint64_t promised_ns;     /* when `promised` last rose */
+    uint64_t paging_until_ns; /* its candidate has many pages to read, and is taken to be at work until then */
+    uint64_t contact_ns;      /* when a leader was last heard, or the start */
     struct election_timer election;
 
     /* Acceptor: up to `held` every slot is chosen, or accepted at the ballot held_ballot; up to `held_durable` also
