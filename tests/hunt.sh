@@ -54,7 +54,8 @@ expect_status "a majority goes on without the dead" 0
 expect "who never start again" [ "$(grep -c ' boots$' trace.txt)" = 3 ]
 expect "and answer nothing" [ "$(awk '$1 > 1.1 && /n. sends/ { print $2 }' trace.txt | sort -u | wc -l)" = 2 ]
 traced "$(once 'disk.damage(1)')"
-expect_says "a node notices lasting damage of its log" "$out" 'recovers +invalid +n1 is down: .*changed durable data'
+expect_says "a node notices lasting damage of its log" "$out" \
+    'recovers +invalid +n1 is down: .*changed durable data; leave this node down'
 traced "$(once 'disk.restore(1, { age = 1 })')"
 expect_says "a node that was restored from an image has forgotten something" "$out" 'invalid +recovery: n1 '
 traced 'every { min = 0.01, max = 0.01, times = 1, when = "a leader was elected", fault = process.kill("there") }'

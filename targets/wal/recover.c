@@ -50,7 +50,8 @@ static enum wal_status corrupt(struct recovery *r, const char *prefix, uint64_t 
     wal_file_name(prefix, number, name);
     error_set(r->e,
               "%s: offset %" PRIu64
-              ": %s; the disk lost or changed durable data; delete the data of this node and let it join as a new node",
+              ": %s; the disk lost or changed durable data; leave this node down, because an empty disk or a backup "
+              "can make the cluster lose writes",
               name, offset, what);
     return WAL_CORRUPT;
 }
