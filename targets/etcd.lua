@@ -415,6 +415,12 @@ local aliases = { r = "read", w = "write" }
 local echoed = { write = true, cas = true, append = true, ["set-add"] = true, add = true }
 local others = { compare = true, ["else"] = true, revision = true }
 
+local function orders_values(name, argument)
+  if name ~= "compare" then return false end
+  local what, how = comparison(name, argument)
+  return what == "value" and (how == "<" or how == ">")
+end
+
 local function txn(connection, _, given)
   local name, key, argument = table.unpack(given[1], 1, 3)
   if alone[name] and #given == 1 then return alone[name](connection, key, argument) end
@@ -423,6 +429,7 @@ local function txn(connection, _, given)
     name = aliases[step[1]] or step[1]
     local known = alone[name] or requests[name] or updates[name] or others[name]
     local wrong = not known and "etcd has no such step" or alone[name] and "it must be the only step of its transaction"
+      or orders_values(name, step[3]) and "values have no order; compare them with = or !="
     if wrong then return fail(("wrong step %d, '%s': %s"):format(i, step[1], wrong)) end
     steps[i] = { name, step[2], step[3] }
   end

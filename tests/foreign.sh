@@ -124,6 +124,9 @@ check_steps() { # target
     echo "$mistaken" >mistaken.lua
     run mistaken.lua --target "$1"
     expect_said "$1: a misspelled step is named with its line" "mistaken.lua:2: .*wrong step 2, 'grnat': .*no such step"
+    sed -i 's/"grnat", "l", 5000/"compare", "a", { 1, "value <" }/' mistaken.lua
+    run mistaken.lua --target "$1"
+    expect_said "$1: a recipe cannot order values" "mistaken.lua:2: .*wrong step 2, 'compare': values have no order"
 }
 
 workload() { # target, name

@@ -253,6 +253,9 @@ static void a_step_that_the_store_cannot_carry_out_is_a_mistake_in_the_scenario(
         {"{ 'grant', 'l' }", "1, 'grant': it needs a number of milliseconds above 0"},
         {"{ 'compare', 'a', { 0, 'versoin =' } }",
          "1, 'compare': it needs a value, or a list of a value and a comparison such as \"version =\""},
+        {"{ 'compare', 'a', { 1, 'value <' } }", "1, 'compare': values have no order; compare them with = or !="},
+        {"{ 'compare', 'a', { 1, 'value >' } }", "1, 'compare': values have no order; compare them with = or !="},
+        {"{ 'compare', 'a', { 'x', 'version >' } }", "1, 'compare': it needs a whole number to compare with"},
         {"{ 'revision' }, { 'revoke', 'l' }", "2, 'revoke': it must be the only step of its transaction"},
         {"{ 'write', 'a' }", "1, 'write': needs a value"},
     };

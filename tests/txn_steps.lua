@@ -28,7 +28,7 @@ local cases = {
   { "unequal values", { { "compare", "a", { 4, "value !=" } }, { "compare", "c", { 4, "!=" } }, { "r", "a" } },
     "[nil nil 5]" },
   { "unequal", { { "compare", "a", { 5, "!=" } } }, "nil" },
-  { "not less", { { "compare", "a", { 5, "<" } }, { "w", "a", 0 } }, "nil" },
+  { "not less", { { "compare", "a", { 1, "version <" } }, { "w", "a", 0 } }, "nil" },
   { "absent",
     { { "compare", "c", nil }, { "compare", "c", { 0, "version =" } }, { "compare", "a", { 0, "created >" } } },
     "[]" },

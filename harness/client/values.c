@@ -86,7 +86,11 @@ static bool comparison(const struct history *h, struct value argument, size_t *u
     }
     out->value = (struct kv_value){.kind = KV_COUNTER, .counter = how};
     if (how == KV_BAD_COMPARISON) return false;
+    *why = "values have no order; compare them with = or !=";
+    if (how == KV_COMPARED(KV_OF_VALUE, KV_LESS) || how == KV_COMPARED(KV_OF_VALUE, KV_GREATER)) return false;
+    *why = "the store supports only whole numbers and strings";
     if (how >> 2 == KV_OF_VALUE) return scratch_value(h, with, used, &out->expected);
+    *why = "it needs a whole number to compare with";
     out->expected = (struct kv_value){.kind = KV_COUNTER, .counter = with.integer};
     return with.kind == VALUE_INT;
 }

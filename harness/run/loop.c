@@ -1,8 +1,7 @@
 /* The client loop: asks a generator what comes next, starts it in the world, records invocation and completion.
  *
- * Completions are taken before invocations are issued: a completion never issues at once but asks to be woken at the
- * same instant, behind every completion already due then. Issuing first would make operations overlap that did not, and
- * the checkers would excuse more than they should. */
+ * At one instant, the loop handles all completions before it starts new operations. So a generator knows everything
+ * that has ended when it decides what comes next. */
 #include "harness/run/run_internal.h"
 
 #include <stdlib.h>

@@ -46,7 +46,7 @@ const struct mutant paxos_mutants[] = {
     {"paxos/failed-cas-unordered", "P9", "leader-isolation",
      "answers a compare-and-set that does not match what it has applied without deciding it", "scylla#6299",
      .client_visible = true, .kv_rules = &(const struct kv_rules){.refuse_cas_unordered = true}},
-    {"paxos/small-quorum", "P13", "majority-split", "takes a value for chosen that one replica too few has accepted",
+    {"paxos/small-quorum", "P13", "majority-split", "treats a value as chosen when a minority has accepted it",
      "Howard et al. 2016, Flexible Paxos", .client_visible = true, .rules = BROKEN(.accept_quorum = one_too_few)},
     {"paxos/old-promise-counted", "P14", "anything", "counts a promise for an earlier ballot", "MyPaxos#18",
      .rules = BROKEN(.counts_old_promises = true)},
