@@ -175,7 +175,7 @@ static bool other_reading(const struct history *h, const struct checker *first, 
     struct buffer value = {0};
     history_value_print(h, r->initial, &value);
     const char *quote = r->initial.kind == VALUE_INT ? "" : "'", *text = buffer_text(&value);
-    buffer_printf(&r->words, "registers that hold %s at first (%s--initial %s%s%s)", text,
+    buffer_printf(&r->words, "registers that initially hold %s (%s--initial %s%s%s)", text,
                   transactions ? "--model multi-register " : "", quote, text, quote);
     buffer_free(&value);
     return true;
@@ -247,11 +247,11 @@ void check_chosen(const struct checker *first, const struct history *h, const st
     } else if (r.verdict == VERDICT_UNKNOWN) {
         buffer_printf(&why, "not decided for %s: %s", buffer_text(&other.words), r.detail);
     } else if (has_only_reads(h)) {
-        buffer_printf(&why, "valid if the file lacks the operations that changed the values");
+        buffer_printf(&why, "valid if the operations that changed the values are missing from the file");
     } else if (writes_insert(h)) {
         buffer_printf(&why,
                       "single values were written, but lists were read; if a write inserts an element, use --model %s, "
-                      "or call it add, and the history is one of a set",
+                      "or rename the writes to add to check the history as a set",
                       is_sequential_writes(h) ? "sequential-writes" : "causal-reverse");
     }
     if (why.size) doubt(first, &why, out);

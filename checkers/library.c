@@ -134,13 +134,18 @@ int64_t harrow_history_invoke(harrow_history *h, uint64_t time_ns, uint32_t proc
                               const char *key, const char *argument) {
     struct value value;
     const uint64_t *state = map64_get(&h->process_state, process);
-    if (state && *state == PROCESS_RETIRED) return error_set(&h->error, "process %u acts again after an info", process);
+    if (state && *state == PROCESS_RETIRED)
+        return error_set(&h->error,
+                         "process %u starts an operation after one that ended with info; use a new process number",
+                         process);
     if (state && *state != PROCESS_IDLE)
-        return error_set(&h->error, "process %u acts while its operation %llu is open", process,
+        return error_set(&h->error, "process %u starts an operation while its operation %llu is still open", process,
                          (unsigned long long)(*state - 1));
     if (take_time(h, time_ns) || take_value(h, argument, &value)) return -1;
     uint16_t f = function && *function ? history_function(h->columns, function) : FUNCTION_NONE;
-    if (f == FUNCTION_NONE) return error_set(&h->error, "no function, or more than 256 kinds of them");
+    if (f == FUNCTION_NONE)
+        return error_set(&h->error,
+                         "the function name is missing, or the history has more than 256 different functions");
     uint32_t id = key ? history_intern(h->columns, key) : NO_STRING;
     uint32_t op = history_invoke(h->columns, time_ns, time_ns, process, NODE_UNKNOWN, f, id, value);
     *map64_put(&h->process_state, process, NULL) = (uint64_t)op + 1;
@@ -185,11 +190,11 @@ static void explain_no_guess(harrow_history *h, bool consistency) {
         seen[f] = true;
         buffer_printf(&names, "%s%s", names.size ? ", " : "", history_function_name(h->columns, f));
     }
-    const char *why = "no check understands every operation in it";
-    if (consistency) why = "no check with consistency models understands every operation in it";
+    const char *why = "no check supports all operations of this history";
+    if (consistency) why = "no check with consistency models supports all operations of this history";
     for (size_t i = 0; checker_at(i); i++)
         if ((checker_at(i)->takes_consistency || !consistency) && checker_knows_operations(checker_at(i), h->columns))
-            why = "its values fit no check that knows its operations";
+            why = "some checks support the operations of this history, but none accepts their values";
     error_set(&h->error, "%s: %.300s", why, buffer_text(&names));
     buffer_free(&names);
 }
@@ -259,13 +264,11 @@ static const struct checker *checker_for(harrow_history *h, const char *name, co
     } else if (!c) {
         explain_no_guess(h, o->consistency != NULL);
     } else if (o->initial.kind != VALUE_NIL && !c->takes_initial) {
-        error_set(&h->error,
-                  "an initial value is for registers; it means nothing to %s, but to register, cas-register and "
-                  "multi-register",
+        error_set(&h->error, "an initial value does not apply to %s, only to register, cas-register and multi-register",
                   c->name);
         return NULL;
     } else if (o->consistency && !c->takes_consistency) {
-        error_set(&h->error, "a consistency model is for list-append and rw-register; it means nothing to %s", c->name);
+        error_set(&h->error, "a consistency model applies only to list-append and rw-register, not to %s", c->name);
         return NULL;
     }
     return c;

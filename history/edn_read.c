@@ -131,7 +131,7 @@ int edn_read_events(struct edn_importer *in, struct text *t, struct import_resul
     int rc;
     in->events.line = 1;
     while ((rc = find_next(in, t, e)) > 0) {
-        if (closed) return refuse_at(in, t, "behind the end of the history", e);
+        if (closed) return refuse_at(in, t, "found after the end of the history", e);
         if (!close && in->events.times == TIMES_UNDECIDED && (*t->at == '[' || *t->at == '(')) {
             close = *t->at++ == '[' ? ']' : ')';
             continue;

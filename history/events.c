@@ -191,8 +191,8 @@ bool events_nameless_process(struct events *ev, enum event_type type, uint32_t *
     if (type == EVENT_INVOKE || ev->nameless == UINT32_MAX) {
         if (ev->nameless != UINT32_MAX)
             return json_fail(&ev->json,
-                             "no process is named, and the operation that began in line %llu without one is still "
-                             "open: give each event a process",
+                             "this event has no process, and the operation in line %llu, which also has none, is still "
+                             "open; give each event a process",
                              (unsigned long long)state_of(ev, ev->nameless)->line);
         ev->nameless = ev->process_next++;
     }
@@ -363,7 +363,7 @@ bool events_match(struct events *ev, struct event *event, uint32_t *op) {
     if (!events_began(ev)) return invoke_unseen(ev, event, op);
     const struct process_state *state = state_of(ev, event->process);
     if (state->doing == PROCESS_RETIRED)
-        return json_fail(&ev->json, "process %s ends an operation again that already ended with the info in line %llu",
+        return json_fail(&ev->json, "process %s ends an operation that already ended with the info event in line %llu",
                          process_text(ev, event->process, number), (unsigned long long)state->line);
     if (state->doing != PROCESS_OPEN)
         return json_fail(&ev->json,
@@ -376,7 +376,8 @@ bool events_match(struct events *ev, struct event *event, uint32_t *op) {
                          process_text(ev, event->process, number), (int)(event->f.size < 100 ? event->f.size : 100),
                          (const char *)event->f.data, history_function_name(h, h->f[*op]), line);
     if (event->key.data && intern(ev, event->key) != h->key[*op])
-        return json_fail(&ev->json, "process %s ends an operation on another key than it invoked in line %llu",
+        return json_fail(&ev->json,
+                         "process %s ends an operation with a key that differs from the one it invoked in line %llu",
                          process_text(ev, event->process, number), line);
     return true;
 }

@@ -205,7 +205,7 @@ bool json_u64(struct json *j, uint64_t *out) {
     if (j->at < j->end && *j->at != '-' && usual_integer(j, &negative, out)) return true;
     if (!other_number(j, &text, &d)) return false;
     if (d.negative && d.digits) return json_fail(j, "a negative number");
-    return decimal_magnitude(&d, out) || json_fail(j, "%.*s is not a whole number of 64 bits",
+    return decimal_magnitude(&d, out) || json_fail(j, "%.*s is not a whole number that fits in 64 bits",
                                                    (int)(text.size < 40 ? text.size : 40), (const char *)text.data);
 }
 

@@ -33,8 +33,9 @@ int store_fail(const struct store *s, struct error *e, const char *doing) {
             e, "%s: %s is not a harrow store (not an SQLite database); move it away, or choose another folder (--out)",
             doing, path);
     case SQLITE_CORRUPT:
-        return error_set(e, "%s: %s is damaged (%s); move it away, `sqlite3 %s .recover` prints what can be saved",
-                         doing, path, said, path);
+        return error_set(
+            e, "%s: %s is damaged (%s); move it away; `sqlite3 %s .recover` prints the data that can be recovered",
+            doing, path, said, path);
     case SQLITE_READONLY:
         return error_set(e, "%s: no permission to write %s; change the permissions, or choose another folder (--out)",
                          doing, path);

@@ -98,7 +98,8 @@ local selectors = {
   some = function(cluster) return subset(cluster.nodes) end,
   all = function(cluster) return cluster.nodes end,
   there = function(cluster)
-    return { cluster.there or core.fail("\"there\" is the node of a moment; add when = MOMENT or call cluster:await") }
+    return { cluster.there or core.fail("\"there\" means the node on which a moment happened, but no moment was " ..
+      "awaited; add when = MOMENT or call cluster:await") }
   end,
 }
 
@@ -179,7 +180,7 @@ local function keep_leader(wanted)
           end
         end
       elseif core.status(1).role == "peer" then
-        print("this target has no leader: that one is to be " .. names(wanted) .. " means nothing to it")
+        print("this target has no leader, so the request to place the leader on " .. names(wanted) .. " is ignored")
         return
       end
       sleep(placed and LEADER_REST or 0.1)
@@ -279,7 +280,7 @@ end
 function Cluster:isolate(who)
   local inside = self:pick(who)
   local outside = self:without(inside)
-  if #outside == 0 then core.fail("isolate: these are all nodes; at least one must remain outside") end
+  if #outside == 0 then core.fail("isolate: all nodes were selected; at least one must remain outside") end
   return self:inject { kind = "link", name = "isolate", detail = names(inside) .. " | " .. names(outside), cut = true,
     links = both_ways(inside, outside) }
 end

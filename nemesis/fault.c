@@ -46,7 +46,7 @@ const char *fault_capability(uint32_t needs) {
 #define FAULT_KIND(constant, name, colour, sentence) name " faults",
 #include "nemesis/faults.def"
         "link filters", "disks in FUSE (for disk.full, disk.rot, disk.read_error and disk.slow)",
-        "faults aimed at moments or messages (only simulated bundled protocols show these)"};
+        "faults aimed at moments or messages (these need a bundled protocol in the simulator)"};
     return names[__builtin_ctz(needs)];
 }
 

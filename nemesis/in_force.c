@@ -73,13 +73,14 @@ static struct fault_evidence count(const struct faults *all, const struct fault_
 static int check(const struct faults *all, const struct fault_spec *spec, struct error *e) {
     if (spec->kind >= FAULT_KINDS) return error_set(e, "no such kind of fault");
     uint32_t missing = fault_needs(spec) & ~all->capabilities;
-    if (missing) return error_set(e, "this world has no %s; `harrow doctor` says more", fault_capability(missing));
+    if (missing)
+        return error_set(e, "this world has no %s; see `harrow doctor` for details", fault_capability(missing));
     if (spec->kind != FAULT_LINK && (spec->nodes == 0 || spec->nodes >> all->nodes))
-        return error_set(e, "the fault names no node, or a node beyond n%u", all->nodes);
+        return error_set(e, "the fault must name at least one node, and only nodes from n1 to n%u", all->nodes);
     if (spec->kill.grace_ns && spec->kill.failed_starts)
         return error_set(e, "grace and failed_starts cannot be combined in one fault");
     if (spec->kill.forever && 2 * (uint32_t)__builtin_popcount(all->dead | spec->nodes) >= all->nodes)
-        return error_set(e, "only a minority of the %u nodes can be dead for good", all->nodes);
+        return error_set(e, "only a minority of the %u nodes can be killed permanently", all->nodes);
     if (spec->nth && !spec->message[0])
         return error_set(e, "nth needs the name of a message, as in message = \"vote\"");
     if (spec->message[0] && (spec->link.hold || spec->link.reset_ns || spec->link.rate_bytes_per_s))
@@ -89,7 +90,8 @@ static int check(const struct faults *all, const struct fault_spec *spec, struct
         return error_set(e, "slow needs 1 to 99 percent, not %u", spec->slow_percent);
     for (uint32_t i = 0; i < ENDPOINTS_MAX && spec->kind == FAULT_LINK; i++)
         if (spec->links[i] && (i >= all->endpoints || spec->links[i] >> all->endpoints))
-            return error_set(e, "the fault names a link beyond n%u and the clients", all->nodes);
+            return error_set(e, "the fault names a link that does not exist; links connect n1 to n%u and the clients",
+                             all->nodes);
     return 0;
 }
 
@@ -108,7 +110,7 @@ uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct 
     if (check(all, spec, e)) return 0;
     while (slot < FAULTS_MAX && all->list[slot].id) slot++;
     if (slot == FAULTS_MAX) {
-        error_set(e, "more than %u faults at once: end some first", FAULTS_MAX);
+        error_set(e, "at most %u faults can be active at once; end some first", FAULTS_MAX);
         return 0;
     }
     struct fault_in_force *f = &all->list[slot];

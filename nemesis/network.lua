@@ -101,7 +101,7 @@ function network.lag(options)
     colour = colour,
     start = function(cluster)
       local by, step = lib.draw("network.lag: by", options.by), lib.draw("network.lag: step", options.step)
-      if step <= 0 or by / step > 100 then core.fail("network.lag: step must be at least a hundredth of by") end
+      if step <= 0 or by / step > 100 then core.fail("network.lag: step must be at least by / 100") end
       local links, detail = links_of(cluster, options)
       local handle
       for i = 1, math.ceil(by / step) do

@@ -28,7 +28,7 @@ end
 
 local function split_off(cluster, inside, what)
   local outside = cluster:without(inside)
-  if #outside == 0 then core.fail(what .. ": these are all nodes; at least one must remain on the other side") end
+  if #outside == 0 then core.fail(what .. ": all nodes were selected; at least one must remain on the other side") end
   return sides(inside, outside)
 end
 

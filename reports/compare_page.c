@@ -140,8 +140,8 @@ static void plots(struct buffer *out, const struct comparison *c, const struct c
                        "at that time</small></h3>\n");
     for (uint32_t t = 0; t < c->targets_count && t < CURVES_MAX; t++) plot_print(out, &p->throughput[t], "", &p->why);
     plot_print(out, &p->recovery,
-               "Failover: from the start of a fault to the next successful operation. Recovery: from its end to half "
-               "the normal throughput",
+               "Failover: from the start of a fault to the next successful operation. Recovery: from the end of a "
+               "fault until throughput reaches half its normal level",
                p->why.text[0] ? &p->why : &nothing);
     if (p->recovery.size) buffer_printf(out, "<p class=note>Times below 1 ms are drawn at 1 ms.</p>\n");
     buffer_printf(out, "</section>\n");

@@ -27,11 +27,11 @@ static bool has(const json_t *object, const char *key) {
 }
 
 static const char *summary(const json_t *x) {
-    const char *visible = text_printf("It showed at %.3f s.", number(x, "visible"));
-    if (!has(x, "certain")) return text_printf("The failure showed at %.3f s.", number(x, "visible"));
+    const char *visible = text_printf("It became visible at %.3f s.", number(x, "visible"));
+    if (!has(x, "certain")) return text_printf("The failure became visible at %.3f s.", number(x, "visible"));
     if (number(x, "certain") == 0)
-        return text_printf("The failure needed no luck: all %.0f other seeds failed, too. %s", number(x, "seeds"),
-                           visible);
+        return text_printf("The failure does not depend on chance: all %.0f other seeds failed, too. %s",
+                           number(x, "seeds"), visible);
     const char *likely = number(x, "likely") == 0 ? "was likely from the start and became"
                                                   : text_printf("became likely at %.3f s and", number(x, "likely"));
     return text_printf("The failure %s certain at %.3f s. %s", likely, number(x, "certain"), visible);

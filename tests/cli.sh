@@ -163,7 +163,7 @@ expect_status "an effect without its cause is not causal: status 1" 1
 expect_says "and the pattern is named" "$out" 'why +rw-register: WriteCOInitRead: not causal'
 expect_refused "an unknown consistency model is refused" 'no consistency model "nosuch"' \
     check stale.jsonl --consistency nosuch
-expect_refused "a consistency model means nothing to a register" 'means nothing to register' \
+expect_refused "a consistency model means nothing to a register" 'rw-register, not to register' \
     check stale.jsonl --model register --consistency causal
 printf '{"process":0,"type":"sideways","f":"read","time":5}\n' >bad.jsonl
 expect_refused "a history that makes no sense is refused with its line" 'bad.jsonl:1' check bad.jsonl --model register
@@ -256,7 +256,7 @@ expect "and nothing was guessed then" [ "${out/detected/}" = "$out" ]
 mkdir empty-test
 expect_refused "a folder without a history is refused" 'found no history.edn' check empty-test
 sed 's/:enqueue/:leap/' jepsen/latest/history.edn >leap.edn
-expect_refused "what no check understands is named" 'every operation in it: leap, dequeue' check leap.edn
+expect_refused "what no check understands is named" 'all operations of this history: leap, dequeue' check leap.edn
 {
     jepsen_event 0 invoke read nil
     jepsen_event 0 ok read 0
@@ -266,7 +266,7 @@ expect_status "a register holds nothing at first" 1
 run check zero.edn --model cas-register --initial 0
 expect_status "or what --initial says" 0
 expect_refused "an initial value must be one" 'the value "\[0"' check zero.edn --model register --initial '[0'
-expect_refused "an initial value is for registers" 'means nothing to mutex' check zero.edn --model mutex --initial 0
+expect_refused "an initial value is for registers" 'does not apply to mutex' check zero.edn --model mutex --initial 0
 printf '0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\t2\n' >history.txt
 run check history.txt --json
 expect_status "a history.txt is judged" 1

@@ -103,7 +103,7 @@ static void values_tell_what_the_operations_leave_open(void **state) {
 static void another_plausible_reading_makes_it_unknown(void **state) {
     static const struct row rows[] = {
         {"read -> 0|write 3|read -> 3", "register", VERDICT_UNKNOWN,
-         "valid for registers that hold 0 at first (--initial 0)"},
+         "valid for registers that initially hold 0 (--initial 0)"},
         {"read -> 0|write 3|read -> 3", "register", VERDICT_UNKNOWN, "but invalid with --model register"},
         {"read -> 0|write 3|write 0|read -> 0", "register", VERDICT_UNKNOWN, "--initial 0"},
         {"x read -> 0|y cas [0,3]|y read -> 3", "cas-register", VERDICT_UNKNOWN, "--initial 0"},
@@ -118,11 +118,12 @@ static void another_plausible_reading_makes_it_unknown(void **state) {
         {"acquire -> [\"c1\",3,17]|acquire -> [\"c1\",3,18]", "mutex", VERDICT_UNKNOWN,
          "valid for a lock that its holder can acquire again (--model reentrant-mutex)"},
         {"txn [] -> [[\"r\",1,3]]|txn [] -> [[\"r\",1,4]]", "rw-register", VERDICT_UNKNOWN,
-         "valid if the file lacks the operations that changed the values"},
+         "valid if the operations that changed the values are missing from the file"},
         {"read -> [[0,10],[1,10]]|read -> [[0,7],[1,10]]", "bank", VERDICT_UNKNOWN, "--model bank"},
         {"read -> 1|read -> 2", "register", VERDICT_UNKNOWN,
-         "valid if the file lacks the operations that changed the values"},
-        {"write 3|write 4|read -> [3,4]", "register", VERDICT_UNKNOWN, "use --model causal-reverse, or call it add"},
+         "valid if the operations that changed the values are missing from the file"},
+        {"write 3|write 4|read -> [3,4]", "register", VERDICT_UNKNOWN,
+         "use --model causal-reverse, or rename the writes to add"},
         {"write 1|read 1 -> [1,[\"b\",\"a\"]]", "register", VERDICT_UNKNOWN, "use --model sequential-writes"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) expect(&rows[i], NULL);
@@ -161,7 +162,7 @@ static void a_final_read_of_a_counter_is_checked_exactly(void **state) {
     struct check_result r;
     check_chosen(checker_find("counter"), h, NULL, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
-    assert_non_null(strstr(r.detail, "returned 4, but the adds come to 0 or 2 to 3 or 5"));
+    assert_non_null(strstr(r.detail, "returned 4, but the sum of the adds is 0 or 2 to 3 or 5"));
     check_result_free(&r);
     history_free(h);
 }

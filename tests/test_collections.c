@@ -136,12 +136,13 @@ static struct history *written(const struct line *lines, uint32_t count) {
     } while (0)
 
 static void test_a_queue_says_what_is_wrong(void **state) {
-    EXPECT(check_fifo, VERDICT_INVALID, "1 was enqueued before 2, which was dequeued while it was still inside", 3,
+    EXPECT(check_fifo, VERDICT_INVALID,
+           "1 was enqueued before 2, which was dequeued while the first was still in the queue", 3,
            {0, 1, "enqueue", I(1), OP_OK}, {2, 3, "enqueue", I(2), OP_OK}, {4, 5, "dequeue", I(2), OP_OK},
            {6, 7, "dequeue", I(1), OP_OK});
-    EXPECT(check_fifo, VERDICT_INVALID, "while it was still inside", 3, {0, 1, "enqueue", I(1), OP_OK},
+    EXPECT(check_fifo, VERDICT_INVALID, "while the first was still in the queue", 3, {0, 1, "enqueue", I(1), OP_OK},
            {2, 3, "enqueue", I(2), OP_OK}, {4, 5, "dequeue", I(2), OP_OK});
-    EXPECT(check_fifo, VERDICT_INVALID, "found it empty, but it always contained something: 1", 2,
+    EXPECT(check_fifo, VERDICT_INVALID, "found it empty, but it was never empty during that operation: 1", 2,
            {0, 1, "enqueue", I(1), OP_OK}, {4, 5, "dequeue", NIL, OP_OK});
     EXPECT(check_bag, VERDICT_INVALID, "was dequeued 2 times, but enqueued once", 3, {0, 1, "enqueue", I(1), OP_OK},
            {4, 5, "dequeue", I(1), OP_OK}, {6, 7, "dequeue", I(1), OP_OK});
@@ -157,7 +158,7 @@ static void test_a_queue_says_what_is_wrong(void **state) {
 static void test_a_take_of_unknown_result_may_explain_a_gap(void **state) {
     EXPECT(check_fifo, VERDICT_VALID, "", 0, {0, 1, "enqueue", I(1), OP_OK}, {2, 3, "enqueue", I(2), OP_OK},
            {4, 5, "dequeue", NIL, OP_INFO}, {6, 7, "dequeue", I(2), OP_OK});
-    EXPECT(check_fifo, VERDICT_INVALID, "of unknown result cannot explain it", 0, {0, 1, "enqueue", I(1), OP_OK},
+    EXPECT(check_fifo, VERDICT_INVALID, "with an unknown outcome cannot explain it", 0, {0, 1, "enqueue", I(1), OP_OK},
            {2, 3, "enqueue", I(2), OP_OK}, {6, 7, "dequeue", I(2), OP_OK}, {8, 9, "dequeue", NIL, OP_INFO});
     EXPECT(check_stack, VERDICT_VALID, "", 0, {0, 1, "push", I(1), OP_OK}, {2, 3, "push", I(2), OP_OK},
            {4, 5, "pop", NIL, OP_PENDING}, {6, 7, "pop", I(1), OP_OK});
@@ -178,8 +179,8 @@ static void test_total_queue_keeps_accounts(void **state) {
            {6, 7, "dequeue", NIL, OP_FAIL});
     EXPECT(check_total_queue, VERDICT_UNKNOWN, "not drained", 0, {0, 1, "enqueue", I(1), OP_OK},
            {2, 3, "enqueue", I(2), OP_OK}, {4, 5, "dequeue", I(2), OP_OK});
-    EXPECT(check_total_queue, VERDICT_UNKNOWN, "of unknown result may have taken", 0, {0, 1, "enqueue", I(1), OP_OK},
-           {4, 5, "dequeue", NIL, OP_INFO}, {6, 7, "dequeue", NIL, OP_OK});
+    EXPECT(check_total_queue, VERDICT_UNKNOWN, "with an unknown outcome may have taken", 0,
+           {0, 1, "enqueue", I(1), OP_OK}, {4, 5, "dequeue", NIL, OP_INFO}, {6, 7, "dequeue", NIL, OP_OK});
     EXPECT(check_total_queue, VERDICT_INVALID, "never enqueued, but dequeued: 7", 1, {0, 1, "dequeue", I(7), OP_OK});
     EXPECT(check_total_queue, VERDICT_VALID, "1 duplicated, 1 recovered", 0, {0, 1, "enqueue", I(1), OP_INFO},
            {2, 3, "dequeue", I(1), OP_OK}, {4, 5, "dequeue", I(1), OP_OK});
@@ -193,7 +194,7 @@ static void test_unique_ids_are_compared(void **state) {
 }
 
 static void test_locks_say_what_is_wrong(void **state) {
-    EXPECT(check_mutex, VERDICT_INVALID, "process 1 acquired, but it was held", 2, {0, 1, "acquire", NIL, OP_OK},
+    EXPECT(check_mutex, VERDICT_INVALID, "process 1 acquired, but the lock was held", 2, {0, 1, "acquire", NIL, OP_OK},
            {2, 3, "acquire", NIL, OP_OK}, {4, 5, "release", NIL, OP_OK});
     EXPECT(check_mutex, VERDICT_VALID, "2 acquires of 1 lock", 0, {0, 1, "acquire", NIL, OP_OK},
            {2, 3, "release", NIL, OP_INFO}, {4, 5, "acquire", NIL, OP_OK});
@@ -201,7 +202,7 @@ static void test_locks_say_what_is_wrong(void **state) {
            {2, 3, "acquire", I(3), OP_OK});
     EXPECT(check_fenced_lock, VERDICT_INVALID, "token 4 was granted twice", 2, {0, 9, "acquire", I(4), OP_OK},
            {2, 8, "acquire", I(4), OP_OK});
-    EXPECT(check_fenced_lock, VERDICT_UNKNOWN, "no token", 1, {0, 1, "acquire", NIL, OP_OK});
+    EXPECT(check_fenced_lock, VERDICT_UNKNOWN, "no integer token", 1, {0, 1, "acquire", NIL, OP_OK});
 }
 
 /* --- answers in words --------------------------------------------------------------------------------------------- */
@@ -236,7 +237,7 @@ static void expect_said(check_function *check, const struct said *said, uint32_t
 static void test_what_ended_with_false_did_nothing(void **state) {
     SAID(check_mutex, VERDICT_VALID, "1 acquire of 1 lock", {"acquire", 0, "true"}, {"acquire", 0, "false"},
          {"release", 0, "false"}, {"release", 0, "true"});
-    SAID(check_mutex, VERDICT_INVALID, "but it was held", {"acquire", 0, "true"}, {"release", 0, "false"},
+    SAID(check_mutex, VERDICT_INVALID, "but the lock was held", {"acquire", 0, "true"}, {"release", 0, "false"},
          {"acquire", 0, "true"});
     SAID(semaphore_of_two, VERDICT_VALID, "", {"acquire", 0, "true"}, {"acquire", 0, "true"}, {"acquire", 0, "false"});
     SAID(check_fenced_lock, VERDICT_VALID, "", {"acquire", 0, "4"}, {"acquire", 0, "false"}, {"acquire", 0, "5"});
@@ -251,7 +252,7 @@ static void test_what_ended_with_false_did_nothing(void **state) {
 }
 
 static void test_a_word_for_an_element_is_no_element(void **state) {
-    const char *doubt = "operation 2 (dequeue) returned \"empty\", which may mean that it did nothing";
+    const char *doubt = "operation 2 (dequeue) returned \"empty\", which may mean that it had no effect";
     SAID(check_fifo, VERDICT_UNKNOWN, doubt, {"enqueue", 1, NULL}, {"dequeue", 0, "1"}, {"dequeue", 0, "empty"});
     SAID(check_total_queue, VERDICT_UNKNOWN, doubt, {"enqueue", 1, NULL}, {"dequeue", 0, "1"}, {"dequeue", 0, "empty"});
     SAID(check_fifo, VERDICT_INVALID, "dequeued 2 times", {"enqueue", 1, NULL}, {"dequeue", 0, "1"},
@@ -269,13 +270,13 @@ static void test_a_drain_may_end_with_a_word(void **state) {
 }
 
 static void test_an_acquire_with_another_answer_than_the_first_is_in_doubt(void **state) {
-    const char *doubt = "which may mean that it did nothing; if so, it has to be recorded as `fail`";
+    const char *doubt = "which may mean that it had no effect; if so, record it as `fail`";
     SAID(check_mutex, VERDICT_UNKNOWN, doubt, {"acquire", 0, "OK"}, {"acquire", 0, NULL}, {"release", 0, NULL});
     SAID(check_mutex, VERDICT_UNKNOWN, doubt, {"acquire", 0, "true"}, {"acquire", 0, "busy"});
     SAID(check_mutex, VERDICT_VALID, "", {"acquire", 0, "true"}, {"release", 0, NULL}, {"acquire", 0, "busy"});
-    SAID(check_mutex, VERDICT_INVALID, "but it was held", {"acquire", 0, "OK"}, {"acquire", 0, NULL},
+    SAID(check_mutex, VERDICT_INVALID, "but the lock was held", {"acquire", 0, "OK"}, {"acquire", 0, NULL},
          {"acquire", 0, "OK"});
-    SAID(check_mutex, VERDICT_INVALID, "but it was held", {"acquire", 0, "3f2a"}, {"acquire", 0, "77c0"});
+    SAID(check_mutex, VERDICT_INVALID, "but the lock was held", {"acquire", 0, "3f2a"}, {"acquire", 0, "77c0"});
 }
 
 /* --- sets --------------------------------------------------------------------------------------------------------- */

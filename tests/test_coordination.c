@@ -198,7 +198,7 @@ static void test_a_lock_knows_its_owner(void **state) {
 static void test_an_acquire_that_was_refused_holds_nothing(void **state) {
     EXPECT(check_owned_mutex, VERDICT_VALID, "1 acquire of 1 lock", {1, 0, 1, "acquire", NULL, OP_OK, "\"true\""},
            {2, 2, 3, "acquire", NULL, OP_OK, "\"false\""});
-    EXPECT(check_owned_mutex, VERDICT_UNKNOWN, "may mean that it did nothing",
+    EXPECT(check_owned_mutex, VERDICT_UNKNOWN, "may mean that it had no effect",
            {1, 0, 1, "acquire", NULL, OP_OK, "\"true\""}, {2, 2, 3, "acquire", NULL, OP_OK, NULL});
 }
 
@@ -223,7 +223,7 @@ static void test_a_resource_refuses_old_tokens(void **state) {
     EXPECT(check_fencing, VERDICT_VALID, "", {1, 0, 1, "acquire", NULL, OP_OK, "1"},
            {2, 2, 3, "acquire", NULL, OP_OK, "2"}, {2, 4, 5, "use", "2", OP_OK, "\"true\""},
            {2, 6, 7, "use", "2", OP_OK, NULL}, {1, 8, 9, "use", "1", OP_OK, "\"false\""});
-    EXPECT(check_fencing, VERDICT_UNKNOWN, "use 1 has no token", {1, 0, 1, "acquire", NULL, OP_OK, "1"},
+    EXPECT(check_fencing, VERDICT_UNKNOWN, "use 1 has no integer token", {1, 0, 1, "acquire", NULL, OP_OK, "1"},
            {1, 2, 3, "use", NULL, OP_OK, NULL});
 }
 
@@ -267,7 +267,7 @@ static void test_queues_of_tasks_say_what_is_wrong(void **state) {
            {2, 20, 21, "ack", "\"a\"", OP_OK, NULL}, {3, 1500, 1501, "dequeue", NULL, OP_OK, "[7,8,2]"});
     EXPECT(check_tasks, VERDICT_INVALID, "7 was delivered twice with the same count, 1", put, first,
            {3, 1500, 1501, "dequeue", NULL, OP_OK, "[7,8,1]"});
-    EXPECT(check_tasks, VERDICT_INVALID, "8 came out, but was never enqueued", put,
+    EXPECT(check_tasks, VERDICT_INVALID, "8 was delivered, but was never enqueued", put,
            {3, 10, 11, "dead-letter", NULL, OP_OK, "8"});
     EXPECT(check_tasks, VERDICT_UNKNOWN, "operation 1 (ack) has a receipt that no dequeue had returned", put,
            {3, 10, 11, "ack", "5", OP_OK, NULL});
@@ -286,7 +286,7 @@ static void test_a_lost_task_needs_proof(void **state) {
            taken, empty);
     EXPECT(check_tasks, VERDICT_UNKNOWN, "no process found the queue empty late enough", put, taken,
            {3, 900, 901, "dequeue", "1000", OP_OK, NULL}, {3, 902, 903, "dead-letter", NULL, OP_OK, NULL});
-    EXPECT(check_tasks, VERDICT_UNKNOWN, "operations of unknown outcome may have taken as many", put,
+    EXPECT(check_tasks, VERDICT_UNKNOWN, "operations with an unknown outcome may have removed that many", put,
            {2, 10, 11, "dequeue", "1000", OP_INFO, NULL}, empty);
     EXPECT(check_tasks, VERDICT_VALID, "", put, taken, {2, 20, 21, "ack", "\"a\"", OP_INFO, NULL}, empty, none_dead);
 }

@@ -527,9 +527,9 @@ static void what_is_told_is_what_is_wrong(void **state) {
         enum transactions_workload workload;
     } cases[] = {
         {"ax1ay1; rx1ry", "G-single-item:", "appended 1 to x, and T2 read it", TRANSACTIONS_LIST_APPEND},
-        {"ax1ax2; rx1", "G1b", "which wrote that, wrote once more", TRANSACTIONS_LIST_APPEND},
+        {"ax1ax2; rx1", "G1b", "which wrote that value, later wrote the key again", TRANSACTIONS_LIST_APPEND},
         {"wx1wy1; rx1ry", "G-single-item:", "wrote 1 to x, and T2 read it", TRANSACTIONS_RW_REGISTER},
-        {"wx1wx2; rx1", "G1b", "which wrote that, wrote once more", TRANSACTIONS_RW_REGISTER},
+        {"wx1wx2; rx1", "G1b", "which wrote that value, later wrote the key again", TRANSACTIONS_RW_REGISTER},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct history *h = transactions_by_hand(cases[i].history, cases[i].workload);

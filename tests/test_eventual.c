@@ -174,7 +174,7 @@ static void final_reads_of_a_counter_have_the_sum(void **state) {
     uint32_t read = add_final(h, 40, I(7));
     expect(h, check_g_counter, VERDICT_VALID, "1 add, 1 final read");
     h->result[read] = I(0);
-    expect(h, check_g_counter, VERDICT_INVALID, "the final read by process 9 returned 0, but the adds come to 7");
+    expect(h, check_g_counter, VERDICT_INVALID, "the final read by process 9 returned 0, but the sum of the adds is 7");
     history_free(h);
 }
 
@@ -189,7 +189,7 @@ static void adds_of_unknown_end_may_count(void **state) {
         h->result[read] = I(fit[i]);
         expect(h, check_pn_counter, VERDICT_VALID, NULL);
         h->result[read] = I(others[i]);
-        expect(h, check_pn_counter, VERDICT_INVALID, "the adds come to 18 to 20 or 35 to 37");
+        expect(h, check_pn_counter, VERDICT_INVALID, "the sum of the adds is 18 to 20 or 35 to 37");
     }
     history_free(h);
 }

@@ -45,7 +45,8 @@ static void mistakes_in_a_file_name_the_line(void **state) {
          "x/t.lua: setting 'a' must be a string (its default)"},
         {"return { doc = 'd', settings = { ['a:b'] = 1 }, " REST "}",
          "x/t.lua: the name of a setting can only contain letters"},
-        {"return { doc = string.rep('x', 1 << 30), " REST "}", "x/t.lua: more than 67108864 bytes of memory"},
+        {"return { doc = string.rep('x', 1 << 30), " REST "}",
+         "x/t.lua: the target uses more than 67108864 bytes of memory"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct error e = {""};
@@ -267,7 +268,8 @@ static void an_outcome_has_a_reason(void **state) {
     assert_non_null(
         strstr(a.text, "mistake in t.lua:7: operation 'append' returned a number; it must return ok(value)"));
     a = pool_call(f.pool, "cas", nothing, PATIENCE_NS);
-    assert_string_equal(a.text, "mistake in t.lua:8: a table with the field 'a' cannot be a value, only a list");
+    assert_string_equal(a.text,
+                        "mistake in t.lua:8: a table with the field 'a' cannot be a value; the table must be a list");
     target_end(f);
 }
 

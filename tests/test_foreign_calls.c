@@ -194,7 +194,7 @@ static void misspelt_calls_are_errors_with_their_line(void **state) {
         {"http.connect('http://127.0.0.1'):get('/a b')",
          "bad argument #1 to 'get' (a path cannot contain spaces; use http.escape"},
         {"process.run({ 'true' }, { input = 'x' })", "there is no option 'input'; the options are timeout and stdin"},
-        {"process.run({ 'true', {} })", "word 2 of the command is a table"},
+        {"process.run({ 'true', {} })", "word 2 of the command is a table, not a string"},
         {"tcp.connect('localhost', 1)",
          "bad argument #1 to 'connect' (an IPv4 address in digits, such as node.address)"},
         {"json.encode({ 1, a = 2 })", "json.encode: a list cannot have named fields or gaps"},
@@ -314,7 +314,8 @@ static void an_error_within_a_redis_reply_is_no_value(void **state) {
     assert_int_equal(pool_call(f.pool, "read", nothing, PATIENCE_NS).kind, FOREIGN_NIL);
     struct answer a = pool_call(f.pool, "add", nothing, PATIENCE_NS);
     assert_int_equal(a.status, FOREIGN_INFO);
-    assert_string_equal(a.text, "mistake in t.lua:8: a table with the field 'err' cannot be a value, only a list");
+    assert_string_equal(a.text,
+                        "mistake in t.lua:8: a table with the field 'err' cannot be a value; the table must be a list");
     target_end(f);
     server_end(&s);
 }

@@ -661,7 +661,7 @@ static void what_cannot_be_a_history_is_refused_with_its_line(void **state) {
         {FORMAT_EDN, "{:process 0 :type :invoke :f :write :value [1}]}", "h:1: found '}' where a value was expected"},
         {FORMAT_EDN, "[1 2]", "h:1: an event must be a map: {:process 0, :type :invoke, :f :write, :value 1}"},
         {FORMAT_EDN, "{\"process\" 0}", "h:1: found '\"' where a key such as :process was expected; is this JSON?"},
-        {FORMAT_EDN, "[{:process 0 :type :invoke :f :read}]\n]", "h:2: ']' behind the end of the history"},
+        {FORMAT_EDN, "[{:process 0 :type :invoke :f :read}]\n]", "h:2: ']' found after the end of the history"},
         {FORMAT_EDN,
          "{:process 0 :type :invoke :f :write :value :x}\n{:process 1 :type :invoke :f :write :value\n\"x\"}",
          "h:3: :value: x is a string here, but was a keyword earlier; harrow cannot distinguish them, so rename one of "

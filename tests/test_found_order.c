@@ -75,7 +75,7 @@ static void it_is_said_where_there_is_none(void **state) {
     const struct check_options o = {0};
     add_op(h, 1, 0, 10, OP_WRITE, "x", VALUE_OF_INT(1), OP_OK, NIL);
     assert_false(find_order(checker_find("rw-register"), h, &o, &f, &e));
-    assert_string_equal(e.text, "rw-register decides without an order of the operations");
+    assert_string_equal(e.text, "the check rw-register does not compute an order of the operations");
     add_op(h, 2, 20, 30, OP_READ, "x", NIL, OP_OK, VALUE_OF_INT(2));
     assert_false(find_order(checker_find("register"), h, &o, &f, &e));
     assert_non_null(strstr(e.text, "no order was found: "));

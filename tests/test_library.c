@@ -68,11 +68,11 @@ static void what_makes_no_sense_is_refused(void **state) {
     assert_int_equal(harrow_history_invoke(h, 10, 0, "write", "x", "[1, "), -1);
     expect_error(h, "the value \"[1, \"");
     assert_int_equal(harrow_history_invoke(h, 10, 0, "", "x", "1"), -1);
-    expect_error(h, "no function");
+    expect_error(h, "the function name is missing");
     assert_int_equal(harrow_history_count(h), 0);
     assert_int_equal(harrow_history_invoke(h, 10, 0, "write", "x", "1"), 0);
     assert_int_equal(harrow_history_invoke(h, 20, 0, "write", "x", "2"), -1);
-    expect_error(h, "process 0 acts while its operation 0 is open");
+    expect_error(h, "process 0 starts an operation while its operation 0 is still open");
     assert_int_equal(harrow_history_complete(h, 5, 0, "ok", NULL), -1);
     expect_error(h, "time runs backwards: 5 after 10");
     assert_int_equal(harrow_history_complete(h, 20, 0, "maybe", NULL), -1);
@@ -82,12 +82,12 @@ static void what_makes_no_sense_is_refused(void **state) {
     assert_int_equal(harrow_history_complete(h, 20, 0, "info", NULL), 0);
     assert_int_equal(harrow_history_complete(h, 20, 0, "ok", NULL), -1);
     assert_int_equal(harrow_history_invoke(h, 30, 0, "read", "x", NULL), -1);
-    expect_error(h, "process 0 acts again after an info");
+    expect_error(h, "process 0 starts an operation after one that ended with info");
     assert_null(harrow_check(h, "nosuch", NULL));
     expect_error(h, "there is no check \"nosuch\"");
     assert_int_equal(harrow_history_invoke(h, 30, 1, "levitate", "x", NULL), 1);
     assert_null(harrow_check(h, NULL, NULL));
-    expect_error(h, "no check understands");
+    expect_error(h, "no check supports");
     const harrow_options o = {.size = sizeof o, .consistency = "wishful"};
     assert_null(harrow_check(h, "list-append", &o));
     expect_error(h, "there is no consistency model \"wishful\"");
@@ -243,7 +243,7 @@ static void a_register_may_hold_a_value_at_first(void **state) {
     assert_null(harrow_check(h, NULL, &o));
     expect_error(h, "the value \"[0\"");
     assert_null(harrow_check(h, "mutex", &meaningless));
-    expect_error(h, "an initial value is for registers; it means nothing to mutex");
+    expect_error(h, "an initial value does not apply to mutex, only to register");
     harrow_history_free(h);
 }
 
@@ -277,7 +277,7 @@ static void the_guess_and_what_else_understands_are_told(void **state) {
     record(h, 30, 0, "levitate", NULL, "ok", NULL);
     assert_null(harrow_check_guess(h, NULL));
     assert_null(harrow_check(h, NULL, NULL));
-    expect_error(h, "no check understands every operation in it: enqueue, dequeue, levitate");
+    expect_error(h, "no check supports all operations of this history: enqueue, dequeue, levitate");
     harrow_history_free(h);
     h = harrow_history_new();
     record(h, 10, 0, "txn", "[[\"write\", \"x\", 1]]", "ok", "[[\"write\", \"x\", 1]]");

@@ -290,7 +290,7 @@ static void rejects_observed_failed_write(void **state) {
     struct history *h = history_new();
     add_op(h, 1, 0, 10, OP_WRITE, "x", INT(4), OP_FAIL, NIL);
     read_ok(h, 2, 20, 30, INT(4));
-    expect(h, "register", VERDICT_INVALID, "which only a write by process 1 that failed would have written");
+    expect(h, "register", VERDICT_INVALID, "which only a failed write by process 1 tried to write");
 }
 
 static void accepts_info_write_observed_late(void **state) {

@@ -354,7 +354,7 @@ static void rows_appear_in_the_order_of_their_inserts(void **state) {
 static void a_write_is_seen_with_those_before_it(void **state) {
     static const struct example examples[] = {
         {check_causal_reverse, VERDICT_VALID,
-         "no read saw a write without those that had ended before it began: 1 read",
+         "every read that saw a write also saw all writes that preceded it: 1 read",
          OK(0, write, "1", "1") OK(0, write, "2", "2") OK(1, read, "nil", "[1]") OK(1, read, "nil", "#{1 2}")},
         {check_causal_reverse, VERDICT_INVALID,
          "read 2 saw 2 but not 1, although write 0 had ended before write 1 began",
@@ -369,7 +369,7 @@ static void a_write_is_seen_with_those_before_it(void **state) {
          EVENT(0, invoke, write, "3") EVENT(0, fail, write, "3") OK(1, read, "nil", "[3]")},
         {check_causal_reverse, VERDICT_INVALID, "read 0 saw 3 before write 1 of it began",
          OK(1, read, "nil", "[3]") OK(0, write, "3", "3")},
-        {check_causal_reverse, VERDICT_UNKNOWN, "operation 1 is a read that returned no list",
+        {check_causal_reverse, VERDICT_UNKNOWN, "operation 1 is a read that did not return a list",
          OK(0, write, "3", "3") OK(1, read, "nil", "3")},
         {check_causal_reverse, VERDICT_UNKNOWN, "operation 1 returned elements that are neither numbers nor strings",
          OK(0, write, "3", "3") OK(1, read, "nil", "[{:id 3}]")},
@@ -382,7 +382,7 @@ static void values_grow_with_the_databases_time(void **state) {
         {check_monotonic, VERDICT_VALID, "values grow with time, and the last read has all of them: 2 values",
          OK(0, add, "nil", "[1 100]") OK(0, add, "nil", "[2 200]") OK(1, read, "nil", "[[2 200] [1 100]]")},
         {check_monotonic, VERDICT_INVALID,
-         "read 0 returned [2,100] and [1,200], where the later value is not the greater",
+         "read 0 returned [2,100] and [1,200], but the value with the later time must be greater",
          OK(1, read, "nil", "[[1 200] [2 100]]")},
         {check_monotonic, VERDICT_INVALID, "read 0 returned [1,100] and [1,200], the same value twice",
          OK(1, read, "nil", "[[1 100] [1 200]]")},
@@ -393,7 +393,7 @@ static void values_grow_with_the_databases_time(void **state) {
          "operation 1 returned [1,100], but another add returned the same value (operation 0)",
          OK(0, add, "nil", "[1 100]") OK(0, add, "nil", "[1 100]") OK(1, read, "nil", "[[1 100]]")},
         {check_monotonic, VERDICT_INVALID,
-         "operation 0 returned [1,100], but the value has another time in the last read (operation 1)",
+         "operation 0 returned [1,100], but the value has a different time in the last read (operation 1)",
          OK(0, add, "nil", "[1 100]") OK(1, read, "nil", "[[1 101]]")},
         {check_monotonic, VERDICT_UNKNOWN,
          "operations without a key: no read started after the last acknowledged adds, so nothing shows whether they "
@@ -401,9 +401,9 @@ static void values_grow_with_the_databases_time(void **state) {
          OK(1, read, "nil", "[]") OK(0, add, "nil", "[1 100]")},
         {check_monotonic, VERDICT_UNKNOWN, "operations without a key: the elements were never read",
          OK(0, add, "nil", "[1 100]")},
-        {check_monotonic, VERDICT_UNKNOWN, "operation 0 returned something else than elements [value, time, ...]",
+        {check_monotonic, VERDICT_UNKNOWN, "operation 0 returned an element that is not a list [value, time, ...]",
          OK(0, add, "7", "7") OK(1, read, "nil", "[[1 100]]")},
-        {check_monotonic, VERDICT_UNKNOWN, "operation 1 is a read that returned no list",
+        {check_monotonic, VERDICT_UNKNOWN, "operation 1 is a read that did not return a list",
          OK(0, add, "nil", "[1 100]") OK(1, read, "nil", "5")},
     };
     expect_examples(examples, COUNT(examples));
@@ -421,8 +421,8 @@ static void large_times_are_compared_as_numbers(void **state) {
                     ROW(3, "14800000000000000001234567892.5M") "]")},
         {check_monotonic, VERDICT_INVALID,
          "read 0 returned [[\"node\",2],[\"sts\",900],[\"tb\",0],[\"val\",2]] and "
-         "[[\"node\",2],[\"sts\",\"14800000000000000001234567891N\"],[\"tb\",0],[\"val\",1]], where the later value is "
-         "not the greater",
+         "[[\"node\",2],[\"sts\",\"14800000000000000001234567891N\"],[\"tb\",0],[\"val\",1]], but the value with the "
+         "later time must be greater",
          OK(1, read, "nil", "[" ROW(1, "14800000000000000001234567891N") ROW(2, "900") "]")},
     };
     expect_examples(examples, COUNT(examples));

@@ -414,7 +414,7 @@ static void errors_in_a_nemesis_name_the_line_and_leave_no_fault(void **state) {
         {"function(c) c:kill(1)\nc:kill(9) end", "test.lua:2: there is no node 9; nodes are numbered from 1 to 5"},
         {"function(c) c:kill(1)\nc:kill('boss') end", "test.lua:2: unknown selection of nodes 'boss'; use a number..."},
         {"function(c)\nc:isolate('all') end",
-         "test.lua:2: isolate: these are all nodes; at least one must remain outside"},
+         "test.lua:2: isolate: all nodes were selected; at least one must remain outside"},
         {"function(c)\nc:partition { { 1, 2 }, { 2 } } end", "test.lua:2: partition: n2 is in two groups"},
         {"function(c)\nsleep(-1) end", "test.lua:2: sleep: -1 seconds are out of range"},
         {"function(c)\nsleep('x') end", "test.lua:2: sleep: expected a number of seconds, not the string \"x\""},

@@ -159,8 +159,8 @@ static struct history *written(const struct line *lines, uint32_t count) {
     { 4, 5, "put", "a", "3", "7" }
 
 static void test_a_watch_that_returns_all_changes_is_valid(void **state) {
-    EXPECT(check_watch, VERDICT_VALID, "2 watches returned 3 changes, all of one sequence of 3 revisions", 0, PUT_A1,
-           PUT_B2, PUT_A3, {6, 7, "watch", "a", "1", "[6,[[5,\"a\",1]]]"},
+    EXPECT(check_watch, VERDICT_VALID, "2 watches returned 3 changes, all consistent with one sequence of 3 revisions",
+           0, PUT_A1, PUT_B2, PUT_A3, {6, 7, "watch", "a", "1", "[6,[[5,\"a\",1]]]"},
            {8, 9, "watch", "", "6", "[7,[[6,\"b\",2],[7,\"a\",3]]]"});
     EXPECT(check_watch, VERDICT_VALID, "", 0, PUT_A1, {2, 3, "remove", "b", "null", "null"},
            {4, 5, "remove", "a", "null", "6"}, {6, 7, "watch", "a", "6", "[6,[[6,\"a\",null]]]"},
@@ -197,10 +197,10 @@ static void test_a_watch_names_the_rule_that_it_breaks(void **state) {
 static void test_a_watch_returns_only_what_was_written(void **state) {
     EXPECT(check_watch, VERDICT_INVALID, "reliable: operation 1 returned \"a\" = 9 in revision 6, but no operation", 1,
            PUT_A1, {6, 7, "watch", "", "6", "[6,[[6,\"a\",9]]]"});
-    EXPECT(check_watch, VERDICT_INVALID, "but operation 0, which asked for that, had failed", 2,
+    EXPECT(check_watch, VERDICT_INVALID, "but operation 0, which requested that change, had failed", 2,
            {0, 1, "put", "a", "1", NULL, .failed = true}, {6, 7, "watch", "", "5", "[5,[[5,\"a\",1]]]"});
-    EXPECT(check_watch, VERDICT_INVALID, "but operation 0, which asked for that, made another revision", 2, PUT_A1,
-           {6, 7, "watch", "", "6", "[6,[[6,\"a\",1]]]"});
+    EXPECT(check_watch, VERDICT_INVALID, "but operation 0, which requested that change, made a different revision", 2,
+           PUT_A1, {6, 7, "watch", "", "6", "[6,[[6,\"a\",1]]]"});
     EXPECT(check_watch, VERDICT_INVALID, "but operation 0 made that revision", 2, PUT_A1,
            {6, 7, "watch", "", "5", "[5,[[5,\"a\",2]]]"});
 }
@@ -227,8 +227,8 @@ static void test_only_what_was_compacted_is_refused(void **state) {
 }
 
 static void test_a_list_has_the_keys_that_watches_tell_of(void **state) {
-    EXPECT(check_watch, VERDICT_VALID, "of one sequence of 3 revisions; 3 lists agree with it", 0, PUT_A1, PUT_B2,
-           PUT_A3, {4, 9, "watch", "", "1", "[7,[[5,\"a\",1],[6,\"b\",2],[7,\"a\",3]]]"},
+    EXPECT(check_watch, VERDICT_VALID, "consistent with one sequence of 3 revisions; 3 lists agree with it", 0, PUT_A1,
+           PUT_B2, PUT_A3, {4, 9, "watch", "", "1", "[7,[[5,\"a\",1],[6,\"b\",2],[7,\"a\",3]]]"},
            {4, 9, "list", "", "null", "[6,[[\"b\",2],[\"a\",1]]]"}, {4, 9, "list", "a", "null", "[7,[[\"a\",3]]]"},
            {4, 9, "list", "", "null", "[0,null]"});
     EXPECT(check_watch, VERDICT_INVALID,
@@ -273,8 +273,9 @@ static void test_a_watch_that_cannot_be_judged_is_unknown(void **state) {
     EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 is `peek`, which this check does not know", 1,
            {0, 1, "peek", "a", "1", "5"});
     EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 (put) returned no revision", 1, {0, 1, "put", "a", "1", "null"});
-    EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 (watch) returned no pair", 1, {0, 1, "watch", "a", "1", "7"});
-    EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 (list) returned no pair", 1,
+    EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 (watch) did not return a pair", 1,
+           {0, 1, "watch", "a", "1", "7"});
+    EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 (list) did not return [revision, [[key, value]", 1,
            {0, 1, "list", "a", "null", "[7,[[\"a\",null]]]"});
     EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 (put) has an argument that is not understood", 1,
            {0, 1, "put", "a", "null", "5"});
@@ -328,7 +329,8 @@ static void test_a_log_has_messages_in_the_order_of_their_sender(void **state) {
 }
 
 static void test_transactions_cannot_poll_each_others_messages(void **state) {
-    EXPECT(check_log, VERDICT_INVALID, "G1c: operation 1 polled a message of operation 0, and operation 0 one of", 2,
+    EXPECT(check_log, VERDICT_INVALID,
+           "G1c: operation 1 polled a message of operation 0, and operation 0 polled a message of", 2,
            {0, 5, "txn", "p1", "[[\"send\",1,7],[\"poll\"]]", "[[\"send\",1,[0,7]],[\"poll\",[[2,[[0,8]]]]]]"},
            {1, 6, "txn", "p2", "[[\"send\",2,8],[\"poll\"]]", "[[\"send\",2,[0,8]],[\"poll\",[[1,[[0,7]]]]]]"});
 }
@@ -362,9 +364,9 @@ static void test_a_process_polls_a_log_without_gaps(void **state) {
 }
 
 static void test_an_unseen_message_is_lost_only_if_a_poll_came_to_the_end(void **state) {
-    EXPECT(check_log, VERDICT_UNKNOWN, "unseen: no poll returned 8 of key 1, which operation 1 had sent, but none", 0,
-           SEND(0, 7, 0), SEND(2, 8, 1), POLL(4, "p1", "[[0,7]]"),
-           {6, 7, "poll", "p1", "[[\"poll\"]]", "[[\"poll\",[]]]"});
+    EXPECT(check_log, VERDICT_UNKNOWN,
+           "unseen: no poll returned 8 of key 1, which operation 1 had sent, but no poll reached", 0, SEND(0, 7, 0),
+           SEND(2, 8, 1), POLL(4, "p1", "[[0,7]]"), {6, 7, "poll", "p1", "[[\"poll\"]]", "[[\"poll\",[]]]"});
     EXPECT(check_log, VERDICT_INVALID,
            "unseen: no poll returned 8 of key 1, which operation 1 had sent, and operation 4 found nothing more", 0,
            SEND(0, 7, 0), SEND(2, 8, 1), {4, 5, "assign", "p1", "[1]", "[1]"}, POLL(6, "p1", "[[0,7]]"),
@@ -378,7 +380,7 @@ static void test_a_log_that_cannot_be_judged_is_unknown(void **state) {
     EXPECT(check_log, VERDICT_UNKNOWN, "no poll returned a message", 0, SEND(0, 7, 0));
     EXPECT(check_log, VERDICT_UNKNOWN, "operation 1 (send) sends a message that was sent before", 1, SEND(0, 7, 0),
            SEND(2, 7, 1));
-    EXPECT(check_log, VERDICT_UNKNOWN, "operation 0 (poll) has no steps that are understood", 1,
+    EXPECT(check_log, VERDICT_UNKNOWN, "operation 0 (poll) does not have a valid list of steps", 1,
            {0, 1, "poll", NULL, "[[\"poll\"]]", "[[\"peek\"]]"});
     EXPECT(check_log, VERDICT_UNKNOWN, "operation 0 is `seek`, which", 1, {0, 1, "seek", NULL, "null", "null"});
 }

@@ -441,7 +441,7 @@ static void test_session_guarantees(void **state) {
            "monotonic reads, monotonic writes");
     judged(registers, "1@0-1 wx1; 2@2-3 rx1; 2@4-5 wx2; 3@6-7 rx2; 3@8-9 rx1", VERDICT_INVALID,
            "monotonic reads, writes follow reads");
-    judged(registers, "wx1; rx9", VERDICT_INVALID, "fits no order");
+    judged(registers, "wx1; rx9", VERDICT_INVALID, "no order of the versions explains");
 }
 
 static void test_sessions_agree_with_the_oracle(void **state) {

@@ -265,7 +265,7 @@ static void append_leaves_other_keys_alone(void **state) {
     add_op(h, 1, 60, 70, OP_READ, "y", NIL, OP_OK, INT(7));
     expect(h, check_append, VERDICT_VALID, NULL);
     add_op(h, 1, 80, 90, OP_DELETE, "x", NIL, OP_OK, NIL);
-    expect(h, check_append, VERDICT_UNKNOWN, "operations other than append and read");
+    expect(h, check_append, VERDICT_UNKNOWN, "this check supports only append and read");
     history_free(h);
 }
 
@@ -277,9 +277,9 @@ static void counter_finds_lost_and_doubled_adds(void **state) {
         uint32_t final = h->count - 1;
         int64_t value = h->result[final].integer;
         h->result[final] = INT(value - 1);
-        expect(h, check_counter, VERDICT_INVALID, "the adds that were acknowledged before it began come to at least");
+        expect(h, check_counter, VERDICT_INVALID, "the adds that were acknowledged before it began total at least");
         h->result[final] = INT(value + 1);
-        expect(h, check_counter, VERDICT_INVALID, "the adds that began before it ended come to at most");
+        expect(h, check_counter, VERDICT_INVALID, "the adds that began before it ended total at most");
         h->result[final] = INT(value);
         expect(h, check_counter, VERDICT_VALID, NULL);
         history_free(h);

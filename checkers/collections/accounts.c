@@ -161,7 +161,7 @@ static void judge_total(struct total *t, struct totals *all) {
     if (t->lost && !all->k.unknown.size) {
         print_key(t->h, t->h->key[t->ops[0]], &all->k.unknown);
         buffer_printf(&all->k.unknown, ": %" PRIu64 " missing, but %s", t->missing,
-                      t->drained ? "dequeues of unknown result may have taken them"
+                      t->drained ? "dequeues with an unknown outcome may have taken them"
                                  : "the queue was not drained after the last enqueue");
     }
     finding_free(&f);

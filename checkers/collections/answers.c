@@ -102,7 +102,7 @@ static void judge_doubtful(const struct history *h, uint32_t op, const struct ev
     print_value(h, h->result[op], &text);
     result_start(out, plain.name);
     result_set(out, VERDICT_UNKNOWN,
-               "operation %u (%s, which may mean that it did nothing; if so, it has to be recorded as `fail`", op,
+               "operation %u (%s, which may mean that it had no effect; if so, record it as `fail`", op,
                buffer_text(&text));
     result_ops(out, &op, 1);
     buffer_free(&text);

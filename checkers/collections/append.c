@@ -92,7 +92,7 @@ static bool is_list(struct append_check *a, const struct lists *l) {
     }
     if (appends && others)
         unknown_note(&a->k.unknown, a->k.h, a->k.h->key[l->ops[0]],
-                     "operations other than append and read, which this check does not know");
+                     "this check supports only append and read, but the history has other operations");
     return others == 0 && (appends || lists_read);
 }
 
@@ -284,7 +284,7 @@ static void print_anomaly(const struct append_check *a, const struct anomaly *n,
     case APPEND_DISORDER:
         buffer_printf(out, ": append %s by process %u was acknowledged ", text, other);
         print_gap(h, n->other, n->op, out);
-        buffer_printf(out, " before an append by process %u began that stands before it", process);
+        buffer_printf(out, " before an append by process %u began, but comes after it in the list", process);
         break;
     case READ_STALE:
         buffer_printf(out, ": read by process %u lacks ", process);

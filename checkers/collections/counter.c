@@ -188,11 +188,11 @@ static bool is_counter(struct counter_check *k, struct counter *c) {
             if (wrong || !is_add(h, op)) continue;
             c->grows &= delta >= 0;
             total += delta < 0 ? 0 - (uint64_t)delta : (uint64_t)delta;
-            if (total > SUM_MAX || delta == INT64_MIN) wrong = "sums that do not fit 62 bits";
+            if (total > SUM_MAX || delta == INT64_MIN) wrong = "sums that do not fit in 62 bits";
         } else if (h->f[op] != OP_READ) {
             others++;
         } else if (is_read(h, op) && h->result[op].kind != VALUE_INT && h->result[op].kind != VALUE_NIL) {
-            wrong = "a read that returned no number";
+            wrong = "a read that did not return a number";
         }
     }
     if (adds && others) wrong = "operations other than add and read";
@@ -233,7 +233,7 @@ static void tell_finding(const struct counter_check *k) {
     buffer_printf(&line, ": read by process %u returned %" PRId64 ", but ", (unsigned)h->process[f->op], value);
     bool too_low = value < f->low;
     if (f->other == NONE) {
-        buffer_printf(&line, "the adds that %s before it %s come to at %s %" PRId64,
+        buffer_printf(&line, "the adds that %s before it %s total at %s %" PRId64,
                       too_low ? "were acknowledged" : "began", too_low ? "began" : "ended", too_low ? "least" : "most",
                       too_low ? f->low : f->high);
     } else {

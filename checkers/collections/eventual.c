@@ -105,7 +105,7 @@ static void tell_sum(struct eventual_check *k, uint32_t read, const struct sums 
     print_key(h, h->key[read], line);
     buffer_printf(line, ": the final read by process %u returned ", (unsigned)h->process[read]);
     print_value(h, h->result[read], line);
-    buffer_printf(line, ", but the adds come to ");
+    buffer_printf(line, ", but the sum of the adds is ");
     for (size_t i = 0; i < s->count && i < SPANS_SHOWN_MAX; i++) {
         buffer_printf(line, "%s%" PRId64, i ? " or " : "", s->spans[i].low);
         if (s->spans[i].high > s->spans[i].low) buffer_printf(line, " to %" PRId64, s->spans[i].high);
@@ -155,12 +155,12 @@ static bool are_sums(struct eventual_check *k, const uint32_t *ops, uint32_t cou
     for (uint32_t i = 0; i < count && !why; i++) {
         struct value v = h->f[ops[i]] == OP_ADD ? h->argument[ops[i]] : h->result[ops[i]];
         if (is_add(h, ops[i])) {
-            if (v.kind != VALUE_INT) why = "adds what is no integer";
+            if (v.kind != VALUE_INT) why = "adds a value that is not an integer";
             if (v.kind == VALUE_INT) total += v.integer < 0 ? 0 - (uint64_t)v.integer : (uint64_t)v.integer;
-            if (total > SUM_MAX) why = "makes a sum that does not fit 62 bits";
+            if (total > SUM_MAX) why = "makes the sum too large for 62 bits";
             k->adds++;
         } else if (is_final_read(h, ops[i])) {
-            if (v.kind != VALUE_INT && v.kind != VALUE_NIL) why = "is a read that returned no number";
+            if (v.kind != VALUE_INT && v.kind != VALUE_NIL) why = "is a read that did not return a number";
             k->final_reads++;
         }
         if (why && !k->k.unknown.size) buffer_printf(&k->k.unknown, "operation %u %s", ops[i], why);
@@ -189,8 +189,8 @@ static void judge_counters(const void *name, const struct history *h, const stru
     if (!key_check_start(&k.k, name, names, h, o, out) || !key_check_all(&k.k, judge_counter, out)) return;
     if (k.final_reads == 0)
         result_set(out, VERDICT_UNKNOWN,
-                   "no read is marked as final (\"final\": true, or :final? true in EDN), and any other"
-                   " may be behind");
+                   "no read is marked as final (\"final\": true, or :final? true in EDN), and other reads are allowed "
+                   "to be stale");
     else
         result_set(out, VERDICT_VALID, "%" PRIu64 " add%s, %" PRIu64 " final read%s", k.adds, plural(k.adds),
                    k.final_reads, plural(k.final_reads));

@@ -56,7 +56,7 @@ static bool conjured(const struct collection *c, uint32_t element, struct findin
         buffer_printf(&f->line, " was %s %u times, but %s %s", c->d->taken, item->takes, c->d->putted,
                       item->puts == 1 ? "once" : "not as often");
     else
-        buffer_printf(&f->line, " was %s before it began to be %s", c->d->taken, c->d->putted);
+        buffer_printf(&f->line, " was %s before it was %s", c->d->taken, c->d->putted);
     find_takes(c, element, f);
     return true;
 }
@@ -199,14 +199,15 @@ static void judge_collection(struct judgement *j, const struct collection *c, ui
             tell_few(c, keep, &j->k.budget, &f);
         }
         finding_name_key(&f, j->k.h, key);
-        if (c->unknowns) buffer_printf(&f.line, "; %ss of unknown result cannot explain it", c->d->take);
+        if (c->unknowns) buffer_printf(&f.line, "; %ss with an unknown outcome cannot explain it", c->d->take);
         j->k.finding = f;
         f = (struct finding){0};
     } else if (d == UNDECIDED && j->k.budget.state == BUDGET_LEFT) {
         unknown_note(&j->k.unknown, j->k.h, key,
-                     c->repeated ? "elements repeat, and more operations are open at a time than the search can follow"
-                     : too_wide  ? "it depends on what operations of unknown result did, and those are too many to try"
-                                 : "could not be decided");
+                     c->repeated ? "some elements are not unique, and too many operations are concurrent for the search"
+                     : too_wide
+                         ? "the verdict depends on operations with an unknown outcome, and there are too many to try"
+                         : "could not be decided");
     }
     j->elements += c->elements;
     for (uint32_t e = 0; e < c->elements; e++) j->taken += c->items[e].takes;

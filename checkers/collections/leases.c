@@ -93,7 +93,7 @@ static bool find_grant(struct lease *l) {
         at = l->ops[i];
         why = wrong_result(l, at);
         if (role_of(l, at) != LEASE_GRANT || declined(l, at)) continue;
-        if (l->grant != NONE) why = "is a second grant, and a key stands for one lease";
+        if (l->grant != NONE) why = "is a second grant for its key, but each key must identify a single lease";
         l->grant = at;
     }
     if (why) {
@@ -246,7 +246,9 @@ void check_leases(const struct history *h, const struct check_options *o, struct
     if (valid && !all.reads) {
         result_set(out, VERDICT_UNKNOWN, "no read followed a grant that succeeded, so there is nothing to check");
     } else if (valid) {
-        buffer_printf(&account, "%" PRIu64 " read%s of %" PRIu64 " lease%s found all keys, or none after the end",
+        buffer_printf(&account,
+                      "%" PRIu64 " read%s of %" PRIu64
+                      " lease%s found all keys while the lease lasted, or none after it ended",
                       all.reads, plural(all.reads), all.leases, plural(all.leases));
         result_set_read(out, o, &account, &all.unread);
     }

@@ -101,11 +101,12 @@ static void tell_stuck(const struct semaphore *s, uint32_t i, struct finding *f)
     buffer_printf(&f->line, ": process %u %s, but ", (unsigned)l->h->process[l->ops[i]],
                   acquires ? "acquired" : "released");
     if (acquires && s->permits == 1)
-        buffer_printf(&f->line, "it was held, and no release can have taken effect before that");
+        buffer_printf(&f->line, "the lock was held, and no release could have taken effect by then");
     else if (acquires)
-        buffer_printf(&f->line, "all %u permits were taken, and no release can have taken effect before", s->permits);
+        buffer_printf(&f->line, "all %u permits were taken, and no release could have taken effect by then",
+                      s->permits);
     else
-        buffer_printf(&f->line, "nobody can have held it");
+        buffer_printf(&f->line, "nobody could have held the lock");
     for (uint32_t k = 0; acquires && k < s->permits; k++) finding_op(f, l->ops[s->granted[s->granted_count - 1 - k]]);
     finding_op(f, l->ops[i]);
 }
@@ -217,7 +218,7 @@ static bool count_acquires(const struct lock_check *c, uint64_t *acquired, struc
         if (role == LOCK_RELEASE || h->status[op] != OP_OK) continue;
         *acquired += role == LOCK_ACQUIRE;
         if (!c->kind->tokens || token_read(h, op, role == LOCK_ACQUIRE, &token)) continue;
-        result_set(out, VERDICT_UNKNOWN, "%s %u %s no token that is an integer", history_function_name(h, h->f[op]), op,
+        result_set(out, VERDICT_UNKNOWN, "%s %u %s no integer token", history_function_name(h, h->f[op]), op,
                    role == LOCK_ACQUIRE ? "returned" : "has");
         result_ops(out, &op, 1);
         return false;

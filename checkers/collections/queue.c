@@ -71,8 +71,8 @@ void chain_tell(const struct collection *c, uint32_t low, uint32_t high, const s
 
 static void tell_never_empty(const struct collection *c, const struct action *a, struct finding *f) {
     finding_op(f, a->op);
-    buffer_printf(&f->line,
-                  "process %u found it empty, but it always contained something: ", (unsigned)c->h->process[a->op]);
+    buffer_printf(&f->line, "process %u found it empty, but it was never empty during that operation: ",
+                  (unsigned)c->h->process[a->op]);
     chain_tell(c, a->invoked + 1, a->returned, NULL, f);
 }
 
@@ -115,7 +115,7 @@ static void tell_overtaken(const struct collection *c, uint32_t first, uint32_t 
     buffer_printf(&f->line, " was %s before ", c->d->putted);
     element_print(c, second, &f->line);
     if (late->take == NONE)
-        buffer_printf(&f->line, ", which was %s while it was still inside", c->d->taken);
+        buffer_printf(&f->line, ", which was %s while the first was still in the queue", c->d->taken);
     else
         buffer_printf(&f->line, ", but %s after it", c->d->taken);
     put_and_take(c, first, f);

@@ -13,7 +13,7 @@ static bool is_element(const struct discipline *d, struct value v) {
 static const char *unfit(const struct discipline *d, const struct history *h, uint32_t op, bool put) {
     struct value v = put ? h->argument[op] : h->result[op];
     if (is_element(d, v) || (!put && (h->status[op] != OP_OK || v.kind == VALUE_NIL))) return NULL;
-    return d->kind == PRIORITY_QUEUE ? "has an element that is no integer"
+    return d->kind == PRIORITY_QUEUE ? "has an element that is not an integer"
                                      : "has an element that is neither an integer nor a string";
 }
 

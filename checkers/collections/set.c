@@ -118,7 +118,7 @@ static void tell_lost(const struct set_history *s, uint32_t element, const struc
     if (sight->present == NONE) {
         buffer_printf(&f->line, ", acknowledged ");
         print_duration(begin_ns - sight->known_ns, &f->line);
-        buffer_printf(&f->line, " before a read that lacks it began, and never read");
+        buffer_printf(&f->line, " before the start of a read that lacks it; no read ever returned it");
     } else {
         const struct set_read *present = &s->reads[sight->present];
         buffer_printf(&f->line, ", last seen in a read that began ");

@@ -20,7 +20,7 @@ static const char *set_unfit(const struct history *h, const uint8_t *roles, uint
     if (roles[h->f[op]] != SET_ROLE_READ) return is_element(h->argument[op]) ? NULL : "adds nothing";
     struct value v = h->result[op];
     if (v.kind == VALUE_NIL) return NULL;
-    if (v.kind != VALUE_LIST) return "is a read that returned no list";
+    if (v.kind != VALUE_LIST) return "is a read that did not return a list";
     for (uint32_t i = 0; i < v.size; i++)
         if (!is_element(h->pool[v.first + i])) return "is a read that returned null as an element";
     return NULL;

@@ -44,10 +44,10 @@ static void judge_origin(const struct task_queue *q, uint32_t op, uint32_t messa
     uint32_t enqueue = q->messages[message].enqueue;
     if (enqueue == NONE) {
         uint32_t failed = failed_enqueue(q, message);
-        buffer_printf(tell(q, message, TASK_UNEXPECTED, failed, op, f), " came out, but %s",
+        buffer_printf(tell(q, message, TASK_UNEXPECTED, failed, op, f), " was delivered, but %s",
                       failed == NONE ? "was never enqueued" : "its enqueue had failed");
     } else if (q->h->complete_ns[op] < q->h->invoke_ns[enqueue]) {
-        buffer_printf(tell(q, message, TASK_UNEXPECTED, op, NONE, f), " came out before it was enqueued");
+        buffer_printf(tell(q, message, TASK_UNEXPECTED, op, NONE, f), " was delivered before it was enqueued");
     }
 }
 
@@ -218,8 +218,8 @@ static void judge_missing(const struct task_queue *q, struct key_check *k) {
     if (!missing || k->unknown.size) return;
     print_key(q->h, q->h->key[q->ops[0]], &k->unknown);
     buffer_printf(&k->unknown, ": %" PRIu64 " message%s missing, but %s", missing, missing == 1 ? " is" : "s are",
-                  lost     ? "operations of unknown outcome may have taken as many"
-                  : hidden ? "no process found the queue empty late enough"
+                  lost     ? "operations with an unknown outcome may have removed that many"
+                  : hidden ? "no process found the queue empty late enough to prove a loss"
                            : "no process found the dead-letter queue empty at the end");
 }
 

@@ -116,7 +116,7 @@ static void add_text(struct check_result *out, const struct buffer *text) {
 }
 
 #define CAS_NOTE                                                                                                       \
-    "\nWhere nothing above had written what a cas expected, the cas counts as a plain write: that is enough here.\n"
+    "\nIf no operation above wrote what a cas expected, the cas counts as a plain write; the violation still holds.\n"
 
 static void show_orders(const struct history *h, const struct evidence *e, struct check_result *out, struct budget *b,
                         struct buffer *text) {

@@ -157,7 +157,7 @@ static char *why_left(struct orders *s, const struct path *p, uint32_t i) {
     } else {
         buffer_printf(&text, "may have taken effect, but then the state ");
         s->m->print_state(s->m->context, next, &text);
-        buffer_printf(&text, " does not allow the others either");
+        buffer_printf(&text, " does not allow the other operations either");
     }
     return text_of(&text);
 }

@@ -73,7 +73,7 @@ static bool explain_unwritten(const struct partition *whole, const struct call *
     if (setter == NONE) {
         buffer_printf(out, ", which nobody had written");
     } else if (h->status[setter] == OP_FAIL) {
-        buffer_printf(out, ", which only a %s by process %u that failed would have written",
+        buffer_printf(out, ", which only a failed %s by process %u tried to write",
                       history_function_name(h, h->f[setter]), (unsigned)h->process[setter]);
     } else {
         buffer_printf(out, ", which process %u began to write only ", (unsigned)h->process[setter]);
@@ -210,7 +210,7 @@ static void print_evidence(const struct counterexample *ce, const struct extent 
                       "Of its %u completed operations, %s the first %u to end are linearizable. The next one is not:\n",
                       whole->returns, ce->prefix_exact ? "exactly" : "perhaps", whole->position);
     } else {
-        buffer_printf(text, "Of its %u completed operations, already the first to end is not linearizable:\n",
+        buffer_printf(text, "Of its %u completed operations, even the first to end is not linearizable:\n",
                       whole->returns);
     }
     check_print_ops(h, &ce->stuck, 1, text);

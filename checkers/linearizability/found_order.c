@@ -84,7 +84,7 @@ bool find_order(const struct checker *c, const struct history *h, const struct c
     if (c->check == check_multi_register) {
         check_multi_register(h, &with, &r);
     } else if (!judge_steps(c, h, &with, &r)) {
-        error_set(e, "%s decides without an order of the operations", c->name);
+        error_set(e, "the check %s does not compute an order of the operations", c->name);
         return false;
     }
     bool found = r.verdict == VERDICT_VALID;

@@ -59,7 +59,7 @@ static void tell(void *context, const struct history *shown, struct budget *b) {
 
 /* Explaining may take a while, but a verdict must not wait for it longer than the whole check may. */
 static void explain(struct linearizability *l) {
-    result_set(l->out, VERDICT_INVALID, "no order of its operations agrees with a %s", l->model->name);
+    result_set(l->out, VERDICT_INVALID, "no order of its operations is valid for a %s", l->model->name);
     if (l->verdict_only) return;
     struct budget b = budget_to_explain(&l->budget);
     const struct evidence e = {.object = l->model->name, .model = l->model};
@@ -165,8 +165,8 @@ void tell_undecided(struct linearizability *l, struct buffer *which, const char 
     struct buffer spent = {0};
     print_duration(monotonic_ns() - l->budget.start_ns, &spent);
     result_set(l->out, VERDICT_UNKNOWN,
-               "%s: the %s limit was reached (%s, %u MiB at most) when %u of %u completed operations were in order; %u "
-               "of %u %s are linearizable, %u undecided",
+               "%s: the %s limit was reached (%s, %u MiB at most) after %u of %u completed operations had been "
+               "ordered; %u of %u %s are linearizable, %u undecided",
                buffer_text(which), u->state == BUDGET_MEMORY_SPENT ? "memory" : "time", buffer_text(&spent),
                (unsigned)(l->budget.memory_bytes_max >> 20), u->progress, u->returns, l->valid_count, l->groups.count,
                things, u->count);

@@ -179,7 +179,8 @@ static bool apply_set(const struct object *o, uint32_t op, struct content *c, st
 static bool apply_mutex(const struct object *o, uint32_t op, struct content *c, struct buffer *out) {
     bool acquire = is_function(o, op, "acquire");
     if (acquire == (c->count > 0))
-        return refuse(o, out, acquire ? "would have to wait: it is held" : "nothing is held", VALUE_OF_NIL, "");
+        return refuse(o, out, acquire ? "would have to wait, because the lock is held" : "the lock is not held",
+                      VALUE_OF_NIL, "");
     if (acquire) {
         insert(c, 0, VALUE_OF_INT(1));
     } else {

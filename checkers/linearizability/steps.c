@@ -156,11 +156,10 @@ void steps_explain(struct linearizability *l, uint32_t group) {
     result_set(l->out, VERDICT_INVALID, "%s: no order that %s allows includes %s by process %u", buffer_text(&object),
                m->name, buffer_text(&call), (unsigned)l->h->process[stuck->op]);
     if (l->verdict_only) goto out;
-    buffer_printf(
-        &text,
-        "%s does not follow the model %s.\n\nOf its %u completed operations, the first %u to end have a valid "
-        "order. With the next one there is none:\n",
-        buffer_text(&object), m->name, p->returns_count, stuck_at);
+    buffer_printf(&text,
+                  "%s does not follow the model %s.\n\nOf its %u completed operations, the first %u to end have a "
+                  "valid order. No valid order includes the next one:\n",
+                  buffer_text(&object), m->name, p->returns_count, stuck_at);
     check_print_ops(l->h, &stuck->op, 1, &text);
     struct budget b = budget_to_explain(&l->budget);
     l->explaining = &b;

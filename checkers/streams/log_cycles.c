@@ -44,7 +44,7 @@ static void tell_cycle(struct log *l, const uint32_t *next, uint32_t start) {
     for (uint32_t i = 1; i < count; i++)
         buffer_printf(why, "operation %u polled a message of operation %u, ", ops[i], ops[i - 1]);
     if (op == start)
-        buffer_printf(why, "and operation %u one of operation %u", start, ops[count - 1]);
+        buffer_printf(why, "and operation %u polled a message of operation %u", start, ops[count - 1]);
     else
         buffer_printf(why, "and so on, back to operation %u", start);
 }

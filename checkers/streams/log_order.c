@@ -78,7 +78,7 @@ static void judge_unseen(struct log *l, uint32_t message) {
     if (lost)
         buffer_printf(why, ", and operation %u found nothing more", end.poll);
     else
-        buffer_printf(why, ", but none reached the end of the log in the final phase");
+        buffer_printf(why, ", but no poll reached the end of the log in the final phase");
 }
 
 void log_find_missing(struct log *l) {

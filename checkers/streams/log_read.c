@@ -118,7 +118,7 @@ static void take_offset(struct log *l, uint32_t message, const struct item *item
     struct message *m = &l->messages[message];
     if (item->offset.kind == VALUE_NIL) return;
     if (item->offset.kind != VALUE_INT) {
-        unfit(l, item->op, "has an offset that is no integer");
+        unfit(l, item->op, "has an offset that is not an integer");
     } else if (m->told_by == NONE) {
         m->offset = item->offset.integer;
         m->told_by = item->op;
@@ -145,7 +145,7 @@ static void read_sent(struct log *l, const struct item *item, void *context) {
     struct message *m = &l->messages[number];
     if (!fresh && status[item->op] == OP_FAIL) return;
     if (!fresh && status[m->sender] != OP_FAIL) {
-        unfit(l, item->op, "sends a message that was sent before, and then none can be told from the other");
+        unfit(l, item->op, "sends a message that was sent before; this check needs unique messages");
         return;
     }
     m->sender = item->op;
@@ -162,7 +162,7 @@ void log_read_sends(struct log *l) {
     const struct history *h = l->h;
     for (uint32_t op = 0; op < h->count && !log_stops(l) && !budget_spent(&l->budget); op++)
         if (has_steps(l, op) && !log_visit(l, op, true, read_sent, NULL))
-            unfit(l, op, "has no steps that are understood");
+            unfit(l, op, "does not have a valid list of steps");
 }
 
 /* Was it sent, and by somebody else? */
@@ -208,7 +208,7 @@ void log_read_polls(struct log *l) {
     const struct history *h = l->h;
     for (uint32_t op = 0; op < h->count && !log_stops(l) && !budget_spent(&l->budget); op++)
         if (has_steps(l, op) && has_answer(h, op) && !log_visit(l, op, false, read_polled, NULL))
-            unfit(l, op, "has no steps that are understood");
+            unfit(l, op, "does not have a valid list of steps");
 }
 
 static void read_committed(struct log *l, const struct item *item, void *context) {

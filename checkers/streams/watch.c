@@ -73,9 +73,10 @@ static void conclude_valid(struct watches *w) {
         buffer_printf(&lists, "; %u list%s agree%s with it", agree, plural(agree), agree == 1 ? "s" : "");
     if (w->lists_open)
         buffer_printf(&lists, ", and nothing shows whether %u other%s should", w->lists_open, plural(w->lists_open));
-    result_set(w->out, VERDICT_VALID, "%u watch%s returned %u change%s, all of one sequence of %u revision%s%s",
-               w->watches_count, w->watches_count == 1 ? "" : "es", w->events_count, plural(w->events_count),
-               w->revisions_count, plural(w->revisions_count), buffer_text(&lists));
+    result_set(w->out, VERDICT_VALID,
+               "%u watch%s returned %u change%s, all consistent with one sequence of %u revision%s%s", w->watches_count,
+               w->watches_count == 1 ? "" : "es", w->events_count, plural(w->events_count), w->revisions_count,
+               plural(w->revisions_count), buffer_text(&lists));
     buffer_free(&lists);
 }
 

@@ -7,7 +7,7 @@ const char *answer_read(const struct history *h, uint32_t op, struct answer *a) 
     struct value result = h->result[op];
     *a = (struct answer){.from = h->argument[op].integer};
     if (h->argument[op].kind != VALUE_INT) return "names no first revision";
-    if (result.kind != VALUE_LIST || result.size != 2) return "returned no pair of a revision and events";
+    if (result.kind != VALUE_LIST || result.size != 2) return "did not return a pair [revision, events]";
     struct value first = h->pool[result.first], second = h->pool[result.first + 1];
     a->refused = first.kind == VALUE_STRING && strcmp(history_text(h, first.string), "compacted") == 0;
     a->tells_compacted = a->refused && second.kind == VALUE_INT;
@@ -16,7 +16,7 @@ const char *answer_read(const struct history *h, uint32_t op, struct answer *a) 
     a->upto = first.integer;
     a->events = second;
     bool events = second.kind == VALUE_LIST || second.kind == VALUE_NIL;
-    return first.kind == VALUE_INT && events ? NULL : "returned no pair of a revision and events";
+    return first.kind == VALUE_INT && events ? NULL : "did not return a pair [revision, events]";
 }
 
 bool event_read(const struct history *h, const struct answer *a, uint32_t i, struct event *e) {
@@ -73,7 +73,9 @@ static void tell_too_early(const struct watch *x, const struct event *e) {
     if (before == NONE)
         buffer_printf(&why, ", but asked for revision %" PRId64 " and later", x->answer.from);
     else
-        buffer_printf(&why, ", which was missing from operation %u, although that was complete up to revision %" PRId64,
+        buffer_printf(&why,
+                      ", which was missing from operation %u, although that operation claimed to be complete up to "
+                      "revision %" PRId64,
                       before, x->answer.from - 1);
     watches_violate(x->w, rule, (const uint32_t[]){before, x->op}, 2, &why);
 }
@@ -193,7 +195,7 @@ static void read_watch(struct watches *w, uint32_t op) {
         int64_t before = e.revision;
         w->events_count++;
         if (!event_read(w->h, &x.answer, i, &e))
-            watches_unfit(w, op, "returned an event that is no list of a revision, a key and a value");
+            watches_unfit(w, op, "returned an event that is not a list [revision, key, value]");
         else if (event_fits(&x, &e, before))
             read_event(&x, &e);
     }

@@ -40,7 +40,7 @@ void watches_read_lists(struct watches *w) {
     for (uint32_t op = 0; op < h->count && !watches_stop(w) && !budget_spent(&w->budget); op++) {
         if (w->roles[h->f[op]] != ROLE_LIST || h->status[op] != OP_OK) continue;
         if (!list_read(w, op, &l))
-            watches_unfit(w, op, "returned no pair of a revision and a list of keys with their values");
+            watches_unfit(w, op, "did not return [revision, [[key, value], ...]]");
         else if (BUDGET_ROOM(&w->budget, w->lists, w->lists_count, w->lists_capacity))
             w->lists[w->lists_count++] = l;
     }

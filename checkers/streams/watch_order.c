@@ -38,11 +38,11 @@ static void tell_not_written(struct watches *w, const struct revision *r, const 
     uint32_t op = find_request(w, c);
     struct buffer why = begin_why(w, r, c);
     if (op == NONE)
-        buffer_printf(&why, ", but no operation asked for that");
+        buffer_printf(&why, ", but no operation requested that change");
     else if (w->h->status[op] == OP_FAIL)
-        buffer_printf(&why, ", but operation %u, which asked for that, had failed", op);
+        buffer_printf(&why, ", but operation %u, which requested that change, had failed", op);
     else
-        buffer_printf(&why, ", but operation %u, which asked for that, made another revision", op);
+        buffer_printf(&why, ", but operation %u, which requested that change, made a different revision", op);
     watches_violate(w, RULE_RELIABLE, (const uint32_t[]){c->watch, op}, 2, &why);
 }
 
@@ -51,7 +51,7 @@ static void tell_not_together(struct watches *w, const struct revision *r, const
     struct buffer why = begin_why(w, r, a);
     buffer_printf(&why, ", and operation %u a change of ", b->watch);
     print_value(w->h, w->keys.keys[b->key], &why);
-    buffer_printf(&why, " in the same one, but no operation asked for both");
+    buffer_printf(&why, " in the same revision, but no operation requested both changes");
     watches_violate(w, RULE_RELIABLE, (const uint32_t[]){a->watch, b->watch}, 2, &why);
 }
 

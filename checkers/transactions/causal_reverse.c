@@ -115,7 +115,7 @@ static void judge_read(struct reverse *r, uint32_t i) {
     struct value v = r->p->k.h->result[r->ops[i]];
     if (v.kind == VALUE_NIL) return;
     if (v.kind != VALUE_LIST) {
-        pattern_unfit(r->p, r->ops[i], "is a read that returned no list");
+        pattern_unfit(r->p, r->ops[i], "is a read that did not return a list");
         return;
     }
     const struct write *latest = latest_seen(r, i);
@@ -166,7 +166,7 @@ void check_causal_reverse(const struct history *h, const struct check_options *o
         .name = "causal-reverse",
         .functions = {"read", "write"},
         .judge = judge_key,
-        .holds = "no read saw a write without those that had ended before it began",
+        .holds = "every read that saw a write also saw all writes that preceded it",
         .unit = "read",
         .nothing = "no read saw a write that began after another had ended",
     };

@@ -114,10 +114,11 @@ static void tell_step(struct causal_teller *x, const struct told_step *p, struct
         if (e->from == e->reader && source == NONE) {
             buffer_printf(&x->text, ", and T%u wrote it", to);
         } else if (e->from == e->reader) {
-            buffer_printf(&x->text, ", which T%u wrote, and T%u, which is after T%u, wrote it, too",
+            buffer_printf(&x->text, ", which T%u wrote; T%u comes after T%u and wrote the same key",
                           number_of(x, source), to, number_of(x, source));
         } else {
-            buffer_printf(&x->text, ", which T%u wrote, though T%u wrote it, too, and is before T%u", to, from, reader);
+            buffer_printf(&x->text, ", which T%u wrote, although T%u wrote the same key and comes before T%u", to, from,
+                          reader);
         }
     }
     result_edge(out, t->op[p->from], t->op[p->to], kinds[p->why.kind], buffer_text(&x->text) + begin);

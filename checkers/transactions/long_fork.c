@@ -110,9 +110,10 @@ static void judge(struct forks *f, struct check_result *out) {
     for (uint32_t i = 1; i < f->count; i++)
         if (same_keys(f, &f->all[i - 1], &f->all[i]) && forked(f, &f->all[i - 1], &f->all[i], out)) return;
     if (f->compared == 0) {
-        result_set(out, VERDICT_UNKNOWN, "no two transactions read the same keys, two or more");
+        result_set(out, VERDICT_UNKNOWN, "no two transactions read the same set of two or more keys");
     } else {
-        result_set(out, VERDICT_VALID, "%u reads of several keys, all in one order", f->count);
+        result_set(out, VERDICT_VALID, "%u reads of several keys, all consistent with one order of the writes",
+                   f->count);
     }
 }
 
@@ -133,7 +134,7 @@ static void judge_long_fork(const void *what, const struct history *h, const str
         tables_unknown(&t, out);
     } else if (found.seen & (1u << GARBAGE_READ | 1u << G1A)) {
         findings_explain(&t, &found, found.seen >> GARBAGE_READ & 1 ? GARBAGE_READ : G1A, out);
-        result_set(out, VERDICT_INVALID, "a read of what nobody wrote, or of what failed");
+        result_set(out, VERDICT_INVALID, "a read returned a value that nobody wrote, or whose write failed");
     } else {
         judge(&f, out);
     }

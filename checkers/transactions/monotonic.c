@@ -111,7 +111,8 @@ static void tell_disorder(struct pattern *p, uint32_t op, const struct row *a, c
     print_element(p->k.h, op, a, &why);
     buffer_printf(&why, " and ");
     print_element(p->k.h, op, b, &why);
-    buffer_printf(&why, a->value == b->value ? ", the same value twice" : ", where the later value is not the greater");
+    buffer_printf(&why, a->value == b->value ? ", the same value twice"
+                                             : ", but the value with the later time must be greater");
     pattern_wrong(p, &why, &op, 1);
 }
 
@@ -121,12 +122,12 @@ static bool rows_read(struct pattern *p, uint32_t op, struct rows *rows) {
     bool sorted = true;
     rows->op = op;
     if (p->k.h->f[op] == OP_READ && p->k.h->result[op].kind != VALUE_LIST && p->k.h->result[op].kind != VALUE_NIL) {
-        pattern_unfit(p, op, "is a read that returned no list");
+        pattern_unfit(p, op, "is a read that did not return a list");
         return false;
     }
     for (uint32_t i = 0; i < rows->count && pattern_goes_on(p); i++) {
         if (!read_row(p->k.h, elements[i], &rows->all[i])) {
-            pattern_unfit(p, op, "returned something else than elements [value, time, ...]");
+            pattern_unfit(p, op, "returned an element that is not a list [value, time, ...]");
             return false;
         }
         rows->all[i].at = i;
@@ -175,7 +176,7 @@ static void compare_rows(struct pattern *p, const struct rows *rows, const struc
         else if (!same && added)
             unread_note(&p->unread, p->k.h, p->key, "adds");
         else if (same && compare_times(&same->time, &row->time) != 0)
-            tell_conflict(p, rows->op, row, "the value has another time in the last read", last->op);
+            tell_conflict(p, rows->op, row, "the value has a different time in the last read", last->op);
         else if (same && added && same->add != NONE)
             tell_conflict(p, rows->op, row, "another add returned the same value", same->add);
         else if (same && added)

@@ -107,7 +107,8 @@ static enum step_answer step(void *context, uint32_t state, const struct history
     enum micro_end end = transaction(r, h, op, &slots, &at);
     if (end == MICRO_DONE) *next = history_intern_bytes(r->texts, bytes_of(slots.data, slots.size));
     buffer_free(&slots);
-    if (end == MICRO_UNKNOWN) error_set(e, "a transaction of a multi-register is a list of [read|write, key, value]");
+    if (end == MICRO_UNKNOWN)
+        error_set(e, "a transaction of a multi-register must be a list of [read|write, key, value]");
     return end == MICRO_DONE ? STEP_TAKEN : end == MICRO_REFUSED ? STEP_REFUSED : STEP_FAILED;
 }
 

@@ -90,7 +90,7 @@ static bool add_micro(struct reader_state *r, uint32_t txn, enum micro_kind kind
         return unfit(t, t->op[txn], "writes a value that is neither an integer nor a string");
     bool known = kind == MICRO_READ && t->status[txn] == OP_OK;
     if (known && t->workload == TRANSACTIONS_LIST_APPEND && v.kind != VALUE_LIST && v.kind != VALUE_NIL)
-        return unfit(t, t->op[txn], "reads what is not a list");
+        return unfit(t, t->op[txn], "reads a value that is not a list");
     if (known && t->workload == TRANSACTIONS_RW_REGISTER && !scalar(v) && v.kind != VALUE_NIL)
         return unfit(t, t->op[txn], "reads a value that is neither an integer nor a string");
     if (v.kind == VALUE_NIL && t->workload == TRANSACTIONS_LIST_APPEND) v = (struct value){.kind = VALUE_LIST};
@@ -138,7 +138,7 @@ static bool read_cas(struct reader_state *r, uint32_t txn) {
     uint32_t op = t->op[txn];
     struct value key = {.kind = VALUE_STRING, .string = h->key[op]}, pair = h->argument[op];
     if (pair.kind != VALUE_LIST || pair.size != 2)
-        return unfit(t, op, "is no pair of what is expected and what is new");
+        return unfit(t, op, "does not have a pair [expected, new] as its value");
     if (t->status[txn] == OP_FAIL && scalar(h->result[op]) && !same_scalar(h->result[op], h->pool[pair.first])) {
         t->status[txn] = OP_OK;
         t->happened[txn] = 1;

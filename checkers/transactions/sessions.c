@@ -190,7 +190,7 @@ static void set_broken(const struct sessions *s, struct check_result *out) {
     struct buffer names = {0}, text = {0}, key = {0};
     uint32_t version = s->all[s->cycle[0]].to;
     history_value_print(t->h, t->key_value[version < t->keys ? version : t->micros[t->written[version]].key], &key);
-    buffer_printf(&text, "No order of the versions of %s fits all of this:\n", buffer_text(&key));
+    buffer_printf(&text, "No order of the versions of %s satisfies all of these constraints:\n", buffer_text(&key));
     for (uint32_t i = 0; i < s->cycle_length; i++) {
         const struct relate *r = &s->all[s->cycle[i]];
         tell_relation(t, r, &text);
@@ -257,7 +257,7 @@ static void judge_sessions(const void *what, const struct history *h, const stru
     } else if (f.seen & wrong) {
         uint32_t gravest = 0;
         while (!((f.seen & wrong) >> gravest & 1)) gravest++;
-        result_set(out, VERDICT_INVALID, "what was read fits no order of the versions");
+        result_set(out, VERDICT_INVALID, "no order of the versions explains the values that were read");
         findings_explain(&t, &f, gravest, out);
     } else {
         judge(&s, out);

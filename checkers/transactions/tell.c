@@ -102,7 +102,7 @@ static void tell_inferred(struct teller *s, uint32_t v, uint32_t next) {
     const struct tables *t = s->t;
     uint32_t ended, began, other;
     if (t->from_serial) {
-        buffer_printf(&s->text, " (in that order, as follows from what depends on them)");
+        buffer_printf(&s->text, " (this order follows from the dependencies between the transactions)");
         return;
     }
     if (next >> ORDER_SHIFT != ORDER_REALTIME) return;
@@ -201,7 +201,7 @@ static void tell_edge(struct teller *s, uint32_t i, uint32_t kind) {
 static void tell_cycle(struct teller *s, const struct finding *f) {
     for (uint32_t i = 0; i < s->count; i++) {
         if (i == CYCLE_TOLD_MAX && s->count > CYCLE_TOLD_MAX + 1) {
-            buffer_printf(&s->text, "  ... and so on over %u more, back to T1\n", s->count - i);
+            buffer_printf(&s->text, "  ... and so on through %u more transactions, back to T1\n", s->count - i);
             break;
         }
         tell_edge(s, i, f->kinds[i]);
@@ -218,10 +218,10 @@ static void tell_plain(struct teller *s, uint32_t anomaly, const struct finding 
         [TORN_WRITES] = {"T1 read ", " without what T2 had appended before it"},
         [G1A] = {"T1 read ", ", which T2 wrote, and T2 failed"},
         [DIRTY_UPDATE] = {"T1 wrote on top of ", ", which T2 wrote, and T2 failed"},
-        [G1B] = {"T1 read the state after ", ", but T2, which wrote that, wrote once more"},
-        [INCOMPATIBLE_ORDER] = {"neither of the two lists begins with the other", NULL},
+        [G1B] = {"T1 read the state after ", ", but T2, which wrote that value, later wrote the key again"},
+        [INCOMPATIBLE_ORDER] = {"neither of the two lists is a prefix of the other", NULL},
         [FUTURE_READ] = {"T1 read ", " before it wrote that itself"},
-        [INTERNAL] = {"T1 read ", ", which is not what it had itself read and written before"},
+        [INTERNAL] = {"T1 read ", ", which contradicts its own earlier reads and writes"},
         [LOST_UPDATE] = {"both read the same version, and both overwrote it", NULL},
     };
     assert(anomaly < CYCLES_FIRST);

@@ -63,10 +63,10 @@ static void set_no_order(const struct tables *t, const char *name, struct check_
     struct buffer text = {0};
     for (uint32_t txn = 0; txn < t->count; txn++)
         if (t->happened[txn]) ops[count++] = t->op[txn];
-    buffer_printf(&text, "No order of the %u transactions gives each what it read:\n", count);
+    buffer_printf(&text, "No order of the %u transactions explains all their reads:\n", count);
     check_print_ops(t->h, ops, count, &text);
-    result_set(out, VERDICT_INVALID, "not %s: no order of the transactions gives each what it read (all were tried)",
-               name);
+    result_set(out, VERDICT_INVALID,
+               "not %s: no order of the transactions explains all their reads (all orders were tried)", name);
     result_ops(out, ops, count);
     result_explain(out, &text);
     free(ops);
@@ -118,8 +118,10 @@ static void conclude(struct tables *t, const struct graph *g, struct findings *f
     } else if (d == DECIDED_INVALID) {
         set_no_order(t, name, out);
     } else {
-        result_set(out, VERDICT_UNKNOWN,
-                   "no violation of %s was found, but no order of the versions that would prove it either", name);
+        result_set(
+            out, VERDICT_UNKNOWN,
+            "no violation of %s was found, but neither was an order of the versions that proves the history valid",
+            name);
     }
 }
 
@@ -196,7 +198,7 @@ static void judge_transactions(const void *what, const struct history *h, const 
         return;
     }
     if (lists && consistency_find(name) == NONE) {
-        result_set(out, VERDICT_UNKNOWN, "%s is judged of registers, not of lists", name);
+        result_set(out, VERDICT_UNKNOWN, "%s can be checked only for registers, not for lists", name);
         return;
     }
     if (!history_trusted(h, out)) return;

@@ -78,7 +78,8 @@ int bench_hunt(struct cli *c) {
     struct source source;
     struct seed_range range = c->given[OPTION_SEEDS] ? c->seeds : (struct seed_range){1, 20};
     if (range.last > REPETITIONS_MAX)
-        return cli_usage(c, "--seeds numbers the repetitions, as in 1..20; the limit is %u", REPETITIONS_MAX);
+        return cli_usage(c, "--seeds selects the repetitions of this benchmark, as in 1..20; the limit is %u",
+                         REPETITIONS_MAX);
     if (cli_check_mutants(c, 1, &e) || cli_source_load(&source, "harness/hunt/anything.lua", &e))
         return cli_fail(EXIT_USAGE, c, &e);
     json_t *rows = json_array();

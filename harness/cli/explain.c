@@ -158,7 +158,7 @@ static int explain_run(struct cli *c, const struct run_info *info, struct run_op
         cli_fail(status, c, &e);
     else if (result.trace_hash != info->trace_hash || result.verdict != VERDICT_INVALID)
         status = cli_usage(
-            c, "%s does not repeat: it was interrupted, or harrow or the target has changed since; run it again",
+            c, "%s cannot be reproduced: it was interrupted, or harrow or the target has changed since; run it again",
             info->run);
     else
         status = explain_failure(c, info, o, &result, runner_history(r), folder);

@@ -190,7 +190,7 @@ static void run_failure_again(struct hunt *h, struct run_result *result) {
                                   : result->events == f->events && result->verdict == f->verdict;
         if (!h->repeatable)
             fprintf(say, "\nwarning: two runs with seed %lu differ; %s\n", o.seed,
-                    o.adapter ? "this failure is not reproducible, and harrow looks for no smaller run"
+                    o.adapter ? "this failure is not reproducible, so harrow does not look for a smaller run"
                               : "this is a bug in harrow, please report it");
         struct buffer drawn = {0};
         fprintf(say, "\nseed %lu\n", o.seed);

@@ -175,6 +175,6 @@ int kv_lock(const struct cli *c, struct kv_cluster *k) {
     if (status == 0) status = hold_for_command(c, k, &l);
     k->interrupt.si_signo = 0;
     if (!l.lease.ended && kv_revoke(c, k, l.id, &existed))
-        fprintf(stderr, "harrow kv: could not release the lock; it ends by itself within %d s\n", TTL_S);
+        fprintf(stderr, "harrow kv: could not release the lock; it expires within %d s\n", TTL_S);
     return status;
 }

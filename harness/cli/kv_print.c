@@ -69,8 +69,8 @@ static int unanswered(const struct cli *c, const struct kv_cluster *k, bool writ
 static const char *const refusals[] = {
     [KV_WRONG_TYPE] = "the key holds a value of another type",
     [KV_TOO_LARGE] = "too large for this cluster",
-    [KV_NO_SESSION] = "the session has expired; it may or may not have happened",
-    [KV_STALE] = "the session has moved on; it may or may not have happened",
+    [KV_NO_SESSION] = "the session has expired; the operation may or may not have happened",
+    [KV_STALE] = "the session has already run a later operation; this one may or may not have happened",
     [KV_BAD_COMMAND] = "the cluster does not understand this command",
     [KV_NO_LEASE] = "there is no such lease",
     [KV_COMPACTED] = "this revision was compacted",
@@ -82,7 +82,7 @@ static int refused(const struct cli *c, const struct kv_command *command, const 
     uint8_t f = command->ops[r->failed_at].f;
     const char *why = refusals[r->status];
     if (r->status == KV_TOO_LARGE && f == KV_RANGE) why = "these keys and values are too large for one answer";
-    if (r->status == KV_TOO_LARGE && f == KV_GRANT) why = "the store has as many leases as it can have";
+    if (r->status == KV_TOO_LARGE && f == KV_GRANT) why = "the store has reached its maximum number of leases";
     if (c->json) cli_print_json(c, json_pack("{s:s, s:I}", "status", why, "revision", (json_int_t)r->revision));
     fprintf(stderr, "harrow kv: %s\n", why);
     return r->status == KV_NO_SESSION || r->status == KV_STALE ? EXIT_UNKNOWN : EXIT_INVALID;

@@ -83,7 +83,7 @@ static int set_expected(struct kv_op *op, enum kv_compared what, enum kv_compari
         return error_set(e, what == KV_OF_VALUE ? "expected a value in quotes, or a counter without quotes"
                                                 : "expected a number to compare with");
     if (what == KV_OF_LEASE && op->expected.counter != 0)
-        return error_set(e, "expected \"0\": a lease can only be compared with none");
+        return error_set(e, "expected \"0\": a lease can only be compared with 0, which means no lease");
     return 0;
 }
 
@@ -108,7 +108,7 @@ static int add_operation(struct kv_command *to, char *line, struct error *e) {
     struct bytes words[WORDS_MAX];
     size_t count = 0;
     while (*line) {
-        if (count == WORDS_MAX) return error_set(e, "expected fewer words, such as put KEY VALUE");
+        if (count == WORDS_MAX) return error_set(e, "too many words; expected an operation such as put KEY VALUE");
         if (take_word(&line, "", &word, e)) return -1;
         words[count++] = word.text;
     }

@@ -162,7 +162,7 @@ static int check_arguments(const struct cli *c, struct error *e) {
     if (cli_check_mutants(c, 0, e)) return -1;
     if (c->given[OPTION_MARKDOWN] && c->json) return error_set(e, "--markdown and --json cannot be combined");
     if (c->given[OPTION_FOR] && !c->given[OPTION_HUNT])
-        return error_set(e, "--for limits the time of --hunt and needs that option");
+        return error_set(e, "--for can only be used with --hunt, whose time it limits");
     return 0;
 }
 

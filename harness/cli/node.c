@@ -38,7 +38,8 @@ static int find_addresses(const struct cli *c, struct node_options *o, struct er
     int clients_count = clients ? kv_addresses("clients", clients, o->clients, e) : peers_count;
     if (peers_count < 0 || clients_count < 0) return -1;
     if (clients_count != peers_count)
-        return error_set(e, "--clients lists %d addresses, but --peers lists %d; each node needs one of both",
+        return error_set(e,
+                         "--clients lists %d addresses, but --peers lists %d; each node needs one address in each list",
                          clients_count, peers_count);
     if (o->self >= peers_count)
         return error_set(e, "--id %d is too large: --peers lists only %d addresses", o->self + 1, peers_count);

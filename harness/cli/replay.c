@@ -84,7 +84,7 @@ static void restore_target(const struct run_options *o, const char *folder) {
     uint64_t hash;
     FILE *in = fopen(program, "r");
     if (in && fscanf(in, "%lx %4095[^\n]", &hash, path) == 2 && real_program_hash(path) != hash)
-        fprintf(stderr, "note: %s is another program than in the stored run, so the replay may differ\n", path);
+        fprintf(stderr, "note: the program %s has changed since the stored run, so the replay may differ\n", path);
     if (in) fclose(in);
     cli_remember_target(o->target, target);
     free(target);

@@ -166,7 +166,8 @@ static int read_span(const char *text, const struct run_info *info, struct span 
     bool zero = from[strspn(from, "0.")] == 0;
     if (!dots || (!zero && parse_seconds(from, &out->start_ns)) || parse_seconds(dots + 2, &out->end_ns) ||
         out->start_ns + NS_PER_MS > out->end_ns)
-        return error_set(e, "--span cannot be \"%s\"; it takes two rising times in seconds, such as 120..135", text);
+        return error_set(e, "--span cannot be \"%s\"; it takes a start and a later end in seconds, such as 120..135",
+                         text);
     if (info->virtual_seconds > 0 && (double)out->start_ns / 1e9 >= info->virtual_seconds)
         return error_set(e, "--span %s begins after the end of the run, which lasted %.1f s", text,
                          info->virtual_seconds);

@@ -28,7 +28,9 @@ int baseline_load(struct suite *s, struct error *e) {
     s->baseline = json_loadf(in, 0, &where);
     fclose(in);
     if (json_is_object(json_object_get(s->baseline, "tests"))) return updates ? cli_check_writable(path, e) : 0;
-    return error_set(e, "%s:%d: this is not a baseline, which is JSON in UTF-8 (%s); name a new file to record one",
+    return error_set(e,
+                     "%s:%d: this is not a baseline file (%s); use one that harrow wrote (JSON in UTF-8), or name a "
+                     "new file to record one",
                      path, s->baseline ? 1 : where.line,
                      empty         ? "it is empty"
                      : s->baseline ? "it has no tests"
@@ -86,7 +88,8 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
     if (real)
         buffer_printf(&t->compared, "a regression (--tolerance is %lu %%; --update-baseline accepts it)\n", tolerance);
     else if (few)
-        buffer_printf(&t->compared, "it takes %u runs on both sides to tell this from noise\n", BASELINE_RUNS_MIN);
+        buffer_printf(&t->compared, "this may be noise; the baseline and this test each need at least %u runs\n",
+                      BASELINE_RUNS_MIN);
     else
         buffer_printf(&t->compared, "noise can explain this\n");
     return real ? VERDICT_INVALID : few ? VERDICT_UNKNOWN : VERDICT_VALID;

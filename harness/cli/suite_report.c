@@ -50,14 +50,16 @@ static void describe_rest(const struct suite *s, const struct test *t, struct bu
     } else if (!test_is_complete(s, t)) {
         describe_running(s, t, out);
         if (s->timed)
-            buffer_printf(out, s->ended && !cli_interrupted ? "the time of --for ran out before its first seed\n"
-                                                            : "the suite was stopped before its time was over\n");
+            buffer_printf(out, s->ended && !cli_interrupted
+                                   ? "the time limit of --for was reached before this test ran its first seed\n"
+                                   : "the suite was stopped before its time was over\n");
         else
             buffer_printf(out, "%lu of %lu seeds did not finish\n", t->seeds - t->done, t->seeds);
     } else if (test_expectation(t) != VERDICT_VALID) {
         char *replay = replay_command(t, 0);
         buffer_printf(
-            out, "was expected to fail%s%s, but did not in %lu run%s; try more seeds, or remove its expect\n  %s\n",
+            out,
+            "was expected to fail%s%s, but did not in %lu run%s; try more seeds, or remove its expect field\n  %s\n",
             *t->expected ? " in the check " : "", t->expected, t->done, plural(t->done), replay);
         free(replay);
     }

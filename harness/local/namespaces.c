@@ -66,7 +66,7 @@ static int write_file(const char *path, const char *text) {
 
 /* What helps a user with too few rights. Only in a container does root lack some. */
 static const char *more_rights(uid_t uid) {
-    return uid == 0 ? "this root user has too few rights: give its container more (docker run --privileged)"
+    return uid == 0 ? "root lacks the necessary privileges here; run the container with more (docker run --privileged)"
                     : "run harrow as root";
 }
 

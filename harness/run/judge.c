@@ -73,7 +73,7 @@ static void judge_linearizable(struct runner *r, const struct scenario_check *k,
     }
     out->name = xstrdup("linearizable");
     out->detail = named ? xformat("there is no model \"%s\"; `harrow models` lists them", k->model)
-                        : xstrdup("no built-in model has all operations of this history; choose another check, or "
+                        : xstrdup("no built-in model supports all operations of this history; choose another check, or "
                                   "write a model in Lua");
 }
 
@@ -115,8 +115,8 @@ static void judge_scenario(struct runner *r, struct checks *c, const struct late
         judge_scenario_check(r, k, out);
         if (out->verdict == VERDICT_INVALID && is_timed(k) && late->count &&
             lateness_excuses(late, r->history, k, r->main_end_ns))
-            excuse(out, xformat("harrow itself was late in %zu windows of 0.1 s, and without them the limit would have "
-                                "been met; use a less busy machine",
+            excuse(out, xformat("harrow itself was late in %zu windows of 0.1 s, and the limit would have been met "
+                                "without those delays; use a less busy machine",
                                 late->count));
     }
 }
@@ -206,8 +206,9 @@ static void judge_faults(struct runner *r, struct check_result *out) {
         out->detail = xstrdup("not checked, because --without skips some kinds of faults");
     } else if (r->script && script_missed_event(r->script)) {
         out->verdict = VERDICT_UNKNOWN;
-        out->detail = xformat("the event \"%s\" of the timeline never began: its time or its moment did not come",
-                              script_missed_event(r->script));
+        out->detail =
+            xformat("the event \"%s\" of the timeline never began: the run did not reach its time or its moment",
+                    script_missed_event(r->script));
     } else if (r->scenario->nemeses && r->history->faults_count == 0) {
         out->verdict = VERDICT_UNKNOWN;
         out->detail = xformat(

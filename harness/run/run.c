@@ -115,8 +115,8 @@ static int check_workload(const struct runner *r, struct error *e) {
     }
     if (!r->scenario->ordered || !r->world->partial_order) return 0;
     return error_set(e,
-                     "%s: %s does not put all changes into one order, so it has no ranges, revisions and leases, which "
-                     "this workload needs; use another target, such as raft",
+                     "%s: %s does not put all changes into one order, so it lacks the ranges, revisions and leases "
+                     "that this workload needs; use another target, such as raft",
                      r->options->scenario_name, r->options->target);
 }
 

@@ -380,8 +380,8 @@ static void read_expectations(struct fields *outer, struct scenario *out) {
         }
         if (!*x.mutant && !*x.target)
             fields_fail(outer, "expect",
-                        "say what it is known to fail with: expect = { mutant = \"raft/forget-vote\" } or { target = "
-                        "\"etcd\" }");
+                        "name the mutant or target that is expected to fail: expect = { mutant = \"raft/forget-vote\" "
+                        "} or { target = \"etcd\" }");
         out->expectations[i] = x;
         lua_pop(L, listed ? 1 : 0);
     }

@@ -15,7 +15,7 @@ static void read_sync(struct fields *f, struct world_config *w) {
     }
     int at = lua_gettop(f->L);
     if (!lua_istable(f->L, at) || lua_rawlen(f->L, at) != 2) {
-        fields_fail(f, "sync", "sync must be a number of seconds, or a list of two: { least, most }");
+        fields_fail(f, "sync", "sync must be a number of seconds, or a range { minimum, maximum }");
     }
     w->sync_given = true;
     w->sync_min_ns = fields_list_seconds(f, "sync", at, 1);

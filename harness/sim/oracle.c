@@ -77,17 +77,18 @@ static void check_state_hash(struct oracle *o, uint8_t node, uint64_t applied, u
     if (o->hash_at[applied] == 0)
         o->hash_at[applied] = hash | 1;
     else if (o->hash_at[applied] != (hash | 1))
-        invariant_broken(&o->seen, "equal states",
-                         "n%u applied up to %llu and has another state than a replica before it", node + 1u,
-                         U(applied));
+        invariant_broken(
+            &o->seen, "equal states",
+            "n%u applied entries up to %llu, but its state differs from that of another replica at that index",
+            node + 1u, U(applied));
 }
 
 static void check_answered(struct oracle *o, uint8_t node) {
     uint64_t committed = o->own && o->own->committed ? o->own->committed(&o->seen) : UINT64_MAX;
     if (o->answered > committed)
         invariant_broken(&o->seen, "answered means committed",
-                         "n%u answered index %llu while %llu entries are committed", node + 1u, U(o->answered),
-                         U(committed));
+                         "n%u answered a client for index %llu, but only %llu entries are committed", node + 1u,
+                         U(o->answered), U(committed));
     o->answered_checked = o->answered;
 }
 
@@ -97,12 +98,12 @@ void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, uint64_t
         invariant_broken(&o->seen, "terms rise", "n%u went from term %llu back to %llu", node + 1u, U(n->term),
                          U(p->term));
     if (p->commit_index < n->commit)
-        invariant_broken(&o->seen, "commit index rises", "n%u went from %llu back to %llu", node + 1u, U(n->commit),
-                         U(p->commit_index));
+        invariant_broken(&o->seen, "commit index rises", "n%u lowered its commit index from %llu to %llu", node + 1u,
+                         U(n->commit), U(p->commit_index));
     if (o->own && o->own->step) o->own->step(&o->seen, node, p);
     if (p->applied_index > p->commit_index)
-        invariant_broken(&o->seen, "applied within committed", "n%u applied %llu of %llu committed entries", node + 1u,
-                         U(p->applied_index), U(p->commit_index));
+        invariant_broken(&o->seen, "applied within committed", "n%u applied %llu entries, but only %llu are committed",
+                         node + 1u, U(p->applied_index), U(p->commit_index));
     if (o->orders_all && p->applied_index != n->applied) check_state_hash(o, node, p->applied_index, state_hash);
     if (o->answered != o->answered_checked) check_answered(o, node);
     o->seen.input.size = 0;
@@ -122,18 +123,19 @@ uint64_t oracle_read_floor(const struct oracle *o) {
 
 void oracle_read(struct oracle *o, uint8_t node, uint64_t floor, uint64_t index) {
     if (o->orders_all && index < floor)
-        invariant_broken(&o->seen, "reads are current",
-                         "n%u answered a read from index %llu although index %llu had been committed before "
-                         "the read was asked",
-                         node + 1u, U(index), U(floor));
+        invariant_broken(
+            &o->seen, "reads are current",
+            "n%u answered a read from index %llu although index %llu had been committed before the read was requested",
+            node + 1u, U(index), U(floor));
 }
 
 void oracle_session(struct oracle *o, uint8_t node, uint64_t session) {
     bool fresh;
     uint64_t *giver = map64_put(&o->sessions, session, &fresh);
     if (!fresh)
-        invariant_broken(&o->seen, "sessions are given once", "n%u gave session %llu, which n%llu had given before",
-                         node + 1u, U(session), U(*giver));
+        invariant_broken(&o->seen, "sessions are given once",
+                         "n%u assigned session number %llu, which n%llu had already assigned", node + 1u, U(session),
+                         U(*giver));
     *giver = node + 1u;
 }
 

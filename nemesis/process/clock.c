@@ -296,8 +296,8 @@ int process_clock(struct process *p, struct clock_condition c, struct error *e) 
         return error_set(e, "%s: its clock cannot be changed, because the process was started without patch_clock",
                          p->name);
     if (c.drift_ppm <= -(int32_t)PPM || c.drift_ppm >= (int32_t)PPM)
-        return error_set(e, "%s: a drift of %" PRId32 " ppm is beyond what a clock here can have, +-999999", p->name,
-                         c.drift_ppm);
+        return error_set(e, "%s: a drift of %" PRId32 " ppm is out of range; it must be from -999999 to 999999 ppm",
+                         p->name, c.drift_ppm);
     if (c.wall_offset_ns < -OFFSET_NS_MAX || c.wall_offset_ns > OFFSET_NS_MAX)
         return error_set(e, "%s: the offset of a wall clock cannot exceed 146 years", p->name);
     if (read_slot(p, &old) == 0) {

@@ -169,7 +169,7 @@ static enum step become(const struct launch *l) {
 static int explain(const struct launch *l, struct report r, struct error *e) {
     const char *program = l->options->argv[0], *why = strerror(r.error);
     switch (r.step) {
-    case STEP_PARENT: return error_set(e, "%s: its parent ended while it was started", program);
+    case STEP_PARENT: return error_set(e, "%s: its parent process exited while it was being started", program);
     case STEP_NETWORK:
         return error_set(e, "%s: cannot enter its network namespace: %s; run it inside namespaces, or as root", program,
                          why);
@@ -414,7 +414,7 @@ const char *process_syncs_unavailable(void) {
     while (child > 0 && waitpid(child, &status, 0) == -1 && errno == EINTR) {
     }
     if (child > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) return NULL;
-    snprintf(why, sizeof why, "seccomp user notifications are not allowed here: %s (a kernel of 5.0 or newer has them)",
+    snprintf(why, sizeof why, "seccomp user notifications are not allowed here: %s (they need Linux 5.0 or later)",
              child > 0 && WIFEXITED(status) ? strerror(WEXITSTATUS(status)) : "cannot create a child process");
     return why;
 }

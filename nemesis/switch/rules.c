@@ -128,7 +128,8 @@ uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MA
         made.links[from] &= ~(UINT32_C(1) << from);
         uint32_t there = from < s->options.endpoints ? (UINT32_C(1) << s->options.endpoints) - 1 : 0;
         if (made.links[from] & ~there) {
-            error_set(e, "the rule names a link beyond the %u endpoints", s->options.endpoints);
+            error_set(e, "the rule names a link that does not exist; the switch has %u endpoints",
+                      s->options.endpoints);
             return 0;
         }
     }
@@ -139,7 +140,7 @@ uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MA
     if (slot == RULES_MAX) {
         switch_leave(s);
         rule_clear(&made);
-        error_set(e, "more than %u rules on links at once: end some faults first", RULES_MAX);
+        error_set(e, "at most %u link rules can be active at once; end some faults first", RULES_MAX);
         return 0;
     }
     forward_settle(s);

@@ -83,7 +83,7 @@ static int make_filter(struct filter *f, bool go, struct error *e) {
     }
     if (file >= 0) close(file);
     if (filter) seccomp_release(filter);
-    return f->program.len ? 0 : error_set(e, "cannot make the filter of system calls (libseccomp)");
+    return f->program.len ? 0 : error_set(e, "cannot build the system call filter (libseccomp)");
 }
 
 /* A program in Go has a note near its beginning. */

@@ -34,7 +34,7 @@ static int decode(lua_State *L) {
     luaL_pushresult(&b);
     if (!wrong) return 1;
     lua_pushnil(L);
-    lua_pushliteral(L, "base64: not a multiple of four characters of its alphabet");
+    lua_pushliteral(L, "base64: the text has an invalid character, or its length is not a multiple of four");
     return 2;
 }
 

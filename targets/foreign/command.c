@@ -109,7 +109,8 @@ static void take_env(lua_State *L, struct foreign_command *out) {
 static int ask_command(lua_State *L) {
     const struct asking *a = lua_touserdata(L, 1);
     state_call(L, "node", a->node, 1);
-    if (!lua_istable(L, -1)) luaL_error(L, "node: it returned a %s, not a table with argv", luaL_typename(L, -1));
+    if (!lua_istable(L, -1))
+        luaL_error(L, "node: the function returned a %s, not a table with argv", luaL_typename(L, -1));
     take_argv(L, a->out);
     take_env(L, a->out);
     write_files(L, a);

@@ -163,7 +163,7 @@ static int process_run(lua_State *L) {
     for (size_t i = 0; i < count; i++) {
         lua_rawgeti(L, 1, (lua_Integer)i + 1); /* stays on the stack, so that its text does */
         if (!lua_isstring(L, -1))
-            return luaL_error(L, "word %d of the command is a %s", (int)i + 1, luaL_typename(L, -1));
+            return luaL_error(L, "word %d of the command is a %s, not a string", (int)i + 1, luaL_typename(L, -1));
         argv[i] = (char *)(uintptr_t)lua_tostring(L, -1);
     }
     argv[count] = NULL;

@@ -69,7 +69,7 @@ static const char *await_reply(struct state *s, struct redis *r, uint64_t deadli
 static const redisReply *push_reply(lua_State *L, const redisReply *reply, unsigned depth) {
     const redisReply *error = NULL;
     luaL_checkstack(L, 4, NULL);
-    if (depth > REPLY_DEPTH_MAX) luaL_error(L, "a redis reply is nested too deep");
+    if (depth > REPLY_DEPTH_MAX) luaL_error(L, "a redis reply is nested too deeply");
     switch (reply->type) {
     case REDIS_REPLY_NIL: lua_pushnil(L); return NULL;
     case REDIS_REPLY_INTEGER: lua_pushinteger(L, reply->integer); return NULL;

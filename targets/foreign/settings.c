@@ -88,7 +88,8 @@ static const struct foreign_setting *find(const struct foreign_target *t, const 
 }
 
 static int refuse_name(const struct foreign_target *t, const char *name, size_t size, struct error *e) {
-    if (t->settings_count == 0) return error_set(e, "%s has no settings, so it has no %.*s", t->name, (int)size, name);
+    if (t->settings_count == 0)
+        return error_set(e, "%s has no settings, so %.*s cannot be set", t->name, (int)size, name);
     struct buffer names = {0};
     for (size_t i = 0; i < t->settings_count; i++) buffer_printf(&names, "%s%s", i ? ", " : "", t->settings[i].name);
     buffer_append(&names, "", 1);

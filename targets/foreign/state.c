@@ -84,7 +84,8 @@ int state_protect(struct state *s, lua_CFunction body, void *arg, struct error *
     lua_pushlightuserdata(L, arg);
     int status = lua_pcall(L, 1, 0, base + 1), result = 0;
     if (status == LUA_ERRMEM) {
-        result = error_set(e, "%s: more than %zu bytes of memory", s->target->file_name, MEMORY_BYTES_MAX);
+        result =
+            error_set(e, "%s: the target uses more than %zu bytes of memory", s->target->file_name, MEMORY_BYTES_MAX);
     } else if (status != LUA_OK) {
         if (lua_type(L, -1) == LUA_TSTRING)
             result = error_set(e, "%s", lua_tostring(L, -1));

@@ -85,7 +85,8 @@ struct foreign_value value_take(lua_State *L, int at, struct arena *a, bool text
         bool packed = is_packed(L, at, &size);
         if (size > LIST_MAX || depth == DEPTH_MAX) luaL_error(L, "a list is too long or too deep to be a value");
         if (!list_is_whole(L, at, size, packed ? "n" : NULL))
-            luaL_error(L, "a table with the field '%s' cannot be a value, only a list", luaL_tolstring(L, -1, NULL));
+            luaL_error(L, "a table with the field '%s' cannot be a value; the table must be a list",
+                       luaL_tolstring(L, -1, NULL));
         struct foreign_value *list = arena_alloc(a, size * sizeof *list);
         for (size_t i = 0; i < size; i++) {
             lua_rawgeti(L, at, (lua_Integer)i + 1);

@@ -117,14 +117,14 @@ static bool has_good_details(const struct kv *kv, const struct kv_row *row) {
 
 static const char *take_entry(struct kv *kv, struct codec *c, struct bytes *previous_key, bool first) {
     struct kv_row row = take_row(kv, c);
-    if (c->in.failed) return "a key or value is cut short or of no known kind";
+    if (c->in.failed) return "a key or value is truncated or has an unknown type";
     if (row.value.kind == KV_ABSENT || row.value.kind == KV_ROWS || row.value.bytes.size > KV_VALUE_BYTES_MAX)
         return "a value is absent or too large";
-    if (!first && kv_key_order(*previous_key, row.key) >= 0) return "keys do not ascend";
+    if (!first && kv_key_order(*previous_key, row.key) >= 0) return "the keys are not sorted";
     /* Where the store does not order all changes, each key counts its own, and a command may change it twice. */
     if (row.changed == 0 || (row.changed > kv->revision && !kv->partial_order))
-        return "a key's revision is not one of the store";
-    if (!has_good_details(kv, &row)) return "a key's version or lease makes no sense";
+        return "a key's revision is out of range";
+    if (!has_good_details(kv, &row)) return "a key's version or lease is invalid";
     *previous_key = row.key;
     uint32_t at = kv_table_insert(&kv->table, row.key, kv_key_hash(row.key)); /* may move the entries */
     struct kv_entry *e = &kv->table.entries[at];
@@ -174,12 +174,14 @@ static const char *take_session(struct kv_sessions *s, struct reader *r, uint64_
     uint64_t id = read_u64(r), sequence = read_u64(r), used_at = read_u64(r);
     struct bytes result = read_bytes(r);
     if (r->failed) return "a session is cut short";
-    if (id == 0 || id > s->id_last || kv_session_find(s, id)) return "a session's number is not one of the store";
-    if (used_at <= s->clock || used_at > clock) return "sessions do not ascend by last use";
+    if (id == 0 || id > s->id_last || kv_session_find(s, id))
+        return "a session's number is out of range or occurs twice";
+    if (used_at <= s->clock || used_at > clock) return "the sessions are not sorted by last use";
     struct kv_result decoded;
     if (result.size && (result.size > KV_RESULT_BYTES_MAX || !kv_result_decode(result, &decoded)))
-        return "a session's result makes no sense";
-    if ((result.size == 0) != (sequence == 0)) return "a session has a result and no command, or the reverse";
+        return "a session's result is invalid";
+    if ((result.size == 0) != (sequence == 0))
+        return "a session has a result without a command, or a command without a result";
     if (result.size > KV_SESSION_RESULTS_BYTES_MAX - s->results_bytes) return "the sessions' results are too large";
     struct kv_session *session = kv_session_open(s, id);
     s->clock = session->used_at = used_at;

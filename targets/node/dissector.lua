@@ -246,7 +246,7 @@ end
 
 local function show_command(range, tree) return kv_command(cursor(range, tree)) end
 
-harrow.prefs.protocol = Pref.string("Protocol", "raft", "Of connections whose HELLO is not in the capture")
+harrow.prefs.protocol = Pref.string("Protocol", "raft", "Protocol to assume if a connection's HELLO was not captured")
 
 local stream_of = Field.new("tcp.stream")
 local protocol_of = {} -- by stream, as its HELLO says

@@ -176,7 +176,8 @@ static int on_input(struct replay *r, const struct record *input, struct error *
     if (input->type != RECORD_START && !r->replica)
         return error_set(e, "the recording has an input before the start of the node");
     if (input->effects != r->taped.effects)
-        differ(r, out->inputs, "this input led to other messages, answers, timers or disk writes than recorded");
+        differ(r, out->inputs,
+               "the messages, answers, timers or disk writes after this input differ from the recorded ones");
     if (input->type != RECORD_STOP) r->now_ns = input->now_ns; /* a stop carries no time */
     if (out->inputs == 0) out->first_ns = r->now_ns;
     out->inputs++;
@@ -200,7 +201,8 @@ static void on_checkpoint(struct replay *r, const struct record *c) {
     if (c->number != r->out->inputs)
         differ(r, r->out->inputs, "the recording counts %llu inputs here", (unsigned long long)c->number);
     else if (c->effects != r->taped.effects)
-        differ(r, r->out->inputs, "this input led to other messages, answers, timers or disk writes than recorded");
+        differ(r, r->out->inputs,
+               "the messages, answers, timers or disk writes after this input differ from the recorded ones");
     else if (c->running != replica_running(r->replica))
         differ(r, r->out->inputs, "the node was %s, but the replay is not", c->running ? "running" : "stopped");
     else if (c->state_hash != replica_state_hash(r->replica))
@@ -251,7 +253,7 @@ static int run(struct replay *r, struct error *e) {
             on_checkpoint(r, &next);
             ended = next.type == RECORD_END;
         } else if (next.type == RECORD_DISK) {
-            differ(r, r->out->inputs, "the node called the disk more often than the replay");
+            differ(r, r->out->inputs, "the node made more disk calls than the replay");
         } else {
             return error_set(e, "the recording is damaged at offset %llu: unexpected header", (unsigned long long)at);
         }

@@ -124,7 +124,8 @@ static void on_accepted(struct observer *o, uint8_t node, const struct slot_reco
     struct slot_seen *s = slot_of(n, r->slot);
     uint64_t promised = s->promised > n->promised ? s->promised : n->promised;
     if (r->ballot < s->accepted)
-        invariant_broken(o, "accepted ballots rise", "n%u accepted slot %llu at ballot %llu after %llu", node + 1u,
+        invariant_broken(o, "accepted ballots rise",
+                         "n%u accepted slot %llu at ballot %llu after it had accepted at ballot %llu", node + 1u,
                          U(r->slot), U(r->ballot), U(s->accepted));
     if (r->ballot == s->accepted) return; /* the same record at another place of the log */
     if (r->ballot < promised)
@@ -133,29 +134,30 @@ static void on_accepted(struct observer *o, uint8_t node, const struct slot_reco
     if (o->protocol->leaderless) /* to accept is to promise */
         s->promised = r->ballot;
     else if (r->ballot > promised)
-        invariant_broken(o, "promised >= accepted", "n%u accepted slot %llu at ballot %llu, its promise stands at %llu",
-                         node + 1u, U(r->slot), U(r->ballot), U(promised));
+        invariant_broken(o, "promised >= accepted",
+                         "n%u accepted slot %llu at ballot %llu, but has promised only ballot %llu", node + 1u,
+                         U(r->slot), U(r->ballot), U(promised));
     s->accepted = r->ballot;
     if (vote_for(of(o), r->slot, r->ballot, hash)->hash != hash)
-        invariant_broken(o, "one value a ballot",
-                         "n%u accepted another value for slot %llu at ballot %llu than a node "
-                         "before it",
-                         node + 1u, U(r->slot), U(r->ballot));
+        invariant_broken(
+            o, "one value a ballot",
+            "n%u accepted a value for slot %llu at ballot %llu that differs from one accepted earlier at that ballot",
+            node + 1u, U(r->slot), U(r->ballot));
     const struct chosen *c = chosen_of(of(o), r->slot);
     if (c->ballot && r->ballot > c->ballot && hash != c->hash)
-        invariant_broken(o, "later ballots carry what is chosen",
-                         "n%u accepted another value for slot %llu at ballot %llu "
-                         "than was chosen at %llu",
-                         node + 1u, U(r->slot), U(r->ballot), U(c->ballot));
+        invariant_broken(
+            o, "later ballots carry what is chosen",
+            "n%u accepted a value for slot %llu at ballot %llu that differs from the one chosen at ballot %llu",
+            node + 1u, U(r->slot), U(r->ballot), U(c->ballot));
 }
 
 /* Told by another that it is chosen. */
 static void on_learnt(struct observer *o, uint8_t node, uint64_t slot, uint64_t hash) {
     const struct chosen *c = chosen_of(of(o), slot);
     if (c->ballot == 0 || c->hash != hash)
-        invariant_broken(o, "learnt means chosen", "n%u recorded a value for slot %llu as chosen, which %s", node + 1u,
+        invariant_broken(o, "learnt means chosen", "n%u recorded a value for slot %llu as chosen, but %s", node + 1u,
                          U(slot),
-                         c->ballot ? "is another than that on a majority of disks" : "no majority of disks holds");
+                         c->ballot ? "a majority of disks holds a different one" : "no majority of disks holds it");
     slot_of(&of(o)->node[node], slot)->accepted = BALLOT_CHOSEN;
 }
 
@@ -169,7 +171,8 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
     if (r.type == RECORD_PROMISED) {
         struct slot_seen *s = slot_of(&of(o)->node[node], r.slot);
         if (r.ballot < s->promised && r.ballot != s->recorded) /* else the same record at another place */
-            invariant_broken(o, "promises rise", "n%u promised ballot %llu of slot %llu after %llu", node + 1u,
+            invariant_broken(o, "promises rise",
+                             "n%u promised ballot %llu for slot %llu after it had promised ballot %llu", node + 1u,
                              U(r.ballot), U(r.slot), U(s->promised));
         if (r.ballot > s->promised) s->promised = r.ballot;
         s->recorded = r.ballot;
@@ -222,11 +225,14 @@ void slots_observe_boot(struct observer *o, uint8_t node, const struct durable *
     struct reader meta = {.data = d->meta.data, .size = d->meta.size};
     uint64_t promised = o->protocol->leaderless || !d->meta.size ? 0 : read_u64(&meta);
     if (promised < n->disk_promised)
-        invariant_broken(o, "recovery", "n%u booted with the promise %llu after %llu was durable", node + 1u,
-                         U(promised), U(n->disk_promised));
+        invariant_broken(
+            o, "recovery",
+            "n%u restarted with a promise for ballot %llu, although its promise for ballot %llu was durable", node + 1u,
+            U(promised), U(n->disk_promised));
     if (d->snapshot_index < n->disk_snapshot)
-        invariant_broken(o, "recovery", "n%u booted with a snapshot of slot %llu after one of %llu was durable",
-                         node + 1u, U(d->snapshot_index), U(n->disk_snapshot));
+        invariant_broken(o, "recovery",
+                         "n%u restarted with a snapshot of slot %llu, although one of slot %llu was durable", node + 1u,
+                         U(d->snapshot_index), U(n->disk_snapshot));
     n->promised = n->disk_promised = o->node[node].term = promised;
     n->disk_snapshot = d->snapshot_index;
     for (uint64_t i = 1; i <= n->top; i++) n->slots[i].promised = n->slots[i].accepted = n->slots[i].recorded = 0;
@@ -242,7 +248,7 @@ void slots_observe_boot(struct observer *o, uint8_t node, const struct durable *
     for (uint64_t i = d->snapshot_index + 1; i <= n->top; i++) {
         struct slot_seen *s = &n->slots[i];
         if (s->accepted < s->disk_accepted || s->promised < s->disk_promised)
-            invariant_broken(o, "recovery", "n%u forgot what it had accepted or promised of slot %llu", node + 1u,
+            invariant_broken(o, "recovery", "n%u forgot what it had accepted or promised for slot %llu", node + 1u,
                              U(i));
     }
 }
@@ -277,8 +283,9 @@ static void on_leader(struct observer *o, uint8_t node, uint64_t ballot) {
 static void on_apply(struct observer *o, uint8_t node, const struct effect *e) {
     const struct chosen *c = chosen_of(of(o), e->instance); /* a value of basic Paxos is applied in parts: on_learnt */
     if (c->ballot && c->hash != value_hash(e->entry_kind, e->bytes))
-        invariant_broken(o, "what is applied is chosen", "n%u applied another value for slot %llu than was chosen",
-                         node + 1u, U(e->instance));
+        invariant_broken(o, "what is applied is chosen",
+                         "n%u applied a value for slot %llu that differs from the chosen one", node + 1u,
+                         U(e->instance));
 }
 
 void slots_observe_effect(struct observer *o, uint8_t node, const struct effect *e) {
@@ -308,8 +315,8 @@ void slots_observe_step(struct observer *o, uint8_t node, const struct probe *p)
     for (uint64_t i = o->node[node].commit + 1; i <= p->commit_index; i++)
         if (i > x->committed && chosen_of(x, i)->ballot == 0)
             invariant_broken(o, "committed means chosen",
-                             "n%u took slot %llu for chosen, and no value of it is on a majority of disks", node + 1u,
-                             U(i));
+                             "n%u treated slot %llu as chosen, but no value for it is on a majority of disks",
+                             node + 1u, U(i));
     if (p->commit_index > x->committed) x->committed = p->commit_index;
 }
 

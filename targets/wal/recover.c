@@ -257,7 +257,8 @@ static enum wal_status finish_entries(struct recovery *r) {
     struct wal_recovered *out = r->out;
     uint64_t needed_from = s->log_first > s->keep_from ? s->log_first : s->keep_from;
     if (needed_from < s->log_end && r->available_from > needed_from)
-        return corrupt(r, WAL_SEGMENT_PREFIX, r->segments[0].number - 1, 0, "the segment is gone, and it is needed");
+        return corrupt(r, WAL_SEGMENT_PREFIX, r->segments[0].number - 1, 0,
+                       "a segment that is still needed is missing");
     size_t drop = 0;
     while (drop < out->entries_count && out->entries[drop].index < s->keep_from) drop++;
     out->entries_count -= drop;

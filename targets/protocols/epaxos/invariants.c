@@ -182,10 +182,9 @@ static void on_commit(struct observer *o, uint8_t node, const struct epaxos_reco
     struct verdict *v = verdict_on(of(o), r->id);
     if (v->value == value) return;
     if (v->value) {
-        invariant_broken(
-            o, "one value an instance",
-            "n%u committed instance %u.%u with another command or other attributes than a replica before it", node + 1u,
-            r->id.replica + 1u, r->id.number);
+        invariant_broken(o, "one value an instance",
+                         "n%u committed instance %u.%u with a command or attributes that differ from an earlier commit",
+                         node + 1u, r->id.replica + 1u, r->id.number);
         return;
     }
     v->value = value;
@@ -201,9 +200,10 @@ static void check_fast_quorum(struct observer *o, uint8_t node, struct epaxos_id
     while (2 * (o->nodes - needed) + crashes > o->nodes + 1u) needed++;
     for (uint32_t q = 0; q < o->nodes; q++) holders += v->preaccepted[q] == value;
     if (holders < needed)
-        invariant_broken(o, "fast commits are recoverable",
-                         "n%u committed instance %u.%u at once with %u disks holding its attributes, %u are needed",
-                         node + 1u, id.replica + 1u, id.number, holders, needed);
+        invariant_broken(
+            o, "fast commits are recoverable",
+            "n%u committed instance %u.%u on the fast path with its attributes on %u disks, but %u are needed",
+            node + 1u, id.replica + 1u, id.number, holders, needed);
 }
 
 static void hold(struct epaxos_observed *p, uint8_t node, const struct record_write *w) {
@@ -245,7 +245,7 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     forget_execution(o, node, d->snapshot_index == 0);
     for (size_t i = 0; i < d->entries_count; i++) {
         if (!epaxos_record_decode(d->entries[i].payload, (uint8_t)o->nodes, &r)) {
-            invariant_broken(o, "recovery", "n%u found a record that does not decode", node + 1u);
+            invariant_broken(o, "recovery", "n%u found a record that cannot be decoded", node + 1u);
             break;
         }
         uint64_t *promised = map64_put(&found, epaxos_name(r.id), &fresh);
@@ -269,7 +269,7 @@ static void check_closure(struct observer *o, uint8_t node, struct epaxos_id id,
     for (uint8_t q = 0; q < o->nodes; q++) {
         if (deps[q] == 0 || known_of(p, (struct epaxos_id){q, deps[q]})->value) continue;
         invariant_broken(o, "dependencies are committed",
-                         "n%u executed instance %u.%u, which waits for %u.%u, before anybody committed that", node + 1u,
+                         "n%u executed instance %u.%u before its dependency %u.%u was committed", node + 1u,
                          id.replica + 1u, id.number, q + 1u, deps[q]);
         return;
     }
@@ -293,9 +293,10 @@ static void on_apply(struct observer *o, uint8_t node, const struct effect *e) {
         struct key_of_verdict *key = &p->keys[v->keys_first + k];
         uint64_t *last = &p->seen[key->number].written_by[node];
         if (*last && key->written_by && *last != key->written_by)
-            invariant_broken(o, "one order of what interferes",
-                             "n%u executed instance %u.%u after another write of its key than a replica before it",
-                             node + 1u, id.replica + 1u, id.number);
+            invariant_broken(
+                o, "one order of what interferes",
+                "n%u and another replica executed instance %u.%u in different orders relative to the writes of its key",
+                node + 1u, id.replica + 1u, id.number);
         if (*last) key->written_by = *last;
         if (!key->reads_only) *last = e->instance + 1;
     }
@@ -313,7 +314,7 @@ static struct epaxos_record *copy_of(const struct epaxos_record *r) {
 static void on_append(struct observer *o, uint8_t node, const struct effect *e) {
     struct epaxos_record r;
     if (!epaxos_record_decode(e->bytes, (uint8_t)o->nodes, &r)) {
-        invariant_broken(o, "records decode", "n%u wrote a record that does not decode", node + 1u);
+        invariant_broken(o, "records decode", "n%u wrote a record that cannot be decoded", node + 1u);
         return;
     }
     if (r.accepted > r.promised)

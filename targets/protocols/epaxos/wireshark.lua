@@ -44,7 +44,7 @@ local function epaxos_nodes(range, layout)
     local fits = data and size + 4 <= range:len()
     if size == range:len() or (fits and size + 4 + range(size, 4):le_uint() == range:len()) then return nodes end
   end
-  error("a message of no number of nodes", 0)
+  error("the length of the message does not match any cluster size", 0)
 end
 
 local function epaxos_ballot(number) return math.floor(number / 16) .. ".n" .. (number % 16 + 1) end

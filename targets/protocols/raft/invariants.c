@@ -112,7 +112,7 @@ static void disk_apply(struct observer *o, struct raft_node *n, const struct dis
     case EFFECT_TRUNCATE: n->disk.last = op->index - 1; break;
     case EFFECT_META:
         if (op->term == n->disk_term && n->disk_vote != NODE_NONE && op->vote != n->disk_vote)
-            invariant_broken(o, "one vote a term", "n%u took its vote of term %llu back",
+            invariant_broken(o, "one vote a term", "n%u withdrew its vote in term %llu",
                              (unsigned)(n - of(o)->node) + 1u, U(op->term));
         n->disk_term = op->term;
         n->disk_vote = op->vote;
@@ -163,8 +163,9 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     uint64_t last = d->entries_count ? d->entries[d->entries_count - 1].index : d->snapshot_index;
     uint64_t least = n->disk.last < n->disk_last_least ? n->disk.last : n->disk_last_least;
     if (last < least && d->snapshot_index < least)
-        invariant_broken(o, "recovery", "n%u booted with a log up to %llu after %llu was durable", node + 1u, U(last),
-                         U(least));
+        invariant_broken(o, "recovery",
+                         "n%u restarted with a log that ends at index %llu, although index %llu was durable", node + 1u,
+                         U(last), U(least));
     n->disk_last_least = UINT64_MAX;
     n->term = n->disk_term = o->node[node].term = term;
     n->disk_vote = vote;
@@ -180,7 +181,7 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
         if (e->index <= n->disk.last && e->index <= of(o)->committed.last && n->disk.links[e->index].chain &&
             n->disk.links[e->index].chain == of(o)->committed.links[e->index].chain &&
             n->disk.links[e->index].chain != chain)
-            invariant_broken(o, "recovery", "n%u came back with another entry at committed index %llu", node + 1u,
+            invariant_broken(o, "recovery", "n%u restarted with a different entry at committed index %llu", node + 1u,
                              U(e->index));
         chain_set(&n->log, e->index, e->term, chain);
     }
@@ -198,8 +199,9 @@ OUT_OF_LINE static void on_append(struct observer *o, uint8_t node, const struct
         *known = chain;
     else if (*known != chain)
         invariant_broken(o, "log matching",
-                         "n%u appended another entry, or after another log, at index %llu of term %llu", node + 1u,
-                         U(e->index), U(e->term));
+                         "n%u appended an entry at index %llu of term %llu, but another log with that index and term "
+                         "differs at or before it",
+                         node + 1u, U(e->index), U(e->term));
     chain_set(&n->log, e->index, e->term, chain);
     queue_write(n, (struct disk_write){e->written, EFFECT_APPEND, 0, e->index, e->term, chain});
 }
@@ -246,7 +248,7 @@ OUT_OF_LINE static void on_answer(struct observer *o, uint8_t node, const struct
         if (m.term < o->node[node].term) return;
         if (m.index > n->disk.last || m.term > n->disk_term)
             invariant_broken(o, "durable before acknowledged",
-                             "n%u acknowledged entries up to %llu, its disk holds them up to %llu", node + 1u,
+                             "n%u acknowledged entries up to %llu, but its disk holds them only up to %llu", node + 1u,
                              U(m.index), U(n->disk.last));
         return;
     }
@@ -274,8 +276,8 @@ RARELY_CALLED static void on_leader(struct observer *o, uint8_t node, uint64_t t
     const uint64_t *voters = map64_get(&of(o)->voters_of, key_of(term, node));
     uint32_t count = voters ? (uint32_t)__builtin_popcountll(*voters) : 0;
     if (count < o->nodes / 2 + 1)
-        invariant_broken(o, "election quorum", "n%u leads term %llu with %u of %u votes", node + 1u, U(term), count,
-                         o->nodes);
+        invariant_broken(o, "election quorum", "n%u leads term %llu with only %u of %u votes", node + 1u, U(term),
+                         count, o->nodes);
     /* "... in the logs of the leaders of all later terms": votes may arrive so late that a later term is already
      * there. */
     if (term < of(o)->committed_in) return;
@@ -332,15 +334,15 @@ OUT_OF_LINE static void on_commit(struct observer *o, uint8_t node, const struct
     struct raft_node *n = &of(o)->node[node];
     for (uint64_t i = o->node[node].commit + 1; i <= p->commit_index; i++) {
         if (i > n->log.last) {
-            invariant_broken(o, "commit within the log", "n%u committed index %llu, its log ends at %llu", node + 1u,
-                             U(i), U(n->log.last));
+            invariant_broken(o, "commit within the log", "n%u committed index %llu, but its log ends at %llu",
+                             node + 1u, U(i), U(n->log.last));
             return;
         }
         const struct link_of_chain *link = &n->log.links[i];
         if (i <= of(o)->committed.last) {
             if (of(o)->committed.links[i].chain != link->chain)
                 invariant_broken(o, "state machine safety",
-                                 "n%u committed another entry at index %llu (term %llu) than was committed "
+                                 "n%u committed an entry at index %llu (term %llu) that differs from the one committed "
                                  "before (term %llu)",
                                  node + 1u, U(i), U(link->term), U(of(o)->committed.links[i].term));
             continue;
@@ -360,11 +362,11 @@ OUT_OF_LINE static void on_commit(struct observer *o, uint8_t node, const struct
     }
     if (holders < o->nodes / 2 + 1)
         invariant_broken(o, "committed means recoverable",
-                         "index %llu was committed by n%u with %u of %u disks holding it", U(p->commit_index),
+                         "index %llu was committed by n%u when only %u of %u disks held it", U(p->commit_index),
                          node + 1u, holders, o->nodes);
     if (n->log.links[p->commit_index].term != p->term)
         invariant_broken(o, "commit of the current term",
-                         "n%u, leader of term %llu, committed up to an entry of term %llu by counting", node + 1u,
+                         "n%u, leader of term %llu, committed an entry of term %llu by counting replicas", node + 1u,
                          U(p->term), U(n->log.links[p->commit_index].term));
 }
 
@@ -372,8 +374,9 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
     struct raft_node *n = &of(o)->node[node];
     if (n->installing && p->applied_index >= n->installing) install(o, node, p);
     if (p->last_index != n->log.last)
-        invariant_broken(o, "effects tell all", "n%u has a log up to %llu, its effects say %llu", node + 1u,
-                         U(p->last_index), U(n->log.last));
+        invariant_broken(o, "effects tell all",
+                         "n%u has a log that ends at index %llu, but according to its effects it ends at %llu",
+                         node + 1u, U(p->last_index), U(n->log.last));
     if (p->commit_index > o->node[node].commit) on_commit(o, node, p);
 }
 
