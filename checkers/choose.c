@@ -250,8 +250,8 @@ void check_chosen(const struct checker *first, const struct history *h, const st
         buffer_printf(&why, "valid if the operations that changed the values are missing from the file");
     } else if (writes_insert(h)) {
         buffer_printf(&why,
-                      "single values were written, but lists were read; if a write inserts an element, use --model %s, "
-                      "or rename the writes to add to check the history as a set",
+                      "perhaps valid if each write inserts an element (use --model %s, or rename the writes to add "
+                      "for a set)",
                       is_sequential_writes(h) ? "sequential-writes" : "causal-reverse");
     }
     if (why.size) doubt(first, &why, out);
