@@ -360,7 +360,7 @@ static void a_write_is_seen_with_those_before_it(void **state) {
          "read 2 saw 2 but not 1, although write 0 had ended before write 1 began",
          OK(0, write, "1", "1") OK(0, write, "2", "2") OK(1, read, "nil", "[2]")},
         {check_causal_reverse, VERDICT_UNKNOWN,
-         "no read saw a write that began after another had ended, so there is nothing to check",
+         "the reads returned no write that began after another write had ended, so there is nothing to check",
          EVENT(0, invoke, write, "1") EVENT(1, invoke, write, "2") EVENT(1, ok, write, "2") EVENT(0, ok, write, "1")
              OK(1, read, "nil", "[2]")},
         {check_causal_reverse, VERDICT_INVALID, "key 5: read 1 saw 3, which nobody wrote",

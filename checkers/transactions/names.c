@@ -49,7 +49,7 @@ static const struct {
      FORBIDS_G0, ORDER_PROCESS},
     {"strong-read-uncommitted", "read-uncommitted, and transactions keep their real-time order", FORBIDS_G0,
      ORDER_REALTIME},
-    {"read-committed", "no transaction reads a failed or intermediate write, or one that depends on it", FORBIDS_G1,
+    {"read-committed", "no read of a failed or intermediate write, and no cycle of ww and wr dependencies", FORBIDS_G1,
      ORDER_DATA},
     {"strong-session-read-committed", "read-committed, and the transactions of each process keep their order",
      FORBIDS_G1, ORDER_PROCESS},

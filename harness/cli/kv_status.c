@@ -95,7 +95,8 @@ int kv_transfer(const struct cli *c, struct kv_cluster *k) {
     const char *text = c->arguments[1];
     int64_t number;
     if (kv_parse_integer(bytes_str(*text == 'n' ? text + 1 : text), &number) || number < 1 || number > k->count)
-        return cli_usage(c, "\"%s\" is not a node: --nodes lists %u, numbered from 1", text, k->count);
+        return cli_usage(c, "\"%s\" is not a node: use a number from 1 to %u, the number of nodes in --nodes", text,
+                         k->count);
     uint8_t to = (uint8_t)(number - 1);
     struct seen s = {0};
     struct buffer none = {0};

@@ -206,9 +206,9 @@ static void judge_faults(struct runner *r, struct check_result *out) {
         out->detail = xstrdup("not checked, because --without skips some kinds of faults");
     } else if (r->script && script_missed_event(r->script)) {
         out->verdict = VERDICT_UNKNOWN;
-        out->detail =
-            xformat("the event \"%s\" of the timeline never began: the run did not reach its time or its moment",
-                    script_missed_event(r->script));
+        out->detail = xformat("the timeline event \"%s\" never began: the run ended before the event was due, "
+                              "or the event waited for a moment that never came",
+                              script_missed_event(r->script));
     } else if (r->scenario->nemeses && r->history->faults_count == 0) {
         out->verdict = VERDICT_UNKNOWN;
         out->detail = xformat(

@@ -98,7 +98,8 @@ static int replay_answer(struct taped *t, const struct disk_answer *a) {
         if (found == 0)
             r->cut = true;
         else
-            differ(r, r->out->inputs, "the replay calls %s on the disk, but the node did not", a->call);
+            differ(r, r->out->inputs, "the replay calls %s on the disk, but the recording has no such call here",
+                   a->call);
         return -EIO;
     }
     r->offset = after;

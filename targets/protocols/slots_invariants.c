@@ -141,7 +141,8 @@ static void on_accepted(struct observer *o, uint8_t node, const struct slot_reco
     if (vote_for(of(o), r->slot, r->ballot, hash)->hash != hash)
         invariant_broken(
             o, "one value a ballot",
-            "n%u accepted a value for slot %llu at ballot %llu that differs from one accepted earlier at that ballot",
+            "n%u accepted a value for slot %llu at ballot %llu, but a different value was accepted earlier "
+            "at that ballot",
             node + 1u, U(r->slot), U(r->ballot));
     const struct chosen *c = chosen_of(of(o), r->slot);
     if (c->ballot && r->ballot > c->ballot && hash != c->hash)

@@ -199,8 +199,8 @@ OUT_OF_LINE static void on_append(struct observer *o, uint8_t node, const struct
         *known = chain;
     else if (*known != chain)
         invariant_broken(o, "log matching",
-                         "n%u appended an entry at index %llu of term %llu, but another log with that index and term "
-                         "differs at or before it",
+                         "n%u appended an entry at index %llu of term %llu; another log has an entry with the same "
+                         "index and term, but the two logs are not equal up to that index",
                          node + 1u, U(e->index), U(e->term));
     chain_set(&n->log, e->index, e->term, chain);
     queue_write(n, (struct disk_write){e->written, EFFECT_APPEND, 0, e->index, e->term, chain});
