@@ -207,7 +207,7 @@ static void judge_faults(struct runner *r, struct check_result *out) {
     } else if (r->script && script_missed_event(r->script)) {
         out->verdict = VERDICT_UNKNOWN;
         out->detail = xformat("the timeline event \"%s\" never began: the run ended before the event was due, "
-                              "or the event waited for a moment that never came",
+                              "its moment never came, or there was no leader to transfer",
                               script_missed_event(r->script));
     } else if (r->scenario->nemeses && r->history->faults_count == 0) {
         out->verdict = VERDICT_UNKNOWN;
