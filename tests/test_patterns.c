@@ -338,7 +338,7 @@ static void rows_appear_in_the_order_of_their_inserts(void **state) {
         {check_sequential_writes, VERDICT_VALID, "no read found a row without the rows inserted before it: 1 read",
          OK(0, write, "12", "12") OK(1, read, "12", "[12 [nil \"12_1\" \"12_0\"]]")},
         {check_sequential_writes, VERDICT_INVALID,
-         "read 1 found \"12_2\", but not row 2 of its answer, which had been inserted earlier",
+         "read 1 found \"12_2\", but row 2 is missing, although it had been inserted earlier",
          OK(0, write, "12", "12") OK(1, read, "12", "[12 [\"12_2\" nil \"12_0\"]]")},
         {check_sequential_writes, VERDICT_UNKNOWN,
          "no read found a row and then asked for an older one, so there is nothing to check",

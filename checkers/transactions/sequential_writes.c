@@ -25,7 +25,7 @@ static void tell_missing(struct pattern *p, uint32_t op, struct value found, uin
     struct buffer why = {0};
     buffer_printf(&why, "read %u found ", op);
     print_value(p->k.h, found, &why);
-    buffer_printf(&why, ", but not row %u of its answer, which had been inserted earlier", place + 1);
+    buffer_printf(&why, ", but row %u is missing, although it had been inserted earlier", place + 1);
     pattern_wrong(p, &why, &op, 1);
 }
 

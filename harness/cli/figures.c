@@ -55,7 +55,8 @@ static void probe_failover(const struct cli *c, struct run_options o, uint64_t t
     if (report.verdict == VERDICT_INVALID && is_safety_check(report.check)) {
         out->verdict = VERDICT_INVALID;
         memcpy(out->check, report.check, sizeof out->check);
-        snprintf(out->why, sizeof out->why, "%.700s (in the run that measures failover: add --set try_timeout=%s)",
+        snprintf(out->why, sizeof out->why,
+                 "%.700s (in the second run, which measures failover; to repeat it, add --set try_timeout=%s)",
                  report.why, value);
     } else if (report.verdict == VERDICT_INVALID) {
         char *replay = run_replay_command(&o);

@@ -106,8 +106,8 @@ static int replay_answer(struct taped *t, const struct disk_answer *a) {
     if (next.status < 0) return next.status;
     size_t wanted = disk_answer_size(a, next.status);
     if (next.bytes.size != wanted) {
-        differ(r, r->out->inputs, "the replay calls %s on the disk for %zu bytes, but the node got %zu", a->call,
-               wanted, next.bytes.size);
+        differ(r, r->out->inputs, "in the replay, the disk call %s asks for %zu bytes, but the recording has %zu",
+               a->call, wanted, next.bytes.size);
         return -EIO;
     }
     if (wanted) memcpy(a->data, next.bytes.data, wanted);
