@@ -1,8 +1,9 @@
 -- ZooKeeper 3.5 and later (Debian's package zookeeper), over its own protocol. A key is a node of the tree. A value is
 -- stored as its JSON text; a deleted key is a node without data, so that its version goes on.
 --
--- reads=sync lets the node catch up with the leader before each read. reads=local reads what the node knows, which may
--- be stale.
+-- reads=sync asks the node to catch up with the leader before each read. A sync involves no quorum, so a read can still
+-- be stale in rare cases (ZooKeeper Internals, "Consistency Guarantees"). reads=quorum sends a write before each read,
+-- which makes it linearizable. reads=local reads what the node knows, which is often stale.
 
 local client_port, peer_port, election_port = 2181, 2888, 3888
 
@@ -27,7 +28,7 @@ local function open(cluster, node)
   local answer
   answer, word = receive(socket)
   if not answer then return nil, word end -- the node has no leader
-  return { socket = socket, sent = 0, sync = cluster.settings.reads == "sync" }
+  return { socket = socket, sent = 0, reads = cluster.settings.reads }
 end
 
 -- What the node says of itself, without a session.
@@ -57,11 +58,17 @@ local function path(key)
   return string.pack(">s4", "/" .. key)
 end
 
+-- A write that expects a version which no node reaches changes nothing, but a quorum still has to order it.
+local function catch_up(connection, key)
+  if connection.reads ~= "quorum" then return call(connection, "sync", path(key)) end
+  return call(connection, "set", path(key) .. string.pack(">s4i4", "", 0x7fffffff))
+end
+
 -- Whether the key could be read, its value, and the version of its node (nil: there is none).
-local function get(connection, key, sync)
+local function get(connection, key, current)
   local code, answer
-  if sync then
-    code, answer = call(connection, "sync", path(key))
+  if current then
+    code, answer = catch_up(connection, key)
     if not code then return false, answer end
   end
   code, answer = call(connection, "get", path(key) .. "\0")
@@ -107,7 +114,7 @@ return {
   doc = "ZooKeeper 3.8 (package zookeeper), accessed through its own protocol",
   install = { package = "zookeeper", command = "/usr/share/zookeeper/bin/zkServer.sh" },
   ports = { client = client_port, peer = peer_port, election = election_port },
-  settings = { reads = { "sync", "local" }, tick = 500 },
+  settings = { reads = { "sync", "quorum", "local" }, tick = 500 },
 
   node = function(cluster, node)
     local lines = {
@@ -157,7 +164,7 @@ return {
 
   operations = with_update(update, {
     read = function(connection, key)
-      local found, value = get(connection, key, connection.sync)
+      local found, value = get(connection, key, connection.reads ~= "local")
       return found and ok(value) or retry(value)
     end,
 

@@ -199,9 +199,9 @@ check_zookeeper() {
         skip "zookeeper: it is not there: apt-get install zookeeper"
         return
     fi
-    run "$scenarios/leader-kill.lua" --target zookeeper --set nodes=3 --time 15
+    run "$scenarios/leader-kill.lua" --target zookeeper:reads=quorum --set nodes=3 --time 15
     expect_valid "zookeeper: leader-kill is valid"
-    run conflicts.lua --target zookeeper
+    run conflicts.lua --target zookeeper:reads=quorum
     expect_valid "zookeeper: conflicting appends are kept"
 }
 
