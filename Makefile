@@ -87,7 +87,8 @@ hot_sources := $(filter harness/sim/% harness/client/% targets/node/replica.c ta
 	$(addprefix history/,events.c history.c jsonl.c jsonl_usual.c line.c) \
 	nemesis/disk.c nemesis/in_force.c nemesis/link.c base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
 hot_object := $(BUILD)/obj/hot.o
-inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-vectorize -fno-plt
+inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-vectorize -fno-plt \
+	-falign-jumps=1 -falign-loops=1
 endif
 hot_parts := $(hot_sources:%.c=$(BUILD)/obj/hot/%.o)
 objects := $(call object_of,$(filter-out $(hot_sources),$(sources))) $(hot_object) $(BUILD)/obj/gen/embedded.o

@@ -21,6 +21,8 @@
 
 #define RARELY_CALLED __attribute__((cold, noinline)) /* the compiler moves calls of it out of the usual path */
 #define OUT_OF_LINE __attribute__((noinline))         /* keeps a hot caller small for the calls that do not get here */
+#define IN_LINE inline __attribute__((always_inline)) /* also in other files, where they are optimized as one unit */
+#define RARELY(condition) __builtin_expect(!!(condition), 0)
 #define PRINTF_LIKE(format_at, args_at) __attribute__((format(printf, format_at, args_at)))
 
 /* --- errors: a message where a person can act on it --------------------------------------------------------------- */
@@ -45,7 +47,7 @@ char *xvformat(const char *format, va_list args);
 /* Makes room for one more item in a growing array; `capacity` is the variable that says how many it has room for. */
 #define ARRAY_ROOM(items, count, capacity)                                                                             \
     do {                                                                                                               \
-        if ((count) == (capacity)) {                                                                                   \
+        if (RARELY((count) == (capacity))) {                                                                           \
             (capacity) = (capacity) ? 2 * (capacity) : 16;                                                             \
             assert((capacity) > (count));                                                                              \
             (items) = xrealloc((items), (capacity) * sizeof *(items));                                                 \
@@ -99,6 +101,20 @@ static inline bool bytes_equal(struct bytes a, struct bytes b) {
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
+/* memcpy, without the call for the sizes that most messages and records have. */
+static inline void copy_bytes(uint8_t *to, const uint8_t *from, size_t size) {
+    if (size < 16 || size > 64) {
+        if (size) memcpy(to, from, size);
+        return;
+    }
+    memcpy(to, from, 16);
+    if (size > 32) {
+        memcpy(to + 16, from + 16, 16);
+        memcpy(to + size - 32, from + size - 32, 16);
+    }
+    memcpy(to + size - 16, from + size - 16, 16);
+}
+
 /* A growing byte buffer; zero-initialise, buffer_free at the end. */
 struct buffer {
     uint8_t *data;
@@ -106,7 +122,7 @@ struct buffer {
 };
 void buffer_grow(struct buffer *b, size_t more);
 static inline void buffer_reserve(struct buffer *b, size_t more) {
-    if (more > b->capacity - b->size) buffer_grow(b, more);
+    if (RARELY(more > b->capacity - b->size)) buffer_grow(b, more);
 }
 void buffer_append(struct buffer *b, const void *data, size_t size);
 void buffer_printf(struct buffer *b, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -140,21 +156,23 @@ struct reader {
 };
 
 static inline uint8_t *writer_claim(struct writer *w, size_t size) {
-    if (__builtin_expect(w->failed || size > w->capacity - w->size, 0)) {
+    if (RARELY(w->failed || size > w->capacity - w->size)) {
         w->failed = true;
         return NULL;
     }
     uint8_t *at = w->data + w->size;
     w->size += size;
+    if (size && !at) __builtin_unreachable(); /* saves the callers' tests */
     return at;
 }
 static inline const uint8_t *reader_take(struct reader *r, size_t size) {
-    if (__builtin_expect(r->failed || size > r->size - r->offset, 0)) {
+    if (RARELY(r->failed || size > r->size - r->offset)) {
         r->failed = true;
         return NULL;
     }
     const uint8_t *at = r->data + r->offset;
     r->offset += size;
+    if (size && !at) __builtin_unreachable();
     return at;
 }
 /* harrow runs on little-endian machines only (asserted at start-up), so the wire order is the memory order. */
@@ -293,7 +311,7 @@ struct heap_item {
     uint64_t sequence; /* unique: makes the order total */
     uint64_t payload;  /* the caller's */
 };
-enum { HEAP_FRONT_MAX = 8 };
+enum { HEAP_FRONT_MAX = 40 };
 struct heap { /* zero-initialise, heap_free at the end */
     size_t count;
     size_t front_count, capacity;
@@ -308,9 +326,12 @@ static inline void heap_push(struct heap *h, struct heap_item item) {
 void heap_close_hole(struct heap *h);                     /* private to heap_pop and heap_top */
 static inline struct heap_item heap_pop(struct heap *h) { /* h->count > 0 */
     assert(h->count > 0);
+    if (h->front_count) {
+        h->count--;
+        return h->front[--h->front_count];
+    }
     if (h->hole) heap_close_hole(h);
     h->count--;
-    if (h->front_count) return h->front[--h->front_count];
     h->hole = true;
     return h->items[0];
 }

@@ -22,7 +22,7 @@ void buffer_grow(struct buffer *b, size_t more) {
 void buffer_append(struct buffer *b, const void *data, size_t size) {
     if (size == 0) return;
     buffer_reserve(b, size);
-    memcpy(b->data + b->size, data, size);
+    copy_bytes(b->data + b->size, data, size);
     b->size += size;
 }
 

@@ -2,7 +2,7 @@
  * A pop leaves a hole at the top. Most events cause another, which sinks from there, in one pass. If none came, the
  * hole moves down to a leaf along the smallest children, and the last item rises from there: it seldom rises far.
  *
- * In a quiet cluster, messages arrive before any timer expires. They pass through a short sorted array in front. */
+ * The earliest items pass through a short sorted array in front. All events of a quiet cluster fit there. */
 #include "base/base.h"
 
 #include <stdlib.h>
@@ -74,22 +74,25 @@ OUT_OF_LINE static void place_behind(struct heap *h, uint64_t time_ns, uint64_t 
     sift_up(h->items, count, item);
 }
 
-void heap_place(struct heap *h, uint64_t time_ns, uint64_t sequence, uint64_t payload) {
-    struct heap_item item = {time_ns, sequence, payload};
-    u128 order = order_of(&item);
-    if (h->hole || h->count == h->front_count || order > order_of(&h->items[0])) {
-        place_behind(h, time_ns, sequence, payload);
-        return;
-    }
-    size_t at = h->front_count++;
-    for (; at > 0 && order_of(&h->front[at - 1]) < order; at--) h->front[at] = h->front[at - 1];
-    h->front[at] = item;
-    h->count++;
-    if (h->front_count < HEAP_FRONT_MAX) return;
+RARELY_CALLED static void spill_front(struct heap *h) {
     struct heap_item latest = h->front[0];
     memmove(h->front, h->front + 1, --h->front_count * sizeof *h->front);
     h->count--;
     place_behind(h, latest.time_ns, latest.sequence, latest.payload);
+}
+
+IN_LINE void heap_place(struct heap *h, uint64_t time_ns, uint64_t sequence, uint64_t payload) {
+    struct heap_item item = {time_ns, sequence, payload};
+    u128 order = order_of(&item);
+    if (RARELY(h->count > h->front_count) && (h->hole || order > order_of(&h->items[0]))) {
+        place_behind(h, time_ns, sequence, payload);
+        return;
+    }
+    struct heap_item *at = h->front + h->front_count;
+    for (; at > h->front && order_of(at - 1) < order; at--) at[0] = at[-1];
+    *at = item;
+    h->count++;
+    if (++h->front_count == HEAP_FRONT_MAX) spill_front(h);
 }
 
 void heap_clear(struct heap *h) {

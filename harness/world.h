@@ -154,8 +154,10 @@ struct world {
     uint32_t capabilities;       /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
     bool partial_order;          /* the target orders only what interferes: there are no ranges, revisions and leases */
     bool stopping;               /* the host sets it: run_until, which clears it, returns after the present callback */
+    const uint64_t *clock_ns;    /* where the time can be read, which is quicker than ops->now_ns; may be NULL */
     uint64_t events, trace_hash; /* so far; real time has no order that could be hashed */
-    /* Set by the host of a simulated world, to get a line of text about every event; NULL: off. */
+    /* Set by the host of a simulated world, to get a line of text about every event; NULL: off. The effects of a node
+     * are all told only if it boots afterwards. */
     void (*trace)(void *ctx, const char *line);
     void (*note)(void *ctx, const struct trace_note *n); /* the same as data, where a world can; needs `trace` */
     void *trace_ctx;
@@ -170,9 +172,13 @@ struct world {
     const char *notice; /* what else the user should know of this run, such as why it may not be repeatable; or NULL */
 };
 
+static inline uint64_t world_now_ns(const struct world *w) {
+    return w->clock_ns ? *w->clock_ns : w->ops->now_ns(w);
+}
+
 /* Into the history, at the present moment; `text` may be NULL. */
 static inline void world_sample(const struct world *w, struct sample s, const char *text) {
-    s.time_ns = w->ops->now_ns(w);
+    s.time_ns = world_now_ns(w);
     s.text = text ? history_intern(w->host.history, text) : NO_STRING;
     history_sample(w->host.history, s);
 }

@@ -155,7 +155,7 @@ struct fault_evidence faults_end(struct faults *all, uint32_t id) {
 }
 
 static bool is_on_link(const struct fault_in_force *f, uint8_t from, uint8_t to) {
-    return f->id && f->spec.kind == FAULT_LINK && (f->spec.links[from] >> to & 1);
+    return (f->spec.links[from] >> to & 1) && f->id && f->spec.kind == FAULT_LINK;
 }
 
 uint32_t faults_on_link(const struct faults *all, uint8_t from, uint8_t to, struct link_condition *c) {

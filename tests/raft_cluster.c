@@ -487,6 +487,16 @@ void isolates(struct raft_cluster *c, uint8_t node, bool on) {
     for (uint8_t i = 0; i < c->nodes; i++) c->cut[node][i] = c->cut[i][node] = on;
 }
 
+static void keep_term(void *term, const char *name, uint64_t value) {
+    if (strcmp(name, "base_term") == 0 || strcmp(name, "entry_term") == 0) *(uint64_t *)term = value;
+}
+
+uint64_t last_term_of(const struct raft_cluster *c, uint8_t node) {
+    uint64_t term = 0;
+    raft_protocol.visit(c->node[node].state, &(struct visitor){&term, keep_term});
+    return term;
+}
+
 struct probe probe_of(const struct raft_cluster *c, uint8_t node) {
     struct probe p;
     raft_protocol.probe(c->node[node].state, &p);

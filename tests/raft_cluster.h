@@ -89,5 +89,6 @@ void stands(struct raft_cluster *c, uint8_t node); /* the same, and its first ap
 void isolates(struct raft_cluster *c, uint8_t node, bool on);
 size_t mail_between(const struct raft_cluster *c, uint8_t from, uint8_t to);
 struct probe probe_of(const struct raft_cluster *c, uint8_t node);
+uint64_t last_term_of(const struct raft_cluster *c, uint8_t node);
 /* The newest mail of a kind on its way; false if there is none. */
 bool mail_last(const struct raft_cluster *c, uint8_t from, uint8_t to, uint8_t kind, struct raft_message *m);

@@ -333,7 +333,7 @@ static void a_request_whose_entry_is_cut_ends_unknown(void **state) {
     beats(c, N2, 2);
     assert_int_equal(c->node[N1].unknown, 1);
     assert_int_equal(c->node[N1].refused, 1);
-    assert_int_equal(probe_of(c, N1).last_term, 2);
+    assert_int_equal(last_term_of(c, N1), 2);
     cluster_free(c);
 }
 
@@ -407,7 +407,7 @@ static void a_log_that_differs_for_500_entries_is_repaired_in_a_round_trip_per_t
     print_message("%u refusals over 5 terms\n", refusals);
     assert_true(refusals <= 6);
     settles(c);
-    assert_int_equal(probe_of(c, N2).last_term, 12);
+    assert_int_equal(last_term_of(c, N2), 12);
     cluster_free(c);
 }
 
@@ -452,11 +452,11 @@ static void entries_of_an_earlier_term_are_not_committed_by_counting(void **stat
             c->cut[N5][N4] = c->cut[N4][N5] = c->cut[N5][N3] = c->cut[N3][N5] = false;
             restarts(c, N5);
             stands(c, N5);
-            while (probe_of(c, N3).last_term == 1) {
+            while (last_term_of(c, N3) == 1) {
                 carries(c, N5, N3);
                 carries(c, N3, N5);
             }
-            assert_int_equal(probe_of(c, N3).last_term, 4);
+            assert_int_equal(last_term_of(c, N3), 4);
         } else { /* (e): its own entry on a majority commits both */
             c->cut[N2][N1] = false;
             beats(c, N1, 2);

@@ -531,7 +531,7 @@ static void a_snapshot_beside_the_log_replaces_it(void **state) {
     struct probe p = probe_of(c, N1);
     assert_int_equal(p.first_index, 5);
     assert_int_equal(p.last_index, 4);
-    assert_int_equal(p.last_term, 2);
+    assert_int_equal(last_term_of(c, N1), 2);
     assert_int_equal(p.durable_index, 4);
     restarts(c, N1);
     assert_int_equal(probe_of(c, N1).last_index, 4);
@@ -579,7 +579,7 @@ static void a_log_that_differs_at_the_leaders_base_is_repaired_by_a_snapshot(voi
         isolates(c, N1, false);
         beats(c, N3, 4);
         assert_int_equal(probe_of(c, N1).applied_index, probe_of(c, N3).applied_index);
-        assert_int_equal(probe_of(c, N1).last_term, 3);
+        assert_int_equal(last_term_of(c, N1), 3);
         cluster_free(c);
     }
 }

@@ -3,7 +3,7 @@
 #include "harness/client/slot.h"
 
 static uint64_t now_ns(const struct client_slot *c) {
-    return c->all->world->ops->now_ns(c->all->world);
+    return world_now_ns(c->all->world);
 }
 
 void slot_reset(struct client_slot *c, const struct client_slots *all, uint32_t number) {

@@ -386,7 +386,7 @@ static void summarize(const struct runner *r, struct run_result *out) {
     out->time_ns = r->time_ns;
     out->try_timeout_ns = r->scenario->world.try_timeout_ns;
     out->trace_hash = r->world->trace_hash;
-    out->virtual_seconds = (double)r->world->ops->now_ns(r->world) / 1e9;
+    out->virtual_seconds = (double)world_now_ns(r->world) / 1e9;
     out->main_ns = r->main_end_ns;
     out->counters = r->counters;
     out->nodes = r->scenario->world.nodes;

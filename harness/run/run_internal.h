@@ -78,7 +78,7 @@ struct runner {
 };
 
 static inline uint64_t now_ns(const struct runner *r) {
-    return r->world->ops->now_ns(r->world);
+    return world_now_ns(r->world);
 }
 
 struct runner *runner_new_on(const struct world_maker *maker);

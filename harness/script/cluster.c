@@ -63,7 +63,7 @@ static size_t write_journal(struct script *s, const struct fault_spec *spec, boo
     if (!j) return 0;
     ARRAY_ROOM(j->events, j->count, j->capacity);
     struct journal_event *e = &j->events[j->count];
-    *e = (struct journal_event){*spec, transfer, .at_ns = s->world->ops->now_ns(s->world), .lasts_ns = UINT64_MAX};
+    *e = (struct journal_event){*spec, transfer, .at_ns = world_now_ns(s->world), .lasts_ns = UINT64_MAX};
     if (n && n->moment) {
         snprintf(e->moment, sizeof e->moment, "%s", n->moment);
         e->moment_node = n->moment_node;
@@ -133,7 +133,7 @@ static int core_begin(lua_State *L) {
     if (!id && !left_out) script_fail(L, "%s: %s", name, e.text);
     uint64_t delay_ns = spec.link.delay_ns + spec.disk.sync_stall_ns + spec.disk.io_delay_ns;
     if (id && delay_ns > s->scenario.longest_delay_ns) s->scenario.longest_delay_ns = delay_ns;
-    uint32_t record = history_fault_start(s->history, w->ops->now_ns(w), name, detail, colour);
+    uint32_t record = history_fault_start(s->history, world_now_ns(w), name, detail, colour);
     s->faults[s->faults_count++] = (struct script_fault){id, record, id ? write_journal(s, &spec, false) : 0};
     if (id && spec.kind == FAULT_KILL && spec.kill.forever) w->dead |= spec.nodes;
     lua_pushinteger(L, record);
@@ -147,9 +147,9 @@ uint64_t cluster_end_fault(struct script *s, size_t at) {
     if (fault.world_id) evidence = s->world->ops->fault_end(s->world, fault.world_id);
     if (s->journal && fault.world_id && !s->ended) {
         struct journal_event *event = &s->journal->events[fault.event];
-        event->lasts_ns = s->world->ops->now_ns(s->world) - event->at_ns - event->waited_ns;
+        event->lasts_ns = world_now_ns(s->world) - event->at_ns - event->waited_ns;
     }
-    history_fault_end(s->history, fault.record, s->world->ops->now_ns(s->world), evidence.affected, evidence.offered);
+    history_fault_end(s->history, fault.record, world_now_ns(s->world), evidence.affected, evidence.offered);
     return evidence.affected;
 }
 

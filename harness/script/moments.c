@@ -60,7 +60,7 @@ static int core_await(lua_State *L) {
     if (s->world->ops->wake_at_moment(s->world, n->moment, cluster_nodes_field(&f),
                                       SCRIPT_TAG | (uint64_t)(n - s->nemeses), &e))
         script_fail(L, "%s", e.text);
-    n->waiting_since_ns = s->world->ops->now_ns(s->world);
+    n->waiting_since_ns = world_now_ns(s->world);
     n->sleeping = true;
     return lua_yieldk(L, 0, 0, after_moment);
 }

@@ -23,7 +23,7 @@ static int nemesis_sleep(lua_State *L) {
     struct script *s = script_of(L);
     struct nemesis *n = nemesis_about_to_wait(L, "sleep");
     int64_t ns = random_seconds_argument(L, 1, "sleep", 0);
-    uint64_t at_ns = s->world->ops->now_ns(s->world) + (uint64_t)ns;
+    uint64_t at_ns = world_now_ns(s->world) + (uint64_t)ns;
     s->world->ops->wake_at(s->world, at_ns, SCRIPT_TAG | (uint64_t)(n - s->nemeses));
     n->sleeping = true;
     return lua_yield(L, 0);
@@ -31,7 +31,7 @@ static int nemesis_sleep(lua_State *L) {
 
 static int nemesis_now(lua_State *L) {
     struct script *s = script_of(L);
-    lua_pushnumber(L, s->world ? ns_to_seconds(s->world->ops->now_ns(s->world)) : 0);
+    lua_pushnumber(L, s->world ? ns_to_seconds(world_now_ns(s->world)) : 0);
     return 1;
 }
 
@@ -65,7 +65,7 @@ static void start_nemesis(lua_State *L) {
     *n = (struct nemesis){.co = co, .anchor = anchor};
     prng_seed(&n->prng, s->seed, STREAM_NEMESIS + s->nemeses_started++);
     lua_pop(L, 1);
-    s->world->ops->wake_at(s->world, s->world->ops->now_ns(s->world), SCRIPT_TAG | (uint64_t)(n - s->nemeses));
+    s->world->ops->wake_at(s->world, world_now_ns(s->world), SCRIPT_TAG | (uint64_t)(n - s->nemeses));
 }
 
 static int nemesis_spawn(lua_State *L) {
@@ -113,7 +113,7 @@ int script_start(struct script *s, struct world *w, struct history *h, struct er
     assert(!s->world);
     s->world = w;
     s->history = h;
-    uint64_t now_ns = w->ops->now_ns(w);
+    uint64_t now_ns = world_now_ns(w);
     for (uint32_t i = 0; i < s->early_prints_count; i++) {
         history_sample(h, (struct sample){.time_ns = now_ns,
                                           .kind = SAMPLE_LOG,
@@ -135,7 +135,7 @@ int script_wake(struct script *s, uint64_t tag, struct error *e) {
     uint32_t number = (uint32_t)tag;
     if (s->ended || number >= s->nemeses_count || s->nemeses[number].anchor == LUA_NOREF) return 0;
     struct nemesis *n = &s->nemeses[number];
-    if (is_stuck(n, s->world->ops->now_ns(s->world))) {
+    if (is_stuck(n, world_now_ns(s->world))) {
         lua_pushliteral(n->co, "the nemesis loops without sleeping, so time cannot advance: add sleep(SECONDS)");
         return script_error_of_thread(s, n->co, LUA_ERRRUN, e);
     }

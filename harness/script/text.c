@@ -49,7 +49,7 @@ static int record_print(lua_State *L) {
     s->prints_count++;
     struct bytes line = bytes_of(text, size < PRINT_BYTES_MAX ? size : PRINT_BYTES_MAX);
     if (s->history && s->world) {
-        history_sample(s->history, (struct sample){.time_ns = s->world->ops->now_ns(s->world),
+        history_sample(s->history, (struct sample){.time_ns = world_now_ns(s->world),
                                                    .kind = SAMPLE_LOG,
                                                    .node = NODE_UNKNOWN,
                                                    .text = history_intern_bytes(s->history, line)});

@@ -10,13 +10,17 @@ static uint64_t base_latency(const struct world_config *c, uint32_t nodes, uint3
     return c->regions.count ? regions_one_way_ns(&c->regions, nodes, from, to) : c->latency_ns;
 }
 
+static struct link *link_of(struct sim *s, uint32_t from, uint32_t to) {
+    return s->links + (from * s->endpoints + to);
+}
+
 static void transmit(struct sim *s, uint32_t id, bool was_held);
 
 static void release_held(struct sim *s) {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < s->held_count; i++) {
         const struct frame *f = &s->frames[s->held[i]];
-        if (s->links[f->from][f->to].condition.hold)
+        if (f->link->condition.hold)
             s->held[kept++] = s->held[i];
         else
             transmit(s, s->held[i], true);
@@ -26,9 +30,9 @@ static void release_held(struct sim *s) {
 
 void network_refresh(struct sim *s, const uint32_t *links) {
     for (uint8_t from = 0; from < s->endpoints; from++) {
-        for (uint8_t to = 0; to < s->endpoints; to++) {
-            if (links && !(links[from] >> to & 1)) continue;
-            struct link *l = &s->links[from][to];
+        for (uint32_t rest = links ? links[from] : (1u << s->endpoints) - 1; rest; rest &= rest - 1) {
+            uint8_t to = (uint8_t)__builtin_ctz(rest);
+            struct link *l = link_of(s, from, to);
             l->condition = (struct link_condition){.jitter_ns = s->config.jitter_ns};
             l->faults = faults_on_link(&s->faults, from, to, &l->condition);
         }
@@ -42,7 +46,7 @@ void network_reset(struct sim *s) {
     s->frames_used = 0;
     for (uint32_t from = 0; from < s->endpoints; from++) {
         for (uint32_t to = 0; to < s->endpoints; to++) {
-            s->links[from][to] = (struct link){.base_ns = base_latency(&s->config, s->nodes, from, to)};
+            *link_of(s, from, to) = (struct link){.base_ns = base_latency(&s->config, s->nodes, from, to)};
         }
     }
     network_refresh(s, NULL);
@@ -54,22 +58,26 @@ void network_release(struct sim *s) {
     free(s->held);
 }
 
-uint32_t frame_new(struct sim *s, struct bytes bytes) {
-    uint32_t id = s->free_frame;
-    if (id != NO_FRAME) {
-        s->free_frame = s->frames[id].next_free;
-    } else if ((id = s->frames_used++) == s->frames_count) {
+RARELY_CALLED static void add_free_frame(struct sim *s) {
+    if (s->frames_used == s->frames_count) {
         ARRAY_ROOM(s->frames, s->frames_count, s->frames_capacity);
         s->frames[s->frames_count++] = (struct frame){.data = xmalloc(FRAME_SMALL), .capacity = FRAME_SMALL};
     }
-    struct frame *f = &s->frames[id];
-    if (bytes.size > f->capacity) {
+    frame_release(s, s->frames_used++);
+}
+
+IN_LINE uint32_t frame_new(struct sim *s, struct bytes bytes) {
+    if (s->free_frame == NO_FRAME) add_free_frame(s);
+    uint32_t id = s->free_frame;
+    struct frame *f = s->frames + id;
+    s->free_frame = f->next_free;
+    if (RARELY(bytes.size > f->capacity)) {
         f->capacity = (uint32_t)bytes.size;
         f->data = xrealloc(f->data, f->capacity);
     }
     f->size = (uint32_t)bytes.size;
     f->corrupted = f->second = false;
-    if (bytes.size) memcpy(f->data, bytes.data, bytes.size);
+    copy_bytes(f->data, bytes.data, bytes.size);
     return id;
 }
 
@@ -106,12 +114,24 @@ static bool lost_by_reset(const struct link *l, uint64_t sent_ns) {
     return l->faults && c->reset_ns && sent_ns < c->reset_ns + 2 * (l->base_ns + c->delay_ns);
 }
 
-static struct prng *chance_of(struct sim *s, const struct frame *f) {
-    return sim_chance(s, &s->network_prng, STREAM_NETWORK, (uint64_t)f->kind << 16 | (uint64_t)f->from << 8 | f->to);
+static struct prng *chance_of(struct sim *s, uint8_t from, uint8_t to, uint8_t kind) {
+    return sim_chance(s, &s->network_prng, STREAM_NETWORK, (uint64_t)kind << 16 | (uint64_t)from << 8 | to);
+}
+
+OUT_OF_LINE static void count_loss(struct sim *s, uint8_t from, uint8_t to) {
+    faults_on_frame(&s->faults, from, to, &(struct frame_fate){.copies = 0}, false);
+}
+
+IN_LINE bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind) {
+    const struct link *l = link_of(s, from, to);
+    if (!l->faults || !l->condition.cut || l->condition.hold || s->faults.aims || s->world.trace) return false;
+    chance_of(s, from, to, kind); /* as for any frame, so that a trace changes no later draw */
+    count_loss(s, from, to);
+    return true;
 }
 
 static struct frame_fate decide(struct sim *s, const struct link *l, const struct frame *f) {
-    struct prng *p = chance_of(s, f);
+    struct prng *p = chance_of(s, f->from, f->to, f->kind);
     if (lost_by_reset(l, s->now_ns)) return (struct frame_fate){.copies = 0};
     if (!l->faults || !s->faults.aims) return frame_decide(&l->condition, l->base_ns, p);
     char name[MESSAGE_NAME_MAX];
@@ -123,7 +143,7 @@ static struct frame_fate decide(struct sim *s, const struct link *l, const struc
 
 OUT_OF_LINE static void transmit(struct sim *s, uint32_t id, bool was_held) {
     struct frame *f = &s->frames[id];
-    struct link *l = &s->links[f->from][f->to];
+    struct link *l = f->link;
     struct frame_fate fate = decide(s, l, f);
     uint64_t queueing = 0;
     if (fate.copies && l->condition.rate_bytes_per_s) {
@@ -144,48 +164,56 @@ OUT_OF_LINE static void transmit(struct sim *s, uint32_t id, bool was_held) {
     arrive(s, l, id, fate.delay_ns[0] + queueing, !fate.reordered);
 }
 
-void network_send(struct sim *s, uint32_t id) {
-    struct frame *f = &s->frames[id];
-    f->sent_ns = s->now_ns;
-    f->serial = ++s->frames_sent;
-    struct link *l = &s->links[f->from][f->to];
-    if (!l->faults && !s->world.trace) { /* as most are: there is nothing to decide but the latency */
-        arrive(s, l, id, frame_delay(&l->condition, l->base_ns, chance_of(s, f)), true);
-        return;
-    }
-    if (!l->condition.hold) {
+OUT_OF_LINE static void send_with_faults(struct sim *s, uint32_t id) {
+    struct frame *f = s->frames + id;
+    if (!f->link->condition.hold) {
         transmit(s, id, false);
         return;
     }
-    faults_on_frame(&s->faults, f->from, f->to, &(struct frame_fate){.copies = 0}, false);
+    count_loss(s, f->from, f->to);
     if (s->world.trace) trace_send(s, f, &(struct frame_fate){.copies = 1});
     ARRAY_ROOM(s->held, s->held_count, s->held_capacity);
     s->held[s->held_count++] = id;
 }
 
-void network_deliver(struct sim *s, uint32_t id) {
-    struct frame *f = &s->frames[id];
-    const struct link *l = &s->links[f->from][f->to];
-    if (!s->config.unhashed) sim_mix(s, hash_bytes(bytes_of(f->data, f->size), (uint64_t)f->from << 8 | f->to));
-    if (l->condition.cut || lost_by_reset(l, f->sent_ns)) { /* nothing arrives, also not what was under way */
-        struct frame_fate lost = {.copies = 0};
-        faults_on_frame(&s->faults, f->from, f->to, &lost, false);
-        if (s->world.trace) trace_arrival(s, f, "LOSES (link cut or reset in flight)");
+IN_LINE void network_send(struct sim *s, uint32_t id) {
+    struct frame *f = s->frames + id;
+    struct link *l = f->link = link_of(s, f->from, f->to);
+    f->sent_ns = s->now_ns;
+    f->serial = ++s->frames_sent;
+    if (l->faults || s->world.trace) {
+        send_with_faults(s, id);
         return;
     }
+    struct link_condition healthy = {.jitter_ns = s->config.jitter_ns};
+    arrive(s, l, id, frame_delay(&healthy, l->base_ns, chance_of(s, f->from, f->to, f->kind)), true);
+}
+
+/* Whether a frame that has crossed its link reaches the receiver. */
+OUT_OF_LINE static bool is_received(struct sim *s, const struct frame *f, bool down) {
+    if (f->link->condition.cut || lost_by_reset(f->link, f->sent_ns)) { /* also what was under way is lost */
+        count_loss(s, f->from, f->to);
+        if (s->world.trace) trace_arrival(s, f, "LOSES (link cut or reset in flight)");
+        return false;
+    }
     bool intact = !f->corrupted || hash_bytes(bytes_of(f->data, f->size), 0) == f->checksum;
-    bool down = f->to < s->nodes && !s->node[f->to].up;
     if (s->world.trace) trace_arrival(s, f, down ? "MISSES (down)" : intact ? NULL : "DISCARDS (bad checksum)");
-    if (!intact || down) return;
     /* Clients speak over connections, where the receiver drops what comes twice. Else a late copy could take effect
      * after its original was refused, and the client be wrong to call that a failure. */
-    if (f->second && (is_client(s, f->from) || is_client(s, f->to))) return;
-    if (is_client(s, f->to)) {
+    return intact && !down && !(f->second && (is_client(s, f->from) || is_client(s, f->to)));
+}
+
+IN_LINE void network_deliver(struct sim *s, uint32_t id, struct sim_node *n) {
+    const struct frame *f = s->frames + id;
+    struct bytes bytes = bytes_of(f->data, f->size);
+    bool down = n && !n->up;
+    if (!s->config.unhashed) sim_mix(s, hash_bytes(bytes, (uint64_t)f->from << 8 | f->to));
+    bool undisturbed = !f->link->faults && !f->corrupted && !f->second && !down && !s->world.trace;
+    if (!undisturbed && !is_received(s, f, down)) return;
+    if (!n) {
         clients_on_answer(s, f);
         return;
     }
-    struct sim_node *n = &s->node[f->to];
-    struct bytes bytes = bytes_of(f->data, f->size);
     if (f->kind) oracle_input(s->oracle, bytes);
     if (is_client(s, f->from))
         replica_request(n->replica, node_clock(n), f->token, bytes);

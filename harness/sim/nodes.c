@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "harness/sim/sim_internal.h"
+#include "targets/protocols/invariants.h"
 
 enum { DUTY_PERIOD_NS = 100000000 };
 #define STOP_WITHIN_NS (300 * NS_PER_MS) /* as a node process gives itself to hand its leadership over */
@@ -55,14 +56,16 @@ void node_set_clock(struct sim_node *n, int64_t drift_ppm, int64_t wall_offset_n
 
 static void env_send(void *ctx, uint8_t to, uint8_t message_kind, struct bytes bytes) {
     struct sim_node *n = ctx;
-    uint32_t id = frame_new(n->sim, bytes);
-    struct frame *f = &n->sim->frames[id];
+    struct sim *s = n->sim;
+    s->counters.messages++;
+    s->counters.message_bytes += bytes.size;
+    if (network_drops(s, n->id, to, message_kind)) return;
+    uint32_t id = frame_new(s, bytes);
+    struct frame *f = s->frames + id;
     f->from = n->id;
     f->to = to;
     f->kind = message_kind;
-    n->sim->counters.messages++;
-    n->sim->counters.message_bytes += f->size;
-    network_send(n->sim, id);
+    network_send(s, id);
 }
 
 static void env_timer(void *ctx, uint8_t id, uint64_t delay_ns) {
@@ -109,8 +112,7 @@ static void env_fatal(void *ctx, bool assertion, const char *reason) {
     world_sample(&s->world, (struct sample){.kind = SAMPLE_LOG, .node = n->id}, reason);
 }
 
-static void env_observe(void *ctx, const struct effect *e) {
-    struct sim_node *n = ctx;
+OUT_OF_LINE static void observe_in_full(struct sim_node *n, const struct effect *e) {
     struct sim *s = n->sim;
     if (s->booting) {
         oracle_boot(s->oracle, n->id, replica_recovered(n->replica));
@@ -121,6 +123,15 @@ static void env_observe(void *ctx, const struct effect *e) {
         world_sample(&s->world, (struct sample){.kind = SAMPLE_ROLE, .node = n->id, .role = e->role, .term = e->term},
                      NULL);
     if (s->world.trace) trace_effect(s, n->id, e);
+}
+
+static void env_observe(void *ctx, const struct effect *e) {
+    struct sim_node *n = ctx;
+    struct sim *s = n->sim;
+    if (s->booting || s->world.trace || e->kind == EFFECT_ROLE)
+        observe_in_full(n, e);
+    else if (s->config.invariants)
+        oracle_effect(s->oracle, n->id, e);
 }
 
 static void env_durable(void *ctx, uint64_t written) {
@@ -208,6 +219,8 @@ void node_boot(struct sim_node *n) {
                               .durable = env_durable,
                               .moment = moments_on_reached,
                               .luck = &n->luck};
+    if (s->protocol->invariants && !s->world.trace) env.unobserved = s->protocol->invariants->ignored;
+    env.unobserved.kinds &= ~(1u << EFFECT_ROLE);
     struct config c = replica_config(s, n->id);
     c.seed = hash_mix(c.seed, n->generation);
     struct error e = {0};
@@ -234,7 +247,7 @@ static void drop_backlog(struct sim_node *n) {
     n->backlog_count = 0;
 }
 
-void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
+OUT_OF_LINE void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
     replica_stop(n->replica);
     if (power_loss)
         sim_disk_power_loss(&n->disk, *power_loss);
@@ -271,19 +284,17 @@ void node_on_terminate(struct sim_node *n, uint32_t generation) {
 }
 
 /* A stopped replica is a dead process: the supervisor starts it again. */
-static void node_stop(struct sim_node *n) {
+RARELY_CALLED static void node_stop(struct sim_node *n) {
     node_crash(n, NULL);
     if (!faults_on_node(&n->sim->faults, n->id).down) node_schedule_boot(n, NS_PER_S);
 }
 
 void node_after_step(struct sim_node *n) {
     struct sim *s = n->sim;
-    uint64_t applied = n->probe.applied_index;
     replica_probe(n->replica, &n->probe);
     if (s->world.trace) trace_state(n);
     if (s->config.invariants) { /* of a replica that stopped, too: what it answered in its last step counts */
-        bool changed = n->probe.applied_index != applied;
-        oracle_step(s->oracle, n->id, &n->probe, changed ? replica_state_hash(n->replica) : 0);
+        oracle_step(s->oracle, n->id, &n->probe, n->replica);
         const char *broken = replica_check(n->replica);
         if (broken) oracle_assertion(s->oracle, n->id, broken);
     }
@@ -293,29 +304,33 @@ void node_after_step(struct sim_node *n) {
         node_crash(n, NULL);
 }
 
-bool node_may_run(struct sim_node *n, const struct heap_item *item) {
-    n->inputs++;
+OUT_OF_LINE static bool may_run_despite_faults(struct sim_node *n, struct heap_item item) {
     if (n->paused) {
         n->inputs_waited++;
-        if (n->backlog_count >= BACKLOG_MAX && (item->payload & 0xff) == EV_FRAME) { /* socket buffers are full */
-            frame_release(n->sim, (uint32_t)(item->payload >> 16));
+        if (n->backlog_count >= BACKLOG_MAX && (item.payload & 0xff) == EV_FRAME) { /* socket buffers are full */
+            frame_release(n->sim, (uint32_t)(item.payload >> 16));
             return false;
         }
         ARRAY_ROOM(n->backlog, n->backlog_count, n->backlog_capacity);
-        n->backlog[n->backlog_count++] = *item;
+        n->backlog[n->backlog_count++] = item;
         return false;
     }
     if (n->slow_percent) { /* stopped for the rest of each period, as a SIGSTOP duty cycle does it */
         uint64_t phase = n->sim->now_ns % DUTY_PERIOD_NS;
         if (phase >= (uint64_t)DUTY_PERIOD_NS / 100 * n->slow_percent) {
             n->inputs_waited++;
-            struct heap_item later = *item; /* keeps its sequence number: order, and a timer's identity */
+            struct heap_item later = item; /* keeps its sequence number: order, and a timer's identity */
             later.time_ns = n->sim->now_ns - phase + DUTY_PERIOD_NS;
             heap_push(&n->sim->heap, later);
             return false;
         }
     }
     return true;
+}
+
+bool node_may_run(struct sim_node *n, const struct heap_item *item) {
+    n->inputs++;
+    return (!n->paused && !n->slow_percent) || may_run_despite_faults(n, *item);
 }
 
 void node_resume(struct sim_node *n) {
@@ -335,7 +350,7 @@ void node_on_timer(struct sim_node *n, uint8_t id, uint64_t sequence) {
     node_after_step(n);
 }
 
-void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation) {
+OUT_OF_LINE void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation) {
     if (!n->up || n->generation != generation) return;
     struct sync_request r = n->syncs[slot];
     n->syncs[slot].open = false;

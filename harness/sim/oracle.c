@@ -8,6 +8,7 @@ struct oracle {
     struct observer seen;
     const struct invariants *own; /* of the protocol; NULL: it has none */
     bool orders_all;
+    bool changed;      /* the present step had an effect other than a message */
     uint64_t *hash_at; /* state hash per applied index; 0: not seen */
     size_t hash_capacity, hash_used;
     uint64_t answered, answered_checked; /* the last index that a client was told of; of these, what was looked at */
@@ -49,6 +50,7 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes) {
 }
 
 void oracle_boot(struct oracle *o, uint8_t node, const struct durable *d) {
+    o->changed = true;
     o->seen.node[node] = (struct node_seen){.commit = d->snapshot_index, .applied = d->snapshot_index};
     if (o->own && o->own->boot) o->own->boot(&o->seen, node, d);
 }
@@ -63,6 +65,7 @@ void oracle_input(struct oracle *o, struct bytes message) {
 }
 
 void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e) {
+    if (e->kind != EFFECT_SEND) o->changed = true;
     if (e->kind == EFFECT_ROLE) o->seen.node[node].role = e->role;
     if (o->own && o->own->effect) o->own->effect(&o->seen, node, e);
 }
@@ -71,7 +74,8 @@ void oracle_durable(struct oracle *o, uint8_t node, uint64_t written) {
     if (o->own && o->own->durable) o->own->durable(&o->seen, node, written);
 }
 
-static void check_state_hash(struct oracle *o, uint8_t node, uint64_t applied, uint64_t hash) {
+static void check_state_hash(struct oracle *o, uint8_t node, uint64_t applied, const struct replica *r) {
+    uint64_t hash = replica_state_hash(r);
     INDEX_ROOM(o->hash_at, applied, o->hash_capacity);
     if (applied >= o->hash_used) o->hash_used = applied + 1;
     if (o->hash_at[applied] == 0)
@@ -83,7 +87,7 @@ static void check_state_hash(struct oracle *o, uint8_t node, uint64_t applied, u
             node + 1u, U(applied));
 }
 
-static void check_answered(struct oracle *o, uint8_t node) {
+OUT_OF_LINE static void check_answered(struct oracle *o, uint8_t node) {
     uint64_t committed = o->own && o->own->committed ? o->own->committed(&o->seen) : UINT64_MAX;
     if (o->answered > committed)
         invariant_broken(&o->seen, "answered means committed",
@@ -92,8 +96,8 @@ static void check_answered(struct oracle *o, uint8_t node) {
     o->answered_checked = o->answered;
 }
 
-void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, uint64_t state_hash) {
-    struct node_seen *n = &o->seen.node[node];
+OUT_OF_LINE static void check_change(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r) {
+    struct node_seen *n = o->seen.node + node;
     if (p->term < n->term)
         invariant_broken(&o->seen, "terms rise", "n%u went from term %llu back to %llu", node + 1u, U(n->term),
                          U(p->term));
@@ -104,13 +108,22 @@ void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, uint64_t
     if (p->applied_index > p->commit_index)
         invariant_broken(&o->seen, "applied within committed", "n%u applied %llu entries, but only %llu are committed",
                          node + 1u, U(p->applied_index), U(p->commit_index));
-    if (o->orders_all && p->applied_index != n->applied) check_state_hash(o, node, p->applied_index, state_hash);
+    if (o->orders_all && p->applied_index != n->applied) check_state_hash(o, node, p->applied_index, r);
+    n->term = p->term;
+    n->last = p->last_index;
+    n->commit = p->commit_index;
+    n->applied = p->applied_index;
+    o->changed = false;
+}
+
+void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r) {
+    struct node_seen *n = o->seen.node + node;
+    if (o->changed || p->term != n->term || p->last_index != n->last || p->commit_index != n->commit ||
+        p->applied_index != n->applied)
+        check_change(o, node, p, r);
     if (o->answered != o->answered_checked) check_answered(o, node);
     o->seen.input.size = 0;
     n->leader = p->leader;
-    n->term = p->term;
-    n->commit = p->commit_index;
-    n->applied = p->applied_index;
 }
 
 void oracle_answered(struct oracle *o, uint64_t index) {

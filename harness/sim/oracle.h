@@ -20,7 +20,7 @@ void oracle_input(struct oracle *o, struct bytes message); /* before the step th
 void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e);
 void oracle_durable(struct oracle *o, uint8_t node, uint64_t written);
 /* After a whole step. */
-void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, uint64_t state_hash);
+void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r);
 
 /* Reads in real time: a linearizable read must reflect everything that was answered before it was asked. Of protocols
  * that order all; of the others an index means nothing to another replica. */

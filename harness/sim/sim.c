@@ -10,7 +10,7 @@ void sim_mix(struct sim *s, uint64_t word) {
     s->world.trace_hash = hash_mix(s->world.trace_hash, word);
 }
 
-void sim_seed_stream(struct sim *s, struct prng *stream, uint64_t place) {
+OUT_OF_LINE void sim_seed_stream(struct sim *s, struct prng *stream, uint64_t place) {
     uint64_t hash = hash_u64(place);
     uint32_t span = (uint32_t)(s->now_ns >> 26); /* 67 ms */
     struct place *p = &s->places[hash % PLACES];
@@ -19,7 +19,7 @@ void sim_seed_stream(struct sim *s, struct prng *stream, uint64_t place) {
 }
 
 /* With stable chance, a node keeps its election timeout for a while, however often it resets its timer. */
-static void renew_luck(struct sim *s) {
+RARELY_CALLED static void renew_luck(struct sim *s) {
     uint64_t span_ns = 2 * s->config.election_timeout_ns, span = s->now_ns / span_ns;
     s->luck_until_ns = (span + 1) * span_ns;
     for (uint32_t i = 0; i < s->nodes; i++) s->node[i].luck = hash_mix(hash_mix(s->config.seed, span), i) | 1;
@@ -53,22 +53,27 @@ static void wake_at(struct world *w, uint64_t time_ns, uint64_t tag) {
 
 static void run_frame(struct sim *s, const struct heap_item *item, uint8_t to) {
     uint32_t frame = (uint32_t)(item->payload >> 16);
-    if (to < s->nodes && s->node[to].up && !node_may_run(&s->node[to], item)) return; /* it arrives again later */
-    network_deliver(s, frame);
+    struct sim_node *n = is_client(s, to) ? NULL : s->node + to;
+    if (n && n->up && !node_may_run(n, item)) return; /* it arrives again later */
+    network_deliver(s, frame, n);
     frame_release(s, frame);
 }
 
 static void run_event(struct sim *s, const struct heap_item *item) {
     uint8_t node = (uint8_t)(item->payload >> 8);
     uint64_t detail = item->payload >> 16;
-    struct sim_node *n = &s->node[node < NODES_MAX ? node : 0];
     s->world.events++;
     if (!s->config.unhashed) {
         sim_mix(s, item->time_ns);
         sim_mix(s, item->payload);
     }
+    if ((item->payload & 0xff) == EV_FRAME) { /* most events, so not left to a jump table */
+        run_frame(s, item, node);
+        return;
+    }
+    struct sim_node *n = s->node + node;
     switch ((enum event_type)(item->payload & 0xff)) {
-    case EV_FRAME: run_frame(s, item, node); break;
+    case EV_FRAME: break;
     case EV_TIMER:
         if (n->timer_sequence[detail] == item->sequence && node_may_run(n, item))
             node_on_timer(n, (uint8_t)detail, item->sequence);
@@ -269,6 +274,7 @@ struct world *sim_new(const struct world_config *c, struct world_host host, stru
     struct sim *s = xcalloc(1, sizeof *s);
     s->world = (struct world){
         .ops = &sim_ops, .host = host, .capabilities = ((1u << FAULT_KINDS) - 1) | FAULT_WHOLE_DISKS | FAULT_AIMED};
+    s->world.clock_ns = &s->now_ns;
     s->oracle = oracle_new();
     if (sim_reset(&s->world, c, e) != 0) {
         sim_free(&s->world);

@@ -33,6 +33,7 @@ struct frame {        /* one message on its way; also requests of clients and an
     uint64_t checksum; /* of the bytes as sent; only set when corrupted */
     uint32_t size, capacity;
     uint8_t *data;
+    struct link *link; /* once it is sent */
 };
 
 struct sync_request {
@@ -48,30 +49,30 @@ struct sim_clock { /* a local clock over true time: rate 1 + drift */
 
 struct sim_node {
     struct sim *sim;
+    struct replica *replica;
     uint8_t id;
     bool up;
     bool stopping; /* told to end in order */
     bool paused;
-    uint32_t slow_percent;               /* 0: full speed */
+    uint32_t slow_percent; /* 0: full speed */
+    uint64_t luck;         /* as in struct effects */
+    struct sim_clock clock;
+    uint64_t inputs, inputs_waited, clock_readings, clock_readings_off; /* evidence */
+    struct probe probe;
     uint32_t generation;                 /* of the process: what belongs to an older one is void */
     uint64_t timer_sequence[TIMERS_MAX]; /* the heap sequence of the timer in force; 0: none */
-    struct replica *replica;
     struct sim_disk disk;
     struct prng disk_prng, sync_prng;
     struct sync_request syncs[SYNCS_MAX];
-    struct sim_clock clock;
-    uint64_t inputs, inputs_waited, clock_readings, clock_readings_off; /* evidence */
-    struct heap_item *backlog;                                          /* inputs of a paused process */
+    struct heap_item *backlog; /* inputs of a paused process */
     size_t backlog_count, backlog_capacity;
-    struct probe probe;
-    uint64_t luck; /* as in struct effects */
 };
 
 struct link {
-    struct link_condition condition; /* the sum of what is in force, with the link's own jitter */
-    uint64_t base_ns;
-    uint64_t last_arrival_ns, free_at_ns;
-    uint32_t faults; /* how many are in force here */
+    uint64_t base_ns, last_arrival_ns;
+    uint32_t faults;                 /* how many are in force here; without any, nothing below is read */
+    struct link_condition condition; /* their sum, with the link's own jitter */
+    uint64_t free_at_ns;
 };
 
 struct sim_client {
@@ -101,7 +102,7 @@ struct sim {
     struct heap heap;
     struct prng network_prng, clients_prng, boot_prng;
     struct sim_node node[NODES_MAX];
-    struct link links[ENDPOINTS_MAX][ENDPOINTS_MAX];
+    struct link links[ENDPOINTS_MAX * ENDPOINTS_MAX];
     struct frame *frames;
     uint32_t frames_used, frames_count, frames_capacity, free_frame;
     uint64_t frames_sent;
@@ -163,11 +164,10 @@ void node_resume(struct sim_node *n);
 static inline uint64_t node_clock(struct sim_node *n) { /* monotonic, at its own rate */
     const struct sim_clock *c = &n->clock;
     uint64_t elapsed = n->sim->now_ns - c->base_true_ns;
-    int64_t extra =
-        c->drift_ppm ? (int64_t)(elapsed / PPM) * c->drift_ppm + (int64_t)(elapsed % PPM) * c->drift_ppm / (int64_t)PPM
-                     : 0;
     n->clock_readings++;
-    n->clock_readings_off += c->drift_ppm != 0;
+    if (!c->drift_ppm) return c->base_local_ns + elapsed;
+    int64_t extra = (int64_t)(elapsed / PPM) * c->drift_ppm + (int64_t)(elapsed % PPM) * c->drift_ppm / (int64_t)PPM;
+    n->clock_readings_off++;
     return c->base_local_ns + elapsed + (uint64_t)extra;
 }
 uint64_t node_wall_clock(struct sim_node *n); /* since 1970; nothing in the bundled targets rests on it */
@@ -180,9 +180,11 @@ void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation);
 void network_reset(struct sim *s);
 void network_release(struct sim *s);
 void network_refresh(struct sim *s, const uint32_t *links); /* after the faults on these links changed; NULL: all */
+/* Whether the link is cut, so that a message need not become a frame; counts the message as lost if so. */
+bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind);
 uint32_t frame_new(struct sim *s, struct bytes bytes);
-void network_send(struct sim *s, uint32_t frame); /* takes the frame */
-void network_deliver(struct sim *s, uint32_t frame);
+void network_send(struct sim *s, uint32_t frame);                         /* takes the frame */
+void network_deliver(struct sim *s, uint32_t frame, struct sim_node *to); /* NULL: to a client */
 static inline void frame_release(struct sim *s, uint32_t id) {
     s->frames[id].next_free = s->free_frame;
     s->free_frame = id;

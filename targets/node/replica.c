@@ -6,7 +6,7 @@
 #include "targets/node/replica.h"
 #include "targets/wal/wal.h"
 
-enum { WITHHELD_MAX = 4096 };
+enum { WITHHELD_MAX = 4096, BLOCKS = 3, BLOCK_SHIFT_BYTES = 320 };
 static const uint64_t READ_TOKEN = UINT64_C(1) << 63;
 static const uint64_t OWN_TOKEN = UINT64_MAX; /* of the replica's own proposals: nobody waits for an answer */
 #define TIMER_OF_LEASES 3u                    /* after those of the protocols */
@@ -33,6 +33,7 @@ struct replica {
     const struct mutant *mutant;
     struct config config;
     struct replica_env env;
+    void *blocks[BLOCKS]; /* as allocated: the state, the effects, their scratch memory */
     void *state;
     struct effects fx;
     struct kv *kv;
@@ -61,16 +62,24 @@ static const struct kv_rules *kv_rules_of(const struct replica *r) {
     return r->mutant && r->mutant->kv_rules ? r->mutant->kv_rules : &correct;
 }
 
+/* Large blocks all begin at the start of a page, so the busiest lines of a simulated cluster would compete for the same
+ * few sets of the CPU's cache. Each block is therefore shifted by another number of lines. */
+static void *shifted(struct replica *r, uint32_t block, size_t size) {
+    size_t shift = (BLOCKS * r->config.self + block) * BLOCK_SHIFT_BYTES % 4096;
+    r->blocks[block] = xmalloc_large(shift + size);
+    return (char *)r->blocks[block] + shift;
+}
+
 struct replica *replica_new(const struct protocol *p, const struct mutant *m, const struct config *c) {
     struct replica *r = xcalloc(1, sizeof *r);
     r->protocol = p;
     r->mutant = m;
     r->config = *c;
-    r->state = xmalloc_large(p->state_size(c));
     r->fx.capacity = p->effects_needed(c);
-    r->fx.items = xmalloc(r->fx.capacity * sizeof *r->fx.items);
     r->fx.scratch_capacity = p->scratch_needed(c);
-    r->fx.scratch = xmalloc(r->fx.scratch_capacity);
+    r->state = shifted(r, 0, p->state_size(c));
+    r->fx.items = shifted(r, 1, r->fx.capacity * sizeof *r->fx.items);
+    r->fx.scratch = shifted(r, 2, r->fx.scratch_capacity);
     r->kv = kv_new(kv_rules_of(r));
     r->leases.impatient = kv_rules_of(r)->expire_at_failover;
     kv_set_partial_order(r->kv, !p->orders_all);
@@ -91,9 +100,7 @@ void replica_free(struct replica *r) {
     buffer_free(&r->receiving);
     buffer_free(&r->snapshot);
     kv_free(r->kv);
-    free(r->state);
-    free(r->fx.items);
-    free(r->fx.scratch);
+    for (uint32_t i = 0; i < BLOCKS; i++) free(r->blocks[i]);
     free(r->marks);
     free(r->withheld);
     free(r->reads);
@@ -124,19 +131,25 @@ static void mark_log(struct replica *r, uint64_t written, uint64_t last_index) {
     r->last_index = last_index;
 }
 
-static void send_or_withhold(struct replica *r, const struct effect *e) {
-    bool broken = r->mutant && (r->mutant->unbarriered_mask >> e->message_kind & 1);
-    if (e->barrier <= r->durable_written || broken) {
-        if (r->env.observe) r->env.observe(r->env.ctx, e);
-        r->env.send(r->env.ctx, e->to, e->message_kind, e->bytes);
-        return;
-    }
+static void send_message(struct replica *r, const struct effect *e) {
+    if (!(r->env.unobserved.messages >> e->message_kind % 32 & 1)) r->env.observe(r->env.ctx, e);
+    r->env.send(r->env.ctx, e->to, e->message_kind, e->bytes);
+}
+
+OUT_OF_LINE static void withhold(struct replica *r, const struct effect *e) {
     sometimes(&r->fx, true, "a message waited for an unsynced write");
     if (r->withheld_count == WITHHELD_MAX) return; /* a message may always be lost */
     ARRAY_ROOM(r->withheld, r->withheld_count, r->withheld_capacity);
     r->withheld[r->withheld_count++] =
         (struct withheld){e->barrier, e->to, e->message_kind, r->withheld_bytes.size, e->bytes.size};
     buffer_append(&r->withheld_bytes, e->bytes.data, e->bytes.size);
+}
+
+static IN_LINE void send_or_withhold(struct replica *r, const struct effect *e) {
+    if (e->barrier <= r->durable_written || (r->mutant && (r->mutant->unbarriered_mask >> e->message_kind & 1)))
+        send_message(r, e);
+    else
+        withhold(r, e);
 }
 
 static void release_withheld(struct replica *r) {
@@ -149,8 +162,7 @@ static void release_withheld(struct replica *r) {
         }
         struct effect e = {.kind = EFFECT_SEND, .to = h.to, .message_kind = h.message_kind, .barrier = h.barrier};
         e.bytes = bytes_of(r->withheld_bytes.data + h.offset, h.size);
-        if (r->env.observe) r->env.observe(r->env.ctx, &e);
-        r->env.send(r->env.ctx, h.to, h.message_kind, e.bytes);
+        send_message(r, &e);
     }
     r->withheld_count = kept;
     /* What is kept came last; under steady load something is always kept, so the bytes before it must go here. */
@@ -264,9 +276,9 @@ RARELY_CALLED static void receive_snapshot(struct replica *r, const struct effec
     if (e->reset) mark_log(r, e->written, e->index);
 }
 
-static void carry_out(struct replica *r, const struct effect *e) {
+OUT_OF_LINE static void carry_out(struct replica *r, const struct effect *e) {
     uint64_t written = e->written;
-    if (e->kind != EFFECT_SEND && r->env.observe) r->env.observe(r->env.ctx, e);
+    if (!(r->env.unobserved.kinds >> e->kind & 1)) r->env.observe(r->env.ctx, e);
     switch ((enum effect_kind)e->kind) {
     case EFFECT_APPEND:
         written = wal_append(r->wal, e->index, e->term, e->entry_kind, e->bytes);
@@ -277,7 +289,7 @@ static void carry_out(struct replica *r, const struct effect *e) {
         mark_log(r, written, e->index - 1);
         break;
     case EFFECT_META: written = wal_meta(r->wal, e->bytes); break;
-    case EFFECT_SEND: send_or_withhold(r, e); break;
+    case EFFECT_SEND: break; /* see carry_out_all */
     case EFFECT_APPLY: apply(r, e); break;
     case EFFECT_READ_READY: read_ready(r, e); break;
     case EFFECT_RESPOND: respond(r, e); break;
@@ -290,9 +302,14 @@ static void carry_out(struct replica *r, const struct effect *e) {
     assert(written == e->written);
 }
 
-static void carry_out_all(struct replica *r) {
-    for (uint32_t i = 0; i < r->fx.count && r->running; i++) carry_out(r, &r->fx.items[i]);
-    if (r->running && wal_flush(r->wal) != 0) stop_for(r, false, wal_error(r->wal));
+static IN_LINE void carry_out_all(struct replica *r, bool writes) {
+    for (const struct effect *e = r->fx.items, *end = e + r->fx.count; e < end && r->running; e++) {
+        if (e->kind == EFFECT_SEND)
+            send_or_withhold(r, e);
+        else
+            carry_out(r, e);
+    }
+    if (writes && r->running && wal_flush(r->wal) != 0) stop_for(r, false, wal_error(r->wal));
     for (uint32_t i = 0; i < r->fx.moments.count && r->env.moment; i++)
         r->env.moment(r->env.ctx, r->fx.moments.numbers[i]);
     r->fx.moments.count = 0;
@@ -303,8 +320,9 @@ static void step(struct replica *r, const struct event *ev) {
     r->fx.scratch_size = 0;
     r->now_ns = ev->now_ns;
     if (r->env.luck) r->fx.luck = *r->env.luck;
+    uint64_t written = r->fx.written;
     r->protocol->step(r->state, ev, &r->fx);
-    carry_out_all(r);
+    carry_out_all(r, r->fx.written != written);
 }
 
 /* Hands what was recovered to the protocol. Write numbers start anew with the log. */
@@ -339,7 +357,7 @@ static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now
     sometimes(&r->fx, rec->entries_count, "a node recovered its log");
     sometimes(&r->fx, rec->snapshot_index, "a node recovered from a snapshot");
     r->protocol->start(r->state, &r->config, &d, now_ns, &r->fx);
-    carry_out_all(r);
+    carry_out_all(r, true);
     r->recovered = NULL;
     return 0;
 }
@@ -353,6 +371,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->config.footprint = kv_footprint;
     if (!(r->protocol->reads_known >> c->reads & 1)) r->config.reads = PROTOCOL_READ_LOG;
     r->env = *env;
+    if (!env->observe) r->env.unobserved = (struct effect_set){UINT32_MAX, UINT32_MAX};
     r->withheld_count = 0;
     r->withheld_bytes.size = 0;
     r->marks_first = r->marks_count = 0;

@@ -23,6 +23,7 @@ struct replica_env {
     /* The simulator's, else NULL: told of the moments that a step reached, and asked for the luck of each step. */
     void (*moment)(void *ctx, uint8_t number);
     const uint64_t *luck;
+    struct effect_set unobserved; /* what `observe` need not see */
 };
 
 #define NO_INDEX UINT64_MAX

@@ -10,7 +10,7 @@
 #define U(x) ((unsigned long long)(x)) /* for %llu */
 
 struct node_seen { /* as of the node's last probe; the role as of its last ROLE effect */
-    uint64_t term, commit, applied;
+    uint64_t term, last, commit, applied;
     uint8_t role, leader;
 };
 
@@ -31,9 +31,12 @@ struct invariants { /* from `boot` on each may be NULL */
     void (*crash)(struct observer *o, uint8_t node);
     void (*effect)(struct observer *o, uint8_t node, const struct effect *e); /* a SEND when it really leaves */
     void (*durable)(struct observer *o, uint8_t node, uint64_t written);
-    void (*step)(struct observer *o, uint8_t node, const struct probe *p); /* node[node] is still that of before */
+    /* After a step that changed the term or an index in node[node], which is still as it was before, or in which
+     * `effect` saw more than messages. */
+    void (*step)(struct observer *o, uint8_t node, const struct probe *p);
     uint64_t (*committed)(const struct observer *o); /* the last index that anyone committed; orders_all only */
-    bool reads_see_commits; /* a read reflects all that was committed before it, even what no client was told */
+    bool reads_see_commits;    /* a read reflects all that was committed before it, even what no client was told */
+    struct effect_set ignored; /* what `effect` need not be called for */
 };
 
 /* Reports a violation. Only the first counts: later ones follow from it. */
@@ -43,6 +46,6 @@ RARELY_CALLED void invariant_broken(struct observer *o, const char *invariant, c
 /* For an array by log index or slot: makes room for the item at `index`. New items are zero. */
 #define INDEX_ROOM(items, index, capacity)                                                                             \
     do {                                                                                                               \
-        if ((index) >= (capacity)) (items) = index_room((items), &(capacity), (index), sizeof *(items));               \
+        if (RARELY((index) >= (capacity))) (items) = index_room((items), &(capacity), (index), sizeof *(items));       \
     } while (0)
 void *index_room(void *items, size_t *capacity, uint64_t index, size_t item_size);

@@ -32,8 +32,10 @@ uint64_t leadership_reached(const struct leadership *l, const struct config *c, 
 
 bool leadership_is_heard(struct leadership *l, const struct config *c, uint32_t quorum, uint64_t now_ns) {
     if (l->transfer_to != NODE_NONE && now_ns >= l->transfer_deadline_ns) l->transfer_to = NODE_NONE;
-    uint64_t heard_ns = leadership_reached(l, c, offsetof(struct member, contact_ns), now_ns, quorum);
-    return now_ns - heard_ns <= c->election_timeout_ns;
+    uint32_t heard = 0;
+    for (uint8_t i = 0; i < c->nodes; i++)
+        heard += i == c->self || now_ns - l->members[i].contact_ns <= c->election_timeout_ns;
+    return heard >= quorum;
 }
 
 bool leadership_sends_snapshot(const struct leadership *l, const struct config *c, uint64_t index, uint64_t now_ns) {

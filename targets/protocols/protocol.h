@@ -162,12 +162,20 @@ enum protocol_role { PROTOCOL_FOLLOWER, PROTOCOL_CANDIDATE, PROTOCOL_LEADER, PRO
 
 struct effect { /* which fields count stands at the kinds above */
     uint8_t kind, message_kind, entry_kind, to, timer, status, role;
-    bool last, reset;
+    bool last : 1, reset : 1;
     uint64_t written; /* write number of a durable effect */
-    uint64_t barrier; /* SEND: withheld until this write is durable; 0: none */
-    uint64_t token, index, term, instance, offset, delay_ns;
+    uint64_t token, index, term;
+    union {
+        uint64_t barrier; /* SEND: withheld until this write is durable; 0: none */
+        uint64_t instance, offset, delay_ns;
+        const char *reason;
+    };
     struct bytes bytes; /* valid until the next call into the protocol */
-    const char *reason;
+};
+
+struct effect_set {
+    uint32_t kinds;    /* one bit for each effect_kind but SEND */
+    uint32_t messages; /* the SENDs: one bit for each kind of message, modulo 32 */
 };
 
 /* Filled by one call of start or step, then carried out in order. The driver owns the memory; capacity suffices for any
@@ -199,7 +207,7 @@ static inline struct effect *effect_add(struct effects *fx, enum effect_kind kin
 /* The scalars that every protocol can tell about a replica, cheap enough to read after every event. */
 struct probe {
     uint8_t role, vote, leader;
-    uint64_t term, first_index, last_index, last_term, commit_index, applied_index, durable_index;
+    uint64_t term, first_index, last_index, commit_index, applied_index, durable_index;
     /* Since start: commands whose commit was decided here, in one round trip and in more. Both stay 0 where there is no
      * fast path. */
     uint64_t fast_commits, slow_commits;

@@ -155,7 +155,6 @@ static void probe(const void *state, struct probe *out) {
                           .term = t->view + 1,
                           .first_index = 1,
                           .last_index = t->last,
-                          .last_term = t->view + 1,
                           .commit_index = t->applied,
                           .applied_index = t->applied,
                           .durable_index = t->last};

@@ -187,7 +187,6 @@ static void probe(const void *state, struct probe *out) {
                           .term = p->promised,
                           .first_index = p->slots.base + 1,
                           .last_index = last,
-                          .last_term = slots_accepted_at(&p->slots, last),
                           .commit_index = p->commit,
                           .applied_index = p->applied,
                           .durable_index = p->held_durable};

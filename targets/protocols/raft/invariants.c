@@ -94,11 +94,11 @@ static void reset(struct observer *o) {
 }
 
 static uint64_t key_of(uint64_t a, uint64_t b) {
-    return hash_mix(hash_u64(a), b);
+    return hash_u64(a) + b;
 }
 
 static uint64_t entry_chain(uint64_t before, uint64_t term, uint8_t kind, struct bytes payload) {
-    return hash_mix(hash_mix(before, term << 8 | kind), hash_bytes(payload, 0)) | 1;
+    return hash_bytes(payload, hash_u64(before + (term << 8 | kind))) | 1;
 }
 
 static void queue_write(struct raft_node *n, struct disk_write w) {
@@ -287,28 +287,34 @@ RARELY_CALLED static void on_leader(struct observer *o, uint8_t node, uint64_t t
                          node + 1u, U(term), U(last));
 }
 
-static void effect(struct observer *o, uint8_t node, const struct effect *e) {
+RARELY_CALLED static void on_meta(struct observer *o, uint8_t node, const struct effect *e) {
     struct raft_node *n = &of(o)->node[node];
+    n->term = e->term;
+    queue_write(n, (struct disk_write){.written = e->written, .kind = EFFECT_META, .term = e->term, .vote = e->to});
+}
+
+RARELY_CALLED static void on_snapshot(struct observer *o, uint8_t node, const struct effect *e) {
+    struct raft_node *n = &of(o)->node[node];
+    n->installing = e->index;
+    if (e->index > of(o)->committed.last || of(o)->committed.links[e->index].term != e->term)
+        invariant_broken(o, "snapshots are committed",
+                         "n%u received a snapshot of index %llu, term %llu, which is not committed", node + 1u,
+                         U(e->index), U(e->term));
+    queue_write(n, (struct disk_write){e->written, EFFECT_SNAPSHOT_RECEIVE, 0, e->index, e->term, e->reset});
+}
+
+static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     switch ((enum effect_kind)e->kind) {
     case EFFECT_APPEND: on_append(o, node, e); break;
     case EFFECT_TRUNCATE: on_truncate(o, node, e); break;
-    case EFFECT_META:
-        n->term = e->term;
-        queue_write(n, (struct disk_write){.written = e->written, .kind = EFFECT_META, .term = e->term, .vote = e->to});
-        break;
+    case EFFECT_META: on_meta(o, node, e); break;
     case EFFECT_SEND:
         if (e->message_kind == RAFT_VOTE_REPLY || e->message_kind == RAFT_APPEND_REPLY ||
             e->message_kind == RAFT_SNAPSHOT_REPLY)
             on_answer(o, node, e);
         break;
     case EFFECT_SNAPSHOT_RECEIVE:
-        if (!e->last) break;
-        n->installing = e->index;
-        if (e->index > of(o)->committed.last || of(o)->committed.links[e->index].term != e->term)
-            invariant_broken(o, "snapshots are committed",
-                             "n%u received a snapshot of index %llu, term %llu, which is not committed", node + 1u,
-                             U(e->index), U(e->term));
-        queue_write(n, (struct disk_write){e->written, EFFECT_SNAPSHOT_RECEIVE, 0, e->index, e->term, e->reset});
+        if (e->last) on_snapshot(o, node, e);
         break;
     case EFFECT_ROLE:
         if (e->role == PROTOCOL_LEADER) on_leader(o, node, e->term);
@@ -374,7 +380,7 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
     struct raft_node *n = &of(o)->node[node];
     if (n->installing && p->applied_index >= n->installing) install(o, node, p);
     if (p->last_index != n->log.last)
-        invariant_broken(o, "effects tell all",
+        invariant_broken(o, "effects match the log",
                          "n%u has a log that ends at index %llu, but according to its effects it ends at %llu",
                          node + 1u, U(p->last_index), U(n->log.last));
     if (p->commit_index > o->node[node].commit) on_commit(o, node, p);
@@ -384,5 +390,17 @@ static uint64_t committed(const struct observer *o) {
     return of(o)->committed.last;
 }
 
-const struct invariants raft_invariants = {create, destroy, reset, boot,      crash,
-                                           effect, durable, step,  committed, .reads_see_commits = true};
+const struct invariants raft_invariants = {
+    .create = create,
+    .destroy = destroy,
+    .reset = reset,
+    .boot = boot,
+    .crash = crash,
+    .effect = effect,
+    .durable = durable,
+    .step = step,
+    .committed = committed,
+    .reads_see_commits = true,
+    .ignored = {.kinds = 1u << EFFECT_APPLY | 1u << EFFECT_READ_READY | 1u << EFFECT_RESPOND | 1u << EFFECT_TIMER,
+                .messages = ~(1u << RAFT_VOTE_REPLY | 1u << RAFT_APPEND_REPLY | 1u << RAFT_SNAPSHOT_REPLY)},
+};

@@ -7,6 +7,7 @@ CODEC code(struct codec *c, struct raft_message *m) {
     code_u8(c, &m->kind);
     code_flags(c, &m->pre_vote, &m->transfer, &m->success, &m->last);
     code_u64(c, &m->term);
+    if (c->in.failed) return;
     switch (m->kind) {
     case RAFT_VOTE_REQUEST: code_u64s(c, &m->index, &m->log_term); break;
     case RAFT_APPEND_REQUEST:
@@ -24,7 +25,7 @@ CODEC code(struct codec *c, struct raft_message *m) {
     }
 }
 
-size_t raft_message_encode(const struct raft_message *m, uint8_t *out, size_t capacity) {
+IN_LINE size_t raft_message_encode(const struct raft_message *m, uint8_t *out, size_t capacity) {
     struct codec c = codec_writer(out, capacity);
     code(&c, (struct raft_message *)m);
     return c.out.failed ? 0 : c.out.size;
@@ -37,18 +38,18 @@ bool raft_entry_next(struct reader *r, struct entry *e) {
     return !r->failed && e->kind <= ENTRY_CONFIGURATION && e->term > 0;
 }
 
-static bool entries_walk(const struct raft_message *m) {
-    struct reader r = {.data = m->data.data, .size = m->data.size};
+/* Whether the data is that many entries, whose terms lie in that range and never fall. */
+OUT_OF_LINE static bool entries_walk(struct bytes data, uint32_t count, uint64_t term, uint64_t term_max) {
+    struct reader r = {.data = data.data, .size = data.size};
     struct entry e;
-    uint64_t term = m->log_term;
-    for (uint32_t i = 0; i < m->entries; i++) {
-        if (!raft_entry_next(&r, &e) || e.term < term || e.term > m->term) return false; /* terms never fall in a log */
+    for (uint32_t i = 0; i < count; i++) {
+        if (!raft_entry_next(&r, &e) || e.term < term || e.term > term_max) return false;
         term = e.term;
     }
     return r.offset == r.size;
 }
 
-bool raft_message_decode(struct bytes b, struct raft_message *m) {
+IN_LINE bool raft_message_decode(struct bytes b, struct raft_message *m) {
     struct codec c = codec_reader(b);
     memset(m, 0, sizeof *m);
     code(&c, m);
@@ -56,7 +57,8 @@ bool raft_message_decode(struct bytes b, struct raft_message *m) {
     if (m->term == 0 || all > UINT64_MAX >> 2) return false; /* no run reaches 2^62 of anything */
     if (!codec_read_all(&c) || m->kind == 0 || m->kind > RAFT_TIMEOUT_NOW) return false;
     if (m->kind == RAFT_SNAPSHOT_REQUEST) return m->index > 0 && m->log_term > 0 && m->log_term <= m->term;
-    return m->kind != RAFT_APPEND_REQUEST || entries_walk(m);
+    if (m->kind != RAFT_APPEND_REQUEST) return true;
+    return m->entries ? entries_walk(m->data, m->entries, m->log_term, m->term) : m->data.size == 0;
 }
 
 size_t raft_message_describe(struct bytes message, char *out, size_t capacity) {

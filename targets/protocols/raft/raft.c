@@ -16,7 +16,7 @@ void raft_set_role(struct raft *r, uint8_t role, struct effects *fx) {
     effect_role(role, r->term, fx);
 }
 
-void raft_become_follower(struct raft *r, uint64_t term, uint8_t leader, struct effects *fx) {
+OUT_OF_LINE void raft_become_follower(struct raft *r, uint64_t term, uint8_t leader, struct effects *fx) {
     bool changed = term != r->term || r->role != PROTOCOL_FOLLOWER;
     if (r->role == PROTOCOL_LEADER) {
         effect_timer(TIMER_HEARTBEAT, UINT64_MAX, fx);
@@ -102,9 +102,11 @@ static void on_message(struct raft *r, uint8_t from, struct bytes bytes, struct 
         raft_become_follower(r, m.term, NODE_NONE, fx);
         return;
     }
-    if (m.kind == RAFT_VOTE_REPLY) election_on_reply(r, from, &m, fx);
-    if (m.kind == RAFT_APPEND_REPLY) replication_on_append_reply(r, from, &m, fx);
-    if (m.kind == RAFT_SNAPSHOT_REPLY) snapshot_on_reply(r, from, &m, fx);
+    switch (m.kind) {
+    case RAFT_APPEND_REPLY: replication_on_append_reply(r, from, &m, fx); break;
+    case RAFT_VOTE_REPLY: election_on_reply(r, from, &m, fx); break;
+    default: snapshot_on_reply(r, from, &m, fx); break;
+    }
 }
 
 static void on_persisted(struct raft *r, uint64_t written, uint64_t last_index, struct effects *fx) {
@@ -197,7 +199,6 @@ static void probe(const void *state, struct probe *out) {
                           .term = r->term,
                           .first_index = r->log.first,
                           .last_index = r->log.last,
-                          .last_term = log_term(&r->log, r->log.last),
                           .commit_index = r->commit,
                           .applied_index = r->applied,
                           .durable_index = r->durable_index};

@@ -23,17 +23,20 @@ void replication_peer_become(struct raft *r, uint8_t peer, enum peer_state state
 static uint32_t pack_entries(const struct raft *r, uint64_t next, struct writer *w) {
     uint32_t count = 0;
     for (uint64_t i = next; i <= r->log.last; i++, count++) {
+        struct log_item item = *log_item(&r->log, i);
         struct bytes payload = log_payload(&r->log, i);
-        if (w->size + ENTRY_FRAME_BYTES + payload.size > w->capacity) break;
-        write_u64(w, log_term(&r->log, i));
-        write_u8(w, log_item(&r->log, i)->kind);
-        write_bytes(w, payload);
+        uint8_t *at = writer_claim(w, ENTRY_FRAME_BYTES + payload.size);
+        if (!at) break;
+        struct writer entry = {.data = at, .capacity = ENTRY_FRAME_BYTES + payload.size};
+        write_u64(&entry, item.term);
+        write_u8(&entry, item.kind);
+        write_bytes(&entry, payload);
     }
     return count;
 }
 
 void replication_send(struct raft *r, uint8_t to, bool heartbeat, struct effects *fx) {
-    struct peer *p = &r->peers[to];
+    struct peer *p = r->peers + to;
     if (p->next <= r->log.base_index) { /* the entry before next is gone: only a snapshot helps */
         if (p->state != PEER_SNAPSHOT) replication_peer_become(r, to, PEER_SNAPSHOT);
         p->next = r->log.base_index + 1;
@@ -91,7 +94,7 @@ void replication_on_timer(struct raft *r, struct effects *fx) {
         return;
     }
     for (uint8_t to = 0; to < r->c.nodes; to++) {
-        struct peer *p = &r->peers[to];
+        struct peer *p = r->peers + to;
         if (to == r->c.self) continue;
         p->probe_sent = false; /* unanswered for a heartbeat: ask again */
         struct sender *snapshot = &r->lead.members[to].snapshot;
@@ -123,7 +126,7 @@ static void on_contact(struct raft *r, uint8_t from, uint64_t round, struct effe
 }
 
 static void on_matched(struct raft *r, uint8_t from, uint64_t index, struct effects *fx) {
-    struct peer *p = &r->peers[from];
+    struct peer *p = r->peers + from;
     uint64_t *match = &r->lead.members[from].match;
     if (index > r->log.last) return; /* never sent: a reply that no leader of this term caused */
     if (index > *match || r->rules->lets_match_fall) *match = index;
@@ -140,7 +143,7 @@ void replication_on_append_reply(struct raft *r, uint8_t from, const struct raft
     if (r->role != PROTOCOL_LEADER) return;
     sometimes(fx, m->term < r->term, "a leader got an answer from an earlier term");
     if (m->term != r->term && !r->rules->counts_old_replies) return;
-    struct peer *p = &r->peers[from];
+    struct peer *p = r->peers + from;
     on_contact(r, from, m->round, fx);
     if (m->success) {
         on_matched(r, from, m->index, fx);
