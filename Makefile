@@ -53,7 +53,7 @@ warning_flags := -Wall -Wextra -Wno-missing-field-initializers -Wno-unused-param
 # gcc clears a structure with "rep stos", which takes longer to begin than memset for all of it.
 clear_flags := $(shell $(CC) -mmemset-strategy=libcall:-1:noalign -E -x c /dev/null >/dev/null 2>&1 && \
 	echo -mmemset-strategy=libcall:-1:noalign)
-compile = $(CC) -std=c17 -D_GNU_SOURCE $(OPT) -g -pthread $(warning_flags) $(clear_flags) \
+compile = $(CC) -std=c17 -D_GNU_SOURCE $(OPT) -g -pthread -fno-plt $(warning_flags) $(clear_flags) \
 	$(call sanitize_flags,$(SANITIZE)) -I. $(PACKAGES_CFLAGS) $(CFLAGS) $(object_flags)
 link = $(CC) $(OPT) -g -pthread $(call sanitize_flags,$(SANITIZE)) $(LDFLAGS)
 # There are a hundred test programs, and lld links each in a fraction of the time.
@@ -84,10 +84,11 @@ main_object := $(call object_of,harness/main.c)
 ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
 hot_sources := $(filter harness/sim/% harness/client/% targets/node/replica.c targets/kv/% targets/wal/% \
 	$(wildcard targets/protocols/*.c) targets/protocols/raft/% base/operations.c \
+	harness/regions.c harness/run/loop.c harness/workload/workload.c \
 	$(addprefix history/,events.c history.c jsonl.c jsonl_usual.c line.c) \
 	nemesis/disk.c nemesis/in_force.c nemesis/link.c base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
 hot_object := $(BUILD)/obj/hot.o
-inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-vectorize -fno-plt \
+inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-vectorize \
 	-falign-jumps=1 -falign-loops=1
 endif
 hot_parts := $(hot_sources:%.c=$(BUILD)/obj/hot/%.o)

@@ -5,6 +5,7 @@ local core = ...
 
 local colours = core.colours -- by kind of fault
 local names, contains = core.names, core.contains
+local type, number_type = type, math.type
 
 local Cluster = { __name = "cluster" }
 Cluster.__index = Cluster
@@ -113,7 +114,7 @@ end
 -- Whether `who` can mean nodes, as far as that can be told without a cluster; returns it. For functions that make
 -- faults, so that a mistake is found where the scenario makes it.
 local function check_who(who)
-  if who == nil or selectors[who] or (math.type(who) == "integer" and who > 0) then return who end -- as most are
+  if who == nil or selectors[who] or (number_type(who) == "integer" and who > 0) then return who end -- as most are
   refuse_cluster(who)
   if type(who) == "string" then
     local number = who:match("^n?(%d+)$")
@@ -129,7 +130,7 @@ local function check_who(who)
       if type(node) == "string" then
         core.fail("a list of nodes contains numbers only; write '" .. node .. "' without braces")
       end
-      if math.type(node) ~= "integer" or node < 1 then
+      if number_type(node) ~= "integer" or node < 1 then
         core.fail("there is no node " .. tostring(node) .. "; nodes are numbered from 1")
       end
     end
@@ -139,7 +140,7 @@ end
 
 -- The nodes that `who` means, as a sorted list: a node, a list, a function(cluster), or one of the words above.
 function Cluster:pick(who)
-  if math.type(who) == "integer" and who > 0 and who <= self.size then return { who } end -- as most are
+  if number_type(who) == "integer" and who > 0 and who <= self.size then return { who } end -- as most are
   if who == nil then who = "random" end
   if type(who) == "function" then who = who(self) end
   check_who(who)
@@ -242,7 +243,7 @@ end
 -- Starts any fault; the handle that comes back is for stop.
 function Cluster:start(fault)
   check_fault(fault)
-  return { fault = fault, state = fault.start(self) }
+  return { fault = fault, state = fault.start(self), stopped = false }
 end
 
 -- Returns how often the fault had an effect, where it can tell.
@@ -483,5 +484,5 @@ return {
   new = new, names = names, contains = contains, directed = directed, both_ways = both_ways, primitive = primitive,
   options_of = options_of, none = none, draw = draw, draw_whole = draw_whole, colours = colours,
   check_fault = check_fault, check_who = check_who, check_range = check_range, keep_leader = keep_leader,
-  strict = strict, library = library, copy = copy, on_nodes = on_nodes,
+  inject = inject, lift = lift, strict = strict, library = library, copy = copy, on_nodes = on_nodes,
 }

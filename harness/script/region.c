@@ -75,8 +75,7 @@ static bool admit(struct script *s, const void *old, size_t old_size, size_t hel
     return true;
 }
 
-static void *allocate(void *context, void *old, size_t old_size, size_t size) {
-    struct script *s = context;
+static IN_LINE void *resize(struct script *s, void *old, size_t old_size, size_t size) {
     struct region *r = s->region;
     size_t held = old ? old_size : 0;
     if (size == 0) {
@@ -101,6 +100,11 @@ static void *allocate(void *context, void *old, size_t old_size, size_t size) {
     }
     r->shape.memory_used = r->shape.memory_used - held + size;
     return block;
+}
+
+/* Most calls ask for a new block, and for those the compiler leaves out most of `resize`. */
+static void *allocate(void *context, void *old, size_t old_size, size_t size) {
+    return old ? resize(context, old, old_size, size) : resize(context, NULL, old_size, size);
 }
 
 static struct region *region_new(size_t reserved) {
