@@ -322,6 +322,43 @@ static void items_leave_by_time_and_then_by_sequence(void **state) {
     heap_free(&h);
 }
 
+/* Items move between the sorted front and the heap behind it as their number rises and falls. */
+static void a_heap_that_fills_and_drains_pops_the_least_item(void **state) {
+    enum { ITEMS_MAX = 3 * HEAP_FRONT_MAX };
+    struct heap_item items[ITEMS_MAX];
+    struct heap h = {0};
+    struct prng p;
+    prng_seed(&p, 1, 2);
+    size_t count = 0;
+    for (uint64_t step = 0; step < 20000; step++) {
+        uint64_t push_percent = step / 400 % 2 ? 30 : 70;
+        if (count == 0 || (count < ITEMS_MAX && prng_below(&p, 100) < push_percent)) {
+            items[count] = (struct heap_item){prng_below(&p, 100), step, step * 3};
+            heap_push(&h, items[count++]);
+            continue;
+        }
+        size_t least = 0;
+        for (size_t i = 1; i < count; i++)
+            if (compare_items(&items[i], &items[least]) < 0) least = i;
+        if (step % 3 == 0) assert_memory_equal(heap_top(&h), &items[least], sizeof *items);
+        struct heap_item item = heap_pop(&h);
+        assert_memory_equal(&item, &items[least], sizeof item);
+        items[least] = items[--count];
+    }
+    heap_free(&h);
+}
+
+static void copy_bytes_copies_exactly_its_range(void **state) {
+    uint8_t from[80];
+    for (size_t i = 0; i < sizeof from; i++) from[i] = (uint8_t)(i + 1);
+    for (size_t size = 0; size < sizeof from - 1; size++) {
+        uint8_t to[sizeof from] = {0}, expected[sizeof from] = {0};
+        memcpy(expected + 1, from, size);
+        copy_bytes(to + 1, from, size);
+        assert_memory_equal(to, expected, sizeof to);
+    }
+}
+
 static void a_heap_in_use_never_goes_back_in_time(void **state) {
     struct heap h = {0};
     struct prng p;
@@ -363,6 +400,8 @@ int main(void) {
         cmocka_unit_test(logarithms_and_powers_agree_with_libm),
         cmocka_unit_test(zipf_ranks_come_as_often_as_their_weights),
         cmocka_unit_test(items_leave_by_time_and_then_by_sequence),
+        cmocka_unit_test(a_heap_that_fills_and_drains_pops_the_least_item),
+        cmocka_unit_test(copy_bytes_copies_exactly_its_range),
         cmocka_unit_test(a_heap_in_use_never_goes_back_in_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
