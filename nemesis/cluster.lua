@@ -484,5 +484,5 @@ return {
   new = new, names = names, contains = contains, directed = directed, both_ways = both_ways, primitive = primitive,
   options_of = options_of, none = none, draw = draw, draw_whole = draw_whole, colours = colours,
   check_fault = check_fault, check_who = check_who, check_range = check_range, keep_leader = keep_leader,
-  inject = inject, lift = lift, strict = strict, library = library, copy = copy, on_nodes = on_nodes,
+  strict = strict, library = library, copy = copy, on_nodes = on_nodes,
 }

@@ -15,13 +15,11 @@ local function options_of(what, given, defaults)
 end
 
 local function cut(name, options, plan)
-  local function start(cluster)
+  return lib.primitive(name, lib.colours.link, function(cluster)
     if cluster.size < 2 then core.fail(name .. ": a cluster of one node cannot be partitioned") end
     local links, detail = plan(cluster)
-    return lib.inject(cluster, { kind = "link", name = name, cut = true, links = links, detail = detail,
-      filter = options.filter })
-  end
-  return { name = name, colour = lib.colours.link, start = start, stop = lib.lift }
+    return { kind = "link", name = name, cut = true, links = links, detail = detail, filter = options.filter }
+  end)
 end
 
 local function sides(a, b)
