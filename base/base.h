@@ -21,7 +21,7 @@
 
 #define RARELY_CALLED __attribute__((cold, noinline)) /* the compiler moves calls of it out of the usual path */
 #define OUT_OF_LINE __attribute__((noinline))         /* keeps a hot caller small for the calls that do not get here */
-#define IN_LINE inline __attribute__((always_inline)) /* also in other files, where they are optimized as one unit */
+#define IN_LINE inline __attribute__((always_inline)) /* inlines into other files, too, with link-time optimization */
 #define RARELY(condition) __builtin_expect(!!(condition), 0)
 #define PRINTF_LIKE(format_at, args_at) __attribute__((format(printf, format_at, args_at)))
 
@@ -101,7 +101,7 @@ static inline bool bytes_equal(struct bytes a, struct bytes b) {
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
-/* memcpy, without the call for the sizes that most messages and records have. */
+/* Like memcpy, but copies 16 to 64 bytes inline. Most messages and records have such a size. */
 static inline void copy_bytes(uint8_t *to, const uint8_t *from, size_t size) {
     if (size < 16 || size > 64) {
         if (size) memcpy(to, from, size);
@@ -162,7 +162,7 @@ static inline uint8_t *writer_claim(struct writer *w, size_t size) {
     }
     uint8_t *at = w->data + w->size;
     w->size += size;
-    if (size && !at) __builtin_unreachable(); /* saves the callers' tests */
+    if (size && !at) __builtin_unreachable(); /* lets the compiler drop the callers' tests for NULL */
     return at;
 }
 static inline const uint8_t *reader_take(struct reader *r, size_t size) {

@@ -2,7 +2,7 @@
  * A pop leaves a hole at the top. Most events cause another, which sinks from there, in one pass. If none came, the
  * hole moves down to a leaf along the smallest children, and the last item rises from there: it seldom rises far.
  *
- * The earliest items pass through a short sorted array in front. All events of a quiet cluster fit there. */
+ * The earliest items are kept in a short sorted array. It has room for all events of a quiet cluster. */
 #include "base/base.h"
 
 #include <stdlib.h>

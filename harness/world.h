@@ -154,10 +154,10 @@ struct world {
     uint32_t capabilities;       /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
     bool partial_order;          /* the target orders only what interferes: there are no ranges, revisions and leases */
     bool stopping;               /* the host sets it: run_until, which clears it, returns after the present callback */
-    const uint64_t *clock_ns;    /* where the time can be read, which is quicker than ops->now_ns; may be NULL */
+    const uint64_t *clock_ns;    /* the current time, to avoid calling ops->now_ns; may be NULL */
     uint64_t events, trace_hash; /* so far; real time has no order that could be hashed */
-    /* Set by the host of a simulated world, to get a line of text about every event; NULL: off. The effects of a node
-     * are all told only if it boots afterwards. */
+    /* Set by the host of a simulated world, to get a line of text about every event; NULL: off. Set it before the
+     * nodes boot, or the trace omits some of their effects. */
     void (*trace)(void *ctx, const char *line);
     void (*note)(void *ctx, const struct trace_note *n); /* the same as data, where a world can; needs `trace` */
     void *trace_ctx;

@@ -102,7 +102,7 @@ static IN_LINE void *resize(struct script *s, void *old, size_t old_size, size_t
     return block;
 }
 
-/* Most calls ask for a new block, and for those the compiler leaves out most of `resize`. */
+/* Most calls allocate a new block. A separate call for them lets the compiler drop most of `resize`. */
 static void *allocate(void *context, void *old, size_t old_size, size_t size) {
     return old ? resize(context, old, old_size, size) : resize(context, NULL, old_size, size);
 }

@@ -125,7 +125,7 @@ OUT_OF_LINE static void count_loss(struct sim *s, uint8_t from, uint8_t to) {
 IN_LINE bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind) {
     const struct link *l = link_of(s, from, to);
     if (!l->faults || !l->condition.cut || l->condition.hold || s->faults.aims || s->world.trace) return false;
-    chance_of(s, from, to, kind); /* as for any frame, so that a trace changes no later draw */
+    chance_of(s, from, to, kind); /* advances the stream as transmit() does, so later draws are the same */
     count_loss(s, from, to);
     return true;
 }
@@ -164,7 +164,7 @@ OUT_OF_LINE static void transmit(struct sim *s, uint32_t id, bool was_held) {
     arrive(s, l, id, fate.delay_ns[0] + queueing, !fate.reordered);
 }
 
-OUT_OF_LINE static void send_with_faults(struct sim *s, uint32_t id) {
+OUT_OF_LINE static void hold_or_transmit(struct sim *s, uint32_t id) {
     struct frame *f = s->frames + id;
     if (!f->link->condition.hold) {
         transmit(s, id, false);
@@ -182,7 +182,7 @@ IN_LINE void network_send(struct sim *s, uint32_t id) {
     f->sent_ns = s->now_ns;
     f->serial = ++s->frames_sent;
     if (l->faults || s->world.trace) {
-        send_with_faults(s, id);
+        hold_or_transmit(s, id);
         return;
     }
     struct link_condition healthy = {.jitter_ns = s->config.jitter_ns};

@@ -67,7 +67,7 @@ static void run_event(struct sim *s, const struct heap_item *item) {
         sim_mix(s, item->time_ns);
         sim_mix(s, item->payload);
     }
-    if ((item->payload & 0xff) == EV_FRAME) { /* most events, so not left to a jump table */
+    if ((item->payload & 0xff) == EV_FRAME) { /* most events are frames, and a test is faster than the switch */
         run_frame(s, item, node);
         return;
     }

@@ -70,7 +70,7 @@ struct sim_node {
 
 struct link {
     uint64_t base_ns, last_arrival_ns;
-    uint32_t faults;                 /* how many are in force here; without any, nothing below is read */
+    uint32_t faults;                 /* how many are in force here */
     struct link_condition condition; /* their sum, with the link's own jitter */
     uint64_t free_at_ns;
 };
@@ -180,7 +180,7 @@ void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation);
 void network_reset(struct sim *s);
 void network_release(struct sim *s);
 void network_refresh(struct sim *s, const uint32_t *links); /* after the faults on these links changed; NULL: all */
-/* Whether the link is cut, so that a message need not become a frame; counts the message as lost if so. */
+/* If true, the link is cut and the message was counted as lost, so the caller need not create a frame. */
 bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind);
 uint32_t frame_new(struct sim *s, struct bytes bytes);
 void network_send(struct sim *s, uint32_t frame);                         /* takes the frame */

@@ -63,7 +63,7 @@ static const struct kv_rules *kv_rules_of(const struct replica *r) {
 }
 
 /* Large blocks all begin at the start of a page, so the busiest lines of a simulated cluster would compete for the same
- * few sets of the CPU's cache. Each block is therefore shifted by another number of lines. */
+ * few sets of the CPU's cache. So each block starts at a different offset. */
 static void *shifted(struct replica *r, uint32_t block, size_t size) {
     size_t shift = (BLOCKS * r->config.self + block) * BLOCK_SHIFT_BYTES % 4096;
     r->blocks[block] = xmalloc_large(shift + size);

@@ -23,7 +23,7 @@ struct replica_env {
     /* The simulator's, else NULL: told of the moments that a step reached, and asked for the luck of each step. */
     void (*moment)(void *ctx, uint8_t number);
     const uint64_t *luck;
-    struct effect_set unobserved; /* what `observe` need not see */
+    struct effect_set unobserved; /* effects that are not passed to `observe` */
 };
 
 #define NO_INDEX UINT64_MAX

@@ -2,7 +2,7 @@
  * effects. Each protocol has a file invariants.c with a `struct invariants`. Its functions follow what the replicas do,
  * remember it across crashes, and never ask a replica to judge itself. Unlike protocol code they may allocate memory.
  *
- * harness/sim/oracle.c calls them after every event, so each takes constant time (amortized over the log entries). */
+ * harness/sim/oracle.c calls them for most events, so each takes constant time (amortized over the log entries). */
 #pragma once
 
 #include "targets/protocols/protocol.h"
@@ -31,12 +31,12 @@ struct invariants { /* from `boot` on each may be NULL */
     void (*crash)(struct observer *o, uint8_t node);
     void (*effect)(struct observer *o, uint8_t node, const struct effect *e); /* a SEND when it really leaves */
     void (*durable)(struct observer *o, uint8_t node, uint64_t written);
-    /* After a step that changed the term or an index in node[node], which is still as it was before, or in which
-     * `effect` saw more than messages. */
+    /* Called after a step that changed the term, last index, commit index or applied index, or that passed an effect
+     * other than SEND to `effect`. node[node] still holds the values from before the step. */
     void (*step)(struct observer *o, uint8_t node, const struct probe *p);
     uint64_t (*committed)(const struct observer *o); /* the last index that anyone committed; orders_all only */
     bool reads_see_commits;    /* a read reflects all that was committed before it, even what no client was told */
-    struct effect_set ignored; /* what `effect` need not be called for */
+    struct effect_set ignored; /* effects that the simulator may skip; `effect` must still accept them */
 };
 
 /* Reports a violation. Only the first counts: later ones follow from it. */
