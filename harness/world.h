@@ -36,6 +36,8 @@ struct world_config {
     uint64_t latency_ns, jitter_ns;    /* the one-way delay between any two endpoints, if there are no regions */
     struct regions regions;            /* if there are regions, their latencies replace latency_ns */
     uint64_t sync_min_ns, sync_max_ns; /* duration of a disk sync */
+    uint64_t writeback_ns;             /* changes of files become durable by themselves at this age; 0: never */
+    bool folder_sync;                  /* a new name needs a sync of its folder */
     /* Whether the scenario sets the latency, the sync time and the message size. Their defaults suit only the
      * simulator: real links and disks have their own delays, and a node process allows larger messages. */
     bool network_given, sync_given;

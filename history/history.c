@@ -12,7 +12,7 @@
 
 const char *const history_status_names[4] = {"pending", "ok", "fail", "info"};
 const char *const history_sample_names[SAMPLE_KINDS] = {"role", "node-down", "node-up", "log",
-                                                        "late", "link",      "applied"};
+                                                        "late", "link",      "applied", "loss"};
 const char *const history_role_names[ROLES] = {"follower", "candidate", "leader", "peer"};
 
 int history_name_index(struct bytes name, const char *const *names, size_t count) {

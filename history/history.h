@@ -64,6 +64,7 @@ enum sample_kind {
     SAMPLE_LATE,    /* harrow was late in this window: late_ns (the maximum), dropped (lost frames) */
     SAMPLE_LINK,    /* counters of a link from `node`, named as in the report: to, offered, delivered, ... */
     SAMPLE_APPLIED, /* in all worlds; text is a JSON list of each node's applied index, or null */
+    SAMPLE_LOSS,    /* a power loss changed a file of `node`; text is a JSON object: file, what, writes_lost, ... */
     SAMPLE_KINDS
 };
 extern const char *const history_sample_names[SAMPLE_KINDS], *const history_role_names[ROLES];

@@ -17,6 +17,7 @@
 #define LANE_OPS_MAX 60u           /* bars of one lane chart */
 #define FAULT_ROWS_MAX 40u         /* fault names in the timeline and in its table */
 #define NODE_ROWS_MAX 32u          /* nodes in the chart of leaders */
+#define LOSS_ROWS_MAX 200u         /* files that power losses changed */
 #define LOG_ROWS_MAX 300u          /* log lines */
 #define FUNCTION_ROWS_MAX 24u      /* functions in the table of latencies */
 #define FILES_MAX 100u             /* links to artifacts */
@@ -189,6 +190,7 @@ const char *time_label(uint64_t ns, uint64_t step_ns);
 void late_collect(struct view *v); /* late_free afterwards */
 void late_free(struct view *v);
 void section_late(struct buffer *out, const struct view *v);
+void section_lost_files(struct buffer *out, const struct view *v);
 void section_links(struct buffer *out, const struct view *v);
 
 /* facts.c, ops.c, lanes.c, faults.c, leaders.c, html.c */

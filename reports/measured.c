@@ -1,5 +1,6 @@
 /* What a world in real time measured about itself: the windows in which harrow was late, so that nobody blames the
- * system for them, and what its switch counted on each link. Both come as samples with a JSON object as text. */
+ * system for them, and what its switch counted on each link. Also the files that power losses changed. All come as
+ * samples with a JSON object as text. */
 #include "reports/internal.h"
 
 #include <inttypes.h>
@@ -180,4 +181,27 @@ void section_links(struct buffer *out, const struct view *v) {
                  "Wireshark; with --record, <code>n1/recording-1</code>, for harrow replay --node.</p></section>\n");
     }
     json_decref(links);
+}
+
+void section_lost_files(struct buffer *out, const struct view *v) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < v->h->samples_count; i++) {
+        const struct sample *s = &v->h->samples[i];
+        if (s->kind != SAMPLE_LOSS || count++ >= LOSS_ROWS_MAX) continue;
+        if (count == 1)
+            buffer_printf(out, "<section id=losses><h2>Files that power losses changed<small>these changes were not "
+                               "synced</small></h2>\n<div class=wide><table><thead><tr><th class=r>time, s</th>"
+                               "<th>node</th><th>file</th><th>what happened</th></tr></thead><tbody>\n");
+        json_t *loss = sample_object(v->h, s);
+        buffer_printf(out, "<tr><td class=r>%.3f</td><td>%s</td><td><code>%s</code></td><td>%s</td></tr>\n",
+                      seconds(s->time_ns), node_name(s->node), html(json_string_value(json_object_get(loss, "file"))),
+                      html(json_string_value(json_object_get(loss, "what"))));
+        json_decref(loss);
+    }
+    if (count == 0) return;
+    buffer_printf(out, "</tbody></table></div>\n");
+    if (count > LOSS_ROWS_MAX)
+        buffer_printf(out, "<p class=more>and %u more; <code>harrow show</code> lists them</p>\n",
+                      count - LOSS_ROWS_MAX);
+    buffer_printf(out, "</section>\n");
 }

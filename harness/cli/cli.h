@@ -160,6 +160,7 @@ void print_indented(FILE *out, const char *text, const char *indent);
 void print_checks(FILE *out, const struct check_result *checks, size_t count);
 /* Prints why `total` operations ended with this status; nothing if total is 0. */
 void print_failures(FILE *out, const struct failures *f, enum op_status status, uint64_t total);
+void print_lost_files(FILE *out, const json_t *files, size_t limit); /* `files` is from lost_files_json */
 
 struct progress_line { /* a status line that is redrawn on standard error, if that is a terminal */
     bool on;

@@ -64,6 +64,18 @@ void print_failures(FILE *out, const struct failures *f, enum op_status status, 
     buffer_free(&text);
 }
 
+void print_lost_files(FILE *out, const json_t *files, size_t limit) {
+    size_t count = json_array_size(files);
+    for (size_t i = 0; i < count && i < limit; i++) {
+        double time = 0;
+        const char *node = "", *file = "", *what = "";
+        json_unpack(json_array_get(files, i), "{s:F, s:s, s:s, s:s}", "time", &time, "node", &node, "file", &file,
+                    "what", &what);
+        fprintf(out, "    power loss of %s at %.3f s: %s %s\n", node, time, file, what);
+    }
+    if (count > limit) fprintf(out, "    and %zu more; `harrow show` lists them\n", count - limit);
+}
+
 void print_result(FILE *out, const struct run_result *r, const struct run_options *o, bool brief) {
     bool simulated = !world_is_real_time(o->world);
     if (!brief) {
@@ -72,6 +84,7 @@ void print_result(FILE *out, const struct run_result *r, const struct run_option
                 r->virtual_seconds, simulated ? "simulated " : "", r->wall_seconds);
         print_failures(out, &r->failures, OP_FAIL, r->ops_fail);
         print_failures(out, &r->failures, OP_INFO, r->ops_info);
+        print_lost_files(out, r->lost_files, 5);
         print_checks(out, r->checks, r->checks_count);
         print_explanations(out, r);
         fputc('\n', out);

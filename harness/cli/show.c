@@ -117,6 +117,9 @@ static void show_text(struct cli *c, const struct stored_run *r) {
     print_operation_table(r->history);
     print_failure_reasons(r);
     print_faults(r->history);
+    json_t *lost_files = lost_files_json(r->history);
+    print_lost_files(stdout, lost_files, SIZE_MAX);
+    json_decref(lost_files);
     struct buffer plot = {0};
     report_terminal_plot(r->history, &plot);
     printf("\n%.*s", (int)plot.size, plot.data ? (const char *)plot.data : "");

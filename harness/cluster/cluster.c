@@ -35,6 +35,7 @@ static void on_timer(void *ctx, uint64_t tag) {
     case TIMER_CLIENT: c->driver->on_timer(c, id, false); break;
     case TIMER_CLIENT_SEND: c->driver->on_timer(c, id, true); break;
     case TIMER_START: node_on_start_timer(c, (uint8_t)id); break;
+    case TIMER_WRITEBACK: disks_write_back(c); break;
     case TIMER_KILL:
         if (host_now_ns(c) >= c->node[id].kill_due_ns) node_end_grace(c, (uint8_t)id);
         break;
@@ -145,6 +146,7 @@ static int start_cluster(struct cluster *c, struct error *e) {
     struct host *h = c->host;
     c->world.real_time = h->real_time;
     c->world.capabilities = c->faults.capabilities = h->capabilities;
+    disks_configure(c);
     if (c->driver->open(c, e) || supervisor_start_all(c, e)) {
         h->ops->check_machine(h);
         return -1;

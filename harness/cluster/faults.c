@@ -39,7 +39,7 @@ static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t
     }
     nodes_kill(c, running);
     for (uint8_t node = 0; node < c->config.nodes; node++)
-        if (spec->nodes >> node & 1 && filesystem_power_loss(c->host->node[node].filesystem, spec->crash, e)) return -1;
+        if (spec->nodes >> node & 1 && disk_lose_power(c, node, spec->crash, e)) return -1;
     return 0;
 }
 

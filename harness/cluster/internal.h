@@ -3,6 +3,7 @@
  *   supervisor.c    starts, stops and restarts nodes
  *   exit_text.c     describes how a process ended
  *   faults.c        applies faults to the nodes
+ *   disks.c         the settings of the nodes' disks, and what a power loss did to them
  *   wire_nodes.c    the driver for nodes that speak harrow's wire protocol; wire_clients.c has their clients
  *   file_nodes.c    the driver for nodes that a target file describes */
 #pragma once
@@ -44,7 +45,7 @@ struct node {
     char ended[640];       /* describes the node's last exit or failed start; "" if there was none */
 };
 
-enum cluster_timer { TIMER_WAKE, TIMER_CLIENT, TIMER_CLIENT_SEND, TIMER_START, TIMER_KILL };
+enum cluster_timer { TIMER_WAKE, TIMER_CLIENT, TIMER_CLIENT_SEND, TIMER_START, TIMER_KILL, TIMER_WRITEBACK };
 
 struct cluster {
     struct world world;
@@ -92,6 +93,11 @@ void node_end_grace(struct cluster *c, uint8_t node);
 void describe_exit(struct node *n, uint8_t number, const char *log_path, int status, bool ordered);
 
 extern const struct fault_ops cluster_fault_ops;
+
+/* disks.c */
+void disks_configure(struct cluster *c);
+void disks_write_back(struct cluster *c); /* handles TIMER_WRITEBACK */
+int disk_lose_power(struct cluster *c, uint8_t node, struct disk_crash fate, struct error *e);
 
 /* wire_clients.c */
 struct wire_clients;

@@ -257,6 +257,11 @@ if tunable then
     read_mode, param("snapshot_entries", snapshot_entries),
     param("message_bytes", pick(512, 2048, 16384)), log_entries,
     pick("{ 0.0002, 0.002 }", "{ 0.0002, 0.002 }", "{ 0.002, 0.01 }"))
+elseif table.concat(nemesis):find("disk.power_loss", 1, true) then
+  -- Linux may write files back at any time, and does so after 30 seconds. That needs a longer run.
+  local writeback = pick(false, 3, 3, 30)
+  if writeback == 30 then time = time + 20 end
+  cluster = ("\n  cluster = { writeback = %s, folder_sync = %s },"):format(writeback, not avoid and chance(0.3))
 end
 
 return drawn(([[

@@ -38,6 +38,7 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id) {
     const char *no_latency = simulator && w->latency_ns == 0 && w->regions.count == 0
                                  ? "the simulator needs a latency above 0, and uses its default network"
                                  : NULL;
+    const char *no_fuse = r->world->capabilities & FAULT_WHOLE_DISKS ? NULL : "it needs FUSE; see `harrow doctor`";
     switch (id) {
     case SETTING_TIME: return r->time_ns == s->time_ns ? NULL : "--time replaces it";
     case SETTING_STABLE:
@@ -46,7 +47,9 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id) {
     case SETTING_LEADER:
         if (!s->leader_nodes || r->target->transfers) return NULL;
         return p ? "the protocol has no leader" : "the target file has no transfer";
-    case SETTING_SYNC: return r->world->capabilities & FAULT_WHOLE_DISKS ? NULL : "it needs FUSE; see `harrow doctor`";
+    case SETTING_SYNC: return no_fuse;
+    case SETTING_WRITEBACK:
+    case SETTING_FOLDER_SYNC: return simulator ? "the simulator of the bundled protocols has its own disks" : no_fuse;
     case SETTING_ELECTION_TIMEOUT: return p ? why_time_rounded(r, w->election_timeout_ns) : own_configuration;
     case SETTING_HEARTBEAT: return p ? why_time_rounded(r, w->heartbeat_ns) : own_configuration;
     case SETTING_SNAPSHOT_ENTRIES: return p ? why_snapshot_entries_capped(w, simulator) : own_configuration;

@@ -4,6 +4,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+json_t *lost_files_json(const struct history *h) {
+    json_t *array = json_array();
+    for (uint32_t i = 0; i < h->samples_count; i++) {
+        const struct sample *s = &h->samples[i];
+        if (s->kind != SAMPLE_LOSS) continue;
+        json_t *loss =
+            json_pack("{s:f, s:o}", "time", (double)s->time_ns / 1e9, "node", json_sprintf("n%u", s->node + 1u));
+        json_t *facts = json_loads(history_text(h, s->text), 0, NULL);
+        json_object_update(loss, facts);
+        json_decref(facts);
+        json_array_append_new(array, loss);
+    }
+    return array;
+}
+
 void result_summarize(const struct runner *r, struct run_result *out) {
     const struct history *h = r->history;
     for (uint32_t op = 0; op < h->count; op++) {
@@ -12,6 +27,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     }
     out->ops_info = h->count - out->ops_ok - out->ops_fail;
     failures_find(h, FUNCTION_NONE, &out->failures);
+    out->lost_files = lost_files_json(h);
     out->faults = h->faults_count;
     out->events = r->recorded.events;
     out->time_ns = r->time_ns;
@@ -86,6 +102,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "nodes", json_integer(r->nodes));
     json_object_set_new(root, "regions", regions_json(&r->regions, r->nodes));
     json_object_set_new(root, "faults", json_integer((json_int_t)r->faults));
+    json_object_set_new(root, "lost_files", r->lost_files ? json_incref(r->lost_files) : json_array());
     json_object_set_new(root, "virtual_seconds", json_real(r->virtual_seconds));
     json_object_set_new(root, "wall_seconds", json_real(r->wall_seconds));
     json_object_set_new(root, "events", json_integer((json_int_t)r->events));
@@ -173,5 +190,6 @@ void run_result_free(struct run_result *r) {
     run_checks_free(r->checks, r->checks_count);
     free(r->why);
     failures_free(&r->failures);
+    json_decref(r->lost_files);
     *r = (struct run_result){0};
 }

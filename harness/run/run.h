@@ -61,6 +61,7 @@ struct run_result {
     char warning[1024];    /* a warning for the user, for example that plots are missing */
     uint64_t ops_ok, ops_fail, ops_info, faults;
     struct failures failures; /* why operations did not end ok */
+    json_t *lost_files;       /* as lost_files_json returns */
     uint64_t events, trace_hash;
     double virtual_seconds, wall_seconds;
     uint64_t main_ns;               /* when the main phase ended */
@@ -86,6 +87,8 @@ struct script *run_load_script(const struct run_options *o, struct error *e);
 const char *run_size_warning(uint32_t nodes);
 void run_result_free(struct run_result *r);
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out); /* run --json */
+/* Returns an array of the files that power losses changed: time, node, file, what, writes_lost and writes_torn. */
+json_t *lost_files_json(const struct history *h);
 /* Returns a JSON string, "" for NULL. jansson accepts only UTF-8, so in other text bytes above 127 become '?'. */
 json_t *json_text(const char *text);
 json_t *json_text_or_null(const char *text); /* like json_text, but returns JSON null for NULL and "" */

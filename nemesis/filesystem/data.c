@@ -2,7 +2,7 @@
  * The undo log of one file's bytes. Each change records what it replaced, so that a power loss can roll back to the
  * durable state and then redo the changes that survive. The result is the same as on the simulator's disk.
  *
- * A synced change is dropped from the log, unless a failed sync has lost an older change: to undo the older change, we
+ * A synced change is dropped from the log, unless an older change is unsynced or lost: to undo the older change, we
  * must first undo all newer ones. Modes, owners and times are not logged: they are durable at once.
  */
 #include <errno.h>
@@ -45,10 +45,6 @@ static int get_file_size(struct node *n, uint64_t *size) {
     return error;
 }
 
-static uint64_t smaller_of(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 /*
  * Returns the end of the data in [from, end); the rest is a hole. This avoids copying the space that databases reserve.
  */
@@ -67,26 +63,27 @@ static int save_old_bytes(struct node *n, struct change *c, uint64_t end) {
     return read_all(n->data, c->before, (size_t)(end - c->offset), c->offset, &c->before_size);
 }
 
-static void change_add(struct node *n, struct change *c) {
+static void change_add(struct filesystem *f, struct node *n, struct change *c) {
     ARRAY_ROOM(n->changes, n->changes_count, n->changes_capacity);
-    c->sequence = n->next_sequence++;
+    c->sequence = f->sequence++;
     n->changes[n->changes_count++] = *c;
 }
 
-static int write_locked(struct filesystem *f, struct node *n, const void *data, size_t size, uint64_t offset,
-                        bool append) {
+/* Writes to the backing file. For an append, sets w->offset. */
+static int write_locked(struct filesystem *f, struct node *n, struct write_request *w) {
     uint64_t old_size = 0;
     int error = get_file_size(n, &old_size);
     if (error) return error;
-    if (append) offset = old_size;
-    uint64_t end = offset + size, more = end > old_size ? end - old_size : 0;
+    if (w->append) w->offset = old_size;
+    uint64_t offset = w->offset, size = w->size, end = offset + size, more = end > old_size ? end - old_size : 0;
     error = filesystem_reserve(f, more);
     if (error) return error;
-    struct change c = {.offset = offset, .size = size, .old_size = old_size, .new_size = old_size + more};
+    struct change c = {
+        .offset = offset, .size = size, .old_size = old_size, .new_size = old_size + more, .writer = w->writer};
     error = save_old_bytes(n, &c, smaller_of(end, old_size));
-    if (!error) error = filesystem_record_error(f, write_all(n->data, data, size, offset));
+    if (!error) error = filesystem_record_error(f, write_all(n->data, w->data, w->size, offset));
     if (!error) {
-        change_add(n, &c);
+        change_add(f, n, &c);
         return 0;
     }
     /* Roll back the failed write. */
@@ -97,12 +94,24 @@ static int write_locked(struct filesystem *f, struct node *n, const void *data, 
     return error;
 }
 
-int data_write(struct filesystem *f, struct node *n, const void *data, size_t size, uint64_t offset, bool append) {
-    if (size == 0) return 0;
+int data_write(struct filesystem *f, struct node *n, struct write_request w) {
+    if (w.size == 0) return 0;
     pthread_mutex_lock(&n->lock);
-    int error = write_locked(f, n, data, size, offset, append);
+    int error = write_locked(f, n, &w);
+    if (!error) mapped_update(n, w.offset, w.offset + w.size, w.data);
     pthread_mutex_unlock(&n->lock);
     return error;
+}
+
+bool data_write_page(struct filesystem *f, struct node *n, const struct page *p) {
+    uint8_t old[PAGE_BYTES];
+    struct write_request w = {.data = p->data, .offset = p->offset};
+    int error = node_open_data(n);
+    if (!error) error = read_all(n->data, old, sizeof old, p->offset, &w.size);
+    if (!error && memcmp(old, p->data, w.size) == 0) return false;
+    if (!error) error = write_locked(f, n, &w);
+    if (error) filesystem_record_error(f, EIO); /* the program cannot be told, so the run must not blame it */
+    return !error;
 }
 
 static int resize_locked(struct filesystem *f, struct node *n, uint64_t size) {
@@ -120,7 +129,8 @@ static int resize_locked(struct filesystem *f, struct node *n, uint64_t size) {
         filesystem_unreserve(f, more);
         return error;
     }
-    change_add(n, &c);
+    change_add(f, n, &c);
+    mapped_update(n, smaller_of(size, old_size), UINT64_MAX, NULL);
     if (size < old_size) filesystem_unreserve(f, old_size - size);
     return 0;
 }
@@ -133,7 +143,7 @@ int data_resize(struct filesystem *f, struct node *n, uint64_t size) {
 }
 
 /* Zeroes a range; the file keeps its length. */
-static int zero_range_locked(struct node *n, int mode, uint64_t offset, uint64_t size) {
+static int zero_range_locked(struct filesystem *f, struct node *n, int mode, uint64_t offset, uint64_t size) {
     uint64_t old_size = 0;
     int error = get_file_size(n, &old_size);
     if (error || offset >= old_size) return error;
@@ -141,11 +151,13 @@ static int zero_range_locked(struct node *n, int mode, uint64_t offset, uint64_t
     struct change c = {.offset = offset, .size = end - offset, .old_size = old_size, .new_size = old_size};
     error = save_old_bytes(n, &c, end);
     if (!error && fallocate(n->data, mode, (off_t)offset, (off_t)(end - offset))) error = errno;
-    if (error)
+    if (error) {
         free(c.before);
-    else
-        change_add(n, &c);
-    return error;
+        return error;
+    }
+    change_add(f, n, &c);
+    mapped_update(n, offset, end, NULL);
+    return 0;
 }
 
 int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offset, uint64_t size) {
@@ -153,12 +165,10 @@ int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offse
     uint64_t now = 0;
     pthread_mutex_lock(&n->lock);
     if (mode == (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE)) {
-        error = zero_range_locked(n, mode, offset, size);
-    } else if (mode == 0) {
+        error = zero_range_locked(f, n, mode, offset, size);
+    } else if (mode == 0) { /* only grows the length: reserving real space would cost more than many a run */
         error = get_file_size(n, &now);
         if (!error && offset + size > now) error = resize_locked(f, n, offset + size);
-        if (!error && fallocate(n->data, 0, (off_t)offset, (off_t)size) && errno == ENOSPC)
-            error = filesystem_record_error(f, ENOSPC);
     } else if (mode != FALLOC_FL_KEEP_SIZE) { /* KEEP_SIZE alone is ignored, as it changes no data or length */
         error = EOPNOTSUPP;
     }
@@ -166,11 +176,20 @@ int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offse
     return error;
 }
 
-uint64_t data_next_sequence(struct node *n) {
+void data_claim_writes(struct node *n, pid_t thread, uint64_t *from, uint64_t *to) {
+    uint64_t low = UINT64_MAX, high = 0;
     pthread_mutex_lock(&n->lock);
-    uint64_t end = n->next_sequence;
+    for (size_t i = 0; thread && i < n->changes_count; i++) {
+        struct change *c = &n->changes[i];
+        if (c->writer != thread) continue;
+        c->writer = 0;
+        low = smaller_of(low, c->offset);
+        if (c->offset + c->size > high) high = c->offset + c->size;
+    }
     pthread_mutex_unlock(&n->lock);
-    return end;
+    if (high == 0) return;
+    *from = low / PAGE_BYTES * PAGE_BYTES;
+    *to = (high + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
 }
 
 static void drop_oldest_changes(struct node *n, size_t count) {
@@ -183,15 +202,19 @@ static void drop_oldest_changes(struct node *n, size_t count) {
     memmove(n->changes, n->changes + count, n->changes_count * sizeof *n->changes);
 }
 
-void data_complete_sync(struct filesystem *f, struct node *n, uint64_t end, bool failed) {
+void data_complete_sync(struct filesystem *f, struct node *n, const struct disk_sync *s, uint64_t failure) {
     pthread_mutex_lock(&n->lock);
     size_t durable = 0;
-    for (size_t i = 0; i < n->changes_count && n->changes[i].sequence < end; i++) {
+    struct prng losses; /* the file has its own, because a sync of the disk visits the files in any order */
+    if (failure) prng_seed(&losses, failure, n->changes_count);
+    for (size_t i = 0; i < n->changes_count && n->changes[i].sequence < s->end; i++) {
         struct change *c = &n->changes[i];
-        if (c->settled != SETTLED_NOT) continue;
-        bool lost = failed && filesystem_fault_occurs(f, LOST_BY_FAILED_SYNC_PPM, NULL);
+        bool covered = c->resize || (c->offset < s->to && c->offset + c->size > s->from);
+        if (c->settled != SETTLED_NOT || !covered) continue;
+        bool lost = failure && prng_chance(&losses, LOST_BY_FAILED_SYNC_PPM);
         c->settled = lost ? SETTLED_LOST : SETTLED_KEPT;
-        if (failed && !c->resize) filesystem_count(f, lost ? &f->counters.writes_dropped : &f->counters.writes_kept, 1);
+        if (failure && !c->resize)
+            filesystem_count(f, lost ? &f->counters.writes_dropped : &f->counters.writes_kept, 1);
     }
     while (durable < n->changes_count && n->changes[durable].settled == SETTLED_KEPT) durable++;
     drop_oldest_changes(n, durable);
@@ -241,17 +264,19 @@ static int tear_write(struct filesystem *f, struct node *n, const struct change 
     return error;
 }
 
-int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate) {
+int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate, struct file_loss *loss) {
     if (n->changes_count == 0) return 0;
     int error = node_open_data(n);
     for (size_t i = 0; i < n->changes_count; i++) draw_fate(f, &n->changes[i], fate);
     for (size_t i = n->changes_count; i-- > 0 && !error;) error = undo_change(n, &n->changes[i]);
     for (size_t i = 0; i < n->changes_count && !error; i++) {
         const struct change *c = &n->changes[i];
+        loss->writes_torn += c->torn;
+        loss->writes_lost += !c->resize && !c->survives && !c->torn;
         if (c->torn) error = tear_write(f, n, c);
         if (!c->survives) continue;
         error = c->resize ? resize_fd(n->data, c->new_size) : write_all(n->data, c->after, c->after_size, c->offset);
     }
     data_discard_log(n);
-    return error;
+    return error ? error : get_file_size(n, &loss->size_after);
 }

@@ -1,14 +1,16 @@
 /*
  * A file system for real processes that loses unsynced data: a FUSE passthrough to a backing folder, with an undo log.
- * Each write, truncate, create, unlink and rename records the old state. A sync of the file (or of its folder, for
- * names) discards these records. A power loss undoes them, and keeps, drops or tears each change. The file system can
- * also stall, fail or fake syncs, fail reads and writes, corrupt reads, run full, and be slow.
+ * Each write, truncate, create, unlink and rename records the old state. A sync discards the records that it covers. A
+ * power loss undoes the others, and keeps, drops or tears each change. The file system can also stall, fail or fake
+ * syncs, fail reads and writes, corrupt reads, run full, and be slow. docs/disks.md says what each kind of sync covers.
  *
  * It takes the same conditions as the simulator's disk (nemesis/disk.h), but its power loss keeps name changes in
  * order (see names.c). Threads of the calling process serve it; the mount ends with the process or its mount
  * namespace. The thread that changes conditions must not access files below `mountpoint`.
  */
 #pragma once
+
+#include <sys/types.h>
 
 #include "nemesis/disk.h"
 
@@ -18,15 +20,53 @@ struct filesystem;
 struct filesystem *filesystem_mount(const char *mountpoint, const char *backing, uint64_t seed, struct error *e);
 void filesystem_free(struct filesystem *f); /* unmounts and frees f; the unmount is lazy if files are still open */
 
+struct filesystem_settings {
+    uint64_t sync_min_ns, sync_max_ns; /* a sync takes a random time in this range, to which faults add */
+    bool folder_sync;                  /* only a sync of its own folder makes a change of a name durable */
+    /* The programs run in simulated time. The file system then never waits, and its threads do nothing after they have
+     * answered a request. The caller uses filesystem_capture_sync and filesystem_expire_reads instead. */
+    bool simulated;
+};
+void filesystem_configure(struct filesystem *f, struct filesystem_settings s); /* call it before any program runs */
 void filesystem_condition(struct filesystem *f, const struct disk_condition *c);
-/* Sets the normal duration of a sync, to which faults add: a random time in [min_ns, max_ns]. */
-void filesystem_sync_time(struct filesystem *f, uint64_t min_ns, uint64_t max_ns);
+/* Drops what programs have read from the page cache, so that read faults reach their next reads. */
+void filesystem_expire_reads(struct filesystem *f);
+
+struct disk_sync { /* a sync that has begun; it needs no cleanup if it never ends */
+    enum { SYNC_NOTHING, SYNC_FILE, SYNC_DISK } scope;
+    ino_t file;        /* SYNC_FILE: a file or folder */
+    uint64_t from, to; /* the range of bytes that it covers */
+    uint64_t end;      /* it covers the changes with lower sequence numbers */
+    uint64_t duration_ns;
+    uint32_t error_ppm, lie_ppm;
+};
+/* Begins a sync of the whole disk. Linux does not pass sync and syncfs on to FUSE, so the caller catches them. */
+struct disk_sync filesystem_begin_sync(struct filesystem *f);
+/* Until the next call, a program's sync returns at once and only begins *s, which the caller ends later. It covers at
+ * most the range that *s has now. NULL ends the capture. */
+void filesystem_capture_sync(struct filesystem *f, struct disk_sync *s);
+int filesystem_end_sync(struct filesystem *f, const struct disk_sync *s); /* returns 0 or an errno value */
+bool filesystem_holds(const char *path); /* returns whether the file is on a file system of this kind */
+
+#define WRITEBACK_TICKS 30
+/* Makes the changes durable that were made before the tick that lies WRITEBACK_TICKS ticks back. */
+void filesystem_writeback_tick(struct filesystem *f);
+
 /* Cuts the power: running and later syncs fail with EIO and make nothing durable. Call it before killing the processes,
  * because a process that is killed in a sync dies only when the sync returns. */
 void filesystem_power_off(struct filesystem *f);
 /* Applies the power loss to unsynced changes, drops the page cache, and restores power. All processes with open files
  * there must be dead. */
 int filesystem_power_loss(struct filesystem *f, struct disk_crash fate, struct error *e);
+
+struct file_loss { /* what a power loss did to one file or folder */
+    char *path;    /* relative to the mount point */
+    enum { FILE_STAYED, FILE_GONE, FILE_BACK, FILE_REPLACED /* the name leads to an earlier file again */ } name;
+    uint64_t writes_lost, writes_torn, size_before, size_after;
+};
+/* Returns the files that the last power loss changed, sorted by path. They are valid until the next one. */
+const struct file_loss *filesystem_losses(const struct filesystem *f, size_t *count);
+
 void filesystem_counters(struct filesystem *f, struct disk_counters *out);
 /* Returns the first errno value from the machine's real disk (full, over quota, read-only, broken), or 0. Injected
  * faults do not count. After such an error, a node's misbehaviour is not evidence of a bug. */

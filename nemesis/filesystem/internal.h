@@ -1,6 +1,15 @@
 /*
- * Private to nemesis/filesystem. filesystem.c mounts and unmounts, and applies a power loss; serve.c answers FUSE
- * requests; nodes.c tracks files and folders; data.c is the undo log of a file's bytes, names.c that of all names.
+ * Private to nemesis/filesystem.
+ *   filesystem.c  creates the file system, and keeps its condition and counters
+ *   session.c     mounts it, and runs its threads
+ *   serve.c       answers FUSE requests; folders.c those that list a folder
+ *   nodes.c       tracks files and folders
+ *   data.c        the undo log of a file's bytes
+ *   mapped.c      pages that were changed through mmap
+ *   names.c       the undo log of all names
+ *   syncs.c       syncs and writeback
+ *   power.c       applies a power loss
+ *   offline.c     backups, and damage to stored data
  *
  * Lock order, outermost first: names, a node's lock, table, state. No thread sleeps while it holds one. A power loss
  * first stops all threads, and needs no locks.
@@ -11,6 +20,7 @@
 #include <fuse_lowlevel.h>
 
 #include <dirent.h>
+#include <fts.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -18,6 +28,8 @@
 #include "nemesis/filesystem/filesystem.h"
 
 #define TRASH_NAME ".harrow-unsynced" /* in the backing folder: removed files that a power loss can restore */
+#define WORKERS_MAX 256               /* the most requests that can wait at once, mainly stalled syncs */
+#define PAGE_BYTES 4096u
 
 enum settled { SETTLED_NOT, SETTLED_KEPT, SETTLED_LOST }; /* the outcome of the sync that covered a change */
 
@@ -26,10 +38,16 @@ struct change {    /* a change of a file's bytes */
     bool survives; /* the power loss keeps the whole change */
     bool torn;     /* the power loss keeps only some sectors of the write */
     enum settled settled;
+    pid_t writer; /* the thread that wrote with O_DSYNC, until its sync begins; otherwise 0 */
     uint64_t sequence, offset, size, old_size, new_size;
     uint8_t *before; /* the old bytes at `offset` */
     uint8_t *after;  /* the new bytes, saved when a power loss undoes the change */
     size_t before_size, after_size;
+};
+
+struct page { /* a page that was changed through mmap, and is not in the backing file yet */
+    uint64_t offset;
+    uint8_t *data;
 };
 
 struct node { /* a file, folder or link that the kernel knows, or that has unsynced changes */
@@ -38,7 +56,10 @@ struct node { /* a file, folder or link that the kernel knows, or that has unsyn
     int fd;   /* an O_PATH descriptor of the backing file */
     int data; /* a descriptor for reading and writing, or -1 while not needed */
     bool folder;
-    uint64_t lookups; /* the kernel's lookup count; `table` protects this and the next four members */
+    _Atomic bool may_be_mapped; /* it was opened for reading and writing */
+    _Atomic bool was_read;      /* during a read fault, since the last filesystem_expire_reads */
+    uint64_t names_synced_by;   /* used by names.c, under the lock `names` */
+    uint64_t lookups;           /* the kernel's lookup count; `table` protects this and the next four members */
     uint32_t references;
     uint32_t opens;
     uint32_t trashed;     /* how many of its links are in the trash */
@@ -46,13 +67,15 @@ struct node { /* a file, folder or link that the kernel knows, or that has unsyn
     pthread_mutex_t lock; /* protects the members below */
     struct change *changes;
     size_t changes_count, changes_capacity;
-    uint64_t next_sequence;
+    struct page *pages; /* sorted by offset */
+    size_t pages_count, pages_capacity;
     struct node *previous, *next;
 };
 
 enum name_kind { NAME_CREATE, NAME_REMOVE, NAME_RENAME, NAME_EXCHANGE };
 struct name_change { /* a change of a folder's entries; undone newest first */
     enum name_kind kind;
+    bool durable;
     uint64_t sequence;
     uint64_t trash; /* the number in the trash of the removed or replaced file, or 0 */
     union {
@@ -64,9 +87,26 @@ struct name_change { /* a change of a folder's entries; undone newest first */
     char *name, *to;
 };
 
+enum make_kind { MAKE_FILE, MAKE_FOLDER, MAKE_LINK, MAKE_SYMLINK }; /* MAKE_FILE includes devices, pipes and sockets */
+struct new_entry {
+    enum make_kind kind;
+    mode_t mode;
+    dev_t device;
+    uid_t uid;
+    gid_t gid;
+    const char *target; /* SYMLINK */
+    struct node *of;    /* LINK: the existing file */
+};
+
 struct folder_handle { /* an open folder */
     DIR *stream;
     struct folder_handle *previous, *next;
+};
+
+struct worker {
+    struct filesystem *filesystem;
+    pthread_t thread;
+    struct fuse_buf request;
 };
 
 struct filesystem {
@@ -75,12 +115,16 @@ struct filesystem {
     bool volatile_backing; /* the backing folder is on tmpfs, so it needs no syncs */
     uint64_t device;
     struct fuse_session *session;
-    pthread_t thread;
+    struct filesystem_settings settings;
+    _Atomic uint64_t sequence;                       /* the number of the next change of bytes or names */
+    uint64_t ticks, tick_sequences[WRITEBACK_TICKS]; /* `sequence` at the last writeback ticks */
+    struct file_loss *losses;
+    size_t losses_count, losses_capacity;
 
     pthread_mutex_t names; /* protects the log of name changes; held while a name changes */
     struct name_change *name_changes;
     size_t name_changes_count, name_changes_capacity;
-    uint64_t name_sequence, trash_next;
+    uint64_t name_syncs, trash_next;
 
     pthread_mutex_t table;  /* protects nodes and handles */
     struct map64 by_number; /* maps an inode number to its struct node *, or to 0 if the node was freed */
@@ -88,15 +132,22 @@ struct filesystem {
     struct folder_handle *handles;
     uint64_t next_id;
 
-    pthread_mutex_t state; /* protects the members below */
-    pthread_cond_t woken;  /* signalled when `stopping` is set */
-    bool stopping;
+    pthread_mutex_t state;  /* protects the members below */
+    pthread_cond_t woken;   /* signalled when `stopping` is set */
+    bool stopping, closing; /* the power is off; the workers are ending */
+    struct worker workers[WORKERS_MAX];
+    size_t workers_count, workers_idle;
+    struct disk_sync *capture; /* see filesystem_capture_sync */
     struct disk_condition condition;
     struct disk_counters counters;
     struct prng prng;
-    uint64_t used_bytes, sync_min_ns, sync_max_ns;
+    uint64_t used_bytes;
     _Atomic int host_error; /* see filesystem_host_error */
 };
+
+static inline uint64_t smaller_of(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
 
 /* Returns true with the probability `ppm`, and then increments *counter unless it is NULL. */
 bool filesystem_fault_occurs(struct filesystem *f, uint32_t ppm, uint64_t *counter);
@@ -110,19 +161,33 @@ int filesystem_record_error(struct filesystem *f, int error);
 /* Reserves space for `more` bytes. Returns 0 or ENOSPC. */
 int filesystem_reserve(struct filesystem *f, uint64_t more);
 void filesystem_unreserve(struct filesystem *f, uint64_t less);
+uint64_t total_file_bytes(const struct filesystem *f); /* the trash must be empty */
+void trash_empty(struct filesystem *f);
+
+/* session.c */
+
+int session_open(struct filesystem *f, struct error *e);
+void session_close(struct filesystem *f); /* works even if processes have open files */
 
 /* nodes.c */
 
 /* Finds or creates the node of an entry, and increments its lookup count. Returns 0 or an errno value. */
 int node_lookup(struct filesystem *f, struct node *folder, const char *name, struct node **out);
+/* Like node_lookup, for a new file without a name (O_TMPFILE). */
+int node_create_unnamed(struct filesystem *f, struct node *folder, const struct new_entry *m, struct node **out);
 int node_open_root(struct filesystem *f);
 struct node *node_of(struct filesystem *f, fuse_ino_t number);
 fuse_ino_t node_number(const struct filesystem *f, const struct node *n);
 void node_forget(struct filesystem *f, struct node *n, uint64_t lookups);
 void node_hold(struct filesystem *f, struct node *n);
+struct node *node_hold_by_number(struct filesystem *f, ino_t number); /* NULL if there is no such node */
 void node_drop(struct filesystem *f, struct node *n);
 int node_stat(struct filesystem *f, struct node *n, struct stat *st);
 int node_open_data(struct node *n); /* opens n->data if necessary; needs n->lock; returns 0 or errno */
+/* Invalidates the file's page cache. The caller must hold no lock, because Linux first writes the changed pages. */
+void node_drop_cache(struct filesystem *f, const struct node *n);
+/* Calls `visit` for each node, without a lock. The order differs between runs. */
+void nodes_visit(struct filesystem *f, void (*visit)(struct filesystem *f, struct node *n, void *ctx), void *ctx);
 void nodes_free(struct filesystem *f);
 struct proc_path {
     char text[32];
@@ -131,43 +196,66 @@ struct proc_path node_path(const struct node *n); /* returns /proc/self/fd/N, by
 
 /* data.c: each int result is 0 or an errno value. */
 
-int data_write(struct filesystem *f, struct node *n, const void *data, size_t size, uint64_t offset, bool append);
+struct write_request {
+    const void *data;
+    size_t size;
+    uint64_t offset;
+    bool append;
+    pid_t writer; /* as in struct change */
+};
+int data_write(struct filesystem *f, struct node *n, struct write_request w);
+/* Writes a page, up to the end of the file. Returns whether that changed the file. Needs n->lock. */
+bool data_write_page(struct filesystem *f, struct node *n, const struct page *p);
 int data_resize(struct filesystem *f, struct node *n, uint64_t size);
 int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offset, uint64_t size);
-/* Returns the sequence number of the next change, for data_complete_sync. */
-uint64_t data_next_sequence(struct node *n);
-/* Completes a sync that covers the changes before `end`. */
-void data_complete_sync(struct filesystem *f, struct node *n, uint64_t end, bool failed);
-/* Undoes the changes that the power loss does not keep, in the backing folder. */
-int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate);
+/* If the thread has just written with O_DSYNC, sets [*from, *to) to the pages of that write. */
+void data_claim_writes(struct node *n, pid_t thread, uint64_t *from, uint64_t *to);
+/* Completes a sync. `failure` is 0 for success, and otherwise a random number that selects the changes to lose. */
+void data_complete_sync(struct filesystem *f, struct node *n, const struct disk_sync *s, uint64_t failure);
+/* Undoes the changes that the power loss does not keep, in the backing folder, and records them in *loss. */
+int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate, struct file_loss *loss);
 void data_discard_log(struct node *n); /* discards the undo log without changing the file */
+
+/* mapped.c */
+
+void mapped_write(struct node *n, const void *data, size_t size, uint64_t offset); /* takes pages from Linux */
+ssize_t mapped_read(struct node *n, void *data, size_t size, uint64_t offset);     /* like pread, but sees the pages */
+/* Applies an ordinary change of [from, to) to the pages. NULL stands for zeros. Needs n->lock. */
+void mapped_update(struct node *n, uint64_t from, uint64_t to, const void *data);
+/* Moves the pages in [from, to) to the file and its undo log. Returns how many of them changed the file. */
+size_t mapped_store(struct filesystem *f, struct node *n, uint64_t from, uint64_t to);
+size_t mapped_store_all(struct filesystem *f); /* likewise for all files, including the pages that Linux still has */
 
 /* names.c: each int result is 0 or an errno value. The caller must not hold the lock `names`. */
 
-enum make_kind { MAKE_FILE, MAKE_FOLDER, MAKE_LINK, MAKE_SYMLINK }; /* MAKE_FILE includes devices, pipes and sockets */
-struct new_entry {
-    enum make_kind kind;
-    mode_t mode;
-    dev_t device;
-    uid_t uid;
-    gid_t gid;
-    const char *target; /* SYMLINK */
-    struct node *of;    /* LINK: the existing file */
-};
 int names_add(struct filesystem *f, struct node *folder, const char *name, const struct new_entry *m,
               struct node **out);
 int names_remove(struct filesystem *f, struct node *folder, const char *name, bool is_folder);
 int names_rename(struct filesystem *f, struct node *folder, const char *name, struct node *to_folder, const char *to,
                  unsigned flags);
-uint64_t names_next_sequence(struct filesystem *f);
-/* Completes a sync of n: makes its name changes before `end` durable (for a file, its creation), and all older ones. */
+/* Completes a sync of n, or of the whole disk if n is NULL, that covers changes before `end`. */
 void names_complete_sync(struct filesystem *f, struct node *n, uint64_t end);
 int names_power_loss(struct filesystem *f, struct disk_crash fate);
 void names_discard_log(struct filesystem *f); /* makes all changes durable */
 
-/* serve.c */
+/* serve.c and folders.c */
 
+static inline struct filesystem *filesystem_of(fuse_req_t request) {
+    return fuse_req_userdata(request);
+}
+void on_opendir(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file);
+void on_readdir(fuse_req_t request, fuse_ino_t number, size_t size, off_t offset, struct fuse_file_info *file);
+void on_releasedir(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file);
 extern const struct fuse_lowlevel_ops serve_ops;
 
-/* offline.c: backs up the disk, restores it or flips a bit, as `fate` requests. Returns 0 or an errno value. */
+/* syncs.c: begins a thread's sync of a file or folder. Returns true if it was captured, and must return at once. */
+bool sync_begin_file(struct filesystem *f, struct node *n, pid_t thread, struct disk_sync *s);
+
+void losses_clear(struct filesystem *f); /* power.c */
+
+/* offline.c */
+
+/* Visits everything below the folder except the trash, sorted by name. Returns 0 or the first errno value. */
+int walk_folder(char *folder, int (*visit)(void *ctx, const FTSENT *entry, const char *below), void *ctx);
+/* Backs up the disk, restores it or flips a bit, as `fate` requests. Returns 0 or an errno value. */
 int offline_apply_changes(struct filesystem *f, struct disk_crash fate);

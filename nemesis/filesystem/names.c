@@ -4,6 +4,7 @@
  *
  * Name changes survive in order, as on ext4 and XFS, which write them to one journal: a sync of a folder makes its
  * changes and all older ones durable, and so does the sync of a new file. A power loss keeps a prefix of the others.
+ * With the setting folder_sync, a sync of a folder covers only that folder, and the sync of a file no name at all.
  * Pillai et al., All File Systems Are Not Created Equal, OSDI 2014, compare file systems.
  */
 #include <errno.h>
@@ -30,7 +31,7 @@ static void adjust_trashed_count(struct filesystem *f, struct node *n, int by) {
 
 static void record_name_change(struct filesystem *f, struct name_change c) {
     ARRAY_ROOM(f->name_changes, f->name_changes_count, f->name_changes_capacity);
-    c.sequence = f->name_sequence++;
+    c.sequence = f->sequence++;
     c.name = xstrdup(c.name);
     if (c.to) c.to = xstrdup(c.to);
     for (size_t i = 0; i < 4; i++) node_hold(f, c.nodes[i]);
@@ -164,25 +165,60 @@ int names_rename(struct filesystem *f, struct node *folder, const char *name, st
     return error;
 }
 
-uint64_t names_next_sequence(struct filesystem *f) {
-    pthread_mutex_lock(&f->names);
-    uint64_t end = f->name_sequence;
-    pthread_mutex_unlock(&f->names);
-    return end;
+static bool sync_covers(const struct name_change *c, const struct node *synced) {
+    return !synced || c->folder == synced || c->to_folder == synced || (c->kind == NAME_CREATE && c->child == synced);
 }
 
-static bool sync_covers(const struct name_change *c, const struct node *synced) {
-    return c->folder == synced || c->to_folder == synced || (c->kind == NAME_CREATE && c->child == synced);
+/* Marks the changes that a sync covers, and all older ones. */
+static void mark_in_order(struct filesystem *f, const struct node *synced, uint64_t end) {
+    bool durable = false;
+    for (size_t i = f->name_changes_count; i-- > 0;) {
+        struct name_change *c = &f->name_changes[i];
+        c->durable = durable = durable || (c->sequence < end && sync_covers(c, synced));
+    }
+}
+
+static bool is_synced_now(const struct filesystem *f, const struct node *n) {
+    return n && n->names_synced_by == f->name_syncs;
+}
+
+/* Marks the changes of one folder, and the older ones that could not be undone without them: those of the other folder
+ * of a rename, and those that emptied a removed folder. Moving a folder to another one marks all older changes. */
+static void mark_folder(struct filesystem *f, struct node *folder, uint64_t end) {
+    bool all = false;
+    folder->names_synced_by = ++f->name_syncs;
+    for (size_t i = f->name_changes_count; i-- > 0;) {
+        struct name_change *c = &f->name_changes[i];
+        c->durable = c->sequence < end && (all || is_synced_now(f, c->folder) || is_synced_now(f, c->to_folder));
+        if (!c->durable) continue;
+        c->folder->names_synced_by = f->name_syncs;
+        if (c->trash) (c->kind == NAME_RENAME ? c->replaced : c->child)->names_synced_by = f->name_syncs;
+        if (!c->to_folder || c->to_folder == c->folder) continue;
+        c->to_folder->names_synced_by = f->name_syncs;
+        all |= c->child->folder || (c->replaced && c->replaced->folder);
+    }
+}
+
+static void drop_durable_changes(struct filesystem *f) {
+    size_t left = 0;
+    for (size_t i = 0; i < f->name_changes_count; i++) {
+        if (f->name_changes[i].durable)
+            free_name_change(f, &f->name_changes[i]);
+        else
+            f->name_changes[left++] = f->name_changes[i];
+    }
+    f->name_changes_count = left;
 }
 
 void names_complete_sync(struct filesystem *f, struct node *n, uint64_t end) {
     pthread_mutex_lock(&f->names);
-    size_t settled = n->folder || n->creations ? f->name_changes_count : 0;
-    while (settled && (f->name_changes[settled - 1].sequence >= end || !sync_covers(&f->name_changes[settled - 1], n)))
-        settled--;
-    for (size_t i = 0; i < settled; i++) free_name_change(f, &f->name_changes[i]);
-    f->name_changes_count -= settled;
-    if (settled) memmove(f->name_changes, f->name_changes + settled, f->name_changes_count * sizeof *f->name_changes);
+    if (!n || n->folder || (n->creations && !f->settings.folder_sync)) {
+        if (n && f->settings.folder_sync)
+            mark_folder(f, n, end);
+        else
+            mark_in_order(f, n, end);
+        drop_durable_changes(f);
+    }
     pthread_mutex_unlock(&f->names);
 }
 
@@ -193,7 +229,9 @@ void names_discard_log(struct filesystem *f) {
 
 static int undo_name_change(struct filesystem *f, struct name_change *c) {
     switch (c->kind) {
-    case NAME_CREATE: return unlinkat(c->folder->fd, c->name, c->child->folder ? AT_REMOVEDIR : 0) ? errno : 0;
+    case NAME_CREATE: /* a folder goes to the trash, because it may have durable entries */
+        if (!c->child->folder) return unlinkat(c->folder->fd, c->name, 0) ? errno : 0;
+        return renameat(c->folder->fd, c->name, f->trash, trash_path(++f->trash_next).text) ? errno : 0;
     case NAME_REMOVE: return renameat(f->trash, trash_path(c->trash).text, c->folder->fd, c->name) ? errno : 0;
     case NAME_EXCHANGE: return renameat2(c->folder->fd, c->name, c->to_folder->fd, c->to, RENAME_EXCHANGE) ? errno : 0;
     case NAME_RENAME:

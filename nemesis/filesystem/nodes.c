@@ -34,6 +34,8 @@ static void node_free(struct filesystem *f, struct node *n) {
     if (n->data >= 0) close(n->data);
     close(n->fd);
     pthread_mutex_destroy(&n->lock);
+    while (n->pages_count) free(n->pages[--n->pages_count].data);
+    free(n->pages);
     free(n->changes);
     free(n);
 }
@@ -42,7 +44,8 @@ static void node_free(struct filesystem *f, struct node *n) {
 static void free_if_unused(struct filesystem *f, struct node *n) {
     struct stat st;
     if (n == f->root || n->lookups || n->references || n->opens) return;
-    if (n->changes_count == 0 || (fstat(n->fd, &st) == 0 && st.st_nlink == 0)) node_free(f, n);
+    bool deleted = fstat(n->fd, &st) == 0 && st.st_nlink == 0;
+    if (deleted || n->changes_count + n->pages_count == 0) node_free(f, n);
 }
 
 int node_open_root(struct filesystem *f) {
@@ -58,11 +61,9 @@ int node_open_root(struct filesystem *f) {
     return 0;
 }
 
-int node_lookup(struct filesystem *f, struct node *folder, const char *name, struct node **out) {
-    if (folder == f->root && strcmp(name, TRASH_NAME) == 0) return ENOENT;
+/* Finds or creates the node of a descriptor, which it takes over. */
+static int node_adopt(struct filesystem *f, int fd, struct node **out) {
     struct stat st;
-    int fd = openat(folder->fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0) return errno;
     int error = fstat(fd, &st) ? errno : st.st_dev != f->device ? EXDEV : 0;
     if (error) {
         close(fd);
@@ -79,6 +80,20 @@ int node_lookup(struct filesystem *f, struct node *folder, const char *name, str
     (*out)->lookups++;
     pthread_mutex_unlock(&f->table);
     return 0;
+}
+
+int node_lookup(struct filesystem *f, struct node *folder, const char *name, struct node **out) {
+    if (folder == f->root && strcmp(name, TRASH_NAME) == 0) return ENOENT;
+    int fd = openat(folder->fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    return fd < 0 ? errno : node_adopt(f, fd, out);
+}
+
+int node_create_unnamed(struct filesystem *f, struct node *folder, const struct new_entry *m, struct node **out) {
+    int fd = openat(folder->fd, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (fd < 0) return filesystem_record_error(f, errno);
+    if (fchown(fd, m->uid, m->gid)) errno = 0; /* without permission to change the owner, the file stays ours */
+    fchmod(fd, m->mode & 07777);
+    return node_adopt(f, fd, out);
 }
 
 struct node *node_of(struct filesystem *f, fuse_ino_t number) {
@@ -101,6 +116,15 @@ void node_hold(struct filesystem *f, struct node *n) {
     pthread_mutex_lock(&f->table);
     n->references++;
     pthread_mutex_unlock(&f->table);
+}
+
+struct node *node_hold_by_number(struct filesystem *f, ino_t number) {
+    pthread_mutex_lock(&f->table);
+    const uint64_t *known = map64_get(&f->by_number, number);
+    struct node *n = known ? (struct node *)(uintptr_t)*known : NULL;
+    if (n) n->references++;
+    pthread_mutex_unlock(&f->table);
+    return n;
 }
 
 void node_drop(struct filesystem *f, struct node *n) {
@@ -127,6 +151,27 @@ int node_open_data(struct node *n) {
     if (n->data < 0 && (errno == EACCES || errno == EPERM || errno == EROFS))
         n->data = open(path.text, O_RDONLY | O_CLOEXEC);
     return n->data < 0 ? errno : 0;
+}
+
+void node_drop_cache(struct filesystem *f, const struct node *n) {
+    fuse_lowlevel_notify_inval_inode(f->session, node_number(f, n), 0, 0);
+}
+
+void nodes_visit(struct filesystem *f, void (*visit)(struct filesystem *f, struct node *n, void *ctx), void *ctx) {
+    struct node **held = NULL;
+    size_t count = 0, capacity = 0;
+    pthread_mutex_lock(&f->table);
+    for (struct node *n = f->nodes; n; n = n->next) {
+        ARRAY_ROOM(held, count, capacity);
+        n->references++;
+        held[count++] = n;
+    }
+    pthread_mutex_unlock(&f->table);
+    for (size_t i = 0; i < count; i++) {
+        visit(f, held[i], ctx);
+        node_drop(f, held[i]);
+    }
+    free((void *)held);
 }
 
 void nodes_free(struct filesystem *f) {

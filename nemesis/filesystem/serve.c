@@ -1,5 +1,5 @@
 /*
- * Answers FUSE requests, each on one of libfuse's threads. A stalled sync or slow call blocks only its own thread and
+ * Answers FUSE requests, each on a worker thread. A stalled sync or slow call blocks only its own thread and
  * holds no lock. If the caller is killed, the call returns at once, unlike on a real hung disk, so kills always work.
  * The kernel may cache names and attributes indefinitely, since nobody else changes the backing folder. It also caches
  * data, except during read faults. The kernel handles file locks.
@@ -15,13 +15,9 @@
 
 #include "base/clock.h"
 
-#define CACHE_TIMEOUT_S 86400.0
+#define CACHE_TIMEOUT_S 1e9
 #define READ_BYTES_MAX ((size_t)1 << 20)
 #define KILL_POLL_NS (10 * NS_PER_MS) /* how often a waiting request checks whether its process was killed */
-
-static struct filesystem *filesystem_of(fuse_req_t request) {
-    return fuse_req_userdata(request);
-}
 
 /* Returns whether SIGKILL is pending for a thread. Other signals (Go sends many) must not end a stall. */
 static bool is_killed(pid_t thread) {
@@ -63,20 +59,25 @@ static bool wait_io_delay(struct filesystem *f, fuse_req_t request, const struct
 }
 
 static void on_init(void *ctx, struct fuse_conn_info *c) {
-    /* Disable the writeback cache (writes must reach us at once), atomic O_TRUNC (we need a setattr), and splicing. */
-    c->want &= ~(unsigned)(FUSE_CAP_WRITEBACK_CACHE | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_SPLICE_READ |
-                           FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE);
+    /* Disable the writeback cache (writes must reach us at once), atomic O_TRUNC (we need a setattr), and splicing.
+     * Reads in the background, and a cache that ends when a file's real time changes, would make runs differ. */
+    c->want &=
+        ~(unsigned)(FUSE_CAP_WRITEBACK_CACHE | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE |
+                    FUSE_CAP_SPLICE_MOVE | FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO | FUSE_CAP_AUTO_INVAL_DATA);
+}
+
+/* Describes a node that was just looked up. On failure, takes the lookup back and returns an errno value. */
+static int describe_entry(struct filesystem *f, struct node *n, struct fuse_entry_param *e) {
+    *e = (struct fuse_entry_param){.ino = node_number(f, n), .generation = n->id};
+    e->attr_timeout = e->entry_timeout = CACHE_TIMEOUT_S;
+    int error = node_stat(f, n, &e->attr);
+    if (error) node_forget(f, n, 1);
+    return error;
 }
 
 static void reply_entry(fuse_req_t request, struct node *n, int error) {
-    struct filesystem *f = filesystem_of(request);
-    struct fuse_entry_param e = {.attr_timeout = CACHE_TIMEOUT_S, .entry_timeout = CACHE_TIMEOUT_S};
-    if (!error) {
-        e.ino = node_number(f, n);
-        e.generation = n->id;
-        error = node_stat(f, n, &e.attr);
-        if (error) node_forget(f, n, 1);
-    }
+    struct fuse_entry_param e;
+    if (!error) error = describe_entry(filesystem_of(request), n, &e);
     if (error)
         fuse_reply_err(request, error);
     else
@@ -214,6 +215,7 @@ static int open_node(struct filesystem *f, struct node *n, struct fuse_file_info
     pthread_mutex_lock(&f->table);
     n->opens++;
     pthread_mutex_unlock(&f->table);
+    if ((file->flags & O_ACCMODE) == O_RDWR) n->may_be_mapped = true;
     struct disk_condition c = filesystem_condition_now(f);
     file->keep_cache = !reads_are_faulty(&c);
     return 0;
@@ -243,6 +245,23 @@ static void on_open(fuse_req_t request, fuse_ino_t number, struct fuse_file_info
         close_node(f, n);
 }
 
+/* Also serves O_TMPFILE, for which the name is "/". */
+static void on_create(fuse_req_t request, fuse_ino_t parent, const char *name, mode_t mode,
+                      struct fuse_file_info *file) {
+    struct filesystem *f = filesystem_of(request);
+    struct node *folder = node_of(f, parent), *n = NULL;
+    const struct fuse_ctx *caller = fuse_req_ctx(request);
+    struct new_entry m = {.kind = MAKE_FILE, .mode = mode, .uid = caller->uid, .gid = caller->gid};
+    struct fuse_entry_param e;
+    int error = *name == '/' ? node_create_unnamed(f, folder, &m, &n) : names_add(f, folder, name, &m, &n);
+    if (!error) error = describe_entry(f, n, &e);
+    if (!error && (error = open_node(f, n, file))) node_forget(f, n, 1);
+    if (error)
+        fuse_reply_err(request, error);
+    else if (fuse_reply_create(request, &e, file) == -ENOENT)
+        close_node(f, n);
+}
+
 static void on_release(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
     close_node(f, node_of(f, number));
@@ -266,7 +285,9 @@ static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t of
     }
     if (size > READ_BYTES_MAX) size = READ_BYTES_MAX;
     uint8_t *data = xmalloc(size);
-    ssize_t got = pread(node_of(f, number)->data, data, size, offset);
+    struct node *n = node_of(f, number);
+    ssize_t got = mapped_read(n, data, size, (uint64_t)offset);
+    if (reads_are_faulty(&c)) n->was_read = true;
     if (got > 0 && filesystem_fault_occurs(f, c.read_rot_ppm, &f->counters.bits_rotted))
         flip_random_bit(f, data, (size_t)got);
     if (got < 0)
@@ -274,7 +295,8 @@ static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t of
     else
         fuse_reply_buf(request, (char *)data, (size_t)got);
     free(data);
-    if (reads_are_faulty(&c)) fuse_lowlevel_notify_inval_inode(f->session, number, offset, (off_t)size);
+    if (reads_are_faulty(&c) && !f->settings.simulated)
+        fuse_lowlevel_notify_inval_inode(f->session, number, offset, (off_t)size);
 }
 
 static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, size_t size, off_t offset,
@@ -282,10 +304,16 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
     struct filesystem *f = filesystem_of(request);
     struct node *n = node_of(f, number);
     struct disk_condition c = filesystem_condition_now(f);
-    bool append = file->flags & O_APPEND && !file->writepage;
+    if (file->writepage) {
+        wait_io_delay(f, request, &c);
+        mapped_write(n, data, size, (uint64_t)offset);
+        fuse_reply_write(request, size);
+        return;
+    }
+    pid_t writer = file->flags & O_DSYNC ? fuse_req_ctx(request)->pid : 0; /* its sync follows as another request */
     int error = EIO;
     if (wait_io_delay(f, request, &c) && !filesystem_fault_occurs(f, c.write_error_ppm, &f->counters.write_errors)) {
-        error = data_write(f, n, data, size, (uint64_t)offset, append);
+        error = data_write(f, n, (struct write_request){data, size, (uint64_t)offset, file->flags & O_APPEND, writer});
         if (error) filesystem_count(f, &f->counters.write_errors, 1);
     }
     if (error) {
@@ -317,99 +345,17 @@ static int sync_backing(struct filesystem *f, struct node *n) {
 static void on_fsync(fuse_req_t request, fuse_ino_t number, int data_only, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
     struct node *n = node_of(f, number);
-    uint64_t start = monotonic_ns(), data = data_next_sequence(n), names = names_next_sequence(f);
-    pthread_mutex_lock(&f->state);
-    struct disk_condition c = f->condition;
-    uint64_t due = start + c.sync_stall_ns;
-    if (f->sync_max_ns) due += prng_between(&f->prng, f->sync_min_ns, f->sync_max_ns);
-    f->counters.syncs++;
-    f->counters.syncs_stalled += c.sync_stall_ns > 0;
-    pthread_mutex_unlock(&f->state);
-    int error = sync_backing(f, n);
-    if (!wait_until(f, request, due)) { /* the sync was aborted, so nothing is durable */
-        fuse_reply_err(request, EIO);
-        return;
+    uint64_t start_ns = monotonic_ns();
+    struct disk_sync s;
+    int error = 0;
+    if (!sync_begin_file(f, n, fuse_req_ctx(request)->pid, &s)) {
+        error = sync_backing(f, n);
+        if (!error) error = wait_until(f, request, start_ns + s.duration_ns) ? filesystem_end_sync(f, &s) : EIO;
     }
-    bool failed = error || filesystem_fault_occurs(f, c.sync_error_ppm, &f->counters.sync_errors);
-    if (!failed && filesystem_fault_occurs(f, c.sync_lie_ppm, &f->counters.syncs_lied)) {
-        fuse_reply_err(request, 0);
-        return;
-    }
-    data_complete_sync(f, n, data, failed);
-    if (!failed) names_complete_sync(f, n, names);
-    fuse_reply_err(request, error ? error : failed ? EIO : 0);
+    fuse_reply_err(request, error);
 }
 
-static struct folder_handle *folder_handle_of(const struct fuse_file_info *file) {
-    return (struct folder_handle *)(uintptr_t)file->fh;
-}
-
-static void folder_handle_close(struct filesystem *f, struct folder_handle *h) {
-    pthread_mutex_lock(&f->table);
-    *(h->previous ? &h->previous->next : &f->handles) = h->next;
-    if (h->next) h->next->previous = h->previous;
-    pthread_mutex_unlock(&f->table);
-    closedir(h->stream);
-    free(h);
-}
-
-static void on_opendir(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file) {
-    struct filesystem *f = filesystem_of(request);
-    int fd = openat(node_of(f, number)->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *stream = fd < 0 ? NULL : fdopendir(fd);
-    if (!stream) {
-        fuse_reply_err(request, errno);
-        if (fd >= 0) close(fd);
-        return;
-    }
-    struct folder_handle *h = xcalloc(1, sizeof *h);
-    h->stream = stream;
-    pthread_mutex_lock(&f->table);
-    h->next = f->handles;
-    if (f->handles) f->handles->previous = h;
-    f->handles = h;
-    pthread_mutex_unlock(&f->table);
-    file->fh = (uintptr_t)h;
-    if (fuse_reply_open(request, file) == -ENOENT) folder_handle_close(f, h);
-}
-
-static void on_readdir(fuse_req_t request, fuse_ino_t number, size_t size, off_t offset, struct fuse_file_info *file) {
-    struct filesystem *f = filesystem_of(request);
-    struct folder_handle *h = folder_handle_of(file);
-    bool at_root = node_of(f, number) == f->root;
-    char *answer = xmalloc(size);
-    size_t used = 0;
-    if (offset == 0)
-        rewinddir(h->stream); /* seekdir would show a stale listing */
-    else if (offset != telldir(h->stream))
-        seekdir(h->stream, offset);
-    errno = 0;
-    for (;;) {
-        long before = telldir(h->stream);
-        struct dirent *e = readdir(h->stream);
-        if (!e) break;
-        if (at_root && strcmp(e->d_name, TRASH_NAME) == 0) continue;
-        struct stat st = {.st_ino = e->d_ino, .st_mode = (mode_t)DTTOIF(e->d_type)};
-        size_t need = fuse_add_direntry(request, answer + used, size - used, e->d_name, &st, e->d_off);
-        if (need > size - used) {
-            seekdir(h->stream, before);
-            break;
-        }
-        used += need;
-    }
-    if (errno && used == 0)
-        fuse_reply_err(request, errno);
-    else
-        fuse_reply_buf(request, answer, used);
-    free(answer);
-}
-
-static void on_releasedir(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file) {
-    folder_handle_close(filesystem_of(request), folder_handle_of(file));
-    fuse_reply_err(request, 0);
-}
-
-/* Without `create`, the kernel uses mknod and open. `flush` is not needed, since we buffer nothing. */
+/* `flush` is not needed, since we buffer nothing. */
 const struct fuse_lowlevel_ops serve_ops = {
     .init = on_init,
     .lookup = on_lookup,
@@ -425,6 +371,7 @@ const struct fuse_lowlevel_ops serve_ops = {
     .rename = on_rename,
     .link = on_link,
     .open = on_open,
+    .create = on_create,
     .read = on_read,
     .write = on_write,
     .release = on_release,

@@ -10,6 +10,7 @@
 #include <sys/types.h>
 
 #include "base/base.h"
+#include "base/proc.h"
 
 struct confinement;
 
@@ -26,11 +27,6 @@ pid_t confinement_fork(const struct confinement *c);
 int confinement_enter(const struct confinement *c);
 /* Drops all but the harmless capabilities; no exec restores them. Call it as the last privileged step before exec. */
 int confinement_drop_capabilities(void);
-
-/* Writes `text` to an existing file in one call, as /proc requires. Returns 0, or -1 with errno set. */
-int proc_file_write(const char *path, const char *text);
-/* Maps these outer ids to root in the caller's new user namespace. Returns 0, or -1 with errno set. */
-int user_namespace_map_root(uid_t uid, gid_t gid);
 
 /* Returns NULL if confinement works here, or else one line with reason and remedy. Call it inside the namespaces. */
 const char *confinement_unavailable(void);

@@ -13,10 +13,10 @@ void process_close_descriptors(void);
 void syncs_build_filter(void);
 /* Installs the filter in the child, between fork and exec; sets no_new_privs if necessary. Returns the listener's
  * descriptor, or -1 with errno set. Async-signal-safe. */
-int syncs_install_filter(void);
+int syncs_install_filter(bool has_filesystem);
 struct syncs; /* a thread that handles the syncs of one child and its descendants */
 /* Takes ownership of the listener. `name` names the program in errors. On failure, returns NULL and sets e. */
-struct syncs *syncs_start(int listener, const char *name, struct error *e);
+struct syncs *syncs_start(int listener, struct filesystem *filesystem, const char *name, struct error *e);
 void syncs_set_condition(struct syncs *s, const struct disk_condition *c, uint64_t seed);
 struct disk_counters syncs_counters(const struct syncs *s);
 void syncs_stop(struct syncs *s); /* joins the thread and frees s; the processes must be dead */

@@ -134,8 +134,8 @@ static void reset_signals(void) {
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-static int watch_own_syncs(int channel) {
-    int listener = syncs_install_filter();
+static int watch_own_syncs(int channel, bool has_filesystem) {
+    int listener = syncs_install_filter(has_filesystem);
     if (listener < 0) return -1;
     int failed = send_descriptor(channel, listener);
     close(listener);
@@ -153,7 +153,7 @@ static enum step exec_program(const struct launch *l) {
     if (o->directory && chdir(o->directory)) return STEP_DIRECTORY;
     if (process_set_descriptors(o->output, o->streams, o->pass)) return STEP_OUTPUT;
     reset_signals();
-    if (o->watch_syncs && watch_own_syncs(l->channel)) return STEP_SYNCS;
+    if (o->watch_syncs && watch_own_syncs(l->channel, o->filesystem != NULL)) return STEP_SYNCS;
     if (o->confinement && confinement_drop_capabilities()) return STEP_CONFINE;
     if (o->patch_clock && ptrace(PTRACE_TRACEME, 0, NULL, NULL)) return STEP_TRACE;
     execve(l->program, (char *const *)(uintptr_t)o->argv, (char *const *)(uintptr_t)l->environment);
@@ -245,7 +245,7 @@ static int launch_child(struct process *p, struct launch *l, struct error *e) {
     close(ends[0]);
     if (failed == 0 && o->patch_clock) failed = clock_patch(p, e);
     if (failed == 0 && listener >= 0)
-        failed = (p->syncs = syncs_start(listener, p->name, e)) ? 0 : -1;
+        failed = (p->syncs = syncs_start(listener, o->filesystem, p->name, e)) ? 0 : -1;
     else if (listener >= 0)
         close(listener);
     if (failed) return -1;
@@ -425,7 +425,7 @@ const char *process_syncs_unavailable(void) {
     static char why[160];
     syncs_build_filter();
     pid_t child = fork();
-    if (child == 0) _exit(syncs_install_filter() >= 0 ? 0 : errno > 0 && errno < 255 ? errno : 255);
+    if (child == 0) _exit(syncs_install_filter(false) >= 0 ? 0 : errno > 0 && errno < 255 ? errno : 255);
     int status = 0;
     while (child > 0 && waitpid(child, &status, 0) == -1 && errno == EINTR) continue;
     if (child > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) return NULL;

@@ -11,8 +11,8 @@
  * script, its interpreter); a forked child keeps the parameters that it inherited. If the program executes another one,
  * process_clock fails, so start the server itself and not a wrapper.
  *
- * Syncs: with `watch_syncs`, a seccomp filter passes each fsync, fdatasync, sync_file_range and msync of the child to a
- * thread of ours, which can delay it, fail it, or report success without syncing. This needs no FUSE.
+ * Syncs: with `watch_syncs`, a seccomp filter passes each sync of the child to a thread of ours, which can delay it,
+ * fail it, or report success without syncing. This needs no FUSE.
  */
 #pragma once
 
@@ -36,6 +36,7 @@ struct process_options {
     /* NULL runs the program unconfined; use that only for harrow's own helpers, never for a user's program. */
     const struct confinement *confinement;
     bool patch_clock, watch_syncs;
+    struct filesystem *filesystem; /* with watch_syncs: the disk that sync and syncfs act on, or NULL */
 };
 
 /* Finds a program as program_find does. Returns its path, which the caller frees, or NULL with e set. */

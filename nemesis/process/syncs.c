@@ -1,8 +1,10 @@
 /*
- * Disturbs a child's syncs without FUSE. A seccomp filter passes fsync, fdatasync, sync_file_range and msync to a
- * thread of ours, which lets the call proceed (perhaps after a delay), fails it, or reports success without syncing.
- * The filter survives exec and fork (seccomp_unotify(2)). It catches native calls and, on x86-64, 32-bit calls, but not
- * io_uring or O_SYNC writes.
+ * Intercepts a child's syncs: a seccomp filter passes them to a thread of ours (seccomp_unotify(2)). The filter
+ * survives exec and fork. It catches native calls and, on x86-64, 32-bit calls.
+ *
+ * If the child has harrow's file system, only sync and syncfs are caught, which Linux does not pass on to FUSE. They
+ * sync that file system. Without one, all calls that sync are caught, except writes with O_SYNC. The thread lets such a
+ * call proceed (perhaps after a delay), fails it, or reports success without syncing.
  *
  * A stalled call waits in a heap until it is due, so it does not block other calls.
  */
@@ -11,6 +13,7 @@
 #include <linux/seccomp.h>
 #include <poll.h>
 #include <seccomp.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
@@ -22,18 +25,20 @@
 
 #include "base/clock.h"
 #include "base/thread.h"
+#include "nemesis/filesystem/filesystem.h"
 
-static struct sock_filter code[BPF_MAXINSNS];
-static struct sock_fprog program = {.filter = code};
+static struct sock_filter code[2][BPF_MAXINSNS];
+static struct sock_fprog programs[2] = {{.filter = code[0]}, {.filter = code[1]}}; /* without and with a file system */
 
 /* Adds a notification rule for each sync call, for the native ABI and the 32-bit ABIs of x86. */
-static int add_sync_rules(scmp_filter_ctx filter) {
+static int add_sync_rules(scmp_filter_ctx filter, bool has_filesystem) {
     static const uint32_t interfaces[] = {SCMP_ARCH_X86, SCMP_ARCH_X32};
-    static const int calls[] = {SCMP_SYS(fsync), SCMP_SYS(fdatasync), SCMP_SYS(sync_file_range), SCMP_SYS(msync)};
+    static const int calls[] = {SCMP_SYS(sync),      SCMP_SYS(syncfs),          SCMP_SYS(fsync),
+                                SCMP_SYS(fdatasync), SCMP_SYS(sync_file_range), SCMP_SYS(msync)};
     int failed = seccomp_attr_set(filter, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_ALLOW);
     for (size_t i = 0; i < sizeof interfaces / sizeof *interfaces && !failed; i++)
         failed = seccomp_arch_add(filter, interfaces[i]);
-    for (size_t i = 0; i < sizeof calls / sizeof *calls && !failed; i++)
+    for (size_t i = 0; i < (has_filesystem ? 2 : sizeof calls / sizeof *calls) && !failed; i++)
         failed = seccomp_rule_add(filter, SCMP_ACT_NOTIFY, calls[i], 0);
     return failed;
 }
@@ -48,9 +53,11 @@ void process_export_filter(void *filter, struct sock_fprog *out) {
 }
 
 static void build_filter_program(void) {
-    scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
-    if (filter && !add_sync_rules(filter)) process_export_filter(filter, &program);
-    if (filter) seccomp_release(filter);
+    for (size_t i = 0; i < 2; i++) {
+        scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
+        if (filter && !add_sync_rules(filter, i)) process_export_filter(filter, &programs[i]);
+        if (filter) seccomp_release(filter);
+    }
 }
 
 void syncs_build_filter(void) {
@@ -58,33 +65,41 @@ void syncs_build_filter(void) {
     pthread_once(&once, build_filter_program);
 }
 
-static int install_filter(unsigned flags) {
-    return (int)syscall(__NR_seccomp, SECCOMP_SET_MODE_FILTER, flags | SECCOMP_FILTER_FLAG_NEW_LISTENER, &program);
+static int install_filter(const struct sock_fprog *program, unsigned flags) {
+    return (int)syscall(__NR_seccomp, SECCOMP_SET_MODE_FILTER, flags | SECCOMP_FILTER_FLAG_NEW_LISTENER, program);
 }
 
 /* Installs the filter, if possible (Linux 5.19) with a flag that keeps non-fatal signals from restarting a call. */
-static int install_killable_filter(void) {
+static int install_killable_filter(const struct sock_fprog *program) {
 #ifdef SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
-    int listener = install_filter(SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV);
+    int listener = install_filter(program, SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV);
     if (listener >= 0 || errno != EINVAL) return listener;
 #endif
-    return install_filter(0);
+    return install_filter(program, 0);
 }
 
-int syncs_install_filter(void) {
-    int listener = install_killable_filter();
+int syncs_install_filter(bool has_filesystem) {
+    int listener = install_killable_filter(&programs[has_filesystem]);
     if (listener >= 0 || errno != EACCES) return listener;
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) return -1; /* required for an unprivileged user */
-    return install_killable_filter();
+    return install_killable_filter(&programs[has_filesystem]);
 }
 
-enum answer { ANSWER_CONTINUE, ANSWER_FAIL, ANSWER_LIE };
+enum answer { ANSWER_CONTINUE, ANSWER_FAIL, ANSWER_SUCCEED };
+
+struct call {
+    uint64_t id;
+    enum answer answer;
+    bool can_fail;         /* false for sync, which has no result */
+    struct disk_sync sync; /* what it syncs of the file system */
+};
 
 struct syncs {
     int listener, wake;
     pthread_t thread;
     struct seccomp_notif_resp *response;
-    struct heap due; /* the stalled calls; `payload` is the call's id, and `sequence & 3` is its answer */
+    struct filesystem *filesystem; /* may be NULL */
+    struct heap due;               /* the stalled calls; `payload` is a struct call * */
     uint64_t sequence;
     pthread_mutex_t lock; /* protects the members below */
     struct disk_condition condition;
@@ -92,11 +107,13 @@ struct syncs {
     struct disk_counters counters;
 };
 
-/* Answers an intercepted call. A failure is ignored, because it means that the process has died meanwhile. */
-static void send_answer(struct syncs *s, uint64_t id, enum answer a) {
-    s->response->id = id;
-    s->response->error = a == ANSWER_FAIL ? -EIO : 0;
-    s->response->flags = a == ANSWER_CONTINUE ? SECCOMP_USER_NOTIF_FLAG_CONTINUE : 0;
+/* Ends and frees an intercepted call. A failure to answer is ignored: it means that the process has died meanwhile. */
+static void send_answer(struct syncs *s, struct call *c) {
+    bool failed = c->answer == ANSWER_FAIL || (s->filesystem && filesystem_end_sync(s->filesystem, &c->sync));
+    s->response->id = c->id;
+    s->response->error = failed && c->can_fail ? -EIO : 0;
+    s->response->flags = c->answer == ANSWER_CONTINUE ? SECCOMP_USER_NOTIF_FLAG_CONTINUE : 0;
+    free(c);
     seccomp_notify_respond(s->listener, s->response);
 }
 
@@ -111,33 +128,42 @@ static enum answer choose_answer(struct syncs *s, uint64_t *stall_ns) {
         a = ANSWER_FAIL;
         s->counters.sync_errors++;
     } else if (c->sync_lie_ppm && prng_chance(&s->prng, c->sync_lie_ppm)) {
-        a = ANSWER_LIE;
+        a = ANSWER_SUCCEED;
         s->counters.syncs_lied++;
     }
     pthread_mutex_unlock(&s->lock);
     return a;
 }
 
+/* Begins a sync of the file system, unless the call is a syncfs of another one. */
+static enum answer sync_filesystem(struct syncs *s, const struct seccomp_notif *request, struct call *c) {
+    char path[48];
+    snprintf(path, sizeof path, "/proc/%u/fd/%d", request->pid, (int)request->data.args[0]);
+    if (c->can_fail && !filesystem_holds(path)) return ANSWER_CONTINUE;
+    c->sync = filesystem_begin_sync(s->filesystem);
+    return ANSWER_SUCCEED;
+}
+
 static void receive_sync_call(struct syncs *s) {
     struct seccomp_notif *request; /* allocated each time, because the kernel requires it zeroed */
     if (seccomp_notify_alloc(&request, NULL)) return;
     if (seccomp_notify_receive(s->listener, request) == 0) { /* fails if the process died after poll */
-        uint64_t stall_ns;
-        enum answer a = choose_answer(s, &stall_ns);
-        if (stall_ns)
-            heap_push(&s->due, (struct heap_item){monotonic_ns() + stall_ns, s->sequence++ << 2 | a, request->id});
-        else
-            send_answer(s, request->id, a);
+        struct call *c = xcalloc(1, sizeof *c);
+        c->id = request->id;
+        c->can_fail = request->data.nr != seccomp_syscall_resolve_name_arch(request->data.arch, "sync");
+        c->answer = s->filesystem ? sync_filesystem(s, request, c) : choose_answer(s, &c->sync.duration_ns);
+        heap_push(&s->due, (struct heap_item){monotonic_ns() + c->sync.duration_ns, s->sequence++, (uintptr_t)c});
     }
     seccomp_notify_free(request, NULL);
 }
 
+static struct call *pop_call(struct syncs *s) {
+    return (struct call *)(uintptr_t)heap_pop(&s->due).payload;
+}
+
 static void answer_due_calls(struct syncs *s) {
     uint64_t now = monotonic_ns();
-    while (heap_top(&s->due) && heap_top(&s->due)->time_ns <= now) {
-        struct heap_item call = heap_pop(&s->due);
-        send_answer(s, call.payload, call.sequence & 3);
-    }
+    while (heap_top(&s->due) && heap_top(&s->due)->time_ns <= now) send_answer(s, pop_call(s));
 }
 
 static void *serve_sync_calls(void *ctx) {
@@ -163,15 +189,17 @@ static void *serve_sync_calls(void *ctx) {
 static void syncs_free(struct syncs *s) {
     if (s->wake >= 0) close(s->wake);
     close(s->listener);
+    while (heap_top(&s->due)) free(pop_call(s));
     heap_free(&s->due);
     seccomp_notify_free(NULL, s->response);
     pthread_mutex_destroy(&s->lock);
     free(s);
 }
 
-struct syncs *syncs_start(int listener, const char *name, struct error *e) {
+struct syncs *syncs_start(int listener, struct filesystem *filesystem, const char *name, struct error *e) {
     struct syncs *s = xcalloc(1, sizeof *s);
     s->listener = listener;
+    s->filesystem = filesystem;
     s->wake = eventfd(0, EFD_CLOEXEC);
     pthread_mutex_init(&s->lock, NULL);
     prng_seed(&s->prng, 0, 0);

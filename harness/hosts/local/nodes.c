@@ -23,7 +23,6 @@ int local_prepare_node(struct local *l, uint8_t node, struct error *e) {
     free(inner);
     if (failed || !l->has_filesystem) return failed ? -1 : 0;
     struct filesystem *disk = filesystem_mount(place->folder, place->disk, hash_mix(l->config->seed, node), e);
-    if (disk && l->config->sync_given) filesystem_sync_time(disk, l->config->sync_min_ns, l->config->sync_max_ns);
     h->node[node].filesystem = disk;
     return disk ? 0 : -1;
 }
@@ -80,7 +79,8 @@ int local_spawn(struct host *h, uint8_t node, const struct host_program *p, stru
                                 .pass = p->control,
                                 .confinement = l->confinement,
                                 .patch_clock = l->has_clock,
-                                .watch_syncs = l->has_syncs && !l->has_filesystem};
+                                .watch_syncs = l->has_syncs,
+                                .filesystem = h->node[node].filesystem};
     l->node[node].process = process_start(&o, e);
     return l->node[node].process ? watch_exit(&l->node[node], e) : -1;
 }

@@ -2,6 +2,7 @@
 #include "harness/hosts/simulated/simulated_internal.h"
 
 #define SLOW_PERIOD_NS (100 * NS_PER_MS) /* a slow node runs for only a part of each period */
+#define READ_CACHE_NS (10 * NS_PER_MS)   /* how long the page cache keeps a read during a read fault */
 
 int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct error *e) {
     const struct disk_condition *d = &spec->disk;
@@ -28,6 +29,15 @@ void toggle_slow_node(struct simulated *s, uint8_t node) {
     pause_or_resume(s, node);
 }
 
+/* Repeats itself as long as the node has a read fault. */
+void expire_reads(struct simulated *s, uint8_t node) {
+    struct disk_condition c = faults_on_node(s->faults, node).disk;
+    s->node[node].expires_reads = c.read_error_ppm || c.read_rot_ppm;
+    if (!s->node[node].expires_reads) return;
+    filesystem_expire_reads(s->host.node[node].filesystem);
+    kernel_set_timer(s->kernel, kernel_now(s->kernel) + READ_CACHE_NS, TAG_EXPIRE_READS + node);
+}
+
 bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
     struct simulated *s = simulated_of(h);
     struct simulated_node *n = &s->node[node];
@@ -43,6 +53,7 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
         errors.sync_stall_ns = errors.io_delay_ns = 0; /* cleared, or the file system would wait in real time */
         n->stall_ns = c->disk.sync_stall_ns + c->disk.io_delay_ns;
         if (h->node[node].filesystem) filesystem_condition(h->node[node].filesystem, &errors);
+        if (!n->expires_reads) expire_reads(s, node);
     }
     return kind == FAULT_PAUSE && c->paused && kernel_is_running(s->kernel, node);
 }

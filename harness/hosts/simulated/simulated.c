@@ -20,7 +20,10 @@ static void set_timer(struct host *h, uint64_t time_ns, uint64_t tag) {
 static void on_time(void *ctx, uint64_t tag) {
     struct simulated *s = ctx;
     if (tag < HOST_TAG_END) s->host.user.on_timer(s->host.user.ctx, tag);
-    if (tag >= TAG_SLOW_TOGGLE) toggle_slow_node(s, (uint8_t)(tag - TAG_SLOW_TOGGLE));
+    if (tag >= TAG_EXPIRE_READS)
+        expire_reads(s, (uint8_t)(tag - TAG_EXPIRE_READS));
+    else if (tag >= TAG_SLOW_TOGGLE)
+        toggle_slow_node(s, (uint8_t)(tag - TAG_SLOW_TOGGLE));
 }
 
 /* Runs the calls of the target file while all programs are blocked. Returns whether any call ran. */

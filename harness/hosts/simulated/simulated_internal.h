@@ -18,7 +18,8 @@
 
 /* Tags of the host's own timers. */
 #define TAG_STACK_DEADLINE HOST_TAG_END
-#define TAG_SLOW_TOGGLE (2 * HOST_TAG_END) /* the node's index is added to it */
+#define TAG_SLOW_TOGGLE (2 * HOST_TAG_END)  /* the node's index is added to it */
+#define TAG_EXPIRE_READS (3 * HOST_TAG_END) /* likewise */
 
 struct link {
     struct link_condition condition; /* the sum of the active faults and the link's own jitter */
@@ -28,6 +29,7 @@ struct link {
 
 struct simulated_node {
     bool stopped_by_slice;
+    bool expires_reads; /* its TAG_EXPIRE_READS is set */
     uint32_t slow_percent;
     uint64_t stall_ns; /* added to each sync */
     uint64_t syncs, syncs_disturbed, slices;
@@ -79,6 +81,7 @@ int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct
 bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
 struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
 uint64_t faults_on_sync(void *ctx, uint8_t node);
+void expire_reads(struct simulated *s, uint8_t node);
 void toggle_slow_node(struct simulated *s, uint8_t node);
 
 struct third_party_io make_target_io(struct simulated *s); /* calls.c */

@@ -79,8 +79,8 @@ void params_open(lua_State *L) {
     luaL_setfuncs(L, functions, 0);
 }
 
-/* Stores the text of a --set in the setting's field of the scenario's table, as a number if possible. The value is
- * later validated as if the scenario had written it. */
+/* Stores the text of a --set in the setting's field of the scenario's table, as a number or boolean if possible.
+ * The value is later validated as if the scenario had written it. */
 static void override_field(lua_State *L, int table, const struct setting_row *row, const char *text) {
     int top = lua_gettop(L), type = row->outer ? lua_getfield(L, table, row->outer) : LUA_TNIL;
     if (type == LUA_TTABLE || type == LUA_TNIL) { /* any other type is reported when the table is read */
@@ -88,7 +88,10 @@ static void override_field(lua_State *L, int table, const struct setting_row *ro
             lua_pushvalue(L, table);
         else
             luaL_getsubtable(L, table, row->outer);
-        if (!lua_stringtonumber(L, text)) lua_pushstring(L, text);
+        if (strcmp(text, "true") == 0 || strcmp(text, "false") == 0)
+            lua_pushboolean(L, *text == 't');
+        else if (!lua_stringtonumber(L, text))
+            lua_pushstring(L, text);
         lua_setfield(L, -2, row->name);
     }
     lua_settop(L, top);

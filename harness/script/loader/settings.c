@@ -2,6 +2,7 @@
 #include "harness/script/loader/loader.h"
 
 #define TIMEOUT_MAX_S 3600.0
+#define LINUX_WRITEBACK_NS (30 * NS_PER_S) /* the default of vm.dirty_expire_centisecs */
 
 const struct setting_row script_settings[SETTINGS_COUNT] = {
 #define SETTING(constant, name, outer, settable) {name, outer, settable},
@@ -47,6 +48,20 @@ static void read_sync_time(struct fields *f, struct world_config *w) {
     lua_pop(f->L, 1);
 }
 
+/* Reads `writeback`, which is a number of seconds, true or false. */
+static void read_writeback(struct fields *f, struct world_config *w) {
+    if (!fields_any(f, "writeback")) return;
+    double seconds = lua_type(f->L, -1) == LUA_TNUMBER ? lua_tonumber(f->L, -1) : 0;
+    if (lua_isboolean(f->L, -1))
+        w->writeback_ns = lua_toboolean(f->L, -1) ? LINUX_WRITEBACK_NS : 0;
+    else if (seconds >= 0.1 && seconds <= TIMEOUT_MAX_S)
+        w->writeback_ns = (uint64_t)(seconds * 1e3 + 0.5) * NS_PER_MS;
+    else
+        fields_fail(f, "writeback", "writeback must be true, false, or from 0.1 to 3600 seconds, not %s",
+                    describe_value(f->L, -1));
+    lua_pop(f->L, 1);
+}
+
 /* Reads `leader`, which is a node's number, a region's name or "any", and returns the mask of those nodes. */
 static uint32_t read_leader(struct fields *f, const struct world_config *w) {
     int64_t node = 0;
@@ -82,6 +97,8 @@ static void read_cluster(struct fields *outer, struct world_config *w) {
     if (fields_count(&f, "log_entries", 256, 8192, &w->log_entries) && (w->log_entries & (w->log_entries - 1)))
         fields_fail(&f, "log_entries", "log_entries must be a power of two, such as 256 or 1024");
     read_sync_time(&f, w);
+    read_writeback(&f, w);
+    fields_boolean(&f, "folder_sync", &w->folder_sync);
     script_of(f.L)->scenario.leader_nodes = read_leader(&f, w);
     fields_end(&f);
     if (w->heartbeat_ns >= w->election_timeout_ns) {

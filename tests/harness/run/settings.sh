@@ -19,6 +19,8 @@ stable|true|hash - - -
 cluster.reads|"log"|hash argv - -|--reads log
 cluster.leader|1|hash shared - -
 cluster.sync|0.1|seen seen seen seen|writes are slow
+cluster.writeback|30|- shared shared shared
+cluster.folder_sync|true|- shared shared shared
 cluster.election_timeout|0.27|hash argv - -|--election-timeout 270
 cluster.heartbeat|0.02|hash argv - -|--heartbeat 20
 cluster.clock_drift_ppm|500000|hash argv - -|--clock-drift-ppm 500000|cluster.reads, cluster.heartbeat = "lease", 0.25
@@ -118,7 +120,7 @@ check_place() { # its number
     [ "$world" = local ] || { try '' && plain=$out; }
     while IFS='|' read -r name value words pattern fields; do
         read -ra words <<<"$words"
-        if [ "$name $world" = "cluster.sync local" ] && ! grep -q '^fuse *ok' <<<"$doctor"; then words[$1]=-; fi
+        if [[ "$name $world" =~ (sync|writeback)\ local ]] && ! grep -q '^fuse *ok' <<<"$doctor"; then words[$1]=-; fi
         case ${words[$1]} in
         -) check_not_applied "$name" "$value" ;;
         argv) statements+=" $name = $value" patterns+=("$pattern") ;;

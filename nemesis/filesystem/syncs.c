@@ -1,0 +1,103 @@
+/*
+ * Makes changes durable. A sync notes at its beginning which changes it covers, and makes only those durable at its
+ * end. A writeback does the same for changes that have reached a certain age.
+ */
+#include <errno.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
+
+#include "nemesis/filesystem/internal.h"
+
+/* Call it after the sync has stored its mapped pages. Their write errors show as an error of the sync. */
+static void begin_sync(struct filesystem *f, struct disk_sync *s, size_t pages) {
+    pthread_mutex_lock(&f->state);
+    const struct disk_condition *c = &f->condition;
+    s->end = f->sequence;
+    s->duration_ns = c->sync_stall_ns;
+    if (f->settings.sync_max_ns)
+        s->duration_ns += prng_between(&f->prng, f->settings.sync_min_ns, f->settings.sync_max_ns);
+    s->error_ppm = pages && c->write_error_ppm > c->sync_error_ppm ? c->write_error_ppm : c->sync_error_ppm;
+    s->lie_ppm = c->sync_lie_ppm;
+    f->counters.syncs++;
+    f->counters.syncs_stalled += c->sync_stall_ns > 0;
+    pthread_mutex_unlock(&f->state);
+}
+
+struct disk_sync filesystem_begin_sync(struct filesystem *f) {
+    struct disk_sync s = {.scope = SYNC_DISK, .to = UINT64_MAX};
+    begin_sync(f, &s, mapped_store_all(f));
+    return s;
+}
+
+void filesystem_capture_sync(struct filesystem *f, struct disk_sync *s) {
+    pthread_mutex_lock(&f->state);
+    f->capture = s;
+    pthread_mutex_unlock(&f->state);
+}
+
+bool sync_begin_file(struct filesystem *f, struct node *n, pid_t thread, struct disk_sync *s) {
+    *s = (struct disk_sync){.scope = SYNC_FILE, .file = n->number, .to = UINT64_MAX};
+    pthread_mutex_lock(&f->state);
+    struct disk_sync *capture = f->capture;
+    bool first = capture && capture->scope == SYNC_NOTHING;
+    if (first) s->from = capture->from, s->to = capture->to;
+    pthread_mutex_unlock(&f->state);
+    data_claim_writes(n, thread, &s->from, &s->to);
+    begin_sync(f, s, mapped_store(f, n, s->from, s->to));
+    if (!capture) return false;
+    pthread_mutex_lock(&f->state);
+    if (!first) { /* one call syncs several times, such as an msync of two files */
+        if (capture->scope == SYNC_DISK || capture->file != s->file) s->scope = SYNC_DISK;
+        s->from = 0;
+        s->to = UINT64_MAX;
+    }
+    *capture = *s;
+    pthread_mutex_unlock(&f->state);
+    return true;
+}
+
+struct completion {
+    const struct disk_sync *sync;
+    uint64_t failure; /* as for data_complete_sync */
+};
+
+static void complete_data(struct filesystem *f, struct node *n, void *ctx) {
+    const struct completion *c = ctx;
+    data_complete_sync(f, n, c->sync, c->failure);
+}
+
+static void complete_sync(struct filesystem *f, const struct disk_sync *s, uint64_t failure) {
+    struct node *n = s->scope == SYNC_FILE ? node_hold_by_number(f, s->file) : NULL;
+    if (s->scope == SYNC_FILE && !n) return; /* it has no unsynced changes, or was deleted */
+    if (n)
+        data_complete_sync(f, n, s, failure);
+    else
+        nodes_visit(f, complete_data, &(struct completion){s, failure});
+    if (!failure) names_complete_sync(f, n, s->end);
+    node_drop(f, n);
+}
+
+int filesystem_end_sync(struct filesystem *f, const struct disk_sync *s) {
+    if (s->scope == SYNC_NOTHING) return 0;
+    bool failed = filesystem_fault_occurs(f, s->error_ppm, &f->counters.sync_errors);
+    if (!failed && filesystem_fault_occurs(f, s->lie_ppm, &f->counters.syncs_lied)) return 0;
+    pthread_mutex_lock(&f->state);
+    bool off = f->stopping;
+    uint64_t failure = failed ? prng_next(&f->prng) | 1 : 0;
+    pthread_mutex_unlock(&f->state);
+    if (!off) complete_sync(f, s, failure);
+    return failed || off ? EIO : 0;
+}
+
+bool filesystem_holds(const char *path) {
+    struct statfs st;
+    return statfs(path, &st) == 0 && st.f_type == FUSE_SUPER_MAGIC;
+}
+
+void filesystem_writeback_tick(struct filesystem *f) {
+    /* On a slow disk, fetching the mapped pages would block the caller. */
+    if (!filesystem_condition_now(f).io_delay_ns) mapped_store_all(f);
+    uint64_t *oldest = &f->tick_sequences[f->ticks++ % WRITEBACK_TICKS];
+    if (*oldest) complete_sync(f, &(struct disk_sync){.scope = SYNC_DISK, .to = UINT64_MAX, .end = *oldest}, 0);
+    *oldest = f->sequence;
+}

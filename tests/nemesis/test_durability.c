@@ -1,0 +1,219 @@
+/* Tests what the syncs and the writeback of the FUSE file system make durable, and its list of lost files. */
+#include "tests/nemesis/mounted.h"
+
+/* Returns the files that the last power loss changed, as "name:KIND:lost:torn " for each. */
+static const char *losses(const struct place *p) {
+    static char text[1024];
+    size_t count, used = 0;
+    const struct file_loss *l = filesystem_losses(p->f, &count);
+    text[0] = 0;
+    for (size_t i = 0; i < count; i++)
+        used += (size_t)snprintf(text + used, sizeof text - used, "%s:%c:%lu:%lu ", l[i].path, "SGBR"[l[i].name],
+                                 l[i].writes_lost, l[i].writes_torn);
+    return text;
+}
+
+static void sync_disk(struct place *p) {
+    struct disk_sync s = filesystem_begin_sync(p->f);
+    assert_int_equal(filesystem_end_sync(p->f, &s), 0);
+}
+
+static void a_power_loss_lists_the_files_that_it_changed(void **state) {
+    struct place p;
+    setup(&p);
+    ok(&p, "mkdir d; for f in d/grown removed replaced same; do echo old >$f; done");
+    sync_disk(&p);
+    ok(&p, "echo 1 >>d/grown; echo 2 >>d/grown; rm removed; echo new >t; mv t replaced; touch made brief; rm brief");
+    power_loss(&p, all_lost);
+    assert_string_equal(losses(&p), "d/grown:S:2:0 made:G:0:0 removed:B:0:0 replaced:R:0:0 ");
+    ok(&p, "echo 1 >>same");
+    power_loss(&p, all_torn);
+    assert_string_equal(losses(&p), "same:S:0:1 ");
+    ok(&p, "echo 1 >>same; touch made");
+    power_loss(&p, all_kept);
+    assert_string_equal(losses(&p), "");
+    teardown(&p);
+}
+
+static void a_sync_covers_only_what_was_written_before_it_began(void **state) {
+    struct place p;
+    setup(&p);
+    ok(&p, "echo 1 >a; echo 1 >b");
+    struct disk_sync all = filesystem_begin_sync(p.f), one = {.to = UINT64_MAX};
+    ok(&p, "echo 2 >>a; echo 2 >>b; touch c");
+    filesystem_capture_sync(p.f, &one);
+    ok(&p, "sync b");
+    filesystem_capture_sync(p.f, NULL);
+    ok(&p, "echo 3 >>b");
+    assert_int_equal(filesystem_end_sync(p.f, &all), 0);
+    assert_int_equal(filesystem_end_sync(p.f, &one), 0);
+    power_loss(&p, all_lost);
+    holds(&p, "a", "1\n");
+    holds(&p, "b", "1\n2\n");
+    holds(&p, "c", NULL);
+    teardown(&p);
+}
+
+static void a_write_with_o_dsync_syncs_only_its_own_pages(void **state) {
+    struct place p;
+    setup(&p);
+    int plain = open_in(&p, "a", O_RDWR | O_CREAT), synced = open_in(&p, "a", O_WRONLY | O_DSYNC);
+    assert_int_equal(pwrite(plain, "x", 1, 0) + pwrite(plain, "y", 1, 8192) + pwrite(synced, "z", 1, 8193), 3);
+    close(plain);
+    close(synced);
+    power_loss(&p, all_lost);
+    char *data = slurp(p.back, "a", NULL);
+    assert_string_equal(data, "");
+    assert_string_equal(data + 8192, "yz");
+    free(data);
+    teardown(&p);
+}
+
+/* Changes a file through a mapping and with ordinary calls, and returns a hash of what a power loss leaves. With
+ * `disturbed`, Linux writes the mapped pages after each step, as it may at any time. */
+static uint64_t hash_after_mapped_writes(bool disturbed) {
+    enum { SIZE = 8 * 4096 };
+    static char expected[SIZE], found[SIZE];
+    struct place p;
+    struct prng steps;
+    setup(&p);
+    prng_seed(&steps, 1, 0);
+    memset(expected, 0, SIZE);
+    int fd = open_in(&p, "a", O_RDWR | O_CREAT);
+    assert_int_equal(ftruncate(fd, SIZE) || fsync(fd), 0);
+    char *map = mmap(NULL, SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    for (int i = 1; i < 100; i++) {
+        size_t at = prng_below(&steps, SIZE);
+        expected[at] = (char)i;
+        if (i % 4)
+            map[at] = (char)i;
+        else
+            assert_int_equal(pwrite(fd, expected + at, 1, (off_t)at), 1);
+        if (i == 30) assert_int_equal(fsync(fd), 0);
+        if (i == 60) memset(expected + 20000, 0, SIZE - 20000);
+        if (i == 60) assert_int_equal(ftruncate(fd, 20000) || ftruncate(fd, SIZE), 0);
+        if (disturbed) close(dup(fd));
+    }
+    munmap(map, SIZE);
+    assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
+    assert_int_equal(pread(fd, found, SIZE, 0), SIZE);
+    assert_memory_equal(found, expected, SIZE);
+    close(fd);
+    power_loss(&p, (struct disk_crash){300000, 300000});
+    size_t size;
+    char *data = slurp(p.back, "a", &size);
+    uint64_t hash = hash_mix(hash_bytes(bytes_of(data, size), 0), hash_bytes(bytes_str(losses(&p)), 0));
+    assert_string_not_equal(losses(&p), "");
+    free(data);
+    teardown(&p);
+    return hash;
+}
+
+static void it_does_not_matter_when_linux_writes_mapped_pages(void **state) {
+    assert_int_equal(hash_after_mapped_writes(false), hash_after_mapped_writes(true));
+}
+
+static void writeback_makes_old_changes_durable(void **state) {
+    struct place p;
+    setup(&p);
+    ok(&p, "echo old >a; echo old >mapped");
+    int fd = open_in(&p, "mapped", O_RDWR);
+    char *map = mmap(NULL, 4, PROT_WRITE, MAP_SHARED, fd, 0);
+    map[0] = 'O';
+    filesystem_writeback_tick(p.f);
+    ok(&p, "echo young >>a; touch b");
+    map[1] = 'L';
+    for (int i = 0; i < WRITEBACK_TICKS; i++) filesystem_writeback_tick(p.f);
+    munmap(map, 4);
+    close(fd);
+    power_loss(&p, all_lost);
+    holds(&p, "a", "old\n");
+    holds(&p, "mapped", "Old\n");
+    holds(&p, "b", NULL);
+    teardown(&p);
+}
+
+static void with_folder_sync_a_name_needs_a_sync_of_its_own_folder(void **state) {
+    struct place p;
+    setup(&p);
+    filesystem_configure(p.f, (struct filesystem_settings){.folder_sync = true});
+    ok(&p, "mkdir x y && sync . && echo 1 >x/a && sync x/a && mkdir z && touch z/c y/b && sync z y");
+    power_loss(&p, all_lost);
+    assert_string_equal(losses(&p), "x/a:G:0:0 z:G:0:0 z/c:G:0:0 ");
+    teardown(&p);
+}
+
+/* Names become durable out of order here, and each of the others must still be possible to undo. */
+static void with_folder_sync_a_power_loss_undoes_any_sequence_of_name_changes(void **state) {
+    static const char *const paths[] = {"a", "b", "a/a", "a/b", "b/a", "b/b", "a/a/a", "b/a/b", "."};
+    struct place p;
+    struct prng steps;
+    setup(&p);
+    filesystem_configure(p.f, (struct filesystem_settings){.folder_sync = true});
+    prng_seed(&steps, 1, 0);
+    size_t changed = 0, count;
+    for (int round = 0; round < 60; round++, changed += count) {
+        int top = open_in(&p, ".", O_RDONLY);
+        for (int i = 0; i < 100; i++) {
+            const char *a = paths[prng_below(&steps, 9)], *b = paths[prng_below(&steps, 9)];
+            uint64_t kind = prng_below(&steps, 8);
+            if (kind < 2) mkdirat(top, a, 0755);
+            if (kind == 2) mknodat(top, a, S_IFREG | 0644, 0);
+            if (kind == 3 && unlinkat(top, a, 0)) unlinkat(top, a, AT_REMOVEDIR);
+            if (kind == 4 || kind == 5) renameat2(top, a, top, b, i % 4 ? 0 : RENAME_EXCHANGE);
+            int fd = kind > 5 ? openat(top, a, O_RDONLY) : -1;
+            if (fd >= 0) assert_int_equal(fsync(fd) || close(fd), 0);
+        }
+        close(top);
+        power_loss(&p, (struct disk_crash){round % 2 ? 500000 : 0, 0});
+        filesystem_losses(p.f, &count);
+    }
+    assert_true(changed > 0);
+    teardown(&p);
+}
+
+static void a_file_without_a_name_can_be_locked_and_linked(void **state) {
+    struct place p;
+    setup(&p);
+    int fd = open_in(&p, ".", O_TMPFILE | O_RDWR);
+    int major = 0, minor = 0;
+    struct utsname system;
+    assert_int_equal(uname(&system), 0);
+    assert_int_equal(sscanf(system.release, "%d.%d", &major, &minor), 2);
+    if (fd < 0 && errno == EOPNOTSUPP && major * 100 + minor < 601) {
+        teardown(&p);
+        print_message("skipped: FUSE has O_TMPFILE since Linux 6.1\n");
+        skip();
+    }
+    assert_int_equal(write(fd, "kept", 4), 4);
+    assert_int_equal(fsync(fd) || flock(fd, LOCK_EX), 0);
+    char *from = xformat("/proc/self/fd/%d", fd), *to = xformat("%s/a", p.top);
+    assert_int_equal(linkat(AT_FDCWD, from, AT_FDCWD, to, AT_SYMLINK_FOLLOW), 0);
+    int other = open_in(&p, "a", O_RDONLY);
+    assert_int_equal(flock(other, LOCK_SH | LOCK_NB), -1);
+    close(fd);
+    assert_int_equal(flock(other, LOCK_SH | LOCK_NB), 0);
+    close(other);
+    ok(&p, "sync .");
+    power_loss(&p, all_lost);
+    holds(&p, "a", "kept");
+    free(from);
+    free(to);
+    teardown(&p);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_power_loss_lists_the_files_that_it_changed),
+        cmocka_unit_test(a_sync_covers_only_what_was_written_before_it_began),
+        cmocka_unit_test(a_write_with_o_dsync_syncs_only_its_own_pages),
+        cmocka_unit_test(it_does_not_matter_when_linux_writes_mapped_pages),
+        cmocka_unit_test(writeback_makes_old_changes_durable),
+        cmocka_unit_test(with_folder_sync_a_name_needs_a_sync_of_its_own_folder),
+        cmocka_unit_test(with_folder_sync_a_power_loss_undoes_any_sequence_of_name_changes),
+        cmocka_unit_test(a_file_without_a_name_can_be_locked_and_linked),
+    };
+    unavailable = filesystem_unavailable();
+    if (!unavailable && !enter_namespace()) unavailable = "no mount namespace can be made";
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
