@@ -182,7 +182,8 @@ valgrind_tests() {
     fi
     # What lives from ptrace, namespaces and other programs does not run inside valgrind; the sanitizers see it.
     local not_here='test_abuse test_filesystem test_ground_truth test_liar test_namespaces test_process test_switch'
-    not_here+=' test_confinement test_syncs test_kernel'
+    not_here+=' test_confinement test_syncs'
+    not_here+=" $(tests_named 'test_kernel_*.c' | xargs basename -s .c | xargs)"
     unit_tests valgrind gcc-O2 env HARROW_TEST_QUICK=1 \
         valgrind -q --error-exitcode=99 --leak-check=full \
         --errors-for-leak-kinds=definite --child-silent-after-fork=yes

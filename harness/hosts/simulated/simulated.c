@@ -54,9 +54,11 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     kernel_run(s->kernel, until_ns, stop);
     w->events = kernel_events_count(s->kernel);
     w->trace_hash = kernel_hash(s->kernel);
-    const char *what = kernel_uncontrolled(s->kernel);
-    if (!what || w->notice) return;
-    snprintf(s->notice, sizeof s->notice, "this run may not be repeatable, because harrow does not control %s", what);
+    size_t count;
+    const struct kernel_finding *found = kernel_findings(s->kernel, &count);
+    while (count && found->kind == FINDING_UNSUPPORTED) count--, found++;
+    if (!count || w->notice) return;
+    snprintf(s->notice, sizeof s->notice, "this run may not be repeatable: %s: %s", found->program, found->what);
     w->notice = s->notice;
 }
 

@@ -1,20 +1,16 @@
 /* The event loop. Each step takes the earliest event from a heap, and runs threads until all of them wait again. */
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/syscall.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "harness/hosts/simulated/kernel/internal.h"
+#include "harness/hosts/simulated/kernel/network.h"
 
 #define EVENT_KIND_SHIFT 56
-#define WATCHDOG_PERIOD_NS (2 * NS_PER_MS)
 #define WALL_CLOCK_SKEW_MAX_NS (20 * NS_PER_MS) /* clocks differ, so that seeds taken from the time differ too */
 #define ADDRESS_FIRST 0x0a4d0001u               /* 10.77.0.1 */
 
@@ -55,36 +51,8 @@ void host_request_poll(struct kernel *k, uint8_t host) {
     k->caller_has_work |= is_caller_host(k, host);
 }
 
-void report_uncontrolled(const struct thread *t, const char *what) {
-    struct kernel *k = t->k;
-    struct host_name name = t->program ? host_name(k, t->program->host) : (struct host_name){"unknown"};
-    if (!k->uncontrolled[0]) snprintf(k->uncontrolled, sizeof k->uncontrolled, "%s: %s", name.text, what);
-}
-
 void kernel_address(uint8_t host, char out[16]) {
     snprintf(out, 16, "10.77.0.%u", host + 1u);
-}
-
-/* Does nothing: the watchdog's signal only has to interrupt waitpid. */
-static void on_alarm(int signal_number) {
-}
-
-static int create_watchdog(struct kernel *k, struct error *e) {
-    struct sigaction action = {.sa_handler = on_alarm};
-    struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = SIGALRM};
-    event._sigev_un._tid = (pid_t)syscall(SYS_gettid);
-    sigaction(SIGALRM, &action, NULL);
-    if (timer_create(CLOCK_MONOTONIC, &event, &k->watchdog)) return error_set(e, "timer_create: %s", strerror(errno));
-    k->has_watchdog = true;
-    return 0;
-}
-
-/* The watchdog is on while programs run, and off while the caller's code runs. */
-static void set_watchdog(struct kernel *k, bool on) {
-    if (k->watchdog_on == on) return;
-    k->watchdog_on = on;
-    long ns = on ? (long)WATCHDOG_PERIOD_NS : 0;
-    timer_settime(k->watchdog, 0, &(struct itimerspec){{0, ns}, {0, ns}}, NULL);
 }
 
 struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
@@ -100,7 +68,7 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
         h->wall_ns = (int64_t)prng_below(&k->prng, WALL_CLOCK_SKEW_MAX_NS);
     }
     k->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (k->epoll_fd >= 0 && create_watchdog(k, e) == 0 && namespaces_prepare(k, e) == 0) return k;
+    if (k->epoll_fd >= 0 && (k->watchdog = watchdog_new(e)) && namespaces_prepare(k, e) == 0) return k;
     if (k->epoll_fd < 0) error_set(e, "cannot open an epoll descriptor: %s", strerror(errno));
     kernel_free(k);
     return NULL;
@@ -111,13 +79,11 @@ void kernel_free(struct kernel *k) {
     for (uint8_t i = 0; i < k->options.hosts; i++) host_kill(k, i);
     connections_free(k);
     confinement_free(k->confinement);
-    if (k->has_watchdog) timer_delete(k->watchdog);
+    watchdog_free(k->watchdog);
     if (k->epoll_fd >= 0) close(k->epoll_fd);
-    for (size_t i = 0; i < k->threads_count; i++) free(k->threads[i]);
-    free(k->threads);
-    free(k->queue);
+    threads_free(k);
+    free(k->findings);
     free(k->timers);
-    free(k->programs);
     free(k->connections);
     heap_free(&k->heap);
     free(k);
@@ -130,11 +96,11 @@ uint64_t kernel_now(const struct kernel *k) {
 /* Runs threads and the caller's code until all of them wait and all written data has become packets. */
 static void run_until_idle(struct kernel *k) {
     for (bool again = true; again;) {
-        set_watchdog(k, true);
+        watchdog_enable(k->watchdog, true);
         do threads_run(k);
         while (network_read_sockets(k));
         if (!k->caller_has_work) return;
-        set_watchdog(k, false);
+        watchdog_enable(k->watchdog, false);
         k->caller_has_work = again = k->events->on_idle(k->events->ctx);
         for (uint32_t i = k->options.hosts - k->options.callers; i < k->options.hosts; i++)
             k->hosts[i].needs_poll = true;
@@ -147,7 +113,7 @@ static void handle_event(struct kernel *k, struct heap_item item) {
     k->events_handled++;
     switch ((enum event)(item.payload >> EVENT_KIND_SHIFT)) {
     case EVENT_CALLER:
-        set_watchdog(k, false);
+        watchdog_enable(k->watchdog, false);
         k->caller_has_work = true;
         k->events->on_time(k->events->ctx, payload);
         break;
@@ -162,19 +128,14 @@ void kernel_run(struct kernel *k, uint64_t until_ns, const bool *stop) {
     const struct heap_item *next;
     while (!*stop && (next = heap_top(&k->heap)) && next->time_ns < until_ns) handle_event(k, heap_pop(&k->heap));
     if (!*stop && until_ns > k->now_ns) k->now_ns = until_ns;
-    set_watchdog(k, false);
+    watchdog_enable(k->watchdog, false);
 }
 
 void kernel_pause(struct kernel *k, uint8_t host, bool paused) {
     struct host_state *h = &k->hosts[host];
     h->paused = paused;
     h->needs_poll = true;
-    for (size_t i = 0; i < k->threads_count && !paused; i++) {
-        struct thread *t = k->threads[i];
-        if (t->state != THREAD_READY || !t->deferred || host_of(t) != h) continue;
-        t->deferred = false;
-        thread_make_ready(t);
-    }
+    if (!paused) threads_undefer(k, host);
 }
 
 void kernel_hash_add(struct kernel *k, uint64_t word) {
@@ -200,8 +161,4 @@ uint64_t kernel_cpu_ns(const struct kernel *k) {
 void kernel_trace(struct kernel *k, void (*line)(void *ctx, const char *text), void *ctx) {
     k->line = line;
     k->line_ctx = ctx;
-}
-
-const char *kernel_uncontrolled(const struct kernel *k) {
-    return k->uncontrolled[0] ? k->uncontrolled : NULL;
 }

@@ -92,8 +92,29 @@ uint64_t kernel_events_count(const struct kernel *k);
 uint64_t kernel_cpu_ns(const struct kernel *k);        /* processor time of all programs; use only differences */
 void kernel_hash_add(struct kernel *k, uint64_t word); /* adds an event of the caller to the trace hash */
 void kernel_trace(struct kernel *k, void (*line)(void *ctx, const char *text), void *ctx); /* NULL stops tracing */
-/* Describes the first thing a program did that is not simulated and may make runs differ, or returns NULL. */
-const char *kernel_uncontrolled(const struct kernel *k);
+
+enum finding_kind {
+    FINDING_UNSUPPORTED,    /* a call failed in a way that Linux allows */
+    FINDING_NOT_REPEATABLE, /* real time or real randomness may have reached a program */
+    FINDING_WRONG_ANSWER,   /* a program may have seen what Linux never does */
+};
+
+struct kernel_finding { /* something that the simulation could not do */
+    enum finding_kind kind;
+    uint8_t host; /* where and when it first happened */
+    uint64_t time_ns;
+    uint64_t count;
+    char program[32], what[160];
+};
+const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count);
+
+struct kernel_syscall { /* a row of syscalls.def */
+    const char *name;
+    enum { SYSCALL_EMULATED, SYSCALL_NATIVE, SYSCALL_UNSUPPORTED } kind;
+    const char *reason; /* why Linux may execute a native call */
+    int error;          /* the errno value of an unsupported call */
+};
+const struct kernel_syscall *kernel_syscall(uint32_t number); /* NULL if x86-64 Linux has no such call */
 
 /* Returns NULL if the simulated kernel works on this machine, and otherwise one line with the reason and the remedy.
  * Call it inside harrow's namespaces. */

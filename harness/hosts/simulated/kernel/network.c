@@ -11,7 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "harness/hosts/simulated/kernel/internal.h"
+#include "harness/hosts/simulated/kernel/network.h"
 
 #define LOOPBACK_DELAY_NS (20 * NS_PER_US)
 #define RETRANSMIT_NS (200 * NS_PER_MS) /* Linux's minimum retransmission timeout */
@@ -121,12 +121,7 @@ static void finish_connect(struct kernel *k, uint32_t id, int error) {
     c->established = !error;
     c->error = error;
     while (!error && recv(c->ends[0].our_fd, filler, sizeof filler, 0) > 0) continue;
-    for (size_t i = 0; i < k->threads_count; i++) {
-        struct thread *t = k->threads[i];
-        if (t->state != THREAD_WAITING || t->wait != WAIT_CONNECTION || t->connection != id) continue;
-        syscall_return(t, -error);
-        thread_make_ready(t);
-    }
+    threads_wake(k, c->ends[0].host, WAIT_NETWORK, id);
     if (error)
         close_end(k, &c->ends[0]);
     else

@@ -1,128 +1,151 @@
 /*
- * Emulates poll, select and epoll. The thread waits until a descriptor is ready or the timeout expires. Then Linux
- * executes the call with a timeout of zero, and fills in the results.
+ * Emulates the waiting in poll, select and epoll. We poll duplicates of the descriptors, and let Linux execute the call
+ * once one is ready. Where signals matter, the thread tries the call itself.
  */
 #include <errno.h>
-#include <limits.h>
-#include <poll.h>
-#include <sys/select.h>
-#include <sys/syscall.h>
-#include <unistd.h>
+#include <stdlib.h>
 
 #include "harness/hosts/simulated/kernel/internal.h"
 
-#define DESCRIPTORS_MAX 256u
-#define BUSY_POLLS_MAX 100u /* polls with a zero timeout at one simulated time before the thread is throttled */
+#define DESCRIPTORS_MAX (1u << 20) /* more than a process can open */
+#define SELECT_SETS 3
 
-int descriptor_copy(const struct thread *t, int fd) {
-    return (int)syscall(SYS_pidfd_getfd, t->program->pidfd, fd, 0);
-}
+enum family { FAMILY_POLL, FAMILY_SELECT, FAMILY_EPOLL };
 
-static nfds_t limit_descriptors(const struct thread *t, uint64_t count) {
-    if (count <= DESCRIPTORS_MAX) return count;
-    report_uncontrolled(t, "a poll or select of more than 256 descriptors");
-    return DESCRIPTORS_MAX;
-}
+struct poll_call {
+    enum family family;
+    int timeout_arg;
+    uint64_t unit_ns; /* of the second field of the timeout; 0 if the timeout is a number of milliseconds */
+    bool has_mask;
+};
 
-/* Reads the descriptors that a call of poll or select waits for. Returns their number. */
-static nfds_t read_descriptor_set(const struct thread *t, struct pollfd *out) {
-    uint64_t count = syscall_arg(t, t->call == CALL_POLL || t->call == CALL_PPOLL ? 1 : 0);
-    if (t->call == CALL_POLL || t->call == CALL_PPOLL) {
-        count = limit_descriptors(t, count);
-        return memory_read(t, syscall_arg(t, 0), out, count * sizeof *out) ? count : 0;
-    }
-    static const short events[] = {POLLIN, POLLOUT, POLLPRI};
-    fd_set sets[3] = {0};
-    if (count > FD_SETSIZE) count = FD_SETSIZE;
-    for (int i = 0; i < 3; i++)
-        if (syscall_arg(t, i + 1)) memory_read(t, syscall_arg(t, i + 1), &sets[i], (count + 63) / 64 * 8);
-    nfds_t used = 0;
-    for (int fd = 0; fd < (int)count; fd++) {
-        struct pollfd p = {.fd = fd};
-        for (int i = 0; i < 3; i++) p.events |= FD_ISSET(fd, &sets[i]) ? events[i] : 0;
-        if (p.events && used++ < DESCRIPTORS_MAX) out[used - 1] = p;
-    }
-    return limit_descriptors(t, used);
-}
-
-static bool is_epoll_call(const struct thread *t) {
-    return t->call == CALL_EPOLL_WAIT || t->call == CALL_EPOLL_PWAIT || t->call == CALL_EPOLL_PWAIT2;
-}
-
-/* Returns our duplicate of an epoll descriptor. Duplicates are cached, because programs keep using the same few. */
-static int epoll_copy(const struct thread *t, int fd) {
-    struct program *p = t->program;
-    for (uint32_t i = 0; i < p->epolls_count; i++)
-        if (p->epolls[i].fd == fd) return p->epolls[i].copy;
-    if (p->epolls_count == EPOLLS_MAX) epolls_close(p);
-    int copy = descriptor_copy(t, fd);
-    if (copy >= 0) p->epolls[p->epolls_count++] = (struct epoll){fd, copy};
-    return copy;
-}
-
-void epolls_close(struct program *p) {
-    while (p->epolls_count) close(p->epolls[--p->epolls_count].copy);
-}
-
-static bool any_descriptor_ready(struct pollfd *fds, nfds_t count) {
-    int ready;
-    while ((ready = poll(fds, count, 0)) < 0 && errno == EINTR) continue;
-    return ready != 0;
-}
-
-bool syscall_is_ready(const struct thread *t) {
-    struct pollfd fds[DESCRIPTORS_MAX];
-    nfds_t count = 1;
-    bool one =
-        t->wait == WAIT_DESCRIPTOR || t->call == CALL_ACCEPT || t->call == CALL_RECVFROM || t->call == CALL_RECVMSG;
-    if (!one && is_epoll_call(t)) {
-        fds[0] = (struct pollfd){.fd = epoll_copy(t, (int)syscall_arg(t, 0)), .events = POLLIN};
-        return fds[0].fd < 0 || any_descriptor_ready(fds, 1);
-    }
-    if (one)
-        fds[0] = (struct pollfd){.fd = t->descriptor, .events = t->events};
-    else
-        count = read_descriptor_set(t, fds);
-    bool bad = false;
-    for (nfds_t i = 0; i < count; i++) {
-        if (fds[i].fd < 0) continue;
-        fds[i].fd = descriptor_copy(t, fds[i].fd);
-        bad |= fds[i].fd < 0; /* the call will report the bad descriptor */
-    }
-    bool ready = any_descriptor_ready(fds, count);
-    for (nfds_t i = 0; i < count; i++)
-        if (fds[i].fd >= 0) close(fds[i].fd);
-    return bad || ready;
-}
-
-static uint64_t poll_deadline_ns(const struct thread *t) {
-    int ms = (int)syscall_arg(t, t->call == CALL_POLL ? 2 : 3);
+static struct poll_call describe(const struct thread *t) {
+    uint64_t mask_at = 0;
     switch (t->call) {
-    case CALL_POLL:
-    case CALL_EPOLL_WAIT:
-    case CALL_EPOLL_PWAIT: return ms < 0 ? NEVER : t->k->now_ns + (uint64_t)ms * NS_PER_MS;
-    case CALL_PPOLL: return deadline_after(t, syscall_arg(t, 2), 1);
-    case CALL_EPOLL_PWAIT2: return deadline_after(t, syscall_arg(t, 3), 1);
-    case CALL_SELECT: return deadline_after(t, syscall_arg(t, 4), NS_PER_US);
-    default: return deadline_after(t, syscall_arg(t, 4), 1);
+    case CALL_poll: return (struct poll_call){FAMILY_POLL, 2, 0, false};
+    case CALL_ppoll: return (struct poll_call){FAMILY_POLL, 2, 1, syscall_arg(t, 3)};
+    case CALL_select: return (struct poll_call){FAMILY_SELECT, 4, NS_PER_US, false};
+    case CALL_pselect6:
+        if (syscall_arg(t, 5)) memory_read(t, syscall_arg(t, 5), &mask_at, sizeof mask_at);
+        return (struct poll_call){FAMILY_SELECT, 4, 1, mask_at};
+    case CALL_epoll_wait: return (struct poll_call){FAMILY_EPOLL, 3, 0, false};
+    default: return (struct poll_call){FAMILY_EPOLL, 3, t->call == CALL_epoll_pwait2, syscall_arg(t, 4)};
     }
+}
+
+static bool read_deadline(struct thread *t, struct poll_call call) {
+    uint64_t timeout = syscall_arg(t, call.timeout_arg);
+    if (call.unit_ns) return deadline_read_relative(t, timeout, call.unit_ns, &t->deadline);
+    if ((int)timeout >= 0) t->deadline = deadline_after(t, (uint32_t)timeout * NS_PER_MS);
+    return true;
+}
+
+static bool add_descriptor(struct thread *t, uint64_t fd, short events) {
+    int copy = descriptor_copy(t, fd);
+    if (copy >= 0) wait_add_descriptor(t, copy, events);
+    return copy >= 0;
+}
+
+/* Returns the array of a call of poll, or NULL. The caller frees it. */
+static struct pollfd *read_poll_array(const struct thread *t, uint32_t count) {
+    struct pollfd *fds = count <= DESCRIPTORS_MAX ? xcalloc(count + 1, sizeof *fds) : NULL;
+    if (fds && memory_read(t, syscall_arg(t, 0), fds, count * sizeof *fds)) return fds;
+    free(fds);
+    return NULL;
+}
+
+static bool add_poll_descriptors(struct thread *t) {
+    uint32_t count = (uint32_t)syscall_arg(t, 1);
+    struct pollfd *fds = read_poll_array(t, count);
+    bool valid = fds;
+    for (uint32_t i = 0; valid && i < count; i++)
+        valid = fds[i].fd < 0 || add_descriptor(t, (uint64_t)fds[i].fd, fds[i].events);
+    free(fds);
+    return valid;
+}
+
+static size_t select_set_bytes(const struct thread *t) {
+    uint32_t count = (uint32_t)syscall_arg(t, 0);
+    return ((count < DESCRIPTORS_MAX ? count : DESCRIPTORS_MAX) + 63) / 64 * sizeof(uint64_t);
+}
+
+static bool add_select_descriptors(struct thread *t) {
+    static const short events[SELECT_SETS] = {POLLIN, POLLOUT, POLLPRI};
+    uint32_t count = (uint32_t)syscall_arg(t, 0);
+    uint8_t *set = xmalloc(select_set_bytes(t) + 1);
+    bool valid = count <= DESCRIPTORS_MAX;
+    for (int i = 0; valid && i < SELECT_SETS; i++) {
+        if (!syscall_arg(t, i + 1)) continue;
+        valid = memory_read(t, syscall_arg(t, i + 1), set, select_set_bytes(t));
+        for (uint32_t fd = 0; valid && fd < count; fd++)
+            if (set[fd / 8] >> fd % 8 & 1) valid = add_descriptor(t, fd, events[i]);
+    }
+    free(set);
+    return valid;
+}
+
+/* Returns false if something is wrong with the arguments, which Linux will report. */
+static bool add_descriptors(struct thread *t, enum family family) {
+    if (family == FAMILY_EPOLL) return (int)syscall_arg(t, 2) > 0 && add_descriptor(t, syscall_arg(t, 0), POLLIN);
+    return family == FAMILY_POLL ? add_poll_descriptors(t) : add_select_descriptors(t);
+}
+
+static void return_nothing_ready(struct thread *t, enum family family) {
+    if (family == FAMILY_POLL) {
+        uint32_t count = (uint32_t)syscall_arg(t, 1);
+        struct pollfd *fds = read_poll_array(t, count);
+        for (uint32_t i = 0; fds && i < count; i++) fds[i].revents = 0;
+        if (fds) memory_write(t, syscall_arg(t, 0), fds, count * sizeof *fds);
+        free(fds);
+    } else if (family == FAMILY_SELECT) {
+        uint8_t *empty = xcalloc(select_set_bytes(t) + 1, 1);
+        for (int i = 1; i <= SELECT_SETS; i++)
+            if (syscall_arg(t, i)) memory_write(t, syscall_arg(t, i), empty, select_set_bytes(t));
+        free(empty);
+    }
+    syscall_return(t, 0);
+}
+
+/* We see a hangup of any descriptor, but select ignores one unless it is in the set for reading. Such a
+ * descriptor would wake the thread again and again. */
+static void forget_ready_descriptors(struct thread *t) {
+    for (size_t i = 0; i < t->descriptors_count; i++)
+        if (t->descriptors[i].revents) t->descriptors[i].fd = -1;
+}
+
+/* Handles a call whose timeout has not expired. */
+static void poll_or_wait(struct thread *t, struct poll_call call) {
+    bool depends_on_signals = call.has_mask || signalfd_may_be_ready(t) || signal_interrupts(t);
+    bool is_plain = !call.unit_ns && !depends_on_signals; /* Linux writes no remaining time */
+    if (is_plain && t->wake == WAKE_EVENT && t->seen_runs == host_of(t)->runs) return;
+    bool valid = add_descriptors(t, call.family);
+    bool ready = valid && !depends_on_signals && descriptors_ready(t->descriptors, t->descriptors_count);
+    if (is_plain && ready) return;
+    if (ready || !valid || depends_on_signals) {
+        uint64_t args[6];
+        syscall_args(t, args);
+        args[call.timeout_arg] = call.unit_ns ? 0 : UINT64_MAX;
+        if (syscall_try(t, args)) return;
+        forget_ready_descriptors(t);
+    }
+    if (deadline_has_passed(t))
+        return_nothing_ready(t, call.family);
+    else
+        thread_wait(t, WAIT_DESCRIPTORS);
 }
 
 void handle_poll(struct thread *t) {
-    uint64_t due = poll_deadline_ns(t);
-    if (due <= t->k->now_ns)
-        throttle_if_busy_polling(t, BUSY_POLLS_MAX);
-    else if (!syscall_is_ready(t))
-        thread_wait(t, WAIT_POLL, due);
-}
-
-void poll_clear_timeout(struct thread *t) {
-    switch (t->call) {
-    case CALL_POLL: syscall_set_arg(t, 2, 0); break;
-    case CALL_EPOLL_WAIT:
-    case CALL_EPOLL_PWAIT: syscall_set_arg(t, 3, 0); break;
-    case CALL_PPOLL: syscall_set_arg(t, 2, arch_zero_timespec); break;
-    case CALL_EPOLL_PWAIT2: syscall_set_arg(t, 3, arch_zero_timespec); break;
-    default: syscall_set_arg(t, 4, arch_zero_timespec);
+    struct poll_call call = describe(t);
+    if (!t->wake && !read_deadline(t, call)) return;
+    if (!t->wake && deadline_has_passed(t)) {
+        throttle_count_fruitless(t);
+        return;
     }
+    /* After a pause, descriptors may have become ready since the deadline. */
+    if (t->wake == WAKE_DEADLINE && t->woken_ns == t->k->now_ns)
+        return_nothing_ready(t, call.family);
+    else
+        poll_or_wait(t, call);
+    if (t->answered && call.unit_ns && call.family != FAMILY_EPOLL)
+        deadline_write_remaining(t, syscall_arg(t, call.timeout_arg), call.unit_ns);
 }

@@ -16,7 +16,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "harness/hosts/simulated/kernel/internal.h"
+#include "harness/hosts/simulated/kernel/network.h"
 
 #define LOOPBACK_FIRST_OCTET 127
 #define FILLER_BYTES 16384
@@ -111,45 +111,47 @@ static void connect_socket(struct thread *t, int fd) {
     if (!is_unix_socket(fd) || !read_address(t, &a)) return;
     if (read_socket_name(fd, true, &name)) {
         const struct connection *c = k->connections[name.a];
-        syscall_return(t, c->error ? -c->error : c->established ? -EISCONN : -EALREADY);
+        syscall_return(t, c->error ? -c->error : !c->established ? -EALREADY : t->wake ? 0 : -EISCONN);
+        if (t->wake && syscall_result(t) == -EALREADY) syscall_block(t, WAIT_NETWORK, -EINPROGRESS);
         return;
     }
     uint8_t host = t->program->host;
     bool loopback = ntohl(a.sin_addr.s_addr) >> 24 == LOOPBACK_FIRST_OCTET || a.sin_addr.s_addr == 0;
-    struct connection *c = connection_add(k, &t->connection);
+    uint32_t id;
+    struct connection *c = connection_add(k, &id);
     c->ends[0].host = host;
     c->ends[0].address = loopback ? a.sin_addr.s_addr : host_of(t)->address;
     c->ends[0].port = read_socket_name(fd, false, &name) ? (uint16_t)name.b : host_of(t)->next_port++;
     c->ends[1].host = loopback ? host : kernel_find_host(k, a.sin_addr.s_addr);
     c->ends[1].address = a.sin_addr.s_addr;
     c->ends[1].port = ntohs(a.sin_port);
-    c->ends[0].our_fd = pair_socket(fd, host, t->connection);
+    c->ends[0].our_fd = pair_socket(fd, host, id);
     if (c->ends[0].our_fd < 0) {
         syscall_return(t, -ENOBUFS);
     } else if (fcntl(fd, F_GETFL) & O_NONBLOCK) {
         socket_fill_buffer(fd);
         syscall_return(t, -EINPROGRESS);
-        connection_open(k, t->connection);
+        connection_open(k, id);
     } else {
-        thread_wait(t, WAIT_CONNECTION, NEVER);
-        connection_open(k, t->connection);
+        t->key = id;
+        thread_wait(t, WAIT_NETWORK);
+        connection_open(k, id);
     }
 }
 
-void socket_accept(struct thread *t) {
+static void socket_accept(struct thread *t) {
     struct socket_name name;
     int64_t accepted = syscall_execute(t);
-    int fd = accepted < 0 ? -1 : descriptor_copy(t, (int)accepted);
+    int fd = accepted < 0 ? -1 : descriptor_copy(t, (uint64_t)accepted);
     if (fd >= 0 && read_socket_name(fd, true, &name)) {
         const struct connection_end *from = &t->k->connections[name.a]->ends[0];
         write_address(t, from->address, from->port);
     }
-    if (fd >= 0) close(fd);
 }
 
 static void get_socket_name(struct thread *t, int fd) {
     struct socket_name name;
-    bool of_peer = t->call == CALL_GETPEERNAME;
+    bool of_peer = t->call == CALL_getpeername;
     if (read_socket_name(fd, true, &name)) {
         const struct connection *c = t->k->connections[name.a];
         const struct connection_end *e = &c->ends[(name.kind == 's') != of_peer];
@@ -162,7 +164,6 @@ static void get_socket_name(struct thread *t, int fd) {
     }
 }
 
-/* Emulates getsockopt(SO_ERROR), the only option that the seccomp filter intercepts. */
 static void get_socket_error(struct thread *t, int fd) {
     struct socket_name name;
     if (!read_socket_name(fd, true, &name) || name.kind != 'c' || !t->k->connections[name.a]->error) return;
@@ -170,25 +171,39 @@ static void get_socket_error(struct thread *t, int fd) {
     syscall_return(t, 0);
 }
 
+static void create_socket(struct thread *t) {
+    uint64_t domain = syscall_arg(t, 0), type = syscall_arg(t, 1);
+    if (domain == AF_INET6) syscall_return(t, -EAFNOSUPPORT);
+    if (domain != AF_INET) return;
+    if ((type & 0xf) == SOCK_STREAM)
+        syscall_execute_as(t, CALL_socket, (uint64_t[6]){AF_UNIX, type});
+    else
+        report_finding(t, FINDING_NOT_REPEATABLE, "a socket that is not TCP");
+}
+
 void handle_socket_call(struct thread *t) {
-    if (t->call == CALL_SOCKET) { /* the seccomp filter intercepts only AF_INET */
-        if ((syscall_arg(t, 1) & 0xf) == SOCK_STREAM) {
-            syscall_set_arg(t, 0, AF_UNIX);
-            syscall_set_arg(t, 2, 0);
-        } else {
-            report_uncontrolled(t, "a socket that is not TCP");
-        }
+    if (t->call == CALL_socket) {
+        create_socket(t);
         return;
     }
-    int fd = descriptor_copy(t, (int)syscall_arg(t, 0));
+    int fd = descriptor_copy(t, syscall_arg(t, 0));
     if (fd < 0) return; /* Linux returns the error */
     switch (t->call) {
-    case CALL_BIND: bind_socket(t, fd); break;
-    case CALL_CONNECT: connect_socket(t, fd); break;
-    case CALL_GETSOCKOPT: get_socket_error(t, fd); break;
+    case CALL_bind: bind_socket(t, fd); break;
+    case CALL_connect: connect_socket(t, fd); break;
+    case CALL_accept:
+    case CALL_accept4:
+        if (descriptor_await_input(t, fd)) socket_accept(t);
+        break;
+    case CALL_setsockopt:
+    case CALL_getsockopt:
+        if (syscall_arg(t, 1) != SOL_SOCKET)
+            syscall_return(t, 0);
+        else if (t->call == CALL_getsockopt && syscall_arg(t, 2) == SO_ERROR)
+            get_socket_error(t, fd);
+        break;
     default: get_socket_name(t, fd);
     }
-    close(fd);
 }
 
 int socket_connect_to_listener(const struct connection_end *to, uint32_t id) {

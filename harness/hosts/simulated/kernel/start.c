@@ -6,10 +6,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <sched.h>
-#include <seccomp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,7 +17,6 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -33,65 +29,9 @@
 #define REPORTED_MEMORY_PAGES 10000u /* the memory usage that programs see */
 #define OPEN_FILES_MAX ((rlim_t)65536)
 
-static struct filter {
-    struct sock_filter code[BPF_MAXINSNS];
-    struct sock_fprog program;
-} filters[2]; /* filters[1] is for Go programs */
-
-/* Go's scheduler calls epoll_pwait with a zero timeout about 40 times per request, but never in a busy loop. For speed,
- * we do not intercept those calls. */
-static int add_seccomp_rules(scmp_filter_ctx filter, bool go) {
-    size_t count;
-    const struct arch_syscall *calls = arch_syscalls(&count);
-    int failed = 0;
-    for (size_t i = 0; i < count && !failed; i++) {
-        enum syscall_kind kind = calls[i].kind;
-        int number = calls[i].number;
-        if (kind == CALL_SOCKET)
-            failed = seccomp_rule_add(filter, SCMP_ACT_TRACE(0), number, 1, SCMP_A0(SCMP_CMP_EQ, AF_INET));
-        else if (kind == CALL_WRITE)
-            failed = seccomp_rule_add(filter, SCMP_ACT_TRACE(0), number, 1, SCMP_A0(SCMP_CMP_LE, 2));
-        else if (kind == CALL_GETSOCKOPT)
-            failed = seccomp_rule_add(filter, SCMP_ACT_TRACE(0), number, 2, SCMP_A1(SCMP_CMP_EQ, SOL_SOCKET),
-                                      SCMP_A2(SCMP_CMP_EQ, SO_ERROR));
-        else if (kind == CALL_EPOLL_PWAIT && go)
-            failed = seccomp_rule_add(filter, SCMP_ACT_TRACE(0), number, 1, SCMP_A3(SCMP_CMP_NE, 0));
-        else
-            failed = seccomp_rule_add(filter, SCMP_ACT_TRACE(0), number, 0);
-    }
-    /* TCP and IP options succeed without effect. IPv6 is refused, so that programs use IPv4. Calls that would bypass
-     * the simulation fail with ENOSYS. */
-    return failed ||
-           seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), SCMP_SYS(setsockopt), 1, SCMP_A1(SCMP_CMP_NE, SOL_SOCKET)) ||
-           seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), SCMP_SYS(getsockopt), 1, SCMP_A1(SCMP_CMP_NE, SOL_SOCKET)) ||
-           seccomp_rule_add(filter, SCMP_ACT_ERRNO(EAFNOSUPPORT), SCMP_SYS(socket), 1,
-                            SCMP_A0(SCMP_CMP_EQ, AF_INET6)) ||
-           seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(io_uring_setup), 0) ||
-           seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(rseq), 0);
-}
-
-static int make_seccomp_filter(struct filter *f, bool go, struct error *e) {
-    if (f->program.len) return 0;
-    f->program.filter = f->code;
-    scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
-    if (filter && !add_seccomp_rules(filter, go)) process_export_filter(filter, &f->program);
-    if (filter) seccomp_release(filter);
-    return f->program.len ? 0 : error_set(e, "cannot build the system call filter (libseccomp)");
-}
-
-/* Recognizes a Go program by the ELF note with its build id. */
-static bool is_go_program(const char *path) {
-    static const char note[] = "\4\0\0\0Go\0";
-    char first[4096];
-    int file = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = file < 0 ? 0 : read(file, first, sizeof first);
-    if (file >= 0) close(file);
-    return size > 0 && memmem(first, (size_t)size, note, sizeof note);
-}
-
 int namespaces_prepare(struct kernel *k, struct error *e) {
     if (!arch_supported) return error_set(e, "programs in simulated time need an x86-64 processor");
-    if (make_seccomp_filter(&filters[0], false, e) || make_seccomp_filter(&filters[1], true, e)) return -1;
+    if (filters_prepare(e)) return -1;
     if (unshare(CLONE_NEWNET))
         return error_set(e, "cannot create a network namespace: %s; run harrow as root, or allow user namespaces",
                          strerror(errno));
@@ -152,7 +92,6 @@ static int set_resource_limit(int what, rlim_t most) {
 }
 
 static const char *exec_program(const struct kernel *k, const struct kernel_program *p, const char *random) {
-    struct filter *filter = &filters[is_go_program(p->path)];
     sigset_t none;
     sigemptyset(&none);
     for (int i = 1; i < NSIG; i++) signal(i, SIG_DFL);
@@ -171,7 +110,7 @@ static const char *exec_program(const struct kernel *k, const struct kernel_prog
     if (personality(ADDR_NO_RANDOMIZE) < 0) return "personality";
     if (confinement_drop_capabilities()) return "dropping capabilities";
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) return "prctl";
-    if (syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &filter->program)) return "seccomp";
+    if (filter_install()) return "seccomp";
     execve(p->path, (char *const *)(uintptr_t)p->argv, (char *const *)(uintptr_t)p->environment);
     return "exec";
 }
@@ -208,10 +147,6 @@ static pid_t fork_child(struct kernel *k, const struct kernel_program *p, const 
     return pid;
 }
 
-#define TRACE_OPTIONS                                                                                                  \
-    (PTRACE_O_EXITKILL | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK |      \
-     PTRACE_O_TRACEVFORKDONE | PTRACE_O_TRACEEXEC | PTRACE_O_TRACESYSGOOD)
-
 /* Starts a program under ptrace and returns it. On failure, returns NULL and sets e. */
 static struct program *start_program(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
     char random[600];
@@ -230,15 +165,13 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
         return NULL;
     }
     struct program *started = program_add(k, pid, host);
-    struct thread *t = thread_add(k, pid, started);
-    t->state = THREAD_IN_LINUX; /* it is already running; the exec event makes it ready */
     send(channel[0], "", 1, MSG_NOSIGNAL);
     close(channel[1]);
-    while (t->state == THREAD_IN_LINUX) handle_wait_status(k, pid, 0);
+    bool executed = program_await_exec(thread_add(started, pid));
     struct start_failure failure;
     bool failed = recv(channel[0], &failure, sizeof failure, MSG_DONTWAIT) == (ssize_t)sizeof failure;
     close(channel[0]);
-    if (failed || t->state == THREAD_DEAD) {
+    if (!executed) {
         error_set(e, "cannot start %s: %s: %s", p->path, failed ? failure.step : "it died",
                   failed ? strerror(failure.error) : "");
         errno = failed ? failure.error : ESRCH;

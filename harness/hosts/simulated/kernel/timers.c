@@ -3,6 +3,7 @@
  * read and poll.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -15,6 +16,14 @@
 
 #define ALARM_FD (-1) /* the fd of the timer that sends SIGALRM */
 
+struct timer {               /* a timerfd or an alarm of a program */
+    struct program *program; /* NULL if the slot is free */
+    int fd, copy;            /* the program's descriptor and our duplicate; both -1 for the timer that sends SIGALRM */
+    bool wall;               /* absolute times refer to the wall clock */
+    uint64_t due_ns, period_ns;
+    uint32_t generation; /* incremented each time it is set, so that the event of an earlier setting is ignored */
+};
+
 static struct timer *timer_of(const struct thread *t, int fd) {
     struct kernel *k = t->k;
     for (size_t i = 0; i < k->timers_count; i++)
@@ -22,7 +31,7 @@ static struct timer *timer_of(const struct thread *t, int fd) {
     return NULL;
 }
 
-static struct timer *timer_add(const struct thread *t, int fd, bool wall) {
+static struct timer *timer_add(struct thread *t, int fd, bool wall) {
     struct kernel *k = t->k;
     struct timer *timer = timer_of(t, fd);
     for (size_t i = 0; i < k->timers_count && !timer; i++)
@@ -35,7 +44,7 @@ static struct timer *timer_add(const struct thread *t, int fd, bool wall) {
     if (timer->copy >= 0) close(timer->copy); /* the program closed the old timer and reuses its number */
     *timer = (struct timer){.program = t->program,
                             .fd = fd,
-                            .copy = fd == ALARM_FD ? -1 : descriptor_copy(t, fd),
+                            .copy = fd == ALARM_FD ? -1 : fcntl(descriptor_copy(t, (uint64_t)fd), F_DUPFD_CLOEXEC, 0),
                             .wall = wall,
                             .due_ns = NEVER,
                             .generation = timer->generation + 1};
@@ -60,7 +69,7 @@ void timer_on_due(struct kernel *k, uint64_t payload) {
     const uint64_t one = 1;
     if (!timer->program || timer->generation != payload >> 16) return;
     if (timer->fd == ALARM_FD)
-        program_signal(k, timer->program->pid, SIGALRM);
+        program_signal(timer->program, SIGALRM);
     else if (write(timer->copy, &one, sizeof one) < 0) /* a full counter means that nobody reads it: stop */
         timer->period_ns = 0;
     host_request_poll(k, timer->program->host);
@@ -86,9 +95,12 @@ static void set_timer(struct thread *t, struct timer *timer, uint64_t at, uint64
     if (p.fd >= 0 && poll(&p, 1, 0) > 0 && read(p.fd, &expired, sizeof expired) < 0) expired = 0;
     uint64_t value_at = at + 2 * sizeof *spec;
     timer->period_ns = spec[0] * NS_PER_S + spec[1] * unit_ns;
-    timer->due_ns = spec[2] == 0 && spec[3] == 0 ? NEVER
-                    : absolute                   ? deadline_at(t, value_at, timer->wall)
-                                                 : deadline_after(t, value_at, unit_ns);
+    struct deadline due = {TIME_NEVER};
+    if ((spec[2] || spec[3]) &&
+        (absolute ? !deadline_read_absolute(t, value_at, timer->wall ? TIME_WALL : TIME_MONOTONIC, &due)
+                  : !deadline_read_relative(t, value_at, unit_ns, &due)))
+        return;
+    timer->due_ns = deadline_time_ns(t->k, t->program->host, due);
     schedule_expiry(t->k, timer);
     syscall_return(t, 0);
 }
@@ -118,26 +130,26 @@ static void set_alarm(struct thread *t, bool by_seconds) {
 
 void handle_timer_call(struct thread *t) {
     switch (t->call) {
-    case CALL_TIMERFD_CREATE: {
+    case CALL_timerfd_create: {
         bool wall = syscall_arg(t, 0) == CLOCK_REALTIME;
-        int64_t fd = syscall_execute_eventfd(t, syscall_arg(t, 1));
+        int64_t fd = syscall_execute_as(t, CALL_eventfd2, (uint64_t[6]){0, syscall_arg(t, 1)});
         if (fd >= 0) timer_add(t, (int)fd, wall);
         break;
     }
-    case CALL_TIMERFD_SETTIME: set_timerfd(t); break;
-    case CALL_TIMERFD_GETTIME:
+    case CALL_timerfd_settime: set_timerfd(t); break;
+    case CALL_timerfd_gettime:
         write_timer_value(t, timer_of(t, (int)syscall_arg(t, 0)), syscall_arg(t, 1), 1);
         syscall_return(t, 0);
         break;
-    case CALL_ALARM: set_alarm(t, true); break;
-    case CALL_SETITIMER:
+    case CALL_alarm: set_alarm(t, true); break;
+    case CALL_setitimer:
         if (syscall_arg(t, 0) == ITIMER_REAL) set_alarm(t, false);
         break;
-    case CALL_GETITIMER:
+    case CALL_getitimer:
         if (syscall_arg(t, 0) != ITIMER_REAL) break;
         write_timer_value(t, timer_of(t, ALARM_FD), syscall_arg(t, 1), NS_PER_US);
         syscall_return(t, 0);
         break;
-    default: report_uncontrolled(t, "a timer that timer_create made");
+    default: break;
     }
 }

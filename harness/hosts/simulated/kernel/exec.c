@@ -1,6 +1,6 @@
 /*
- * Everything that depends on the processor: registers, numbers of system calls, the code with which programs read their
- * clocks, and the time stamp counter, which some programs use as a source of randomness.
+ * Patches a program when it is executed: the code with which it reads its clocks, and the time stamp counter, which
+ * some programs use as a source of randomness.
  *
  * At exec, a program gets two pages at a fixed address. We write the time to the clock page before its threads run. The
  * code page has functions that read that time, and the entry points of the vDSO jump to them. Each reading is at least
@@ -22,121 +22,16 @@
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "nemesis/process/process.h"
 
-#ifndef SYS_epoll_pwait2
-#define SYS_epoll_pwait2 441
-#endif
-#define PAGE_BYTES 4096u
-#define CLOCK_PAGE UINT64_C(0x6ff000000000)
-#define CODE_PAGE (CLOCK_PAGE + PAGE_BYTES)
 #define CLOCK_READ_STEP_NS 40
 #define CLOCK_ID_COUNT 12
 #define JUMP_BYTES 12
 
 const bool arch_supported = true;
-const uint64_t arch_zero_timespec = CODE_PAGE + PAGE_BYTES - 16; /* the unused end of the code page */
-
-const struct arch_syscall *arch_syscalls(size_t *count) {
-    static const struct arch_syscall calls[] = {
-#define SYSCALL_ALIAS(kind, name) {CALL_##kind, SYS_##name},
-#define SYSCALL(kind, name, handler) {CALL_##kind, SYS_##name},
-#include "harness/hosts/simulated/kernel/syscalls.def"
-    };
-    *count = sizeof calls / sizeof *calls;
-    return calls;
-}
-
-static enum syscall_kind syscall_kind_of(uint64_t number) {
-    static uint8_t kinds[512];
-    if (!kinds[SYS_futex]) {
-        size_t count;
-        const struct arch_syscall *calls = arch_syscalls(&count);
-        for (size_t i = 0; i < count; i++) kinds[calls[i].number] = (uint8_t)calls[i].kind;
-    }
-    return number < sizeof kinds ? kinds[number] : CALL_OTHER;
-}
-
-static bool get_registers(const struct thread *t, struct user_regs_struct *r) {
-    return thread_ptrace(t, PTRACE_GETREGS, (uintptr_t)r);
-}
-
-static bool set_registers(const struct thread *t, const struct user_regs_struct *r) {
-    return thread_ptrace(t, PTRACE_SETREGS, (uintptr_t)r);
-}
-
-void syscall_load_registers(struct thread *t) {
-    t->call = get_registers(t, &t->registers) ? syscall_kind_of(t->registers.orig_rax) : CALL_OTHER;
-}
-
-static unsigned long long *argument_register(struct user_regs_struct *r, int i) {
-    unsigned long long *const all[] = {&r->rdi, &r->rsi, &r->rdx, &r->r10, &r->r8, &r->r9};
-    return all[i];
-}
-
-int64_t syscall_result(const struct thread *t) {
-    return (int64_t)t->registers.rax;
-}
-
-uint64_t syscall_arg(const struct thread *t, int i) {
-    const struct user_regs_struct *r = &t->registers;
-    const uint64_t all[] = {r->rdi, r->rsi, r->rdx, r->r10, r->r8, r->r9};
-    return all[i];
-}
-
-void syscall_set_arg(struct thread *t, int i, uint64_t value) {
-    *argument_register(&t->registers, i) = value;
-    set_registers(t, &t->registers);
-}
-
-void syscall_return(struct thread *t, int64_t result) {
-    t->registers.orig_rax = UINT64_MAX;
-    t->registers.rax = (uint64_t)result;
-    set_registers(t, &t->registers);
-}
-
-/* Runs the thread to the next entry or exit of a system call, delivering signals. Returns false if it died. */
-static bool step_to_syscall_stop(struct thread *t) {
-    for (int status, signal_number = 0;;) {
-        if (!thread_ptrace(t, PTRACE_SYSCALL, (uintptr_t)signal_number)) return false;
-        while (waitpid(t->tid, &status, __WALL) < 0)
-            if (errno != EINTR) return false;
-        if (!WIFSTOPPED(status)) return false;
-        signal_number = WSTOPSIG(status);
-        if (signal_number == SYSCALL_STOP) return true;
-        if (status >> 16 || signal_number == SIGTRAP) signal_number = 0;
-    }
-}
-
-int64_t syscall_execute(struct thread *t) {
-    if (!step_to_syscall_stop(t) || !get_registers(t, &t->registers)) return -ESRCH;
-    return (int64_t)t->registers.rax;
-}
-
-int64_t syscall_execute_eventfd(struct thread *t, uint64_t flags) {
-    t->registers.orig_rax = SYS_eventfd2;
-    t->registers.rdi = 0;
-    syscall_set_arg(t, 1, flags);
-    return syscall_execute(t);
-}
-
-/* Executes a system call in a thread that has just finished another. `at` is the address of a syscall instruction. */
-static int64_t inject_syscall(struct thread *t, uint64_t at, long number, const uint64_t arguments[6]) {
-    struct user_regs_struct before, r;
-    if (!get_registers(t, &before)) return -ESRCH;
-    r = before;
-    r.rip = at;
-    r.rax = (uint64_t)number;
-    r.orig_rax = UINT64_MAX;
-    for (int i = 0; i < 6; i++) *argument_register(&r, i) = arguments[i];
-    if (!set_registers(t, &r) || !step_to_syscall_stop(t) || !step_to_syscall_stop(t)) return -ESRCH;
-    return get_registers(t, &r) && set_registers(t, &before) ? (int64_t)r.rax : -ESRCH;
-}
 
 struct clock_page {
     uint64_t last_ns, now_ns;           /* last_ns is the latest reading; the assembly code relies on these offsets */
@@ -330,9 +225,9 @@ static bool patch_go_cputicks(struct thread *t) {
 }
 
 bool thread_emulate_rdtsc(struct thread *t) {
-    struct user_regs_struct r;
+    struct registers r;
     uint8_t code[3] = {0};
-    if (!get_registers(t, &r)) return false;
+    if (!registers_get(t, &r)) return false;
     if (!memory_read(t, r.rip, code, sizeof code)) memory_read(t, r.rip, code, 2);
     bool rdtscp = memcmp(code, "\x0f\x01\xf9", 3) == 0, rdtsc = memcmp(code, "\x0f\x31", 2) == 0;
     uint8_t before = 0;
@@ -343,26 +238,35 @@ bool thread_emulate_rdtsc(struct thread *t) {
     r.rdx = ticks >> 32;
     r.rip += rdtscp ? 3 : rdtsc ? 2 : 0;
     if (rdtscp) r.rcx = 0;
-    return set_registers(t, &r);
+    return registers_set(t, &r);
+}
+
+/* Recognizes a Go program by the ELF note with its build id. */
+static bool is_go_program(const struct thread *t) {
+    static const char note[] = "\4\0\0\0Go\0";
+    char first[PAGE_BYTES] = "";
+    proc_read(t->tid, "exe", first, sizeof first);
+    return memmem(first, sizeof first, note, sizeof note);
 }
 
 bool thread_patch_after_exec(struct thread *t) {
-    if (!step_to_syscall_stop(t)) return false; /* runs to the exit of execve */
     uint64_t vdso = process_auxv(t->tid, AT_SYSINFO_EHDR), at = vdso + vdso_syscall_offset();
     uint64_t random = process_auxv(t->tid, AT_RANDOM), seed[2];
     if (!vdso || at == vdso || !random) return false;
     const uint64_t map[6] = {CLOCK_PAGE,
-                             (uint64_t)2 * PAGE_BYTES,
+                             (uint64_t)3 * PAGE_BYTES,
                              PROT_READ | PROT_WRITE,
                              MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED,
                              UINT64_MAX,
                              0};
     const uint64_t protect[6] = {CODE_PAGE, PAGE_BYTES, PROT_READ | PROT_EXEC};
     const uint64_t counter[6] = {PR_SET_TSC, PR_TSC_SIGSEGV};
-    if (inject_syscall(t, at, SYS_mmap, map) != (int64_t)CLOCK_PAGE) return false;
+    t->call_address = at;
+    t->program->is_go = is_go_program(t);
+    if (syscall_execute_as(t, CALL_mmap, map) != (int64_t)CLOCK_PAGE) return false;
     memory_write(t, CODE_PAGE, guest_gettime, (size_t)(guest_code_end - guest_gettime));
-    if (inject_syscall(t, at, SYS_mprotect, protect)) return false;
-    inject_syscall(t, at, SYS_prctl, counter); /* some virtual machines ignore this; see patch_go_cputicks */
+    if (syscall_execute_as(t, CALL_mprotect, protect)) return false;
+    syscall_execute_as(t, CALL_prctl, counter); /* some virtual machines ignore this; see patch_go_cputicks */
     for (size_t i = 0; i < 2; i++) seed[i] = prng_next(&host_of(t)->prng);
     t->program->clock_ns = NEVER;
     return memory_write(t, random, seed, sizeof seed) && patch_vdso(t, vdso) && patch_go_cputicks(t);
@@ -371,30 +275,7 @@ bool thread_patch_after_exec(struct thread *t) {
 #else
 
 const bool arch_supported = false;
-const uint64_t arch_zero_timespec = 0;
 
-const struct arch_syscall *arch_syscalls(size_t *count) {
-    *count = 0;
-    return NULL;
-}
-void syscall_load_registers(struct thread *t) {
-}
-uint64_t syscall_arg(const struct thread *t, int i) {
-    return 0;
-}
-int64_t syscall_result(const struct thread *t) {
-    return 0;
-}
-void syscall_set_arg(struct thread *t, int i, uint64_t value) {
-}
-void syscall_return(struct thread *t, int64_t result) {
-}
-int64_t syscall_execute(struct thread *t) {
-    return -1;
-}
-int64_t syscall_execute_eventfd(struct thread *t, uint64_t flags) {
-    return -1;
-}
 bool thread_patch_after_exec(struct thread *t) {
     return false;
 }

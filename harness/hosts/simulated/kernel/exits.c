@@ -1,0 +1,136 @@
+/*
+ * Threads and programs that end. A killed thread stops once more before it closes its files, so we can collect killed
+ * threads one by one, in an order that repeats.
+ */
+#include <errno.h>
+#include <sched.h>
+#include <sys/ptrace.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include "harness/hosts/simulated/kernel/internal.h"
+
+/* Returns false if the thread is not stopped: it is then on its way already. */
+bool continue_exit(pid_t tid) {
+    return ptrace(PTRACE_CONT, tid, 0, 0) == 0;
+}
+
+/* Lets a thread that is exiting or was killed run to its end. Returns its status. */
+static int collect(pid_t tid) {
+    int status = W_EXITCODE(0, SIGKILL);
+    for (;;) {
+        continue_exit(tid);
+        int next;
+        pid_t got = waitpid(tid, &next, __WALL);
+        if (got < 0 && errno != EINTR) return status;
+        if (got > 0 && !WIFSTOPPED(next)) return next;
+    }
+}
+
+/* A thread that we have stopped leaves its stop only when it is killed. */
+static bool was_killed(const struct thread *t) {
+    siginfo_t info;
+    if (ptrace(PTRACE_GETSIGINFO, t->tid, 0, &info)) return errno == ESRCH;
+    return info.si_code == STATUS_EXITING >> 8;
+}
+
+/* Returns a thread of the program, but not `except`, or NULL. */
+static struct thread *some_thread(const struct program *p, const struct thread *except) {
+    for (size_t i = 0; i < p->k->threads_count; i++)
+        if (p->k->threads[i]->program == p && p->k->threads[i] != except) return p->k->threads[i];
+    return NULL;
+}
+
+/* Linux reports the exit of a main thread only after that of all other threads. */
+static void collect_program(struct program *p) {
+    struct kernel *k = p->k;
+    uint8_t host = p->host;
+    struct host_state *h = &k->hosts[host];
+    for (struct thread *t; (t = some_thread(p, NULL));) {
+        pid_t tid = t->tid;
+        thread_remove(t);
+        if (tid != p->pid) collect(tid);
+    }
+    int status = collect(p->pid);
+    bool is_main = h->main == p->pid;
+    if (p->status_fd >= 0) send(p->status_fd, &status, sizeof status, MSG_NOSIGNAL);
+    threads_wake(k, host, WAIT_VFORK, (uint64_t)p->pid);
+    program_remove(p);
+    threads_wake(k, host, WAIT_CHILD, 0);
+    futex_recheck(k, host);
+    host_note_signal(k, host); /* SIGCHLD, and signals for its children */
+    h->runs++;
+    if (!is_main) return;
+    h->main = 0;
+    k->events->on_exit(k->events->ctx, host, status);
+}
+
+/* Starts again after each program, because its end may kill others. The running thread reports its own end. */
+void programs_collect_killed(struct kernel *k, uint8_t host) {
+    for (size_t i = 0; i < k->programs_count;) {
+        struct program *p = k->programs[i++];
+        if (p->host != host) continue;
+        bool is_running = false;
+        for (size_t j = 0; j < k->threads_count; j++)
+            is_running |= k->threads[j]->program == p && k->threads[j]->state == THREAD_RUNNING;
+        if (is_running || !was_killed(some_thread(p, NULL))) continue;
+        collect_program(p);
+        i = 0;
+    }
+}
+
+/* A main thread that exits alone stays a zombie, which waitpid does not report. */
+static void await_zombie(pid_t tid) {
+    char text[512];
+    continue_exit(tid);
+    for (const char *name_end;; sched_yield()) {
+        proc_read(tid, "stat", text, sizeof text);
+        if (!(name_end = strrchr(text, ')')) || name_end[2] == 'Z') return;
+    }
+}
+
+void thread_on_exit(struct thread *t) {
+    struct kernel *k = t->k;
+    struct program *p = t->program;
+    uint8_t host = p->host;
+    const struct thread *other = some_thread(p, t);
+    if (!other || was_killed(other)) {
+        collect_program(p);
+    } else {
+        pid_t tid = t->tid;
+        thread_remove(t);
+        if (tid == p->pid)
+            await_zombie(tid);
+        else
+            collect(tid);
+        futex_recheck(k, host);
+    }
+    programs_collect_killed(k, host);
+}
+
+void host_kill(struct kernel *k, uint8_t host) {
+    k->hosts[host].main = 0; /* so that on_exit is not called */
+    k->hosts[host].paused = false;
+    for (size_t i = 0; i < k->programs_count; i++)
+        if (k->programs[i]->host == host) kill(k->programs[i]->pid, SIGKILL);
+    programs_collect_killed(k, host);
+}
+
+void kernel_kill(struct kernel *k, uint8_t host) {
+    trace(k, "%s killed", host_name(k, host).text);
+    host_kill(k, host);
+}
+
+void kernel_kill_tool(struct kernel *k, int pid) {
+    uint8_t host = HOST_NONE;
+    for (size_t i = 0; i < k->programs_count; i++) {
+        if (k->programs[i]->root_pid != pid) continue;
+        host = k->programs[i]->host;
+        kill(k->programs[i]->pid, SIGKILL);
+    }
+    programs_collect_killed(k, host);
+}
+
+bool kernel_is_running(const struct kernel *k, uint8_t host) {
+    return k->hosts[host].main != 0;
+}

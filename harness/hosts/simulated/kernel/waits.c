@@ -1,0 +1,131 @@
+/* Waiting threads, and what wakes them: a deadline, a descriptor, a signal, or another thread. */
+#include <errno.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "harness/hosts/simulated/kernel/internal.h"
+
+#define SLOT_BITS 20 /* in the payload of a deadline's event */
+
+int descriptor_copy(struct thread *t, uint64_t fd) {
+    int copy = (int)syscall(SYS_pidfd_getfd, t->program->pidfd, (int)fd, 0);
+    if (copy < 0) {
+        if (errno != EBADF)
+            report_finding(t, FINDING_WRONG_ANSWER, "harrow cannot open one of its descriptors: %s", strerror(errno));
+        return -1;
+    }
+    ARRAY_ROOM(t->copies, t->copies_count, t->copies_capacity);
+    return t->copies[t->copies_count++] = copy;
+}
+
+void thread_close_copies(struct thread *t) {
+    while (t->copies_count) close(t->copies[--t->copies_count]);
+    t->descriptors_count = 0;
+}
+
+void wait_add_descriptor(struct thread *t, int copy, short events) {
+    ARRAY_ROOM(t->descriptors, t->descriptors_count, t->descriptors_capacity);
+    t->descriptors[t->descriptors_count++] = (struct pollfd){.fd = copy, .events = events};
+}
+
+bool descriptors_ready(struct pollfd *fds, size_t count) {
+    int ready = 0;
+    while (count && (ready = poll(fds, count, 0)) < 0 && errno == EINTR) continue;
+    return ready != 0;
+}
+
+static void schedule_deadline(struct thread *t) {
+    uint64_t time_ns = deadline_time_ns(t->k, t->program->host, t->deadline);
+    event_add(t->k, time_ns, EVENT_THREAD, (uint64_t)++t->wait_generation << SLOT_BITS | t->slot);
+}
+
+void thread_wait(struct thread *t, enum wait_kind wait) {
+    if (t->unhandled) return; /* it was killed */
+    t->state = THREAD_WAITING;
+    t->wait = wait;
+    t->answered = false;
+    t->wait_order = ++t->k->waits_started;
+    t->seen_runs = host_of(t)->runs;
+    schedule_deadline(t);
+}
+
+void syscall_block(struct thread *t, enum wait_kind wait, int64_t timeout_result) {
+    if (signal_interrupts(t))
+        syscall_interrupt(t, t->deadline.base ? RESTART_WITHOUT_HANDLER : RESTART_WITH_SA_RESTART);
+    else if (deadline_has_passed(t))
+        syscall_return(t, timeout_result);
+    else
+        thread_wait(t, wait);
+}
+
+void thread_hold(struct thread *t, uint64_t duration_ns) {
+    if (t->in_call) syscall_finish(t);
+    t->deadline = (struct deadline){TIME_SIMULATED, t->k->now_ns + duration_ns};
+    thread_wait(t, WAIT_HELD);
+}
+
+void thread_wake(struct thread *t, enum wake_reason why) {
+    t->wake = why;
+    t->woken_ns = t->k->now_ns;
+    t->wait_generation++;
+    t->seen_runs = host_of(t)->runs;
+    thread_close_copies(t);
+    thread_make_ready(t);
+}
+
+static bool waits_on_host(const struct thread *t, uint8_t host) {
+    return t->state == THREAD_WAITING && t->program->host == host;
+}
+
+void threads_wake(struct kernel *k, uint8_t host, enum wait_kind wait, uint64_t key) {
+    for (size_t i = 0; i < k->threads_count; i++) {
+        struct thread *t = k->threads[i];
+        if (waits_on_host(t, host) && t->wait == wait && t->key == key) thread_wake(t, WAKE_EVENT);
+    }
+}
+
+void thread_on_deadline(struct kernel *k, uint64_t payload) {
+    struct thread *t = k->threads[payload & ((1u << SLOT_BITS) - 1)];
+    if (t->state == THREAD_WAITING && t->wait_generation == payload >> SLOT_BITS) thread_wake(t, WAKE_DEADLINE);
+}
+
+void waits_reschedule(struct kernel *k, uint8_t host) {
+    for (size_t i = 0; i < k->threads_count; i++)
+        if (waits_on_host(k->threads[i], host)) schedule_deadline(k->threads[i]);
+}
+
+/* Polls the descriptors of all waiting threads of a host in one call. Returns whether any is ready. */
+static bool poll_host(struct kernel *k, uint8_t host) {
+    size_t count = 0;
+    for (size_t i = 0; i < k->threads_count; i++) {
+        const struct thread *t = k->threads[i];
+        if (!waits_on_host(t, host) || t->wait != WAIT_DESCRIPTORS) continue;
+        for (size_t j = 0; j < t->descriptors_count; j++) {
+            ARRAY_ROOM(k->polled, count, k->polled_capacity);
+            k->polled[count++] = t->descriptors[j];
+        }
+    }
+    return descriptors_ready(k->polled, count);
+}
+
+static void check_host(struct kernel *k, uint8_t host) {
+    signals_check(k, host);
+    bool any_ready = poll_host(k, host);
+    for (size_t i = 0, next = 0; i < k->threads_count; i++) {
+        struct thread *t = k->threads[i];
+        if (!waits_on_host(t, host)) continue;
+        bool ready = t->wait == WAIT_ACTIVITY && t->seen_runs != k->hosts[host].runs;
+        for (size_t j = 0; any_ready && t->wait == WAIT_DESCRIPTORS && j < t->descriptors_count; j++)
+            ready |= k->polled[next++].revents != 0;
+        if (ready) thread_wake(t, WAKE_EVENT);
+    }
+}
+
+void waits_check(struct kernel *k) {
+    for (uint8_t host = 0; host < k->options.hosts; host++) {
+        struct host_state *h = &k->hosts[host];
+        if (!h->needs_poll || h->paused) continue;
+        h->needs_poll = false;
+        check_host(k, host);
+    }
+}
