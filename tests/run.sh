@@ -215,7 +215,7 @@ shell_tests() {
     local script
     for script in $(tests_named '*.sh'); do
         case ${script##*/} in
-        run.sh | lib.sh | determinism.sh | local.sh | servers.sh | lint.sh) ;;
+        run.sh | lib.sh | determinism.sh | local.sh | servers.sh | lint.sh | cpython.sh) ;;
         *) start_program shell "$(basename "$script" .sh)" "$script" ;;
         esac
     done
@@ -252,6 +252,7 @@ check-all)
     build sanitize build/sanitize GOALS="all unit-tests fuzzers" variant-sanitize
     build O0 build variant-gcc-O0 variant-clang-O0
     real_processes
+    start_program long cpython tests/harness/hosts/cpython.sh
     start_program check determinism tests/harness/sim/determinism.sh
     start_program shell lint tests/project/lint.sh all
     shell_tests
