@@ -99,6 +99,7 @@ void thread_on_exit(struct thread *t) {
     } else {
         pid_t tid = t->tid;
         thread_remove(t);
+        p->lost_main_thread |= tid == p->pid;
         if (tid == p->pid)
             await_zombie(tid);
         else

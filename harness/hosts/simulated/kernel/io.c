@@ -156,7 +156,8 @@ static void transfer(struct thread *t, struct io_call call, int copy, int mode, 
 }
 
 /* Handles a call on a pipe, socket, terminal or other descriptor that can block. */
-static void handle_stream(struct thread *t, struct io_call call, int copy, bool is_socket) {
+static void handle_stream(struct thread *t, struct io_call call, int copy, mode_t type) {
+    bool is_socket = S_ISSOCK(type);
     int mode = fcntl(copy, F_GETFL);
     if (mode & O_NONBLOCK || call.flags & (MSG_DONTWAIT | MSG_ERRQUEUE)) {
         count_if_fruitless(t, copy, call.writes ? POLLOUT : POLLIN);
@@ -167,8 +168,9 @@ static void handle_stream(struct thread *t, struct io_call call, int copy, bool 
     bool whole = call.layout != MESSAGES && (call.writes || wants_all);
     /* An ordinary read blocks exactly while its descriptor is not ready, so we need not try it. */
     bool is_ordinary_read = !call.writes && !whole && call.layout != MESSAGES && !(call.flags & MSG_OOB) &&
-                            (mode & O_ACCMODE) != O_WRONLY && rest_of(t).size && !signalfd_may_be_ready(t) &&
-                            !(is_socket && socket_option(copy, SO_ACCEPTCONN));
+                            (mode & O_ACCMODE) != O_WRONLY && rest_of(t).size &&
+
+                            (is_socket ? !socket_option(copy, SO_ACCEPTCONN) : S_ISFIFO(type));
     if (!is_ordinary_read)
         transfer(t, call, copy, mode, is_socket, whole);
     else if (!is_ready(copy, POLLIN))
@@ -196,7 +198,7 @@ void handle_io(struct thread *t) {
     if (S_ISREG(type) && call.writes)
         file_on_write(t, copy);
     else if (!is_on_disk(type) && !call.has_offset)
-        handle_stream(t, call, copy, S_ISSOCK(type));
+        handle_stream(t, call, copy, type);
 }
 
 /* Handles sendfile, splice and tee, which move data between two descriptors. Like Linux, they may move only a part. */

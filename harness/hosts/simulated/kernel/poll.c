@@ -84,9 +84,14 @@ static bool add_select_descriptors(struct thread *t) {
     return valid;
 }
 
-/* Returns false if something is wrong with the arguments, which Linux will report. */
+/* Returns false if something may be wrong with the arguments, which Linux would report. */
 static bool add_descriptors(struct thread *t, enum family family) {
-    if (family == FAMILY_EPOLL) return (int)syscall_arg(t, 2) > 0 && add_descriptor(t, syscall_arg(t, 0), POLLIN);
+    if (family == FAMILY_EPOLL) {
+        uint64_t bit = UINT64_C(1) << syscall_arg(t, 0) % 64;
+        bool is_known = t->program->known_epolls & bit; /* Linux checks each epoll once for us */
+        t->program->known_epolls |= bit;
+        return add_descriptor(t, syscall_arg(t, 0), POLLIN) && is_known && (int)syscall_arg(t, 2) > 0;
+    }
     return family == FAMILY_POLL ? add_poll_descriptors(t) : add_select_descriptors(t);
 }
 

@@ -107,6 +107,8 @@ struct program { /* one traced process */
     uint32_t threads; /* live threads */
     char name[32];    /* of the file that it last executed */
     bool is_go;
+    bool lost_main_thread;     /* it has exited, and the others run on */
+    uint64_t known_epolls;     /* bit n: a descriptor whose number is n modulo 64 was accepted by epoll_wait */
     bool watches_io;           /* the calls of the class WATCHED are intercepted */
     bool stopped;              /* by SIGSTOP or a similar signal */
     uint64_t signalfd_signals; /* all signals that its signalfds may report */

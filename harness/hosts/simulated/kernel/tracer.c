@@ -8,6 +8,8 @@
 
 #include "harness/hosts/simulated/kernel/internal.h"
 
+#define EXEC_POLL_US 100
+
 bool thread_ptrace(const struct thread *t, int request, uintptr_t address, uintptr_t data) {
     if (ptrace((enum __ptrace_request)request, t->tid, address, data) == 0) return true;
     if (errno != ESRCH) report_finding(t, FINDING_WRONG_ANSWER, "ptrace failed: %s", strerror(errno));
@@ -70,22 +72,34 @@ static void on_exec(struct thread *t) {
     clock_page_update(t);
 }
 
-/* An exec kills the other threads, and waits until we have collected them. The caller then has the id of the main
- * thread. */
+/* Collects the threads that an exec kills, and returns the next status of its caller, or 0. If the exec succeeds, that
+ * comes with the id of the main thread. */
+static int poll_exec(const struct thread *t) {
+    const struct kernel *k = t->k;
+    int status;
+    for (size_t i = 0; i <= k->threads_count; i++) {
+        if (i < k->threads_count && k->threads[i]->program != t->program) continue;
+        pid_t tid = i < k->threads_count ? k->threads[i]->tid : t->program->pid;
+        if (waitpid(tid, &status, __WALL | WNOHANG) <= 0) continue;
+        if (tid == t->tid || status >> 16 == PTRACE_EVENT_EXEC) return WIFSTOPPED(status) ? status : STATUS_EXITING;
+        if (WIFSTOPPED(status)) continue_exit(tid);
+    }
+    return 0;
+}
+
+/* An exec in a program with several threads waits until we have collected the others. */
 void handle_exec(struct thread *t) {
     struct kernel *k = t->k;
     struct program *p = t->program;
     if (p->threads == 1 && t->tid == p->pid) return;
-    int status = STATUS_EXITING;
+    int status;
     t->in_call = false;
     thread_ptrace(t, PTRACE_SYSCALL, 0, 0);
-    for (pid_t tid; (tid = waitpid(-1, &status, __WALL | __WNOTHREAD)) > 0 || errno == EINTR;) {
-        if (tid > 0 && (tid == t->tid || status >> 16 == PTRACE_EVENT_EXEC)) break;
-        if (tid > 0 && WIFSTOPPED(status)) continue_exit(tid);
-    }
+    while (!(status = poll_exec(t))) usleep(EXEC_POLL_US);
     if (status == W_STOPCODE(SYSCALL_STOP)) return; /* the exec failed */
-    t->unhandled = WIFSTOPPED(status) ? status : STATUS_EXITING;
+    t->unhandled = status;
     if (status >> 16 != PTRACE_EVENT_EXEC) return;
+    p->lost_main_thread = false;
     for (size_t i = 0; i < k->threads_count; i++)
         if (k->threads[i]->program == p && k->threads[i] != t) thread_remove(k->threads[i]);
     t->tid = p->pid;

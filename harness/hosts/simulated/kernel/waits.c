@@ -1,14 +1,26 @@
 /* Waiting threads, and what wakes them: a deadline, a descriptor, a signal, or another thread. */
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "harness/hosts/simulated/kernel/internal.h"
 
+#define PIDFD_OF_THREAD O_EXCL
 #define SLOT_BITS 20 /* in the payload of a deadline's event */
 
+/* The pidfd of a process shows the descriptors of its main thread. Only Linux 6.9 has one for other threads. */
+static int take_descriptor(const struct thread *t, int fd) {
+    if (!t->program->lost_main_thread) return (int)syscall(SYS_pidfd_getfd, t->program->pidfd, fd, 0);
+    int pidfd = (int)syscall(SYS_pidfd_open, t->tid, PIDFD_OF_THREAD);
+    if (pidfd < 0) return -1;
+    int copy = (int)syscall(SYS_pidfd_getfd, pidfd, fd, 0);
+    close(pidfd);
+    return copy;
+}
+
 int descriptor_copy(struct thread *t, uint64_t fd) {
-    int copy = (int)syscall(SYS_pidfd_getfd, t->program->pidfd, (int)fd, 0);
+    int copy = take_descriptor(t, (int)fd);
     if (copy < 0) {
         if (errno != EBADF)
             report_finding(t, FINDING_WRONG_ANSWER, "harrow cannot open one of its descriptors: %s", strerror(errno));

@@ -308,10 +308,15 @@ int probes_main(int argc, char **argv, const struct probe *probes, size_t count)
     bool all_ok = true;
     for (size_t i = 0; i < count; i++) {
         const struct probe *p = &probes[i];
+        if (p->unavailable && p->unavailable()) continue;
         if (is_chosen(p) && !p->simulated_only && !p->depends_on_seed && !p->act) real[i] = start_real(p);
     }
     for (size_t i = 0; i < count; i++) {
         if (!is_chosen(&probes[i])) continue;
+        if (probes[i].unavailable && probes[i].unavailable()) {
+            printf("skip %s: %s\n", probes[i].name, probes[i].unavailable());
+            continue;
+        }
         bool ok = judge(&probes[i], &real[i]);
         printf("%sok %zu - %s\n", ok ? "" : "not ", i + 1, probes[i].name);
         all_ok &= ok;

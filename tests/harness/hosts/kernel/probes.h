@@ -19,9 +19,10 @@ struct probe {
     void (*run)(void);
     const char *expected; /* the output; NULL accepts any that is not empty */
     bool simulated_only;
-    bool depends_on_seed;          /* another seed must give other output; implies simulated_only */
-    void (*act)(struct kernel *k); /* called LATER_MS after the start, with the probe on host 0; implies the same */
-    const char *finding;           /* a part of the only finding; NULL if there must be none */
+    bool depends_on_seed;             /* another seed must give other output; implies simulated_only */
+    void (*act)(struct kernel *k);    /* called LATER_MS after the start, with the probe on host 0; implies the same */
+    const char *finding;              /* a part of the only finding; NULL if there must be none */
+    const char *(*unavailable)(void); /* returns why this machine cannot run the probe, or NULL */
 };
 #define PROBE(function, ...)                                                                                           \
     { #function, function, __VA_ARGS__ }
