@@ -19,9 +19,9 @@ enum layout { BUFFER, VECTOR, MESSAGE, MESSAGES };
 
 struct io_call {
     bool writes;
-    enum layout layout; /* of argument 1 */
-    bool has_offset;    /* so it fails on pipes and sockets */
-    uint64_t flags;     /* MSG_* */
+    enum layout layout;                               /* of argument 1 */
+    enum { ON_ANYTHING, ON_FILES, ON_SOCKETS } works; /* elsewhere it fails at once */
+    uint64_t flags;                                   /* MSG_* */
 };
 
 static struct io_call describe(const struct thread *t) {
@@ -33,16 +33,17 @@ static struct io_call describe(const struct thread *t) {
     case CALL_readv:
     case CALL_writev: return (struct io_call){t->call == CALL_writev, VECTOR};
     case CALL_pread64:
-    case CALL_pwrite64: return (struct io_call){t->call == CALL_pwrite64, BUFFER, true};
+    case CALL_pwrite64: return (struct io_call){t->call == CALL_pwrite64, BUFFER, ON_FILES};
     case CALL_preadv:
-    case CALL_pwritev: return (struct io_call){t->call == CALL_pwritev, VECTOR, true};
+    case CALL_pwritev: return (struct io_call){t->call == CALL_pwritev, VECTOR, ON_FILES};
     case CALL_preadv2:
-    case CALL_pwritev2: return (struct io_call){t->call == CALL_pwritev2, VECTOR, at_position, no_wait};
+    case CALL_pwritev2:
+        return (struct io_call){t->call == CALL_pwritev2, VECTOR, at_position ? ON_FILES : ON_ANYTHING, no_wait};
     case CALL_recvfrom:
-    case CALL_sendto: return (struct io_call){t->call == CALL_sendto, BUFFER, false, syscall_arg(t, 3)};
+    case CALL_sendto: return (struct io_call){t->call == CALL_sendto, BUFFER, ON_SOCKETS, syscall_arg(t, 3)};
     case CALL_recvmsg:
-    case CALL_sendmsg: return (struct io_call){t->call == CALL_sendmsg, MESSAGE, false, syscall_arg(t, 2)};
-    default: return (struct io_call){t->call == CALL_sendmmsg, MESSAGES, false, syscall_arg(t, 3)};
+    case CALL_sendmsg: return (struct io_call){t->call == CALL_sendmsg, MESSAGE, ON_SOCKETS, syscall_arg(t, 2)};
+    default: return (struct io_call){t->call == CALL_sendmmsg, MESSAGES, ON_SOCKETS, syscall_arg(t, 3)};
     }
 }
 
@@ -197,7 +198,7 @@ void handle_io(struct thread *t) {
     mode_t type = file_status(copy).stx_mode;
     if (S_ISREG(type) && call.writes)
         file_on_write(t, copy);
-    else if (!is_on_disk(type) && !call.has_offset)
+    else if (!is_on_disk(type) && (call.works == ON_ANYTHING || (call.works == ON_SOCKETS && S_ISSOCK(type))))
         handle_stream(t, call, copy, type);
 }
 
