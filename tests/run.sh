@@ -182,7 +182,7 @@ valgrind_tests() {
     fi
     # What lives from ptrace, namespaces and other programs does not run inside valgrind; the sanitizers see it.
     local not_here='test_abuse test_filesystem test_ground_truth test_liar test_namespaces test_process test_switch'
-    not_here+=' test_confinement test_syncs'
+    not_here+=' test_confinement test_durability test_syncs'
     not_here+=" $(tests_named 'test_kernel_*.c' | xargs basename -s .c | xargs)"
     unit_tests valgrind gcc-O2 env HARROW_TEST_QUICK=1 \
         valgrind -q --error-exitcode=99 --leak-check=full \
@@ -215,7 +215,7 @@ shell_tests() {
     local script
     for script in $(tests_named '*.sh'); do
         case ${script##*/} in
-        run.sh | lib.sh | determinism.sh | local.sh | servers.sh | lint.sh | cpython.sh) ;;
+        run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh | cpython.sh) ;;
         *) start_program shell "$(basename "$script" .sh)" "$script" ;;
         esac
     done
@@ -229,7 +229,7 @@ wait_for_all() {
 # On real processes: the local world and third-party systems.
 real_processes() {
     start_lane "local self" "local machine"
-    start_lane "local nobody" "local ends"
+    start_lane "local nobody" "local ends" "durability $part"
     start_lane "servers" "local disks" "local compare"
 }
 

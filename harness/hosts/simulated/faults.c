@@ -58,14 +58,21 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
     return kind == FAULT_PAUSE && c->paused && kernel_is_running(s->kernel, node);
 }
 
+struct filesystem *disk_of_node(void *ctx, uint8_t node) {
+    const struct simulated *s = ctx;
+    return node < s->nodes ? s->host.node[node].filesystem : NULL;
+}
+
 /* Returns how long a sync takes. The delay of slow reads and writes is added to it, as in the protocol simulator. */
 uint64_t faults_on_sync(void *ctx, uint8_t node) {
     struct simulated *s = ctx;
+    uint64_t duration_ns = prng_between(&s->sync_prng, s->config->sync_min_ns, s->config->sync_max_ns);
+    if (node >= s->nodes) return duration_ns; /* a client's tool */
     struct simulated_node *n = &s->node[node];
     n->syncs++;
     s->counters.syncs++;
     n->syncs_disturbed += n->stall_ns > 0;
-    return prng_between(&s->sync_prng, s->config->sync_min_ns, s->config->sync_max_ns) + n->stall_ns;
+    return duration_ns + n->stall_ns;
 }
 
 struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end) {
@@ -77,9 +84,9 @@ struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const str
     case FAULT_CLOCK: return (struct fault_evidence){at_end && kernel_is_running(s->kernel, node), at_end};
     case FAULT_DISK:
         if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
+        d.syncs = n->syncs; /* includes those of files outside the disk */
         struct fault_evidence e = disk_evidence(&d);
         e.affected += n->syncs_disturbed;
-        e.offered += n->syncs;
         return e;
     default: return (struct fault_evidence){0};
     }

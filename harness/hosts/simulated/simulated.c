@@ -157,6 +157,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_idle = on_idle,
                                        .on_exit = on_process_exit,
                                        .on_sync = faults_on_sync,
+                                       .disk_of = disk_of_node,
                                        .on_packet = links_on_packet,
                                        .on_data = links_on_data,
                                        .on_arrival = links_on_arrival};

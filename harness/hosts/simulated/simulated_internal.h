@@ -80,6 +80,7 @@ bool links_on_arrival(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns);
 int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct error *e);
 bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
 struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
+struct filesystem *disk_of_node(void *ctx, uint8_t node);
 uint64_t faults_on_sync(void *ctx, uint8_t node);
 void expire_reads(struct simulated *s, uint8_t node);
 void toggle_slow_node(struct simulated *s, uint8_t node);

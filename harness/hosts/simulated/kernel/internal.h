@@ -186,7 +186,9 @@ void timer_on_due(struct kernel *k, uint64_t payload);
 void timers_remove(struct program *p);
 
 /* syncs.c */
-void file_on_write(struct thread *t, int copy); /* handles a write to a regular file */
+void sync_finish(struct thread *t);
+int64_t file_execute_write(struct thread *t, int copy); /* like syscall_execute, but a write that syncs then waits */
+void file_on_write(struct thread *t, int copy);         /* handles a write to a regular file */
 
 /* start.c */
 int namespaces_prepare(struct kernel *k, struct error *e);

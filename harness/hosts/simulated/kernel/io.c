@@ -211,7 +211,8 @@ void handle_splice(struct thread *t) {
     if (copies[0] < 0 || copies[1] < 0) return;
     for (int i = 0; i < 2; i++) modes[i] = fcntl(copies[i], F_GETFL);
     for (int i = 0; i < 2; i++) fcntl(copies[i], F_SETFL, modes[i] | O_NONBLOCK);
-    int64_t result = syscall_execute(t);
+    bool to_file = S_ISREG(file_status(copies[1]).stx_mode);
+    int64_t result = to_file ? file_execute_write(t, copies[1]) : syscall_execute(t);
     for (int i = 0; i < 2; i++) fcntl(copies[i], F_SETFL, modes[i]);
     if (result != -EAGAIN) return;
     int side = is_ready(copies[0], POLLIN); /* the one that stopped the call */

@@ -25,8 +25,9 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     /* Called when all programs wait, after data has arrived at the caller's hosts or on_time has run. It may use the
      * caller's connections. If it did, it returns true and is called again. */
     bool (*on_idle)(void *ctx);
-    void (*on_exit)(void *ctx, uint8_t host, int status); /* a host's main process exited; status as from waitpid */
-    uint64_t (*on_sync)(void *ctx, uint8_t host);         /* a program syncs a file; returns the duration in ns */
+    void (*on_exit)(void *ctx, uint8_t host, int status);   /* a host's main process exited; status as from waitpid */
+    uint64_t (*on_sync)(void *ctx, uint8_t host);           /* a program syncs a file; returns the duration in ns */
+    struct filesystem *(*disk_of)(void *ctx, uint8_t host); /* NULL for a plain folder; may itself be NULL */
     /* Called when a packet is sent. Returns false if it is lost, and otherwise sets *delay_ns. */
     bool (*on_packet)(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns);
     /* May change the data of the packet that on_packet has just passed. May be NULL. */

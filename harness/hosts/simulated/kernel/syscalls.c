@@ -36,7 +36,9 @@ void handle_rseq(struct thread *t) {
 
 static void run_handler(struct thread *t) {
     const struct kernel_syscall *call = kernel_syscall(t->call);
-    if (!call) {
+    if (t->sync.running) {
+        sync_finish(t);
+    } else if (!call) {
         report_finding(t, FINDING_UNSUPPORTED, "system call %u", t->call);
         syscall_return(t, -ENOSYS);
     } else if (call->kind == SYSCALL_UNSUPPORTED) {

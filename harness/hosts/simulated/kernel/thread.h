@@ -11,7 +11,7 @@
 #include <poll.h>
 #include <sys/types.h>
 
-#include "base/base.h"
+#include "nemesis/filesystem/filesystem.h"
 
 enum syscall_number {
 #define EMULATED(number, name, handler) CALL_##name = (number),
@@ -81,6 +81,12 @@ struct thread {
     uint64_t awaited_signals; /* signals that end the wait although the thread blocks them */
     int *copies;              /* see descriptor_copy */
     size_t copies_count, copies_capacity;
+
+    struct running_sync {
+        bool running; /* the call is a sync that has begun; sync_finish runs in place of its handler */
+        int64_t result;
+        struct disk_sync covered;
+    } sync;
 
     /* The current wait. */
     enum wait_kind wait;
