@@ -5,7 +5,8 @@ store=$(realpath "$(dirname "${BASH_SOURCE[0]}")/durability/store.lua")
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-syncs='sync syncfs mapped_sync fsync fdatasync o_sync o_dsync direct_dsync rwf_sync rwf_dsync msync sendfile'
+syncs='sync mapped_sync syncfs fsync fdatasync o_sync o_dsync direct_dsync rwf_sync rwf_dsync msync sendfile'
+[ "$(uname -m)" != x86_64 ] || syncs+=' aio_fdsync'
 no_syncs='none direct mapped msync_async sync_file_range'
 other_pages='msync_other_page o_dsync_other_page'
 
@@ -78,7 +79,7 @@ check_writeback() {
 
 check_faults() {
     if [ "$world" = sim ]; then try faults faults --set time=0.3 --no-report; else try faults faults --no-report; fi
-    expect_lines "every sync can stall and fail" "$(tr ' ' '\n' <<<"$syncs" | grep -vx 'sync\|mapped_sync')" "fails slowly"
+    expect_lines "every sync can stall and fail" "${syncs#sync mapped_sync}" "fails slowly"
     expect_lines "sync stalls, but cannot report a failure" sync "succeeds slowly"
     try stall o_dsync --no-report
     expect_says "$world: a stall shows in the latency of a store that uses O_DSYNC" "$status $out" '^why +latency'
@@ -110,8 +111,9 @@ check_repeats() {
 }
 
 doctor=$("$harrow" doctor 2>&1 || true)
-for world in ${WORLDS:-sim local}; do
-    missing=$(grep -E "^(local|fuse|$([ "$world" = sim ] && echo programs || echo 'syncs|network')) +missing" <<<"$doctor" || true)
+for world in sim local; do
+    [ "$world" = sim ] && needs=programs || needs='syncs|network'
+    missing=$(grep -E "^(local|fuse|$needs) +missing" <<<"$doctor" || true)
     [ -x /usr/bin/python3 ] || missing="python3 is not installed"
     if [ -n "$missing" ]; then
         skip "durability in the world $world: ${missing%%$'\n'*}"

@@ -185,9 +185,14 @@ int64_t clock_offset_ns(const struct kernel *k, const struct host_state *h, int 
 void timer_on_due(struct kernel *k, uint64_t payload);
 void timers_remove(struct program *p);
 
+/* aio.c */
+void aio_on_synced(struct thread *t, int64_t result); /* continues an io_submit */
+
 /* syncs.c */
 void sync_finish(struct thread *t);
-int64_t file_execute_write(struct thread *t, int copy); /* like syscall_execute, but a write that syncs then waits */
+/* Like syscall_execute_as, for a write to the file or its fsync. If the call syncs, the thread then waits. */
+int64_t file_execute_as(struct thread *t, int copy, enum syscall_number call, const uint64_t args[6]);
+int64_t file_execute_write(struct thread *t, int copy); /* the same for the thread's own call */
 void file_on_write(struct thread *t, int copy);         /* handles a write to a regular file */
 
 /* start.c */

@@ -36,15 +36,20 @@ void sync_finish(struct thread *t) {
     int error = disk_of(t) ? filesystem_end_sync(disk_of(t), &t->sync.covered) : 0;
     if (error) trace(t->k, "a sync of %s fails", host_name(t->k, t->program->host).text);
     t->sync.running = false;
-    syscall_return(t, error && t->call != CALL_sync ? -error : t->sync.result);
+    int64_t result = error && t->call != CALL_sync ? -error : t->sync.result;
+    if (t->call == CALL_io_submit)
+        aio_on_synced(t, result);
+    else
+        syscall_return(t, result);
 }
 
 /* Executes a call that syncs at most the bytes [from, to) of a file. */
-static int64_t execute_sync(struct thread *t, uint64_t from, uint64_t to) {
+static int64_t execute_sync(struct thread *t, enum syscall_number call, const uint64_t args[6], uint64_t from,
+                            uint64_t to) {
     struct filesystem *disk = disk_of(t);
     t->sync.covered = (struct disk_sync){.from = from, .to = to};
     if (disk) filesystem_capture_sync(disk, &t->sync.covered);
-    int64_t result = syscall_execute(t);
+    int64_t result = syscall_execute_as(t, call, args);
     if (disk) filesystem_capture_sync(disk, NULL);
     return result;
 }
@@ -57,10 +62,6 @@ static void sync_disk(struct thread *t, bool covers) {
 static long type_of_filesystem(int copy) {
     struct statfs st;
     return fstatfs(copy, &st) ? 0 : st.f_type;
-}
-
-void handle_fsync(struct thread *t) {
-    if (execute_sync(t, 0, UINT64_MAX) == 0) wait_for_disk(t, 0);
 }
 
 /* Linux never executes these two calls, because it would sync the disks of the real machine. */
@@ -98,27 +99,39 @@ static size_t find_mappings(const struct thread *t, uint64_t start, uint64_t end
 void handle_msync(struct thread *t) {
     uint64_t start = syscall_arg(t, 0), size = (syscall_arg(t, 1) + 4095) & ~UINT64_C(4095), from = 0, to = 0;
     size_t mappings = syscall_arg(t, 2) & MS_SYNC && size ? find_mappings(t, start, start + size, &from, &to) : 0;
-    if (mappings == 0 || (mappings == 1 ? execute_sync(t, from, to) : execute_sync(t, 0, 0))) return;
-    if (mappings == 1)
+    uint64_t args[6];
+    syscall_args(t, args);
+    if (mappings > 1) { /* a sync of one file cannot describe several ranges, so this one covers the disk */
+        if (execute_sync(t, CALL_msync, args, 0, 0) == 0) sync_disk(t, true);
+    } else if (mappings && execute_sync(t, CALL_msync, args, from, to) == 0) {
         wait_for_disk(t, 0);
-    else
-        sync_disk(t, true); /* a sync of one file cannot describe several ranges */
+    }
 }
 
-static bool write_syncs(const struct thread *t, int copy) {
-    bool asks = t->call == CALL_pwritev2 && syscall_arg(t, 5) & (RWF_SYNC | RWF_DSYNC);
+static bool write_syncs(int copy, enum syscall_number call, uint64_t flags) {
+    bool asks = call == CALL_pwritev2 && flags & (RWF_SYNC | RWF_DSYNC);
     return asks || fcntl(copy, F_GETFL) & O_DSYNC; /* O_SYNC includes this flag */
 }
 
-int64_t file_execute_write(struct thread *t, int copy) {
-    if (!write_syncs(t, copy)) return syscall_execute(t);
-    int64_t result = execute_sync(t, 0, UINT64_MAX); /* the disk knows the range */
-    if (result > 0) wait_for_disk(t, result);
+int64_t file_execute_as(struct thread *t, int copy, enum syscall_number call, const uint64_t args[6]) {
+    if (call != CALL_fsync && !write_syncs(copy, call, args[5])) return syscall_execute_as(t, call, args);
+    int64_t result = execute_sync(t, call, args, 0, UINT64_MAX); /* the disk knows the range of a write */
+    if (call == CALL_fsync ? result == 0 : result > 0) wait_for_disk(t, result);
     return result;
 }
 
+void handle_fsync(struct thread *t) {
+    file_execute_as(t, -1, CALL_fsync, (const uint64_t[6]){syscall_arg(t, 0)});
+}
+
+int64_t file_execute_write(struct thread *t, int copy) {
+    uint64_t args[6];
+    syscall_args(t, args);
+    return file_execute_as(t, copy, t->call, args);
+}
+
 void file_on_write(struct thread *t, int copy) {
-    if (write_syncs(t, copy)) file_execute_write(t, copy);
+    if (write_syncs(copy, t->call, syscall_arg(t, 5))) file_execute_write(t, copy);
 }
 
 void handle_copy_file_range(struct thread *t) {

@@ -77,12 +77,24 @@ class File:
             os.close(source)
             os.close(fd)
 
+    def aio_fdsync(self, data, at):
+        self.none(data, at)
+        context, event = ctypes.c_ulong(), (ctypes.c_long * 4)()
+        request = ctypes.create_string_buffer(struct.pack("16xH2xI40x", 3, self.fd))
+        call(libc.syscall, 206, 1, ctypes.byref(context))  # io_setup
+        libc.syscall(209, context, ctypes.c_long(1), ctypes.byref(ctypes.pointer(request)))  # io_submit
+        libc.syscall(208, context, ctypes.c_long(1), ctypes.c_long(1), event, None)  # io_getevents
+        call(libc.syscall, 207, context)  # io_destroy
+        if event[2]:
+            raise OSError(-event[2], "failed")
+
     def sync_page(self, at, flags):
         call(libc.msync, ctypes.c_void_p(self.address + at // PAGE * PAGE), PAGE, flags)
 
 
 # Those that sync the whole disk come first, or they would save the files of the others.
 SYNCS = "sync syncfs mapped_sync fsync fdatasync o_sync o_dsync direct_dsync rwf_sync rwf_dsync msync sendfile".split()
+SYNCS += ["aio_fdsync"] if os.uname().machine == "x86_64" else []
 WAYS = SYNCS + "none direct mapped msync_async sync_file_range msync_other_page o_dsync_other_page".split()
 
 

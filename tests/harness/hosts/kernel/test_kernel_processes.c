@@ -174,7 +174,7 @@ static void system_v_semaphores_and_queues_block(void) {
 }
 
 static void an_unsupported_call_fails_and_is_listed(void) {
-    printf("%s\n", outcome(syscall(SYS_io_setup, 1, &(uint64_t){0})));
+    printf("%s\n", outcome(syscall(SYS_io_uring_setup, 1, NULL)));
 }
 
 static void an_unknown_call_fails_and_is_listed(void) {
@@ -191,7 +191,7 @@ static const struct probe probes[] = {
     PROBE(a_futex_times_out_or_is_requeued, "ETIMEDOUT on time\nEAGAIN\n1 moved\n0 woken\nok on time\n"),
     PROBE(a_lock_on_a_file_waits_for_its_holder, "EAGAIN\nok on time\nok on time\n"),
     PROBE(system_v_semaphores_and_queues_block, "EAGAIN on time\nok on time\nok on time\n"),
-    PROBE(an_unsupported_call_fails_and_is_listed, "ENOSYS\n", .simulated_only = true, .finding = "io_setup"),
+    PROBE(an_unsupported_call_fails_and_is_listed, "ENOSYS\n", .simulated_only = true, .finding = "io_uring_setup"),
     PROBE(an_unknown_call_fails_and_is_listed, "ENOSYS\n", .finding = "system call 2000"),
 };
 

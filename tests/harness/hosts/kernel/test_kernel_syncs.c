@@ -1,9 +1,12 @@
-/* Syncs and fallocate on plain folders. tests/harness/hosts/durability.sh tests them on disks that can lose data. */
+/* Syncs, fallocate and libaio on plain folders. durability.sh tests them on disks that can lose data. */
 #include <fcntl.h>
+#include <linux/aio_abi.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
@@ -88,9 +91,58 @@ static void a_signal_does_not_interrupt_a_sync(void) {
     printf("%ld", (long)lseek(fd, 0, SEEK_CUR));
 }
 
+static aio_context_t context;
+static char aio_text[] = "abc";
+
+static void submit_write(long fd) {
+    static struct iocb request;
+    request = (struct iocb){.aio_data = 9,
+                            .aio_lio_opcode = IOCB_CMD_PWRITE,
+                            .aio_fildes = (uint32_t)fd,
+                            .aio_buf = (uintptr_t)aio_text,
+                            .aio_nbytes = 3};
+    syscall(SYS_io_submit, context, 1, &(struct iocb *){&request});
+}
+
+static void say_events(long least, const struct timespec *timeout) {
+    struct io_event events[4];
+    long count = syscall(SYS_io_getevents, context, least, 4, events, timeout);
+    printf("%ld events", count);
+    for (long i = 0; i < count; i++) printf(" %llu=%lld", events[i].data, events[i].res);
+    printf(", ");
+}
+
+static void asynchronous_io_completes(void) {
+    char back[4] = "";
+    eventfd_t signalled = 0;
+    uint32_t fd = (uint32_t)open("a", O_RDWR | O_CREAT, 0600), notify = (uint32_t)eventfd(0, 0);
+    struct iocb reading = {
+        .aio_data = 1, .aio_fildes = fd, .aio_buf = (uintptr_t)back, .aio_nbytes = 3, .aio_offset = 1};
+    struct iocb syncing = {.aio_data = 2,
+                           .aio_lio_opcode = IOCB_CMD_FDSYNC,
+                           .aio_fildes = fd,
+                           .aio_flags = IOCB_FLAG_RESFD,
+                           .aio_resfd = notify};
+    struct iocb bad = {.aio_fildes = 999}, *requests[] = {&reading, &syncing, &bad};
+    say(syscall(SYS_io_setup, 8, &context));
+    say_events(1, &(struct timespec){0, 20000000});
+    printf("%s, ", timing(20));
+    later(submit_write, fd);
+    say_events(1, NULL);
+    printf("%ld submitted, ", syscall(SYS_io_submit, context, 3, requests));
+    say_events(2, NULL);
+    eventfd_read((int)notify, &signalled);
+    printf("%s %lu ", back, signalled);
+    say(syscall(SYS_io_submit, context, 1, requests + 2));
+    say(syscall(SYS_io_destroy, context));
+    say(syscall(SYS_io_submit, context, 1, requests));
+}
+
 static const struct probe probes[] = {
     PROBE(bad_syncs_fail, "EINVAL EBADF EBADF EBADF ENOMEM EBADF "),
     PROBE(fallocate_never_shrinks_a_file, "ok 200, ok 200, ok 200, EINVAL 200, EFBIG 200, EBADF 200, "),
+    PROBE(asynchronous_io_completes,
+          "ok 0 events, on time, 1 events 9=3, 2 submitted, 2 events 1=2 2=0, bc 1 EBADF ok EINVAL "),
     PROBE(fallocate_takes_no_memory, "0 blocks", .simulated_only = true),
     PROBE(only_syncs_take_time, "3:0 0:0 0:0 3:1 2:1 3:1 0:1 0:1 ", .simulated_only = true),
     PROBE(a_signal_does_not_interrupt_a_sync, "alarm 3:1 3", .simulated_only = true),
