@@ -38,6 +38,7 @@ struct world_config {
     uint64_t sync_min_ns, sync_max_ns; /* duration of a disk sync */
     uint64_t writeback_ns;             /* changes of files become durable by themselves at this age; 0: never */
     bool folder_sync;                  /* a new name needs a sync of its folder */
+    uint32_t processors;               /* how many a third-party node sees in simulated time */
     /* Whether the scenario sets the latency, the sync time and the message size. Their defaults suit only the
      * simulator: real links and disks have their own delays, and a node process allows larger messages. */
     bool network_given, sync_given;

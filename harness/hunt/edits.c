@@ -185,7 +185,8 @@ static const struct {
                 FIELD_RANGE(latency_ns, jitter_ns),
                 FIELD_RANGE(sync_min_ns, sync_max_ns),
                 FIELD_RANGE(writeback_ns, writeback_ns),
-                FIELD_RANGE(folder_sync, folder_sync)};
+                FIELD_RANGE(folder_sync, folder_sync),
+                FIELD_RANGE(processors, processors)};
 
 static uint32_t count_settings(const struct plan *p) {
     return plan_is_standalone(p) && !p->origin->liveness ? sizeof settings / sizeof *settings : 0;

@@ -209,6 +209,7 @@ static void put_settings(struct buffer *out, const struct world_config *w) {
     }
     if (w->writeback_ns) buffer_seconds(&f, ", writeback = ", w->writeback_ns);
     if (w->folder_sync) buffer_printf(&f, ", folder_sync = true");
+    if (w->processors) buffer_printf(&f, ", processors = %u", w->processors);
     put_table(out, "cluster", &f);
     if (w->op_timeout_ns != defaults->op_timeout_ns) buffer_seconds(&f, ", timeout = ", w->op_timeout_ns);
     if (w->try_timeout_ns != defaults->try_timeout_ns) buffer_seconds(&f, ", try_timeout = ", w->try_timeout_ns);

@@ -50,6 +50,7 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id) {
     case SETTING_SYNC: return no_fuse;
     case SETTING_WRITEBACK:
     case SETTING_FOLDER_SYNC: return simulator ? "the simulator of the bundled protocols has its own disks" : no_fuse;
+    case SETTING_PROCESSORS: return p || r->world->real_time ? "only for third-party systems in simulated time" : NULL;
     case SETTING_ELECTION_TIMEOUT: return p ? why_time_rounded(r, w->election_timeout_ns) : own_configuration;
     case SETTING_HEARTBEAT: return p ? why_time_rounded(r, w->heartbeat_ns) : own_configuration;
     case SETTING_SNAPSHOT_ENTRIES: return p ? why_snapshot_entries_capped(w, simulator) : own_configuration;

@@ -170,6 +170,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
     struct kernel_options o = {.seed = c->seed,
                                .hosts = s->endpoints,
                                .callers = s->endpoints - s->nodes,
+                               .processors = c->processors,
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};
     if (nodes_make(s, e) == 0 && (s->kernel = kernel_new(&o, e))) return h;

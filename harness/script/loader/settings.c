@@ -99,6 +99,7 @@ static void read_cluster(struct fields *outer, struct world_config *w) {
     read_sync_time(&f, w);
     read_writeback(&f, w);
     fields_boolean(&f, "folder_sync", &w->folder_sync);
+    fields_count(&f, "processors", 1, 64, &w->processors);
     script_of(f.L)->scenario.leader_nodes = read_leader(&f, w);
     fields_end(&f);
     if (w->heartbeat_ns >= w->election_timeout_ns) {

@@ -163,6 +163,9 @@ void syscall_begin(struct thread *t, bool at_entry); /* loads the call at or aft
 void syscall_finish(struct thread *t);               /* prepares the thread to continue */
 bool is_interrupted_result(int64_t result);
 
+/* processors.c */
+pid_t thread_inner_id(const struct thread *t); /* as the node sees it */
+
 /* syscalls.c */
 void syscall_dispatch(struct thread *t); /* runs the handler */
 

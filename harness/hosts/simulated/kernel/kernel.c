@@ -59,6 +59,7 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
     assert(o->hosts <= KERNEL_HOSTS_MAX);
     struct kernel *k = xcalloc(1, sizeof *k);
     k->options = *o;
+    if (!o->processors) k->options.processors = 1;
     k->events = o->events;
     prng_seed(&k->prng, o->seed, 0);
     for (uint32_t i = 0; i < o->hosts; i++) {

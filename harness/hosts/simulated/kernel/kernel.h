@@ -14,6 +14,7 @@
 #include "nemesis/fault.h"
 
 #define KERNEL_HOSTS_MAX ENDPOINTS_MAX
+#define KERNEL_PROCESSORS_MAX 64u
 #define KERNEL_WALL_START_NS (UINT64_C(1767225600) * NS_PER_S) /* the wall clock at time 0: 2026-01-01 */
 
 struct kernel;
@@ -40,6 +41,7 @@ struct kernel_options {
     uint64_t seed;
     uint32_t callers;                   /* how many of the hosts belong to the caller; they are the last ones */
     uint32_t hosts;                     /* host i has the address kernel_address(i) */
+    uint32_t processors;                /* how many each host seems to have; 0 selects 1 */
     const char *folder;                 /* an empty folder, for the files that replace /dev/urandom and the like */
     const struct kernel_events *events; /* not copied; must outlive the kernel */
 };

@@ -67,6 +67,7 @@ struct thread {
     int unhandled;       /* a status from waitpid that arrived during a handler, or 0 */
     bool has_new_signal; /* a signal may have been sent to it since its wait was last checked */
     bool may_have_signal;
+    uint64_t avoided_processors; /* the complement of its affinity */
 
     /* The current system call. */
     bool in_call;  /* the thread is stopped at a call, and its handler has not finished */

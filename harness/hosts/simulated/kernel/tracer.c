@@ -47,6 +47,7 @@ static void on_clone(struct thread *t, bool is_vfork) {
     if (!thread_ptrace(t, PTRACE_GETEVENTMSG, 0, (uintptr_t)&message)) return;
     pid_t tid = (pid_t)message;
     struct thread *child = thread_add(is_thread_of(t->program, tid) ? t->program : fork_program(t->program, tid), tid);
+    child->avoided_processors = t->avoided_processors;
     thread_await(child, false);
     thread_make_ready(child);
     if (!is_vfork) return;

@@ -1,0 +1,68 @@
+/*
+ * The processors that a program sees. Their number is a setting of the run, so that thread pools have the same size on
+ * every machine. A thread's affinity is only remembered: all threads stay on the real processor that harrow chose.
+ */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "harness/hosts/simulated/kernel/internal.h"
+
+static uint64_t all_processors(const struct kernel *k) {
+    return UINT64_MAX >> (KERNEL_PROCESSORS_MAX - k->options.processors);
+}
+
+static uint64_t affinity_of(const struct thread *t) {
+    return all_processors(t->k) & ~t->avoided_processors;
+}
+
+pid_t thread_inner_id(const struct thread *t) {
+    char text[4096];
+    proc_read(t->tid, "status", text, sizeof text);
+    const char *line = strstr(text, "\nNSpid:");
+    const char *last = line ? memrchr(line, '\t', strcspn(line + 1, "\n")) : NULL;
+    return last ? atoi(last) : 0;
+}
+
+/* Returns the thread that the call's first argument names, or NULL. */
+static struct thread *find_subject(struct thread *t) {
+    pid_t id = (pid_t)syscall_arg(t, 0);
+    if (id == 0 || id == thread_inner_id(t)) return t;
+    for (size_t i = 0; i < t->k->threads_count; i++) {
+        struct thread *other = t->k->threads[i];
+        if (other->program && other->program->host == t->program->host && thread_inner_id(other) == id) return other;
+    }
+    return NULL;
+}
+
+static int64_t get_affinity(struct thread *t) {
+    uint32_t size = (uint32_t)syscall_arg(t, 1);
+    if (size == 0 || size % sizeof(uint64_t)) return -EINVAL;
+    const struct thread *subject = find_subject(t);
+    if (!subject) return -ESRCH;
+    uint64_t mask = affinity_of(subject);
+    return memory_write(t, syscall_arg(t, 2), &mask, sizeof mask) ? (int64_t)sizeof mask : -EFAULT;
+}
+
+static int64_t set_affinity(struct thread *t) {
+    uint32_t size = (uint32_t)syscall_arg(t, 1);
+    uint64_t mask = 0;
+    if (!memory_read(t, syscall_arg(t, 2), &mask, size < sizeof mask ? size : sizeof mask)) return -EFAULT;
+    struct thread *subject = find_subject(t);
+    if (!subject) return -ESRCH;
+    if (!(mask & all_processors(t->k))) return -EINVAL;
+    subject->avoided_processors = ~mask;
+    return 0;
+}
+
+void handle_affinity(struct thread *t) {
+    syscall_return(t, t->call == CALL_sched_getaffinity ? get_affinity(t) : set_affinity(t));
+}
+
+/* A thread always runs on the first processor that its affinity allows. */
+void handle_getcpu(struct thread *t) {
+    const uint32_t answers[] = {(uint32_t)__builtin_ctzll(affinity_of(t)), 0}; /* the processor and its NUMA node */
+    bool written = true;
+    for (int i = 0; i < 2; i++)
+        if (syscall_arg(t, i)) written &= memory_write(t, syscall_arg(t, i), &answers[i], sizeof *answers);
+    syscall_return(t, written ? 0 : -EFAULT);
+}
