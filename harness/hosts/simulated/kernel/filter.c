@@ -45,6 +45,7 @@ static const struct exception {
     {CALL_epoll_pwait, {3, SCMP_CMP_EQ, 0}},
     {CALL_fcntl, {1, SCMP_CMP_LT, F_SETLKW}}, /* only F_SETLKW and F_OFD_SETLKW block */
     {CALL_fcntl, {1, SCMP_CMP_GT, F_OFD_SETLKW}},
+    {CALL_openat, {2, SCMP_CMP_MASKED_EQ, O_TMPFILE, O_DIRECTORY}},
     {CALL_pipe2, {1, SCMP_CMP_MASKED_EQ, O_NONBLOCK, O_NONBLOCK}},
     {CALL_socketpair, {1, SCMP_CMP_MASKED_EQ, SOCK_NONBLOCK, SOCK_NONBLOCK}},
 };
