@@ -184,7 +184,8 @@ struct world {
     /* A problem of the machine that runs harrow, such as a full disk, or NULL. Failures that it can explain become
      * unknown. */
     const char *machine_fault;
-    const char *notice; /* a warning for the user, such as why the run may not be repeatable; or NULL */
+    const char *notice; /* a warning for the user, or NULL */
+    bool halted;        /* simulated time stands still for good; a SAMPLE_FINDING says why */
 };
 
 static inline uint64_t world_now_ns(const struct world *w) {

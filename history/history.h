@@ -65,8 +65,18 @@ enum sample_kind {
     SAMPLE_LINK,    /* counters of a link from `node`, named as in the report: to, offered, delivered, ... */
     SAMPLE_APPLIED, /* in all worlds; text is a JSON list of each node's applied index, or null */
     SAMPLE_LOSS,    /* a power loss changed a file of `node`; text is a JSON object: file, what, writes_lost, ... */
+    SAMPLE_FINDING, /* of the simulated kernel; text is a JSON object: kind, program, what, node, time, count */
     SAMPLE_KINDS
 };
+/* What the simulated kernel could not do, the least grave first. */
+enum finding_kind {
+    FINDING_UNSUPPORTED,    /* a call failed in a way that Linux allows */
+    FINDING_NOT_REPEATABLE, /* real time or real randomness may have reached a program */
+    FINDING_STANDSTILL,     /* simulated time no longer advances, which ends the run */
+    FINDING_WRONG_ANSWER,   /* a program may have seen what Linux never does */
+    FINDING_KINDS
+};
+extern const char *const history_finding_names[FINDING_KINDS];
 extern const char *const history_sample_names[SAMPLE_KINDS], *const history_role_names[ROLES];
 #define LATE_WINDOW_NS (100 * NS_PER_MS) /* the time that one SAMPLE_LATE covers */
 struct sample {                          /* an observation, mostly about a node */

@@ -118,6 +118,7 @@ static void page_print(struct buffer *out, const struct view *v, const struct pl
     section_facts(out, v);
     section_time(out, v, p);
     section_lost_files(out, v);
+    section_findings(out, v);
     section_late(out, v);
     section_latency(out, v, p);
     section_links(out, v);

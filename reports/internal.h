@@ -191,6 +191,7 @@ void late_collect(struct view *v); /* late_free afterwards */
 void late_free(struct view *v);
 void section_late(struct buffer *out, const struct view *v);
 void section_lost_files(struct buffer *out, const struct view *v);
+void section_findings(struct buffer *out, const struct view *v);
 void section_links(struct buffer *out, const struct view *v);
 
 /* facts.c, ops.c, lanes.c, faults.c, leaders.c, html.c */

@@ -1,6 +1,6 @@
 /* What a world in real time measured about itself: the windows in which harrow was late, so that nobody blames the
- * system for them, and what its switch counted on each link. Also the files that power losses changed. All come as
- * samples with a JSON object as text. */
+ * system for them, and what its switch counted on each link. Also the files that power losses changed, and what the
+ * simulated kernel could not do. All come as samples with a JSON object as text. */
 #include "reports/internal.h"
 
 #include <inttypes.h>
@@ -204,4 +204,27 @@ void section_lost_files(struct buffer *out, const struct view *v) {
         buffer_printf(out, "<p class=more>and %u more; <code>harrow show</code> lists them</p>\n",
                       count - LOSS_ROWS_MAX);
     buffer_printf(out, "</section>\n");
+}
+
+void section_findings(struct buffer *out, const struct view *v) {
+    bool any = false;
+    for (uint32_t i = 0; i < v->h->samples_count; i++) {
+        if (v->h->samples[i].kind != SAMPLE_FINDING) continue;
+        if (!any)
+            buffer_printf(out, "<section id=findings><h2>Limits of the simulation<small>unsupported calls fail as on "
+                               "a Linux that lacks them</small></h2>\n<div class=wide><table><thead><tr>"
+                               "<th class=r>first at, s</th><th class=r>times</th><th>kind</th><th>node</th>"
+                               "<th>program</th><th>what</th></tr></thead><tbody>\n");
+        any = true;
+        json_t *finding = sample_object(v->h, &v->h->samples[i]);
+        buffer_printf(out, "<tr><td class=r>%.3f</td><td class=r>%lld</td>",
+                      json_number_value(json_object_get(finding, "time")),
+                      json_integer_value(json_object_get(finding, "count")));
+        static const char *const columns[] = {"kind", "node", "program", "what"};
+        for (size_t c = 0; c < sizeof columns / sizeof *columns; c++)
+            buffer_printf(out, "<td>%s</td>", html(json_string_value(json_object_get(finding, columns[c]))));
+        buffer_printf(out, "</tr>\n");
+        json_decref(finding);
+    }
+    if (any) buffer_printf(out, "</tbody></table></div>\n</section>\n");
 }

@@ -166,6 +166,7 @@ static void print_summary(const struct cli *c, const struct hunt *h) {
     fprintf(out, "%lu seed%s from %lu in %.1f s: %.0f per minute, %.0f events/s, %lu operations ok\n", h->runs,
             plural(h->runs), h->seeds.first, h->wall_seconds, minutes > 0 ? (double)h->runs / minutes : 0,
             h->wall_seconds > 0 ? (double)h->events / h->wall_seconds : 0, h->ops_ok);
+    findings_print(out, h->findings);
     if (interrupt_count) fprintf(out, "interrupted\n");
     if (h->failed) print_causes(h, out);
     if (!c->quiet && (!h->failed || c->given[OPTION_KEEP_GOING])) print_coverage(h, out);
@@ -201,6 +202,7 @@ static void print_json(const struct cli *c, const struct hunt *h, const struct r
     json_object_set_new(root, "failures", failures_json(h));
     json_object_set(root, "causes", h->causes);
     json_object_set(root, "unknown_reasons", h->reasons);
+    json_object_set_new(root, "findings", h->findings ? json_incref(h->findings) : json_array());
     json_object_set(root, "untested", h->untested);
     json_object_set(root, "moments", h->moments);
     json_object_set_new(root, "first_failure_seed",

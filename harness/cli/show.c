@@ -117,9 +117,11 @@ static void show_text(struct cli *c, const struct stored_run *r) {
     print_operation_table(r->history);
     print_failure_reasons(r);
     print_faults(r->history);
-    json_t *lost_files = lost_files_json(r->history);
+    json_t *lost_files = lost_files_json(r->history), *findings = findings_json(r->history);
     print_lost_files(stdout, lost_files, SIZE_MAX);
+    findings_print(stdout, findings);
     json_decref(lost_files);
+    json_decref(findings);
     struct buffer plot = {0};
     report_terminal_plot(r->history, &plot);
     printf("\n%.*s", (int)plot.size, plot.data ? (const char *)plot.data : "");
@@ -142,6 +144,7 @@ static void show_json(const struct cli *c, const struct stored_run *r) {
                               json_pack("{s:o, s:s, s:o}", "name", json_text(r->checks[i].name), "verdict",
                                         verdict_name(r->checks[i].verdict), "detail", json_text(r->checks[i].detail)));
     json_object_set_new(root, "checks", checks);
+    json_object_set_new(root, "findings", findings_json(r->history));
     json_object_set_new(root, "operations", json_integer(r->history->count));
     cli_print_json(c, root);
 }

@@ -141,7 +141,7 @@ int supervisor_start_all(struct cluster *c, struct error *e) {
     for (;;) {
         uint8_t node = 0;
         while (node < c->config.nodes && c->world.ops->node_status(&c->world, node).up) node++;
-        if (node == c->config.nodes) return 0;
+        if (node == c->config.nodes || c->world.halted) return 0;
         if (check_start_progress(c, node, host_now_ns(c) - began_ns, e)) return -1;
         c->host->ops->run(c->host, host_now_ns(c) + START_POLL_NS, &c->world.stopping);
     }

@@ -13,7 +13,7 @@
 struct host_user { /* the run that a host serves; the host owns none of these */
     const struct world_config *config;
     const struct target *target;
-    struct world *world;   /* the host updates its event count, trace hash, lateness and notice, and adds samples */
+    struct world *world;   /* the host updates its event count, trace hash, lateness and `halted`, and adds samples */
     struct faults *faults; /* the active faults */
     struct machine *machine;
     void *ctx;

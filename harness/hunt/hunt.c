@@ -65,6 +65,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     h->events += r->events;
     h->ops_ok += r->ops_ok;
     if (r->index == 0) h->first_hash = r->trace_hash;
+    findings_collect(&h->findings, r, h->seeds.first + r->index);
     if (pool_failed(r)) {
         add_failure(h, r);
     } else if (r->verdict == VERDICT_UNKNOWN) {
@@ -103,6 +104,7 @@ void hunt_free(struct hunt *h) {
     free(h->failures);
     json_decref(h->causes);
     json_decref(h->reasons);
+    json_decref(h->findings);
     json_decref(h->moments);
     json_decref(h->untested);
     coverage_free(h->coverage);

@@ -4,6 +4,7 @@
  *   pool.c        manages the worker processes, also for suites and comparisons
  *   worker.c      runs one scenario in a worker, and measures its figures
  *   hunt.c        runs the seeds and groups the results
+ *   findings.c    collects what the simulated kernel could not do
  *   anything.lua  the default scenario, in which the seed chooses all settings at random
  *   coverage.c    counts the moments (named events) that the runs reached, and the operations that succeeded
  *   shrink.c      searches for a smaller failing run, by applying edits (edits.c) to a plan
@@ -37,6 +38,7 @@ struct pool_report {
     char run[128];           /* the id of the run, if it was stored */
     bool measured;           /* `figures` is set */
     double figures[KEY_FIGURES];
+    char findings[2048]; /* for findings_collect */
 };
 #define POOL_NO_INDEX UINT64_MAX
 struct pool {
@@ -65,6 +67,9 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
 void worker_measure(const char *rundb_path, const struct run_options *o, bool probe,
                     const volatile sig_atomic_t *interrupted, struct pool_report *out, struct measured *m);
 
+/* Adds the findings of a run to the array *all, which it creates if needed: kind, program, what, seed and seeds. */
+void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed);
+
 /* Calls runner_run with a temporary runner. */
 int run_once(const struct run_options *o, struct run_result *out, struct error *e);
 
@@ -84,6 +89,7 @@ struct hunt {
     size_t failures_count;
     uint64_t runs, failed, unknown, events, ops_ok;
     json_t *causes, *reasons; /* failed runs by cause, unknown runs by reason; each is {lowest seed, why, count} */
+    json_t *findings;         /* as findings_collect sets it */
     struct coverage *coverage;
     json_t *moments;  /* if with_coverage is set: the number of runs in which each moment happened */
     json_t *untested; /* if with_coverage is set: a sentence for each operation or workload that was never tested */

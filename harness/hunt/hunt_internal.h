@@ -85,3 +85,5 @@ uint64_t story_failure_ns(const struct run_result *r, const struct history *h);
  * certain; if that time is unknown, it is when the failure became visible. */
 void story_write(const struct run_options *o, const struct run_result *failure, const struct history *h,
                  uint64_t certain_ns, json_t *explanation);
+
+void findings_pack(const json_t *findings, struct pool_report *out); /* for findings_collect */

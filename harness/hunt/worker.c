@@ -65,6 +65,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     snprintf(out->cause, sizeof out->cause, "%s", r->cause);
     snprintf(out->invariant, sizeof out->invariant, "%s", r->invariant);
     record_unknown_checks(r, out);
+    if (json_array_size(r->findings)) findings_pack(r->findings, out);
     out->events = r->events;
     out->trace_hash = r->trace_hash;
     out->end_ns = (uint64_t)(r->virtual_seconds * 1e9);

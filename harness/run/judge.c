@@ -46,6 +46,7 @@ static void run_checks(const struct runner *r, const struct lateness *late, stru
         const struct scenario_check *k = &r->scenario->checks[i];
         first_timed += first_timed == c->count && !is_timed_check(k);
         add_check(c, scenario_check_judge(r, k, late), scenario_check_traits(k));
+        c->items[c->count - 1].source = k;
     }
     add_check(c, expectations_check(r, late), TRAIT_EXCUSABLE);
     /* A node that stays down or has exited explains why timed checks fail, so its check is listed before them. */
@@ -60,6 +61,7 @@ static void run_checks(const struct runner *r, const struct lateness *late, stru
     struct check_result settings = settings_check(r);
     checks_insert(c, settings.verdict == VERDICT_VALID ? c->count : 0, settings, TRAIT_IN_SUMMARY);
     check_outside_causes(r, c);
+    check_findings(r, c);
 }
 
 const struct check_result *run_deciding_check(const struct run_result *r) {

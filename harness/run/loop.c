@@ -317,6 +317,7 @@ static void do_periodic_work(struct runner *r) {
 static void advance_world(struct runner *r, uint64_t until_ns) {
     uint64_t from_ns = now_ns(r);
     enum world_end end = r->world->ops->run_until(r->world, until_ns);
+    if (r->world->halted && !runner_stopped(r)) r->halt = HALT_STANDSTILL;
     switch (end) {
     case WORLD_TIME:
         if (now_ns(r) < until_ns && r->halt == HALT_NONE) {

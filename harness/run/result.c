@@ -28,6 +28,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->ops_info = h->count - out->ops_ok - out->ops_fail;
     failures_find(h, FUNCTION_NONE, &out->failures);
     out->lost_files = lost_files_json(h);
+    out->findings = findings_json(h);
     out->faults = h->faults_count;
     out->events = r->recorded.events;
     out->time_ns = r->time_ns;
@@ -103,6 +104,10 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "regions", regions_json(&r->regions, r->nodes));
     json_object_set_new(root, "faults", json_integer((json_int_t)r->faults));
     json_object_set_new(root, "lost_files", r->lost_files ? json_incref(r->lost_files) : json_array());
+    json_object_set_new(root, "findings", r->findings ? json_incref(r->findings) : json_array());
+    json_object_set_new(
+        root, "repeatable",
+        json_boolean(!world_is_real_time(o->world) && !findings_first(r->findings, FINDING_NOT_REPEATABLE)));
     json_object_set_new(root, "virtual_seconds", json_real(r->virtual_seconds));
     json_object_set_new(root, "wall_seconds", json_real(r->wall_seconds));
     json_object_set_new(root, "events", json_integer((json_int_t)r->events));
@@ -191,5 +196,6 @@ void run_result_free(struct run_result *r) {
     free(r->why);
     failures_free(&r->failures);
     json_decref(r->lost_files);
+    json_decref(r->findings);
     *r = (struct run_result){0};
 }

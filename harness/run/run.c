@@ -227,6 +227,16 @@ static void add_warning(struct run_result *out, const char *text) {
     if (text) snprintf(out->warning + used, sizeof out->warning - used, "%s%s", used ? ". Also, " : "", text);
 }
 
+static void warn_of_leak(struct run_result *out) {
+    const json_t *leak = findings_first(out->findings, FINDING_NOT_REPEATABLE);
+    struct buffer text = {0};
+    if (!leak) return;
+    buffer_printf(&text, "this run may not be repeatable: ");
+    finding_describe(leak, &text);
+    add_warning(out, (char *)text.data);
+    buffer_free(&text);
+}
+
 int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e) {
     *out = (struct run_result){0};
     r->options = o;
@@ -244,6 +254,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     judge_run(r, out);
     out->wall_seconds = (double)(monotonic_ns() - r->wall_start_ns) / 1e9;
     record_finish(r, out);
+    warn_of_leak(out);
     add_warning(out, r->world->notice);
     if (r->history->faults_count) add_warning(out, run_size_warning(r->scenario->world.nodes));
     status = 0;

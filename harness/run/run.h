@@ -7,6 +7,7 @@
 
 #include <jansson.h>
 #include <signal.h>
+#include <stdio.h>
 
 #include "base/version.h"
 #include "harness/script/script.h"
@@ -62,6 +63,7 @@ struct run_result {
     uint64_t ops_ok, ops_fail, ops_info, faults;
     struct failures failures; /* why operations did not end ok */
     json_t *lost_files;       /* as lost_files_json returns */
+    json_t *findings;         /* as findings_json returns */
     uint64_t events, trace_hash;
     double virtual_seconds, wall_seconds;
     uint64_t main_ns;               /* when the main phase ended */
@@ -89,6 +91,11 @@ void run_result_free(struct run_result *r);
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out); /* run --json */
 /* Returns an array of the files that power losses changed: time, node, file, what, writes_lost and writes_torn. */
 json_t *lost_files_json(const struct history *h);
+/* Returns an array of what the simulated kernel could not do: kind, program, what, node, time and count. */
+json_t *findings_json(const struct history *h);
+const json_t *findings_first(const json_t *findings, enum finding_kind kind); /* NULL if there is none */
+void finding_describe(const json_t *finding, struct buffer *out);
+void findings_print(FILE *out, const json_t *findings); /* prints indented lines */
 /* Returns a JSON string, "" for NULL. jansson accepts only UTF-8, so in other text bytes above 127 become '?'. */
 json_t *json_text(const char *text);
 json_t *json_text_or_null(const char *text); /* like json_text, but returns JSON null for NULL and "" */

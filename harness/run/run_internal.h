@@ -10,6 +10,7 @@ enum halt {
     HALT_DONE,        /* the generator is exhausted and all clients are idle */
     HALT_VIOLATION,   /* an invariant failed */
     HALT_INTERRUPTED, /* the user interrupted the run twice */
+    HALT_STANDSTILL,  /* simulated time no longer advances */
     HALT_SCRIPT,      /* the scenario raised an error; runner.failure holds the message */
     HALT_BROKEN,      /* harrow or the world failed; runner.failure holds the message */
 };
@@ -188,7 +189,8 @@ enum check_trait {
 struct check_list {
     struct listed_check {
         struct check_result result;
-        uint32_t traits; /* mask of enum check_trait */
+        uint32_t traits;                     /* mask of enum check_trait */
+        const struct scenario_check *source; /* NULL for a built-in check */
     } * items;
     size_t count, capacity;
 };
@@ -224,6 +226,8 @@ struct service_record service_record_of(const struct runner *r);
 void judge_timed_check(const struct service_record *s, const struct scenario_check *k, struct check_result *out);
 
 void check_outside_causes(const struct runner *r, struct check_list *c);
+/* Makes the verdict unknown after a wrong answer or a standstill. A violation counts only if it came first. */
+void check_findings(const struct runner *r, struct check_list *c);
 void downgrade_to_unknown(struct check_result *c, char *reason); /* turns invalid into unknown; frees `reason` */
 /* If too few clients explain the violation of a timed check, returns the excuse, which the caller frees; else NULL. */
 char *overload_excuse(const struct runner *r, const struct scenario_check *k, const struct lateness *late);

@@ -159,6 +159,7 @@ void suite_free(struct suite *s) {
         }
         cli_source_free(&t->source);
         json_decref(t->figures);
+        json_decref(t->findings);
         void *const owned[] = {t->file, t->name, t->error, t->expected, t->results, t->compared.data, t};
         for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
     }

@@ -96,6 +96,7 @@ void test_print(struct suite *s, struct test *t) {
                 t->counts[OUTCOME_UNKNOWN], broken);
     fputc('\n', out);
     if (t->note) fprintf(out, "    note: %s\n", t->note);
+    findings_print(out, t->findings);
     struct buffer lines = describe_test(s, t);
     print_indented(out, (char *)lines.data, "    ");
     fflush(out);
@@ -136,6 +137,7 @@ static json_t *test_json(const struct suite *s, const struct test *t) {
     json_object_set_new(o, "seconds", json_real(t->seconds));
     json_object_set_new(o, "weight", json_integer((json_int_t)t->weight));
     json_object_set_new(o, "baseline", json_text_or_null((char *)t->compared.data));
+    json_object_set_new(o, "findings", t->findings ? json_incref(t->findings) : json_array());
     json_object_set_new(o, "failures", failures);
     return o;
 }

@@ -82,6 +82,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
             ? (struct seed_result){outcome, r->wall_seconds}
             : (struct seed_result){outcome, r->wall_seconds, xstrdup(r->check), xstrdup(r->why), xstrdup(r->run)};
     if (!t->done++ || r->ops_ok < t->ops_ok_min) t->ops_ok_min = r->ops_ok;
+    findings_collect(&t->findings, r, t->options.seed + (uint32_t)r->index);
     t->counts[outcome]++;
     t->ops_ok += r->ops_ok;
     t->seconds += r->wall_seconds;

@@ -38,6 +38,7 @@ struct test { /* a scenario with its options */
     size_t results_count, results_capacity;
     uint64_t done, counts[OUTCOMES], ops_ok, ops_ok_min;
     double seconds;
+    json_t *findings;       /* as findings_collect sets it */
     json_t *figures;        /* maps each figure to its values in the valid runs */
     struct buffer compared; /* the result of the comparison with the baseline, as text */
     enum verdict baseline;

@@ -1,4 +1,5 @@
 /* The host in simulated time. The processes are real; the kernel around them is simulated, and owns the clock. */
+#include <jansson.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,12 +55,34 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     kernel_run(s->kernel, until_ns, stop);
     w->events = kernel_events_count(s->kernel);
     w->trace_hash = kernel_hash(s->kernel);
+    w->halted = kernel_has_halted(s->kernel);
+}
+
+/* The names of programs, and the texts that quote them, may hold any bytes. */
+static json_t *ascii_json(const char *text) {
+    char *copy = xstrdup(text);
+    for (unsigned char *c = (unsigned char *)copy; *c; c++)
+        if (*c < ' ' || *c > '~') *c = '?';
+    json_t *string = json_string(copy);
+    free(copy);
+    return string;
+}
+
+static void add_findings(struct host *h) {
+    struct simulated *s = simulated_of(h);
+    uint64_t start_ns = kernel_now(s->kernel) - world_now_ns(s->world);
     size_t count;
-    const struct kernel_finding *found = kernel_findings(s->kernel, &count);
-    while (count && found->kind == FINDING_UNSUPPORTED) count--, found++;
-    if (!count || w->notice) return;
-    snprintf(s->notice, sizeof s->notice, "this run may not be repeatable: %s: %s", found->program, found->what);
-    w->notice = s->notice;
+    for (const struct kernel_finding *f = kernel_findings(s->kernel, &count); count--; f++) {
+        bool on_node = f->host < s->nodes;
+        json_t *facts = json_pack(
+            "{s:s, s:o, s:o, s:o, s:f, s:I}", "kind", history_finding_names[f->kind], "program", ascii_json(f->program),
+            "what", ascii_json(f->what), "node", on_node ? json_sprintf("n%u", f->host + 1u) : json_string("a client"),
+            "time", f->time_ns > start_ns ? (double)(f->time_ns - start_ns) / 1e9 : 0.0, "count", (json_int_t)f->count);
+        char *text = json_dumps(facts, JSON_COMPACT);
+        world_sample(s->world, (struct sample){.kind = SAMPLE_FINDING, .node = on_node ? f->host : NODE_UNKNOWN}, text);
+        free(text);
+        json_decref(facts);
+    }
 }
 
 static void send_signal(struct host *h, uint8_t node, int signal) {
@@ -121,6 +144,7 @@ static const struct host_ops simulated_ops = {
     .reseed = reseed,
     .counters = read_counters,
     .check_machine = check_machine,
+    .add_final_samples = add_findings,
 };
 
 /* Pins this process to one processor, where a context switch is several times cheaper than across two. The choice

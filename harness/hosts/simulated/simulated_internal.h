@@ -51,7 +51,6 @@ struct simulated {
     bool corrupts; /* links_on_data must corrupt the packet that links_on_packet has just passed */
     struct simulated_node node[NODES_MAX];
     struct world_counters counters;
-    char notice[300];
     cpu_set_t processors; /* the processors that the process could use before it was pinned */
     bool target_kept;     /* the target file has been saved in the run's folder */
     struct third_party_io io;

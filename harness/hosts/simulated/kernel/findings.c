@@ -11,12 +11,14 @@ void report_finding(const struct thread *t, enum finding_kind kind, const char *
     vsnprintf(found.what, sizeof found.what, format, args);
     va_end(args);
     snprintf(found.program, sizeof found.program, "%s", t->program->name);
+    k->halted |= kind == FINDING_STANDSTILL;
     for (size_t i = 0; i < k->findings_count; i++) {
         struct kernel_finding *known = &k->findings[i];
         if (known->kind != kind || strcmp(known->what, found.what) || strcmp(known->program, found.program)) continue;
         known->count++;
         return;
     }
+    trace(k, "%s: %s: %s", history_finding_names[kind], found.program, found.what);
     ARRAY_ROOM(k->findings, k->findings_count, k->findings_capacity);
     k->findings[k->findings_count++] = found;
 }
@@ -24,4 +26,8 @@ void report_finding(const struct thread *t, enum finding_kind kind, const char *
 const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count) {
     *count = k->findings_count;
     return k->findings;
+}
+
+bool kernel_has_halted(const struct kernel *k) {
+    return k->halted;
 }

@@ -83,6 +83,7 @@ struct kernel {
     struct confinement *confinement; /* shared by all programs */
     struct watchdog *watchdog;
 
+    bool halted; /* a FINDING_STANDSTILL has ended the run */
     struct kernel_finding *findings;
     size_t findings_count, findings_capacity;
     void (*line)(void *ctx, const char *text);

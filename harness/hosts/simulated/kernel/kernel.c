@@ -99,8 +99,8 @@ static void run_until_idle(struct kernel *k) {
     for (bool again = true; again;) {
         watchdog_enable(k->watchdog, true);
         do threads_run(k);
-        while (network_read_sockets(k));
-        if (!k->caller_has_work) return;
+        while (!k->halted && network_read_sockets(k));
+        if (k->halted || !k->caller_has_work) return;
         watchdog_enable(k->watchdog, false);
         k->caller_has_work = again = k->events->on_idle(k->events->ctx);
         for (uint32_t i = k->options.hosts - k->options.callers; i < k->options.hosts; i++)
@@ -127,8 +127,9 @@ static void handle_event(struct kernel *k, struct heap_item item) {
 
 void kernel_run(struct kernel *k, uint64_t until_ns, const bool *stop) {
     const struct heap_item *next;
-    while (!*stop && (next = heap_top(&k->heap)) && next->time_ns < until_ns) handle_event(k, heap_pop(&k->heap));
-    if (!*stop && until_ns > k->now_ns) k->now_ns = until_ns;
+    while (!*stop && !k->halted && (next = heap_top(&k->heap)) && next->time_ns < until_ns)
+        handle_event(k, heap_pop(&k->heap));
+    if (!*stop && !k->halted && until_ns > k->now_ns) k->now_ns = until_ns;
     watchdog_enable(k->watchdog, false);
 }
 

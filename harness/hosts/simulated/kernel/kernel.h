@@ -11,6 +11,7 @@
  */
 #pragma once
 
+#include "history/history.h"
 #include "nemesis/fault.h"
 
 #define KERNEL_HOSTS_MAX ENDPOINTS_MAX
@@ -96,12 +97,6 @@ uint64_t kernel_cpu_ns(const struct kernel *k);        /* processor time of all 
 void kernel_hash_add(struct kernel *k, uint64_t word); /* adds an event of the caller to the trace hash */
 void kernel_trace(struct kernel *k, void (*line)(void *ctx, const char *text), void *ctx); /* NULL stops tracing */
 
-enum finding_kind {
-    FINDING_UNSUPPORTED,    /* a call failed in a way that Linux allows */
-    FINDING_NOT_REPEATABLE, /* real time or real randomness may have reached a program */
-    FINDING_WRONG_ANSWER,   /* a program may have seen what Linux never does */
-};
-
 struct kernel_finding { /* something that the simulation could not do */
     enum finding_kind kind;
     uint8_t host; /* where and when it first happened */
@@ -110,6 +105,7 @@ struct kernel_finding { /* something that the simulation could not do */
     char program[32], what[160];
 };
 const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count);
+bool kernel_has_halted(const struct kernel *k); /* after a FINDING_STANDSTILL, kernel_run returns at once */
 
 struct kernel_syscall { /* a row of syscalls.def */
     const char *name;

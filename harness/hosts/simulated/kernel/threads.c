@@ -88,6 +88,7 @@ void threads_undefer(struct kernel *k, uint8_t host) {
 void threads_run(struct kernel *k) {
     do {
         while (k->queue_first < k->queue_count) {
+            if (k->halted) return;
             struct thread *t = k->queue[k->queue_first++];
             if (host_of(t)->paused || t->program->stopped)
                 t->deferred = true;
