@@ -5,9 +5,6 @@
 #include "harness/hosts/simulated/kernel/internal.h"
 
 #define SECONDS_MAX (UINT64_C(1) << 33) /* a longer timeout never expires */
-#define SHORT_SLEEP_NS NS_PER_MS
-#define STRETCHED_SLEEP_MAX_NS (5 * NS_PER_MS)
-#define EXACT_SLEEPS_MAX 2
 
 __extension__ typedef __int128 wide;
 
@@ -101,15 +98,6 @@ void handle_clock_read(struct thread *t) {
     syscall_return(t, t->call == CALL_time ? (int64_t)seconds : 0);
 }
 
-/* Go's monitor thread sleeps for 20 us in a loop. While no other thread runs, we lengthen such sleeps to save work. */
-static void stretch_short_sleep(struct thread *t) {
-    uint64_t ns = remaining_ns(t->k, t->program->host, t->deadline);
-    t->short_sleeps = ns < SHORT_SLEEP_NS && host_of(t)->last == t ? t->short_sleeps + 1 : 0;
-    if (t->short_sleeps <= EXACT_SLEEPS_MAX) return;
-    ns *= 2 * (uint64_t)t->short_sleeps;
-    t->deadline = deadline_after(t, ns < STRETCHED_SLEEP_MAX_NS ? ns : STRETCHED_SLEEP_MAX_NS);
-}
-
 void handle_sleep(struct thread *t) {
     int time_arg = t->call == CALL_nanosleep ? 0 : 2;
     bool absolute = time_arg && syscall_arg(t, 1) & TIMER_ABSTIME;
@@ -119,7 +107,7 @@ void handle_sleep(struct thread *t) {
         if (absolute ? !deadline_read_absolute(t, syscall_arg(t, time_arg), base, &t->deadline)
                      : !deadline_read_relative(t, syscall_arg(t, time_arg), 1, &t->deadline))
             return;
-        if (t->program->is_go && t->deadline.base) stretch_short_sleep(t);
+        go_adjust_sleep(t);
         if (deadline_has_passed(t)) throttle_count_fruitless(t);
     }
     if (t->wake && deadline_has_passed(t)) {

@@ -8,6 +8,7 @@
  *   exits.c      threads and programs that end
  *   waits.c      waiting threads, and what wakes them
  *   throttle.c   makes time pass for threads that never wait
+ *   go.c         spares Go programs wake-ups that would find nothing to do
  *   watchdog.c   threads that run for long without a stop
  *   registers.c  reads, answers and executes the system call of a stopped thread
  *   syscalls.c   dispatches the calls of syscalls.def
@@ -51,7 +52,6 @@ struct host_state {
     struct clock_condition clock;
     int64_t drifted_ns; /* drift accumulated before drift_from_ns */
     uint64_t drift_from_ns;
-    struct thread *last; /* the thread that ran last */
 };
 
 struct kernel {
@@ -143,9 +143,15 @@ void host_kill(struct kernel *k, uint8_t host);
 
 /* waits.c */
 void thread_on_deadline(struct kernel *k, uint64_t payload);
+void thread_change_deadline(struct thread *t, struct deadline deadline);
 void thread_close_copies(struct thread *t);
 void waits_check(struct kernel *k);                    /* wakes the threads whose calls may now return */
 void waits_reschedule(struct kernel *k, uint8_t host); /* call it when a host's clock has changed */
+
+/* go.c */
+void go_adjust_sleep(struct thread *t); /* may change t->deadline */
+void go_wake_monitor(const struct thread *t);
+uint64_t go_epoll_timeout_ms(const struct thread *t, uint64_t ms);
 
 /* throttle.c */
 bool throttle_if_busy(struct thread *t); /* counts a call; returns true if the thread must wait first */

@@ -36,7 +36,7 @@ static struct poll_call describe(const struct thread *t) {
 static bool read_deadline(struct thread *t, struct poll_call call) {
     uint64_t timeout = syscall_arg(t, call.timeout_arg);
     if (call.unit_ns) return deadline_read_relative(t, timeout, call.unit_ns, &t->deadline);
-    if ((int)timeout >= 0) t->deadline = deadline_after(t, (uint32_t)timeout * NS_PER_MS);
+    if ((int)timeout >= 0) t->deadline = deadline_after(t, go_epoll_timeout_ms(t, (uint32_t)timeout) * NS_PER_MS);
     return true;
 }
 

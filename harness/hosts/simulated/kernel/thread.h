@@ -103,7 +103,8 @@ struct thread {
         uint64_t at_ns, until_ns; /* the simulated time of the counted calls, and the end of the last hold */
         uint32_t calls, fruitless_calls, holds, yields;
     } throttle;
-    uint32_t short_sleeps; /* short sleeps in a row while no other thread ran */
+    bool is_go_monitor;
+    uint32_t short_sleeps; /* of the monitor, since a goroutine last blocked */
 };
 
 struct program { /* one traced process */

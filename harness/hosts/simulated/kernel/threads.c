@@ -58,7 +58,6 @@ void thread_remove(struct thread *t) {
     thread_close_copies(t);
     free(t->copies);
     free(t->descriptors);
-    if (host_of(t)->last == t) host_of(t)->last = NULL;
     t->program->threads--;
     *t = (struct thread){.k = t->k, .state = THREAD_DEAD, .wait_generation = t->wait_generation + 1};
 }

@@ -154,7 +154,6 @@ void thread_run(struct thread *t) {
         }
         signal_number = on_stop(t, status);
     }
-    if (t->state != THREAD_DEAD) h->last = t;
 }
 
 bool program_await_exec(struct thread *t) {

@@ -46,7 +46,8 @@ bool descriptors_ready(struct pollfd *fds, size_t count) {
     return ready != 0;
 }
 
-static void schedule_deadline(struct thread *t) {
+void thread_change_deadline(struct thread *t, struct deadline deadline) {
+    t->deadline = deadline;
     uint64_t time_ns = deadline_time_ns(t->k, t->program->host, t->deadline);
     event_add(t->k, time_ns, EVENT_THREAD, (uint64_t)++t->wait_generation << SLOT_BITS | t->slot);
 }
@@ -58,7 +59,8 @@ void thread_wait(struct thread *t, enum wait_kind wait) {
     t->answered = false;
     t->wait_order = ++t->k->waits_started;
     t->seen_runs = host_of(t)->runs;
-    schedule_deadline(t);
+    thread_change_deadline(t, t->deadline);
+    go_wake_monitor(t);
 }
 
 void syscall_block(struct thread *t, enum wait_kind wait, int64_t timeout_result) {
@@ -103,7 +105,7 @@ void thread_on_deadline(struct kernel *k, uint64_t payload) {
 
 void waits_reschedule(struct kernel *k, uint8_t host) {
     for (size_t i = 0; i < k->threads_count; i++)
-        if (waits_on_host(k->threads[i], host)) schedule_deadline(k->threads[i]);
+        if (waits_on_host(k->threads[i], host)) thread_change_deadline(k->threads[i], k->threads[i]->deadline);
 }
 
 /* Polls the descriptors of all waiting threads of a host in one call. Returns whether any is ready. */
