@@ -1,19 +1,18 @@
 /* Calls that wait for another process: for a child, a lock on a file, a System V semaphore, or a message queue. We try
  * such a call again whenever its answer may have changed. */
 #include <errno.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 
 #include "harness/hosts/simulated/kernel/internal.h"
 
 void handle_child_wait(struct thread *t) {
-    uint64_t args[6], usage_at = syscall_arg(t, t->call == CALL_wait4 ? 3 : 4);
+    uint64_t args[6];
     syscall_args(t, args);
     if (args[t->call == CALL_wait4 ? 2 : 3] & WNOHANG) throttle_count_fruitless(t);
     if (!syscall_try(t, args))
         thread_wait(t, WAIT_CHILD);
-    else if (usage_at && syscall_result(t) >= 0)
-        memory_write(t, usage_at, &(struct rusage){0}, sizeof(struct rusage));
+    else
+        processor_on_child_wait(t);
 }
 
 void handle_blocking(struct thread *t) {

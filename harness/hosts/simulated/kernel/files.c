@@ -83,10 +83,6 @@ static void on_fifo_opened(struct thread *t, int flags, int copy, const struct s
     }
 }
 
-static bool is_random_device(const struct statx *st) {
-    return S_ISCHR(st->stx_mode) && st->stx_rdev_major == 1 && (st->stx_rdev_minor == 8 || st->stx_rdev_minor == 9);
-}
-
 /* Returns whether reads or writes of a file can take time or need our answer. */
 static bool needs_watching(int flags, const struct statx *st) {
     return flags & O_DSYNC || is_random_device(st) || (S_ISFIFO(st->stx_mode) && !(flags & O_NONBLOCK));

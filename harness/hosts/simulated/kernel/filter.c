@@ -10,6 +10,7 @@
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <seccomp.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -41,7 +42,10 @@ static const struct exception {
     enum syscall_number call;
     struct scmp_arg_cmp condition;
 } exceptions[] = {
-    {CALL_write, {0, SCMP_CMP_GT, STDERR_FILENO}}, /* the trace shows what programs print */
+    {CALL_write, {0, SCMP_CMP_GT, STDERR_FILENO}},      /* the trace shows what programs print */
+    {CALL_mmap, {2, SCMP_CMP_MASKED_EQ, PROT_EXEC, 0}}, /* only the code of libraries is patched */
+    {CALL_mmap, {3, SCMP_CMP_MASKED_EQ, MAP_ANONYMOUS, MAP_ANONYMOUS}},
+    {CALL_mmap, {3, SCMP_CMP_MASKED_EQ, MAP_SHARED, MAP_SHARED}},
     {CALL_epoll_pwait, {3, SCMP_CMP_EQ, 0}},
     {CALL_fcntl, {1, SCMP_CMP_LT, F_SETLKW}}, /* only F_SETLKW and F_OFD_SETLKW block */
     {CALL_fcntl, {1, SCMP_CMP_GT, F_OFD_SETLKW}},

@@ -16,6 +16,7 @@
  *   findings.c   what the simulation could not do
  *   start.c      starts a program
  *   exec.c       patches a program when it is executed
+ *   patches.c    replaces the functions with which Go and C++ take random numbers from the processor
  *   probe.c      tests whether this machine supports the simulated kernel
  *
  * The other files each handle one family of system calls; thread.h says how.
@@ -25,6 +26,7 @@
 #include "harness/hosts/simulated/kernel/kernel.h"
 
 #include <signal.h>
+#include <sys/stat.h>
 
 #include "harness/hosts/simulated/kernel/thread.h"
 #include "nemesis/process/confinement.h"
@@ -48,10 +50,15 @@ struct host_state {
     bool needs_poll; /* something happened here, so waiting threads must be checked */
     uint64_t runs;   /* how often a thread has continued in its own code, or a program has exited */
     struct prng prng;
-    int64_t wall_ns; /* the random initial offset of its wall clock */
+    int64_t wall_ns; /* the offset of its wall clock: random at first, and changed by its programs */
     struct clock_condition clock;
     int64_t drifted_ns; /* drift accumulated before drift_from_ns */
     uint64_t drift_from_ns;
+    struct clock_tuning { /* what its programs have set with adjtimex */
+        int64_t frequency, tick_change_us, drift_ppm, max_error_us, estimated_error_us;
+        int status;
+    } tuning;
+    uint64_t ticks; /* the latest reading of the time stamp counter */
 };
 
 struct kernel {
@@ -73,6 +80,9 @@ struct kernel {
 
     struct timer *timers;
     size_t timers_count, timers_capacity;
+    uint32_t timer_events;
+    void *clock_pages; /* one for each host */
+    int clock_pages_fd;
 
     struct connection **connections;
     size_t connections_count, connections_capacity;
@@ -118,6 +128,10 @@ void thread_move_to_front(struct thread *t);          /* of the run queue */
 void threads_undefer(struct kernel *k, uint8_t host); /* call it when a pause or a stop ends */
 void threads_run(struct kernel *k);                   /* runs threads until all of them wait */
 void threads_free(struct kernel *k);
+/* These three use ids as the node sees them. */
+pid_t program_inner_pid(struct program *p);
+struct program *program_with_pid(const struct kernel *k, uint8_t host, pid_t inner_pid); /* NULL if there is none */
+struct thread *thread_with_tid(const struct program *p, pid_t inner_tid);
 /* Reads /proc/TID/NAME as a string, which is empty on failure. */
 void proc_read(pid_t tid, const char *name, char *text, size_t text_size);
 
@@ -189,11 +203,27 @@ void host_note_signal(struct kernel *k, uint8_t host);
 void futex_recheck(struct kernel *k, uint8_t host); /* wakes threads whose futex Linux changed when a thread exited */
 
 /* clocks.c */
-int64_t clock_offset_ns(const struct kernel *k, const struct host_state *h, int clock); /* clock value minus now_ns */
+int clocks_prepare(struct kernel *k, struct error *e);
+void clocks_free(struct kernel *k);
+void clock_page_update(struct thread *t); /* call it before a thread runs */
+
+/* processor_time.c */
+void processor_charge(struct thread *t, uint64_t ns);
+void processor_on_exit(struct program *p);
+void processor_on_child_wait(struct thread *t); /* call it when Linux has answered wait4 or waitid */
+/* Puts simulated times and overruns into a signal that the thread takes. Returns false if the signal has none. */
+bool signal_complete_info(struct thread *t, siginfo_t *info);
 
 /* timers.c */
 void timer_on_due(struct kernel *k, uint64_t payload);
-void timers_remove(struct program *p);
+void timers_remove(struct program *p, bool by_exec);
+
+/* timerfd.c */
+bool timerfd_answer_io(struct thread *t, int copy, bool writes); /* false if the call is like any other on a pipe */
+
+/* random.c */
+bool is_random_device(const struct statx *status);
+void random_device_read(struct thread *t, int copy);
 
 /* aio.c */
 void aio_on_synced(struct thread *t, int64_t result); /* continues an io_submit */
@@ -212,6 +242,9 @@ int namespaces_prepare(struct kernel *k, struct error *e);
 extern const bool arch_supported;
 /* Replaces the clocks and sources of randomness of a program that is stopped at the exit of its exec. */
 bool thread_patch_after_exec(struct thread *t);
-bool thread_emulate_rdtsc(struct thread *t); /* emulates rdtsc after SIGSEGV or SIGTRAP; false for other causes */
-void clock_page_update(struct thread *t);
-uint64_t read_and_advance_clock(struct thread *t, int clock); /* reads and advances a clock, as the program would */
+bool thread_emulate_rdtsc(struct thread *t); /* emulates rdtsc after SIGSEGV; false for other causes */
+enum guest_function { GUEST_TICKS, GUEST_RANDOM };
+bool patch_function(struct thread *t, uint64_t at, enum guest_function by);
+
+/* patches.c */
+bool patch_executable(struct thread *t); /* also sets is_go */

@@ -195,10 +195,15 @@ void handle_io(struct thread *t) {
         io_each_buffer(t, trace_output, NULL);
     int copy = descriptor_copy(t, fd);
     if (copy < 0) return; /* Linux returns the error */
-    mode_t type = file_status(copy).stx_mode;
+    struct statx status = file_status(copy);
+    mode_t type = status.stx_mode;
+    bool is_for_any = call.works == ON_ANYTHING;
+    if (S_ISFIFO(type) && is_for_any && timerfd_answer_io(t, copy, call.writes)) return;
     if (S_ISREG(type) && call.writes)
         file_on_write(t, copy);
-    else if (!is_on_disk(type) && (call.works == ON_ANYTHING || (call.works == ON_SOCKETS && S_ISSOCK(type))))
+    else if (is_random_device(&status) && !call.writes && call.works != ON_SOCKETS)
+        random_device_read(t, copy);
+    else if (!is_on_disk(type) && (is_for_any || (call.works == ON_SOCKETS && S_ISSOCK(type))))
         handle_stream(t, call, copy, type);
 }
 
@@ -209,6 +214,11 @@ void handle_splice(struct thread *t) {
     int copies[2] = {descriptor_copy(t, syscall_arg(t, in)), descriptor_copy(t, syscall_arg(t, out))}, modes[2];
     uint64_t flags = t->call == CALL_sendfile ? 0 : syscall_arg(t, t->call == CALL_splice ? 5 : 3);
     if (copies[0] < 0 || copies[1] < 0) return;
+    struct statx source = file_status(copies[0]);
+    if (is_random_device(&source)) { /* as in some versions of Linux; programs then use read */
+        syscall_return(t, -EINVAL);
+        return;
+    }
     for (int i = 0; i < 2; i++) modes[i] = fcntl(copies[i], F_GETFL);
     for (int i = 0; i < 2; i++) fcntl(copies[i], F_SETFL, modes[i] | O_NONBLOCK);
     bool to_file = S_ISREG(file_status(copies[1]).stx_mode);

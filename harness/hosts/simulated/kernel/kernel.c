@@ -69,7 +69,9 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
         h->wall_ns = (int64_t)prng_below(&k->prng, WALL_CLOCK_SKEW_MAX_NS);
     }
     k->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (k->epoll_fd >= 0 && (k->watchdog = watchdog_new(e)) && namespaces_prepare(k, e) == 0) return k;
+    if (k->epoll_fd >= 0 && (k->watchdog = watchdog_new(e)) && clocks_prepare(k, e) == 0 &&
+        namespaces_prepare(k, e) == 0)
+        return k;
     if (k->epoll_fd < 0) error_set(e, "cannot open an epoll descriptor: %s", strerror(errno));
     kernel_free(k);
     return NULL;
@@ -84,6 +86,7 @@ void kernel_free(struct kernel *k) {
     if (k->epoll_fd >= 0) close(k->epoll_fd);
     threads_free(k);
     free(k->findings);
+    clocks_free(k);
     free(k->timers);
     free(k->connections);
     heap_free(&k->heap);

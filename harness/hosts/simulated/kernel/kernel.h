@@ -43,7 +43,7 @@ struct kernel_options {
     uint32_t callers;                   /* how many of the hosts belong to the caller; they are the last ones */
     uint32_t hosts;                     /* host i has the address kernel_address(i) */
     uint32_t processors;                /* how many each host seems to have; 0 selects 1 */
-    const char *folder;                 /* an empty folder, for the files that replace /dev/urandom and the like */
+    const char *folder;                 /* an empty folder, for the files that replace /etc/hosts and the like */
     const struct kernel_events *events; /* not copied; must outlive the kernel */
 };
 

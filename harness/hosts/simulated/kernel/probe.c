@@ -47,7 +47,7 @@ const char *kernel_unavailable(void) {
         kernel_run(t.k, 2 * PROBE_SLEEP_S * NS_PER_S, &t.over);
     }
     kernel_free(t.k);
-    static const char *const files[] = {"random1", "random1.stat", "random1.mounts", "random1.hosts"};
+    static const char *const files[] = {"host1.stat", "host1.mounts", "host1.hosts"};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         char *path = xformat("%s/%s", folder, files[i]);
         unlink(path);

@@ -114,23 +114,11 @@ void kernel_signal(struct kernel *k, uint8_t host, int signal_number) {
     }
 }
 
-static pid_t inner_pid(struct program *p) {
-    char text[STATUS_BYTES];
-    if (p->inner_pid) return p->inner_pid;
-    proc_read(p->pid, "status", text, sizeof text);
-    const char *line = strstr(text, "\nNStgid:");
-    const char *last = line ? memrchr(line, '\t', strcspn(line + 1, "\n")) : NULL;
-    return p->inner_pid = last ? atoi(last) : 0;
-}
-
 /* Returns the one program that the call sends its signal to, or NULL if that is not known. */
 static struct program *find_receiver(const struct thread *t) {
-    const struct kernel *k = t->k;
     pid_t pid = (pid_t)syscall_arg(t, 0);
     if (t->call == CALL_tkill || t->call == CALL_pidfd_send_signal || pid <= 0) return NULL;
-    for (size_t i = 0; i < k->programs_count; i++)
-        if (k->programs[i]->host == t->program->host && inner_pid(k->programs[i]) == pid) return k->programs[i];
-    return NULL;
+    return program_with_pid(t->k, t->program->host, pid);
 }
 
 void handle_kill(struct thread *t) {
@@ -166,7 +154,12 @@ void handle_signal_wait(struct thread *t) {
         memory_read(t, args[0], &t->awaited_signals, sizeof t->awaited_signals);
         args[2] = 0;
     }
-    if (syscall_try(t, args)) return;
+    if (syscall_try(t, args)) {
+        siginfo_t info;
+        if (syscall_result(t) > 0 && memory_read(t, args[1], &info, sizeof info) && signal_complete_info(t, &info))
+            memory_write(t, args[1], &info, sizeof info);
+        return;
+    }
     if (!t->wake && deadline_has_passed(t)) throttle_count_fruitless(t);
     syscall_block(t, WAIT_TIME, -EAGAIN);
 }

@@ -1,6 +1,6 @@
 /*
  * Starts a program so that it sees the same surroundings in each run: environment, limits, process ids, host name,
- * memory addresses, random devices, and the files below the caller's folder.
+ * memory addresses, and the files below the caller's folder.
  *
  * All programs share one confinement, which lives as long as the simulation.
  */
@@ -24,7 +24,6 @@
 #include "nemesis/process/process.h"
 
 #define HOST_NAME "harrow"
-#define RANDOM_FILE_BYTES 65536u
 #define STACK_BYTES ((rlim_t)8 << 20)
 #define REPORTED_MEMORY_PAGES 10000u /* the memory usage that programs see */
 #define OPEN_FILES_MAX ((rlim_t)65536)
@@ -37,12 +36,6 @@ int namespaces_prepare(struct kernel *k, struct error *e) {
                          strerror(errno));
     k->confinement = confinement_new(HOST_NAME, e);
     return k->confinement ? 0 : -1;
-}
-
-/* Mounts a seeded file over the random devices, which some programs read instead of calling getrandom. */
-static int replace_random_devices(const char *file) {
-    return unshare(CLONE_NEWNS) || mount(file, "/dev/urandom", NULL, MS_BIND, NULL) ||
-           mount(file, "/dev/random", NULL, MS_BIND, NULL);
 }
 
 /* Writes `text` to the file `prefix`.`suffix`, and mounts that over `target`. */
@@ -91,17 +84,17 @@ static int set_resource_limit(int what, rlim_t most) {
     return setrlimit((__rlimit_resource_t)what, &r);
 }
 
-static const char *exec_program(const struct kernel *k, const struct kernel_program *p, const char *random) {
+static const char *exec_program(const struct kernel *k, const struct kernel_program *p, const char *prefix) {
     sigset_t none;
     sigemptyset(&none);
     for (int i = 1; i < NSIG; i++) signal(i, SIG_DFL);
     sigprocmask(SIG_SETMASK, &none, NULL);
     umask(022);
     if (confinement_enter(k->confinement)) return "setns";
-    if (replace_random_devices(random)) return "mount /dev/urandom";
-    if (replace_proc_stat(random)) return "mount /proc/self/stat";
-    if (replace_mountinfo(random)) return "mount /proc/self/mountinfo";
-    if (replace_hosts_file(k, random)) return "mount /etc/hosts";
+    if (unshare(CLONE_NEWNS)) return "unshare";
+    if (replace_proc_stat(prefix)) return "mount /proc/self/stat";
+    if (replace_mountinfo(prefix)) return "mount /proc/self/mountinfo";
+    if (replace_hosts_file(k, prefix)) return "mount /etc/hosts";
     if (chdir(p->directory)) return "chdir";
     if (process_set_descriptors(p->output, p->streams, -1)) return "descriptors";
     if (set_resource_limit(RLIMIT_NOFILE, OPEN_FILES_MAX) || set_resource_limit(RLIMIT_STACK, STACK_BYTES) ||
@@ -115,16 +108,6 @@ static const char *exec_program(const struct kernel *k, const struct kernel_prog
     return "exec";
 }
 
-static int write_random_file(struct kernel *k, uint8_t host, char *path, size_t path_size, struct error *e) {
-    static uint64_t words[RANDOM_FILE_BYTES / sizeof(uint64_t)];
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) words[i] = prng_next(&k->hosts[host].prng);
-    snprintf(path, path_size, "%s/random%u", k->options.folder, host + 1u);
-    int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0444);
-    bool written = file >= 0 && write(file, words, sizeof words) == (ssize_t)sizeof words;
-    if (file >= 0) close(file);
-    return written ? 0 : error_set(e, "cannot write %s: %s", path, strerror(errno));
-}
-
 /* A child that cannot start sends this to its parent. */
 struct start_failure {
     int error;
@@ -132,14 +115,14 @@ struct start_failure {
 };
 
 /* Forks into the programs' PID namespace. The child waits until it is traced. */
-static pid_t fork_child(struct kernel *k, const struct kernel_program *p, const char *random, int channel[2]) {
+static pid_t fork_child(struct kernel *k, const struct kernel_program *p, const char *prefix, int channel[2]) {
     pid_t pid = confinement_fork(k->confinement);
     if (pid == 0) {
         char byte;
         struct start_failure failure = {0};
         setpgid(0, 0); /* leaves harrow's process group, which Ctrl-C and `timeout` signal as a whole */
         if (recv(channel[1], &byte, 1, 0) != 1) _exit(1);
-        const char *step = exec_program(k, p, random);
+        const char *step = exec_program(k, p, prefix);
         failure.error = errno;
         snprintf(failure.step, sizeof failure.step, "%s", step);
         _exit(send(channel[1], &failure, sizeof failure, MSG_NOSIGNAL) < 0 ? 2 : 1);
@@ -149,14 +132,14 @@ static pid_t fork_child(struct kernel *k, const struct kernel_program *p, const 
 
 /* Starts a program under ptrace and returns it. On failure, returns NULL and sets e. */
 static struct program *start_program(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
-    char random[600];
+    char prefix[600];
     int channel[2];
-    if (write_random_file(k, host, random, sizeof random, e)) return NULL;
+    snprintf(prefix, sizeof prefix, "%s/host%u", k->options.folder, host + 1u);
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel)) {
         error_set(e, "%s: socketpair: %s", p->path, strerror(errno));
         return NULL;
     }
-    pid_t pid = fork_child(k, p, random, channel);
+    pid_t pid = fork_child(k, p, prefix, channel);
     if (pid < 0 || ptrace(PTRACE_SEIZE, pid, NULL, TRACE_OPTIONS)) {
         error_set(e, "%s: cannot trace it: %s; allow ptrace (CAP_SYS_PTRACE)", p->path, strerror(errno));
         if (pid > 0) kill(pid, SIGKILL), waitpid(pid, NULL, __WALL);

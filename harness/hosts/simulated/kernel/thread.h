@@ -27,7 +27,7 @@ struct registers { /* of x86-64, in the order of ptrace */
     uint64_t fs_base, gs_base, ds, es, fs, gs;
 };
 
-enum time_base { TIME_NEVER, TIME_SIMULATED, TIME_MONOTONIC, TIME_WALL };
+enum time_base { TIME_NEVER, TIME_SIMULATED, TIME_MONOTONIC, TIME_WALL, TIME_PROCESSOR /* only for timers */ };
 
 struct deadline { /* a time on one of a host's clocks, so that it follows drift and jumps */
     enum time_base base;
@@ -61,7 +61,8 @@ enum wake_reason { WAKE_NONE, WAKE_EVENT, WAKE_DEADLINE, WAKE_SIGNAL };
 struct thread {
     struct kernel *k;
     struct program *program;
-    pid_t tid; /* as harrow sees it, outside the node's PID namespace */
+    pid_t tid;       /* as harrow sees it, outside the node's PID namespace */
+    pid_t inner_tid; /* as the node sees it; 0 until it is needed */
     uint32_t slot;
     enum thread_state state;
     bool deferred;       /* the thread is ready, but its host is paused or its program is stopped */
@@ -103,6 +104,8 @@ struct thread {
         uint64_t at_ns, until_ns; /* the simulated time of the counted calls, and the end of the last hold */
         uint32_t calls, fruitless_calls, holds, yields;
     } throttle;
+    uint64_t polling_from_ns, polling_until_ns; /* of the latest loop that read the clock without waiting */
+    uint64_t processor_ns;
     bool is_go_monitor;
     uint32_t short_sleeps; /* of the monitor, since a goroutine last blocked */
 };
@@ -122,7 +125,14 @@ struct program { /* one traced process */
     bool watches_io;           /* the calls of the class WATCHED are intercepted */
     bool stopped;              /* by SIGSTOP or a similar signal */
     uint64_t signalfd_signals; /* all signals that its signalfds may report */
-    uint64_t clock_ns;         /* the time last written to its clock page */
+
+    pid_t parent_pid; /* the program that created it, or 0 */
+    uint64_t processor_ns, children_processor_ns;
+    struct zombie { /* a child that has used processor time, and for which the program has not waited */
+        pid_t inner_pid;
+        uint64_t own_ns, children_ns;
+    } * zombies;
+    size_t zombies_count, zombies_capacity;
 };
 
 /* Results that make Linux restart an interrupted call. Programs never see them. */
@@ -191,6 +201,10 @@ struct deadline deadline_after(const struct thread *t, uint64_t duration_ns);
 uint64_t deadline_time_ns(const struct kernel *k, uint8_t host, struct deadline d); /* in simulated time, or NEVER */
 bool deadline_has_passed(const struct thread *t);
 void deadline_write_remaining(const struct thread *t, uint64_t at, uint64_t unit_ns); /* a timespec or timeval */
+uint64_t host_time_ns(const struct kernel *k, uint8_t host, enum time_base base); /* never before an earlier reading */
+
+/* random.c */
+void random_fill(struct kernel *k, uint8_t host, void *to, size_t size);
 
 /* The handlers. */
 #define EMULATED(number, name, handler) void handler(struct thread *t);

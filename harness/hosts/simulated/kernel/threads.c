@@ -12,7 +12,7 @@
 
 struct program *program_add(struct kernel *k, pid_t pid, uint8_t host) {
     struct program *p = xmalloc(sizeof *p);
-    *p = (struct program){.k = k, .pid = pid, .root_pid = pid, .status_fd = -1, .host = host, .clock_ns = NEVER};
+    *p = (struct program){.k = k, .pid = pid, .root_pid = pid, .status_fd = -1, .host = host};
     p->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
     ARRAY_ROOM(k->programs, k->programs_count, k->programs_capacity);
     k->programs[k->programs_count++] = p;
@@ -24,7 +24,8 @@ void program_remove(struct program *p) {
     size_t i = 0;
     while (k->programs[i] != p) i++;
     memmove(k->programs + i, k->programs + i + 1, (--k->programs_count - i) * sizeof *k->programs);
-    timers_remove(p);
+    timers_remove(p, false);
+    processor_on_exit(p);
     close(p->pidfd);
     if (p->status_fd >= 0) close(p->status_fd);
     free(p);
@@ -104,6 +105,35 @@ void threads_free(struct kernel *k) {
     free(k->queue);
     free(k->programs);
     free(k->polled);
+}
+
+static pid_t inner_id(pid_t tid) {
+    char text[PAGE_BYTES];
+    proc_read(tid, "status", text, sizeof text);
+    const char *line = strstr(text, "\nNSpid:");
+    const char *last = line ? memrchr(line, '\t', strcspn(line + 1, "\n")) : NULL;
+    return last ? atoi(last) : 0;
+}
+
+pid_t program_inner_pid(struct program *p) {
+    if (!p->inner_pid) p->inner_pid = inner_id(p->pid);
+    return p->inner_pid;
+}
+
+struct program *program_with_pid(const struct kernel *k, uint8_t host, pid_t inner_pid) {
+    for (size_t i = 0; i < k->programs_count; i++)
+        if (k->programs[i]->host == host && program_inner_pid(k->programs[i]) == inner_pid) return k->programs[i];
+    return NULL;
+}
+
+struct thread *thread_with_tid(const struct program *p, pid_t inner_tid) {
+    for (size_t i = 0; i < p->k->threads_count; i++) {
+        struct thread *t = p->k->threads[i];
+        if (t->program != p) continue;
+        if (!t->inner_tid) t->inner_tid = inner_id(t->tid);
+        if (t->inner_tid == inner_tid) return t;
+    }
+    return NULL;
 }
 
 void proc_read(pid_t tid, const char *name, char *text, size_t text_size) {

@@ -36,7 +36,7 @@ static struct program *fork_program(const struct program *parent, pid_t pid) {
     p->is_go = parent->is_go;
     p->watches_io = parent->watches_io;
     p->signalfd_signals = parent->signalfd_signals;
-    p->clock_ns = parent->clock_ns;
+    p->parent_pid = parent->pid;
     memcpy(p->name, parent->name, sizeof p->name);
     return p;
 }
@@ -66,6 +66,8 @@ static void on_exec(struct thread *t) {
         return;
     }
     syscall_begin(t, false);
+    timers_remove(p, true);
+    t->inner_tid = 0;
     if (!thread_patch_after_exec(t)) report_finding(t, FINDING_WRONG_ANSWER, "its clock cannot be replaced");
     if (!p->is_go) program_watch_io(t);
     syscall_return(t, 0);
@@ -131,8 +133,11 @@ static int on_stop(struct thread *t, int status) {
         return 0;
     default: break;
     }
-    if ((signal_number == SIGSEGV || signal_number == SIGTRAP) && thread_emulate_rdtsc(t)) return 0;
-    return signal_number == SYSCALL_STOP ? 0 : signal_number;
+    if (signal_number == SYSCALL_STOP || (signal_number == SIGSEGV && thread_emulate_rdtsc(t))) return 0;
+    siginfo_t info;
+    if (thread_ptrace(t, PTRACE_GETSIGINFO, 0, (uintptr_t)&info) && signal_complete_info(t, &info))
+        thread_ptrace(t, PTRACE_SETSIGINFO, 0, (uintptr_t)&info);
+    return signal_number;
 }
 
 void thread_run(struct thread *t) {
