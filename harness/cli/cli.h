@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "harness/hunt/hunt.h"
+#include "harness/hunt/repeat.h"
 #include "history/import.h"
 #include "reports/reports.h"
 
@@ -103,8 +104,6 @@ int cli_load_run(struct cli *c, struct history *h, struct run_info *info, struct
 /* Calls `repeat` with the run that the first argument names, unless it ran in real time. Returns an exit status. */
 int cli_repeat_run(struct cli *c,
                    int (*repeat)(struct cli *, const struct run_info *, struct run_options *, const char *folder));
-/* Like runner_run, but writes every event to `path`. If the file cannot be written, warns and still runs. */
-int cli_trace(const struct run_options *o, const char *path, uint64_t *lines, struct run_result *out, struct error *e);
 /* Shrinks a failure, and prints and saves the result. `run` is the stored id, or "". Sets *out even if saving fails. */
 int cli_shrink(const struct cli *c, const struct run_options *o, const char *run, json_t **out, struct error *e);
 
@@ -155,7 +154,7 @@ int cli_check_mutants(const struct cli *c, size_t first, struct error *e);
 
 void print_header(FILE *out, const struct run_options *o);
 void print_result(FILE *out, const struct run_result *r, const struct run_options *o, bool brief);
-void print_result_json(const struct run_result *r, const struct run_options *o);
+void print_result_json(const struct run_result *r, const struct run_options *o, const struct repeats *repeats);
 void print_indented(FILE *out, const char *text, const char *indent);
 void print_checks(FILE *out, const struct check_result *checks, size_t count);
 /* Prints why `total` operations ended with this status; nothing if total is 0. */

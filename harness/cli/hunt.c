@@ -24,39 +24,23 @@ static const struct pool_report *first_failure(const struct hunt *h) {
     return h->failures_count ? &h->failures[0] : NULL;
 }
 
-/* Prints the first line in which two traces differ. */
-static void print_trace_difference(FILE *out, const char *one, const char *other) {
-    FILE *a = fopen(one, "r"), *b = fopen(other, "r");
-    char line[2][400] = {"", ""};
-    bool same = a && b;
-    while (same && fgets(line[0], sizeof line[0], a))
-        same = fgets(line[1], sizeof line[1], b) && !strcmp(line[0], line[1]);
-    if (a && b && !same) fprintf(out, "first difference:\n  %s  %s", line[0], line[1]);
-    if (a) fclose(a);
-    if (b) fclose(b);
-}
-
-/* Writes the trace of the stored failure into its folder. */
-static void write_failure_trace(const struct cli *c, const struct run_options *o, const char *run, bool repeatable) {
-    char folder[4096];
+/* Writes the trace of the stored failure into its folder. If it does not repeat, prints where two runs differ. */
+static void write_failure_trace(const struct cli *c, struct run_options o, const char *run, bool repeatable) {
     struct error e = {{0}};
     struct run_result result = {0};
+    struct runner *runner = runner_new();
     uint64_t lines = 0;
-    if (rundb_run_folder(o->rundb, run, folder, sizeof folder, &e) == 0) {
-        char *path = xformat("%s/trace.txt", folder);
-        if (cli_trace(o, path, &lines, &result, &e) == 0 && lines)
-            fprintf(cli_out(c), "trace    %s (%lu lines)\n", path, lines);
-        if (!repeatable) {
-            char *again = xformat("%s/trace-2.txt", folder);
-            struct run_result second = {0};
-            if (cli_trace(o, again, &lines, &second, &e) == 0) print_trace_difference(cli_out(c), path, again);
-            run_result_free(&second);
-            free(again);
-        }
-        free(path);
-    }
-    if (*e.text) fprintf(stderr, "harrow hunt: cannot write the trace: %s\n", e.text);
+    char *folder = xformat("%s/%s", cli_rundb_path(c), run), *path = xformat("%s/" TRACE_FILE, folder);
+    o.rundb = NULL;
+    if (!repeatable)
+        repeat_to_find_difference(cli_out(c), &o, *run ? folder : NULL);
+    else if (*run && run_traced(runner, &o, path, &lines, &result, &e))
+        fprintf(stderr, "harrow hunt: cannot write the trace: %s\n", e.text);
+    if (lines) fprintf(cli_out(c), "trace    %s (%lu lines)\n", path, lines);
     run_result_free(&result);
+    runner_free(runner);
+    free(folder);
+    free(path);
 }
 
 static struct run_options failing_options(const struct hunt *h) {
@@ -107,7 +91,7 @@ static bool run_failure_again(const struct cli *c, const struct hunt *h, struct 
         if (!c->quiet && draw_scenario(&o, &drawn, NULL)) fprintf(out, "%s\n", (char *)drawn.data);
         buffer_free(&drawn);
         print_result(out, result, &o, c->quiet);
-        if (*result->run_id) write_failure_trace(c, &o, result->run_id, repeatable);
+        write_failure_trace(c, o, result->run_id, repeatable);
     }
     rundb_close(o.rundb);
     return repeatable;
@@ -224,10 +208,12 @@ static void print_json(const struct cli *c, const struct hunt *h, const struct r
 static void repeat_first_seed(const struct cli *c, const struct hunt *h) {
     struct run_result result = {0};
     struct error e;
-    if (run_once(&h->options, &result, &e) == 0 && result.trace_hash != h->first_hash && !interrupt_count)
+    if (run_once(&h->options, &result, &e) == 0 && result.trace_hash != h->first_hash && !interrupt_count) {
         fprintf(cli_out(c),
                 "warning: two runs with seed %lu differ, so failures of this target may not be reproducible\n",
                 h->options.seed);
+        repeat_to_find_difference(cli_out(c), &h->options, NULL);
+    }
     run_result_free(&result);
 }
 

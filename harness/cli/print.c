@@ -100,10 +100,14 @@ void print_result(FILE *out, const struct run_result *r, const struct run_option
     free(replay);
 }
 
-void print_result_json(const struct run_result *r, const struct run_options *o) {
+void print_result_json(const struct run_result *r, const struct run_options *o, const struct repeats *repeats) {
     struct buffer json = {0};
     run_result_json(r, o, &json);
-    printf("%.*s\n", (int)json.size, (const char *)json.data);
+    json_t *root = json_loadb((const char *)json.data, json.size, JSON_ALLOW_NUL, NULL);
+    if (repeats) json_object_set_new(root, "repeats", repeats_json(repeats));
+    json_dumpf(root, stdout, JSON_INDENT(2));
+    putchar('\n');
+    json_decref(root);
     buffer_free(&json);
 }
 

@@ -2,36 +2,12 @@
  * same trace hash; otherwise harrow has a bug. Another build may give a different run. */
 #include "harness/cli/cli.h"
 
-#include <errno.h>
 #include <glob.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "harness/hosts/simulated/simulated.h"
 #include "targets/node/catalogue.h"
-
-#define TRACE_SAMPLE_BYTES 2e6 /* the final size is estimated once the trace is this large */
-#define TRACE_LARGE_BYTES 1e8
-
-struct trace {
-    FILE *out;
-    uint64_t lines;
-    bool announced;
-};
-
-static void warn_of_large_trace(void *ctx, double fraction, const struct history *h) {
-    struct trace *t = ctx;
-    double written = (double)ftello(t->out);
-    if (t->announced || written < TRACE_SAMPLE_BYTES || fraction <= 0 || written / fraction < TRACE_LARGE_BYTES) return;
-    t->announced = true;
-    fprintf(stderr, "note     the whole trace will take about %.1f GB; ^C stops it\n", written / fraction / 1e9);
-}
-
-static void write_trace_line(void *ctx, const char *line) {
-    struct trace *t = ctx;
-    t->lines++;
-    fputs(line, t->out);
-    fputc('\n', t->out);
-}
 
 /* Returns whether the target's first program has changed since the stored run. Sets `path` to that program. */
 static bool program_has_changed(const char *folder, char path[4096]) {
@@ -86,6 +62,7 @@ static int compare_runs(struct cli *c, const struct run_info *info, const struct
                                                                  : NULL;
     bool same = info->trace_hash == result->trace_hash;
     if (!same && !changed) {
+        fflush(out);
         fprintf(stderr,
                 "harrow replay: THE REPLAY DIFFERS FROM THE STORED RUN. Its trace hash is %016lx, the stored one is "
                 "%016lx.\n%s\n",
@@ -105,34 +82,21 @@ static int compare_runs(struct cli *c, const struct run_info *info, const struct
     return 0;
 }
 
-static int compare_with_stored_run(struct cli *c, const struct run_info *info, const struct run_result *result,
-                                   const char *folder) {
+static int compare_with_stored_run(struct cli *c, const struct run_info *info, const struct run_options *o,
+                                   const struct run_result *result, const struct history *h, const char *folder) {
     struct error e = {{0}};
     struct check_row *rows = NULL;
     size_t count = 0;
+    struct history *stored = history_new();
     struct rundb *s = cli_open_rundb(c, true, &e);
-    if (!s || rundb_checks(s, info->run, &rows, &count, &e)) fprintf(stderr, "harrow replay: %s\n", e.text);
-    rundb_close(s);
+    bool readable = s && rundb_checks(s, info->run, &rows, &count, &e) == 0;
     int differs = compare_runs(c, info, rows, count, result, folder);
+    if (!readable || (differs && rundb_load(s, info->run, stored, &e))) fprintf(stderr, "harrow replay: %s\n", e.text);
+    rundb_close(s);
+    if (differs) print_replay_difference(cli_out(c), o, folder, stored, h, result->trace_hash);
+    history_free(stored);
     check_rows_free(rows, count);
     return differs;
-}
-
-int cli_trace(const struct run_options *o, const char *path, uint64_t *lines, struct run_result *out, struct error *e) {
-    struct trace t = {.out = fopen(path, "w")};
-    struct run_options traced = *o;
-    if (t.out) traced.trace_line = write_trace_line;
-    traced.progress = t.out ? warn_of_large_trace : NULL;
-    traced.trace_ctx = traced.progress_ctx = &t;
-    traced.rundb = NULL;
-    if (!t.out) fprintf(stderr, "harrow: cannot write the trace %s: %s\n", path, strerror(errno));
-    int status = run_once(&traced, out, e);
-    *lines = t.lines;
-    if (!t.out) return status;
-    bool failed = ferror(t.out);
-    if (fclose(t.out) || failed)
-        fprintf(stderr, "harrow: the trace %s is incomplete, because writing to it failed\n", path);
-    return status;
 }
 
 /* Uses the target file that was stored with the run. The program itself is not stored, and may have changed. */
@@ -146,7 +110,7 @@ static void restore_target(const struct run_options *o, const char *folder) {
 
 static int replay_stored_run(struct cli *c, const struct run_info *info, struct run_options *o, const char *folder) {
     struct error e = {{0}};
-    char *path = xformat("%s/trace.txt", folder);
+    char *path = xformat("%s/" TRACE_FILE, folder), *other = xformat("%s/" OTHER_TRACE_FILE, folder);
     o->interrupted = &interrupt_count;
     if (!target_of(o->target)->runs_in_process) o->disks_folder = folder;
     catch_interrupts();
@@ -155,16 +119,25 @@ static int replay_stored_run(struct cli *c, const struct run_info *info, struct 
     if (!c->quiet) print_header(out, o);
     struct run_result result;
     uint64_t lines = 0;
-    int status = cli_trace(o, path, &lines, &result, &e);
+    struct runner *runner = runner_new();
+    int status = run_traced(runner, o, other, &lines, &result, &e);
+    /* An earlier trace stays if the replay differs, so that the two can be compared. */
+    bool keeps_both = result.trace_hash != info->trace_hash && run_is_of_this_build(info) && access(path, F_OK) == 0;
+    if (!keeps_both) rename(other, path);
     if (status == 0) print_result(out, &result, o, c->quiet);
-    if (lines) fprintf(out, "trace    %s (%lu lines)\n", path, lines);
+    if (lines) fprintf(out, "trace    %s (%lu lines)\n", keeps_both ? other : path, lines);
     if (o->disks_folder && status == 0) fprintf(out, "disks    %s/n*/disk\n", folder);
-    free(path);
-    if (status) return cli_fail(status, c, &e);
-    status = cli_verdict_status(result.verdict);
-    if (!interrupt_count && compare_with_stored_run(c, info, &result, folder)) status = EXIT_INTERNAL;
-    if (c->json) print_result_json(&result, o);
+    if (status) {
+        cli_fail(status, c, &e);
+    } else {
+        bool differs = !interrupt_count && compare_with_stored_run(c, info, o, &result, runner_history(runner), folder);
+        status = differs ? EXIT_INTERNAL : cli_verdict_status(result.verdict);
+        if (c->json) print_result_json(&result, o, NULL);
+    }
     run_result_free(&result);
+    runner_free(runner);
+    free(path);
+    free(other);
     return status;
 }
 

@@ -32,8 +32,11 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
     FILE *out = cli_out(c);
     const char *folder = c->given[OPTION_OUT];
     if (*stored->run_id) fprintf(out, "stored   %s\n", stored->run_id);
-    if (*stored->run_id && stored->verdict != VERDICT_INVALID)
+    if (*stored->warning) fprintf(out, "note     %s\n", stored->warning);
+    if (*stored->run_id && stored->verdict != VERDICT_INVALID) {
         fprintf(out, "warning: the shrunk run did not fail when harrow repeated it\n");
+        repeat_to_find_difference(out, &s->options, NULL);
+    }
     if (!s->stopped_early) return;
     fprintf(out, "note     shrinking stopped early, %s", interrupt_count ? "when it was interrupted" : "at its limit");
     if (*stored->run_id)
@@ -65,6 +68,7 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *run
     progress_line_start(&line, c);
     int failed = shrink(o, &(struct shrink_options){cli_jobs(c), c->number[OPTION_RUNS], show_progress, &line}, &s, e);
     progress_line_clear(&line);
+    if (s.passes_now && !target_of(o->target)->runs_in_process) repeat_to_find_difference(cli_out(c), o, NULL);
     if (failed) return -1;
     print_shrunk_scenario(c, &s);
     char *path = write_path ? xstrdup(write_path) : *run ? xformat("%s/%s/shrunk.lua", cli_rundb_path(c), run) : NULL;

@@ -33,6 +33,17 @@ static void submit_call(void *cluster, uint32_t client, uint64_t token, const st
     c->host->ops->enter(c->host, (uint8_t)c->config.nodes);
 }
 
+static void trace_completion(const struct world *w, const struct completion *done) {
+    const struct history *h = w->caller.history;
+    struct buffer line = {0};
+    buffer_printf(&line, "%12.6f  operation %u ends: %s ", (double)world_now_ns(w) / 1e9, done->op,
+                  history_status_names[done->status]);
+    history_value_print(h, done->result, &line);
+    buffer_printf(&line, "%s%s", done->error == NO_STRING ? "" : " ", history_text(h, done->error));
+    w->trace(w->trace_ctx, (char *)line.data);
+    buffer_free(&line);
+}
+
 /* Adds a client's result to the trace hash and passes it to the caller. A string is hashed by its text, because its id
  * depends on what else the history holds. */
 static void on_complete(void *cluster, const struct completion *done) {
@@ -42,6 +53,7 @@ static void on_complete(void *cluster, const struct completion *done) {
     if (v.kind == VALUE_STRING) word = hash_bytes(history_text_bytes(c->world.caller.history, v.string), 0);
     if (c->host->ops->hash)
         c->host->ops->hash(c->host, hash_mix((uint64_t)done->op << 8 | done->status, (uint64_t)v.kind << 60 ^ word));
+    if (c->world.trace) trace_completion(&c->world, done);
     c->world.caller.on_complete(c->world.caller.ctx, done);
 }
 

@@ -5,6 +5,7 @@
  *   worker.c      runs one scenario in a worker, and measures its figures
  *   hunt.c        runs the seeds and groups the results
  *   findings.c    collects what the simulated kernel could not do
+ *   repeat.c      finds the first event in which two runs of one seed differ; it has its own header
  *   anything.lua  the default scenario, in which the seed chooses all settings at random
  *   coverage.c    counts the moments (named events) that the runs reached, and the operations that succeeded
  *   shrink.c      searches for a smaller failing run, by applying edits (edits.c) to a plan
@@ -114,6 +115,7 @@ struct shrunk {
     uint64_t nodes, faults, ops; /* ops includes the final reads */
     uint64_t runs;               /* the number of runs that the search needed */
     bool stopped_early;
+    bool passes_now;     /* shrink has failed because the run is no longer invalid */
     char undecided[128]; /* why the scenario may not pass once the bug is fixed, or "" */
     double wall_seconds;
 };

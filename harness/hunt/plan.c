@@ -59,7 +59,7 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
         error_set(e, "the run does not fail again, perhaps because harrow or the target has changed; it is now %s: %s",
                   verdict_name(result.verdict), result.why);
         run_result_free(&result);
-        return -1;
+        return PLAN_RUN_PASSES;
     }
     const char *check = run_deciding_check(&result)->name;
     origin->scenario = script_scenario(origin->script);

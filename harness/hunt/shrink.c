@@ -265,6 +265,7 @@ int shrink(const struct run_options *o, const struct shrink_options *how, struct
         failed = record_and_search(&s, &shorter.options, &again, out, e);
         buffer_free(&shorter.text);
     }
+    out->passes_now = failed == PLAN_RUN_PASSES;
     checks_use_work_clock(false);
     out->wall_seconds = (double)(monotonic_ns() - start_ns) / 1e9;
     free(s.numbers);

@@ -1,8 +1,10 @@
 /* The host in simulated time. The processes are real; the kernel around them is simulated, and owns the clock. */
+#include <fcntl.h>
 #include <jansson.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/sendfile.h>
 #include <unistd.h>
 
 #include "harness/hosts/simulated/simulated_internal.h"
@@ -118,10 +120,23 @@ static void check_machine(struct host *h) {
     if (h->user.config->folder) machine_check(h->user.machine, h->user.config->folder, 0);
 }
 
+/* A replay keeps its logs in memory. Copies one to the stored run, so that the two can be compared. */
+static void save_replay_log(const struct simulated *s, uint8_t node) {
+    char *path = xformat("%s/n%u/" SIMULATED_REPLAY_LOG, s->config->disks_folder, node + 1u);
+    int from = open(s->host.node[node].log_path, O_RDONLY | O_CLOEXEC);
+    int to = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    while (sendfile(to, from, NULL, INT32_MAX) > 0) continue;
+    if (from >= 0) close(from);
+    if (to >= 0) close(to);
+    free(path);
+}
+
 static void free_host(struct host *h) {
     struct simulated *s = simulated_of(h);
     stacks_free(s->stacks);
     kernel_free(s->kernel);
+    for (uint8_t i = 0; i < s->nodes && s->config->disks_folder; i++)
+        if (h->node[i].log_path) save_replay_log(s, i);
     nodes_close(s);
     if (CPU_COUNT(&s->processors)) sched_setaffinity(0, sizeof s->processors, &s->processors);
     free(s);

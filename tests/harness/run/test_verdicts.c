@@ -302,6 +302,46 @@ static void a_fault_of_the_machine_excuses_no_wrong_value(void **state) {
     bench_free(&b);
 }
 
+static void add_finding(struct bench *b, enum finding_kind kind, double time) {
+    char *text = xformat("{\"kind\": \"%s\", \"program\": \"db\", \"what\": \"odd\", \"node\": \"n1\", \"time\": %f}",
+                         history_finding_names[kind], time);
+    history_sample(b->r->history, (struct sample){.kind = SAMPLE_FINDING, .text = history_intern(b->r->history, text)});
+    free(text);
+}
+
+/* The run has four writes of 10 ms. If `violates`, a read then returns what nobody wrote. */
+static void expect_after_finding(enum finding_kind kind, double time, bool violates, enum verdict verdict,
+                                 const char *why) {
+    struct bench b = bench_new(1);
+    struct steady g = closed_loop(4), reads = closed_loop(1);
+    struct scenario_check check = {.kind = CHECK_LINEARIZABLE, .name = "linearizable", .model = "register"};
+    b.scenario.checks = &check;
+    b.scenario.checks_count = 1;
+    reads.f = OP_READ;
+    b.fake->answer = reads_return_what_nobody_wrote;
+    b.fake->base.halted = kind == FINDING_STANDSTILL;
+    add_finding(&b, kind, time);
+    bench_run(&b, &g, violates ? &reads : NULL);
+    assert_int_equal(b.result.verdict, verdict);
+    assert_contains(b.result.why, why);
+    assert_non_null(findings_first(b.result.findings, kind));
+    bench_free(&b);
+}
+
+static void only_a_wrong_answer_or_a_standstill_makes_a_run_unknown(void **state) {
+    expect_after_finding(FINDING_UNSUPPORTED, 0, false, VERDICT_VALID, "passed");
+    expect_after_finding(FINDING_NOT_REPEATABLE, 0, false, VERDICT_VALID, "passed");
+    expect_after_finding(FINDING_NOT_REPEATABLE, 0, true, VERDICT_INVALID, "linearizable: ");
+    expect_after_finding(FINDING_WRONG_ANSWER, 0, false, VERDICT_UNKNOWN, "never gives: db on n1 at 0.000 s: odd");
+    expect_after_finding(FINDING_STANDSTILL, 0, true, VERDICT_UNKNOWN, "simulator: simulated time stood still: db");
+}
+
+static void a_violation_counts_only_before_a_wrong_answer(void **state) {
+    expect_after_finding(FINDING_WRONG_ANSWER, 0, true, VERDICT_UNKNOWN, "simulator: ");
+    expect_after_finding(FINDING_WRONG_ANSWER, 0.025, true, VERDICT_UNKNOWN, "simulator: ");
+    expect_after_finding(FINDING_WRONG_ANSWER, 1000, true, VERDICT_INVALID, "linearizable: ");
+}
+
 static void without_invariants_only_the_clients_view_counts(void **state) {
     for (int invariants = 0; invariants < 2; invariants++) {
         for (int lags = 0; lags < 2; lags++) {
@@ -356,6 +396,8 @@ int main(void) {
         cmocka_unit_test(reads_that_never_worked_say_nothing_about_recovery),
         cmocka_unit_test(a_fault_of_the_machine_that_did_no_harm_leaves_a_run_valid),
         cmocka_unit_test(a_fault_of_the_machine_excuses_no_wrong_value),
+        cmocka_unit_test(only_a_wrong_answer_or_a_standstill_makes_a_run_unknown),
+        cmocka_unit_test(a_violation_counts_only_before_a_wrong_answer),
         cmocka_unit_test(without_invariants_only_the_clients_view_counts),
         cmocka_unit_test(without_invariants_a_node_must_still_run),
         cmocka_unit_test(real_processes_claim_no_invariant_between_nodes),

@@ -1,0 +1,136 @@
+#!/usr/bin/env bash
+# What harrow says about programs that the simulated kernel does not fully control: the calls that it does not support,
+# and the first event in which two runs of one seed differ. HARROW names the program.
+# shellcheck source=tests/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
+
+harrow=${HARROW:-$PWD/build/harrow}
+[ -x "$harrow" ] || { not_ok "there is a program to test" "$harrow is not there; run make"; finish; }
+cd "$temporary"
+
+missing=$("$harrow" doctor 2>&1 | grep -A1 -E '^(local|programs) *missing' || true)
+if [ -n "$missing" ]; then
+    skip "runs that differ: $missing"
+    finish
+fi
+
+call() { # arguments of harrow...
+    status=0
+    timeout -k 5 600 "$harrow" "$@" --out store >out.txt 2>&1 </dev/null || status=$?
+}
+expect_said() { # what, status, patterns...
+    local what=$1 good=$((status == $2)) pattern
+    shift 2
+    for pattern; do grep -Eq -- "$pattern" out.txt || good=0; done
+    if [ $good -eq 1 ]; then ok "$what"; else not_ok "$what" "status $status: $(tail -n 60 out.txt)"; fi
+}
+
+echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { clients = 1, rate = 5, mix = { read = 1 } },
+  checks = { linearizable() } }' >short.lua
+
+# The node counts its starts in a file of the machine, which leaks from one run into the next.
+echo 0 >starts
+cat >leaky.lua <<'END'
+local leak
+return {
+  doc = "a test",
+  settings = { leak = { "none", "output", "answers", "once" } },
+  node = function(cluster)
+    local script = [[read -r n <"$0"; echo $((n + 1)) >"$0"; sleep 0.1; echo "before"; echo "start $1$n"; sleep 100]]
+    if cluster.settings.leak == "none" then script = "perl -e 'syscall 425, 0, 0; syscall 1000'; sleep 100" end
+    return { argv = { "sh", "-c", script, cluster.here .. "/starts", "number " } }
+  end,
+  ready = function() return true end,
+  open = function(cluster)
+    leak = cluster.settings.leak
+    return cluster.here .. "/starts"
+  end,
+  operations = {
+    read = function(path)
+      if leak == "none" or leak == "output" then return ok(nil) end
+      local starts = math.tointeger(tonumber((select(2, process.run { "cat", path }))))
+      return ok((leak == "answers" or starts == 1) and starts or nil)
+    end,
+  },
+}
+END
+
+check_unsupported() {
+    local listed='^    unsupported calls of perl: io_uring_setup, system call 1000$'
+    call run short.lua --target ./leaky.lua --seed 1
+    expect_said "a run lists all unsupported calls, and stays valid" 0 "$listed"
+    expect_none "and gets no warning for them" "$(grep '^note' out.txt)"
+    expect_found "the report lists them" '<td>io_uring_setup</td>' "$(cat store/short-*/*.html)"
+    call show last
+    expect_said "so does the stored run" 0 "$listed"
+    call hunt short.lua --target ./leaky.lua --seeds 1..2
+    expect_said "and a hunt" 0 "$listed"
+    call test short.lua --target ./leaky.lua --seeds 1..2 --json
+    expect_said "and a suite" 0 "$listed" '"what": *"io_uring_setup"'
+}
+
+check_repeat() {
+    call run short.lua --target ./leaky.lua --seed 1 --repeat 3 --no-report --json
+    expect_said "--repeat finds no difference without a leak" 0 '^repeats  3 traced runs .* and the same trace' \
+        '"same_hash": *true' '"repeatable": *true' '"kind": *"unsupported"'
+    call run short.lua --target ./leaky.lua:leak=output --seed 1 --repeat 3 --no-report
+    expect_said "it shows a difference in the output of a node, with context" 0 'but their traces differ' \
+        '^    .*n1 prints: before' '^  - .*n1 prints: start number 0' '^  \+ .*n1 prints: start number 1'
+    call run short.lua --target ./leaky.lua:leak=answers --seed 1 --repeat 3 --no-report
+    expect_said "it fails if the hashes differ" 255 '^repeats  NO: traced run 2' '^  - .* 3$|^  - .*ok 4' '^  \+ '
+    call replay last
+    expect_said "a replay is compared with the trace of the stored run" 255 'between trace.txt .* and trace-2.txt'
+    call run short.lua --repeat 2 --world local
+    expect_said "real time cannot be repeated" 254 'needs --world sim'
+}
+
+check_other_commands() {
+    call run short.lua --target ./leaky.lua:leak=answers --seed 1 --no-report
+    call replay last
+    expect_said "without a trace, a replay compares histories and logs, and runs again" 255 \
+        'between the stored history' 'between n1/log ' '^  \+ start number' '^repeats  NO' 'between trace.txt'
+    call hunt short.lua --target ./leaky.lua:leak=answers --seeds 1 --no-report
+    expect_said "a hunt shows where its failure differs" 1 'not reproducible' '^first difference'
+    echo 0 >starts
+    call hunt short.lua --target ./leaky.lua:leak=once --seeds 1 --no-report
+    expect_said "also if the failure does not come again" 1 'not reproducible' '^first difference'
+    echo 0 >starts
+    call run short.lua --target ./leaky.lua:leak=once --seed 1 --no-report
+    call shrink last
+    expect_said "and so does shrink" 254 'does not fail again' '^first difference'
+}
+
+# The target drops a connection in each call, and allocates more or less garbage.
+check_garbage() {
+    cat >garbage.lua <<'END'
+return {
+  doc = "a test",
+  settings = { garbage = 0 },
+  node = function()
+    return { argv = { "perl", "-MIO::Socket::INET", "-e",
+      "$s = IO::Socket::INET->new(LocalPort => 7000, Listen => 9); push @all, $s->accept while 1" } }
+  end,
+  ready = function(_, node) return tcp.connect(node.address, 7000) ~= nil end,
+  open = function(cluster) return cluster end,
+  operations = {
+    read = function(cluster)
+      tcp.connect(cluster.nodes[1].address, 7000)
+      for _ = 1, tonumber(cluster.settings.garbage) do local _ = {} end
+      tcp.connect(cluster.nodes[1].address, 7000)
+      return ok(nil)
+    end,
+  },
+}
+END
+    call run short.lua --target ./garbage.lua --seed 1 --no-report --json
+    local hash
+    hash=$(grep '"trace_hash"' out.txt || echo "no hash")
+    call run short.lua --target ./garbage.lua:garbage=20000 --seed 1 --no-report --json
+    expect_said "what a target file allocates does not change the run" 0 "$hash"
+}
+
+check_unsupported
+check_repeat
+check_other_commands
+check_garbage
+finish
