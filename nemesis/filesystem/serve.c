@@ -200,6 +200,7 @@ static void on_statfs(fuse_req_t request, fuse_ino_t number) {
         fuse_reply_err(request, errno);
         return;
     }
+    if (f->settings.simulated) st.f_bavail = st.f_bfree = UINT32_MAX; /* the machine's free memory must not show */
     pthread_mutex_lock(&f->state);
     uint64_t capacity = f->condition.capacity_bytes, left = capacity > f->used_bytes ? capacity - f->used_bytes : 0;
     pthread_mutex_unlock(&f->state);

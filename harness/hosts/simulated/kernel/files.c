@@ -9,7 +9,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "harness/hosts/simulated/kernel/internal.h"
+#include "harness/hosts/simulated/kernel/inodes.h"
 
 struct open_call {
     uint64_t folder, path;
@@ -97,6 +97,11 @@ static void on_opened(struct thread *t, int flags, int64_t fd) {
     if (needs_watching(flags, &st)) program_watch_io(t);
     syscall_return(t, fd);
     if (S_ISFIFO(st.stx_mode)) on_fifo_opened(t, flags, copy, &st);
+    if (!S_ISREG(st.stx_mode)) return;
+    if (flags & (O_ACCMODE | O_CREAT))
+        inode_watch(t, descriptor_path(copy).text, &st, flags & (O_CREAT | O_TRUNC | O_TMPFILE) && !st.stx_size);
+    else if (!st.stx_dev_major && !st.stx_blocks) /* as are all files of /proc and /sys */
+        syscall_return(t, proc_on_open(t, fd, copy, flags));
 }
 
 void handle_open(struct thread *t) {

@@ -49,6 +49,7 @@ struct host_state {
     bool paused;
     bool needs_poll; /* something happened here, so waiting threads must be checked */
     uint64_t runs;   /* how often a thread has continued in its own code, or a program has exited */
+    uint32_t boots;  /* how often the host has booted again */
     struct prng prng;
     int64_t wall_ns; /* the offset of its wall clock: random at first, and changed by its programs */
     struct clock_condition clock;
@@ -92,6 +93,7 @@ struct kernel {
 
     struct confinement *confinement; /* shared by all programs */
     struct watchdog *watchdog;
+    struct inodes *inodes;
 
     bool halted; /* a FINDING_STANDSTILL has ended the run */
     struct kernel_finding *findings;
@@ -234,6 +236,13 @@ void sync_finish(struct thread *t);
 int64_t file_execute_as(struct thread *t, int copy, enum syscall_number call, const uint64_t args[6]);
 int64_t file_execute_write(struct thread *t, int copy); /* the same for the thread's own call */
 void file_on_write(struct thread *t, int copy);         /* handles a write to a regular file */
+
+/* inodes.c */
+struct inodes *inodes_new(struct error *e);
+void inodes_free(struct inodes *s);
+void inodes_on_start(const struct thread *t);                 /* call it when the caller has started a program */
+void inodes_update(struct kernel *k, uint8_t host);           /* gives the host's time to the files that have changed */
+uint64_t file_number(struct kernel *k, uint8_t host, int fd); /* the inode number that programs see for our `fd` */
 
 /* start.c */
 int namespaces_prepare(struct kernel *k, struct error *e);

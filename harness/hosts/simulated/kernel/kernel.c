@@ -69,8 +69,8 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
         h->wall_ns = (int64_t)prng_below(&k->prng, WALL_CLOCK_SKEW_MAX_NS);
     }
     k->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (k->epoll_fd >= 0 && (k->watchdog = watchdog_new(e)) && clocks_prepare(k, e) == 0 &&
-        namespaces_prepare(k, e) == 0)
+    if (k->epoll_fd >= 0 && (k->watchdog = watchdog_new(e)) && (k->inodes = inodes_new(e)) &&
+        clocks_prepare(k, e) == 0 && namespaces_prepare(k, e) == 0)
         return k;
     if (k->epoll_fd < 0) error_set(e, "cannot open an epoll descriptor: %s", strerror(errno));
     kernel_free(k);
@@ -83,6 +83,7 @@ void kernel_free(struct kernel *k) {
     connections_free(k);
     confinement_free(k->confinement);
     watchdog_free(k->watchdog);
+    inodes_free(k->inodes);
     if (k->epoll_fd >= 0) close(k->epoll_fd);
     threads_free(k);
     free(k->findings);

@@ -25,7 +25,6 @@
 
 #define HOST_NAME "harrow"
 #define STACK_BYTES ((rlim_t)8 << 20)
-#define REPORTED_MEMORY_PAGES 10000u /* the memory usage that programs see */
 #define OPEN_FILES_MAX ((rlim_t)65536)
 
 int namespaces_prepare(struct kernel *k, struct error *e) {
@@ -46,24 +45,6 @@ static int replace_file(const char *target, const char *prefix, const char *suff
     if (!file) return -1;
     bool written = fputs(text, file) != EOF;
     return fclose(file) || !written || mount(path, target, NULL, MS_BIND, NULL);
-}
-
-/* Mounts a constant file over /proc/self/stat. Processor time and memory usage differ in each run, and some programs,
- * such as NATS, send them to their peers. */
-static int replace_proc_stat(const char *prefix) {
-    char text[256];
-    int pid = getpid();
-    snprintf(text, sizeof text,
-             "%d (program) S 1 %d %d 0 -1 4194304 0 0 0 0 0 0 0 0 20 0 1 0 0 %u %u 18446744073709551615"
-             " 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n",
-             pid, pid, pid, REPORTED_MEMORY_PAGES * 4096u, REPORTED_MEMORY_PAGES);
-    return replace_file("/proc/self/stat", prefix, "stat", text);
-}
-
-/* Mounts a constant file over /proc/self/mountinfo, which Go and Java programs parse to find their control group. The
- * real list would change the run whenever anything is mounted on the machine. */
-static int replace_mountinfo(const char *prefix) {
-    return replace_file("/proc/self/mountinfo", prefix, "mounts", "1 1 0:1 / / rw - rootfs rootfs rw\n");
 }
 
 /* Replaces /etc/hosts with the names of the simulated hosts: n1, n2 and so on. */
@@ -92,8 +73,6 @@ static const char *exec_program(const struct kernel *k, const struct kernel_prog
     umask(022);
     if (confinement_enter(k->confinement)) return "setns";
     if (unshare(CLONE_NEWNS)) return "unshare";
-    if (replace_proc_stat(prefix)) return "mount /proc/self/stat";
-    if (replace_mountinfo(prefix)) return "mount /proc/self/mountinfo";
     if (replace_hosts_file(k, prefix)) return "mount /etc/hosts";
     if (chdir(p->directory)) return "chdir";
     if (process_set_descriptors(p->output, p->streams, -1)) return "descriptors";

@@ -117,8 +117,9 @@ struct program { /* one traced process */
     int pidfd;
     int status_fd; /* the socket to which a tool's exit status is sent, or -1 */
     uint8_t host;
-    uint32_t threads; /* live threads */
-    char name[32];    /* of the file that it last executed */
+    uint32_t threads;    /* live threads */
+    uint64_t started_ns; /* on the host's monotonic clock */
+    char name[32];       /* of the file that it last executed */
     bool is_go;
     bool lost_main_thread;     /* it has exited, and the others run on */
     uint64_t known_epolls;     /* bit n: a descriptor whose number is n modulo 64 was accepted by epoll_wait */

@@ -13,6 +13,7 @@
 struct program *program_add(struct kernel *k, pid_t pid, uint8_t host) {
     struct program *p = xmalloc(sizeof *p);
     *p = (struct program){.k = k, .pid = pid, .root_pid = pid, .status_fd = -1, .host = host};
+    p->started_ns = host_time_ns(k, host, TIME_MONOTONIC);
     p->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
     ARRAY_ROOM(k->programs, k->programs_count, k->programs_capacity);
     k->programs[k->programs_count++] = p;
@@ -90,10 +91,11 @@ void threads_run(struct kernel *k) {
         while (k->queue_first < k->queue_count) {
             if (k->halted) return;
             struct thread *t = k->queue[k->queue_first++];
-            if (host_of(t)->paused || t->program->stopped)
-                t->deferred = true;
-            else
-                thread_run(t);
+            uint8_t host = t->program->host;
+            t->deferred = k->hosts[host].paused || t->program->stopped;
+            if (t->deferred) continue;
+            thread_run(t);
+            inodes_update(k, host);
         }
         waits_check(k);
     } while (k->queue_first < k->queue_count);

@@ -175,6 +175,7 @@ bool program_await_exec(struct thread *t) {
         return false;
     }
     on_exec(t);
+    inodes_on_start(t);
     thread_make_ready(t);
     return true;
 }
