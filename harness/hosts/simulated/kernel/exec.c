@@ -23,7 +23,8 @@
 #include "nemesis/process/process.h"
 
 #define JUMP_BYTES 12
-#define TICKS_STEP 1000 /* a reading of the time stamp counter costs a stop, so a loop should need few */
+#define TICKS_STEP 1000           /* a reading of the time stamp counter costs a stop, so a loop should need few */
+#define TICKS_AHEAD_MAX NS_PER_MS /* of the clock; the thread then waits for it */
 
 const bool arch_supported = true;
 
@@ -199,6 +200,7 @@ bool thread_emulate_rdtsc(struct thread *t) {
     r.rdx = h->ticks >> 32;
     r.rip += rdtscp ? 3 : 2;
     if (rdtscp) r.rcx = 0;
+    if (h->ticks - now_ns > TICKS_AHEAD_MAX) thread_hold(t, h->ticks - now_ns);
     return registers_set(t, &r);
 }
 
