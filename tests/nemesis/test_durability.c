@@ -69,36 +69,53 @@ static void a_write_with_o_dsync_syncs_only_its_own_pages(void **state) {
     teardown(&p);
 }
 
-/* Changes a file through a mapping and with ordinary calls, and returns a hash of what a power loss leaves. With
+/* Forks a child that has the file as its only descriptor, number 0. A process must not map a file that it serves
+ * itself: munmap locks its memory while it waits for the server. */
+static pid_t fork_with_file(const struct place *p, const char *name) {
+    int fd = open_in(p, name, O_RDWR | O_CREAT);
+    pid_t child = fork();
+    if (child == 0 && (dup2(fd, 0) || close_range(1, ~0u, 0))) _exit(1);
+    if (child) close(fd);
+    return child;
+}
+
+static int wait_for(pid_t child) {
+    int status = -1;
+    waitpid(child, &status, WUNTRACED);
+    return status;
+}
+
+/* Changes file 0 through a mapping and with ordinary calls, and returns whether it then reads as it should. With
  * `disturbed`, Linux writes the mapped pages after each step, as it may at any time. */
-static uint64_t hash_after_mapped_writes(bool disturbed) {
-    enum { SIZE = 8 * 4096 };
+static bool mix_mapped_writes(bool disturbed) {
+    enum { SIZE = 8 * 4096, CUT = 20000 };
     static char expected[SIZE], found[SIZE];
-    struct place p;
     struct prng steps;
-    setup(&p);
     prng_seed(&steps, 1, 0);
-    memset(expected, 0, SIZE);
-    int fd = open_in(&p, "a", O_RDWR | O_CREAT);
-    assert_int_equal(ftruncate(fd, SIZE) || fsync(fd), 0);
-    char *map = mmap(NULL, SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    bool failed = ftruncate(0, SIZE) || fsync(0);
+    char *map = mmap(NULL, SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, 0, 0);
     for (int i = 1; i < 100; i++) {
         size_t at = prng_below(&steps, SIZE);
         expected[at] = (char)i;
         if (i % 4)
             map[at] = (char)i;
         else
-            assert_int_equal(pwrite(fd, expected + at, 1, (off_t)at), 1);
-        if (i == 30) assert_int_equal(fsync(fd), 0);
-        if (i == 60) memset(expected + 20000, 0, SIZE - 20000);
-        if (i == 60) assert_int_equal(ftruncate(fd, 20000) || ftruncate(fd, SIZE), 0);
-        if (disturbed) close(dup(fd));
+            failed |= pwrite(0, expected + at, 1, (off_t)at) != 1;
+        if (i == 30) failed |= fsync(0) != 0;
+        if (i == 60) memset(expected + CUT, 0, SIZE - CUT);
+        if (i == 60) failed |= ftruncate(0, CUT) || ftruncate(0, SIZE);
+        if (disturbed) close(dup(0));
     }
-    munmap(map, SIZE);
-    assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
-    assert_int_equal(pread(fd, found, SIZE, 0), SIZE);
-    assert_memory_equal(found, expected, SIZE);
-    close(fd);
+    failed |= munmap(map, SIZE) || posix_fadvise(0, 0, 0, POSIX_FADV_DONTNEED) || pread(0, found, SIZE, 0) != SIZE;
+    return !failed && memcmp(found, expected, SIZE) == 0;
+}
+
+static uint64_t hash_after_mapped_writes(bool disturbed) {
+    struct place p;
+    setup(&p);
+    pid_t child = fork_with_file(&p, "a");
+    if (child == 0) _exit(!mix_mapped_writes(disturbed));
+    assert_int_equal(wait_for(child), 0);
     power_loss(&p, (struct disk_crash){300000, 300000});
     size_t size;
     char *data = slurp(p.back, "a", &size);
@@ -117,15 +134,21 @@ static void writeback_makes_old_changes_durable(void **state) {
     struct place p;
     setup(&p);
     ok(&p, "echo old >a; echo old >mapped");
-    int fd = open_in(&p, "mapped", O_RDWR);
-    char *map = mmap(NULL, 4, PROT_WRITE, MAP_SHARED, fd, 0);
-    map[0] = 'O';
+    pid_t child = fork_with_file(&p, "mapped");
+    if (child == 0) {
+        volatile char *map = mmap(NULL, 4, PROT_WRITE, MAP_SHARED, 0, 0);
+        map[0] = 'O';
+        raise(SIGSTOP);
+        map[1] = 'L';
+        _exit(0);
+    }
+    int status = wait_for(child);
+    assert_true(WIFSTOPPED(status));
     filesystem_writeback_tick(p.f);
     ok(&p, "echo young >>a; touch b");
-    map[1] = 'L';
+    kill(child, SIGCONT);
+    assert_int_equal(wait_for(child), 0);
     for (int i = 0; i < WRITEBACK_TICKS; i++) filesystem_writeback_tick(p.f);
-    munmap(map, 4);
-    close(fd);
     power_loss(&p, all_lost);
     holds(&p, "a", "old\n");
     holds(&p, "mapped", "Old\n");
