@@ -12,8 +12,7 @@ static bool is_program(const char *path) {
     return stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0;
 }
 
-/* `folders` is written like PATH, where an empty name is the working folder. */
-static char *find_in(const char *folders, const char *name) {
+char *program_find_in(const char *folders, const char *name) {
     while (*folders) {
         size_t length = strcspn(folders, ":");
         char *candidate = xformat("%.*s/%s", length ? (int)length : 1, length ? folders : ".", name);
@@ -27,6 +26,6 @@ static char *find_in(const char *folders, const char *name) {
 char *program_find(const char *name) {
     if (strchr(name, '/')) return is_program(name) ? xstrdup(name) : NULL;
     const char *path = getenv("PATH");
-    char *found = find_in(path ? path : "/usr/local/bin:/usr/bin:/bin", name);
-    return found ? found : find_in("/usr/local/sbin:/usr/sbin:/sbin", name);
+    char *found = program_find_in(path ? path : "/usr/local/bin:/usr/bin:/bin", name);
+    return found ? found : program_find_in("/usr/local/sbin:/usr/sbin:/sbin", name);
 }

@@ -4,3 +4,5 @@
 /* Returns the path of the executable, which the caller frees, or NULL. A name with a slash is a path. Other names are
  * looked up in PATH and then in the sbin folders, which hold servers but are not in an ordinary user's PATH. */
 char *program_find(const char *name);
+/* Looks only in `folders`, which is written like PATH, where an empty name is the working folder. */
+char *program_find_in(const char *folders, const char *name);

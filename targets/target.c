@@ -83,6 +83,7 @@ static int describe(struct target *t, const char *path, struct error *e) {
         return 0;
     }
     if (!path && is_path(t->spec)) path = t->name;
+    t->has_own_folder = is_path(t->spec);
     return (path ? read_file(path, &t->text, e) : find_shipped_file(t, e)) || describe_file(t, e) ? -1 : 0;
 }
 

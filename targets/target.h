@@ -21,7 +21,8 @@ struct target {
     bool retries;         /* a client tries another node after try_timeout; otherwise it waits until the timeout */
     bool transfers;       /* its leader can hand over to another node */
     bool checksums;       /* it detects corrupted messages by itself */
-    bool has_data_folder; /* in real time, a node finds an empty folder `data` in its own */
+    bool has_data_folder; /* a node finds an empty folder `data` in its own */
+    bool has_own_folder;  /* its file is on disk, and may have programs beside it */
     bool may_exit;        /* a node that exits by itself is no failure */
     bool stays_down;      /* and is not restarted */
     uint64_t failover_ns; /* the time in which it promises to replace a leader; 0: no promise, or takes_settings */

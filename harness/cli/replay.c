@@ -6,19 +6,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "harness/hosts/programs.h"
 #include "harness/hosts/simulated/simulated.h"
 #include "targets/node/catalogue.h"
-
-/* Returns whether the target's first program has changed since the stored run. Sets `path` to that program. */
-static bool program_has_changed(const char *folder, char path[4096]) {
-    char *program = xformat("%s/" SIMULATED_PROGRAM_FILE, folder);
-    uint64_t hash;
-    FILE *in = fopen(program, "r");
-    bool changed = in && fscanf(in, "%lx %4095[^\n]", &hash, path) == 2 && simulated_program_hash(path) != hash;
-    if (in) fclose(in);
-    free(program);
-    return changed;
-}
 
 static const char *verdict_of_check(const struct run_result *result, const char *name) {
     const struct check_result *found = NULL;
@@ -48,7 +38,7 @@ static void compare_checks(struct cli *c, const struct run_info *info, const str
 static int compare_runs(struct cli *c, const struct run_info *info, const struct check_row *rows, size_t count,
                         const struct run_result *result, const char *folder) {
     FILE *out = cli_out(c);
-    char program[4096];
+    char program[PATH_MAX];
     bool cut_short = false; /* the stored run was interrupted, so its check "complete" is unknown */
     for (size_t i = 0; i < count; i++)
         cut_short |= strcmp(rows[i].name, "complete") == 0 && strcmp(rows[i].verdict, "unknown") == 0;
@@ -57,9 +47,9 @@ static int compare_runs(struct cli *c, const struct run_info *info, const struct
                 cut_short ? "interrupted" : info->state);
         return 0;
     }
-    const char *changed = !run_is_of_this_build(info)            ? "the build of harrow"
-                          : program_has_changed(folder, program) ? "the program of the target"
-                                                                 : NULL;
+    const char *changed = !run_is_of_this_build(info)         ? "the build of harrow"
+                          : programs_changed(folder, program) ? "the program of the target"
+                                                              : NULL;
     bool same = info->trace_hash == result->trace_hash;
     if (!same && !changed) {
         fflush(out);
@@ -101,8 +91,8 @@ static int compare_with_stored_run(struct cli *c, const struct run_info *info, c
 
 /* Uses the target file that was stored with the run. The program itself is not stored, and may have changed. */
 static void restore_target(const struct run_options *o, const char *folder) {
-    char *target = xformat("%s/" SIMULATED_TARGET_FILE, folder), path[4096];
-    if (program_has_changed(folder, path))
+    char *target = xformat("%s/" SIMULATED_TARGET_FILE, folder), path[PATH_MAX];
+    if (programs_changed(folder, path))
         fprintf(stderr, "note: the program %s has changed since the stored run, so the replay may differ\n", path);
     target_use_file(o->target, target);
     free(target);
@@ -179,7 +169,7 @@ int cli_repeat_run(struct cli *c,
     if (!s) return cli_fail(EXIT_USAGE, c, &e);
     struct run_info info = {0};
     struct run_options o;
-    char folder[4096];
+    char folder[PATH_MAX];
     int status = EXIT_USAGE;
     struct stored_options *stored = NULL;
     if (rundb_find(s, c->arguments[0], &info, &e) || !(stored = run_options_of(&info, &o, &e))) {

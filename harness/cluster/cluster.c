@@ -108,6 +108,7 @@ static const char *first_violation(const struct world *w, const char **invariant
 static void add_final_samples(struct world *w) {
     struct cluster *c = cluster_of(w);
     c->host->ops->check_machine(c->host);
+    for (uint8_t node = 0; node < c->config.nodes; node++) host_inspect_node(c->host, node);
     if (c->host->ops->add_final_samples) c->host->ops->add_final_samples(c->host);
     if (c->driver->add_final_samples) c->driver->add_final_samples(c);
 }

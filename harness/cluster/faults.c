@@ -39,7 +39,9 @@ static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t
     }
     nodes_kill(c, running);
     for (uint8_t node = 0; node < c->config.nodes; node++)
-        if (spec->nodes >> node & 1 && disk_lose_power(c, node, spec->crash, e)) return -1;
+        if (spec->nodes >> node & 1 &&
+            (disk_lose_power(c, node, spec->crash, e) || confinement_reboot(c->host->confinement[node], e)))
+            return -1;
     return 0;
 }
 
@@ -49,6 +51,8 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
     for (uint8_t node = 0; node < c->config.nodes; node++)
         if (spec->nodes >> node & 1 && node_still_runs(c, node)) running |= 1u << node;
     *reached |= running;
+    for (uint8_t node = 0; node < c->config.nodes; node++)
+        if (running >> node & 1) host_inspect_node(c->host, node);
     if (spec->kind == FAULT_POWER) return lose_power(c, spec, running, reached, e);
     if (!spec->kill.grace_ns) nodes_kill(c, running);
     for (uint8_t node = 0; node < c->config.nodes && spec->kill.grace_ns; node++)

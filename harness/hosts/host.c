@@ -1,4 +1,4 @@
-/* What all hosts share: the nodes' logs and disks. */
+/* What all hosts share: the nodes' logs, disks and folders. */
 #include "harness/hosts/host.h"
 
 #include <errno.h>
@@ -7,16 +7,28 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/program.h"
 #include "nemesis/filesystem/filesystem.h"
 
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user) {
     *h = (struct host){.ops = ops, .user = *user, .layout.size = user->config->nodes};
     for (uint32_t i = 0; i < NODES_MAX; i++) h->node[i].log = -1;
+    programs_init(&h->programs);
 }
 
 int host_make_folder(const char *path, struct error *e) {
     if (mkdir(path, 0755) == 0 || errno == EEXIST) return 0;
     return error_set(e, "cannot create the folder %s: %s", path, strerror(errno));
+}
+
+int host_make_data_folder(const struct host *h, uint8_t node, struct error *e) {
+    const struct third_party_node *place = &h->layout.nodes[node];
+    if (!h->user.target->has_data_folder) return 0;
+    char *path = xformat("%s/data", *place->disk ? place->disk : place->folder);
+    bool failed = mkdir(path, 0700) && errno != EEXIST;
+    if (failed) error_set(e, "cannot create the folder %s: %s", path, strerror(errno));
+    free(path);
+    return failed ? -1 : 0;
 }
 
 int host_open_log(struct host *h, uint8_t node, const char *folder, struct error *e) {
@@ -37,10 +49,40 @@ int host_disk_error(const struct host *h) {
     return error;
 }
 
-void host_close_nodes(struct host *h) {
+void host_close_nodes(struct host *h, const char *temporary) {
     for (struct host_node *n = h->node; n < h->node + NODES_MAX; n++) {
         if (n->filesystem) filesystem_free(n->filesystem);
         if (n->log >= 0) close(n->log);
         free(n->log_path);
     }
+    if (h->user.config->folder) programs_save(&h->programs, h->user.config->folder, temporary);
+    programs_free(&h->programs);
+}
+
+/* Returns whether this variable of the user's, such as PATH, LD_LIBRARY_PATH or JAVA_HOME, says where programs are. */
+static bool locates_programs(const char *variable) {
+    const char *end = variable + strcspn(variable, "=");
+    return end - variable >= 4 && (strncmp(end - 4, "PATH", 4) == 0 || strncmp(end - 4, "HOME", 4) == 0);
+}
+
+void host_show_folders(const struct host *h) {
+    const struct target *t = h->user.target;
+    for (uint32_t i = 0; i <= h->layout.size; i++) {
+        struct confinement *c = h->confinement[i];
+        if (h->user.config->folder) confinement_show(c, h->user.config->folder);
+        if (!t->file) continue;
+        if (t->has_own_folder) confinement_show_folder(c, third_party_folder(t->file));
+        confinement_show(c, t->spec);
+        for (char **variable = environ; *variable; variable++)
+            if (h->real_time && locates_programs(*variable)) confinement_show(c, *variable);
+    }
+}
+
+void host_show_command(struct confinement *c, const char *const *argv, const char *const *env) {
+    char *program = program_find(argv[0]), *real = program ? realpath(program, NULL) : NULL;
+    if (real) confinement_show(c, real);
+    free(real);
+    free(program);
+    while (*argv) confinement_show(c, *argv++);
+    while (env && *env) confinement_show(c, *env++);
 }

@@ -7,7 +7,9 @@
 #pragma once
 
 #include "harness/hosts/machine.h"
+#include "harness/hosts/programs.h"
 #include "nemesis/active.h"
+#include "nemesis/process/confinement.h"
 #include "targets/target.h"
 
 struct host_user { /* the run that a host serves; the host owns none of these */
@@ -76,7 +78,11 @@ struct host {
         struct filesystem *filesystem; /* the node's disk; NULL if it is a plain folder */
         uint64_t start_ns;             /* when to start the node for the first time */
     } node[NODES_MAX];
-    struct channel_hub *hub; /* holds the connections of harrow's wire protocol; NULL if it is unsupported */
+    /* The confinement of each node, and after them that of the target file's commands. */
+    struct confinement *confinement[NODES_MAX + 1];
+    struct programs programs; /* all that were executed */
+    char stray_data[640];     /* the warning that a node wrote data outside its folder, or "" */
+    struct channel_hub *hub;  /* holds the connections of harrow's wire protocol; NULL if it is unsupported */
     struct prng client_prng;
 };
 
@@ -87,6 +93,17 @@ host_maker local_host_new, simulated_host_new;
 /* Helpers that the local and the simulated host share. */
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user);
 int host_make_folder(const char *path, struct error *e);
+int host_make_data_folder(const struct host *h, uint8_t node, struct error *e); /* call it before mounting the disk */
 int host_open_log(struct host *h, uint8_t node, const char *folder, struct error *e); /* opens FOLDER/nN/log */
 int host_disk_error(const struct host *h); /* returns the errno of a real I/O error under a node's disk, or 0 */
-void host_close_nodes(struct host *h);     /* closes the nodes' logs and disks */
+/* Closes the nodes' logs and disks, and saves the list of programs; see programs_save for `temporary`. */
+void host_close_nodes(struct host *h, const char *temporary);
+/* Makes visible in all confinements what lies below /tmp of the run's and the target's folder, settings and PATH. */
+void host_show_folders(const struct host *h);
+/* The same for what a command names, in one confinement. `env` may be NULL. */
+void host_show_command(struct confinement *c, const char *const *argv, const char *const *env);
+
+/* stray_data.c. Both set world.notice at the first file that holds data outside the node's
+ * folder. The first looks at the files that the node has open, and the second also at its /tmp and /dev/shm. */
+void host_inspect_open_files(struct host *h, uint8_t node);
+void host_inspect_node(struct host *h, uint8_t node);

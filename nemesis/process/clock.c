@@ -1,10 +1,10 @@
 /*
- * Changes the clocks of a real process (see process.h). While the traced child is stopped at exec, we write a stub and
+ * Changes the clocks of a real process (see process.h). While a traced process is stopped at exec, we write a stub and
  * a parameter block into the unused end of its vDSO, whose pages are copy-on-write. The entry points of clock_gettime,
  * gettimeofday and time become jumps to the stub.
  *
- * /proc/PID/mem stays open. Changing the clock takes two small writes: first the unused slot of parameters, then the
- * byte that selects it.
+ * Each process has its own copy of the block. Changing it takes two small writes to /proc/PID/mem: first the unused
+ * slot of parameters, then the byte that selects it.
  */
 #include "nemesis/process/internal.h"
 
@@ -13,12 +13,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
-#include <sys/ptrace.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -27,14 +24,6 @@
 #define JUMP_BYTES 5
 #define OFFSET_NS_MAX (INT64_C(1) << 62) /* adding this offset to a clock reading cannot overflow */
 
-/* The stub's parameters. Its assembly code relies on their offsets. */
-struct clock_adjustment { /* a reading c becomes c + add_ns + (c - base_ns) * drift_ppm / 1e6 */
-    int64_t base_ns, add_ns;
-};
-struct clock_slot {
-    int64_t drift_ppm;
-    struct clock_adjustment lines[ADJUSTED_CLOCKS];
-};
 struct clock_block {
     uint8_t generation; /* its lowest bit selects the slot */
     uint8_t padding[15];
@@ -46,6 +35,13 @@ _Static_assert(sizeof(struct clock_slot) == 88 && offsetof(struct clock_block, s
 static const clockid_t adjusted_clocks[ADJUSTED_CLOCKS] = {CLOCK_REALTIME, CLOCK_TAI, CLOCK_MONOTONIC,
                                                            CLOCK_MONOTONIC_RAW, CLOCK_BOOTTIME};
 #define WALL_CLOCKS 2 /* the first two of these clocks are wall clocks; only they get the offset */
+
+static bool write_all(int memory, uint64_t address, const void *data, size_t size) {
+    return pwrite(memory, data, size, (off_t)address) == (ssize_t)size;
+}
+
+static const struct clock_block first_block = {
+    .line_of = {0, 32, -1, -1, 48, 0, 32, 64, 0, 64, -1, 16, -1, -1, -1, -1}};
 
 #ifdef __x86_64__
 
@@ -156,14 +152,23 @@ struct vdso {
     uint64_t at[VDSO_ENTRIES_COUNT]; /* offsets of the entry points */
 };
 
-/* Finds the entry points of the child's vDSO, and the end of its image (the section headers come last). Linux maps the
- * same vDSO into all 64-bit programs, so the child's entry points are at the same offsets as ours. */
+/* Linux maps the same vDSO into all 64-bit programs, so we take offsets from ours. The section headers come last. */
+static uint64_t vdso_image_bytes(void) {
+    const Elf64_Ehdr *own = (const Elf64_Ehdr *)getauxval(AT_SYSINFO_EHDR);
+    return own ? (own->e_shoff + (uint64_t)own->e_shnum * own->e_shentsize + 15) / 16 * 16 : 0;
+}
+
+static uint64_t block_offset(void) {
+    return vdso_image_bytes() + (uint64_t)(clock_stub_end - clock_stub);
+}
+
+/* Finds the entry points of the child's vDSO, and the end of its image. */
 static bool find_vdso_entries(struct vdso *v, int memory) {
     const uint8_t *own = (const uint8_t *)getauxval(AT_SYSINFO_EHDR);
     Elf64_Ehdr header;
     if (!own || pread(memory, &header, sizeof header, (off_t)v->address) != (ssize_t)sizeof header) return false;
     if (memcmp(&header, own, sizeof header) != 0 || header.e_shnum == 0) return false;
-    v->image_bytes = (header.e_shoff + (uint64_t)header.e_shnum * header.e_shentsize + 15) / 16 * 16;
+    v->image_bytes = vdso_image_bytes();
     void *image = dlopen("linux-vdso.so.1", RTLD_LAZY | RTLD_NOLOAD);
     size_t found = 0;
     for (; image && found < VDSO_ENTRIES_COUNT; found++) {
@@ -175,61 +180,32 @@ static bool find_vdso_entries(struct vdso *v, int memory) {
     return found == VDSO_ENTRIES_COUNT;
 }
 
-static bool write_all(int memory, uint64_t address, const void *data, size_t size) {
-    return pwrite(memory, data, size, (off_t)address) == (ssize_t)size;
-}
-
-static bool write_stub(struct process *p, const struct vdso *v) {
+static bool write_stub(int memory, const struct vdso *v, const struct clock_slot *slot) {
     size_t stub_bytes = (size_t)(clock_stub_end - clock_stub);
     uint64_t free_bytes = PAGE_BYTES - v->image_bytes % PAGE_BYTES, stub = v->address + v->image_bytes;
-    struct clock_block block = {.line_of = {0, 32, -1, -1, 48, 0, 32, 64, 0, 64, -1, 16, -1, -1, -1, -1}};
+    struct clock_block block = first_block;
+    block.slots[0] = *slot;
     if (v->image_bytes % PAGE_BYTES == 0 || stub_bytes + sizeof block > free_bytes) return false;
-    p->clock_block = stub + stub_bytes;
-    if (!write_all(p->memory, p->clock_block, &block, sizeof block)) return false;
-    if (!write_all(p->memory, stub, clock_stub, stub_bytes)) return false;
+    if (!write_all(memory, stub + stub_bytes, &block, sizeof block)) return false;
+    if (!write_all(memory, stub, clock_stub, stub_bytes)) return false;
     for (size_t k = 0; k < VDSO_ENTRIES_COUNT; k++) {
         uint64_t target = v->image_bytes + (uint64_t)(entries[k].replacement - clock_stub);
         int32_t distance = (int32_t)((int64_t)target - (int64_t)(v->at[k] + JUMP_BYTES));
         uint8_t jump[JUMP_BYTES] = {0xe9}; /* jmp rel32 */
         memcpy(jump + 1, &distance, sizeof distance);
-        if (!write_all(p->memory, v->address + v->at[k], jump, sizeof jump)) return false;
+        if (!write_all(memory, v->address + v->at[k], jump, sizeof jump)) return false;
     }
     return true;
 }
 
-static int patch_stopped_child(struct process *p, struct error *e) {
-    char path[64];
-    snprintf(path, sizeof path, "/proc/%d/mem", p->pid);
-    p->memory = open(path, O_RDWR | O_CLOEXEC);
-    if (p->memory < 0)
-        return error_set(e, "%s: cannot access the clock of the process: %s: %s", p->name, path, strerror(errno));
-    struct vdso v = {.address = process_auxv(p->pid, AT_SYSINFO_EHDR)};
-    if (v.address && find_vdso_entries(&v, p->memory) && write_stub(p, &v)) return 0;
-    return error_set(
-        e,
-        "%s: cannot change the clock of the process, because it has no suitable 64-bit vDSO; remove the clock faults",
-        p->name);
-}
-
-int clock_patch(struct process *p, struct error *e) {
-    int status;
-    for (;;) { /* deliver any other signals that come before the exec trap */
-        if (waitpid(p->pid, &status, __WALL) < 0) {
-            if (errno == EINTR) continue;
-            return error_set(e, "%s: waiting for its start: %s", p->name, strerror(errno));
-        }
-        if (!WIFSTOPPED(status)) {
-            p->ended = true;
-            p->status = status;
-            return error_set(e, "%s: died while it was being started", p->name);
-        }
-        if (WSTOPSIG(status) == SIGTRAP) break;
-        if (ptrace(PTRACE_CONT, p->pid, NULL, WSTOPSIG(status)) && errno != ESRCH)
-            return error_set(e, "%s: ptrace: %s", p->name, strerror(errno));
-    }
-    int failed = patch_stopped_child(p, e);
-    if (ptrace(PTRACE_DETACH, p->pid, NULL, NULL) && !failed)
-        failed = error_set(e, "%s: died while it was being started", p->name);
+int clock_patch(const struct process *p, pid_t pid, struct error *e) {
+    int folder = open_process_folder(pid), memory = openat(folder, "mem", O_RDWR | O_CLOEXEC), failed = 0;
+    if (memory < 0) failed = error_set(e, "cannot open /proc/%d/mem: %s", pid, strerror(errno));
+    struct vdso v = {.address = read_auxv(folder, AT_SYSINFO_EHDR)};
+    if (!failed && !(v.address && find_vdso_entries(&v, memory) && write_stub(memory, &v, &p->slot)))
+        failed = error_set(e, "it has executed a program without a suitable 64-bit vDSO; remove the clock faults");
+    if (memory >= 0) close(memory);
+    if (folder >= 0) close(folder);
     return failed;
 }
 
@@ -242,16 +218,17 @@ const char *process_clock_unavailable(void) {
     if (!p) return why.text;
     int failed = process_clock(p, (struct clock_condition){.wall_offset_ns = NS_PER_S}, &why);
     process_free(p);
-    if (!failed) return NULL;
-    error_set(&why, "the kernel does not allow writes to /proc/PID/mem; boot it with proc_mem.force_override=always, "
-                    "or remove the clock faults");
-    return why.text;
+    return failed ? why.text : NULL;
 }
 
 #else
 
-int clock_patch(struct process *p, struct error *e) {
-    return error_set(e, "%s: %s", p->name, process_clock_unavailable());
+static uint64_t block_offset(void) {
+    return 0;
+}
+
+int clock_patch(const struct process *p, pid_t pid, struct error *e) {
+    return error_set(e, "%s", process_clock_unavailable());
 }
 
 const char *process_clock_unavailable(void) {
@@ -267,18 +244,46 @@ static int64_t adjustment_ns(const struct clock_slot *s, size_t line, int64_t re
     return s->lines[line].add_ns + (int64_t)(drift / (int64_t)PPM);
 }
 
-static uint64_t slot_address(const struct process *p, uint8_t generation) {
-    return p->clock_block + offsetof(struct clock_block, slots) + (generation & 1) * sizeof(struct clock_slot);
+struct clock_update {
+    const struct clock_slot *slot;
+    uint32_t current, refused; /* the processes that now have these parameters, and those that could not be written */
+};
+
+/* Gives a process the parameters, unless it has them. Skips one that has ended, or has no stub. */
+static void update_process(void *ctx, int folder, pid_t id) {
+    struct clock_update *u = ctx;
+    struct clock_block block;
+    int memory = openat(folder, "mem", O_RDWR | O_CLOEXEC);
+    if (memory < 0) return;
+    uint64_t address = read_auxv(folder, AT_SYSINFO_EHDR) + block_offset();
+    if (pread(memory, &block, sizeof block, (off_t)address) == (ssize_t)sizeof block &&
+        memcmp(block.line_of, first_block.line_of, sizeof block.line_of) == 0) {
+        uint8_t next = (uint8_t)(block.generation + 1);
+        uint64_t unused = address + offsetof(struct clock_block, slots) + (next & 1) * sizeof *u->slot;
+        errno = 0;
+        if (memcmp(&block.slots[block.generation & 1], u->slot, sizeof *u->slot) == 0 ||
+            (write_all(memory, unused, u->slot, sizeof *u->slot) && write_all(memory, address, &next, 1)))
+            u->current++;
+        else
+            u->refused += errno == EIO;
+    }
+    close(memory);
 }
 
-static int read_slot(const struct process *p, struct clock_slot *s) {
-    if (p->memory < 0) return -1;
-    return pread(p->memory, s, sizeof *s, (off_t)slot_address(p, p->clock_generation)) == (ssize_t)sizeof *s ? 0 : -1;
+/* Updates all processes. The caller holds exec_lock. */
+static int update_processes(const struct process *p, struct error *e) {
+    struct clock_update u = {.slot = &p->slot};
+    each_process(p, update_process, &u);
+    if (u.refused)
+        return error_set(e, "the kernel does not allow writes to /proc/PID/mem; boot it with "
+                            "proc_mem.force_override=always, or remove the clock faults");
+    if (u.current && !p->unpatched.text[0]) return 0;
+    return error_set(e, "%s: cannot change the clock of the process: %s", p->name,
+                     p->unpatched.text[0] ? p->unpatched.text : "it has exited");
 }
 
 int process_clock(struct process *p, struct clock_condition c, struct error *e) {
-    struct clock_slot old, next = {.drift_ppm = c.drift_ppm};
-    if (p->memory < 0)
+    if (!p->patch_clock)
         return error_set(e, "%s: its clock cannot be changed, because the process was started without patch_clock",
                          p->name);
     if (c.drift_ppm <= -(int32_t)PPM || c.drift_ppm >= (int32_t)PPM)
@@ -286,31 +291,31 @@ int process_clock(struct process *p, struct clock_condition c, struct error *e) 
                          p->name, c.drift_ppm);
     if (c.wall_offset_ns < -OFFSET_NS_MAX || c.wall_offset_ns > OFFSET_NS_MAX)
         return error_set(e, "%s: the offset of a wall clock cannot exceed 146 years", p->name);
-    if (read_slot(p, &old) == 0) {
-        for (size_t i = 0; i < ADJUSTED_CLOCKS; i++) {
-            int64_t now_ns = (int64_t)clock_ns(adjusted_clocks[i]), step_ns = 0;
-            if (i < WALL_CLOCKS) step_ns = c.wall_offset_ns - p->clock.wall_offset_ns;
-            next.lines[i] = (struct clock_adjustment){now_ns, adjustment_ns(&old, i, now_ns) + step_ns};
-        }
-        uint8_t generation = (uint8_t)(p->clock_generation + 1);
-        if (pwrite(p->memory, &next, sizeof next, (off_t)slot_address(p, generation)) == (ssize_t)sizeof next &&
-            pwrite(p->memory, &generation, 1, (off_t)p->clock_block) == 1) {
-            p->clock_generation = generation;
-            p->clock = c;
-            return 0;
-        }
+    pthread_mutex_lock(&p->exec_lock);
+    for (size_t i = 0; i < ADJUSTED_CLOCKS; i++) {
+        int64_t now_ns = (int64_t)clock_ns(adjusted_clocks[i]), step_ns = 0;
+        if (i < WALL_CLOCKS) step_ns = c.wall_offset_ns - p->clock.wall_offset_ns;
+        p->slot.lines[i] = (struct clock_adjustment){now_ns, adjustment_ns(&p->slot, i, now_ns) + step_ns};
     }
-    return error_set(e,
-                     "%s: cannot access the clock of the process: it has exited or executed another program; start the "
-                     "server itself instead of a wrapper script",
-                     p->name);
+    p->slot.drift_ppm = c.drift_ppm;
+    p->clock = c;
+    int failed = update_processes(p, e);
+    pthread_mutex_unlock(&p->exec_lock);
+    return failed;
 }
 
-int process_clock_read(const struct process *p, uint64_t *wall_ns, uint64_t *monotonic_ns) {
-    struct clock_slot s;
-    if (read_slot(p, &s)) return -1;
+int process_clock_read(struct process *p, uint64_t *wall_ns, uint64_t *monotonic_ns) {
+    pthread_mutex_lock(&p->exec_lock);
+    int failed = update_processes(p, NULL);
+    pthread_mutex_unlock(&p->exec_lock);
     int64_t wall = (int64_t)clock_ns(CLOCK_REALTIME), monotonic = (int64_t)clock_ns(CLOCK_MONOTONIC);
-    *wall_ns = (uint64_t)(wall + adjustment_ns(&s, 0, wall));
-    *monotonic_ns = (uint64_t)(monotonic + adjustment_ns(&s, 2, monotonic));
-    return 0;
+    *wall_ns = (uint64_t)(wall + adjustment_ns(&p->slot, 0, wall));
+    *monotonic_ns = (uint64_t)(monotonic + adjustment_ns(&p->slot, 2, monotonic));
+    return failed;
+}
+
+void process_clock_refresh(struct process *p) {
+    if (!p->slot.lines[0].base_ns || pthread_mutex_trylock(&p->exec_lock)) return;
+    update_processes(p, NULL);
+    pthread_mutex_unlock(&p->exec_lock);
 }

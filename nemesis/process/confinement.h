@@ -1,8 +1,9 @@
-/* Keeps the programs of a run from changing the machine; docs/confinement.md says what they can still reach.
+/* A confinement is a small machine: the programs of one node, or the commands of a target file, run in it.
+ * docs/confinement.md says what they find there, and what they can still reach.
  *
- * The programs share process, mount, host name and IPC namespaces, so they see no other process, not even harrow.
- * There the kernel's settings are read-only and real devices are blocked, as user 0 needs no capability to use them.
- * Each program also loses every capability that reaches beyond its run. The caller supplies the network namespace.
+ * It has its own process, mount, host name and IPC namespaces, and its own /tmp and /dev/shm. The kernel's settings are
+ * read-only and real devices are blocked, as user 0 needs no capability to use them. Each program also loses every
+ * capability that reaches beyond its run. The caller supplies the network namespace.
  *
  * A guard is process 1 of the namespaces. When it ends, the kernel kills all programs, so none is left behind. */
 #pragma once
@@ -14,11 +15,41 @@
 
 struct confinement;
 
-/* Needs root, or root of a user namespace. A NULL `host_name` keeps the machine's. The guard dies with the calling
- * thread. Programs see what the caller later mounts below a shared mount. On failure, returns NULL and sets e. */
-struct confinement *confinement_new(const char *host_name, struct error *e);
+struct confinement_options {
+    const char *host_name;
+    const char *hosts; /* the text of /etc/hosts */
+    int network;       /* the network namespace whose interfaces /sys lists; borrowed; -1: the caller's */
+};
+
+/* Needs root, or root of a user namespace. The guard dies with the calling thread. Programs see what the caller later
+ * mounts below a shared mount. On failure, returns NULL and sets e. */
+struct confinement *confinement_new(const struct confinement_options *o, struct error *e);
 /* Kills all programs. The caller must have reaped those that it forked. Accepts NULL. */
 void confinement_free(struct confinement *c);
+/* Like confinement_free, but starts anew: /tmp and shared memory are empty, and process ids begin at 2. */
+int confinement_reboot(struct confinement *c, struct error *e);
+
+/* For each path below /tmp or /dev/shm that occurs in `text`, makes the machine's entry of that name visible, if there
+ * is one: /tmp/a/bin/b shows all of /tmp/a. Any thread may call it. */
+void confinement_show(struct confinement *c, const char *text);
+/* The same for a folder. If that is /tmp itself, shows all that it holds now. */
+void confinement_show_folder(struct confinement *c, const char *path);
+
+/* Has the guard signal all processes at once. Returns before it has done so. */
+void confinement_signal(struct confinement *c, int signal);
+/* Waits until the signals are sent. With `exits`, also until all processes have ended; reap your children first. */
+void confinement_await(struct confinement *c, bool exits);
+
+/* Gets an open folder of /proc, and the id of its process or thread within the confinement. */
+typedef void folder_visitor(void *ctx, int folder, pid_t id);
+void confinement_each_process(const struct confinement *c, folder_visitor *visit, void *ctx); /* but the guard */
+/* Visits the subfolders of `parent` whose names are numbers from `first` on, and closes `parent`, which may be -1. */
+void visit_numbered_folders(int parent, long first, folder_visitor *visit, void *ctx);
+/* Opens the folder that programs see at this absolute path. Returns its descriptor, or -1. */
+int confinement_open_folder(const struct confinement *c, const char *path);
+
+/* A mount at `folder` covers the open folder `hidden`. Makes an entry of it visible again, if possible. */
+void mount_hidden_entry(int hidden, const char *folder, const char *name);
 
 /* Forks into the PID namespace. The child then calls the next two functions, which do not allocate memory, and which
  * return 0, or -1 with errno set. */

@@ -1,31 +1,66 @@
 /*
- * Private to nemesis/process. process.c starts, kills and watches children; syncs.c intercepts their syncs; clock.c
- * patches their clocks; slow.c limits their processor time.
+ * Private to nemesis/process. process.c starts, kills and watches children; syncs.c intercepts their syncs and execs;
+ * execs.c stops them at each exec; clock.c patches their clocks; slow.c limits their processor time; confinement.c and
+ * guard.c confine them.
  */
 #pragma once
 
+#include <limits.h>
+#include <pthread.h>
+
 #include "nemesis/process/process.h"
 
-/* process.c: closes all descriptors of this process. */
-void process_close_descriptors(void);
+/* guard.c */
+#define PRIVATE_FOLDERS 2
+extern const char *const private_folders[PRIVATE_FOLDERS];
+struct setup_result {
+    int error;         /* 0: the guard is ready */
+    char subject[320]; /* what could not be set up */
+};
+struct guard_request {
+    enum { GUARD_SIGNAL, GUARD_SHOW, GUARD_AWAIT_EXITS, GUARD_ANSWER } kind;
+    int number; /* the signal, or the index of the private folder */
+    char name[NAME_MAX + 1];
+};
+int record_failure(struct setup_result *r, const char *subject); /* records errno; returns -1 */
+/* Sends a setup_result over `channel`, and then serves the requests that arrive there. */
+_Noreturn void guard_run(const struct confinement_options *o, int channel);
 
-/* syncs.c: builds the seccomp filter. Call it in the parent, because libseccomp allocates memory. */
+/* process.c */
+void process_close_descriptors(unsigned int first);   /* closes the descriptors of this process from `first` on */
+void signal_all(const struct process *p, int signal); /* signals p's confinement, or else its process group */
+/* Visits all processes of p's confinement, or else p alone. */
+void each_process(const struct process *p, folder_visitor *visit, void *ctx);
+int open_process_folder(pid_t pid);
+uint64_t read_auxv(int folder, uint64_t type);
+
+/* syncs.c: builds the seccomp filters. Call it in the parent, because libseccomp allocates memory. */
 void syncs_build_filter(void);
 /* Installs the filter in the child, between fork and exec; sets no_new_privs if necessary. Returns the listener's
  * descriptor, or -1 with errno set. Async-signal-safe. */
 int syncs_install_filter(bool has_filesystem);
-struct syncs; /* a thread that handles the syncs of one child and its descendants */
-/* Takes ownership of the listener. `name` names the program in errors. On failure, returns NULL and sets e. */
-struct syncs *syncs_start(int listener, struct filesystem *filesystem, const char *name, struct error *e);
+struct syncs; /* a thread that handles the syncs and execs of one child and its descendants */
+/* Takes ownership of the listener. On failure, returns NULL and sets e. */
+struct syncs *syncs_start(int listener, struct filesystem *filesystem, struct process *p, struct error *e);
 void syncs_set_condition(struct syncs *s, const struct disk_condition *c, uint64_t seed);
 struct disk_counters syncs_counters(const struct syncs *s);
 void syncs_stop(struct syncs *s); /* joins the thread and frees s; the processes must be dead */
 
 #define ADJUSTED_CLOCKS 5 /* the number of clocks adjusted separately: wall, TAI, monotonic, raw, boot time */
 
+/* The parameters of the clock stub, whose assembly code relies on their offsets. */
+struct clock_adjustment { /* a reading c becomes c + add_ns + (c - base_ns) * drift_ppm / 1e6 */
+    int64_t base_ns, add_ns;
+};
+struct clock_slot {
+    int64_t drift_ppm;
+    struct clock_adjustment lines[ADJUSTED_CLOCKS];
+};
+
 /* One child process. The lock in slow.c protects paused, slow_percent and slow_stops. */
 struct process {
-    char *name; /* argv[0], for messages; owned */
+    char *name;                      /* argv[0], for messages; owned */
+    struct confinement *confinement; /* or NULL */
     pid_t pid;
     int pidfd;
     int status;            /* the status from waitpid; valid if `ended` */
@@ -34,16 +69,24 @@ struct process {
     bool paused;
     uint32_t slow_percent; /* 0 for full speed; only the owner's thread changes it */
     uint64_t slow_stops;   /* how often slow.c has stopped the process */
-    struct syncs *syncs;   /* NULL without watch_syncs */
-    int memory;            /* its /proc/PID/mem, or -1 without patch_clock */
-    uint64_t clock_block;  /* address of the parameter block in its memory */
-    uint8_t clock_generation;
+    struct syncs *syncs;   /* NULL if neither syncs nor execs are watched */
+    bool patch_clock;
+    void (*on_exec)(void *ctx, pid_t pid);
+    void *ctx;
+    pthread_mutex_t exec_lock;    /* held during each exec; protects the members below */
     struct clock_condition clock; /* the current condition */
+    struct clock_slot slot;       /* and its parameters */
+    bool exited_traced;           /* p exited during an exec, and stays the tracee until it is reaped */
+    struct error unpatched;       /* why a program has kept the machine's clock, or "" */
 };
 
-/* slow.c. slow_set_percent takes 0 or 100 for full speed; slow_set_paused stops or continues the process group. */
+/* slow.c. slow_set_percent takes 0 or 100 for full speed; slow_set_paused stops or continues all processes. */
 void slow_set_percent(struct process *p, uint32_t percent);
 void slow_set_paused(struct process *p, bool paused);
 
-/* clock.c: waits until a traced child stops at exec, installs the clock stub, and detaches. */
-int clock_patch(struct process *p, struct error *e);
+/* clock.c: installs the clock stub in a process that is stopped at exec. Returns 0, or -1 with e set. */
+int clock_patch(const struct process *p, pid_t pid, struct error *e);
+
+/* execs.c: a thread of p's waits to enter execve. Call exec_begin, let it go on, and pass the result to exec_end. */
+bool exec_begin(struct process *p, pid_t thread);
+void exec_end(struct process *p, pid_t thread, bool traced);

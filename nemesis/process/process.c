@@ -1,11 +1,10 @@
 /*
  * Starts, kills, pauses and watches one child process. harrow has threads, so the child may make only async-signal-safe
  * calls between fork and exec, and all allocation happens before. The child sends errors, and the seccomp listener for
- * its syncs, over a socket pair. End of file on that socket means that exec succeeded.
+ * its syncs and execs, over a socket pair. End of file on that socket means that exec succeeded.
  */
 #include "nemesis/process/internal.h"
 
-#include <dirent.h>
 #include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
-#include <sys/ptrace.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -44,7 +42,12 @@ char *process_find(const char *name, struct error *e) {
     if (strchr(name, '/')) return xstrdup(name);
     char *found = program_find(name);
     if (!found) error_set(e, "%s: there is no such program in PATH; install it, or give its full path", name);
-    return found;
+    char *folder = found && *found != '/' ? getcwd(NULL, 0) : NULL;
+    if (!folder) return found;
+    char *absolute = xformat("%s/%s", folder, found); /* the program starts in another folder */
+    free(folder);
+    free(found);
+    return absolute;
 }
 
 static bool same_variable_name(const char *a, const char *b) {
@@ -52,22 +55,21 @@ static bool same_variable_name(const char *a, const char *b) {
     return strncmp(a, b, length) == 0 && b[length] == '=';
 }
 
-/* Returns our environment with `more` added. The caller frees the array, but not its strings. */
-static const char **join_environment(const char *const *more) {
+const char **environment_join(const char *const *base, const char *const *more) {
     size_t ours = 0, added = 0, count = 0;
-    while (environ[ours]) ours++;
+    while (base[ours]) ours++;
     while (more && more[added]) added++;
     const char **joined = xcalloc(ours + added + 1, sizeof *joined);
     for (size_t i = 0; i < ours; i++) {
         bool replaced = false;
-        for (size_t j = 0; j < added; j++) replaced |= same_variable_name(more[j], environ[i]);
-        if (!replaced) joined[count++] = environ[i];
+        for (size_t j = 0; j < added; j++) replaced |= same_variable_name(more[j], base[i]);
+        if (!replaced) joined[count++] = base[i];
     }
     for (size_t j = 0; j < added; j++) joined[count++] = more[j];
     return joined;
 }
 
-enum step { STEP_PARENT, STEP_NETWORK, STEP_CONFINE, STEP_DIRECTORY, STEP_OUTPUT, STEP_SYNCS, STEP_TRACE, STEP_EXEC };
+enum step { STEP_PARENT, STEP_NETWORK, STEP_CONFINE, STEP_DIRECTORY, STEP_OUTPUT, STEP_SYNCS, STEP_EXEC };
 
 struct launch_failure { /* what the child sends when a step fails */
     enum step step;
@@ -104,8 +106,8 @@ static int close_descriptors_from(unsigned int first, bool at_exec) {
     return 0;
 }
 
-void process_close_descriptors(void) {
-    close_descriptors_from(0, false);
+void process_close_descriptors(unsigned int first) {
+    close_descriptors_from(first, false);
 }
 
 int process_set_descriptors(int output, const int *given, int pass) {
@@ -134,7 +136,11 @@ static void reset_signals(void) {
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-static int watch_own_syncs(int channel, bool has_filesystem) {
+static bool is_watched(const struct process_options *o) {
+    return o->watch_syncs || o->patch_clock || o->on_exec;
+}
+
+static int watch_own_calls(int channel, bool has_filesystem) {
     int listener = syncs_install_filter(has_filesystem);
     if (listener < 0) return -1;
     int failed = send_descriptor(channel, listener);
@@ -153,9 +159,8 @@ static enum step exec_program(const struct launch *l) {
     if (o->directory && chdir(o->directory)) return STEP_DIRECTORY;
     if (process_set_descriptors(o->output, o->streams, o->pass)) return STEP_OUTPUT;
     reset_signals();
-    if (o->watch_syncs && watch_own_syncs(l->channel, o->filesystem != NULL)) return STEP_SYNCS;
+    if (is_watched(o) && watch_own_calls(l->channel, o->filesystem != NULL)) return STEP_SYNCS;
     if (o->confinement && confinement_drop_capabilities()) return STEP_CONFINE;
-    if (o->patch_clock && ptrace(PTRACE_TRACEME, 0, NULL, NULL)) return STEP_TRACE;
     execve(l->program, (char *const *)(uintptr_t)o->argv, (char *const *)(uintptr_t)l->environment);
     return STEP_EXEC;
 }
@@ -172,21 +177,16 @@ static int describe_failure(const struct launch *l, struct launch_failure r, str
     case STEP_OUTPUT: return error_set(e, "%s: cannot set up its file descriptors: %s", program, why);
     case STEP_SYNCS:
         return error_set(
-            e, "%s: cannot intercept its sync calls (seccomp): %s; check that seccomp notification is allowed here",
+            e, "%s: cannot intercept its system calls (seccomp): %s; check that seccomp notification is allowed here",
             program, why);
-    case STEP_TRACE:
-        return error_set(e,
-                         "%s: cannot access its clock (ptrace): %s; set the sysctl kernel.yama.ptrace_scope to 0 or 1, "
-                         "or grant CAP_SYS_PTRACE",
-                         program, why);
     case STEP_EXEC: break;
     }
     if (r.error == ENOENT && access(l->program, F_OK) == 0) why = "its interpreter or loader does not exist";
     return error_set(e, "%s: cannot execute it: %s", l->program, why);
 }
 
-/* Reads the channel to its end, and returns 0 if exec succeeded. Sets *listener if the child sent one. */
-static int await_exec(const struct launch *l, int channel, int *listener, struct error *e) {
+/* Reads the channel to its end, and returns 0 if exec succeeded. Starts to serve the listener that the child sends. */
+static int await_exec(struct process *p, const struct launch *l, int channel, struct error *e) {
     for (;;) {
         struct launch_failure r;
         char control[CMSG_SPACE(sizeof(int))] = {0};
@@ -203,7 +203,9 @@ static int await_exec(const struct launch *l, int channel, int *listener, struct
             errno = r.error;
             return -1;
         }
-        memcpy(listener, CMSG_DATA(header), sizeof *listener);
+        int listener;
+        memcpy(&listener, CMSG_DATA(header), sizeof listener);
+        if (!(p->syncs = syncs_start(listener, l->options->filesystem, p, e))) return -1;
     }
 }
 
@@ -213,7 +215,7 @@ static pid_t fork_child(struct launch *l) {
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
     l->parent = getpid();
-    if (l->options->watch_syncs) syncs_build_filter();
+    if (is_watched(l->options)) syncs_build_filter();
     pid_t pid = l->options->confinement ? confinement_fork(l->options->confinement) : fork();
     if (pid == 0) {
         struct launch_failure r = {.step = exec_program(l)};
@@ -228,7 +230,7 @@ static pid_t fork_child(struct launch *l) {
 
 static int launch_child(struct process *p, struct launch *l, struct error *e) {
     const struct process_options *o = l->options;
-    int ends[2], listener = -1;
+    int ends[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends))
         return error_set(e, "%s: socketpair: %s", o->argv[0], strerror(errno));
     l->channel = fcntl(ends[1], F_DUPFD_CLOEXEC, SPARE_FD_MIN);
@@ -241,14 +243,11 @@ static int launch_child(struct process *p, struct launch *l, struct error *e) {
         return -1;
     }
     close(l->channel);
-    int failed = await_exec(l, ends[0], &listener, e);
+    int failed = await_exec(p, l, ends[0], e);
     close(ends[0]);
-    if (failed == 0 && o->patch_clock) failed = clock_patch(p, e);
-    if (failed == 0 && listener >= 0)
-        failed = (p->syncs = syncs_start(listener, o->filesystem, p->name, e)) ? 0 : -1;
-    else if (listener >= 0)
-        close(listener);
     if (failed) return -1;
+    pthread_mutex_lock(&p->exec_lock); /* waits until the exec is handled */
+    pthread_mutex_unlock(&p->exec_lock);
     p->pidfd = (int)syscall(SYS_pidfd_open, p->pid, 0);
     return p->pidfd >= 0 ? 0 : error_set(e, "%s: pidfd_open: %s", p->name, strerror(errno));
 }
@@ -256,25 +255,27 @@ static int launch_child(struct process *p, struct launch *l, struct error *e) {
 struct process *process_start(const struct process_options *o, struct error *e) {
     struct launch l = {.options = o, .program = process_find(o->argv[0], e)};
     if (!l.program) return NULL;
-    l.environment = join_environment(o->env);
+    l.environment = environment_join((const char *const *)environ, o->env);
     struct process *p = xcalloc(1, sizeof *p);
-    p->pidfd = p->memory = -1;
-    p->name = xstrdup(o->argv[0]);
+    *p = (struct process){
+        .name = xstrdup(o->argv[0]), .pidfd = -1, .patch_clock = o->patch_clock, .on_exec = o->on_exec, .ctx = o->ctx};
+    pthread_mutex_init(&p->exec_lock, NULL);
     if (launch_child(p, &l, e)) {
         int error = errno;
         process_free(p);
         errno = error;
         p = NULL;
+    } else {
+        p->confinement = o->confinement; /* only now, so that a failed start kills no other process */
     }
     free(l.program);
     free(l.environment);
     return p;
 }
 
-pid_t process_spawn(const struct confinement *c, char *const *argv, const int streams[3], struct error *e) {
-    struct process_options o = {
-        .argv = (const char *const *)argv, .streams = streams, .network = -1, .pass = -1, .confinement = c};
-    struct process *p = process_start(&o, e);
+pid_t process_spawn(const struct process_options *o, struct error *e) {
+    assert(!is_watched(o));
+    struct process *p = process_start(o, e);
     if (!p) return -1;
     pid_t pid = p->pid;
     p->pid = 0;
@@ -287,7 +288,7 @@ void process_free(struct process *p) {
     if (p->pid > 0) process_kill(p);
     if (p->syncs) syncs_stop(p->syncs);
     if (p->pidfd >= 0) close(p->pidfd);
-    if (p->memory >= 0) close(p->memory);
+    pthread_mutex_destroy(&p->exec_lock);
     free(p->name);
     free(p);
 }
@@ -296,20 +297,48 @@ static uint64_t duration_ns(struct timeval t) {
     return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_usec * NS_PER_US;
 }
 
-/* Returns whether the process has exited; blocks if `wait`. Kills the rest of the process group before reaping, while
- * the group's id cannot yet be reused. */
+void signal_all(const struct process *p, int signal) {
+    if (p->confinement)
+        confinement_signal(p->confinement, signal);
+    else
+        kill(-p->pid, signal);
+}
+
+int open_process_folder(pid_t pid) {
+    char path[32];
+    snprintf(path, sizeof path, "/proc/%d", pid);
+    return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+void each_process(const struct process *p, folder_visitor *visit, void *ctx) {
+    if (p->confinement) {
+        confinement_each_process(p->confinement, visit, ctx);
+        return;
+    }
+    int folder = open_process_folder(p->pid);
+    if (folder < 0) return;
+    visit(ctx, folder, p->pid);
+    close(folder);
+}
+
+/* Returns whether the process has exited; blocks if `wait`. Kills the other processes before reaping, while the group's
+ * id cannot yet be reused. waitid also reports the stop at an exec, which is no exit. */
 static bool reap_if_exited(struct process *p, bool wait) {
     if (p->ended) return true;
     siginfo_t info = {0};
     int got;
     do got = waitid(P_PID, (id_t)p->pid, &info, WEXITED | WNOWAIT | (wait ? 0 : WNOHANG));
-    while (got < 0 && errno == EINTR);
-    if (got == 0 && info.si_pid == 0) return false;
+    while ((got < 0 && errno == EINTR) || (got == 0 && wait && info.si_code == CLD_TRAPPED));
+    if (got == 0 && (info.si_pid == 0 || info.si_code == CLD_TRAPPED)) return false;
     slow_set_percent(p, 0);
-    kill(-p->pid, SIGKILL);
+    signal_all(p, SIGKILL);
     struct rusage used = {0};
+    pthread_mutex_lock(&p->exec_lock); /* or the tracer could wait for a process that we have reaped */
     while (wait4(p->pid, &p->status, 0, &used) < 0 && errno == EINTR) continue;
-    p->ended_cpu_ns = duration_ns(used.ru_utime) + duration_ns(used.ru_stime);
+    pthread_mutex_unlock(&p->exec_lock);
+    if (p->confinement) confinement_await(p->confinement, true);
+    uint64_t cpu_ns = duration_ns(used.ru_utime) + duration_ns(used.ru_stime);
+    if (cpu_ns > p->ended_cpu_ns) p->ended_cpu_ns = cpu_ns;
     p->ended = true;
     return true;
 }
@@ -332,84 +361,107 @@ void process_signal(struct process *p, int signal) {
     if (!reap_if_exited(p, false)) kill(p->pid, signal);
 }
 
+void process_begin_kill(struct process *p) {
+    if (p->ended) return;
+    p->ended_cpu_ns = process_cpu_ns(p);
+    signal_all(p, SIGKILL);
+    if (!p->confinement) kill(p->pid, SIGKILL); /* it may have left its group */
+}
+
 bool process_kill(struct process *p) {
     if (reap_if_exited(p, false)) return false;
-    kill(p->pid, SIGKILL);
-    kill(-p->pid, SIGKILL);
+    process_begin_kill(p);
     return reap_if_exited(p, true);
 }
 
 /* Returns the fields of a /proc stat file from the state on, or NULL if the process or thread is gone. */
-static const char *read_proc_stat(const char *path, char *line, size_t line_size) {
-    FILE *f = fopen(path, "re");
-    if (!f) return NULL;
-    const char *name_end = fgets(line, (int)line_size, f) ? strrchr(line, ')') : NULL;
-    fclose(f);
+static const char *read_proc_stat(int folder, char *line, size_t line_size) {
+    int file = openat(folder, "stat", O_RDONLY | O_CLOEXEC);
+    if (file < 0) return NULL;
+    ssize_t size = read(file, line, line_size - 1);
+    close(file);
+    line[size > 0 ? size : 0] = 0;
+    const char *name_end = strrchr(line, ')');
     return name_end && name_end[1] ? name_end + 2 : NULL;
 }
 
-/* Returns whether all threads are stopped or, if `stopped` is false, whether at least one thread runs. */
-static bool is_in_state(const struct process *p, bool stopped) {
-    char path[64];
-    snprintf(path, sizeof path, "/proc/%d/task", p->pid);
-    DIR *d = opendir(path);
-    if (!d) return true;
-    bool all = true;
-    for (struct dirent *entry; (entry = readdir(d));) {
-        char stat_path[350], line[512];
-        if (entry->d_name[0] == '.') continue;
-        snprintf(stat_path, sizeof stat_path, "%s/%s/stat", path, entry->d_name);
-        const char *state = read_proc_stat(stat_path, line, sizeof line);
-        all &= !state || strchr("TtZX", *state) != NULL;
-    }
-    closedir(d);
-    return all == stopped;
+struct thread_walk {
+    folder_visitor *visit;
+    void *ctx;
+};
+
+static void visit_threads(void *ctx, int folder, pid_t id) {
+    const struct thread_walk *w = ctx;
+    visit_numbered_folders(openat(folder, "task", O_RDONLY | O_DIRECTORY | O_CLOEXEC), 1, w->visit, w->ctx);
 }
 
-static bool await_state(struct process *p, bool stopped) {
-    for (uint64_t end_ns = monotonic_ns() + STATE_CHANGE_TIMEOUT_NS; monotonic_ns() < end_ns;) {
-        if (is_in_state(p, stopped)) return true;
-        if (reap_if_exited(p, false)) return false;
-        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, NULL);
-    }
-    return false;
+void process_each_thread(const struct process *p, folder_visitor *visit, void *ctx) {
+    each_process(p, visit_threads, &(struct thread_walk){visit, ctx});
+}
+
+/* A thread in an uninterruptible wait (D), such as the parent of a stopped vfork, stops before it runs again. */
+static void note_if_running(void *running, int folder, pid_t id) {
+    char line[512];
+    const char *state = read_proc_stat(folder, line, sizeof line);
+    *(bool *)running |= state && !strchr("TtDZX", *state);
 }
 
 bool process_pause(struct process *p) {
     if (reap_if_exited(p, false)) return false;
     slow_set_paused(p, true);
-    return await_state(p, true) && !reap_if_exited(p, false);
+    if (p->confinement) confinement_await(p->confinement, false);
+    for (uint64_t end_ns = monotonic_ns() + STATE_CHANGE_TIMEOUT_NS; monotonic_ns() < end_ns;) {
+        bool running = false;
+        process_each_thread(p, note_if_running, &running);
+        if (reap_if_exited(p, false)) return false;
+        if (!running) return true;
+        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, NULL);
+    }
+    return false;
 }
 
 void process_resume(struct process *p) {
     if (reap_if_exited(p, false)) return;
     slow_set_paused(p, false);
-    if (!p->slow_percent) await_state(p, false);
+    if (p->confinement) confinement_await(p->confinement, false);
 }
 
 void process_slow(struct process *p, uint32_t percent) {
     if (!reap_if_exited(p, false)) slow_set_percent(p, percent);
 }
 
+/* Adds the user and system time of a process, and of the children that it has waited for. */
+static void add_cpu_ticks(void *total, int folder, pid_t id) {
+    char line[1024];
+    unsigned long long t[4] = {0};
+    const char *stat = read_proc_stat(folder, line, sizeof line);
+    if (stat) sscanf(stat, "%*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu %llu %llu", t, t + 1, t + 2, t + 3);
+    *(uint64_t *)total += t[0] + t[1] + t[2] + t[3];
+}
+
 uint64_t process_cpu_ns(const struct process *p) {
-    char path[64], line[1024];
-    unsigned long long user = 0, system = 0;
-    if (p->ended) return p->ended_cpu_ns;
-    snprintf(path, sizeof path, "/proc/%d/stat", p->pid);
-    const char *stat = read_proc_stat(path, line, sizeof line);
-    if (stat) sscanf(stat, "%*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu", &user, &system);
-    return (user + system) * (NS_PER_S / (uint64_t)sysconf(_SC_CLK_TCK));
+    uint64_t ticks = 0;
+    if (!p->ended) each_process(p, add_cpu_ticks, &ticks);
+    uint64_t cpu_ns = ticks * (NS_PER_S / (uint64_t)sysconf(_SC_CLK_TCK));
+    return cpu_ns > p->ended_cpu_ns ? cpu_ns : p->ended_cpu_ns;
+}
+
+uint64_t read_auxv(int folder, uint64_t type) {
+    Elf64_auxv_t entries[64];
+    int file = openat(folder, "auxv", O_RDONLY | O_CLOEXEC);
+    if (file < 0) return 0;
+    ssize_t size = read(file, entries, sizeof entries);
+    close(file);
+    for (ssize_t i = 0; i < size / (ssize_t)sizeof *entries; i++)
+        if (entries[i].a_type == type) return entries[i].a_un.a_val;
+    return 0;
 }
 
 uint64_t process_auxv(pid_t pid, uint64_t type) {
-    char path[64];
-    Elf64_auxv_t entry;
-    uint64_t value = 0;
-    snprintf(path, sizeof path, "/proc/%d/auxv", pid);
-    FILE *f = fopen(path, "re");
-    while (f && fread(&entry, sizeof entry, 1, f) == 1)
-        if (entry.a_type == type) value = entry.a_un.a_val;
-    if (f) fclose(f);
+    int folder = open_process_folder(pid);
+    if (folder < 0) return 0;
+    uint64_t value = read_auxv(folder, type);
+    close(folder);
     return value;
 }
 

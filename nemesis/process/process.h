@@ -1,15 +1,14 @@
 /*
  * Real processes that harrow can kill, pause and slow down, and whose clocks and syncs it can disturb. This works on
  * any program: C, Go, Java. Every child gets PR_SET_PDEATHSIG and its own process group, so none is left behind. It
- * inherits only the descriptors 0, 1 and 2, and `pass`.
+ * inherits only the descriptors 0, 1 and 2, and `pass`. Faults reach every process of its confinement, and when it
+ * exits, they are all killed. Without a confinement, signals reach its process group.
  *
- * Clocks: with `patch_clock`, we trace the child until exec, and replace clock_gettime, gettimeofday and time in its
+ * Clocks: with `patch_clock`, we stop a process at each exec, and replace clock_gettime, gettimeofday and time in its
  * vDSO with a stub. The stub reads the kernel's clock and adjusts it by a block of parameters. A change takes
  * some tens of microseconds, during which a new drift is slightly inexact. An offset moves only the wall clocks. A
  * drift changes the rate of wall and monotonic clocks from then on, without a jump, and the accumulated error stays.
- * Raw system calls, kernel timers and file times are not affected. We patch only the program that is started (for a
- * script, its interpreter); a forked child keeps the parameters that it inherited. If the program executes another one,
- * process_clock fails, so start the server itself and not a wrapper.
+ * Raw system calls, kernel timers and file times are not affected.
  *
  * Syncs: with `watch_syncs`, a seccomp filter passes each sync of the child to a thread of ours, which can delay it,
  * fail it, or report success without syncing. This needs no FUSE.
@@ -34,11 +33,17 @@ struct process_options {
     int pass;           /* becomes descriptor 3 in the child; -1: none */
     const int *streams; /* if not NULL: stdin, stdout and stderr, in place of /dev/null and `output` */
     /* NULL runs the program unconfined; use that only for harrow's own helpers, never for a user's program. */
-    const struct confinement *confinement;
+    struct confinement *confinement;
     bool patch_clock, watch_syncs;
     struct filesystem *filesystem; /* with watch_syncs: the disk that sync and syncfs act on, or NULL */
+    /* Called on another thread while the process, or a descendant, is stopped after an exec. May be NULL. */
+    void (*on_exec)(void *ctx, pid_t pid);
+    void *ctx;
 };
 
+/* Returns the variables of `base` that `more` does not replace, and then those of `more`, which may be NULL. The caller
+ * frees the array, but not its strings. */
+const char **environment_join(const char *const *base, const char *const *more);
 /* Finds a program as program_find does. Returns its path, which the caller frees, or NULL with e set. */
 char *process_find(const char *name, struct error *e);
 /*
@@ -47,7 +52,7 @@ char *process_find(const char *name, struct error *e);
  */
 struct process *process_start(const struct process_options *o, struct error *e);
 /* Like process_start, but the caller must wait for the process. Returns its process id, or -1 with e set. */
-pid_t process_spawn(const struct confinement *c, char *const *argv, const int streams[3], struct error *e);
+pid_t process_spawn(const struct process_options *o, struct error *e);
 /* Kills the process if it still runs, reaps it, and frees p. */
 void process_free(struct process *p);
 
@@ -57,23 +62,27 @@ int process_fd(const struct process *p);
 /* Returns whether the process has exited, without blocking. Sets *status, unless NULL, as waitpid does. */
 bool process_ended(struct process *p, int *status);
 void process_signal(struct process *p, int signal);
-/* Kills the process and its group with SIGKILL, and reaps it. Returns false if it had already exited. */
+/* Kills all processes with SIGKILL, and waits for their end. Returns false if p had already exited. */
 bool process_kill(struct process *p);
-/* These two stop and continue p's process group. Both wait until /proc shows the new state or the process exits, for
- * at most 5 s. process_pause returns whether all threads have stopped. */
+void process_begin_kill(struct process *p); /* only sends the signal, so that several nodes can die together */
+/* These two stop and continue all processes. process_pause waits until /proc shows that all threads have stopped, for
+ * at most 5 s, and returns whether they have. */
 bool process_pause(struct process *p);
 void process_resume(struct process *p);
 /* Lets the process run for `percent` of each 10 ms, using SIGSTOP and SIGCONT. 0 or 100 is full speed. A paused process
  * stays paused. */
 void process_slow(struct process *p, uint32_t percent);
 uint64_t process_slow_stops(const struct process *p); /* returns how often process_slow has stopped p */
-/* Returns the process's user and system time so far. After its exit, this includes the children that it waited for. */
+/* Returns the user and system time of all processes so far. */
 uint64_t process_cpu_ns(const struct process *p);
+void process_each_thread(const struct process *p, folder_visitor *visit, void *ctx);
 
-/* Sets the offset and drift of the process's clocks; needs patch_clock. Returns 0, or -1 with e set. */
+/* Sets the offset and drift of the clocks of all processes; needs patch_clock. Returns 0, or -1 with e set. */
 int process_clock(struct process *p, struct clock_condition c, struct error *e);
-/* Computes what the process's wall and monotonic clocks read now, from the parameters in its memory. */
-int process_clock_read(const struct process *p, uint64_t *wall_ns, uint64_t *monotonic_ns);
+/* A child whose fork is under way during process_clock may keep the old parameters. Call this now and then. */
+void process_clock_refresh(struct process *p);
+/* Computes what the wall and monotonic clocks read now. Returns -1 unless the processes have these parameters. */
+int process_clock_read(struct process *p, uint64_t *wall_ns, uint64_t *monotonic_ns);
 
 /* Applies sync_error_ppm, sync_stall_ns and sync_lie_ppm to the process's syncs from now on; needs watch_syncs. */
 void process_syncs(struct process *p, const struct disk_condition *c, uint64_t seed);

@@ -26,8 +26,10 @@ static void sleep_until(uint64_t time_ns) {
 /* Signals the unpaused processes whose share is `percent`, or all unpaused ones for 0. */
 static void signal_slowed_processes(int number, uint32_t percent) {
     for (uint32_t i = 0; i < slowed_count; i++)
-        if (!slowed[i]->paused && (percent == 0 || slowed[i]->slow_percent == percent))
-            slowed[i]->slow_stops += kill(-slowed[i]->pid, number) == 0 && number == SIGSTOP;
+        if (!slowed[i]->paused && (percent == 0 || slowed[i]->slow_percent == percent)) {
+            signal_all(slowed[i], number);
+            slowed[i]->slow_stops += number == SIGSTOP;
+        }
 }
 
 /* Returns the smallest slow_percent above `percent` among the slowed processes, or 100 if there is none. */
@@ -77,7 +79,7 @@ void slow_set_percent(struct process *p, uint32_t percent) {
         assert(slowed_count < SLOWED_PROCESSES_MAX);
         slowed[slowed_count++] = p;
     }
-    if (was_on && !on && !p->paused) kill(-p->pid, SIGCONT);
+    if (was_on && !on && !p->paused) signal_all(p, SIGCONT);
     bool last = before > 0 && slowed_count == 0;
     if (before == 0 && slowed_count == 1) {
         int failed = thread_start(&thread, run_duty_cycle, NULL);
@@ -90,7 +92,7 @@ void slow_set_percent(struct process *p, uint32_t percent) {
 void slow_set_paused(struct process *p, bool paused) {
     pthread_mutex_lock(&lock);
     p->paused = paused;
-    kill(-p->pid, paused ? SIGSTOP : SIGCONT);
+    signal_all(p, paused ? SIGSTOP : SIGCONT);
     pthread_mutex_unlock(&lock);
 }
 

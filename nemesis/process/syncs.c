@@ -6,6 +6,8 @@
  * sync that file system. Without one, all calls that sync are caught, except writes with O_SYNC. The thread lets such a
  * call proceed (perhaps after a delay), fails it, or reports success without syncing.
  *
+ * Linux allows a process only one listener, so this thread also receives its calls of execve (see execs.c).
+ *
  * A stalled call waits in a heap until it is due, so it does not block other calls.
  */
 #include <errno.h>
@@ -30,12 +32,14 @@
 static struct sock_filter code[2][BPF_MAXINSNS];
 static struct sock_fprog programs[2] = {{.filter = code[0]}, {.filter = code[1]}}; /* without and with a file system */
 
-/* Adds a notification rule for each sync call, for the native ABI and the 32-bit ABIs of x86. */
+/* Adds a notification rule for native execs, and for each sync call of the native ABI and the 32-bit ABIs of x86. */
 static int add_sync_rules(scmp_filter_ctx filter, bool has_filesystem) {
     static const uint32_t interfaces[] = {SCMP_ARCH_X86, SCMP_ARCH_X32};
     static const int calls[] = {SCMP_SYS(sync),      SCMP_SYS(syncfs),          SCMP_SYS(fsync),
                                 SCMP_SYS(fdatasync), SCMP_SYS(sync_file_range), SCMP_SYS(msync)};
-    int failed = seccomp_attr_set(filter, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_ALLOW);
+    int failed = seccomp_attr_set(filter, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_ALLOW) ||
+                 seccomp_rule_add(filter, SCMP_ACT_NOTIFY, SCMP_SYS(execve), 0) ||
+                 seccomp_rule_add(filter, SCMP_ACT_NOTIFY, SCMP_SYS(execveat), 0);
     for (size_t i = 0; i < sizeof interfaces / sizeof *interfaces && !failed; i++)
         failed = seccomp_arch_add(filter, interfaces[i]);
     for (size_t i = 0; i < (has_filesystem ? 2 : sizeof calls / sizeof *calls) && !failed; i++)
@@ -95,6 +99,7 @@ struct call {
 };
 
 struct syncs {
+    struct process *process;
     int listener, wake;
     pthread_t thread;
     struct seccomp_notif_resp *response;
@@ -144,10 +149,20 @@ static enum answer sync_filesystem(struct syncs *s, const struct seccomp_notif *
     return ANSWER_SUCCEED;
 }
 
+static bool is_exec(const struct seccomp_data *call) {
+    return call->arch == seccomp_arch_native() && (call->nr == SYS_execve || call->nr == SYS_execveat);
+}
+
 static void receive_sync_call(struct syncs *s) {
     struct seccomp_notif *request; /* allocated each time, because the kernel requires it zeroed */
     if (seccomp_notify_alloc(&request, NULL)) return;
-    if (seccomp_notify_receive(s->listener, request) == 0) { /* fails if the process died after poll */
+    bool received = seccomp_notify_receive(s->listener, request) == 0; /* fails if the process died after poll */
+    if (received && is_exec(&request->data)) {
+        bool traced = exec_begin(s->process, (pid_t)request->pid);
+        *s->response = (struct seccomp_notif_resp){.id = request->id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
+        seccomp_notify_respond(s->listener, s->response);
+        exec_end(s->process, (pid_t)request->pid, traced);
+    } else if (received) {
         struct call *c = xcalloc(1, sizeof *c);
         c->id = request->id;
         c->can_fail = request->data.nr != seccomp_syscall_resolve_name_arch(request->data.arch, "sync");
@@ -196,8 +211,9 @@ static void syncs_free(struct syncs *s) {
     free(s);
 }
 
-struct syncs *syncs_start(int listener, struct filesystem *filesystem, const char *name, struct error *e) {
+struct syncs *syncs_start(int listener, struct filesystem *filesystem, struct process *p, struct error *e) {
     struct syncs *s = xcalloc(1, sizeof *s);
+    s->process = p;
     s->listener = listener;
     s->filesystem = filesystem;
     s->wake = eventfd(0, EFD_CLOEXEC);
@@ -206,8 +222,7 @@ struct syncs *syncs_start(int listener, struct filesystem *filesystem, const cha
     int error = s->wake < 0 ? errno : -seccomp_notify_alloc(NULL, &s->response);
     if (!error) error = thread_start(&s->thread, serve_sync_calls, s);
     if (error == 0) return s;
-    error_set(e, "the syncs of %s cannot be watched: %s; seccomp user notification needs Linux 5.5 or later", name,
-              strerror(error));
+    error_set(e, "cannot watch %s: %s; seccomp user notification needs Linux 5.5 or later", p->name, strerror(error));
     syncs_free(s);
     errno = error;
     return NULL;

@@ -487,21 +487,28 @@ static void date_prints_the_changed_clock(void **state) {
     close(out[0]), close(out[1]);
 }
 
-static void changing_the_clock_fails_after_a_second_exec(void **state) {
+static void the_clock_stays_changed_after_an_exec(void **state) {
     require_clock();
-    int out[2];
+    int out[2], go[2];
     char line[64];
     struct error e = {{0}};
-    assert_int_equal(pipe2(out, O_CLOEXEC), 0);
-    struct process_options o = plain(RUN("sh", "-c", "exec sh -c 'echo ready; sleep 1000'"));
+    assert_int_equal(pipe2(out, O_CLOEXEC) | pipe2(go, O_CLOEXEC), 0);
+    struct process_options o =
+        plain(RUN("sh", "-c", "read x <&3; /no/such/program 2>/dev/null; date +%s; exec sh -c 'exec date +%s'"));
     o.output = out[1];
+    o.pass = go[0];
     o.patch_clock = true;
     struct process *p = start(&o);
-    read_line(out[0], line, sizeof line);
-    assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = 1}, &e), -1);
-    assert_non_null(strstr(e.text, "executed another program"));
+    time_t before = time(NULL), week = WEEK_NS / (int64_t)NS_PER_S;
+    assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = WEEK_NS}, &e), 0);
+    close(go[1]);
+    for (int i = 0; i < 2; i++) { /* of a child, and of the process itself */
+        read_line(out[0], line, sizeof line);
+        assert_in_range(atoll(line), before + week, time(NULL) + week + 1);
+    }
     process_free(p);
-    o.patch_clock = false;
+    close(go[0]);
+    o = plain(RUN("sleep", "1000"));
     p = start(&o);
     assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = 1}, &e), -1);
     assert_non_null(strstr(e.text, "patch_clock"));
@@ -551,7 +558,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(an_offset_moves_the_wall_clocks_alone),
         cmocka_unit_test(a_drift_changes_both_clocks_and_its_error_stays),
         cmocka_unit_test(date_prints_the_changed_clock),
-        cmocka_unit_test(changing_the_clock_fails_after_a_second_exec),
+        cmocka_unit_test(the_clock_stays_changed_after_an_exec),
         cmocka_unit_test(etcd_logs_the_changed_clock),
     };
     return cmocka_run_group_tests_name("process", tests, NULL, NULL);

@@ -54,5 +54,6 @@ void lateness_poll(struct local *l, uint64_t now_ns) {
     if (now_ns < l->late_asked_ns + 2 * LATE_WINDOW_NS) return;
     record_starvation(l, l->late_asked_ns, now_ns);
     record_switch_lateness(l);
+    local_poll_nodes(l);
     l->late_asked_ns = now_ns;
 }

@@ -3,6 +3,7 @@
 #include "harness/hosts/local/local_internal.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/timerfd.h>
 #include <time.h>
@@ -118,8 +119,8 @@ static void close_handle(uv_handle_t *h, void *unused) {
 static void free_host(struct host *h) {
     struct local *l = local_of(h);
     local_kill(h, UINT32_MAX);
-    host_close_nodes(h);
-    confinement_free(l->confinement);
+    host_close_nodes(h, NULL);
+    for (uint32_t i = 0; i <= l->nodes; i++) confinement_free(h->confinement[i]);
     if (l->net_switch) switch_free(l->net_switch);
     if (l->network_made) network_free(&l->network);
     channel_hub_close(&l->hub);
@@ -196,8 +197,13 @@ static void find_capabilities(struct local *l) {
     l->host.capabilities = can;
 }
 
-static int spawn_command(void *local, char *const *argv, const int streams[3], struct error *e) {
-    return process_spawn(((const struct local *)local)->confinement, argv, streams, e);
+static int make_confinements(struct local *l, struct error *e) {
+    char folder[PATH_MAX];
+    for (uint32_t i = 0; i <= l->nodes; i++)
+        if (!(l->host.confinement[i] = network_confine(&l->network, l->nodes, i, e))) return -1;
+    host_show_folders(&l->host);
+    if (getcwd(folder, sizeof folder)) confinement_show(l->host.confinement[l->nodes], folder); /* commands run there */
+    return 0;
 }
 
 struct host *local_host_new(const struct host_user *user, struct error *e) {
@@ -208,14 +214,14 @@ struct host *local_host_new(const struct host_user *user, struct error *e) {
     h->real_time = true;
     h->poll_ns = STATUS_POLL_NS;
     h->hub = &l->hub;
-    h->layout.commands = (struct third_party_commands){l, spawn_command};
+    h->layout.commands = (struct third_party_commands){l, local_spawn_command};
     prng_seed(&h->client_prng, user->config->seed, 1);
     l->config = user->config;
     l->world = user->world;
     l->nodes = user->config->nodes;
     l->timer_fd = -1;
     find_capabilities(l);
-    int failed = make_event_loop(l, e) || !(l->confinement = confinement_new(NULL, e)) || make_network(l, e);
+    int failed = make_event_loop(l, e) || make_network(l, e) || make_confinements(l, e);
     for (uint8_t node = 0; node < l->nodes && !failed; node++) failed = local_prepare_node(l, node, e);
     if (!failed) return h;
     check_machine(h);

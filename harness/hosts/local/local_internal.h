@@ -5,7 +5,6 @@
  *   lateness.c    records when harrow itself was late
  *   starvation.c  measures how long the nodes wait for a processor
  *   counters.c    counts the traffic on links, and the nodes' syncs and processor time
- *   network.c     network namespaces and links
  *   namespaces.c  the mount, PID and network namespaces that enclose the run */
 #pragma once
 
@@ -43,11 +42,11 @@ struct local {
     bool watches_calls;
     struct heap timers;
     uint64_t sequence;
-    struct confinement *confinement; /* the sandbox for the nodes and for the commands that a target runs */
     struct network network;
     bool network_made;
     struct net_switch *net_switch;
     struct local_node node[NODES_MAX];
+    uint32_t polls; /* counts the calls of local_poll_nodes */
     bool has_filesystem, has_syncs, has_clock;
     /* lateness.c */
     uint64_t late_asked_ns;
@@ -65,6 +64,8 @@ static inline struct local *local_of(const struct host *h) {
 /* nodes.c */
 int local_prepare_node(struct local *l, uint8_t node, struct error *e);
 int local_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
+int local_spawn_command(void *local, char *const *argv, const int streams[3], struct error *e);
+void local_poll_nodes(struct local *l); /* call it several times a second */
 void local_signal(struct host *h, uint8_t node, int signal);
 void local_kill(struct host *h, uint32_t nodes);
 void local_reap(struct host *h, uint8_t node);

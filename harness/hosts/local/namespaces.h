@@ -7,9 +7,7 @@
  */
 #pragma once
 
-#include <netinet/in.h>
-
-#include "nemesis/fault.h"
+#include "harness/hosts/network.h"
 
 /*
  * Forks twice, and returns 0 in the inner process, which has new namespaces and its own /proc. The calling process does
@@ -21,34 +19,3 @@ int namespaces_enter(struct error *e);
 bool namespaces_inside(void);
 /* Tries namespaces_enter in a child. Returns NULL if it works, and otherwise one line with reason and remedy. */
 const char *namespaces_unavailable(void);
-
-/*
- * A network of endpoints. Each has its own network namespace and a veth whose other end is in the namespace `fabric`.
- * IP addresses are 10.77.0.(endpoint + 1), MAC addresses 02:68:72:00:00:(endpoint + 1). Permanent neighbour entries
- * replace ARP. Endpoints compute transmit checksums, which veth would otherwise leave out, so that the switch forwards
- * valid frames.
- */
-struct network {
-    uint32_t endpoints;
-    int fabric;                        /* the descriptor of the switch's network namespace */
-    int endpoint[ENDPOINTS_MAX];       /* the descriptor of each endpoint's network namespace */
-    char interface[ENDPOINTS_MAX][16]; /* the names of the veth ends in the fabric */
-    uint8_t mac[ENDPOINTS_MAX][6];
-    char address[ENDPOINTS_MAX][16];
-};
-struct switch_options;
-
-struct network_options {
-    uint32_t endpoints;
-    bool bridge; /* connect the endpoints with a kernel bridge, as a baseline for benchmarks */
-};
-/* Builds the network. Call it after namespaces_enter, or as root. The calling thread keeps its network namespace. */
-int network_make(struct network *n, const struct network_options *o, struct error *e);
-void network_free(struct network *n);
-/* Moves the calling thread into a network namespace. */
-int network_enter(int namespace_fd, struct error *e);
-struct sockaddr_in network_address(const struct network *n, uint32_t endpoint, uint16_t port);
-/* Returns a socket bound to the endpoint's address; port 0 means any. Moves the calling thread into the fabric. */
-int network_socket(const struct network *n, uint32_t endpoint, int type, uint16_t port, struct error *e);
-/* Connects the endpoints with a switch, and fills in o->ports. Moves the calling thread into the fabric. */
-struct net_switch *network_switch(const struct network *n, struct switch_options *o, struct error *e);

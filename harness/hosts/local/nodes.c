@@ -1,7 +1,6 @@
 /* Creates the nodes' disks, and starts, watches and kills their processes. */
 #include "harness/hosts/local/local_internal.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,11 +16,8 @@ int local_prepare_node(struct local *l, uint8_t node, struct error *e) {
         return error_set(e, "the path %s is too long", folder);
     if (host_open_log(h, node, folder, e) || host_make_folder(place->folder, e)) return -1;
     if (l->has_filesystem) snprintf(place->disk, sizeof place->disk, "%s/n%u/disk", folder, node + 1u);
-    char *inner = xformat("%s/data", l->has_filesystem ? place->disk : place->folder);
-    int failed = (l->has_filesystem && host_make_folder(place->disk, e)) ||
-                 (h->user.target->has_data_folder && host_make_folder(inner, e));
-    free(inner);
-    if (failed || !l->has_filesystem) return failed ? -1 : 0;
+    if ((l->has_filesystem && host_make_folder(place->disk, e)) || host_make_data_folder(h, node, e)) return -1;
+    if (!l->has_filesystem) return 0;
     struct filesystem *disk = filesystem_mount(place->folder, place->disk, hash_mix(l->config->seed, node), e);
     h->node[node].filesystem = disk;
     return disk ? 0 : -1;
@@ -69,20 +65,57 @@ static int watch_exit(struct local_node *n, struct error *e) {
     return error_set(e, "cannot watch the process of n%u: %s", n->id + 1u, uv_strerror(rc));
 }
 
+/* Returns what to add to the user's environment, whose TMPDIR may be hidden. The caller frees the array. */
+static const char **add_to_environment(const char *const *more) {
+    return environment_join((const char *const[]){getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL}, more);
+}
+
+static void record_program(void *programs, pid_t pid) {
+    programs_add(programs, pid);
+}
+
 int local_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
     struct local *l = local_of(h);
+    const char **env = add_to_environment(p->env);
+    host_show_command(h->confinement[node], p->argv, p->env);
     struct process_options o = {.argv = p->argv,
-                                .env = p->env,
+                                .env = env,
                                 .directory = p->directory,
                                 .output = h->node[node].log,
                                 .network = l->network.endpoint[node],
                                 .pass = p->control,
-                                .confinement = l->confinement,
+                                .confinement = h->confinement[node],
                                 .patch_clock = l->has_clock,
                                 .watch_syncs = l->has_syncs,
-                                .filesystem = h->node[node].filesystem};
+                                .filesystem = h->node[node].filesystem,
+                                .on_exec = l->has_syncs ? record_program : NULL,
+                                .ctx = &h->programs};
     l->node[node].process = process_start(&o, e);
+    free(env);
     return l->node[node].process ? watch_exit(&l->node[node], e) : -1;
+}
+
+int local_spawn_command(void *local, char *const *argv, const int streams[3], struct error *e) {
+    struct local *l = local;
+    const char **env = add_to_environment(NULL);
+    struct process_options o = {.argv = (const char *const *)argv,
+                                .env = env,
+                                .streams = streams,
+                                .network = -1,
+                                .pass = -1,
+                                .confinement = l->host.confinement[l->nodes]};
+    host_show_command(o.confinement, o.argv, NULL);
+    pid_t pid = process_spawn(&o, e);
+    if (pid > 0) programs_add_name(&l->host.programs, argv[0]);
+    free(env);
+    return pid;
+}
+
+/* Inspects one node at a time, since reading many descriptors delays the event loop. */
+void local_poll_nodes(struct local *l) {
+    for (uint8_t node = 0; node < l->nodes; node++)
+        if (l->node[node].process) process_clock_refresh(l->node[node].process);
+    host_inspect_open_files(&l->host, (uint8_t)(l->polls++ % l->nodes));
 }
 
 void local_signal(struct host *h, uint8_t node, int signal) {
@@ -92,7 +125,7 @@ void local_signal(struct host *h, uint8_t node, int signal) {
 void local_kill(struct host *h, uint32_t nodes) {
     struct local *l = local_of(h);
     for (uint8_t node = 0; node < l->nodes; node++)
-        if (nodes >> node & 1 && l->node[node].process) local_signal(h, node, SIGKILL);
+        if (nodes >> node & 1 && l->node[node].process) process_begin_kill(l->node[node].process);
     for (uint8_t node = 0; node < l->nodes; node++) {
         if (!(nodes >> node & 1) || !l->node[node].process) continue;
         process_kill(l->node[node].process);

@@ -3,11 +3,9 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <poll.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "harness/hosts/simulated/simulated_internal.h"
-#include "nemesis/process/process.h"
 
 static uint64_t io_now(void *ctx) {
     return kernel_now(((struct simulated *)ctx)->kernel);
@@ -43,19 +41,6 @@ static int io_connect(void *ctx, uint32_t address, uint16_t port, uint64_t deadl
     return error ? -error : unix_address ? 0 : fd;
 }
 
-static int io_start_program(void *ctx, char *const *argv, const int streams[3], int *status, struct error *e) {
-    struct simulated *s = ctx;
-    char *path = process_find(argv[0], e);
-    struct kernel_program p = {.path = path,
-                               .argv = (const char *const *)argv,
-                               .environment = simulated_environment,
-                               .directory = SIMULATED_FOLDER,
-                               .streams = streams};
-    int program = path ? kernel_start_tool(s->kernel, stacks_endpoint(s->stacks), &p, status, e) : -1;
-    free(path);
-    return program;
-}
-
 static void io_kill_program(void *ctx, int program) {
     kernel_kill_tool(((struct simulated *)ctx)->kernel, program);
 }
@@ -66,6 +51,13 @@ static void io_start_call(void *ctx, void *(*body)(void *), void *arg) {
 }
 
 struct third_party_io make_target_io(struct simulated *s) {
-    return (struct third_party_io){s,          io_now,           io_wall_clock,   io_random,    io_wait,
-                                   io_connect, io_start_program, io_kill_program, io_start_call};
+    return (struct third_party_io){s,
+                                   io_now,
+                                   io_wall_clock,
+                                   io_random,
+                                   io_wait,
+                                   io_connect,
+                                   simulated_run_command,
+                                   io_kill_program,
+                                   io_start_call};
 }

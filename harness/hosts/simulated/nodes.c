@@ -1,11 +1,11 @@
 /* Creates the nodes' folders on a tmpfs, and starts their processes. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,14 +13,23 @@
 #include "harness/hosts/simulated/simulated_internal.h"
 #include "nemesis/process/process.h"
 
+/* Covers /run with a copy in memory, so that a folder can be created there without a trace on the machine. */
+static int cover_run_folder(void) {
+    DIR *d = opendir("/run");
+    int failed = mount("tmpfs", "/run", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755");
+    for (const struct dirent *entry; d && !failed && (entry = readdir(d));)
+        if (strcmp(entry->d_name, "harrow") != 0) mount_hidden_entry(dirfd(d), "/run", entry->d_name);
+    if (d) closedir(d);
+    return failed;
+}
+
 /* Mounts a tmpfs that only this process and its nodes see, at the same path in every run. */
 static int mount_tmpfs(struct simulated *s, struct error *e) {
     static bool own_mounts;
     if (!own_mounts && (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL)))
         return error_set(e, "cannot create a mount namespace: %s; run harrow as root", strerror(errno));
+    if (!own_mounts && cover_run_folder()) return error_set(e, "cannot mount memory at /run: %s", strerror(errno));
     own_mounts = true;
-    if (mkdir(SIMULATED_FOLDER, 0755) && errno != EEXIST && mount("tmpfs", "/run", "tmpfs", 0, "mode=755"))
-        return error_set(e, "cannot create " SIMULATED_FOLDER ": %s", strerror(errno));
     if (host_make_folder(SIMULATED_FOLDER, e)) return -1;
     if (mount("tmpfs", SIMULATED_FOLDER, "tmpfs", MS_NOSUID | MS_NODEV, "mode=755"))
         return error_set(e, "cannot mount memory at " SIMULATED_FOLDER ": %s", strerror(errno));
@@ -41,13 +50,19 @@ int nodes_make(struct simulated *s, struct error *e) {
         if (host_make_folder(place->folder, e) || host_make_folder(place->disk, e) ||
             host_open_log(h, i, s->config->folder ? s->config->folder : SIMULATED_FOLDER "/devices", e))
             return -1;
-        if (!(s->config->needs & (1u << FAULT_POWER | 1u << FAULT_DISK)))
-            place->disk[0] = 0;
-        else if (!(h->node[i].filesystem =
-                       filesystem_mount(place->folder, place->disk, hash_mix(s->config->seed, i), e)))
-            return -1;
+        if (!(s->config->needs & (1u << FAULT_POWER | 1u << FAULT_DISK))) place->disk[0] = 0;
+        if (host_make_data_folder(h, i, e)) return -1;
+        if (!place->disk[0]) continue;
+        h->node[i].filesystem = filesystem_mount(place->folder, place->disk, hash_mix(s->config->seed, i), e);
+        if (!h->node[i].filesystem) return -1;
     }
     return 0;
+}
+
+int nodes_show_programs(struct simulated *s, struct error *e) {
+    for (uint8_t i = 0; i <= s->nodes; i++) s->host.confinement[i] = kernel_confinement(s->kernel, i);
+    host_show_folders(&s->host);
+    return path_make_links(&s->host, e);
 }
 
 /* Copies a node's disk from memory to the run's folder. */
@@ -67,31 +82,13 @@ static void save_disk(const struct simulated *s, uint8_t node) {
 }
 
 void nodes_close(struct simulated *s) {
-    host_close_nodes(&s->host);
+    host_close_nodes(&s->host, SIMULATED_FOLDER "/");
     for (uint8_t i = 0; i < s->nodes && s->mounted && s->config->disks_folder; i++) save_disk(s, i);
     if (s->mounted) umount2(SIMULATED_FOLDER, MNT_DETACH);
 }
 
-uint64_t simulated_program_hash(const char *path) {
-    struct stat st;
-    uint64_t hash = 0;
-    int file = open(path, O_RDONLY | O_CLOEXEC);
-    if (file < 0) return 0;
-    if (fstat(file, &st) == 0 && st.st_size > 0) {
-        void *image = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, file, 0);
-        if (image != MAP_FAILED) hash = hash_bytes(bytes_of(image, (size_t)st.st_size), 0);
-        if (image != MAP_FAILED) munmap(image, (size_t)st.st_size);
-    }
-    close(file);
-    return hash;
-}
-
-const char *const simulated_environment[] = {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-                                             "HOME=/",
-                                             "LANG=C.UTF-8",
-                                             "PYTHONHASHSEED=0",
-                                             "TZ=UTC",
-                                             NULL};
+static const char *const standard_environment[] = {"PATH=" SIMULATED_PATH, "HOME=/", "LANG=C.UTF-8",
+                                                   "PYTHONHASHSEED=0",     "TZ=UTC", NULL};
 
 static int write_file(const char *folder, const char *name, struct bytes text, struct error *e) {
     char *path = xformat("%s/%s", folder, name);
@@ -103,35 +100,39 @@ static int write_file(const char *folder, const char *name, struct bytes text, s
     return written ? 0 : -1;
 }
 
-/* Saves what a replay needs: a copy of the target file, and the hash and path of the first program that is started. */
-static int save_target_for_replay(struct simulated *s, const char *program, struct error *e) {
-    const char *folder = s->config->folder;
-    if (!folder || s->target_kept) return 0;
+static int save_target_for_replay(struct simulated *s, struct error *e) {
+    if (!s->config->folder || s->target_kept) return 0;
     s->target_kept = true;
-    char *line = xformat("%016lx %s\n", simulated_program_hash(program), program);
-    int failed = write_file(folder, SIMULATED_TARGET_FILE, s->host.user.target->text, e) ||
-                 write_file(folder, SIMULATED_PROGRAM_FILE, bytes_str(line), e);
-    free(line);
-    return failed;
+    return write_file(s->config->folder, SIMULATED_TARGET_FILE, s->host.user.target->text, e);
 }
 
 int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
     struct simulated *s = simulated_of(h);
-    size_t count = 0, added = 0;
     assert(p->control < 0);
-    while (p->env[count]) count++;
-    while (simulated_environment[added]) added++;
-    const char **environment = xcalloc(count + added + 1, sizeof *environment);
-    for (size_t i = 0; i < added; i++) environment[i] = simulated_environment[i];
-    memcpy(environment + added, p->env, count * sizeof *environment);
-    char *path = process_find(p->argv[0], e);
+    const char **environment = environment_join(standard_environment, p->env);
+    char *path = path_find(p->argv[0], e);
     struct kernel_program program = {.path = path,
                                      .argv = p->argv,
                                      .environment = environment,
                                      .directory = p->directory,
                                      .output = h->node[node].log};
-    int failed = !path || save_target_for_replay(s, path, e) || kernel_start(s->kernel, node, &program, e);
+    host_show_command(h->confinement[node], p->argv, p->env);
+    int failed = !path || save_target_for_replay(s, e) || kernel_start(s->kernel, node, &program, e);
     free(path);
     free(environment);
     return failed ? -1 : 0;
+}
+
+int simulated_run_command(void *simulated, char *const *argv, const int streams[3], int *status, struct error *e) {
+    struct simulated *s = simulated;
+    char *path = path_find(argv[0], e);
+    struct kernel_program p = {.path = path,
+                               .argv = (const char *const *)argv,
+                               .environment = standard_environment,
+                               .directory = SIMULATED_FOLDER,
+                               .streams = streams};
+    host_show_command(s->host.confinement[s->nodes], p.argv, NULL);
+    int program = path ? kernel_start_tool(s->kernel, stacks_endpoint(s->stacks), &p, status, e) : -1;
+    free(path);
+    return program;
 }

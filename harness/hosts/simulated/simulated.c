@@ -37,6 +37,11 @@ static bool on_idle(void *ctx) {
     return ran;
 }
 
+static void record_program(void *ctx, pid_t pid) {
+    struct simulated *s = ctx;
+    if (s->config->folder) programs_add(&s->host.programs, pid);
+}
+
 static void on_process_exit(void *ctx, uint8_t node, int status) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
     user->on_exit(user->ctx, node, status);
@@ -195,6 +200,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_time = on_time,
                                        .on_idle = on_idle,
                                        .on_exit = on_process_exit,
+                                       .on_exec = record_program,
                                        .on_sync = faults_on_sync,
                                        .disk_of = disk_of_node,
                                        .on_packet = links_on_packet,
@@ -212,7 +218,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .processors = c->processors,
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};
-    if (nodes_make(s, e) == 0 && (s->kernel = kernel_new(&o, e))) return h;
+    if (nodes_make(s, e) == 0 && (s->kernel = kernel_new(&o, e)) && nodes_show_programs(s, e) == 0) return h;
     free_host(h);
     return NULL;
 }

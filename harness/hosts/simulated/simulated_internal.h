@@ -1,6 +1,7 @@
 /* Private to harness/hosts/simulated: the host of real processes on a simulated kernel (kernel/).
  *   simulated.c  the host: time, timers and the trace
  *   nodes.c      the nodes' folders and processes
+ *   path.c       the programs of the user's PATH
  *   network.c    links between endpoints, and the faults on them
  *   faults.c     conditions of processes, clocks and disks
  *   calls.c      clocks, connections and commands for the functions of a target file
@@ -63,10 +64,19 @@ static inline struct simulated *simulated_of(const struct host *h) {
 }
 
 /* nodes.c */
-extern const char *const simulated_environment[]; /* the environment variables that every program gets */
 int nodes_make(struct simulated *s, struct error *e);
+int nodes_show_programs(struct simulated *s, struct error *e); /* call it when the kernel exists */
 void nodes_close(struct simulated *s);
 int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
+/* Starts a program for process.run; see third_party_io.run. */
+int simulated_run_command(void *simulated, char *const *argv, const int streams[3], int *status, struct error *e);
+
+/* path.c */
+#define LINKS_FOLDER SIMULATED_FOLDER "/bin"
+#define STANDARD_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define SIMULATED_PATH LINKS_FOLDER ":" STANDARD_PATH
+int path_make_links(const struct host *h, struct error *e); /* fills LINKS_FOLDER */
+char *path_find(const char *name, struct error *e);         /* like process_find, for SIMULATED_PATH */
 
 /* network.c */
 void links_reset(struct simulated *s);

@@ -72,7 +72,7 @@ static void check_machine(struct host *h) {
 }
 
 static void free_host(struct host *h) {
-    host_close_nodes(h);
+    host_close_nodes(h, NULL);
     folder_remove(folder);
     heap_free(&of(h)->timers);
     free(h);

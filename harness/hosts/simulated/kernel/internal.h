@@ -28,8 +28,8 @@
 #include <signal.h>
 #include <sys/stat.h>
 
+#include "harness/hosts/network.h"
 #include "harness/hosts/simulated/kernel/thread.h"
-#include "nemesis/process/confinement.h"
 
 #define NEVER UINT64_MAX
 #define HOST_NONE UINT8_MAX
@@ -91,7 +91,8 @@ struct kernel {
     bool caller_has_work; /* something happened at one of the caller's hosts, so on_idle must be called */
     int epoll_fd;         /* an epoll descriptor that watches our_fd of all connections */
 
-    struct confinement *confinement; /* shared by all programs */
+    struct network network; /* the namespaces of the hosts; this thread stays in its fabric */
+    struct confinement *confinements[KERNEL_HOSTS_MAX];
     struct watchdog *watchdog;
     struct inodes *inodes;
 
@@ -246,6 +247,9 @@ uint64_t file_number(struct kernel *k, uint8_t host, int fd); /* the inode numbe
 
 /* start.c */
 int namespaces_prepare(struct kernel *k, struct error *e);
+void namespaces_free(struct kernel *k);
+/* Like socket(2), in the network namespace of a host. */
+int host_socket(const struct kernel *k, uint8_t host, int domain, int type, int protocol);
 
 /* exec.c */
 extern const bool arch_supported;

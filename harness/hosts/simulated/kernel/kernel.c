@@ -81,7 +81,7 @@ void kernel_free(struct kernel *k) {
     if (!k) return;
     for (uint8_t i = 0; i < k->options.hosts; i++) host_kill(k, i);
     connections_free(k);
-    confinement_free(k->confinement);
+    namespaces_free(k);
     watchdog_free(k->watchdog);
     inodes_free(k->inodes);
     if (k->epoll_fd >= 0) close(k->epoll_fd);

@@ -11,6 +11,8 @@
  */
 #pragma once
 
+#include <sys/types.h>
+
 #include "history/history.h"
 #include "nemesis/fault.h"
 
@@ -18,6 +20,7 @@
 #define KERNEL_PROCESSORS_MAX 64u
 #define KERNEL_WALL_START_NS (UINT64_C(1767225600) * NS_PER_S) /* the wall clock at time 0: 2026-01-01 */
 
+struct confinement;
 struct kernel;
 struct sockaddr_un;
 
@@ -30,6 +33,7 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     void (*on_exit)(void *ctx, uint8_t host, int status);   /* a host's main process exited; status as from waitpid */
     uint64_t (*on_sync)(void *ctx, uint8_t host);           /* a program syncs a file; returns the duration in ns */
     struct filesystem *(*disk_of)(void *ctx, uint8_t host); /* NULL for a plain folder; may itself be NULL */
+    void (*on_exec)(void *ctx, pid_t pid);                  /* a process is stopped after an exec; may be NULL */
     /* Called when a packet is sent. Returns false if it is lost, and otherwise sets *delay_ns. */
     bool (*on_packet)(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns);
     /* May change the data of the packet that on_packet has just passed. May be NULL. */
@@ -50,6 +54,8 @@ struct kernel_options {
 /* Creates a simulated kernel. Returns NULL and sets e if this machine cannot run one. */
 struct kernel *kernel_new(const struct kernel_options *o, struct error *e);
 void kernel_free(struct kernel *k); /* kills all programs */
+/* Returns where the host's programs run. The caller may reboot it while the host has no programs. */
+struct confinement *kernel_confinement(const struct kernel *k, uint8_t host);
 void kernel_address(uint8_t host, char out[16]);
 uint8_t kernel_find_host(const struct kernel *k, uint32_t address); /* takes an s_addr; UINT8_MAX if unknown */
 

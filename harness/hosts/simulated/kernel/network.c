@@ -132,7 +132,7 @@ static void finish_connect(struct kernel *k, uint32_t id, int error) {
 /* Returns false if the listener's backlog is full; the SYN then gets no answer. */
 static bool deliver_syn(struct kernel *k, uint32_t id) {
     struct connection_end *e = &k->connections[id]->ends[1];
-    int fd = socket_connect_to_listener(e, id);
+    int fd = socket_connect_to_listener(k, e, id);
     if (fd == -EAGAIN) return false;
     e->our_fd = fd < 0 ? -1 : fd;
     if (fd >= 0) watch_end(k, id, 1, EPOLL_CTL_ADD, EPOLLIN);

@@ -44,7 +44,7 @@ void socket_fill_buffer(int fd); /* fills the send buffer, so that the socket is
 /* Listens on a UNIX socket in `folder` for the client of connection `id`. Returns the socket, or -1. */
 int socket_listen_for_caller(const char *folder, uint32_t id, struct sockaddr_un *name, uint32_t *size);
 /* Connects to the program that listens at `to`. Returns our socket, or a negative errno value. */
-int socket_connect_to_listener(const struct connection_end *to, uint32_t id);
+int socket_connect_to_listener(const struct kernel *k, const struct connection_end *to, uint32_t id);
 /* Arranges for the program to get ECONNRESET on this end of the connection. Call it before closing e->our_fd. */
 void socket_reset(struct kernel *k, uint32_t id, const struct connection_end *e, char kind);
 

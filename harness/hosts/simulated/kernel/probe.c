@@ -43,11 +43,12 @@ const char *kernel_unavailable(void) {
     if (!o.folder) return "cannot create a folder in /tmp";
     t.k = kernel_new(&o, &t.why);
     if (t.k) {
+        confinement_show(kernel_confinement(t.k, 0), folder);
         kernel_set_timer(t.k, 0, 0);
         kernel_run(t.k, 2 * PROBE_SLEEP_S * NS_PER_S, &t.over);
     }
     kernel_free(t.k);
-    static const char *const files[] = {"host1.stat", "host1.mounts", "host1.hosts"};
+    static const char *const files[] = {"host1.stat", "host1.mounts"};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         char *path = xformat("%s/%s", folder, files[i]);
         unlink(path);

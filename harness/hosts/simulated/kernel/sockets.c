@@ -20,6 +20,7 @@
 
 #define LOOPBACK_FIRST_OCTET 127
 #define FILLER_BYTES 16384
+#define STREAM_TYPE (SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK)
 
 static socklen_t format_socket_name(struct sockaddr_un *out, struct socket_name n) {
     *out = (struct sockaddr_un){.sun_family = AF_UNIX};
@@ -78,8 +79,7 @@ void socket_fill_buffer(int fd) {
     while (poll(&p, 1, 0) != 0 && send(fd, zeros, sizeof zeros, MSG_DONTWAIT | MSG_NOSIGNAL) > 0) continue;
 }
 
-static int listen_at(const struct sockaddr_un *name, socklen_t size) {
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+static int listen_at(int fd, const struct sockaddr_un *name, socklen_t size) {
     if (fd >= 0 && bind(fd, (const struct sockaddr *)name, size) == 0 && listen(fd, 1) == 0) return fd;
     if (fd >= 0) close(fd);
     return -1;
@@ -90,14 +90,14 @@ int socket_listen_for_caller(const char *folder, uint32_t id, struct sockaddr_un
     *name = (struct sockaddr_un){.sun_family = AF_UNIX};
     snprintf(name->sun_path, sizeof name->sun_path, "%.80s/sock%u", folder, id);
     *size = sizeof *name;
-    return listen_at(name, *size);
+    return listen_at(socket(AF_UNIX, STREAM_TYPE, 0), name, *size);
 }
 
 /* Connects a program's socket to a new socket of ours, and returns ours. */
-static int pair_socket(int fd, uint8_t host, uint32_t id) {
+static int pair_socket(const struct kernel *k, int fd, uint8_t host, uint32_t id) {
     struct sockaddr_un u;
     socklen_t size = format_socket_name(&u, (struct socket_name){'c', host, id, 0});
-    int listener = listen_at(&u, size), our_fd = -1;
+    int listener = listen_at(host_socket(k, host, AF_UNIX, STREAM_TYPE, 0), &u, size), our_fd = -1;
     if (listener >= 0 && connect(fd, (struct sockaddr *)&u, size) == 0)
         our_fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (listener >= 0) close(listener);
@@ -125,7 +125,7 @@ static void connect_socket(struct thread *t, int fd) {
     c->ends[1].host = loopback ? host : kernel_find_host(k, a.sin_addr.s_addr);
     c->ends[1].address = a.sin_addr.s_addr;
     c->ends[1].port = ntohs(a.sin_port);
-    c->ends[0].our_fd = pair_socket(fd, host, id);
+    c->ends[0].our_fd = pair_socket(k, fd, host, id);
     if (c->ends[0].our_fd < 0) {
         syscall_return(t, -ENOBUFS);
     } else if (fcntl(fd, F_GETFL) & O_NONBLOCK) {
@@ -206,9 +206,9 @@ void handle_socket_call(struct thread *t) {
     }
 }
 
-int socket_connect_to_listener(const struct connection_end *to, uint32_t id) {
+int socket_connect_to_listener(const struct kernel *k, const struct connection_end *to, uint32_t id) {
     struct sockaddr_un u;
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int fd = host_socket(k, to->host, AF_UNIX, STREAM_TYPE, 0);
     struct socket_name own = {'s', to->host, id, 0}, listener = {'l', to->host, to->address, to->port};
     if (fd < 0 || bind(fd, (struct sockaddr *)&u, format_socket_name(&u, own))) return close(fd), -ENOBUFS;
     int failed = connect(fd, (struct sockaddr *)&u, format_socket_name(&u, listener));

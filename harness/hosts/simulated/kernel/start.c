@@ -1,8 +1,9 @@
 /*
- * Starts a program so that it sees the same surroundings in each run: environment, limits, process ids, host name,
- * memory addresses, and the files below the caller's folder.
+ * Starts a program so that it sees the same surroundings in each run: environment, limits, process ids, host name
+ * and memory addresses.
  *
- * All programs share one confinement, which lives as long as the simulation.
+ * Each host has a network namespace, whose interfaces are there only to be listed: no frame leaves them. Each has its
+ * own confinement, too, except that the caller's hosts share one.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -10,7 +11,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mount.h>
 #include <sys/personality.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
@@ -23,38 +23,36 @@
 #include "harness/hosts/simulated/kernel/internal.h"
 #include "nemesis/process/process.h"
 
-#define HOST_NAME "harrow"
 #define STACK_BYTES ((rlim_t)8 << 20)
 #define OPEN_FILES_MAX ((rlim_t)65536)
 
 int namespaces_prepare(struct kernel *k, struct error *e) {
     if (!arch_supported) return error_set(e, "programs in simulated time need an x86-64 processor");
     if (filters_prepare(e)) return -1;
-    if (unshare(CLONE_NEWNET))
-        return error_set(e, "cannot create a network namespace: %s; run harrow as root, or allow user namespaces",
-                         strerror(errno));
-    k->confinement = confinement_new(HOST_NAME, e);
-    return k->confinement ? 0 : -1;
+    if (network_make(&k->network, &(struct network_options){.endpoints = k->options.hosts}, e) ||
+        network_enter(k->network.fabric, e))
+        return -1;
+    uint32_t nodes = k->options.hosts - k->options.callers;
+    for (uint32_t i = 0; i < k->options.hosts && i <= nodes; i++)
+        if (!(k->confinements[i] = network_confine(&k->network, nodes, i, e))) return -1;
+    return 0;
 }
 
-/* Writes `text` to the file `prefix`.`suffix`, and mounts that over `target`. */
-static int replace_file(const char *target, const char *prefix, const char *suffix, const char *text) {
-    char path[640];
-    snprintf(path, sizeof path, "%s.%s", prefix, suffix);
-    FILE *file = fopen(path, "w");
-    if (!file) return -1;
-    bool written = fputs(text, file) != EOF;
-    return fclose(file) || !written || mount(path, target, NULL, MS_BIND, NULL);
+void namespaces_free(struct kernel *k) {
+    for (uint32_t i = 0; i < k->options.hosts; i++) confinement_free(k->confinements[i]);
+    network_free(&k->network);
 }
 
-/* Replaces /etc/hosts with the names of the simulated hosts: n1, n2 and so on. */
-static int replace_hosts_file(const struct kernel *k, const char *prefix) {
-    char text[32 * (KERNEL_HOSTS_MAX + 1)] = "127.0.0.1 localhost " HOST_NAME "\n", address[16];
-    for (uint8_t i = 0; i < k->options.hosts - k->options.callers; i++) {
-        kernel_address(i, address);
-        snprintf(text + strlen(text), sizeof text - strlen(text), "%s n%u\n", address, i + 1u);
-    }
-    return access("/etc/hosts", F_OK) ? 0 : replace_file("/etc/hosts", prefix, "hosts", text);
+struct confinement *kernel_confinement(const struct kernel *k, uint8_t host) {
+    return k->confinements[is_caller_host(k, host) ? k->options.hosts - k->options.callers : host];
+}
+
+int host_socket(const struct kernel *k, uint8_t host, int domain, int type, int protocol) {
+    if (setns(k->network.endpoint[host], CLONE_NEWNET)) return -1;
+    int fd = socket(domain, type, protocol), error = errno;
+    setns(k->network.fabric, CLONE_NEWNET);
+    errno = error;
+    return fd;
 }
 
 static int set_resource_limit(int what, rlim_t most) {
@@ -65,15 +63,14 @@ static int set_resource_limit(int what, rlim_t most) {
     return setrlimit((__rlimit_resource_t)what, &r);
 }
 
-static const char *exec_program(const struct kernel *k, const struct kernel_program *p, const char *prefix) {
+static const char *exec_program(const struct kernel *k, uint8_t host, const struct kernel_program *p) {
     sigset_t none;
     sigemptyset(&none);
     for (int i = 1; i < NSIG; i++) signal(i, SIG_DFL);
     sigprocmask(SIG_SETMASK, &none, NULL);
     umask(022);
-    if (confinement_enter(k->confinement)) return "setns";
-    if (unshare(CLONE_NEWNS)) return "unshare";
-    if (replace_hosts_file(k, prefix)) return "mount /etc/hosts";
+    if (setns(k->network.endpoint[host], CLONE_NEWNET) || confinement_enter(kernel_confinement(k, host)))
+        return "setns";
     if (chdir(p->directory)) return "chdir";
     if (process_set_descriptors(p->output, p->streams, -1)) return "descriptors";
     if (set_resource_limit(RLIMIT_NOFILE, OPEN_FILES_MAX) || set_resource_limit(RLIMIT_STACK, STACK_BYTES) ||
@@ -93,15 +90,15 @@ struct start_failure {
     char step[32];
 };
 
-/* Forks into the programs' PID namespace. The child waits until it is traced. */
-static pid_t fork_child(struct kernel *k, const struct kernel_program *p, const char *prefix, int channel[2]) {
-    pid_t pid = confinement_fork(k->confinement);
+/* Forks into the host's PID namespace. The child waits until it is traced. */
+static pid_t fork_child(struct kernel *k, uint8_t host, const struct kernel_program *p, int channel[2]) {
+    pid_t pid = confinement_fork(kernel_confinement(k, host));
     if (pid == 0) {
         char byte;
         struct start_failure failure = {0};
         setpgid(0, 0); /* leaves harrow's process group, which Ctrl-C and `timeout` signal as a whole */
         if (recv(channel[1], &byte, 1, 0) != 1) _exit(1);
-        const char *step = exec_program(k, p, prefix);
+        const char *step = exec_program(k, host, p);
         failure.error = errno;
         snprintf(failure.step, sizeof failure.step, "%s", step);
         _exit(send(channel[1], &failure, sizeof failure, MSG_NOSIGNAL) < 0 ? 2 : 1);
@@ -111,14 +108,13 @@ static pid_t fork_child(struct kernel *k, const struct kernel_program *p, const 
 
 /* Starts a program under ptrace and returns it. On failure, returns NULL and sets e. */
 static struct program *start_program(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
-    char prefix[600];
     int channel[2];
-    snprintf(prefix, sizeof prefix, "%s/host%u", k->options.folder, host + 1u);
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel)) {
         error_set(e, "%s: socketpair: %s", p->path, strerror(errno));
         return NULL;
     }
-    pid_t pid = fork_child(k, p, prefix, channel);
+    confinement_show(kernel_confinement(k, host), p->path);
+    pid_t pid = fork_child(k, host, p, channel);
     if (pid < 0 || ptrace(PTRACE_SEIZE, pid, NULL, TRACE_OPTIONS)) {
         error_set(e, "%s: cannot trace it: %s; allow ptrace (CAP_SYS_PTRACE)", p->path, strerror(errno));
         if (pid > 0) kill(pid, SIGKILL), waitpid(pid, NULL, __WALL);

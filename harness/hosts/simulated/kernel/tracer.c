@@ -57,6 +57,7 @@ static void on_clone(struct thread *t, bool is_vfork) {
 }
 
 static void on_exec(struct thread *t) {
+    if (t->k->events->on_exec) t->k->events->on_exec(t->k->events->ctx, t->program->pid);
     struct program *p = t->program;
     proc_read(t->tid, "comm", p->name, sizeof p->name);
     p->name[strcspn(p->name, "\n")] = 0;

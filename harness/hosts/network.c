@@ -1,9 +1,9 @@
 /*
- * Builds the local network with rtnetlink: one network namespace for each endpoint, and one, the fabric, for the
+ * Builds the network with rtnetlink: one network namespace for each endpoint, and one, the fabric, for the
  * switch. Descriptors keep the namespaces alive, so they need no names in the file system. Each veth pair is created in
  * its endpoint's namespace, with its peer in the fabric.
  */
-#include "harness/hosts/local/namespaces.h"
+#include "harness/hosts/network.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -23,7 +23,6 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "nemesis/process/confinement.h"
 #include "nemesis/switch/switch.h"
 
 #define ADDRESS_BASE UINT32_C(0x0a4d0001) /* 10.77.0.1 */
@@ -327,4 +326,17 @@ struct net_switch *network_switch(const struct network *n, struct switch_options
         memcpy(o->ports[i].mac, n->mac[i], sizeof o->ports[i].mac);
     }
     return network_enter(n->fabric, e) ? NULL : switch_new(o, e);
+}
+
+struct confinement *network_confine(const struct network *n, uint32_t nodes, uint32_t endpoint, struct error *e) {
+    char name[16] = "client";
+    struct buffer hosts = {0};
+    if (endpoint < nodes) snprintf(name, sizeof name, "n%u", endpoint + 1);
+    buffer_printf(&hosts, "127.0.0.1 localhost harrow\n");
+    for (uint32_t i = 0; i < n->endpoints && i <= nodes; i++)
+        buffer_printf(&hosts, i < nodes ? "%s n%u\n" : "%s client\n", n->address[i], i + 1);
+    struct confinement_options o = {name, (const char *)hosts.data, n->endpoint[endpoint]};
+    struct confinement *c = confinement_new(&o, e);
+    buffer_free(&hosts);
+    return c;
 }

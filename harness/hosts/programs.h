@@ -1,0 +1,27 @@
+/* The programs that a run has executed. They are saved in its folder, so that a replay can say which one has changed.
+ * Each line of the file has the hash and path of a program; if PATH leads to it, a tab and its name follow. */
+#pragma once
+
+#include <limits.h>
+#include <pthread.h>
+#include <sys/types.h>
+
+#include "base/base.h"
+
+#define PROGRAMS_FILE "program.txt"
+
+struct programs { /* any thread may add to it */
+    pthread_mutex_t lock;
+    char **paths; /* in the order of their first use */
+    size_t count;
+};
+
+void programs_init(struct programs *all);
+void programs_free(struct programs *all);
+/* Adds the program of a process that is stopped after an exec; for a script, also its interpreter. */
+void programs_add(struct programs *all, pid_t pid);
+void programs_add_name(struct programs *all, const char *name); /* adds what program_find finds */
+/* Programs below `temporary`, which may be NULL, end with the run: they get the hash 0, and are never compared. */
+void programs_save(const struct programs *all, const char *folder, const char *temporary);
+/* Returns whether a program of the run in `folder` has changed, or PATH leads to another one. Sets `path` to it. */
+bool programs_changed(const char *folder, char path[PATH_MAX]);

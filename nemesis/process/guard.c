@@ -1,0 +1,234 @@
+/*
+ * The guard is process 1 of a confinement. It prepares the mounts, and then serves harrow's requests. It is cloned from
+ * a multithreaded process, so it must not allocate memory or take locks.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "nemesis/process/internal.h"
+
+#define MOUNT_LIST_BYTES_MAX (4u << 20) /* enough for about 30,000 mounts */
+#define CHANNEL_FD 0
+#define STAGE "/dev/shm" /* the guard builds mounts here, before a private folder hides them */
+
+#ifndef SYS_mount_setattr /* the number is the same on every architecture */
+#define SYS_mount_setattr 442
+#endif
+
+const char *const private_folders[PRIVATE_FOLDERS] = {"/tmp", "/dev/shm"};
+static const char *const harmless_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"};
+/* Services that change the machine for any client with user id 0: systemctl, timedatectl, udevadm, chronyc.
+ * nscd would answer with the machine's names. */
+static const char *const service_sockets[] = {
+    "/run/dbus/system_bus_socket", "/run/systemd/private",     "/run/initctl",
+    "/run/udev/control",           "/run/chrony/chronyd.sock", "/run/nscd/socket"};
+
+int record_failure(struct setup_result *r, const char *subject) {
+    r->error = errno;
+    snprintf(r->subject, sizeof r->subject, "%s", subject);
+    return -1;
+}
+
+/* Changes the flags of one mount and keeps the others. statfs and mount use the same flag values. */
+static int change_mount_flags(const char *path, uint64_t set, uint64_t clear) {
+    struct statfs st;
+    if (statfs(path, &st)) return -1;
+    uint64_t flags = (uint64_t)st.f_flags & (MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC);
+    return mount(NULL, path, NULL, MS_REMOUNT | MS_BIND | ((flags | set) & ~clear), NULL);
+}
+
+/* Copies the fifth field of a line of mountinfo, and decodes its \ooo escapes. */
+static void read_mount_point(const char *line, char out[PATH_MAX]) {
+    size_t size = 0;
+    for (int words = 0; words < 4 && *line; line++) words += *line == ' ';
+    while (*line && *line != ' ' && size < PATH_MAX - 1) {
+        bool escaped = *line == '\\' && strspn(line + 1, "01234567") >= 3;
+        out[size++] = escaped ? (char)((line[1] & 7) << 6 | (line[2] & 7) << 3 | (line[3] & 7)) : *line;
+        line += escaped ? 4 : 1;
+    }
+    out[size] = 0;
+}
+
+/* Changes the mounts at and below `top` one by one, for Linux before 5.12. Skips hidden or unreachable mounts. */
+static int change_mounts_one_by_one(const char *top, uint64_t set, uint64_t clear) {
+    static char list[MOUNT_LIST_BYTES_MAX];
+    size_t size = 0, top_size = strcmp(top, "/") ? strlen(top) : 0;
+    int file = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
+    if (file < 0) return -1;
+    ssize_t got;
+    while ((got = read(file, list + size, sizeof list - 1 - size)) > 0) size += (size_t)got;
+    close(file);
+    if (size == sizeof list - 1) errno = EFBIG;
+    if (got < 0 || size == sizeof list - 1) return -1;
+    list[size] = 0;
+    for (const char *line = list; *line; line += strcspn(line, "\n") + 1) {
+        char path[PATH_MAX];
+        read_mount_point(line, path);
+        if (strncmp(path, top, top_size) || (path[top_size] && path[top_size] != '/')) continue;
+        if (change_mount_flags(path, set, clear) && errno != ENOENT && errno != EACCES && errno != EINVAL &&
+            errno != ENOTCONN)
+            return -1;
+    }
+    return 0;
+}
+
+/* Sets and clears MS_RDONLY and MS_NODEV on a mount and all mounts below it. mount_setattr uses the same values. */
+static int change_mount_tree(const char *path, uint64_t set, uint64_t clear, struct setup_result *r) {
+    const uint64_t attributes[4] = {set, clear};
+    if (syscall(SYS_mount_setattr, AT_FDCWD, path, AT_RECURSIVE, attributes, sizeof attributes) == 0) return 0;
+    return change_mounts_one_by_one(path, set, clear) ? record_failure(r, path) : 0;
+}
+
+/* Makes `path` a mount of its own, and changes it and all mounts below it. Does nothing if the path is missing. */
+static int remount(const char *path, uint64_t set, uint64_t clear, struct setup_result *r) {
+    if (mount(path, path, NULL, MS_BIND | MS_REC, NULL)) return errno == ENOENT ? 0 : record_failure(r, path);
+    return change_mount_tree(path, set, clear, r);
+}
+
+/* Returns whether an entry of /proc belongs to the kernel. The folders of processes, and links into them, must stay
+ * writable. */
+static bool is_kernel_entry(const struct dirent64 *entry) {
+    char first = entry->d_name[0];
+    return entry->d_type != DT_LNK && first != '.' && (first < '0' || first > '9');
+}
+
+static int protect_proc(struct setup_result *r) {
+    if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL)) return record_failure(r, "/proc");
+    int proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (proc < 0) return record_failure(r, "/proc");
+    _Alignas(struct dirent64) char entries[4096];
+    ssize_t size;
+    while ((size = getdents64(proc, entries, sizeof entries)) > 0) {
+        for (ssize_t at = 0; at < size;) {
+            const struct dirent64 *entry = (const void *)(entries + at);
+            char path[sizeof r->subject];
+            at += entry->d_reclen;
+            snprintf(path, sizeof path, "/proc/%s", entry->d_name);
+            if (is_kernel_entry(entry) && remount(path, MS_RDONLY, 0, r)) return -1;
+        }
+    }
+    return size < 0 ? record_failure(r, "/proc") : 0;
+}
+
+/* Device files can be anywhere, so all mounts get MS_NODEV. /dev/shm stays writable. Programs get
+ * their own pseudo-terminals. */
+static int protect_devices(struct setup_result *r) {
+    if (change_mount_tree("/", MS_NODEV, 0, r) || remount("/dev", 0, 0, r) || remount("/dev/shm", 0, 0, r)) return -1;
+    if (change_mount_flags("/dev", MS_RDONLY, 0)) return record_failure(r, "/dev");
+    for (size_t i = 0; i < sizeof harmless_devices / sizeof *harmless_devices; i++)
+        if (remount(harmless_devices[i], MS_RDONLY, MS_NODEV, r)) return -1;
+    if (mount("devpts", "/dev/pts", "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666") == 0)
+        mount("/dev/pts/ptmx", "/dev/ptmx", NULL, MS_BIND, NULL);
+    return 0;
+}
+
+static int hide_services(struct setup_result *r) {
+    for (size_t i = 0; i < sizeof service_sockets / sizeof *service_sockets; i++) {
+        const char *path = service_sockets[i];
+        if (access(path, F_OK)) continue;
+        if (mount("/dev/null", path, NULL, MS_BIND, NULL)) return record_failure(r, path);
+        if (change_mount_tree(path, MS_NODEV, 0, r)) return -1;
+    }
+    return 0;
+}
+
+/* Mounts a file with `text` over `path`, if that exists. */
+static int replace_file(const char *path, const char *stage, const char *text, struct setup_result *r) {
+    if (access(path, F_OK)) return 0;
+    int file = open(stage, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+    bool written = file >= 0 && write(file, text, strlen(text)) == (ssize_t)strlen(text);
+    if (file >= 0) close(file);
+    return !written || mount(stage, path, NULL, MS_BIND, NULL) ? record_failure(r, path) : 0;
+}
+
+/* /sys lists the interfaces of the network namespace that mounted it. Some containers refuse a new mount of it. */
+static void list_own_interfaces(void) {
+    if (mkdir(STAGE "/sys", 0755) ||
+        mount("sysfs", STAGE "/sys", "sysfs", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL))
+        return;
+    mount(STAGE "/sys/class/net", "/sys/class/net", NULL, MS_BIND, NULL);
+    mount(STAGE "/sys/devices/virtual/net", "/sys/devices/virtual/net", NULL, MS_BIND, NULL);
+}
+
+static int mount_memory(const char *path, struct setup_result *r) {
+    return mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") ? record_failure(r, path) : 0;
+}
+
+static int set_names(const struct confinement_options *o, struct setup_result *r) {
+    char line[HOST_NAME_MAX + 2];
+    snprintf(line, sizeof line, "%s\n", o->host_name);
+    if (sethostname(o->host_name, strlen(o->host_name))) return record_failure(r, "the host name");
+    if (mount_memory(STAGE, r)) return -1;
+    list_own_interfaces();
+    if (replace_file("/etc/hostname", STAGE "/hostname", line, r)) return -1;
+    return replace_file("/etc/hosts", STAGE "/hosts", o->hosts, r);
+}
+
+/* Sets `hidden` to descriptors of the machine's folders that the private ones cover. */
+static int prepare_namespaces(const struct confinement_options *o, int hidden[PRIVATE_FOLDERS],
+                              struct setup_result *r) {
+    if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL)) return record_failure(r, "/");
+    if (protect_proc(r) || remount("/sys", MS_RDONLY, 0, r) || protect_devices(r) || hide_services(r)) return -1;
+    for (int i = 0; i < PRIVATE_FOLDERS; i++) hidden[i] = open(private_folders[i], O_PATH | O_CLOEXEC);
+    if (set_names(o, r)) return -1;
+    for (int i = 0; i < PRIVATE_FOLDERS; i++)
+        if (hidden[i] >= 0 && mount_memory(private_folders[i], r)) return -1;
+    return 0;
+}
+
+void mount_hidden_entry(int hidden, const char *folder, const char *name) {
+    char from[NAME_MAX + 32], to[NAME_MAX + 32];
+    struct stat st;
+    snprintf(from, sizeof from, "/proc/self/fd/%d/%s", hidden, name);
+    snprintf(to, sizeof to, "%s/%s", folder, name);
+    if (lstat(from, &st)) return;
+    if (S_ISLNK(st.st_mode)) {
+        char target[PATH_MAX] = "";
+        if (readlink(from, target, sizeof target - 1) > 0 && symlink(target, to)) return;
+    } else if ((S_ISDIR(st.st_mode) ? mkdir(to, 0755) : mknod(to, S_IFREG, 0)) == 0) {
+        mount(from, to, NULL, MS_BIND | MS_REC, NULL);
+    }
+}
+
+static void serve_requests(const int hidden[PRIVATE_FOLDERS]) {
+    struct guard_request q;
+    while (recv(CHANNEL_FD, &q, sizeof q, 0) == (ssize_t)sizeof q) {
+        switch (q.kind) {
+        case GUARD_SIGNAL: kill(-1, q.number); break;
+        case GUARD_SHOW: mount_hidden_entry(hidden[q.number], private_folders[q.number], q.name); break;
+        case GUARD_AWAIT_EXITS: wait(NULL); break; /* with SIGCHLD ignored, it returns when no child is left */
+        case GUARD_ANSWER: send(CHANNEL_FD, "", 1, MSG_NOSIGNAL); break;
+        }
+    }
+}
+
+/* The guard reaps orphans by ignoring SIGCHLD. It closes all descriptors, so that it keeps no socket or disk open. */
+_Noreturn void guard_run(const struct confinement_options *o, int channel) {
+    struct setup_result r = {0};
+    int hidden[PRIVATE_FOLDERS] = {0};
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
+    signal(SIGCHLD, SIG_IGN);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    umask(0);
+    if (o->network >= 0 && setns(o->network, CLONE_NEWNET)) record_failure(&r, "their network");
+    if (dup2(channel, CHANNEL_FD) < 0) _exit(1);
+    process_close_descriptors(CHANNEL_FD + 1);
+    if (!r.error) prepare_namespaces(o, hidden, &r);
+    /* Sending fails if the parent died before the prctl. */
+    if (send(CHANNEL_FD, &r, sizeof r, MSG_NOSIGNAL) >= 0 && !r.error) serve_requests(hidden);
+    _exit(1);
+}
