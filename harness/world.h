@@ -49,6 +49,9 @@ struct world_config {
     uint32_t needs;           /* mask of the faults that the scenario may start */
     const char *folder;       /* the folder for the run's files, or NULL; the caller owns the string */
     const char *disks_folder; /* the simulated disks are copied here at the end; NULL or owned by the caller */
+    /* The first values of world.trace and trace_ctx for a cluster, whose nodes start before the world is returned. */
+    void (*trace)(void *ctx, const char *line);
+    void *trace_ctx;
 };
 
 struct world_op { /* an operation for the target; its values belong to the caller's history */

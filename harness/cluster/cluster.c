@@ -161,6 +161,8 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
                                const struct target *target, const struct driver *driver, struct error *e) {
     struct cluster *c = xcalloc(1, sizeof *c);
     c->world = (struct world){.ops = &cluster_ops, .caller = caller};
+    c->world.trace = config->trace;
+    c->world.trace_ctx = config->trace_ctx;
     c->world.partial_order = target->protocol && !target->protocol->orders_all;
     c->config = *config;
     c->target = target;

@@ -78,6 +78,8 @@ static int prepare_world(struct runner *r, struct error *e) {
     c.pcap = o->pcap;
     c.pcap_snap_bytes = o->pcap_snap_bytes;
     c.record = o->record;
+    c.trace = o->trace_line;
+    c.trace_ctx = o->trace_ctx;
     if (r->world && r->maker->reset(r->world, &c, e)) {
         free_world(r);
         return -1;

@@ -47,10 +47,14 @@ static void on_process_exit(void *ctx, uint8_t node, int status) {
     user->on_exit(user->ctx, node, status);
 }
 
-/* Writes a line to the trace, prefixed with the time as in the protocol simulator. */
+/* Writes a line to the trace, prefixed with the time as in the protocol simulator. That time is 0 when all nodes are
+ * ready, so the lines before then are marked. */
 static void on_trace_line(void *ctx, const char *text) {
-    const struct world *w = ctx;
-    char *line = xformat("%12.6f  %s", (double)world_now_ns(w) / 1e9, text);
+    const struct simulated *s = ctx;
+    const struct world *w = s->world;
+    double time = (double)world_now_ns(w) / 1e9;
+    char *line = world_now_ns(w) < kernel_now(s->kernel) ? xformat("%12.6f  %s", time, text)
+                                                         : xformat("start %.6f  %s", time, text);
     w->trace(w->trace_ctx, line);
     free(line);
 }
@@ -58,7 +62,7 @@ static void on_trace_line(void *ctx, const char *text) {
 static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     struct simulated *s = simulated_of(h);
     struct world *w = s->world;
-    kernel_trace(s->kernel, w->trace ? on_trace_line : NULL, w);
+    kernel_trace(s->kernel, w->trace ? on_trace_line : NULL, s);
     kernel_run(s->kernel, until_ns, stop);
     w->events = kernel_events_count(s->kernel);
     w->trace_hash = kernel_hash(s->kernel);
