@@ -239,10 +239,18 @@ static int configure_endpoint(struct netlink *l, struct network *n, uint32_t end
     return 0;
 }
 
+/* Keeps ::1. Lifts two limits in real time, on ICMP errors and on waiting for fragments, that would reach UDP sockets in
+ * simulated time. */
+static int set_endpoint_sysctls(struct error *e) {
+    return disable_ipv6(e) || write_sysctl("/proc/sys/net/ipv6/conf/lo/disable_ipv6", "0", e) ||
+           write_sysctl("/proc/sys/net/ipv4/icmp_ratemask", "0", e) ||
+           write_sysctl("/proc/sys/net/ipv4/ipfrag_time", "86400", e);
+}
+
 static int make_endpoint(struct network *n, uint32_t endpoint, struct error *e) {
     struct netlink l;
     n->endpoint[endpoint] = enter_new_namespace(e);
-    if (n->endpoint[endpoint] < 0 || disable_ipv6(e) || netlink_open(&l, e)) return -1;
+    if (n->endpoint[endpoint] < 0 || set_endpoint_sysctls(e) || netlink_open(&l, e)) return -1;
     int failed = configure_endpoint(&l, n, endpoint, e);
     mnl_socket_close(l.socket);
     return failed;

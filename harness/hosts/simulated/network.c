@@ -1,5 +1,5 @@
-/* Simulates the links between hosts: their latency, rate and active faults. TCP repairs loss and reordering, so a
- * fault on a link changes only when the data arrives. */
+/* Simulates the links between hosts: their latency, rate and active faults. TCP repairs loss, duplicates and
+ * reordering, so a fault changes only when its data arrives. Datagrams suffer them all. */
 #include "harness/hosts/simulated/simulated_internal.h"
 
 static void refresh_link_conditions(struct simulated *s) {
@@ -24,11 +24,6 @@ void links_reset(struct simulated *s) {
 int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e) {
     struct simulated *s = simulated_of(h);
     const struct link_condition *c = &f->spec.link;
-    bool other = c->cut || c->hold || c->late_ppm || c->loss_ppm || c->damage_ppm || c->corrupt_ppm || c->delay_ns ||
-                 c->jitter_ns || c->rate_bytes_per_s || c->reset_ns;
-    if (begins && !other)
-        return error_set(e, "duplicated and reordered packets do not reach programs, because TCP hides them; use loss "
-                            "or delay");
     for (uint8_t from = 0; begins && c->reset_ns && from < s->endpoints; from++)
         for (uint8_t to = 0; to < from; to++) {
             if (!(f->spec.links[from] >> to & 1) && !(f->spec.links[to] >> from & 1)) continue;
@@ -40,14 +35,19 @@ int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, st
     return 0;
 }
 
-bool links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns) {
-    struct simulated *s = ctx;
+/* Decides the fate of a frame, and counts it. Returns how many copies arrive. */
+static uint32_t cross_link(struct simulated *s, uint8_t from, uint8_t to, size_t size, bool is_tcp,
+                           uint64_t delay_ns[2]) {
     struct link *l = &s->links[from][to];
     uint64_t now = kernel_now(s->kernel), queueing = 0;
     struct frame_fate fate = frame_decide(&l->condition, l->base_ns, &s->network_prng);
-    bool arrives = fate.copies && !fate.damaged; /* TCP drops a packet with a wrong checksum */
+    if (is_tcp && fate.copies) { /* no program sees the copy or the wrong order, so they are no evidence */
+        fate.copies = 1;
+        fate.reordered = false;
+    }
+    uint32_t copies = fate.damaged ? 0 : fate.copies; /* Linux drops a packet with a wrong checksum */
     s->corrupts = fate.corrupted;
-    if (arrives && l->condition.rate_bytes_per_s) {
+    if (copies && l->condition.rate_bytes_per_s) {
         uint64_t start = l->free_at_ns > now ? l->free_at_ns : now;
         l->free_at_ns = start + size * NS_PER_S / l->condition.rate_bytes_per_s;
         queueing = l->free_at_ns - now;
@@ -57,8 +57,19 @@ bool links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t 
         s->counters.messages++;
         s->counters.message_bytes += size;
     }
-    *delay_ns = fate.delay_ns[0] + queueing;
+    for (int i = 0; i < 2; i++) delay_ns[i] = fate.delay_ns[i] + queueing;
+    return copies;
+}
+
+bool links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns) {
+    uint64_t delays_ns[2];
+    bool arrives = cross_link(ctx, from, to, size, true, delays_ns);
+    *delay_ns = delays_ns[0];
     return arrives;
+}
+
+uint32_t links_on_datagram(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]) {
+    return cross_link(ctx, from, to, size, false, delay_ns);
 }
 
 void links_on_data(void *ctx, uint8_t *data, size_t size) {

@@ -208,6 +208,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_sync = faults_on_sync,
                                        .disk_of = disk_of_node,
                                        .on_packet = links_on_packet,
+                                       .on_datagram = links_on_datagram,
                                        .on_data = links_on_data,
                                        .on_arrival = links_on_arrival};
     prng_seed(&s->network_prng, c->seed, 1);

@@ -82,6 +82,7 @@ char *path_find(const char *name, struct error *e);         /* like process_find
 void links_reset(struct simulated *s);
 int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
 bool links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns);
+uint32_t links_on_datagram(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]);
 void links_on_data(void *ctx, uint8_t *data, size_t size);
 bool links_on_arrival(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns);
 

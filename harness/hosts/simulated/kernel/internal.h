@@ -43,9 +43,8 @@
 #define SCRATCH_PAGE (CODE_PAGE + PAGE_BYTES)
 
 struct host_state {
-    uint32_t address;   /* in network byte order */
-    uint16_t next_port; /* the next ephemeral port */
-    pid_t main;         /* the process that kernel_start started, or 0 */
+    uint32_t address; /* in network byte order */
+    pid_t main;       /* the process that kernel_start started, or 0 */
     bool paused;
     bool needs_poll; /* something happened here, so waiting threads must be checked */
     uint64_t runs;   /* how often a thread has continued in its own code, or a program has exited */
@@ -85,11 +84,8 @@ struct kernel {
     void *clock_pages; /* one for each host */
     int clock_pages_fd;
 
-    struct connection **connections;
-    size_t connections_count, connections_capacity;
-    uint32_t full_ends;
+    struct net *net;
     bool caller_has_work; /* something happened at one of the caller's hosts, so on_idle must be called */
-    int epoll_fd;         /* an epoll descriptor that watches our_fd of all connections */
 
     struct network network; /* the namespaces of the hosts; this thread stays in its fabric */
     struct confinement *confinements[KERNEL_HOSTS_MAX];
@@ -230,6 +226,15 @@ void random_device_read(struct thread *t, int copy);
 
 /* aio.c */
 void aio_on_synced(struct thread *t, int64_t result); /* continues an io_submit */
+
+/* The network; see network.h. */
+struct net *net_new(struct error *e);
+void net_free(struct net *net);
+void network_on_packet(struct kernel *k, uint64_t payload);
+bool network_read_sockets(struct kernel *k); /* reads what programs wrote; true if a blocked thread may now continue */
+void network_flush_loopback(struct kernel *k); /* delivers what the last call wrote to a socket of its own host */
+/* Answers a read or write on a socket if the descriptor itself would not give the answer of TCP or UDP. */
+bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, uint64_t flags);
 
 /* syncs.c */
 void sync_finish(struct thread *t);

@@ -180,7 +180,7 @@ static void handle_stream(struct thread *t, struct io_call call, int copy, mode_
 
 static struct statx file_status(int copy) {
     struct statx status = {0};
-    statx(copy, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &status);
+    statx(copy, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &status);
     return status;
 }
 
@@ -199,6 +199,8 @@ void handle_io(struct thread *t) {
     mode_t type = status.stx_mode;
     bool is_for_any = call.works == ON_ANYTHING;
     if (S_ISFIFO(type) && is_for_any && timerfd_answer_io(t, copy, call.writes)) return;
+    if (S_ISSOCK(type) && call.works != ON_FILES && socket_answers_io(t, copy, status.stx_ino, call.writes, call.flags))
+        return;
     if (S_ISREG(type) && call.writes)
         file_on_write(t, copy);
     else if (is_random_device(&status) && !call.writes && call.works != ON_SOCKETS)

@@ -3,12 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "harness/hosts/simulated/kernel/network.h"
+#include "harness/hosts/simulated/kernel/internal.h"
 
 #define EVENT_KIND_SHIFT 56
 #define WALL_CLOCK_SKEW_MAX_NS (20 * NS_PER_MS) /* clocks differ, so that seeds taken from the time differ too */
@@ -64,15 +63,13 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
     prng_seed(&k->prng, o->seed, 0);
     for (uint32_t i = 0; i < o->hosts; i++) {
         struct host_state *h = &k->hosts[i];
-        *h = (struct host_state){.address = __builtin_bswap32(ADDRESS_FIRST + i), .next_port = 40000};
+        *h = (struct host_state){.address = __builtin_bswap32(ADDRESS_FIRST + i)};
         prng_seed(&h->prng, o->seed, i + 1);
         h->wall_ns = (int64_t)prng_below(&k->prng, WALL_CLOCK_SKEW_MAX_NS);
     }
-    k->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (k->epoll_fd >= 0 && (k->watchdog = watchdog_new(e)) && (k->inodes = inodes_new(e)) &&
+    if ((k->net = net_new(e)) && (k->watchdog = watchdog_new(e)) && (k->inodes = inodes_new(e)) &&
         clocks_prepare(k, e) == 0 && namespaces_prepare(k, e) == 0)
         return k;
-    if (k->epoll_fd < 0) error_set(e, "cannot open an epoll descriptor: %s", strerror(errno));
     kernel_free(k);
     return NULL;
 }
@@ -80,16 +77,14 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
 void kernel_free(struct kernel *k) {
     if (!k) return;
     for (uint8_t i = 0; i < k->options.hosts; i++) host_kill(k, i);
-    connections_free(k);
+    net_free(k->net);
     namespaces_free(k);
     watchdog_free(k->watchdog);
     inodes_free(k->inodes);
-    if (k->epoll_fd >= 0) close(k->epoll_fd);
     threads_free(k);
     free(k->findings);
     clocks_free(k);
     free(k->timers);
-    free(k->connections);
     heap_free(&k->heap);
     free(k);
 }

@@ -1,7 +1,7 @@
 /*
  * The simulated kernel runs unmodified programs in simulated time. Their processes run under ptrace, one thread at a
  * time, always in the same order. It emulates what could differ between runs: clocks, sleeps, timeouts, random numbers,
- * waits for descriptors, and TCP. All other system calls go to Linux at full speed. The same seed gives the same run.
+ * waits for descriptors, and the network. All other system calls go to Linux at full speed. The same seed gives the same run.
  *
  * Programs run on simulated hosts, each with a clock and an address. The caller may have hosts of its own, from which
  * it connects to the others and runs tools.
@@ -36,7 +36,9 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     void (*on_exec)(void *ctx, pid_t pid);                  /* a process is stopped after an exec; may be NULL */
     /* Called when a packet is sent. Returns false if it is lost, and otherwise sets *delay_ns. */
     bool (*on_packet)(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns);
-    /* May change the data of the packet that on_packet has just passed. May be NULL. */
+    /* The same for a datagram. Returns how many copies arrive, at most two, and sets the delay of each. */
+    uint32_t (*on_datagram)(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]);
+    /* May change the data of the packet or datagram that has just passed. May be NULL. */
     void (*on_data)(void *ctx, uint8_t *data, size_t size);
     /* Called when a packet is about to arrive. Returns false if it is lost instead. */
     bool (*on_arrival)(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns);
@@ -81,6 +83,8 @@ void kernel_kill_tool(struct kernel *k, int pid); /* kills the tool and its desc
 bool kernel_is_running(const struct kernel *k, uint8_t host);
 void kernel_kill(struct kernel *k, uint8_t host);               /* kills the host, without calling on_exit */
 void kernel_signal(struct kernel *k, uint8_t host, int signal); /* signals the host's main process */
+/* A host without power forgets its connections, and neither sends nor answers. Switch it off before you kill it. */
+void kernel_set_power(struct kernel *k, uint8_t host, bool on);
 void kernel_pause(struct kernel *k, uint8_t host, bool paused);
 void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c);
 

@@ -1,56 +1,186 @@
-/* Private to the simulated network: connections, their packets, and the sockets at their ends. */
+/*
+ * Private to the simulated network.
+ *   network.c         its events, and hosts without power
+ *   sockets.c         creates sockets, and dispatches the calls on them
+ *   addresses.c       addresses, routes and ephemeral ports
+ *   socket_options.c  the options of TCP sockets
+ *   listeners.c       bind, listen and accept
+ *   connections.c     connect and shutdown, for programs and for the caller
+ *   tcp.c             the packets of a connection
+ *   udp.c             carries datagrams between hosts
+ *
+ * Real TCP has timers in real time. So a program's TCP socket is one end of a pair of UNIX sockets, and we hold the
+ * other: Linux handles read, write, poll and close. A real TCP socket that never gets a packet, the shadow, judges
+ * options and addresses. UDP has no timers, so UDP sockets are real.
+ */
 #pragma once
+
+#include <netinet/in.h>
 
 #include "harness/hosts/simulated/kernel/internal.h"
 
-enum packet_kind { PACKET_SYN, PACKET_ACCEPTED, PACKET_REFUSED, PACKET_DATA, PACKET_FIN, PACKET_RESET };
+struct address {
+    struct in6_addr ip; /* an IPv4 address is mapped */
+    uint16_t port;
+};
+
+struct raw_address { /* as system calls take it */
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+        struct sockaddr_storage storage;
+    };
+    socklen_t size;
+};
+
+enum packet_kind { PACKET_SYN, PACKET_ACCEPTED, PACKET_DATA, PACKET_FIN, PACKET_RESET };
 
 struct packet {
     struct packet *next;
     enum packet_kind kind;
     uint64_t sent_ns, due_ns;
     uint32_t losses; /* how many times the packet was lost */
-    bool lost;
+    bool lost, arrived;
     uint32_t size, taken; /* bytes of data, and how many of them the receiver's socket has accepted */
     uint8_t data[];
 };
 
-struct connection_end { /* one end of a TCP connection */
-    uint8_t host;
-    uint16_t port;
-    uint32_t address;
-    int our_fd;                   /* the socket that is paired with the program's, or -1 if closed */
-    bool listening;               /* our_fd is still a listener, which waits for the caller to connect */
-    struct packet *first, **last; /* packets in flight to this end */
-    size_t in_flight_bytes;       /* the total size of those packets */
-    bool arrival_scheduled;       /* the arrival of the first packet is in the event heap */
-    bool full;                    /* the first packet waits for room in the socket */
-    bool fin_sent, fin_received;  /* whether this end has sent a FIN, and whether it has received one */
+struct socket_option {
+    int level, name;
+    socklen_t size;
+    int value[8];
 };
 
-struct connection {
-    struct connection_end ends[2]; /* ends[0] is the client */
-    bool established;
-    int error;
+enum socket_state { SOCKET_IDLE, SOCKET_LISTENING, SOCKET_CONNECTING, SOCKET_CONNECTED, SOCKET_ENDED };
+
+struct socket { /* a TCP socket; it is freed with the kernel */
+    struct kernel *k;
+    uint32_t id;
+    uint8_t host, remote_host; /* remote_host is HOST_NONE if no host has the remote address */
+    int family;
+    enum socket_state state;
+    struct address local, remote;
+    int error;                     /* not yet reported to the program */
+    struct socket_option *options; /* that the program has set, in order */
+    size_t options_count;
+
+    uint64_t inode;     /* of the program's end */
+    int our_fd;         /* our end, or -1 */
+    int shadow;         /* kept while the socket holds its port, otherwise -1 */
+    size_t filler;      /* bytes at our end that only keep the program's end from being writable */
+    size_t wake_bytes;  /* a writer may be waiting for room once it has written so much */
+    pid_t go_pid;       /* the process that created the socket, if that is a Go program */
+    bool awaits_caller; /* our_fd is a listener; see kernel_unix_address */
+
+    uint32_t backlog, unaccepted; /* of a listener */
+    bool is_bound;                /* by the program */
+    bool is_unaccepted;
+    bool connect_unreported; /* connect has not yet returned the outcome of its attempt */
+    bool shut_read, shut_write;
+
+    struct socket *peer;          /* NULL until the SYN has arrived */
+    struct packet *first, **last; /* what the socket has sent, and what has not yet been delivered */
+    size_t in_flight_bytes;
+    uint64_t arrival_ns;  /* of the event for the first packet, or NEVER */
+    uint64_t progress_ns; /* since when that packet has been the first */
+    bool blocked;         /* it waits for room at the peer */
+    bool fin_sent, fin_received;
+    bool is_forgotten;               /* the host no longer knows the connection, and answers with a reset */
+    uint64_t heard_ns, keepalive_ns; /* when a packet last arrived, and when keepalive is next due, or NEVER */
+    uint32_t probes;                 /* keepalive probes without an answer */
 };
 
-/* sockets.c */
-struct socket_name {
-    /* 'l': a listener at address a and port b. 'c', 's': our socket for the client or server of connection a. */
-    char kind;
-    uint32_t host, a, b;
+struct udp_host { /* sockets in a host's namespace, which exist once it uses UDP */
+    bool is_open;
+    int tap, injector, echo;
+    uint16_t last_id; /* of an IP packet */
 };
-void socket_fill_buffer(int fd); /* fills the send buffer, so that the socket is not writable until we drain it */
-/* Listens on a UNIX socket in `folder` for the client of connection `id`. Returns the socket, or -1. */
-int socket_listen_for_caller(const char *folder, uint32_t id, struct sockaddr_un *name, uint32_t *size);
-/* Connects to the program that listens at `to`. Returns our socket, or a negative errno value. */
-int socket_connect_to_listener(const struct kernel *k, const struct connection_end *to, uint32_t id);
-/* Arranges for the program to get ECONNRESET on this end of the connection. Call it before closing e->our_fd. */
-void socket_reset(struct kernel *k, uint32_t id, const struct connection_end *e, char kind);
+
+struct net {
+    struct socket **sockets; /* by id */
+    size_t sockets_count, sockets_capacity;
+    struct map64 ids;      /* by inode */
+    struct socket **bound; /* those with a shadow */
+    size_t bound_count, bound_capacity;
+    struct datagram **datagrams; /* NULL once delivered */
+    size_t datagrams_count, datagrams_capacity;
+    int epoll_fd; /* watches our_fd of all sockets, and the taps */
+    struct epoll_event *ready;
+    size_t ready_capacity;
+    struct socket *unflushed; /* see network_flush_loopback */
+    struct udp_host udp[KERNEL_HOSTS_MAX];
+    uint32_t ports_used[KERNEL_HOSTS_MAX];
+    bool without_power[KERNEL_HOSTS_MAX];
+};
 
 /* network.c */
-struct connection *connection_add(struct kernel *k, uint32_t *id);
-void connection_open(struct kernel *k, uint32_t id); /* sends the SYN */
-void network_on_packet(struct kernel *k, uint64_t payload);
-bool network_read_sockets(struct kernel *k); /* reads what programs wrote; true if a blocked thread may now continue */
-void connections_free(struct kernel *k);
+enum net_source { NET_SOCKET, NET_KEEPALIVE, NET_DATAGRAM, NET_TAP }; /* what an event or a descriptor belongs to */
+void net_schedule(struct kernel *k, uint64_t time_ns, enum net_source source, uint64_t id);
+void net_watch(struct kernel *k, int operation, int fd, uint32_t events, enum net_source source, uint64_t id);
+bool net_is_reachable(const struct kernel *k, uint8_t host); /* it exists, and has power */
+
+/* sockets.c */
+struct socket *socket_add(struct kernel *k, uint8_t host, int family);
+void socket_attach(struct socket *s, int program_fd, int our_fd); /* the two ends of a pair; it takes our_fd */
+void socket_detach(struct socket *s);                             /* closes our end, and releases the port */
+void socket_hide_room(struct socket *s, int program_fd);          /* the program's end is no longer writable */
+void socket_show_room(struct socket *s);
+int socket_take_error(struct socket *s, int copy);
+void socket_prepare_reset(const struct socket *s); /* the program will get ECONNRESET when we close our end */
+
+/* addresses.c */
+struct address address_of_ipv4(uint32_t s_addr, uint16_t port);
+struct address address_of_socket(int fd);
+bool address_is_wildcard(struct address a);
+struct raw_address address_to_raw(struct address a, int family);
+/* These two use arguments 1 and 2 of the call. They return 0 or an errno value, like the next two. */
+int address_read(const struct thread *t, struct raw_address *out);
+int address_write(const struct thread *t, struct address a, int family);
+int address_bind(struct kernel *k, uint8_t host, int fd, struct raw_address a); /* port 0 is a port that repeats */
+int address_route(struct socket *s, const struct raw_address *to);              /* sets the socket's addresses */
+uint16_t ephemeral_port(struct kernel *k, uint8_t host);
+
+/* socket_options.c */
+int shadow_open(const struct socket *s); /* returns a new shadow with the socket's options, or -1 */
+int option_value(const struct socket *s, int level, int name, int otherwise);
+bool option_resets_on_close(const struct socket *s);
+void options_inherit(struct socket *s, const struct socket *listener);
+void options_apply(const struct socket *s, int program_fd); /* those that the UNIX socket implements */
+void socket_set_option(struct thread *t, struct socket *s, int copy);
+void socket_get_option(struct thread *t, struct socket *s, int copy);
+
+/* listeners.c */
+void socket_bind(struct thread *t, struct socket *s);
+void socket_listen(struct thread *t, struct socket *s, int copy);
+void socket_accept(struct thread *t, struct socket *s, int copy);
+void socket_release_port(struct socket *s);
+/* Gives a new socket to the listener at the client's remote address, and makes the two peers. Returns 0, ECONNREFUSED,
+ * or EAGAIN if the backlog is full. If it joins the client's end directly to the server's, we keep no end of either. */
+int listener_admit(struct socket *client);
+
+/* connections.c */
+void socket_connect(struct thread *t, struct socket *s, int copy);
+void socket_shutdown(struct thread *t, struct socket *s, int copy);
+void connection_establish(struct socket *s);
+void connection_abort(struct socket *s, int error); /* ends it without a packet; the program gets the error, if any */
+void connection_accept_caller(struct socket *s);
+
+/* tcp.c */
+void tcp_send(struct socket *s, enum packet_kind kind);
+void tcp_discard(struct socket *s); /* drops the packets that the socket has sent */
+void tcp_watch(struct socket *s);
+void tcp_resume(struct socket *s); /* retries its blocked packet; accepts NULL */
+void tcp_flush(struct socket *s);  /* delivers its packets now; only within a host */
+void tcp_on_arrival(struct socket *s);
+bool tcp_on_ready(struct socket *s, uint32_t events); /* returns whether a writer may now have room */
+void tcp_schedule_keepalive(struct socket *s);
+void tcp_on_keepalive(struct socket *s);
+
+/* udp.c */
+bool is_udp_socket(int fd);
+void udp_handle_call(struct thread *t, int copy);
+void udp_send(struct thread *t, int copy);
+void udp_read_tap(struct kernel *k, uint8_t host, const struct thread *sender); /* `sender` may be NULL */
+void udp_on_arrival(struct kernel *k, uint64_t id);
+void udp_free(struct net *net);

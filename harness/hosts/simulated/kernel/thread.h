@@ -47,7 +47,6 @@ enum wait_kind {                   /* what ends a wait, besides its deadline and
                  WAIT_FUTEX,       /* another thread wakes the futex at the address `key` */
                  WAIT_CHILD,       /* a process of the host exits, stops or continues */
                  WAIT_ACTIVITY,    /* any other thread of the host has run */
-                 WAIT_NETWORK,     /* threads_wake, with a key that the network chooses */
                  WAIT_FIFO,        /* a thread opens the FIFO `key` for writing */
                  WAIT_AIO,         /* a request of the context `key` completes */
                  WAIT_DISK,        /* nothing, not even a signal */

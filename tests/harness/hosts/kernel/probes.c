@@ -23,7 +23,7 @@
 #include "nemesis/process/confinement.h"
 
 #define FOLDER "/run/harrow-test"
-#define SIMULATED_LIMIT_NS (600 * NS_PER_S)
+#define SIMULATED_LIMIT_NS (1200 * NS_PER_S)
 #define LATE_MS 3
 #define OUTPUT_BYTES_MAX (1u << 20)
 
@@ -170,6 +170,9 @@ static void on_time(void *ctx, uint64_t payload) {
     } else if (kernel_start(t->k, 0, &p, &e)) {
         dprintf(t->output, "%s\n", e.text);
         t->ended = true;
+    } else if (t->probe->peer) {
+        p.argv = (const char *const[]){"probe", t->probe->name, "peer", NULL};
+        t->ended = kernel_start(t->k, 1, &p, &e);
     }
 }
 
@@ -190,6 +193,10 @@ static uint64_t on_sync(void *ctx, uint8_t host) {
 static bool on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns) {
     *delay_ns = NS_PER_MS;
     return true;
+}
+
+static uint32_t on_datagram(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]) {
+    return on_packet(ctx, from, to, size, delay_ns);
 }
 
 static bool on_arrival(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns) {
@@ -213,8 +220,9 @@ static struct trial run_simulated(const struct probe *probe, uint64_t seed) {
                                    .on_exit = on_probe_exit,
                                    .on_sync = on_sync,
                                    .on_packet = on_packet,
+                                   .on_datagram = on_datagram,
                                    .on_arrival = on_arrival};
-    struct kernel_options o = {.seed = seed, .hosts = 1, .folder = FOLDER, .events = &events};
+    struct kernel_options o = {.seed = seed, .hosts = probe->peer ? 2 : 1, .folder = FOLDER, .events = &events};
     struct error e;
     if (!(t.k = kernel_new(&o, &e))) {
         printf("Bail out! %s\n", e.text);
@@ -274,11 +282,11 @@ static bool judge(const struct probe *probe, struct trial *real) {
     return ok;
 }
 
-static int run_one(const char *name, const struct probe *probes, size_t count) {
+static int run_one(const char *name, bool as_peer, const struct probe *probes, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (strcmp(probes[i].name, name)) continue;
         start_timing();
-        probes[i].run();
+        (as_peer ? probes[i].peer : probes[i].run)();
         return 0;
     }
     fprintf(stderr, "there is no probe %s\n", name);
@@ -293,7 +301,7 @@ static bool is_chosen(const struct probe *probe) {
 int probes_main(int argc, char **argv, const struct probe *probes, size_t count) {
     struct error e;
     setvbuf(stdout, NULL, _IONBF, 0);
-    if (argc > 1) return run_one(argv[1], probes, count);
+    if (argc > 1) return run_one(argv[1], argc > 2, probes, count);
     const char *why = namespaces_enter(&e) ? e.text : kernel_unavailable();
     if (why) {
         printf("skip programs in simulated time: %s\n", why);
@@ -309,7 +317,7 @@ int probes_main(int argc, char **argv, const struct probe *probes, size_t count)
     for (size_t i = 0; i < count; i++) {
         const struct probe *p = &probes[i];
         if (p->unavailable && p->unavailable()) continue;
-        if (is_chosen(p) && !p->simulated_only && !p->depends_on_seed && !p->act) real[i] = start_real(p);
+        if (is_chosen(p) && !p->simulated_only && !p->depends_on_seed && !p->act && !p->peer) real[i] = start_real(p);
     }
     for (size_t i = 0; i < count; i++) {
         if (!is_chosen(&probes[i])) continue;

@@ -21,6 +21,7 @@ struct probe {
     bool simulated_only;
     bool depends_on_seed;             /* another seed must give other output; implies simulated_only */
     void (*act)(struct kernel *k);    /* called LATER_MS after the start, with the probe on host 0; implies the same */
+    void (*peer)(void);               /* runs meanwhile on host 1, 1 ms away, and must not end; implies the same */
     const char *finding;              /* a part of the only finding; NULL if there must be none */
     const char *(*unavailable)(void); /* returns why this machine cannot run the probe, or NULL */
 };
