@@ -33,6 +33,7 @@ static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (!(spec->nodes >> node & 1)) continue;
         filesystem_power_off(c->host->node[node].filesystem);
+        if (node_set_power(c, node, false, e)) return -1;
         if (!(running >> node & 1) || filesystem_used(c->host->node[node].filesystem)) continue;
         *reached &= ~(1u << node);
         world_no_effect(&c->world, node, "power loss", "the node has not written any file to node.folder");

@@ -85,6 +85,7 @@ void node_on_start_timer(struct cluster *c, uint8_t node);
 void node_on_exit(struct cluster *c, uint8_t node, int status);
 bool node_still_runs(struct cluster *c, uint8_t node); /* handles an exit that the host has not reported yet */
 void nodes_kill(struct cluster *c, uint32_t nodes);
+int node_set_power(struct cluster *c, uint8_t node, bool on, struct error *e); /* a start switches it on */
 /* Sends SIGTERM now, and SIGKILL after the grace period. */
 void node_begin_grace(struct cluster *c, uint8_t node, uint64_t grace_ns);
 void node_end_grace(struct cluster *c, uint8_t node);

@@ -28,8 +28,13 @@ static void restart_later(struct cluster *c, uint8_t node) {
     if (c->start_ns) node_start_at(c, node, host_now_ns(c) + RESTART_DELAY_NS);
 }
 
+int node_set_power(struct cluster *c, uint8_t node, bool on, struct error *e) {
+    return c->host->ops->power ? c->host->ops->power(c->host, node, on, e) : 0;
+}
+
 static int start_node(struct cluster *c, uint8_t node, struct error *e) {
     struct stat log;
+    if (node_set_power(c, node, true, e)) return -1;
     if (faults_fail_start(&c->faults, node)) return error_set(e, "a start-failure fault is active");
     c->node[node].log_start = stat(c->host->node[node].log_path, &log) == 0 ? (uint64_t)log.st_size : 0;
     errno = 0;

@@ -44,6 +44,8 @@ struct host_ops {
     void (*signal)(struct host *h, uint8_t node, int signal);
     void (*kill)(struct host *h, uint32_t nodes); /* kills the nodes together, and waits for their exit */
     void (*reap)(struct host *h, uint8_t node);   /* calls on_exit now if the process has just ended; may be NULL */
+    /* A node without power sends nothing and answers nothing. Switch it off before you kill it. May be NULL. */
+    int (*power)(struct host *h, uint8_t node, bool on, struct error *e);
 
     /* Returns -1 and sets e if the host cannot inject this fault. May be NULL. */
     int (*refuse)(struct host *h, const struct fault_spec *spec, struct error *e);

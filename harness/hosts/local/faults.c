@@ -66,3 +66,18 @@ int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct
         f->evidence = switch_rule_remove(net_switch, f->rule);
     return f->rule ? 0 : -1;
 }
+
+/* The node's network namespace lives on, and would close its connections and refuse new ones. */
+int local_set_power(struct host *h, uint8_t node, bool on, struct error *e) {
+    struct local *l = local_of(h);
+    uint32_t *rule = &l->node[node].silence_rule, links[ENDPOINTS_MAX] = {0};
+    if (on && *rule) switch_rule_remove(l->net_switch, *rule);
+    if (on) *rule = 0;
+    if (on || *rule) return 0;
+    for (uint32_t other = 0; other < l->network.endpoints; other++) {
+        links[node] |= 1u << other;
+        links[other] |= 1u << node;
+    }
+    *rule = switch_rule_add(l->net_switch, links, &(struct link_condition){.cut = true}, NULL, e);
+    return *rule ? 0 : -1;
+}

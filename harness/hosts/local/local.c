@@ -145,6 +145,7 @@ static const struct host_ops local_ops = {
     .signal = local_signal,
     .kill = local_kill,
     .reap = local_reap,
+    .power = local_set_power,
     .link = local_link_fault,
     .apply = local_apply_condition,
     .count = local_evidence,

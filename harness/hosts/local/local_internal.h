@@ -26,6 +26,7 @@ struct local_node {
     struct process *process; /* NULL if the node is down */
     uv_poll_t *exit_watch;   /* watches for the process's exit; owned, or NULL */
     bool paused;
+    uint32_t silence_rule;              /* cuts its links while it has no power; otherwise 0 */
     uint64_t ended_cpu_ns, ended_syncs; /* totals of the node's earlier processes */
 };
 
@@ -71,6 +72,7 @@ void local_kill(struct host *h, uint32_t nodes);
 void local_reap(struct host *h, uint8_t node);
 
 /* faults.c */
+int local_set_power(struct host *h, uint8_t node, bool on, struct error *e);
 int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
 bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
 struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);

@@ -100,6 +100,11 @@ static void send_signal(struct host *h, uint8_t node, int signal) {
     kernel_signal(simulated_of(h)->kernel, node, signal);
 }
 
+static int set_power(struct host *h, uint8_t node, bool on, struct error *e) {
+    kernel_set_power(simulated_of(h)->kernel, node, on);
+    return 0;
+}
+
 static void kill_nodes(struct host *h, uint32_t nodes) {
     for (uint8_t node = 0; node < NODES_MAX; node++)
         if (nodes >> node & 1) kernel_kill(simulated_of(h)->kernel, node);
@@ -159,6 +164,7 @@ static const struct host_ops simulated_ops = {
     .spawn = simulated_spawn,
     .signal = send_signal,
     .kill = kill_nodes,
+    .power = set_power,
     .refuse = simulated_refuse_fault,
     .link = simulated_link_fault,
     .apply = simulated_apply_condition,
