@@ -239,8 +239,8 @@ static int configure_endpoint(struct netlink *l, struct network *n, uint32_t end
     return 0;
 }
 
-/* Keeps ::1. Lifts two limits in real time, on ICMP errors and on waiting for fragments, that would reach UDP sockets in
- * simulated time. */
+/* Keeps ::1. Lifts two limits in real time that would reach UDP sockets in simulated time: on ICMP errors, and on the
+ * wait for fragments. */
 static int set_endpoint_sysctls(struct error *e) {
     return disable_ipv6(e) || write_sysctl("/proc/sys/net/ipv6/conf/lo/disable_ipv6", "0", e) ||
            write_sysctl("/proc/sys/net/ipv4/icmp_ratemask", "0", e) ||

@@ -1,7 +1,7 @@
 /*
  * The simulated kernel runs unmodified programs in simulated time. Their processes run under ptrace, one thread at a
  * time, always in the same order. It emulates what could differ between runs: clocks, sleeps, timeouts, random numbers,
- * waits for descriptors, and the network. All other system calls go to Linux at full speed. The same seed gives the same run.
+ * waits for descriptors, and the network. All other system calls go to Linux. The same seed gives the same run.
  *
  * Programs run on simulated hosts, each with a clock and an address. The caller may have hosts of its own, from which
  * it connects to the others and runs tools.

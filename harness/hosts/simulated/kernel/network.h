@@ -7,6 +7,7 @@
  *   listeners.c       bind, listen and accept
  *   connections.c     connect and shutdown, for programs and for the caller
  *   tcp.c             the packets of a connection
+ *   proc_net.c        /proc/net/tcp
  *   udp.c             carries datagrams between hosts
  *
  * Real TCP has timers in real time. So a program's TCP socket is one end of a pair of UNIX sockets, and we hold the
@@ -65,13 +66,13 @@ struct socket { /* a TCP socket; it is freed with the kernel */
     struct socket_option *options; /* that the program has set, in order */
     size_t options_count;
 
-    uint64_t inode;     /* of the program's end */
-    int our_fd;         /* our end, or -1 */
-    int shadow;         /* kept while the socket holds its port, otherwise -1 */
-    size_t filler;      /* bytes at our end that only keep the program's end from being writable */
-    size_t wake_bytes;  /* a writer may be waiting for room once it has written so much */
-    pid_t go_pid;       /* the process that created the socket, if that is a Go program */
-    bool awaits_caller; /* our_fd is a listener; see kernel_unix_address */
+    uint64_t inode, number; /* of the program's end: the real one, and the one that programs see */
+    int our_fd;             /* our end, or -1 */
+    int shadow;             /* kept while the socket holds its port, otherwise -1 */
+    size_t filler;          /* bytes at our end that only keep the program's end from being writable */
+    size_t wake_bytes;      /* a writer may be waiting for room once it has written so much */
+    pid_t go_pid;           /* the process that created the socket, if that is a Go program */
+    bool awaits_caller;     /* our_fd is a listener; see kernel_unix_address */
 
     uint32_t backlog, unaccepted; /* of a listener */
     bool is_bound;                /* by the program */
@@ -147,6 +148,7 @@ int option_value(const struct socket *s, int level, int name, int otherwise);
 bool option_resets_on_close(const struct socket *s);
 void options_inherit(struct socket *s, const struct socket *listener);
 void options_apply(const struct socket *s, int program_fd); /* those that the UNIX socket implements */
+uint8_t socket_tcp_state(const struct socket *s);           /* TCP_LISTEN and so on */
 void socket_set_option(struct thread *t, struct socket *s, int copy);
 void socket_get_option(struct thread *t, struct socket *s, int copy);
 

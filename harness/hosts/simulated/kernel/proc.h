@@ -28,3 +28,5 @@ void proc_statm(struct proc_file *f);
 void proc_status(struct proc_file *f);
 void proc_schedstat(struct proc_file *f);
 void proc_maps(struct proc_file *f);
+
+void proc_tcp(struct proc_file *f); /* proc_net.c */

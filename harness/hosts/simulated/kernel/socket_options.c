@@ -118,7 +118,7 @@ void socket_set_option(struct thread *t, struct socket *s, int copy) {
     tcp_schedule_keepalive(s);
 }
 
-static uint8_t tcp_state_of(const struct socket *s) {
+uint8_t socket_tcp_state(const struct socket *s) {
     static const uint8_t states[] = {TCP_CLOSE, TCP_LISTEN, TCP_SYN_SENT, TCP_ESTABLISHED, TCP_CLOSE};
     if (s->state != SOCKET_CONNECTED) return states[s->state];
     return s->fin_received ? TCP_CLOSE_WAIT : s->shut_write ? TCP_FIN_WAIT2 : TCP_ESTABLISHED;
@@ -129,7 +129,7 @@ static void correct_answer(struct socket *s, int copy, int level, int name, uint
     if (level == SOL_SOCKET && name == SO_ERROR) memcpy(answer, &(int){socket_take_error(s, copy)}, sizeof(int));
     if (level != IPPROTO_TCP || name != TCP_INFO) return;
     memset(answer, 0, ANSWER_BYTES_MAX); /* the shadow's times are real */
-    answer[offsetof(struct tcp_info, tcpi_state)] = tcp_state_of(s);
+    answer[offsetof(struct tcp_info, tcpi_state)] = socket_tcp_state(s);
 }
 
 void socket_get_option(struct thread *t, struct socket *s, int copy) {

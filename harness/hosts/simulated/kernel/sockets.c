@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "harness/hosts/simulated/kernel/inodes.h"
 #include "harness/hosts/simulated/kernel/network.h"
 
 #define FILLER_BYTES 16384
@@ -44,6 +45,7 @@ struct socket *socket_add(struct kernel *k, uint8_t host, int family) {
 void socket_attach(struct socket *s, int program_fd, int our_fd) {
     bool inserted;
     s->inode = inode_of(program_fd);
+    s->number = file_number(s->k, s->host, program_fd);
     *map64_put(&s->k->net->ids, s->inode, &inserted) = s->id;
     options_apply(s, program_fd);
     s->our_fd = our_fd;
@@ -162,19 +164,21 @@ static void refuse_socket(struct thread *t, int error) {
     syscall_return(t, -error);
 }
 
-/* Linux handles UNIX sockets, which stay within a host and have no timers, and the two kinds of netlink that describe
- * the host's own interfaces and sockets. Go tries multipath TCP, and PAM tries auditing; both expect that to fail. */
+/* Linux handles UNIX sockets, which stay within a host and have no timers, and the netlink that describes the host's
+ * interfaces. Three refusals are no finding, because their users have another way: Go tries multipath TCP, PAM tries
+ * auditing, and ss tries netlink before /proc/net. */
 void handle_socket(struct thread *t) {
     int family = (int)syscall_arg(t, 0), type = (int)syscall_arg(t, 1), protocol = (int)syscall_arg(t, 2);
     int kind = type & ~TYPE_FLAGS;
     bool is_ip = family == AF_INET || family == AF_INET6, is_netlink = family == AF_NETLINK;
-    if (family == AF_UNIX || (is_netlink && (protocol == NETLINK_ROUTE || protocol == NETLINK_SOCK_DIAG))) return;
+    if (family == AF_UNIX || (is_netlink && protocol == NETLINK_ROUTE)) return;
     if (family <= AF_UNSPEC || kind <= 0 || kind > SOCK_PACKET) return; /* Linux returns the error */
     if (is_ip && kind == SOCK_STREAM && (!protocol || protocol == IPPROTO_TCP))
         create_tcp_socket(t, family, (uint64_t)(type & TYPE_FLAGS));
     else if (is_ip && kind == SOCK_DGRAM && (!protocol || protocol == IPPROTO_UDP))
         syscall_execute(t);
-    else if ((is_ip && protocol == MULTIPATH_TCP) || (is_netlink && protocol == NETLINK_AUDIT))
+    else if ((is_ip && protocol == MULTIPATH_TCP) ||
+             (is_netlink && (protocol == NETLINK_AUDIT || protocol == NETLINK_SOCK_DIAG)))
         syscall_return(t, -EPROTONOSUPPORT);
     else
         refuse_socket(t, is_ip && kind == SOCK_RAW ? EPERM : is_ip || is_netlink ? EPROTONOSUPPORT : EAFNOSUPPORT);

@@ -1,6 +1,8 @@
 /* TCP on the real and on the simulated kernel. */
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 #include "tests/harness/hosts/kernel/sockets.h"
@@ -135,7 +137,7 @@ static void a_large_send_and_waitall_transfer_everything(void) {
     printf("%d %c %d\n", size == sizeof big, big[sizeof big - 1], status);
 }
 
-static void many_small_writes_go_on(void) {
+static void many_small_writes_all_arrive(void) {
     int ends[2];
     connect_pair(ends);
     for (int i = 0; i < 900; i++) write_byte(ends[0]);
@@ -172,7 +174,7 @@ static void calls_out_of_order_fail(void) {
     show("write", write_byte(fd));
     show("accept", accept(fd, NULL, NULL));
     show("shutdown", shutdown(fd, SHUT_RDWR));
-    show("bind to a foreign address", bind_at(fd, "192.0.2.1", PORT));
+    show("bind to another host's address", bind_at(fd, "192.0.2.1", PORT));
     show("bind to another family", bind_at(fd, "::1", PORT));
     show("listen without bind", listen(fd, 1));
     show("bind after listen", bind_at(fd, LOCAL, PORT));
@@ -345,6 +347,38 @@ static void data_within_a_host_has_arrived_when_the_call_returns(void) {
     show("read", recv(accept(listener, NULL, NULL), big, 1, MSG_DONTWAIT));
 }
 
+static void show_listed(const char *path, int fd) {
+    char line[256], local[64], remote[64];
+    unsigned state;
+    unsigned long inode;
+    struct stat status = {0};
+    FILE *file = fopen(path, "r");
+    fstat(fd, &status);
+    while (fgets(line, sizeof line, file))
+        if (sscanf(line, "%*d: %63s %63s %x %*s %*s %*s %*u %*u %lu", local, remote, &state, &inode) == 4)
+            printf("%s %s %x, %s inode\n", local, remote, state, inode == status.st_ino ? "its" : "another");
+    fclose(file);
+}
+
+static void listeners_are_listed(void) {
+    int v4 = listener_at(LOCAL, PORT, 1), v6 = listener_at("::1", PORT, 1);
+    show_listed("/proc/net/tcp", v4);
+    show_listed("/proc/net/tcp6", v6);
+    close(v4);
+    show_listed("/proc/net/tcp", v4);
+}
+
+static const char *without_ss(void) {
+    return access("/bin/ss", X_OK) ? "ss is not installed" : NULL;
+}
+
+static void ss_names_the_process_of_a_listener(void) {
+    char command[128];
+    listener_at(LOCAL, PORT, 1);
+    snprintf(command, sizeof command, "ss -nlpHt '( sport = :%d )' 2>&- | grep -c 'users:.*pid=%d,'", PORT, getpid());
+    show("ss", system(command));
+}
+
 /* The probes below have a second host. */
 
 static void serve_idly(void) {
@@ -431,7 +465,7 @@ static const struct probe probes[] = {
     PROBE(connections_look_like_those_of_linux, NULL),
     PROBE(reads_and_accept_time_out, NULL),
     PROBE(a_large_send_and_waitall_transfer_everything, "1 z 0\n"),
-    PROBE(many_small_writes_go_on, "900\n"),
+    PROBE(many_small_writes_all_arrive, "900\n"),
     PROBE(options_have_true_values, NULL),
     PROBE(an_option_that_is_not_simulated_is_refused, "set: ENOPROTOOPT\n", .simulated_only = true,
           .finding = "option 60"),
@@ -450,6 +484,8 @@ static const struct probe probes[] = {
     PROBE(accept_keeps_a_connection_for_which_no_descriptor_is_left, "accept: EMFILE\n1 1\n"),
     PROBE(data_within_a_host_has_arrived_when_the_call_returns, "connect: EINPROGRESS\nwrite: ok\nread: ok\n",
           .simulated_only = true), /* a Linux under load may be late */
+    PROBE(listeners_are_listed, NULL),
+    PROBE(ss_names_the_process_of_a_listener, "1\nss: ok\n", .unavailable = without_ss),
     PROBE(a_host_without_power_is_given_up,
           "keepalive: ETIMEDOUT, on time\nuser timeout: ETIMEDOUT, on time\nconnect: ETIMEDOUT, on time\n"
           "retransmissions: ETIMEDOUT, on time\n",
