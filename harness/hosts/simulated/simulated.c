@@ -52,11 +52,14 @@ static void on_process_exit(void *ctx, uint8_t node, int status) {
 static void on_trace_line(void *ctx, const char *text) {
     const struct simulated *s = ctx;
     const struct world *w = s->world;
-    double time = (double)world_now_ns(w) / 1e9;
-    char *line = world_now_ns(w) < kernel_now(s->kernel) ? xformat("%12.6f  %s", time, text)
-                                                         : xformat("start %.6f  %s", time, text);
+    char *line = s->begun ? xformat("%12.6f  %s", (double)world_now_ns(w) / 1e9, text)
+                          : xformat("start %.6f  %s", (double)kernel_now(s->kernel) / 1e9, text);
     w->trace(w->trace_ctx, line);
     free(line);
+}
+
+static void begin_run(struct host *h) {
+    simulated_of(h)->begun = true;
 }
 
 static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
@@ -158,6 +161,7 @@ static void free_host(struct host *h) {
 
 static const struct host_ops simulated_ops = {
     .free = free_host,
+    .begin = begin_run,
     .now_ns = now_ns,
     .set_timer = set_timer,
     .run = run_until,

@@ -47,6 +47,7 @@ struct simulated {
     struct kernel *kernel;
     struct kernel_events events;
     bool mounted;
+    bool begun; /* all nodes have been ready */
     struct prng network_prng, sync_prng;
     struct link links[ENDPOINTS_MAX][ENDPOINTS_MAX];
     bool corrupts; /* links_on_data must corrupt the packet that links_on_packet has just passed */

@@ -36,7 +36,7 @@ return {
   doc = "a test",
   settings = { leak = { "none", "output", "answers", "once" } },
   node = function(cluster)
-    local script = [[read -r n <"$0"; echo $((n + 1)) >"$0"; echo before; echo "start number $n"; sleep 100]]
+    local script = [[read -r n <"$0"; echo before; echo "start number $n"; echo $((n + 1)) >"$0"; sleep 100]]
     if cluster.settings.leak == "none" then script = "perl -e 'syscall 425, 0, 0; syscall 1000'; sleep 100" end
     return { argv = { "sh", "-c", script, cluster.here .. "/starts" } }
   end,
@@ -75,7 +75,7 @@ check_repeat() {
         '"same_hash": *true' '"repeatable": *true' '"kind": *"unsupported"'
     call run short.lua --target ./leaky.lua:leak=output --seed 1 --repeat 3 --no-report
     expect_said "it shows a difference in the first output of a node, with context" 0 'but their traces differ' \
-        '^    .*n1 prints: before' '^  - .*n1 prints: start number 0' '^  \+ .*n1 prints: start number 1'
+        '^    start .*n1 prints: before' '^  - .*n1 prints: start number 0' '^  \+ .*n1 prints: start number 1'
     call run short.lua --target ./leaky.lua:leak=answers --seed 1 --repeat 3 --no-report
     expect_said "it fails if the hashes differ" 255 '^repeats  NO: traced run 2' '^  - .*number 3' '^  \+ .*number 4'
     call replay last
