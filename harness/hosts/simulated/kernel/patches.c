@@ -4,9 +4,11 @@
  */
 #include <elf.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 #include "harness/hosts/simulated/kernel/internal.h"
@@ -38,13 +40,24 @@ static void image_close(const struct image *image) {
     munmap((void *)(uintptr_t)image->file.data, image->file.size);
 }
 
+/* Copies a file that may be on a node's disk. We serve that disk ourselves, so a mapping could deadlock, and a read
+ * error would be a SIGBUS. */
+static void *load_file(int fd, size_t size) {
+    struct statfs fs;
+    if (fstatfs(fd, &fs) == 0 && fs.f_type != FUSE_SUPER_MAGIC) return mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
+    void *copy = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (copy == MAP_FAILED || pread(fd, copy, size, 0) == (ssize_t)size) return copy;
+    munmap(copy, size);
+    return MAP_FAILED;
+}
+
 static bool image_open(struct image *image, int fd) {
     struct stat st;
     char magic[SELFMAG];
     if (fstat(fd, &st) || !S_ISREG(st.st_mode) || (size_t)st.st_size < sizeof(Elf64_Ehdr) ||
         pread(fd, magic, SELFMAG, 0) != SELFMAG || memcmp(magic, ELFMAG, SELFMAG))
         return false;
-    const Elf64_Ehdr *h = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+    const Elf64_Ehdr *h = load_file(fd, (size_t)st.st_size);
     if (h == MAP_FAILED) return false;
     *image = (struct image){bytes_of(h, (size_t)st.st_size), h};
     struct bytes segments = image_part(image, h->e_phoff, h->e_phnum * sizeof(Elf64_Phdr), sizeof(uint64_t));
