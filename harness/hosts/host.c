@@ -54,6 +54,7 @@ void host_close_nodes(struct host *h, const char *temporary) {
         if (n->filesystem) filesystem_free(n->filesystem);
         if (n->log >= 0) close(n->log);
         free(n->log_path);
+        for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i]);
     }
     if (h->user.config->folder) programs_save(&h->programs, h->user.config->folder, temporary);
     programs_free(&h->programs);

@@ -65,6 +65,7 @@ struct host_ops {
     void (*check_machine)(struct host *h);     /* records a full disk or an OOM kill in user.machine */
     void (*add_final_samples)(struct host *h); /* adds samples at the end of a run; may be NULL */
 };
+#define HOST_OPENED_FILES_MAX 32u
 #define HOST_TAG_END (UINT64_C(1) << 48)
 
 struct host {
@@ -76,9 +77,11 @@ struct host {
     struct third_party_cluster layout; /* addresses and folders of the nodes, and how a target file reaches them */
     struct host_node {
         char *log_path;
-        int log;                       /* the descriptor for the node's standard output and error */
-        struct filesystem *filesystem; /* the node's disk; NULL if it is a plain folder */
-        uint64_t start_ns;             /* when to start the node for the first time */
+        int log;                             /* the descriptor for the node's standard output and error */
+        struct filesystem *filesystem;       /* the node's disk; NULL if it is a plain folder */
+        uint64_t start_ns;                   /* when to start the node for the first time */
+        char *opened[HOST_OPENED_FILES_MAX]; /* see host_note_open_file; a ring of owned paths */
+        uint32_t opened_count;
     } node[NODES_MAX];
     /* The confinement of each node, and after them that of the target file's commands. */
     struct confinement *confinement[NODES_MAX + 1];
@@ -109,3 +112,5 @@ void host_show_command(struct confinement *c, const char *const *argv, const cha
  * folder. The first looks at the files that the node has open, and the second also at its /tmp and /dev/shm. */
 void host_inspect_open_files(struct host *h, uint8_t node);
 void host_inspect_node(struct host *h, uint8_t node);
+/* Notes a file that a node has opened for writing, so that host_inspect_node looks at it even if it is closed. */
+void host_note_open_file(struct host *h, uint8_t node, int fd);

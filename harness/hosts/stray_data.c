@@ -101,6 +101,28 @@ static void inspect_folder(struct inspection *s, int folder, const char *path, i
     closedir(d);
 }
 
+void host_note_open_file(struct host *h, uint8_t node, int fd) {
+    struct host_node *n = &h->node[node];
+    char link[32], path[PATH_MAX];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    ssize_t size = readlink(link, path, sizeof path - 1);
+    path[size > 0 ? size : 0] = 0;
+    if (!may_be_stray(&(struct inspection){h, node}, path)) return;
+    char **slot = &n->opened[n->opened_count++ % HOST_OPENED_FILES_MAX];
+    free(*slot);
+    *slot = xstrdup(path);
+}
+
+static void inspect_noted_files(struct inspection *s) {
+    char *const *opened = s->host->node[s->node].opened;
+    struct stat st;
+    int root = confinement_open_folder(s->host->confinement[s->node], "/.");
+    if (root < 0) return;
+    for (size_t i = 0; i < HOST_OPENED_FILES_MAX && opened[i] && !s->host->stray_data[0]; i++)
+        if (fstatat(root, opened[i] + 1, &st, AT_SYMLINK_NOFOLLOW) == 0) inspect_file(s, opened[i], &st);
+    close(root);
+}
+
 void host_inspect_open_files(struct host *h, uint8_t node) {
     if (!h->confinement[node] || !h->user.target->file || h->stray_data[0]) return;
     confinement_each_process(h->confinement[node], inspect_descriptors, &(struct inspection){h, node});
@@ -110,6 +132,7 @@ void host_inspect_node(struct host *h, uint8_t node) {
     struct inspection s = {h, node};
     if (!h->confinement[node] || !h->user.target->file) return;
     host_inspect_open_files(h, node);
+    inspect_noted_files(&s);
     inspect_folder(&s, confinement_open_folder(h->confinement[node], "/tmp"), "/tmp", 0);
     inspect_folder(&s, confinement_open_folder(h->confinement[node], "/dev/shm"), "/dev/shm", 0);
 }

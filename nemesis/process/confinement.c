@@ -32,6 +32,7 @@ enum handle { OWN_PIDS, PIDS, IPC, HOST, MOUNTS, ROOT, FOLDER, HANDLES };
 struct confinement {
     char *host_name, *hosts;
     int network;
+    uint32_t reboots;
     pid_t guard;
     int handles[HANDLES];
     pthread_mutex_t lock; /* protects the members below */
@@ -113,9 +114,14 @@ struct confinement *confinement_new(const struct confinement_options *o, struct 
 int confinement_reboot(struct confinement *c, struct error *e) {
     pthread_mutex_lock(&c->lock);
     shut_down(c);
+    c->reboots++;
     int failed = boot(c, e);
     pthread_mutex_unlock(&c->lock);
     return failed;
+}
+
+uint32_t confinement_reboots(const struct confinement *c) {
+    return c->reboots;
 }
 
 void confinement_free(struct confinement *c) {

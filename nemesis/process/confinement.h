@@ -28,6 +28,7 @@ struct confinement *confinement_new(const struct confinement_options *o, struct 
 void confinement_free(struct confinement *c);
 /* Like confinement_free, but starts anew: /tmp and shared memory are empty, and process ids begin at 2. */
 int confinement_reboot(struct confinement *c, struct error *e);
+uint32_t confinement_reboots(const struct confinement *c);
 
 /* For each path below /tmp or /dev/shm that occurs in `text`, makes the machine's entry of that name visible, if there
  * is one: /tmp/a/bin/b shows all of /tmp/a. Any thread may call it. */

@@ -42,6 +42,11 @@ static void record_program(void *ctx, pid_t pid) {
     if (s->config->folder) programs_add(&s->host.programs, pid);
 }
 
+static void on_open(void *ctx, uint8_t node, int fd) {
+    struct simulated *s = ctx;
+    if (node < s->nodes) host_note_open_file(&s->host, node, fd);
+}
+
 static void on_process_exit(void *ctx, uint8_t node, int status) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
     user->on_exit(user->ctx, node, status);
@@ -215,6 +220,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_idle = on_idle,
                                        .on_exit = on_process_exit,
                                        .on_exec = record_program,
+                                       .on_open = on_open,
                                        .on_sync = faults_on_sync,
                                        .disk_of = disk_of_node,
                                        .on_packet = links_on_packet,

@@ -41,6 +41,7 @@ ipcmk -M 4096 >/dev/null
 case $1 in
 tmp) mkdir -p /tmp/harrow-store && echo 1 >/tmp/harrow-store/value ;;
 outside) exec 9>"$here/value" && echo 1 >&9 ;;
+briefly) echo 1 >"$here/value" ;;
 esac
 exec perl -MSocket -e 'my $where = 0 + \my @array;
     print STDERR "memory: $where @{[(split / /, `cat /proc/$$/stat`)[27]]}\n";
@@ -51,7 +52,7 @@ END
 cat >node.lua <<'END'
 return {
   doc = "Prints what a node finds",
-  settings = { store = { "none", "tmp", "outside" } },
+  settings = { store = { "none", "tmp", "outside", "briefly" } },
   node = function(cluster)
     return { argv = { "sh", cluster.here .. "/node.sh", cluster.settings.store },
       env = { TZ = "Asia/Tokyo", HOME = "/home/node", V3 = "", V1 = "", V4 = "", V2 = "" } }
@@ -124,6 +125,9 @@ check_warnings() { # world
     expect_says "$1 world: data in /tmp gets a warning" "$out$err" 'n1 wrote /tmp/harrow-store/value outside its folder'
     run_node idle.lua :store=outside --world "$1"
     expect_says "$1 world: data elsewhere gets a warning" "$out$err" "n1 wrote $(pwd -P)/value outside its folder"
+    [ "$1" = sim ] || return 0
+    run_node idle.lua :store=briefly
+    expect_says "sim world: so does a file that is closed again" "$out$err" "n1 wrote $(pwd -P)/value outside"
 }
 
 check_path_and_replay() {

@@ -98,6 +98,8 @@ static void on_opened(struct thread *t, int flags, int64_t fd) {
     syscall_return(t, fd);
     if (S_ISFIFO(st.stx_mode)) on_fifo_opened(t, flags, copy, &st);
     if (!S_ISREG(st.stx_mode)) return;
+    const struct kernel_events *events = t->k->events;
+    if (flags & O_ACCMODE && events->on_open) events->on_open(events->ctx, t->program->host, copy);
     if (flags & (O_ACCMODE | O_CREAT))
         inode_watch(t, descriptor_path(copy).text, &st, flags & (O_CREAT | O_TRUNC | O_TMPFILE) && !st.stx_size);
     else if (!st.stx_dev_major && !st.stx_blocks) /* as are all files of /proc and /sys */

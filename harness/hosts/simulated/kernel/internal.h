@@ -48,7 +48,6 @@ struct host_state {
     bool paused;
     bool needs_poll; /* something happened here, so waiting threads must be checked */
     uint64_t runs;   /* how often a thread has continued in its own code, or a program has exited */
-    uint32_t boots;  /* how often the host has booted again */
     struct prng prng;
     int64_t wall_ns; /* the offset of its wall clock: random at first, and changed by its programs */
     struct clock_condition clock;

@@ -1,6 +1,4 @@
 /* Tests whether the simulated kernel works on this machine, with a program that sleeps for an hour. */
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -36,24 +34,14 @@ static void on_sleep_exit(void *ctx, uint8_t host, int status) {
 
 const char *kernel_unavailable(void) {
     static struct probe t;
-    char folder[] = "/tmp/harrow-trial-XXXXXX";
     t = (struct probe){0};
     struct kernel_events events = {.ctx = &t, .on_time = start_sleep, .on_idle = ignore_idle, .on_exit = on_sleep_exit};
-    struct kernel_options o = {.hosts = 1, .folder = mkdtemp(folder), .events = &events};
-    if (!o.folder) return "cannot create a folder in /tmp";
+    struct kernel_options o = {.hosts = 1, .folder = "", .events = &events};
     t.k = kernel_new(&o, &t.why);
     if (t.k) {
-        confinement_show(kernel_confinement(t.k, 0), folder);
         kernel_set_timer(t.k, 0, 0);
         kernel_run(t.k, 2 * PROBE_SLEEP_S * NS_PER_S, &t.over);
     }
     kernel_free(t.k);
-    static const char *const files[] = {"host1.stat", "host1.mounts"};
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
-        char *path = xformat("%s/%s", folder, files[i]);
-        unlink(path);
-        free(path);
-    }
-    rmdir(folder);
     return t.why.text[0] ? t.why.text : NULL;
 }

@@ -154,7 +154,8 @@ void proc_uuid(struct proc_file *f) {
 
 void proc_boot_id(struct proc_file *f) {
     const struct thread *t = f->reader;
-    uint64_t id = hash_mix(hash_mix(t->k->options.seed, t->program->host + 1u), host_of(t)->boots);
+    uint64_t id = hash_mix(hash_mix(t->k->options.seed, t->program->host + 1u),
+                           confinement_reboots(kernel_confinement(t->k, t->program->host)));
     append_uuid(&f->text, (uint64_t[]){hash_u64(id), hash_u64(id + 1)});
 }
 
