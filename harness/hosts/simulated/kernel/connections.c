@@ -30,9 +30,15 @@ void connection_establish(struct socket *s) {
     host_request_poll(s->k, s->host);
 }
 
-/* After a FIN, Linux lets a reader see the end of the stream, whatever happens later. */
+/* A client that has no answer to its SYN sends it again. After a FIN, Linux lets a reader see the end of the stream,
+ * whatever happens later. */
 void connection_abort(struct socket *s, int error) {
+    struct socket *client = s->first && s->first->kind == PACKET_ACCEPTED ? s->peer : NULL;
     tcp_discard(s);
+    if (client && client->state == SOCKET_CONNECTING && client->peer == s) {
+        client->peer = NULL;
+        tcp_send(client, PACKET_SYN);
+    }
     if (s->our_fd >= 0 && error && !s->fin_received) {
         s->error = error;
         socket_prepare_reset(s);

@@ -232,6 +232,7 @@ void net_free(struct net *net);
 void network_on_packet(struct kernel *k, uint64_t payload);
 bool network_read_sockets(struct kernel *k); /* reads what programs wrote; true if a blocked thread may now continue */
 void network_flush_loopback(struct kernel *k); /* delivers what the last call wrote to a socket of its own host */
+bool is_tcp_socket(const struct kernel *k, uint64_t inode);
 /* Answers a read or write on a socket if the descriptor itself would not give the answer of TCP or UDP. */
 bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, uint64_t flags);
 

@@ -22,6 +22,7 @@ struct io_call {
     enum layout layout;                               /* of argument 1 */
     enum { ON_ANYTHING, ON_FILES, ON_SOCKETS } works; /* elsewhere it fails at once */
     uint64_t flags;                                   /* MSG_* */
+    bool drops_address; /* TCP ignores the address of a sendto, which a UNIX socket would refuse */
 };
 
 static struct io_call describe(const struct thread *t) {
@@ -144,7 +145,7 @@ static void transfer(struct thread *t, struct io_call call, int copy, int mode, 
     int64_t result;
     fcntl(copy, F_SETFL, mode | O_NONBLOCK);
     for (struct rest rest = rest_of(t);;) {
-        result = t->progress ? transfer_rest(t, call, rest, is_socket) : syscall_execute(t);
+        result = t->progress || call.drops_address ? transfer_rest(t, call, rest, is_socket) : syscall_execute(t);
         if (result <= 0 || !whole) break;
         t->progress += (uint64_t)result;
         if (!(rest = rest_of(t)).size) break;
@@ -162,6 +163,7 @@ static void handle_stream(struct thread *t, struct io_call call, int copy, mode_
     int mode = fcntl(copy, F_GETFL);
     if (mode & O_NONBLOCK || call.flags & (MSG_DONTWAIT | MSG_ERRQUEUE)) {
         count_if_fruitless(t, copy, call.writes ? POLLOUT : POLLIN);
+        if (call.drops_address) transfer_rest(t, call, rest_of(t), true);
         return;
     }
     bool wants_all =
@@ -201,6 +203,7 @@ void handle_io(struct thread *t) {
     if (S_ISFIFO(type) && is_for_any && timerfd_answer_io(t, copy, call.writes)) return;
     if (S_ISSOCK(type) && call.works != ON_FILES && socket_answers_io(t, copy, status.stx_ino, call.writes, call.flags))
         return;
+    call.drops_address = t->call == CALL_sendto && syscall_arg(t, 4) && is_tcp_socket(t->k, status.stx_ino);
     if (S_ISREG(type) && call.writes)
         file_on_write(t, copy);
     else if (is_random_device(&status) && !call.writes && call.works != ON_SOCKETS)

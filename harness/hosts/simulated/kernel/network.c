@@ -108,7 +108,13 @@ void network_flush_loopback(struct kernel *k) {
     tcp_flush(s);
 }
 
-/* What is on the wire still arrives; tcp.c does not retransmit it. */
+static bool is_all_on_the_wire(const struct socket *s) {
+    const struct packet *p = s->first;
+    while (p && !p->lost) p = p->next;
+    return !p && !s->blocked;
+}
+
+/* What is on the wire still arrives, but nothing is retransmitted. */
 void kernel_set_power(struct kernel *k, uint8_t host, bool on) {
     k->net->without_power[host] = !on;
     for (size_t id = 0; !on && id < k->net->sockets_count; id++) {
@@ -117,6 +123,6 @@ void kernel_set_power(struct kernel *k, uint8_t host, bool on) {
         s->state = SOCKET_ENDED;
         s->is_forgotten = true;
         socket_detach(s);
-        if (s->blocked) tcp_discard(s);
+        if (!is_all_on_the_wire(s)) connection_abort(s, 0);
     }
 }

@@ -30,6 +30,10 @@ static struct socket *socket_find(const struct kernel *k, uint64_t inode) {
     return id ? k->net->sockets[*id] : NULL;
 }
 
+bool is_tcp_socket(const struct kernel *k, uint64_t inode) {
+    return socket_find(k, inode);
+}
+
 struct socket *socket_add(struct kernel *k, uint8_t host, int family) {
     struct net *net = k->net;
     struct socket *s = xmalloc(sizeof *s);

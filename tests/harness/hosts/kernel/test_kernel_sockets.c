@@ -173,7 +173,7 @@ static void calls_out_of_order_fail(void) {
     show("read", read_byte(fd));
     show("write", write_byte(fd));
     show("accept", accept(fd, NULL, NULL));
-    show("shutdown", shutdown(fd, SHUT_RDWR));
+    show("shutdown", shutdown(socket_for(LOCAL, SOCK_STREAM), SHUT_RDWR));
     show("bind to another host's address", bind_at(fd, "192.0.2.1", PORT));
     show("bind to another family", bind_at(fd, "::1", PORT));
     show("listen without bind", listen(fd, 1));
@@ -184,6 +184,9 @@ static void calls_out_of_order_fail(void) {
     show("connect to another family", connect_at(other, "::1", port));
     show("connect", connect_at(other, LOCAL, port));
     show("connect again", connect_at(other, LOCAL, port));
+    struct endpoint elsewhere = endpoint(LOCAL, PORT);
+    show("sendto ignores the address", sendto(other, "x", 1, 0, &elsewhere.any, elsewhere.size));
+    show("also without waiting", sendto(other, "x", 1, MSG_DONTWAIT, &elsewhere.any, elsewhere.size));
     show("listen when connected", listen(other, 1));
     show("shutdown in no direction", shutdown(other, 7));
 }
