@@ -12,8 +12,7 @@
 #define MONITOR_SLEEP_NS (20 * NS_PER_US)
 #define MONITOR_SLEEP_MAX_NS (10 * NS_PER_MS) /* the longest that it asks for */
 #define IDLE_SLEEP_NS (100 * NS_PER_MS)
-#define DOUBLINGS_MAX 8u   /* to 5 ms, while a goroutine stays blocked */
-#define EXACT_SLEEPS_MAX 2 /* it needs two looks to see that a goroutine is blocked */
+#define LOOKS 2 /* it needs so many to see that a goroutine is blocked */
 
 /* The runtime parks its threads on a plain futex or in epoll_pwait. */
 static bool blocks_a_goroutine(const struct thread *t) {
@@ -28,8 +27,7 @@ static uint64_t monitor_sleep_ns(struct thread *t) {
     for (size_t i = 0; i < k->threads_count; i++)
         is_needed |= k->threads[i]->program == t->program && blocks_a_goroutine(k->threads[i]);
     if (!is_needed) return IDLE_SLEEP_NS;
-    uint32_t doublings = ++t->short_sleeps > EXACT_SLEEPS_MAX ? 2 * (t->short_sleeps - EXACT_SLEEPS_MAX) : 0;
-    return MONITOR_SLEEP_NS << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX);
+    return ++t->short_sleeps < LOOKS ? MONITOR_SLEEP_NS : MONITOR_SLEEP_MAX_NS;
 }
 
 void go_adjust_sleep(struct thread *t) {
