@@ -18,7 +18,8 @@ MODULES = ["test_select", "test_poll", "test_epoll", "test_selectors", "test_sig
            "test_queue", "test_subprocess", "test_socket", "test_fcntl", "test_os", "test_asyncio.test_streams",
            "test_asyncio.test_events"]
 PERCENT_MIN = 95
-# Address families and protocols that the simulated kernel refuses. Their tests count unless they skip themselves.
+# Address families and protocols that the simulated kernel refuses. Their tests count unless they skip themselves,
+# or fail for that reason.
 UNSUPPORTED = re.compile("UDPLITE|SCTP|CANTest|ISOTP|J1939|RDS|TIPC|QIPCRTR|Bluetooth|CryptoAPI")
 SIMULATED_S = 1000
 SILENCE_MAX_S = int(os.environ.get("HARROW_CPYTHON_SILENCE", 300))  # real time without output; then a test hangs
@@ -121,7 +122,7 @@ def compare(folder, module, pattern, verbose):
         outcome, why = results.get(name, ["did not run", ""])
         if outcome == "passed":
             passed += 1
-        elif outcome == "skipped" and UNSUPPORTED.search(name):
+        elif UNSUPPORTED.search(name) and (outcome == "skipped" or "not supported" in why):
             unsupported += 1
         else:
             lines = why.strip().splitlines() or [""]
