@@ -186,14 +186,17 @@ static const struct host_ops simulated_ops = {
     .add_final_samples = add_findings,
 };
 
-/* Pins this process to one processor, where a context switch is several times cheaper than across two. The choice
- * depends on the process id, so that workers forked one after another get different processors. */
+/* Pins this process to one processor, where a context switch is several times cheaper than across two. Workers
+ * choose by their process id, so that those forked one after another get different processors. The main process has the
+ * same id in every run's PID namespace, so it stays where Linux has put it. */
 static void pin_to_one_processor(struct simulated *s) {
     cpu_set_t one;
     CPU_ZERO(&one);
     if (sched_getaffinity(0, sizeof s->processors, &s->processors)) return;
     size_t skip = (size_t)getpid() % (size_t)CPU_COUNT(&s->processors), cpu = 0;
     while (!CPU_ISSET(cpu, &s->processors) || skip-- > 0) cpu++;
+    int current = sched_getcpu();
+    if (getppid() == 1 && current >= 0) cpu = (size_t)current;
     CPU_SET(cpu, &one);
     sched_setaffinity(0, sizeof one, &one);
 }
