@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "reports/console.h"
 
 #define REPLACEMENT 0xFFFDu
@@ -160,7 +161,8 @@ const char *fault_colour(const struct history *h, const struct fault_record *f) 
 int file_replace(const char *path, const struct buffer *content, struct error *e) {
     struct stat there;
     bool as_it_is = lstat(path, &there) == 0 && !S_ISREG(there.st_mode); /* a device, a pipe, a link */
-    char *beside = as_it_is ? xstrdup(path) : xformat("%s.%ld.tmp", path, (long)getpid());
+    /* The pid alone is not unique, because a run may have its own PID namespace. */
+    char *beside = as_it_is ? xstrdup(path) : xformat("%s.%d-%" PRIu64 ".tmp", path, getpid(), monotonic_ns());
     FILE *file = fopen(beside, "we");
     bool written = file && fwrite(content->data, 1, content->size, file) == content->size && fflush(file) == 0;
     int reason = errno;

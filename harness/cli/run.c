@@ -16,7 +16,7 @@ static void show_progress(void *ctx, double fraction, const struct history *h) {
 static int run_repeatedly(struct cli *c, const struct run_options *o, struct run_result *result,
                           struct repeats *repeats, struct error *e) {
     struct runner *runner = runner_new();
-    char *written = xformat("%s/trace-%d.txt", cli_rundb_path(c), getpid());
+    char *written = xformat("%s/trace-%lx.txt", cli_rundb_path(c), cli_random_seed()); /* our pid is not unique */
     int status = run_traced(runner, o, written, NULL, result, e);
     char *folder = xformat("%s/%s", cli_rundb_path(c), result->run_id), *path = xformat("%s/" TRACE_FILE, folder);
     runner_free(runner);

@@ -80,6 +80,13 @@ check_repeat() {
     expect_said "it fails if the hashes differ" 255 '^repeats  NO: traced run 2' '^  - .*number 3' '^  \+ .*number 4'
     call replay last
     expect_said "a replay is compared with the trace of the stored run" 255 'between trace.txt .* and trace-2.txt'
+    timeout -k 5 600 "$harrow" run short.lua --target ./leaky.lua --seed 2 --repeat 2 --no-report \
+        --out store >other.txt &
+    call run short.lua --target ./leaky.lua --seed 1 --repeat 2 --no-report
+    wait $! || status=$?
+    cat other.txt >>out.txt
+    expect_said "two commands in one store each repeat their own run" 0 'and the same trace'
+    expect_none "and do not mix their traces" "$(grep 'traces differ' out.txt)"
     call run short.lua --repeat 2 --world local
     expect_said "real time cannot be repeated" 254 'needs --world sim'
 }
