@@ -6,6 +6,8 @@
  * The caller does not see its messages, timers and disks. All calls come from one thread. */
 #pragma once
 
+#include <signal.h>
+
 #include "harness/regions.h"
 #include "targets/error_kind.h"
 
@@ -52,6 +54,7 @@ struct world_config {
     /* The first values of world.trace and trace_ctx for a cluster, whose nodes start before the world is returned. */
     void (*trace)(void *ctx, const char *line);
     void *trace_ctx;
+    const volatile sig_atomic_t *interrupts; /* counts the user's interrupts; may be NULL */
 };
 
 struct world_op { /* an operation for the target; its values belong to the caller's history */
@@ -187,8 +190,9 @@ struct world {
     /* A problem of the machine that runs harrow, such as a full disk, or NULL. Failures that it can explain become
      * unknown. */
     const char *machine_fault;
-    const char *notice; /* a warning for the user, or NULL */
-    bool halted;        /* simulated time stands still for good; a SAMPLE_FINDING says why */
+    const char *notice;     /* a warning for the user, or NULL */
+    const char *weak_fault; /* a warning that a fault works only in part on this machine, or NULL */
+    bool halted;            /* simulated time stands still for good; the user or a SAMPLE_FINDING says why */
 };
 
 static inline uint64_t world_now_ns(const struct world *w) {

@@ -30,6 +30,7 @@ struct node_condition faults_on_node(const struct faults *all, uint8_t node) {
             break;
         case FAULT_CLOCK: c.clock = clock_condition_add(c.clock, spec->clock); break;
         case FAULT_DISK: c.disk = disk_condition_add(c.disk, spec->disk); break;
+        case FAULT_PREEMPT: c.preempt = preempt_condition_add(c.preempt, spec->preempt); break;
         default: break;
         }
     }

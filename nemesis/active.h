@@ -14,6 +14,7 @@ struct node_condition { /* the combined effect of the active faults on one node;
     uint32_t slow_percent; /* 0: full speed */
     struct clock_condition clock;
     struct disk_condition disk;
+    struct preempt_condition preempt;
 };
 
 struct active_fault {
@@ -37,7 +38,7 @@ struct fault_ops {
     int (*kill)(void *world, const struct fault_spec *spec, uint32_t *reached, struct error *e);
     bool (*end_grace)(void *world, uint8_t node); /* kills the node if it still runs; returns whether it is down */
     void (*start)(void *world, uint8_t node);     /* starts the node soon, and retries until that succeeds */
-    /* Applies the node's new PAUSE, SLOW, CLOCK or DISK condition. Returns whether the effect was observed at once;
+    /* Applies the node's new condition of this kind. Returns whether the effect was observed at once;
      * `count` reports effects that show later. */
     bool (*apply)(void *world, uint8_t node, enum fault_kind kind, const struct node_condition *c);
     /*

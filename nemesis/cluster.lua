@@ -418,14 +418,15 @@ local function draw_whole(what, value)
 end
 
 -- Returns a fault of this kind on the nodes that `who` selects when it starts. `strengths` has its fields, each in a
--- form that draw accepts. The optional text(spec) describes the drawn values.
-local function on_nodes(kind, name, who, strengths, text)
+-- form that draw accepts. The optional text(spec) describes the drawn values. `switches` has further fields.
+local function on_nodes(kind, name, who, strengths, text, switches)
   check_who(who)
   for key, value in pairs(strengths) do check_range(name .. ": " .. key, value) end
   return primitive(name, colours[kind], function(cluster)
     local nodes = cluster:pick(who)
     local spec = { kind = kind, nodes = nodes, detail = names(nodes) }
     for key, value in pairs(strengths) do spec[key] = draw(name .. ": " .. key, value, cluster) end
+    for key, value in pairs(switches or {}) do spec[key] = value end
     if text then spec.detail = spec.detail .. " " .. text(spec) end
     return spec
   end)

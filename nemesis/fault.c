@@ -47,6 +47,8 @@ const char *fault_capability(uint32_t needs) {
 #include "nemesis/faults.def"
         "link filters", "disks in FUSE (for disk.full, disk.rot, disk.read_error and disk.slow)",
         "faults aimed at moments or messages (these need a bundled protocol in the simulator)"};
+    if (__builtin_ctz(needs) == FAULT_PREEMPT)
+        return "preempt faults (these need a third-party system in simulated time)";
     return names[__builtin_ctz(needs)];
 }
 
@@ -90,6 +92,13 @@ struct clock_condition clock_condition_add(struct clock_condition a, struct cloc
 
 struct disk_condition disk_condition_add(struct disk_condition a, struct disk_condition b) {
 #define DISK_FIELD(member, name, unit, low, high, combination, ...)                                                    \
+    a.member = COMBINE_##combination(a.member, b.member);
+#include "nemesis/faults.def"
+    return a;
+}
+
+struct preempt_condition preempt_condition_add(struct preempt_condition a, struct preempt_condition b) {
+#define PREEMPT_FIELD(member, name, unit, low, high, combination, ...)                                                 \
     a.member = COMBINE_##combination(a.member, b.member);
 #include "nemesis/faults.def"
     return a;

@@ -37,7 +37,7 @@ enum fault_kind {
 #define FAULT_TYPE_BYTES uint64_t
 #define FAULT_TYPE_MOMENT uint64_t /* when the fault began, on the network's clock; scripts give true */
 
-/* These structs hold the parameters of link, clock, disk, kill and power faults. A condition whose fields are all zero
+/* These structs hold the parameters of the kinds of faults. A condition whose fields are all zero
  * is healthy. faults.def describes each field. */
 struct link_condition {
 #define LINK_FIELD(member, name, unit, ...) FAULT_TYPE_##unit member;
@@ -53,6 +53,10 @@ struct disk_condition {
 };
 struct kill_condition {
 #define KILL_FIELD(member, name, unit, ...) FAULT_TYPE_##unit member;
+#include "nemesis/faults.def"
+};
+struct preempt_condition {
+#define PREEMPT_FIELD(member, name, unit, ...) FAULT_TYPE_##unit member;
 #include "nemesis/faults.def"
 };
 struct disk_crash { /* the effect of a power loss; an unsynced write that is neither kept nor torn is dropped */
@@ -74,6 +78,7 @@ struct fault_spec {
     struct disk_condition disk;
     struct disk_crash crash; /* POWER */
     uint32_t slow_percent;   /* SLOW: 1..99 */
+    struct preempt_condition preempt;
 };
 
 /* The next two structs hold a FAULT_KIND row and a field row of faults.def. */
@@ -114,6 +119,7 @@ const char *fault_capability(uint32_t needs); /* returns the name of the lowest 
  *   PAUSE, SLOW  inputs                       those that had to wait
  *   CLOCK        clock readings               those that were wrong
  *   DISK         calls                        those that it disturbed
+ *   PREEMPT      calls and breakpoints        those at which a thread was held
  */
 struct fault_evidence {
     uint64_t affected, offered;
@@ -124,6 +130,7 @@ struct link_condition link_condition_add(struct link_condition a, struct link_co
 void link_condition_begin(struct link_condition *c, uint64_t now_ns); /* sets c's nonzero MOMENT fields to now_ns */
 struct clock_condition clock_condition_add(struct clock_condition a, struct clock_condition b);
 struct disk_condition disk_condition_add(struct disk_condition a, struct disk_condition b);
+struct preempt_condition preempt_condition_add(struct preempt_condition a, struct preempt_condition b);
 
 /* What happens to one frame: `copies` is 0 (lost), 1 or 2. Each copy has its own delay, and may be reordered or changed
  * in flight. The simulated network and the local world's switch both use frame_decide. */

@@ -1,5 +1,5 @@
--- Process faults: kill, terminate, fail to start, pause and slow down. Each function returns a fault on the nodes that
--- `who` selects when it starts.
+-- Process faults: kill, terminate, fail to start, pause, slow down and preempt. Each function returns a fault on the
+-- nodes that `who` selects when it starts.
 local core = ...
 local lib = core.import("nemesis/cluster.lua")
 local process = {}
@@ -71,6 +71,12 @@ function process.slow(who, options)
   options = lib.options_of("process.slow", options, { percent = 20 })
   return on_nodes("slow", "slow process", who, {
     percent = lib.draw_whole("process.slow: percent", options.percent) })
+end
+
+-- Holds threads for up to `up_to` seconds at system calls and atomic instructions, and runs them in a random order.
+function process.preempt(who, options)
+  options = lib.options_of("process.preempt", options, { up_to = 0.003, calls_only = false })
+  return on_nodes("preempt", "preempt", who, { up_to = options.up_to }, nil, { calls_only = options.calls_only })
 end
 
 return lib.library("process", process)

@@ -71,6 +71,7 @@ static int describe_file(struct target *t, struct error *e) {
     t->may_exit = third_party_has(t->file, "may_exit");
     t->stays_down = third_party_has(t->file, "stays_down");
     t->failover_ns = third_party_failover_ns(t->file);
+    t->compute_limit_ns = third_party_compute_limit_ns(t->file);
     return 0;
 }
 

@@ -26,6 +26,7 @@ struct target {
     bool may_exit;        /* a node that exits by itself is no failure */
     bool stays_down;      /* and is not restarted */
     uint64_t failover_ns; /* the time in which it promises to replace a leader; 0: no promise, or takes_settings */
+    uint64_t compute_limit_ns; /* the processor time for which simulated time may stand still; 0: the default */
     struct third_party_promises promises, default_promises; /* with these settings, and without any */
 
     struct third_party_target *file;

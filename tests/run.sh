@@ -216,6 +216,7 @@ shell_tests() {
     for script in $(tests_named '*.sh'); do
         case ${script##*/} in
         run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh | cpython.sh) ;;
+        races.sh) start_program shell races "$script" "$part" ;;
         *) start_program shell "$(basename "$script" .sh)" "$script" ;;
         esac
     done

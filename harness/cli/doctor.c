@@ -266,8 +266,8 @@ int command_doctor(struct cli *c) {
                    isatty(STDOUT_FILENO) ? "output goes to a terminal: colours and progress are shown"
                                          : "output does not go to a terminal: plain text without colours",
                    NULL);
-    report_feature(&d, "sim", "ok", "simulated world; supports all faults: link, kill, pause, slow, clock, power, disk",
-                   NULL);
+    report_feature(&d, "sim", "ok",
+                   "simulated world; supports these faults: link, kill, pause, slow, clock, power, disk", NULL);
     bool local = check_local_world(&d);
     cli_print_json(c, d.array);
     if (d.broken) return EXIT_INVALID;

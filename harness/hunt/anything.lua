@@ -76,6 +76,7 @@ local faults = offered({
     "network.late { p = <0.2|0.5>, by = { 1T, <5|25>T }, $clientside }",
     tunable and "network.delay { by = <1|3>T, jitter = 0, $clientside }" or 'network.reset { clients = "only" }' },
   { "clock", 1, "clock.<drift|drift|skew>($some)" },
+  { "preempt", 6, 'process.preempt(<"all"|"all"|"leader">, { up_to = <0.001|0.003|0.02> })', needs = "preempt" },
   { "stall", avoid and 0 or tunable and 1 or 5, "disk.stall($one, { by = <0.2|1|8|8>T })" },
   { "transfer", (leased and 5 or 2) * linked, "function(cluster) cluster:transfer(cluster:random_node()) end",
     needs = "transfer" },
@@ -178,7 +179,8 @@ end
 
 -- These faults change only messages and syncs that happen. They have no effect where another fault has silenced the
 -- node, so they are not combined with such a fault, begin earlier, and last longer.
-local mild = { loss = true, disorder = true, late = true, delay = true, lag = true, clients = true, stall = true }
+local mild = { loss = true, disorder = true, late = true, delay = true, lag = true, clients = true, stall = true,
+  preempt = true }
 local function is_plain(row) return row[1] ~= "moment" and not row[3]:find("^function") end
 local function can_combine(row, other)
   local alike = mild[row[1]] == mild[other[1]] or row[1] == "late" and other[1] == "cut"
@@ -257,11 +259,19 @@ if tunable then
     read_mode, param("snapshot_entries", snapshot_entries),
     param("message_bytes", pick(512, 2048, 16384)), log_entries,
     pick("{ 0.0002, 0.002 }", "{ 0.0002, 0.002 }", "{ 0.002, 0.01 }"))
-elseif table.concat(nemesis):find("disk.power_loss", 1, true) then
-  -- Linux may write files back at any time, and does so after 30 seconds. That needs a longer run.
-  local writeback = pick(false, 3, 3, 30)
-  if writeback == 30 then time = time + 20 end
-  cluster = ("\n  cluster = { writeback = %s, folder_sync = %s },"):format(writeback, not avoid and chance(0.3))
+else
+  local settings, text = {}, table.concat(nemesis)
+  if text:find("disk.power_loss", 1, true) then
+    -- Linux may write files back at any time, and does so after 30 seconds. That needs a longer run.
+    local writeback = pick(false, 3, 3, 30)
+    if writeback == 30 then time = time + 20 end
+    settings[1] = ("writeback = %s, folder_sync = %s"):format(writeback, not avoid and chance(0.3))
+  end
+  if supports "preempt" then -- Go has races only with several processors, but they make a run slower
+    local processors = text:find("process.preempt", 1, true) and pick(2, 4, 4) or pick(1, 1, 1, 2)
+    settings[#settings + 1] = "processors = " .. param("processors", processors)
+  end
+  if #settings > 0 then cluster = ("\n  cluster = { %s },"):format(table.concat(settings, ", ")) end
 end
 
 return drawn(([[

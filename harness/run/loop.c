@@ -296,6 +296,7 @@ void loop_reset(struct runner *r, uint32_t clients) {
 static void check_interrupts(struct runner *r) {
     int interrupts = r->options->interrupted ? (int)*r->options->interrupted : 0;
     bool in_main_phase = r->main_end_ns == 0;
+    if (interrupts && r->world->halted && r->interrupted_ns == 0) r->interrupted_ns = now_ns(r) + 1;
     if (interrupts == 0 || (interrupts == 1 && !in_main_phase) || runner_stopped(r)) return;
     if (r->interrupted_ns == 0) r->interrupted_ns = now_ns(r);
     r->halt = interrupts == 1 ? HALT_DONE : HALT_INTERRUPTED;

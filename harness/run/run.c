@@ -80,6 +80,7 @@ static int prepare_world(struct runner *r, struct error *e) {
     c.record = o->record;
     c.trace = o->trace_line;
     c.trace_ctx = o->trace_ctx;
+    c.interrupts = o->interrupted;
     if (r->world && r->maker->reset(r->world, &c, e)) {
         free_world(r);
         return -1;
@@ -141,8 +142,11 @@ static int check_workload(const struct runner *r, struct error *e) {
                      r->options->scenario_name, r->options->target);
 }
 
-static bool supports_feature(const void *target, const char *feature) {
-    return target_supports(target, feature);
+static bool supports_feature(const void *options, const char *feature) {
+    const struct run_options *o = options;
+    const struct target *target = target_of(o->target);
+    bool on_simulated_kernel = !target->runs_in_process && !world_is_real_time(o->world);
+    return strcmp(feature, "preempt") == 0 ? on_simulated_kernel : target_supports(target, feature);
 }
 
 struct script *run_load_script(const struct run_options *o, struct error *e) {
@@ -155,7 +159,7 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
                                 .sets_count = o->sets_count,
                                 .without = o->without,
                                 .supports = supports_feature,
-                                .target = target,
+                                .target = o,
                                 .moments = moments,
                                 .moments_count = p ? MOMENTS_MAX : 0,
                                 .journal = o->journal};
@@ -258,6 +262,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     record_finish(r, out);
     warn_of_leak(out);
     add_warning(out, r->world->notice);
+    add_warning(out, r->world->weak_fault);
     if (r->history->faults_count) add_warning(out, run_size_warning(r->scenario->world.nodes));
     status = 0;
 out:

@@ -38,6 +38,18 @@ void expire_reads(struct simulated *s, uint8_t node) {
     kernel_set_timer(s->kernel, kernel_now(s->kernel) + READ_CACHE_NS, TAG_EXPIRE_READS + node);
 }
 
+static void apply_preemption(struct simulated *s, uint8_t node, struct preempt_condition c) {
+    if (c.hold_max_ns && !c.calls_only && !s->tried_debug_registers) {
+        s->tried_debug_registers = true;
+        s->lacks_debug_registers = !kernel_has_debug_registers();
+        if (s->lacks_debug_registers)
+            s->world->weak_fault =
+                "this machine has no debug registers, so process.preempt worked at system calls only";
+    }
+    c.calls_only |= s->lacks_debug_registers;
+    kernel_preempt(s->kernel, node, c);
+}
+
 bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
     struct simulated *s = simulated_of(h);
     struct simulated_node *n = &s->node[node];
@@ -48,6 +60,7 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
         if (began && !n->stopped_by_slice) toggle_slow_node(s, node);
     }
     if (kind == FAULT_CLOCK) kernel_set_clock(s->kernel, node, c->clock);
+    if (kind == FAULT_PREEMPT) apply_preemption(s, node, c->preempt);
     if (kind == FAULT_DISK) {
         struct disk_condition errors = c->disk;
         errors.sync_stall_ns = errors.io_delay_ns = 0; /* cleared, or the file system would wait in real time */
@@ -81,6 +94,7 @@ struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const str
     struct disk_counters d = {0};
     switch (spec->kind) {
     case FAULT_SLOW: return (struct fault_evidence){n->slices, at_end};
+    case FAULT_PREEMPT: return kernel_preemptions(s->kernel, node);
     case FAULT_CLOCK: return (struct fault_evidence){at_end && kernel_is_running(s->kernel, node), at_end};
     case FAULT_DISK:
         if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);

@@ -240,6 +240,8 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .hosts = s->endpoints,
                                .callers = s->endpoints - s->nodes,
                                .processors = c->processors,
+                               .compute_limit_ns = user->target->compute_limit_ns,
+                               .interrupts = c->interrupts,
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};
     if (nodes_make(s, e) == 0 && (s->kernel = kernel_new(&o, e)) && nodes_show_programs(s, e) == 0) return h;

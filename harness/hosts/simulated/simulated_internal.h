@@ -48,6 +48,7 @@ struct simulated {
     struct kernel_events events;
     bool mounted;
     bool begun; /* all nodes have been ready */
+    bool tried_debug_registers, lacks_debug_registers;
     struct prng network_prng, sync_prng;
     struct link links[ENDPOINTS_MAX][ENDPOINTS_MAX];
     bool corrupts; /* links_on_data must corrupt the packet that links_on_packet has just passed */

@@ -125,7 +125,7 @@ static int core_begin_fault(lua_State *L) {
     struct script *s = script_of(L);
     struct world *w = world_of(L);
     uint32_t nodes = s->scenario.world.nodes;
-    struct fault_spec spec = {.slow_percent = 50};
+    struct fault_spec spec = {.slow_percent = 50, .preempt.hold_max_ns = 3 * NS_PER_MS};
     const char *name = "fault", *detail = "", *colour = DEFAULT_COLOUR;
     struct fields f = fields_of(L, 1, "fault");
     size_t kind = FAULT_KINDS;

@@ -71,7 +71,7 @@ static void random_links(struct driver *d, struct fault_spec *f) {
 
 static void begin_fault(struct driver *d) {
     struct fault_spec f = {.nodes = 1u << prng_below(&d->prng, d->config.nodes)};
-    do f.kind = (enum fault_kind)prng_below(&d->prng, FAULT_KINDS);
+    do f.kind = (enum fault_kind)prng_below(&d->prng, FAULT_DISK + 1);
     while (!(d->fault_kinds >> f.kind & 1));
     if (prng_chance(&d->prng, 500000)) f.nodes |= 1u << prng_below(&d->prng, d->config.nodes);
     uint8_t leader = d->world->ops->leader(d->world);

@@ -9,7 +9,9 @@
  *   waits.c      waiting threads, and what wakes them
  *   throttle.c   makes time pass for threads that never wait
  *   go.c         spares Go programs wake-ups that would find nothing to do
- *   watchdog.c   threads that run for long without a stop
+ *   watchdog.c   waits for the running thread, and ends a run in which simulated time stands still
+ *   spin.c       holds threads that wait in a loop without system calls
+ *   preempt.c    the preemption fault; atomics.c has the part that works with debug registers
  *   registers.c  reads, answers and executes the system call of a stopped thread
  *   syscalls.c   dispatches the calls of syscalls.def
  *   filter.c     the seccomp filters, which select the calls that stop
@@ -58,6 +60,12 @@ struct host_state {
         int status;
     } tuning;
     uint64_t ticks; /* the latest reading of the time stamp counter */
+    struct host_preemption {
+        struct preempt_condition condition;
+        struct fault_evidence evidence;
+        struct prng prng;
+        struct image *images; /* a list */
+    } preemption;
 };
 
 struct kernel {
@@ -126,8 +134,9 @@ void thread_move_to_front(struct thread *t);          /* of the run queue */
 void threads_undefer(struct kernel *k, uint8_t host); /* call it when a pause or a stop ends */
 void threads_run(struct kernel *k);                   /* runs threads until all of them wait */
 void threads_free(struct kernel *k);
-/* These three use ids as the node sees them. */
+/* These four use ids as the node sees them. */
 pid_t program_inner_pid(struct program *p);
+pid_t thread_inner_tid(struct thread *t);
 struct program *program_with_pid(const struct kernel *k, uint8_t host, pid_t inner_pid); /* NULL if there is none */
 struct thread *thread_with_tid(const struct program *p, pid_t inner_tid);
 /* Reads /proc/TID/NAME as a string, which is empty on failure. */
@@ -138,9 +147,6 @@ void proc_read(pid_t tid, const char *name, char *text, size_t text_size);
     (PTRACE_O_EXITKILL | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK |      \
      PTRACE_O_TRACEEXEC | PTRACE_O_TRACEEXIT | PTRACE_O_TRACESYSGOOD)
 void thread_run(struct thread *t);
-/* Waits for the next stop or the exit of a thread that was resumed, and returns the status from waitpid. Only in the
- * thread's own code (`in_own_code`) may the watchdog interrupt it. */
-int thread_await(struct thread *t, bool in_own_code);
 /* Calls ptrace. On failure, returns false and reports a finding, unless the thread was killed. */
 bool thread_ptrace(const struct thread *t, int request, uintptr_t address, uintptr_t data);
 /* Runs a new, traced process up to its exec, and makes it ready. Returns false, and removes it, if it exits instead. */
@@ -169,11 +175,28 @@ uint64_t go_epoll_timeout_ms(const struct thread *t, uint64_t ms);
 bool throttle_if_busy(struct thread *t); /* counts a call; returns true if the thread must wait first */
 
 /* watchdog.c */
+#define STATUS_INTERRUPTED (PTRACE_EVENT_STOP << 16 | W_STOPCODE(SIGTRAP)) /* after PTRACE_INTERRUPT */
 struct watchdog *watchdog_new(struct error *e);
 void watchdog_free(struct watchdog *w);
-void watchdog_enable(struct watchdog *w, bool on); /* while it is on, its signal interrupts waitpid */
-void watchdog_on_alarm(struct thread *t, uint32_t alarms, bool in_own_code); /* counts alarms since the last stop */
+/* Waits for the next stop or the exit of a thread that was resumed, and returns the status from waitpid. Only in the
+ * thread's own code (`in_own_code`) may the watchdog interrupt it. */
+int thread_await(struct thread *t, bool in_own_code);
 void watchdog_on_interrupt(struct thread *t);
+
+/* spin.c */
+/* Steps an interrupted thread, and holds it if it spins. If `is_overdue`, any loop with a PAUSE counts as spinning. */
+void spin_hold_if_found(struct thread *t, size_t steps_max, bool is_overdue);
+bool spin_may_end(const struct thread *t); /* whether the memory that a held thread reads has changed */
+
+/* preempt.c */
+bool preempt_at_call(struct thread *t); /* returns true if the thread must wait before its call */
+void preempt_shuffle(struct kernel *k); /* may move another thread to the front of the run queue */
+uint64_t preempt_draw_hold_ns(const struct thread *t, const char *where); /* also counts and traces the hold */
+
+/* atomics.c */
+void atomics_on_turn(struct thread *t); /* call it before a ready thread runs */
+bool atomics_on_trap(struct thread *t); /* returns false if the SIGTRAP is meant for the program */
+void atomics_free(struct host_state *h);
 
 /* registers.c */
 bool registers_get(const struct thread *t, struct registers *r);
@@ -181,9 +204,6 @@ bool registers_set(const struct thread *t, const struct registers *r);
 void syscall_begin(struct thread *t, bool at_entry); /* loads the call at or after which the thread has stopped */
 void syscall_finish(struct thread *t);               /* prepares the thread to continue */
 bool is_interrupted_result(int64_t result);
-
-/* processors.c */
-pid_t thread_inner_id(const struct thread *t); /* as the node sees it */
 
 /* syscalls.c */
 void syscall_dispatch(struct thread *t); /* runs the handler */

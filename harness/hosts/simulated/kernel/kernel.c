@@ -65,6 +65,7 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
         struct host_state *h = &k->hosts[i];
         *h = (struct host_state){.address = __builtin_bswap32(ADDRESS_FIRST + i)};
         prng_seed(&h->prng, o->seed, i + 1);
+        prng_seed(&h->preemption.prng, o->seed, KERNEL_HOSTS_MAX + i + 1);
         h->wall_ns = (int64_t)prng_below(&k->prng, WALL_CLOCK_SKEW_MAX_NS);
     }
     if ((k->net = net_new(e)) && (k->watchdog = watchdog_new(e)) && (k->inodes = inodes_new(e)) &&
@@ -78,6 +79,7 @@ void kernel_free(struct kernel *k) {
     if (!k) return;
     for (uint8_t i = 0; i < k->options.hosts; i++) host_kill(k, i);
     net_free(k->net);
+    for (uint8_t i = 0; i < k->options.hosts; i++) atomics_free(&k->hosts[i]);
     namespaces_free(k);
     watchdog_free(k->watchdog);
     inodes_free(k->inodes);
@@ -96,11 +98,9 @@ uint64_t kernel_now(const struct kernel *k) {
 /* Runs threads and the caller's code until all of them wait and all written data has become packets. */
 static void run_until_idle(struct kernel *k) {
     for (bool again = true; again;) {
-        watchdog_enable(k->watchdog, true);
         do threads_run(k);
         while (!k->halted && network_read_sockets(k));
         if (k->halted || !k->caller_has_work) return;
-        watchdog_enable(k->watchdog, false);
         k->caller_has_work = again = k->events->on_idle(k->events->ctx);
         for (uint32_t i = k->options.hosts - k->options.callers; i < k->options.hosts; i++)
             k->hosts[i].needs_poll = true;
@@ -113,7 +113,6 @@ static void handle_event(struct kernel *k, struct heap_item item) {
     k->events_handled++;
     switch ((enum event)(item.payload >> EVENT_KIND_SHIFT)) {
     case EVENT_CALLER:
-        watchdog_enable(k->watchdog, false);
         k->caller_has_work = true;
         k->events->on_time(k->events->ctx, payload);
         break;
@@ -129,7 +128,6 @@ void kernel_run(struct kernel *k, uint64_t until_ns, const bool *stop) {
     while (!*stop && !k->halted && (next = heap_top(&k->heap)) && next->time_ns < until_ns)
         handle_event(k, heap_pop(&k->heap));
     if (!*stop && !k->halted && until_ns > k->now_ns) k->now_ns = until_ns;
-    watchdog_enable(k->watchdog, false);
 }
 
 void kernel_pause(struct kernel *k, uint8_t host, bool paused) {

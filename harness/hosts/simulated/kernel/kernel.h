@@ -14,6 +14,8 @@
 #include <sys/types.h>
 
 #include "history/history.h"
+#include <signal.h>
+
 #include "nemesis/fault.h"
 
 #define KERNEL_HOSTS_MAX ENDPOINTS_MAX
@@ -53,6 +55,9 @@ struct kernel_options {
     uint32_t processors;                /* how many each host seems to have; 0 selects 1 */
     const char *folder;                 /* an empty folder, for the files that replace /etc/hosts and the like */
     const struct kernel_events *events; /* not copied; must outlive the kernel */
+    uint64_t compute_limit_ns;          /* the processor time after which a standstill ends the run; 0 selects 30 s */
+    /* Counts the user's interrupts; may be NULL. The kernel halts two seconds after the first, or at the second. */
+    const volatile sig_atomic_t *interrupts;
 };
 
 /* Creates a simulated kernel. Returns NULL and sets e if this machine cannot run one. */
@@ -89,6 +94,9 @@ void kernel_signal(struct kernel *k, uint8_t host, int signal); /* signals the h
 void kernel_set_power(struct kernel *k, uint8_t host, bool on);
 void kernel_pause(struct kernel *k, uint8_t host, bool paused);
 void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c);
+void kernel_preempt(struct kernel *k, uint8_t host, struct preempt_condition c);
+struct fault_evidence kernel_preemptions(const struct kernel *k, uint8_t host); /* holds, and chances for one */
+bool kernel_has_debug_registers(void); /* without them, preemption must have `calls_only` */
 
 /*
  * Connects the caller's host `from` to a port. Returns a descriptor, or -1 if none is left. It becomes writable when
@@ -117,7 +125,8 @@ struct kernel_finding { /* something that the simulation could not do */
     char program[32], what[160];
 };
 const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count);
-bool kernel_has_halted(const struct kernel *k); /* after a FINDING_STANDSTILL, kernel_run returns at once */
+bool kernel_has_halted(
+    const struct kernel *k); /* after a standstill or an interrupt; kernel_run then returns at once */
 
 struct kernel_syscall { /* a row of syscalls.def */
     const char *name;

@@ -3,7 +3,6 @@
  * every machine. A thread's affinity is only remembered: all threads stay on the real processor that harrow chose.
  */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "harness/hosts/simulated/kernel/internal.h"
 
@@ -15,21 +14,13 @@ static uint64_t affinity_of(const struct thread *t) {
     return all_processors(t->k) & ~t->avoided_processors;
 }
 
-pid_t thread_inner_id(const struct thread *t) {
-    char text[4096];
-    proc_read(t->tid, "status", text, sizeof text);
-    const char *line = strstr(text, "\nNSpid:");
-    const char *last = line ? memrchr(line, '\t', strcspn(line + 1, "\n")) : NULL;
-    return last ? atoi(last) : 0;
-}
-
 /* Returns the thread that the call's first argument names, or NULL. */
 static struct thread *find_subject(struct thread *t) {
     pid_t id = (pid_t)syscall_arg(t, 0);
-    if (id == 0 || id == thread_inner_id(t)) return t;
+    if (id == 0) return t;
     for (size_t i = 0; i < t->k->threads_count; i++) {
         struct thread *other = t->k->threads[i];
-        if (other->program && other->program->host == t->program->host && thread_inner_id(other) == id) return other;
+        if (other->program && other->program->host == t->program->host && thread_inner_tid(other) == id) return other;
     }
     return NULL;
 }

@@ -51,7 +51,7 @@ static void run_handler(struct thread *t) {
 
 void syscall_dispatch(struct thread *t) {
     network_flush_loopback(t->k);
-    if (!throttle_if_busy(t)) run_handler(t);
+    if (!throttle_if_busy(t) && !preempt_at_call(t)) run_handler(t);
     if (t->state != THREAD_WAITING && t->in_call) syscall_finish(t);
     if (t->state != THREAD_WAITING || t->wait != WAIT_DESCRIPTORS) thread_close_copies(t);
 }

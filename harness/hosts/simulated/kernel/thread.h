@@ -13,6 +13,8 @@
 
 #include "nemesis/filesystem/filesystem.h"
 
+#define DEBUG_REGISTERS 4
+
 enum syscall_number {
 #define EMULATED(number, name, handler) CALL_##name = (number),
 #define WATCHED EMULATED
@@ -47,6 +49,7 @@ enum wait_kind {                   /* what ends a wait, besides its deadline and
                  WAIT_FUTEX,       /* another thread wakes the futex at the address `key` */
                  WAIT_CHILD,       /* a process of the host exits, stops or continues */
                  WAIT_ACTIVITY,    /* any other thread of the host has run */
+                 WAIT_SPINNING,    /* the memory that its loop reads changes; it then continues without a handler */
                  WAIT_FIFO,        /* a thread opens the FIFO `key` for writing */
                  WAIT_AIO,         /* a request of the context `key` completes */
                  WAIT_DISK,        /* nothing, not even a signal */
@@ -105,6 +108,18 @@ struct thread {
     } throttle;
     uint64_t polling_from_ns, polling_until_ns; /* of the latest loop that read the clock without waiting */
     uint64_t processor_ns;
+    struct spin {
+        uint64_t *watched, watched_hash; /* the addresses that its loop uses, and a hash of what is there */
+        size_t watched_count, watched_capacity;
+        size_t period; /* the instructions in the last loop */
+        uint32_t holds, growths;
+        bool counts_rounds; /* it has been held in a loop that has no cycle */
+    } spin;
+    struct thread_preemption {
+        uint32_t steps; /* how many more instructions it executes one by one */
+        bool holds_after_step;
+        uint64_t breakpoints[DEBUG_REGISTERS], enabled; /* what its debug registers hold */
+    } preemption;
     bool is_go_monitor;
     uint32_t short_sleeps; /* of the monitor, since a goroutine last blocked */
 };

@@ -60,6 +60,7 @@ void thread_remove(struct thread *t) {
     thread_close_copies(t);
     free(t->copies);
     free(t->descriptors);
+    free(t->spin.watched);
     t->program->threads--;
     *t = (struct thread){.k = t->k, .state = THREAD_DEAD, .wait_generation = t->wait_generation + 1};
 }
@@ -90,6 +91,7 @@ void threads_run(struct kernel *k) {
     do {
         while (k->queue_first < k->queue_count) {
             if (k->halted) return;
+            preempt_shuffle(k);
             struct thread *t = k->queue[k->queue_first++];
             uint8_t host = t->program->host;
             t->deferred = k->hosts[host].paused || t->program->stopped;
@@ -117,6 +119,11 @@ static pid_t inner_id(pid_t tid) {
     return last ? atoi(last) : 0;
 }
 
+pid_t thread_inner_tid(struct thread *t) {
+    if (!t->inner_tid) t->inner_tid = inner_id(t->tid);
+    return t->inner_tid;
+}
+
 pid_t program_inner_pid(struct program *p) {
     if (!p->inner_pid) p->inner_pid = inner_id(p->pid);
     return p->inner_pid;
@@ -131,9 +138,7 @@ struct program *program_with_pid(const struct kernel *k, uint8_t host, pid_t inn
 struct thread *thread_with_tid(const struct program *p, pid_t inner_tid) {
     for (size_t i = 0; i < p->k->threads_count; i++) {
         struct thread *t = p->k->threads[i];
-        if (t->program != p) continue;
-        if (!t->inner_tid) t->inner_tid = inner_id(t->tid);
-        if (t->inner_tid == inner_tid) return t;
+        if (t->program == p && thread_inner_tid(t) == inner_tid) return t;
     }
     return NULL;
 }

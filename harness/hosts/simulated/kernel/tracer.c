@@ -16,15 +16,6 @@ bool thread_ptrace(const struct thread *t, int request, uintptr_t address, uintp
     return false;
 }
 
-int thread_await(struct thread *t, bool in_own_code) {
-    int status;
-    for (uint32_t alarms = 1; waitpid(t->tid, &status, __WALL) < 0; alarms++) {
-        if (errno != EINTR) return STATUS_EXITING;
-        watchdog_on_alarm(t, alarms, in_own_code);
-    }
-    return status;
-}
-
 /* A thread that clone creates is in the caller's thread group; a process is not, whatever signal it exits with. */
 static bool is_thread_of(const struct program *p, pid_t tid) {
     return syscall(SYS_tgkill, p->pid, tid, 0) == 0;
@@ -59,6 +50,7 @@ static void on_clone(struct thread *t, bool is_vfork) {
 static void on_exec(struct thread *t) {
     if (t->k->events->on_exec) t->k->events->on_exec(t->k->events->ctx, t->program->pid);
     struct program *p = t->program;
+    t->preemption = (struct thread_preemption){0}; /* Linux has cleared the debug registers */
     proc_read(t->tid, "comm", p->name, sizeof p->name);
     p->name[strcspn(p->name, "\n")] = 0;
     threads_wake(t->k, p->host, WAIT_VFORK, (uint64_t)p->pid);
@@ -134,6 +126,7 @@ static int on_stop(struct thread *t, int status) {
         return 0;
     default: break;
     }
+    if (signal_number == SIGTRAP && atomics_on_trap(t)) return 0;
     if (signal_number == SYSCALL_STOP || (signal_number == SIGSEGV && thread_emulate_rdtsc(t))) return 0;
     siginfo_t info;
     if (thread_ptrace(t, PTRACE_GETSIGINFO, 0, (uintptr_t)&info) && signal_complete_info(t, &info))
@@ -146,6 +139,7 @@ void thread_run(struct thread *t) {
     t->state = THREAD_RUNNING;
     host_request_poll(t->k, t->program->host);
     clock_page_update(t);
+    atomics_on_turn(t);
     for (int signal_number = 0; t->state == THREAD_RUNNING;) {
         int status = t->unhandled;
         t->unhandled = 0;
@@ -155,7 +149,8 @@ void thread_run(struct thread *t) {
         }
         if (!status) {
             h->runs++;
-            thread_ptrace(t, PTRACE_CONT, 0, (uintptr_t)signal_number);
+            if (signal_number) t->preemption.steps = 0; /* a step into a handler is not reported like others */
+            thread_ptrace(t, t->preemption.steps ? PTRACE_SINGLESTEP : PTRACE_CONT, 0, (uintptr_t)signal_number);
             status = thread_await(t, true);
         }
         signal_number = on_stop(t, status);

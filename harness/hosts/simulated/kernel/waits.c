@@ -130,6 +130,7 @@ static void check_host(struct kernel *k, uint8_t host) {
         struct thread *t = k->threads[i];
         if (!waits_on_host(t, host)) continue;
         bool ready = t->wait == WAIT_ACTIVITY && t->seen_runs != k->hosts[host].runs;
+        ready |= t->wait == WAIT_SPINNING && spin_may_end(t);
         for (size_t j = 0; any_ready && t->wait == WAIT_DESCRIPTORS && j < t->descriptors_count; j++)
             ready |= k->polled[next++].revents != 0;
         if (ready) thread_wake(t, WAKE_EVENT);
