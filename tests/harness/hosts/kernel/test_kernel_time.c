@@ -175,6 +175,16 @@ static void a_program_sets_the_clock_of_its_host(void) {
     printf(" %s\n", timing(0));
 }
 
+static void set_the_clock_and_stay(void) {
+    if (is_simulated()) puts(outcome(clock_settime(CLOCK_REALTIME, &(struct timespec){2000000000, 0})));
+    pause();
+}
+
+static void setting_the_clock_does_not_reach_another_host(void) {
+    sleep(1);
+    printf("%ld\n", (long)time(NULL));
+}
+
 static void adjtimex_reads_simulated_time_and_changes_the_speed(void) {
     struct timex state = {0}, faster = {.modes = ADJ_TICK, .tick = 11000};
     if (!is_simulated()) return;
@@ -257,6 +267,7 @@ static const struct probe probes[] = {
     PROBE(a_slow_clock_never_goes_backwards, "0\n", .act = slow_down),
     PROBE(a_program_sets_the_clock_of_its_host, "ok 2000000000 ok 1000000000 ok 999999995 EINVAL EINVAL on time\n",
           .simulated_only = true),
+    PROBE(setting_the_clock_does_not_reach_another_host, "ok\n1767225601\n", .peer = set_the_clock_and_stay),
     PROBE(adjtimex_reads_simulated_time_and_changes_the_speed, "0 1767225600 ok 11000 11 ms EPERM\n",
           .simulated_only = true, .finding = "ADJ_OFFSET"),
     PROBE(only_a_busy_thread_uses_processor_time, "1 1 1\n"),
