@@ -67,9 +67,34 @@ static void add_expectation(struct suite *s, struct test *t, const struct expect
     }
 }
 
-static void add_file(struct suite *s, const char *file) {
+static void test_free(struct test *t) {
+    for (size_t n = 0; n < t->results_count; n++) {
+        free(t->results[n].check);
+        free(t->results[n].why);
+        free(t->results[n].run);
+    }
+    cli_source_free(&t->source);
+    json_decref(t->figures);
+    json_decref(t->findings);
+    void *const owned[] = {t->file, t->name, t->error, t->expected, t->results, t->compared.data, t};
+    for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
+}
+
+static bool cannot_preempt(const struct test *t, const struct scenario *scenario) {
+    return scenario->needs >> FAULT_PREEMPT & 1 &&
+           (target_of(t->options.target)->runs_in_process || world_is_real_time(t->options.world));
+}
+
+/* A collection of scenarios serves all targets. So unless a scenario was named, preemption is no reason to fail. */
+static void add_file(struct suite *s, const char *file, bool is_named) {
     struct script *script = NULL;
     struct test *t = load_test(s, file, s->c, &script);
+    if (!is_named && !t->error && cannot_preempt(t, script_scenario(script))) {
+        fprintf(stderr, "left out %s: it needs %s\n", file, fault_capability(1u << FAULT_PREEMPT));
+        test_free(s->tests[--s->count]);
+        script_free(script);
+        return;
+    }
     if (!t->error) t->note = cli_size_warning(script_scenario(script));
     for (size_t i = 0; !t->error && i < script_scenario(script)->expectations_count; i++)
         add_expectation(s, t, &script_scenario(script)->expectations[i]);
@@ -100,7 +125,7 @@ static void add_folder(struct suite *s, const char *path) {
             error_set(&e, "cannot read the folder %s: %s", entry->fts_path, strerror(entry->fts_errno));
             add_test(s, entry->fts_path, e.text);
         } else if (entry->fts_info != FTS_DP && fnmatch("*.lua", entry->fts_name, FNM_PERIOD) == 0) {
-            add_file(s, entry->fts_path);
+            add_file(s, entry->fts_path, false);
         }
     }
     if (tree) fts_close(tree);
@@ -110,7 +135,7 @@ static void add_folder(struct suite *s, const char *path) {
 
 static void add_builtin_scenarios(struct suite *s) {
     for (size_t i = 0; i < embedded_files_count; i++)
-        if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name);
+        if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name, false);
 }
 
 static void add_argument(struct suite *s, const char *argument) {
@@ -121,7 +146,7 @@ static void add_argument(struct suite *s, const char *argument) {
     else if (!exists && (strcmp(argument, "scenarios") == 0 || strcmp(argument, "scenarios/") == 0))
         add_builtin_scenarios(s);
     else
-        add_file(s, argument);
+        add_file(s, argument, true);
 }
 
 /* Raises each test's weight, which is its share of the --for time, by one for each stored failure of its scenario. */
@@ -150,19 +175,7 @@ int suite_load(struct suite *s, struct error *e) {
 }
 
 void suite_free(struct suite *s) {
-    for (size_t i = 0; i < s->count; i++) {
-        struct test *t = s->tests[i];
-        for (size_t n = 0; n < t->results_count; n++) {
-            free(t->results[n].check);
-            free(t->results[n].why);
-            free(t->results[n].run);
-        }
-        cli_source_free(&t->source);
-        json_decref(t->figures);
-        json_decref(t->findings);
-        void *const owned[] = {t->file, t->name, t->error, t->expected, t->results, t->compared.data, t};
-        for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
-    }
+    for (size_t i = 0; i < s->count; i++) test_free(s->tests[i]);
     free(s->tests);
     json_decref(s->baseline);
 }

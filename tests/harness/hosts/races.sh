@@ -55,6 +55,10 @@ check_settings_and_refusals() {
     expect_refused "a bundled protocol cannot be preempted" 'need a third-party system in simulated time' run races
     expect_refused "nor can a node in real time" 'need a third-party system in simulated time' \
         run races --world local --target ./processors.lua --set nodes=1
+    mkdir suite
+    cp short.lua "$servers/../../../../scenarios/races.lua" suite
+    run test suite --seeds 1
+    expect_says "a suite says that it leaves the scenario out there" "$status $err" '^0 .*left out suite/races.lua'
     run draw --target ./cas.lua --seed 1 --set faults=preempt
     expect_says "hunts draw preemption and processors" "${out//$'\n'/}" 'processors = [24].*process\.preempt'
     target endless 'compute_limit = 0,' '"true"'
