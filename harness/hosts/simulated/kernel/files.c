@@ -41,6 +41,7 @@ static int64_t open_without_blocking(struct thread *t, struct open_call call) {
 
 /* Returns whether an open that has failed would have waited without O_NONBLOCK. */
 static bool would_wait(struct thread *t, const struct open_call *call, int64_t result) {
+    if (result == -EWOULDBLOCK && !t->wake) host_note_signal(t->k, t->program->host); /* for a lease's holder */
     if (call->how.flags & O_NONBLOCK) return false;
     if (result != -ENXIO) return result == -EWOULDBLOCK && !call->how.resolve;
     struct stat st;

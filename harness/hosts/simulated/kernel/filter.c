@@ -11,6 +11,7 @@
 #include <linux/seccomp.h>
 #include <seccomp.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -50,6 +51,8 @@ static const struct exception {
     {CALL_fcntl, {1, SCMP_CMP_LT, F_SETLKW}}, /* only F_SETLKW and F_OFD_SETLKW block */
     {CALL_fcntl, {1, SCMP_CMP_GT, F_OFD_SETLKW}},
     {CALL_openat, {2, SCMP_CMP_MASKED_EQ, O_TMPFILE, O_DIRECTORY}},
+    {CALL_setrlimit, {0, SCMP_CMP_NE, RLIMIT_CPU}},
+    {CALL_prlimit64, {1, SCMP_CMP_NE, RLIMIT_CPU}},
     {CALL_pipe2, {1, SCMP_CMP_MASKED_EQ, O_NONBLOCK, O_NONBLOCK}},
     {CALL_socketpair, {1, SCMP_CMP_MASKED_EQ, SOCK_NONBLOCK, SOCK_NONBLOCK}},
 };

@@ -83,18 +83,23 @@ static void a_pipe_without_a_writer_opens_at_once(void) {
     printf("%s\n", outcome(open(path, O_RDONLY)));
 }
 
-static void end_lease(long fd) {
-    fcntl((int)fd, F_SETLEASE, F_UNLCK);
-}
-
-static void open_waits_for_a_lease(void) {
-    signal(SIGIO, SIG_IGN);
+static void open_waits_for_the_holder_of_a_lease(void) {
+    sigset_t broken;
+    sigemptyset(&broken);
+    sigaddset(&broken, SIGIO);
+    sigprocmask(SIG_BLOCK, &broken, NULL);
     close(creat("file", 0600));
     int fd = open("file", O_RDONLY);
     printf("%s ", outcome(fcntl(fd, F_SETLEASE, F_RDLCK)));
-    later(end_lease, fd);
-    printf("%s ", outcome(open("file", O_WRONLY)));
-    printf("%s\n", timing(LATER_MS));
+    if (fork() == 0) {
+        printf("%s ", outcome(open("file", O_WRONLY)));
+        printf("%s\n", timing(LATER_MS));
+        _exit(0);
+    }
+    sigwaitinfo(&broken, NULL);
+    sleep_ms(LATER_MS);
+    fcntl(fd, F_SETLEASE, F_UNLCK);
+    wait(NULL);
 }
 
 static uint64_t ns_of(struct timespec time) {
@@ -249,7 +254,7 @@ static const struct probe probes[] = {
     PROBE(a_writer_of_a_fifo_waits_for_a_reader, "ENXIO on time\n"),
     PROBE(a_signal_ends_the_wait_for_a_fifo, "EINTR EINTR ENXIO\n"),
     PROBE(a_pipe_without_a_writer_opens_at_once, "ok\n"),
-    PROBE(open_waits_for_a_lease, "ok ok on time\n"),
+    PROBE(open_waits_for_the_holder_of_a_lease, "ok ok on time\n"),
     PROBE(a_file_has_the_time_of_its_last_change, "then then,then then,then then,before then,before then,then\n"),
     PROBE(a_folder_has_the_time_of_its_last_new_or_removed_name,
           "then then,then then,before before,then then,then then,"),

@@ -3,6 +3,7 @@
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/sysinfo.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -98,6 +99,13 @@ static void a_file_that_is_not_simulated_is_reported(void) {
     puts(outcome(open("/proc/interrupts", O_RDONLY)));
 }
 
+static void a_limit_on_processor_time_is_reported(void) {
+    struct rlimit limit;
+    getrlimit(RLIMIT_CPU, &limit);
+    limit.rlim_cur = 1000;
+    puts(outcome(setrlimit(RLIMIT_CPU, &limit)));
+}
+
 static const struct probe probes[] = {
     PROBE(files_that_vary_on_linux_repeat, .simulated_only = true),
     PROBE(uuids_come_from_the_seed, .depends_on_seed = true),
@@ -106,5 +114,6 @@ static const struct probe probes[] = {
     PROBE(a_process_shows_its_state_and_its_parent, "1 T 1,1 Z 1,1 R 0,State:\tR \n"),
     PROBE(a_simulated_file_opens_like_a_real_one, "1 1 -1\n"),
     PROBE(a_file_that_is_not_simulated_is_reported, "ok\n", .finding = "/proc/interrupts"),
+    PROBE(a_limit_on_processor_time_is_reported, "ok\n", .finding = "RLIMIT_CPU"),
 };
 PROBES_MAIN(probes)
