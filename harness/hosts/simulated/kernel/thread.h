@@ -104,7 +104,8 @@ struct thread {
 
     struct throttle {
         uint64_t at_ns, until_ns; /* the simulated time of the counted calls, and the end of the last hold */
-        uint32_t calls, fruitless_calls, holds, yields;
+        uint32_t calls, fruitless_calls, yields;
+        uint32_t holds, all_holds; /* since another thread woke it, and since time last passed while it waited */
     } throttle;
     uint64_t polling_from_ns, polling_until_ns; /* of the latest loop that read the clock without waiting */
     uint64_t processor_ns;

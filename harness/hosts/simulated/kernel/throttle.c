@@ -1,6 +1,7 @@
 /*
  * Simulated time passes only while all threads wait. So a thread that makes call after call is held now and then:
- * briefly while it may be working, and twice as long each time once it is clearly waiting for something.
+ * briefly while it may be working, and twice as long each time once it is clearly waiting for something. A thread that
+ * other threads wake in between is working with them, as Erlang does while it loads code. Its holds grow slowly.
  */
 #include "harness/hosts/simulated/kernel/internal.h"
 
@@ -9,6 +10,7 @@
 #define HOLD_NS (100 * NS_PER_US)
 #define SHORT_HOLDS_MAX 200u /* for a thread that may be working; initdb needs about 50 in a row */
 #define DOUBLINGS_MAX 13u    /* up to 0.8 s */
+#define HOLDS_PER_DOUBLING 50u
 #define YIELD_NS NS_PER_US
 #define YIELDS_PER_DOUBLING 8u
 
@@ -24,13 +26,14 @@ void throttle_count_fruitless(struct thread *t) {
 static uint64_t count_call(struct throttle *b, uint64_t now_ns) {
     if (now_ns != b->at_ns) {
         b->calls = b->fruitless_calls = 0;
-        if (now_ns != b->until_ns) b->holds = b->yields = 0; /* it has waited by itself */
+        if (now_ns != b->until_ns) b->holds = b->all_holds = b->yields = 0; /* it has waited by itself */
         b->at_ns = now_ns;
     }
     if (b->fruitless_calls >= FRUITLESS_CALLS_MAX && b->holds < SHORT_HOLDS_MAX) b->holds = SHORT_HOLDS_MAX;
     if (++b->calls < CALLS_MAX && b->fruitless_calls < FRUITLESS_CALLS_MAX) return 0;
     b->holds++;
-    return doubled(HOLD_NS, b->holds > SHORT_HOLDS_MAX ? b->holds - SHORT_HOLDS_MAX : 0);
+    uint32_t slow = b->all_holds++ / HOLDS_PER_DOUBLING;
+    return doubled(HOLD_NS, b->holds > SHORT_HOLDS_MAX + slow ? b->holds - SHORT_HOLDS_MAX : slow);
 }
 
 /* The hold comes before the handler's first run, which therefore is repeated with WAKE_NONE. */
@@ -39,6 +42,7 @@ bool throttle_if_busy(struct thread *t) {
         t->wake = WAKE_NONE;
         t->deadline = (struct deadline){TIME_NEVER};
     }
+    if (t->wake == WAKE_EVENT) t->throttle.holds = t->throttle.fruitless_calls = 0;
     uint64_t hold_ns = t->wake ? 0 : count_call(&t->throttle, t->k->now_ns);
     if (!hold_ns) return false;
     t->throttle.until_ns = t->k->now_ns + hold_ns;

@@ -226,6 +226,29 @@ static void only_a_busy_thread_uses_processor_time(void) {
            clock_ns(process) - process_ns >= 30 * NS_PER_MS, used_ms(&usage) >= 29);
 }
 
+static sem_t request, reply;
+
+static void *serve_requests(void *ctx) {
+    while (sem_wait(&request) == 0) sem_post(&reply);
+    return NULL;
+}
+
+/* As Erlang's scheduler does, it polls between the requests that it hands to another thread. */
+static void a_thread_that_works_with_another_is_held_only_briefly(void) {
+    pthread_t thread;
+    sem_init(&request, 0, 0);
+    sem_init(&reply, 0, 0);
+    pthread_create(&thread, NULL, serve_requests, NULL);
+    uint64_t began_ns = monotonic_ns();
+    for (int i = 0; i < 2000; i++) {
+        poll(NULL, 0, 0);
+        sem_post(&request);
+        sem_wait(&reply);
+    }
+    uint64_t took_ns = monotonic_ns() - began_ns;
+    printf("%d %d\n", took_ns >= 300 * NS_PER_US, took_ns < 5 * NS_PER_MS);
+}
+
 static void a_sleep_on_the_processor_clock_waits_for_other_threads(void) {
     later(compute_ms, 1000000);
     int result = clock_nanosleep(CLOCK_PROCESS_CPUTIME_ID, 0, &(struct timespec){0, 5 * NS_PER_MS}, NULL);
@@ -271,6 +294,7 @@ static const struct probe probes[] = {
     PROBE(adjtimex_reads_simulated_time_and_changes_the_speed, "0 1767225600 ok 11000 11 ms EPERM\n",
           .simulated_only = true, .finding = "ADJ_OFFSET"),
     PROBE(only_a_busy_thread_uses_processor_time, "1 1 1\n"),
+    PROBE(a_thread_that_works_with_another_is_held_only_briefly, "1 1\n", .simulated_only = true),
     PROBE(a_sleep_on_the_processor_clock_waits_for_other_threads, "0 on time\n"),
     PROBE(the_processor_time_of_a_child_goes_to_its_parent, "4 0 4 4 4 1000\n", .simulated_only = true),
 };
