@@ -34,10 +34,11 @@ static const uint8_t tcp_level[] = {
 static const uint8_t ip_level[] = {
     [IP_TOS] = KEPT,      [IP_TTL] = KEPT,           [IP_MTU_DISCOVER] = KEPT,         [IP_RECVERR] = KEPT,
     [IP_FREEBIND] = KEPT, [IP_MULTICAST_ALL] = KEPT, [IP_BIND_ADDRESS_NO_PORT] = KEPT, [IP_OPTIONS] = READ_ONLY,
+    [IP_RECVTOS] = KEPT,  [IP_RECVTTL] = KEPT,
 };
 static const uint8_t ipv6_level[] = {
-    [IPV6_V6ONLY] = KEPT,       [IPV6_TCLASS] = KEPT,         [IPV6_UNICAST_HOPS] = KEPT,
-    [IPV6_MTU_DISCOVER] = KEPT, [IPV6_MULTICAST_HOPS] = KEPT, [IPV6_RECVERR] = KEPT,
+    [IPV6_V6ONLY] = KEPT,         [IPV6_TCLASS] = KEPT,  [IPV6_UNICAST_HOPS] = KEPT, [IPV6_MTU_DISCOVER] = KEPT,
+    [IPV6_MULTICAST_HOPS] = KEPT, [IPV6_RECVERR] = KEPT, [IPV6_RECVTCLASS] = KEPT,
 };
 
 static enum support support_of(int level, int name) {

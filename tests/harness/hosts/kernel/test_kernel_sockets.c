@@ -147,7 +147,8 @@ static void many_small_writes_all_arrive(void) {
 static void options_have_true_values(void) {
     static const int names[][3] = {{SOL_SOCKET, SO_KEEPALIVE, 5},  {SOL_SOCKET, SO_RCVBUF, 8192},
                                    {IPPROTO_TCP, TCP_NODELAY, 1},  {IPPROTO_TCP, TCP_KEEPIDLE, 9},
-                                   {IPPROTO_TCP, TCP_KEEPCNT, -1}, {IPPROTO_IP, IP_TTL, 17}};
+                                   {IPPROTO_TCP, TCP_KEEPCNT, -1}, {IPPROTO_IP, IP_TTL, 17},
+                                   {IPPROTO_IP, IP_RECVTOS, 1},    {IPPROTO_IP, IP_RECVTTL, 1}};
     int listener = listener_at(LOCAL, PORT, 1);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         show("set", set_option(listener, names[i][0], names[i][1], names[i][2]));
