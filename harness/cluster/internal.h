@@ -42,6 +42,7 @@ struct node {
     uint64_t kill_due_ns;  /* when to send SIGKILL after a SIGTERM; 0: no SIGTERM was sent */
     uint32_t restarts;     /* the number of restarts since the node last answered requests */
     uint64_t log_start;    /* the size of its log when its process started */
+    bool exited_with_0;    /* at its last exit */
     char ended[640];       /* describes the node's last exit or failed start; "" if there was none */
 };
 

@@ -12,7 +12,8 @@
 
 #define RESTART_DELAY_NS NS_PER_S
 #define START_POLL_NS (10 * NS_PER_MS)
-#define START_MISTAKE_NS_MAX (10 * NS_PER_S) /* the shorter wait if the target file has a mistake */
+#define START_MISTAKE_NS_MAX (10 * NS_PER_S)    /* the shorter wait if the target file has a mistake */
+#define START_INTERRUPTED_NS_MAX (3 * NS_PER_S) /* and after Ctrl-C or SIGTERM */
 
 static void record_node_state(const struct cluster *c, uint8_t node, enum sample_kind kind) {
     world_sample(&c->world, (struct sample){.kind = (uint8_t)kind, .node = node}, NULL);
@@ -92,6 +93,7 @@ void node_on_exit(struct cluster *c, uint8_t node, int status) {
     bool crash = c->target->transparent && is_crash(status), ordered = n->kill_due_ns && !crash;
     if (report.status.up) n->restarts = 0;
     describe_exit(n, node, c->host->node[node].log_path, status, ordered);
+    n->exited_with_0 = status == 0;
     log_node_event(c, node, n->ended);
     mark_stopped(c, node);
     if (!ordered) report_exit(c, node, status, report.has_served);
@@ -132,8 +134,15 @@ void node_end_grace(struct cluster *c, uint8_t node) {
 /* Checks a node that is not up yet. Returns -1 and sets e if it has exited or has taken too long to start. */
 static int check_start_progress(struct cluster *c, uint8_t node, uint64_t waited_ns, struct error *e) {
     struct node_report report = c->driver->report(c, node);
+    const char *advice = c->node[node].exited_with_0 ? ". If it is a daemon, make it stay in the foreground" : "";
     if (c->node[node].ended[0])
-        return error_set(e, "the cluster did not start: n%u %s", node + 1u, c->node[node].ended);
+        return error_set(e, "the cluster did not start: n%u %.*s%s", node + 1u,
+                         (int)(sizeof e->text - strlen(advice)) - 32, c->node[node].ended, advice);
+    /* In simulated time, the kernel's watchdog handles interrupts. */
+    bool interrupted = c->host->real_time && c->config.interrupts && *c->config.interrupts;
+    if (interrupted && waited_ns >= START_INTERRUPTED_NS_MAX)
+        return error_set(e, "interrupted before n%u answered requests; see its log: %s", node + 1u,
+                         c->host->node[node].log_path);
     if (waited_ns < (report.mistake ? START_MISTAKE_NS_MAX : c->driver->start_ns_max)) return 0;
     return error_set(e, "n%u still does not answer requests after %.0f %s%s%.300s; see its log: %s", node + 1u,
                      (double)waited_ns / 1e9, c->host->real_time ? "s" : "simulated seconds",

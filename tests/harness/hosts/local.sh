@@ -155,6 +155,18 @@ LUA
             "$(cat out.txt err.txt)"
     fi
 
+    sed 's/echo there.*7/sleep 100 \&/' "$temporary/dies.lua" >"$temporary/daemon.lua"
+    run run "$scenarios/calm.lua" --world local --target "$temporary/daemon.lua" --out "$out" --no-report
+    expect_found "a daemon is told to stay in the foreground" 'status 0.*stay in the foreground' "$(cat err.txt)"
+
+    sed 's/echo there.*7/echo never ready; sleep 1000/' "$temporary/dies.lua" >"$temporary/silent.lua"
+    "$harrow" run "$scenarios/calm.lua" --world local --target "$temporary/silent.lua" --out "$out" >out.txt 2>err.txt &
+    pid=$!
+    await grep -rqs --include=log 'never ready' "$out" || true
+    kill -TERM "$pid"
+    wait "$pid" || true
+    expect_found "SIGTERM ends the wait for nodes that do not serve" 'interrupted before n1 answered' "$(cat err.txt)"
+
     printf '%s\n' 'return { time = 5, workload = register {},' \
         ' nemesis = function(c) c:start(partition.halves { filter = "tcp prot 1" }) end }' >"$temporary/filter.lua"
     run run "$temporary/filter.lua" --world local --seed 1 --out "$out" --no-report
