@@ -32,6 +32,7 @@ static void format_log_tail(const char *log, uint64_t from, char *out, size_t si
     while (end > 0 && count < TAIL_LINES) {
         size_t start = end;
         while (start > 0 && text[start - 1] != '\n') start--;
+        if (end > start && text[end - 1] == '\r') end--;
         if (end > start && text[start] != ' ' && text[start] != '\t') {
             starts[count] = start;
             sizes[count++] = end - start < LINE_BYTES_MAX ? end - start : LINE_BYTES_MAX;

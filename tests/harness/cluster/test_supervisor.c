@@ -124,7 +124,7 @@ static void a_kill_does_not_hide_an_exit_just_before_it(void **state) {
 }
 
 static void a_crash_is_described_with_the_end_of_the_log(void **state) {
-    fake_node_writes(c, N2, "one\ntwo\nthree\n\nassertion \x01 failed: x == y");
+    fake_node_writes(c, N2, "one\ntwo\nthree\r\n\r\nassertion \x01 failed: x == y");
     fake_node_exits(c, N2, SIGSEGV);
     assert_string_equal(last_note(), "died of signal 11 (Segmentation fault), which harrow did not send; the end of "
                                      "n2/log: two | three | assertion ? failed: x == y");
