@@ -61,7 +61,8 @@ static void on_exec(struct thread *t) {
     syscall_begin(t, false);
     timers_remove(p, true);
     t->inner_tid = 0;
-    if (!thread_patch_after_exec(t)) report_finding(t, FINDING_WRONG_ANSWER, "its clock cannot be replaced");
+    if (!thread_patch_after_exec(t) && !t->unhandled) /* unless it was killed meanwhile */
+        report_finding(t, FINDING_WRONG_ANSWER, "its clock cannot be replaced");
     if (!p->is_go) program_watch_io(t);
     syscall_return(t, 0);
     syscall_finish(t);
