@@ -515,9 +515,12 @@ return {
     return { argv = argv, env = env }
   end,
 
+  -- /health writes to the Raft log, and hangs without a quorum. So it is asked only until it has once succeeded.
   ready = function(_, node)
-    local status, body = asking(node).http:get("/health")
-    return status == 200 and body:find('"health":"true"', 1, true) ~= nil
+    local member = asking(node)
+    local status, body = member.http:get(member.was_healthy and "/version" or "/health")
+    member.was_healthy = status == 200 and (member.was_healthy or body:find('"health":"true"', 1, true) ~= nil)
+    return member.was_healthy
   end,
 
   status = function(cluster, node)

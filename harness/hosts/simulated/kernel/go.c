@@ -5,7 +5,9 @@
  * Its monitor thread sleeps for 20 us in a loop. Its main job is to take the processor from a goroutine that is blocked
  * in a system call, so it may sleep long while there is none.
  */
+#include <fcntl.h>
 #include <linux/futex.h>
+#include <unistd.h>
 
 #include "harness/hosts/simulated/kernel/internal.h"
 
@@ -50,6 +52,25 @@ void go_wake_monitor(const struct thread *t) {
         if (monitor->state == THREAD_WAITING && monitor->wait == WAIT_TIME && soon.ns < monitor->deadline.ns)
             thread_change_deadline(monitor, soon);
     }
+}
+
+/* The runtime has just polled, and never closes its epoll. So we need not check it now, and can keep our duplicate. */
+bool go_wait_for_network(struct thread *t) {
+    struct program *p = t->program;
+    if (!p->is_go || t->call != CALL_epoll_pwait) return false;
+    if (p->go_epoll.copy < 0) {
+        p->go_epoll.fd = (int)syscall_arg(t, 0);
+        p->go_epoll.copy = fcntl(descriptor_copy(t, syscall_arg(t, 0)), F_DUPFD_CLOEXEC, 0);
+    }
+    if (p->go_epoll.copy < 0 || p->go_epoll.fd != (int)syscall_arg(t, 0)) return false;
+    wait_add_descriptor(t, p->go_epoll.copy, POLLIN);
+    thread_wait(t, WAIT_DESCRIPTORS);
+    return true;
+}
+
+void go_forget_epoll(struct program *p) {
+    if (p->go_epoll.copy >= 0) close(p->go_epoll.copy);
+    p->go_epoll.copy = -1;
 }
 
 /* The runtime rounds a timeout down to milliseconds, and then waits for another millisecond. */

@@ -160,7 +160,7 @@ void programs_collect_killed(struct kernel *k, uint8_t host); /* waits for the p
 void host_kill(struct kernel *k, uint8_t host);
 
 /* waits.c */
-void thread_on_deadline(struct kernel *k, uint64_t payload);
+bool thread_on_deadline(struct kernel *k, uint64_t payload); /* returns false if that wait has ended already */
 void thread_change_deadline(struct thread *t, struct deadline deadline);
 void thread_close_copies(struct thread *t);
 void waits_check(struct kernel *k);                    /* wakes the threads whose calls may now return */
@@ -169,6 +169,8 @@ void waits_reschedule(struct kernel *k, uint8_t host); /* call it when a host's 
 /* go.c */
 void go_adjust_sleep(struct thread *t); /* may change t->deadline */
 void go_wake_monitor(const struct thread *t);
+bool go_wait_for_network(struct thread *t); /* returns false if the call is not the runtime's */
+void go_forget_epoll(struct program *p);
 uint64_t go_epoll_timeout_ms(const struct thread *t, uint64_t ms);
 
 /* throttle.c */

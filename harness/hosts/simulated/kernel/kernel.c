@@ -116,7 +116,9 @@ static void handle_event(struct kernel *k, struct heap_item item) {
         k->caller_has_work = true;
         k->events->on_time(k->events->ctx, payload);
         break;
-    case EVENT_THREAD: thread_on_deadline(k, payload); break;
+    case EVENT_THREAD:
+        if (!thread_on_deadline(k, payload)) return;
+        break;
     case EVENT_PACKET: network_on_packet(k, payload); break;
     case EVENT_TIMER: timer_on_due(k, payload); break;
     }
@@ -125,6 +127,7 @@ static void handle_event(struct kernel *k, struct heap_item item) {
 
 void kernel_run(struct kernel *k, uint64_t until_ns, const bool *stop) {
     const struct heap_item *next;
+    run_until_idle(k); /* the caller may have started or signalled a program */
     while (!*stop && !k->halted && (next = heap_top(&k->heap)) && next->time_ns < until_ns)
         handle_event(k, heap_pop(&k->heap));
     if (!*stop && !k->halted && until_ns > k->now_ns) k->now_ns = until_ns;

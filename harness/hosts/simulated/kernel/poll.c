@@ -123,6 +123,7 @@ static void poll_or_wait(struct thread *t, struct poll_call call) {
     bool depends_on_signals = call.has_mask || signalfd_may_be_ready(t) || signal_interrupts(t);
     bool is_plain = !call.unit_ns && !depends_on_signals; /* Linux writes no remaining time */
     if (is_plain && t->wake == WAKE_EVENT && t->seen_runs == host_of(t)->runs) return;
+    if (is_plain && !t->wake && go_wait_for_network(t)) return;
     bool valid = add_descriptors(t, call.family);
     bool ready = valid && !depends_on_signals && descriptors_ready(t->descriptors, t->descriptors_count);
     if (is_plain && ready) return;

@@ -136,6 +136,9 @@ struct program { /* one traced process */
     uint64_t started_ns; /* on the host's monotonic clock */
     char name[32];       /* of the file that it last executed */
     bool is_go;
+    struct {
+        int fd, copy;
+    } go_epoll;
     bool lost_main_thread;     /* it has exited, and the others run on */
     uint64_t known_epolls;     /* bit n: a descriptor whose number is n modulo 64 was accepted by epoll_wait */
     bool watches_io;           /* the calls of the class WATCHED are intercepted */

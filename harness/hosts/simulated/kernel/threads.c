@@ -14,6 +14,7 @@ struct program *program_add(struct kernel *k, pid_t pid, uint8_t host) {
     struct program *p = xmalloc(sizeof *p);
     *p = (struct program){.k = k, .pid = pid, .root_pid = pid, .status_fd = -1, .host = host};
     p->started_ns = host_time_ns(k, host, TIME_MONOTONIC);
+    p->go_epoll.copy = -1;
     p->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
     ARRAY_ROOM(k->programs, k->programs_count, k->programs_capacity);
     k->programs[k->programs_count++] = p;
@@ -27,6 +28,7 @@ void program_remove(struct program *p) {
     memmove(k->programs + i, k->programs + i + 1, (--k->programs_count - i) * sizeof *k->programs);
     timers_remove(p, false);
     processor_on_exit(p);
+    go_forget_epoll(p);
     close(p->pidfd);
     if (p->status_fd >= 0) close(p->status_fd);
     free(p);

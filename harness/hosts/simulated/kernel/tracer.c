@@ -60,6 +60,7 @@ static void on_exec(struct thread *t) {
     }
     syscall_begin(t, false);
     timers_remove(p, true);
+    go_forget_epoll(p);
     t->inner_tid = 0;
     if (!thread_patch_after_exec(t) && !t->unhandled) /* unless it was killed meanwhile */
         report_finding(t, FINDING_WRONG_ANSWER, "its clock cannot be replaced");

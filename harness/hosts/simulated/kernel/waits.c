@@ -99,9 +99,11 @@ void threads_wake(struct kernel *k, uint8_t host, enum wait_kind wait, uint64_t 
     }
 }
 
-void thread_on_deadline(struct kernel *k, uint64_t payload) {
+bool thread_on_deadline(struct kernel *k, uint64_t payload) {
     struct thread *t = k->threads[payload & ((1u << SLOT_BITS) - 1)];
-    if (t->state == THREAD_WAITING && t->wait_generation == payload >> SLOT_BITS) thread_wake(t, WAKE_DEADLINE);
+    if (t->state != THREAD_WAITING || t->wait_generation != payload >> SLOT_BITS) return false;
+    thread_wake(t, WAKE_DEADLINE);
+    return true;
 }
 
 void waits_reschedule(struct kernel *k, uint8_t host) {
