@@ -215,7 +215,8 @@ shell_tests() {
     local script
     for script in $(tests_named '*.sh'); do
         case ${script##*/} in
-        run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh | cpython.sh) ;;
+        run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh) ;;
+        cpython.sh | real_bugs.sh) ;;
         races.sh) start_program shell races "$script" "$part" ;;
         *) start_program shell "$(basename "$script" .sh)" "$script" ;;
         esac
@@ -254,6 +255,7 @@ check-all)
     build O0 build variant-gcc-O0 variant-clang-O0
     real_processes
     start_program long cpython tests/harness/hosts/cpython.sh
+    start_program long real_bugs tests/docs/real_bugs.sh
     start_program check determinism tests/harness/sim/determinism.sh
     start_program shell lint tests/project/lint.sh all
     shell_tests

@@ -43,7 +43,8 @@ uint32_t rounds(uint32_t full) {
 
 int refuse_close_range(void) {
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
-    if (!filter || seccomp_rule_add(filter, SCMP_ACT_ERRNO(EINVAL), CLOSE_RANGE_NUMBER, 0) || seccomp_load(filter))
-        return -1;
-    return syscall(CLOSE_RANGE_NUMBER, 50, 50, 0) == -1 ? 0 : -1;
+    bool loaded =
+        filter && !seccomp_rule_add(filter, SCMP_ACT_ERRNO(EINVAL), CLOSE_RANGE_NUMBER, 0) && !seccomp_load(filter);
+    seccomp_release(filter);
+    return loaded && syscall(CLOSE_RANGE_NUMBER, 50, 50, 0) == -1 ? 0 : -1;
 }

@@ -491,7 +491,7 @@ static void check_endpoint(const struct network *n, uint32_t i) {
     for (size_t k = 0; k < sizeof off / sizeof *off; k++) CHECK(offload(fd, "eth0", off[k]) == 0);
     CHECK(permanent_neighbours() == n->endpoints - 1);
     FILE *f = fopen("/proc/net/if_inet6", "r");
-    CHECK(!f || fgetc(f) == EOF); /* no IPv6 address at all */
+    for (char line[128]; f && fgets(line, sizeof line, f);) CHECK(strstr(line, " lo\n")); /* IPv6 only as ::1 */
     if (f) fclose(f);
     close(fd);
 }

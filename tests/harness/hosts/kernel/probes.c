@@ -259,19 +259,24 @@ static bool has_expected_findings(const struct trial *t) {
     return wanted ? strstr(t->findings, wanted) && !first_end[1] : !first_end;
 }
 
+/* With the sanitizers, one simulated run is enough. */
+static bool is_quick(void) {
+    return getenv("HARROW_TEST_QUICK");
+}
+
 static bool judge(const struct probe *probe, struct trial *real) {
-    struct trial first = run_simulated(probe, 1), second = run_simulated(probe, 1);
+    struct trial first = run_simulated(probe, 1), second = is_quick() ? (struct trial){0} : run_simulated(probe, 1);
     bool ok = expect(first.status == 0 && first.text[0], "it failed or did not end in simulated time", first.text);
     ok &= expect(has_expected_findings(&first), "the findings are not as expected", first.findings);
     ok &= !probe->expected || expect_same("simulated", first.text, "expected", probe->expected);
-    ok &= expect_same("first run", first.text, "second run", second.text) &&
-          expect(first.hash == second.hash, "two runs have different trace hashes", "");
+    ok &= is_quick() || (expect_same("first run", first.text, "second run", second.text) &&
+                         expect(first.hash == second.hash, "two runs have different trace hashes", ""));
     if (real->pid) {
         finish_real(real);
         ok &= expect(real->status == 0, "it failed on the real kernel", real->text) &&
               expect_same("simulated", first.text, "real", real->text);
     }
-    if (probe->depends_on_seed) {
+    if (probe->depends_on_seed && !is_quick()) {
         struct trial other = run_simulated(probe, 2);
         ok &= expect(strcmp(first.text, other.text), "another seed gives the same output", first.text);
         trial_free(&other);
@@ -317,7 +322,8 @@ int probes_main(int argc, char **argv, const struct probe *probes, size_t count)
     for (size_t i = 0; i < count; i++) {
         const struct probe *p = &probes[i];
         if (p->unavailable && p->unavailable()) continue;
-        if (is_chosen(p) && !p->simulated_only && !p->depends_on_seed && !p->act && !p->peer) real[i] = start_real(p);
+        if (is_chosen(p) && !is_quick() && !p->simulated_only && !p->depends_on_seed && !p->act && !p->peer)
+            real[i] = start_real(p);
     }
     for (size_t i = 0; i < count; i++) {
         if (!is_chosen(&probes[i])) continue;

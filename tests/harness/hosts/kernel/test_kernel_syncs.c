@@ -48,7 +48,7 @@ static void fallocate_never_shrinks_a_file(void) {
 
 static void fallocate_takes_no_memory(void) {
     struct stat st;
-    int fd = memfd_create("a", 0);
+    int fd = open("large", O_WRONLY | O_CREAT, 0600);
     if (fallocate(fd, 0, 0, 1 << 26) == 0 && fstat(fd, &st) == 0) printf("%ld blocks", (long)st.st_blocks);
 }
 

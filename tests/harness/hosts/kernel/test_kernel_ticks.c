@@ -16,9 +16,9 @@ __asm__(".pushsection .go.buildinfo, \"aw\"\n"
         ".popsection\n"
         ".pushsection .text\n"
         ".globl go_ticks, call_go\n"
-        "go_ticks: cmpb $1, has_feature(%rip); jne 2f; lfence; jmp 3f\n"
-        "2: mfence\n"
-        "3: rdtsc; shl $32, %rdx; add %rdx, %rax; mov %rax, 8(%rsp); ret\n"
+        "go_ticks: cmpb $1, has_feature(%rip)\n"
+        ".byte 0x75, 5; lfence; .byte 0xeb, 3; mfence\n" /* jne and jmp, which clang -O0 would make long */
+        "rdtsc; shl $32, %rdx; add %rdx, %rax; mov %rax, 8(%rsp); ret\n"
         "call_go: push $0; call *%rdi; pop %rax; ret\n"
         ".popsection\n");
 void go_ticks(void);

@@ -1,0 +1,50 @@
+#!/usr/bin/env bash
+# Runs each command in the table of docs/real-bugs.md, and checks that it finds the bug that the row describes. A row is
+# skipped if another version of its system is installed. This takes minutes, so `make check` leaves it out.
+#
+#     real_bugs.sh [PATTERN]    only the rows that match the pattern
+# shellcheck source=tests/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+harrow=${HARROW:-$PWD/build/harrow}
+
+# How each bug shows in the reason of its seed.
+declare -A symptoms=(
+    ['#18667']='only a failed write|at revision'
+    ['#11456']='acquired the lock while'
+    ['#18089']='watch: reliable: .*but not the removal'
+    ['#15247']='leases: .*after the lease was renewed'
+    ['#15271']='watch: (unique|ordered|resumable)'
+    ['#20418']='linearizable: .*read by process'
+    ['#4320']='linearizable: '
+    ['#7564']='linearizable: |recovers: '
+    ['#5177']='recovers: .*exited by itself'
+    ['ZOOKEEPER-2310']='recovers: .*exited by itself'
+)
+declare -A packages=([etcd]=etcd-server [NATS]=nats-server [Redis]=redis-server [ZooKeeper]=zookeeper)
+
+check_row() { # a row of the table
+    local pattern='^\| ([A-Za-z]+) ([0-9.]+), [^[]*\[([^]]+)\][^|]*\| `harrow (hunt [^`]*)`' status=0 words
+    if ! [[ $1 =~ $pattern ]]; then
+        not_ok "a row names a system, a version, a report and a hunt" "$1"
+        return
+    fi
+    local system=${BASH_REMATCH[1]} version=${BASH_REMATCH[2]} report=${BASH_REMATCH[3]}
+    local what="a hunt finds $report of $system $version"
+    read -ra words <<<"${BASH_REMATCH[4]}"
+    if [[ $(dpkg-query -W -f '${Version}' "${packages[$system]}" 2>&1) != *"$version"* ]]; then
+        skip "$what: that version is not installed"
+        return
+    fi
+    "$harrow" "${words[@]}" --no-shrink --no-report --out "$temporary/store" >"$temporary/out.txt" 2>&1 || status=$?
+    if [ "$status" -eq 1 ] && grep -E "^  seed [0-9]+: .*(${symptoms[$report]})" "$temporary/out.txt"; then
+        ok "$what"
+    else
+        not_ok "$what" "status $status: $(head -n 20 "$temporary/out.txt")"
+    fi
+}
+
+mapfile -t rows < <(grep '`harrow ' docs/real-bugs.md | grep '^|' | grep -E -- "${1:-.}")
+[ ${#rows[@]} -gt 0 ] || not_ok "the table has rows"
+for row in "${rows[@]}"; do check_row "$row"; done
+finish
