@@ -33,6 +33,7 @@ void net_free(struct net *net) {
     udp_free(net);
     close(net->epoll_fd);
     map64_free(&net->ids);
+    map64_free(&net->valid_options);
     free(net->sockets);
     free(net->bound);
     free(net->ready);

@@ -101,8 +101,9 @@ struct udp_host { /* sockets in a host's namespace, which exist once it uses UDP
 struct net {
     struct socket **sockets; /* by id */
     size_t sockets_count, sockets_capacity;
-    struct map64 ids;      /* by inode */
-    struct socket **bound; /* those with a shadow */
+    struct map64 ids;           /* by inode */
+    struct map64 valid_options; /* hashes of the options that a shadow has accepted */
+    struct socket **bound;      /* those with a shadow */
     size_t bound_count, bound_capacity;
     struct datagram **datagrams; /* NULL once delivered */
     size_t datagrams_count, datagrams_capacity;

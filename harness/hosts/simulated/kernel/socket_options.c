@@ -99,6 +99,18 @@ static void refuse_option(struct thread *t, int level, int name) {
     syscall_return(t, -ENOPROTOOPT);
 }
 
+/* Returns Linux's error for the option. Programs set the same options on every connection, so we ask only once. */
+static int try_option(const struct socket *s, const struct socket_option *o) {
+    if (s->shadow >= 0) return apply(s->shadow, o);
+    struct map64 *valid = &s->k->net->valid_options;
+    uint64_t key = hash_bytes(bytes_of(o, sizeof *o), (uint64_t)s->family);
+    if (map64_get(valid, key)) return 0;
+    int shadow = shadow_open(s), error = apply(shadow, o);
+    close(shadow);
+    if (!error) map64_put(valid, key, &(bool){false});
+    return error;
+}
+
 void socket_set_option(struct thread *t, struct socket *s, int copy) {
     int size = (int)syscall_arg(t, 4);
     struct socket_option o = {(int)syscall_arg(t, 1), (int)syscall_arg(t, 2)};
@@ -108,9 +120,7 @@ void socket_set_option(struct thread *t, struct socket *s, int copy) {
         refuse_option(t, o.level, o.name);
         return;
     }
-    int shadow = s->shadow >= 0 ? s->shadow : shadow_open(s);
-    int error = size < 0 ? EINVAL : !memory_read(t, syscall_arg(t, 3), o.value, o.size) ? EFAULT : apply(shadow, &o);
-    if (shadow != s->shadow) close(shadow);
+    int error = size < 0 ? EINVAL : !memory_read(t, syscall_arg(t, 3), o.value, o.size) ? EFAULT : try_option(s, &o);
     syscall_return(t, -error);
     if (error) return;
     keep_option(s, &o);

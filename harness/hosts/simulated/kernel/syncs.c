@@ -120,8 +120,17 @@ int64_t file_execute_as(struct thread *t, int copy, enum syscall_number call, co
     return result;
 }
 
+static bool is_open_file(int copy) {
+    struct stat st;
+    return fstat(copy, &st) == 0 && S_ISREG(st.st_mode) && !(fcntl(copy, F_GETFL) & O_PATH);
+}
+
+/* On a disk without faults, the sync of a file only takes time, so we save the stop that executing it costs. */
 void handle_fsync(struct thread *t) {
-    file_execute_as(t, -1, CALL_fsync, (const uint64_t[6]){syscall_arg(t, 0)});
+    if (!disk_of(t) && is_open_file(descriptor_copy(t, syscall_arg(t, 0))))
+        sync_disk(t, false);
+    else
+        file_execute_as(t, -1, CALL_fsync, (const uint64_t[6]){syscall_arg(t, 0)});
 }
 
 int64_t file_execute_write(struct thread *t, int copy) {
