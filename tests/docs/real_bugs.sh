@@ -14,10 +14,10 @@ declare -A symptoms=(
     ['#11456']='acquired the lock while'
     ['#18089']='watch: reliable: .*but not the removal'
     ['#15247']='leases: .*after the lease was renewed'
-    ['#15271']='watch: (unique|ordered|resumable)'
+    ['#15271']='watch: resumable: .*but asked for revision'
     ['#20418']='linearizable: .*read by process'
     ['#4320']='linearizable: '
-    ['#7564']='linearizable: |recovers: '
+    ['#7564']='was acknowledged, but is missing'
     ['#5177']='recovers: .*exited by itself'
     ['ZOOKEEPER-2310']='recovers: .*exited by itself'
 )
