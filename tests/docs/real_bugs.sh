@@ -24,6 +24,7 @@ declare -A symptoms=(
 declare -A packages=([etcd]=etcd-server [NATS]=nats-server [Redis]=redis-server [ZooKeeper]=zookeeper)
 
 check_row() { # a row of the table
+    # shellcheck disable=SC2016 # the backquotes are Markdown
     local pattern='^\| ([A-Za-z]+) ([0-9.]+), [^[]*\[([^]]+)\][^|]*\| `harrow (hunt [^`]*)`' status=0 words
     if ! [[ $1 =~ $pattern ]]; then
         not_ok "a row names a system, a version, a report and a hunt" "$1"
