@@ -36,7 +36,7 @@ void socket_release_port(struct socket *s) {
     s->shadow = -1;
 }
 
-/* We learn that a socket is closed only when all threads wait, but a program may bind the same port before that. */
+/* We learn that a socket is closed only when all threads wait, but a program may use its port before that. */
 static void release_closed_ports(const struct net *net, uint8_t host) {
     for (size_t i = net->bound_count; i--;) {
         struct socket *s = net->bound[i];
@@ -93,6 +93,7 @@ static struct socket *find_listener(const struct socket *client) {
     const struct net *net = client->k->net;
     struct socket *best = NULL;
     uint64_t best_rank = 0;
+    if (client->host == client->remote_host) release_closed_ports(net, client->host);
     for (size_t i = 0; i < net->bound_count; i++) {
         struct socket *s = net->bound[i];
         int closeness = match(s, client->remote_host, client->remote);

@@ -169,6 +169,17 @@ static void another_family_is_refused(void) {
     show("multipath TCP, without a finding", socket(AF_INET, SOCK_STREAM, 262));
 }
 
+static void a_listener_that_was_just_closed_refuses(void) {
+    int listener = socket_for(LOCAL, SOCK_STREAM), client = socket_for(LOCAL, SOCK_STREAM | SOCK_NONBLOCK), error = 0;
+    bind_at(listener, LOCAL, PORT);
+    listen(listener, 1);
+    close(listener);
+    connect_at(client, LOCAL, PORT);
+    poll(&(struct pollfd){client, POLLOUT}, 1, -1);
+    getsockopt(client, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
+    printf("%s %s\n", strerrorname_np(error), timing(0));
+}
+
 static void calls_out_of_order_fail(void) {
     int fd = socket_for(LOCAL, SOCK_STREAM), other = socket_for(LOCAL, SOCK_STREAM);
     show("read", read_byte(fd));
@@ -475,6 +486,7 @@ static const struct probe probes[] = {
           .finding = "option 60"),
     PROBE(another_family_is_refused, "packet: EAFNOSUPPORT\nmultipath TCP, without a finding: EPROTONOSUPPORT\n",
           .simulated_only = true, .finding = "family 17"),
+    PROBE(a_listener_that_was_just_closed_refuses, "ECONNREFUSED on time\n"),
     PROBE(calls_out_of_order_fail, NULL),
     PROBE(a_closed_port_is_free_at_once, "listen: ok\nlisten: ok\nconnect: ECONNREFUSED\n"),
     PROBE(a_refusal_is_reported_once, NULL),
