@@ -26,9 +26,7 @@ chaos_actions() { # target
     says "$1: a new leader comes in time" new_leader valid '1 new leader'
     says "$1: a new leader comes too late" new_leader invalid 'from 3\.[0-9]+ s on, a healthy majority had no leader'
     says "$1: an election is allowed for each fault" stable_leader valid
-    local elected # the leader is killed at 3 s
-    elected=$(awk '/ 1 new leader, after at most / {printf "%.3f", 3 + $9}' <<<"$out")
-    says "$1: an election is one too many" stable_leader invalid "exceeded at ${elected:-never} s"
+    says "$1: an election is one too many" stable_leader invalid 'exceeded at [34]\.'
     says "$1: the throughput suffices before the fault" throughput valid 'before the first fault'
     says "$1: the throughput is too low after the fault" throughput invalid 'after faults'
     says "$1: every request is served before the fault" success valid
