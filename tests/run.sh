@@ -218,6 +218,7 @@ shell_tests() {
         run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh) ;;
         cpython.sh | real_bugs.sh) ;;
         races.sh) start_program shell races "$script" "$part" ;;
+        client_programs.sh) start_program shell client_programs "$script" "$part" ;;
         *) start_program shell "$(basename "$script" .sh)" "$script" ;;
         esac
     done

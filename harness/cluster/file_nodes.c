@@ -67,6 +67,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     if (!(f->settings = third_party_settings(f->file, t->spec, e))) return -1;
     const char *missing = third_party_missing(f->file);
     if (missing) return error_set(e, "cannot run %s here: %s", t->spec, missing);
+    h->layout.commands.log_folder = c->config.folder;
     h->layout.settings = (const char *const *)f->settings;
     if (!(f->pool = third_party_pool_new(f->file, &h->layout, c->config.clients, e))) return -1;
     f->clients = (struct third_party_clients){.config = &c->config,
