@@ -72,6 +72,7 @@ struct expectation { /* a case in which the scenario is known to fail; omitted f
 
 struct scenario { /* the plain data of a scenario; the script owns it */
     const char *name, *doc;
+    const char *operation;     /* the field `needs`: an operation that only some target files have; or NULL */
     uint64_t time_ns;          /* length of the main phase */
     uint64_t settle_ns;        /* longest wait between healing and the final reads; default 10 s */
     uint32_t min_ops;          /* with fewer ok operations, the verdict is unknown; default 500 */

@@ -80,17 +80,23 @@ static void test_free(struct test *t) {
     for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
 }
 
-static bool cannot_preempt(const struct test *t, const struct scenario *scenario) {
-    return scenario->needs >> FAULT_PREEMPT & 1 &&
-           (target_of(t->options.target)->runs_in_process || world_is_real_time(t->options.world));
+/* Returns what the scenario needs and the test's target or world lacks, or NULL. The caller frees it. */
+static char *unmet_need(const struct test *t, const struct scenario *scenario) {
+    const struct target *target = target_of(t->options.target);
+    if (scenario->operation && !target_has_operation(target, scenario->operation))
+        return xformat("a target file with the operation `%s`", scenario->operation);
+    bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
+    return scenario->needs >> FAULT_PREEMPT & 1 && !can_preempt ? xstrdup(fault_capability(1u << FAULT_PREEMPT)) : NULL;
 }
 
-/* A collection of scenarios serves all targets. So unless a scenario was named, preemption is no reason to fail. */
+/* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail. */
 static void add_file(struct suite *s, const char *file, bool is_named) {
     struct script *script = NULL;
     struct test *t = load_test(s, file, s->c, &script);
-    if (!is_named && !t->error && cannot_preempt(t, script_scenario(script))) {
-        fprintf(stderr, "left out %s: it needs %s\n", file, fault_capability(1u << FAULT_PREEMPT));
+    char *need = is_named || t->error ? NULL : unmet_need(t, script_scenario(script));
+    if (need) {
+        fprintf(stderr, "left out %s: it needs %s\n", file, need);
+        free(need);
         test_free(s->tests[--s->count]);
         script_free(script);
         return;

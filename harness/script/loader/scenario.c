@@ -113,6 +113,7 @@ void scenario_read(lua_State *L) {
     struct fields f = fields_of(L, table, "the scenario");
     f.in_scenario = true;
     fields_string(&f, "doc", &out->doc);
+    fields_string(&f, "needs", &out->operation);
     fields_count(&f, "nodes", 1, NODES_MAX, &out->world.nodes);
     fields_seconds(&f, "time", 0.1, TIME_MAX_S, &out->time_ns);
     fields_seconds(&f, "settle", 0.1, TIME_MAX_S, &out->settle_ns);

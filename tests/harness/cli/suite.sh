@@ -48,6 +48,12 @@ expect_says "JUnit survives kill -9" "$(tr -d '\n' <killed.xml)" 'still running.
 GITHUB_ACTIONS=true run test chaos/a/0-syntax.lua chaos/a/fine1.lua --summary summary.md
 expect_status "a mistake in a scenario is the user's" 254
 expect_says "GitHub gets it as an annotation" "$out" '^::error file=chaos/a/0-syntax.lua,line=2,'
+mkdir needy
+scenario needy/any.lua ''
+scenario needy/gossip.lua 'needs = "members"'
+run test needy --seeds 1
+expect_says "a scenario that needs another target is left out aloud" "$status $err" \
+    '^0 left out needy/gossip.lua: it needs a target file with the operation .members.'
 scenario late.lua 'nemesis = function(cluster) sleep(1) cluster:kil(1) end'
 run test late.lua
 expect_status "so is one that shows only while it runs" 254
