@@ -216,7 +216,7 @@ shell_tests() {
     for script in $(tests_named '*.sh'); do
         case ${script##*/} in
         run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh) ;;
-        cpython.sh | real_bugs.sh) ;;
+        cpython.sh | real_bugs.sh | shipped.sh) ;;
         races.sh) start_program shell races "$script" "$part" ;;
         client_programs.sh) start_program shell client_programs "$script" "$part" ;;
         *) start_program shell "$(basename "$script" .sh)" "$script" ;;
@@ -257,6 +257,7 @@ check-all)
     real_processes
     start_program long cpython tests/harness/hosts/cpython.sh
     start_program long real_bugs tests/docs/real_bugs.sh
+    start_program long shipped tests/targets/third_party/shipped.sh
     start_program check determinism tests/harness/sim/determinism.sh
     start_program shell lint tests/project/lint.sh all
     shell_tests

@@ -8,7 +8,7 @@
 
 harrow=${HARROW:-$PWD/build/harrow}
 
-# How each bug shows in the reason of its seed.
+# How each bug shows in the reason of its seed, by its report; or by its system and version if it has no report.
 declare -A symptoms=(
     ['#18667']='only a failed write|at revision'
     ['#11456']='acquired the lock while'
@@ -20,25 +20,33 @@ declare -A symptoms=(
     ['#7564']='was acknowledged, but is missing'
     ['#5177']='recovers: .*exited by itself'
     ['ZOOKEEPER-2310']='recovers: .*exited by itself'
+    ['#3489']='recovers: .*exited by itself'
 )
 declare -A packages=([etcd]=etcd-server [NATS]=nats-server [Redis]=redis-server [ZooKeeper]=zookeeper)
 
+export CHECKPOINT_DISABLE=1 # HashiCorp's programs never check for updates
+
+installed_version() { # of a system; those without a package are asked
+    if [ -n "${packages[$1]:-}" ]; then dpkg-query -W -f '${Version}' "${packages[$1]}"; else "${1,,}" version; fi
+}
+
 check_row() { # a row of the table
     # shellcheck disable=SC2016 # the backquotes are Markdown
-    local pattern='^\| ([A-Za-z]+) ([0-9.]+), [^[]*\[([^]]+)\][^|]*\| `harrow (hunt [^`]*)`' status=0 words
+    local pattern='^\| ([A-Za-z]+) ([0-9.]+), ([^[|]*\[([^]]+)\])?[^|]*\| `harrow (hunt [^`]*)`' status=0 words
     if ! [[ $1 =~ $pattern ]]; then
-        not_ok "a row names a system, a version, a report and a hunt" "$1"
+        not_ok "a row names a system, a version and a hunt" "$1"
         return
     fi
-    local system=${BASH_REMATCH[1]} version=${BASH_REMATCH[2]} report=${BASH_REMATCH[3]}
-    local what="a hunt finds $report of $system $version"
-    read -ra words <<<"${BASH_REMATCH[4]}"
-    if [[ $(dpkg-query -W -f '${Version}' "${packages[$system]}" 2>&1) != *"$version"* ]]; then
+    local system=${BASH_REMATCH[1]} version=${BASH_REMATCH[2]} report=${BASH_REMATCH[4]}
+    local symptom=${symptoms[${report:-$system $version}]}
+    local what="a hunt finds ${report:-the bug} of $system $version"
+    read -ra words <<<"${BASH_REMATCH[5]}"
+    if [[ $(installed_version "$system" 2>&1) != *"$version"* ]]; then
         skip "$what: that version is not installed"
         return
     fi
     "$harrow" "${words[@]}" --no-shrink --no-report --out "$temporary/store" >"$temporary/out.txt" 2>&1 || status=$?
-    if [ "$status" -eq 1 ] && grep -E "^  seed [0-9]+: .*(${symptoms[$report]})" "$temporary/out.txt"; then
+    if [ "$status" -eq 1 ] && grep -E "^  seed [0-9]+: .*($symptom)" "$temporary/out.txt"; then
         ok "$what"
     else
         not_ok "$what" "status $status: $(head -n 20 "$temporary/out.txt")"

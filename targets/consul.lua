@@ -1,0 +1,211 @@
+-- Consul through its HTTP API; every node is a server. A value is stored as JSON. A lease is a session, a key that is
+-- attached to it is a lock of that session, and a revision is an index of the Raft log.
+--
+-- reads=consistent lets the leader confirm that it still leads, default trusts its lease, and stale asks any server.
+-- node_id=file is Consul's own way: a node draws its id, and keeps it in a file that it does not sync.
+
+local function connect(node)
+  return http.connect("http://" .. node.address .. ":8500")
+end
+
+-- The outcome of a request that got no usable answer. A server that knows no leader has passed the request to nobody.
+local function unanswered(status, body, sent)
+  if not status then return sent and info(body) or fail(body) end
+  if body:find("^No cluster leader") then return retry("no leader") end
+  return info((body:gsub("[%d.]+:%d+", "ADDRESS")))
+end
+
+-- Every key gets a prefix and loses its slashes, because Consul refuses or rewrites some paths.
+local function name_of(key)
+  return "k" .. key:gsub("[^%w-]", function(character) return ("_%02x"):format(character:byte()) end)
+end
+
+-- Returns { value =, index = }, with index 0 if the key is absent; or nil and an outcome.
+local function get(connection, key, mode)
+  local status, body = connection.http:get("/v1/kv/" .. name_of(key) .. "?" .. mode)
+  if status == 404 then return { index = 0 } end
+  if status ~= 200 then return nil, retry((body:gsub("[%d.]+:%d+", "ADDRESS"))) end
+  local entry = json.decode(body)[1]
+  return { value = json.decode(base64.decode(entry.Value)), index = entry.ModifyIndex }
+end
+
+local sessions = {} -- the ids of this client's sessions, by the name of the lease
+
+local function session_of(lease)
+  return sessions[lease] or error("a client can use only the leases that it was granted itself", 0)
+end
+
+-- Steps that are alone in their transaction. Each returns its answer, or nil and an outcome.
+local alone = {
+  grant = function(connection, lease, ms)
+    local none = json.array() -- without health checks, only its TTL ends a session
+    local request = { TTL = ms .. "ms", LockDelay = "0s", Behavior = "delete", Checks = none, NodeChecks = none }
+    local status, body, sent = connection.http:put("/v1/session/create", json.encode(request))
+    if status ~= 200 then return nil, unanswered(status, body, sent) end
+    sessions[lease] = json.decode(body).ID
+    return ms
+  end,
+
+  keepalive = function(connection, lease)
+    local status, body, sent = connection.http:put("/v1/session/renew/" .. session_of(lease), "")
+    if status == 404 then return 0 end
+    if status ~= 200 then return nil, unanswered(status, body, sent) end
+    return math.tointeger(json.decode(body)[1].TTL:match("%d+"))
+  end,
+
+  -- Consul does not say whether it destroyed a session, so this asks first.
+  revoke = function(connection, lease)
+    local status, found = connection.http:get("/v1/session/info/" .. session_of(lease) .. "?consistent")
+    if status ~= 200 then return nil, retry("no answer about the session") end
+    if not found:find(sessions[lease], 1, true) then return 0 end
+    local destroyed, body, sent = connection.http:put("/v1/session/destroy/" .. sessions[lease], "")
+    if destroyed ~= 200 then return nil, unanswered(destroyed, body, sent) end
+    return 1
+  end,
+}
+
+local function same(a, b)
+  return json.encode(a) == json.encode(b)
+end
+
+-- What a step does to the row of its key. It returns false if its comparison does not hold.
+local effects = {
+  read = function() end,
+  write = function(row, value) row.value, row.verb = value, "set" end,
+  delete = function(row) row.value, row.verb = nil, "delete" end,
+  attach = function(row, lease) row.session, row.verb = session_of(lease), "lock" end,
+  compare = function(row, value) return same(row.value, type(value) ~= "table" and value or nil) end,
+  cas = function(row, pair)
+    if not same(row.value, pair[1]) then return false end
+    row.value, row.verb = pair[2], "set"
+  end,
+  append = function(row, element)
+    local list = row.value or {}
+    row.value, row.verb = table.move(list, 1, #list, 1, {}), "set" -- a copy: an earlier read has the old list
+    row.value[#list + 1] = element
+  end,
+  add = function(row, amount) row.value, row.verb = (row.value or 0) + amount, "set" end,
+}
+effects.r, effects.w = effects.read, effects.write
+local blind = { write = true, w = true, delete = true }
+
+-- Reads the keys that the steps depend on, and evaluates the steps. Returns their answers, and a transaction that
+-- writes the results if none of these keys has changed; or nil and an outcome.
+local function evaluate(connection, steps)
+  local rows, keys, answers, request = {}, {}, {}, {}
+  for i, step in ipairs(steps) do
+    local name, key, argument = table.unpack(step, 1, 3)
+    if effects[name] and not rows[key] then
+      local row, outcome = {}, nil
+      if not blind[name] then row, outcome = get(connection, key, "consistent") end
+      if not row then return nil, outcome end
+      local verb = row.index == 0 and "check-not-exists" or "check-index"
+      if row.index then request[#request + 1] = { KV = { Verb = verb, Key = name_of(key), Index = row.index } } end
+      rows[key], keys[#keys + 1] = row, key
+    end
+    if effects[name] and effects[name](rows[key], argument) == false then return nil, fail("mismatch") end
+    if effects[name] == effects.read then argument = rows[key].value end
+    answers[i] = { n = 3, name, key, argument }
+  end
+  for _, key in ipairs(keys) do
+    local row = rows[key]
+    local text = row.value and base64.encode(json.encode(row.value))
+    local write = { Verb = row.verb, Key = name_of(key), Value = text, Session = row.session }
+    if row.verb then request[#request + 1] = { KV = write } end
+  end
+  return answers, request
+end
+
+local function txn(connection, _, steps)
+  local name, key, argument = table.unpack(steps[1], 1, 3)
+  if alone[name] and #steps == 1 then
+    local answer, outcome = alone[name](connection, key, argument)
+    return outcome or ok({ { n = 3, name, key, answer } })
+  end
+  for i, step in ipairs(steps) do
+    local odd = step[1] == "compare" and type(step[3]) == "table" and not same(step[3], { 0, "version =" })
+    if odd or not (effects[step[1]] or step[1] == "revision" and i > 1) then
+      return fail(("wrong step %d, '%s': the target file of Consul cannot do this"):format(i, step[1]))
+    end
+  end
+  while true do
+    local answers, request = evaluate(connection, steps)
+    if not answers then return request end
+    local status, body, sent = connection.http:put("/v1/txn?consistent", json.encode(request))
+    if status == 200 then
+      local results, stored = json.decode(body).Results, request[#request].KV.Value -- only then is there an index
+      for _, answer in ipairs(answers) do
+        if answer[1] == "revision" then answer[3] = stored and results[#results].KV.ModifyIndex end
+      end
+      return ok(answers)
+    end
+    if status ~= 409 then return unanswered(status, body, sent) end
+    if body:find("invalid session") then return fail("the session has ended") end
+    if body:find("already held") then return fail("another session holds the key") end
+  end
+end
+
+local function of_one_step(name)
+  return function(connection, key, argument) return txn(connection, key, { { name, key, argument } }) end
+end
+
+local kept = {} -- connections for status requests, by node
+
+local function ask(node, path)
+  kept[node.id] = kept[node.id] or connect(node)
+  local status, body = kept[node.id]:get(path)
+  return status == 200 and body or ""
+end
+
+return {
+  doc = "Consul: keys, transactions, sessions and locks, accessed through its HTTP API",
+  install = { command = "consul" },
+  ports = { client = 8500, peer = 8300, gossip = 8301 },
+  settings = { reads = { "consistent", "default", "stale" }, node_id = { "fixed", "file" } },
+  promises = function(settings) return { reads = settings.reads == "consistent" and "linearizable" or "stale" } end,
+
+  node = function(cluster, node)
+    local others = json.array()
+    for _, other in ipairs(cluster.nodes) do
+      if other.id ~= node.id then others[#others + 1] = other.address end
+    end
+    local config = json.encode {
+      server = true, node_name = node.name, data_dir = "data", bootstrap_expect = cluster.size,
+      node_id = cluster.settings.node_id == "fixed" and ("00000000-0000-0000-0000-%012d"):format(node.id) or nil,
+      bind_addr = node.address, client_addr = node.address, retry_join = others, retry_interval = "1s",
+      disable_update_check = true, disable_anonymous_signature = true, disable_host_node_id = true,
+      ports = { dns = -1, serf_wan = -1 }, performance = { raft_multiplier = 1 }, session_ttl_min = "1s",
+      limits = { http_max_conns_per_client = 10000 }, -- all clients share one address
+    }
+    return { argv = { "consul", "agent", "-config-file=consul.json" }, files = { ["consul.json"] = config } }
+  end,
+
+  -- All servers must be voters, or the first fault would meet a smaller cluster than the scenario means.
+  ready = function(cluster, node)
+    local _, voters = ask(node, "/v1/operator/raft/configuration?stale"):gsub('"Voter":true', "")
+    return voters == cluster.size and ask(node, "/v1/status/leader"):find(":8300") ~= nil
+  end,
+
+  status = function(cluster, node)
+    local address = ask(node, "/v1/status/leader"):match('^"([%d.]*)')
+    for _, other in ipairs(cluster.nodes) do
+      local role = other.id == node.id and "leader" or "follower"
+      if other.address == address then return { role = role, leader = other.id } end
+    end
+    return address and { role = "candidate" }
+  end,
+
+  open = function(cluster, node) return { http = connect(node), reads = cluster.settings.reads } end,
+  close = function(connection) connection.http:close() end,
+
+  operations = {
+    read = function(connection, key)
+      local row, outcome = get(connection, key, connection.reads)
+      return outcome or ok(row.value)
+    end,
+    write = of_one_step("write"), delete = of_one_step("delete"),
+    append = of_one_step("append"), add = of_one_step("add"),
+    cas = function(connection, key, old, new) return txn(connection, key, { { "cas", key, { old, new } } }) end,
+    txn = txn,
+  },
+}
