@@ -17,10 +17,10 @@ int proc_file_write(const char *path, const char *text) {
     return wrote == (ssize_t)strlen(text) ? 0 : -1;
 }
 
-int user_namespace_map_root(uid_t uid, gid_t gid) {
+int user_namespace_map(uid_t uid, gid_t gid, unsigned inner) {
     char uids[64], gids[64];
-    snprintf(uids, sizeof uids, "0 %u 1", uid);
-    snprintf(gids, sizeof gids, "0 %u 1", gid);
+    snprintf(uids, sizeof uids, "%u %u 1", inner, uid);
+    snprintf(gids, sizeof gids, "%u %u 1", inner, gid);
     if (proc_file_write("/proc/self/setgroups", "deny") || proc_file_write("/proc/self/uid_map", uids)) return -1;
     return proc_file_write("/proc/self/gid_map", gids);
 }

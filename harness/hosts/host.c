@@ -72,6 +72,7 @@ void host_show_folders(const struct host *h) {
         struct confinement *c = h->confinement[i];
         if (h->user.config->folder) confinement_show(c, h->user.config->folder);
         if (!t->file) continue;
+        if (i < h->layout.size && third_party_has(t->file, "user")) confinement_run_as_nobody(c);
         if (t->has_own_folder) confinement_show_folder(c, third_party_folder(t->file));
         confinement_show(c, t->spec);
         for (char **variable = environ; *variable; variable++)

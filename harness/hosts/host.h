@@ -103,7 +103,8 @@ int host_open_log(struct host *h, uint8_t node, const char *folder, struct error
 int host_disk_error(const struct host *h); /* returns the errno of a real I/O error under a node's disk, or 0 */
 /* Closes the nodes' logs and disks, and saves the list of programs; see programs_save for `temporary`. */
 void host_close_nodes(struct host *h, const char *temporary);
-/* Makes visible in all confinements what lies below /tmp of the run's and the target's folder, settings and PATH. */
+/* Sets the nodes' user, and makes visible in all confinements what lies below /tmp of the run's and the target's
+ * folder, settings and PATH. */
 void host_show_folders(const struct host *h);
 /* The same for what a command names, in one confinement. `env` may be NULL. */
 void host_show_command(struct confinement *c, const char *const *argv, const char *const *env);

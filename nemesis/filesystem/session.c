@@ -116,7 +116,7 @@ static enum probe probe_mount(void) {
     uid_t uid = geteuid();
     gid_t gid = getegid();
     if (unshare(CLONE_NEWNS | (uid ? CLONE_NEWUSER : 0))) return PROBE_NAMESPACE;
-    if (uid && user_namespace_map_root(uid, gid)) return PROBE_NAMESPACE;
+    if (uid && user_namespace_map(uid, gid, 0)) return PROBE_NAMESPACE;
     if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL)) return PROBE_NAMESPACE;
     int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (fd < 0) return PROBE_DEVICE;

@@ -18,6 +18,7 @@
 #include "nemesis/process/internal.h"
 
 #define NAMESPACE_FLAGS (CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC)
+#define NOBODY 65534u                       /* the id of a user and a group that every /etc/passwd has */
 #define AFTER_A_NAME " \t\n\"'`:;,=&|<>)]}" /* what may follow a path in a command, a list or a configuration file */
 
 /* Programs may own files, change their user (also in a user namespace of their own), and use the run's own processes,
@@ -32,6 +33,7 @@ enum handle { OWN_PIDS, PIDS, IPC, HOST, MOUNTS, ROOT, FOLDER, HANDLES };
 struct confinement {
     char *host_name, *hosts;
     int network;
+    bool as_nobody;
     uint32_t reboots;
     pid_t guard;
     int handles[HANDLES];
@@ -236,7 +238,15 @@ pid_t confinement_fork(const struct confinement *c) {
 
 int confinement_enter(const struct confinement *c) {
     if (setns(c->handles[IPC], 0) || setns(c->handles[HOST], 0) || setns(c->handles[MOUNTS], 0)) return -1;
-    return fchdir(c->handles[ROOT]) || chroot(".") || fchdir(c->handles[FOLDER]) ? -1 : 0;
+    if (fchdir(c->handles[ROOT]) || chroot(".") || fchdir(c->handles[FOLDER])) return -1;
+    if (!c->as_nobody) return 0;
+    uid_t uid = geteuid();
+    gid_t gid = getegid();
+    return unshare(CLONE_NEWUSER) ? -1 : user_namespace_map(uid, gid, NOBODY);
+}
+
+void confinement_run_as_nobody(struct confinement *c) {
+    c->as_nobody = true;
 }
 
 int confinement_drop_capabilities(void) {

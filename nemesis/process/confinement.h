@@ -30,6 +30,10 @@ void confinement_free(struct confinement *c);
 int confinement_reboot(struct confinement *c, struct error *e);
 uint32_t confinement_reboots(const struct confinement *c);
 
+/* Later programs run as the user `nobody`, without capabilities. A user namespace gives the caller's own id that
+ * number, so this also works without root, and the caller's files belong to them. */
+void confinement_run_as_nobody(struct confinement *c);
+
 /* For each path below /tmp or /dev/shm that occurs in `text`, makes the machine's entry of that name visible, if there
  * is one: /tmp/a/bin/b shows all of /tmp/a. Any thread may call it. */
 void confinement_show(struct confinement *c, const char *text);

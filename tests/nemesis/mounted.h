@@ -124,6 +124,6 @@ static inline bool enter_namespace(void) {
     uid_t uid = geteuid();
     gid_t gid = getegid();
     if (unshare(CLONE_NEWNS | (uid ? CLONE_NEWUSER : 0))) return false;
-    if (uid && user_namespace_map_root(uid, gid)) return false;
+    if (uid && user_namespace_map(uid, gid, 0)) return false;
     return mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0;
 }

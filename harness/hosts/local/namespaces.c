@@ -87,7 +87,7 @@ static int set_up_mounts(struct error *e) {
 }
 
 static int set_up_namespaces(bool map, uid_t uid, gid_t gid, struct error *e) {
-    if (map && user_namespace_map_root(uid, gid))
+    if (map && user_namespace_map(uid, gid, 0))
         return error_set(e, "cannot map user %u to root in the user namespace: %s; %s", uid, strerror(errno),
                          privilege_advice(uid));
     return set_up_mounts(e);
