@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "history/folder.h"
+#include "base/folder.h"
 
 /* Reads one line, without its newline, into line[size]; fails the test if it does not come in time. */
 void read_line(int fd, char *line, size_t size);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "history/folder.h"
+#include "base/folder.h"
 
 #define RUNDB_LARGE_BYTES (UINT64_C(5) << 30)
 

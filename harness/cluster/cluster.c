@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "harness/cluster/prepare.h"
+
 #define TIMER_ID_BITS 32
 
 static struct cluster *cluster_of(const struct world *w) {
@@ -143,6 +145,17 @@ static const struct world_ops cluster_ops = {
     .reseed = reseed,
 };
 
+static int open_host(struct cluster *c, host_maker *make_host, struct error *e) {
+    struct image images[NODES_MAX] = {0};
+    if (prepare_nodes(&c->config, c->target, make_host, images, e) == 0)
+        c->host = make_host(&(struct host_user){&c->config, c->target, &c->world, &c->faults, &c->machine, c, on_timer,
+                                                on_node_exit, on_calls},
+                            e);
+    int failed = !c->host || images_install(images, c->host, e);
+    images_close(images);
+    return failed ? -1 : 0;
+}
+
 static int start_cluster(struct cluster *c, struct error *e) {
     struct host *h = c->host;
     c->world.real_time = h->real_time;
@@ -171,10 +184,7 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->faults.nodes = config->nodes;
     c->faults.endpoints = regions_endpoints(&config->regions, config->nodes);
     machine_begin(&c->machine, &c->world);
-    c->host = make_host(&(struct host_user){&c->config, target, &c->world, &c->faults, &c->machine, c, on_timer,
-                                            on_node_exit, on_calls},
-                        e);
-    if (c->host && start_cluster(c, e) == 0) return &c->world;
+    if (open_host(c, make_host, e) == 0 && start_cluster(c, e) == 0) return &c->world;
     if (c->world.machine_fault) error_set(e, "cannot start the cluster: %s", c->world.machine_fault);
     free_world(&c->world);
     return NULL;

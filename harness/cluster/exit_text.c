@@ -24,7 +24,7 @@ static size_t read_log_tail(const char *log, uint64_t from, char *out, size_t si
 
 /* Joins the last lines of the log, shortened and oldest first; "" when there are none. Lines that begin with a blank
  * are left out: in the stack traces of most languages they are the frames, and the reason stands before them. */
-static void format_log_tail(const char *log, uint64_t from, char *out, size_t size) {
+void format_log_tail(const char *log, uint64_t from, char *out, size_t size) {
     char text[TAIL_BYTES];
     const size_t got = read_log_tail(log, from, text, sizeof text);
     size_t end = got, used = 0;

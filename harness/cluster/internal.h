@@ -4,6 +4,7 @@
  *   exit_text.c     describes how a process ended
  *   faults.c        applies faults to the nodes
  *   disks.c         the settings of the nodes' disks, and what a power loss did to them
+ *   prepare.c       the commands that run before a node's first start; images.c keeps their results
  *   wire_nodes.c    the driver for nodes that speak harrow's wire protocol; wire_clients.c has their clients
  *   file_nodes.c    the driver for nodes that a target file describes */
 #pragma once
@@ -93,6 +94,8 @@ void node_end_grace(struct cluster *c, uint8_t node);
 
 /* Writes a description of the node's exit to n->ended. `ordered` is true if harrow had sent SIGTERM. */
 void describe_exit(struct node *n, uint8_t number, const char *log_path, int status, bool ordered);
+
+void format_log_tail(const char *log, uint64_t from, char *out, size_t size); /* joins its last lines */
 
 extern const struct fault_ops cluster_fault_ops;
 

@@ -63,6 +63,12 @@ void programs_add_name(struct programs *all, const char *name) {
     free(path);
 }
 
+void programs_add_file(struct programs *all, int fd) {
+    char name[32], path[PATH_MAX];
+    snprintf(name, sizeof name, "fd/%d", fd);
+    if (read_process_link(getpid(), name, path) && *path == '/') add_path(all, path);
+}
+
 /* Returns 0 for a file that cannot be read, such as one that a node made for itself. Accepts NULL. */
 static uint64_t hash_file(const char *path) {
     struct stat st;

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/folder.h"
 #include "harness/command.h"
 #include "harness/hosts/simulated/simulated.h"
-#include "history/folder.h"
 #include "history/import.h"
 
 #define TRACE_SAMPLE_BYTES 2e6 /* the final size is estimated once the trace is this large */

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/folder.h"
 #include "checkers/transactions/transactions.h"
 #include "harness/cluster/cluster.h"
-#include "history/folder.h"
 #include "targets/node/catalogue.h"
 
 #define STATUS_BAD_SCENARIO 254

@@ -47,6 +47,11 @@ static void on_open(void *ctx, uint8_t node, int fd) {
     if (node < s->nodes) host_note_open_file(&s->host, node, fd);
 }
 
+static void on_read(void *ctx, int fd) {
+    struct simulated *s = ctx;
+    if (s->host.records_reads) programs_add_file(&s->host.programs, fd);
+}
+
 static void on_process_exit(void *ctx, uint8_t node, int status) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
     user->on_exit(user->ctx, node, status);
@@ -224,6 +229,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_exit = on_process_exit,
                                        .on_exec = record_program,
                                        .on_open = on_open,
+                                       .on_read = on_read,
                                        .on_sync = faults_on_sync,
                                        .disk_of = disk_of_node,
                                        .on_packet = links_on_packet,

@@ -105,6 +105,8 @@ static void on_opened(struct thread *t, int flags, int64_t fd) {
         inode_watch(t, descriptor_path(copy).text, &st, flags & (O_CREAT | O_TRUNC | O_TMPFILE) && !st.stx_size);
     else if (!st.stx_dev_major && !st.stx_blocks) /* as are all files of /proc and /sys */
         syscall_return(t, proc_on_open(t, fd, copy, flags));
+    else if (events->on_read)
+        events->on_read(events->ctx, copy);
 }
 
 void handle_open(struct thread *t) {

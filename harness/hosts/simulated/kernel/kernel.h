@@ -35,6 +35,7 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     void (*on_exit)(void *ctx, uint8_t host, int status); /* a host's main process exited; status as from waitpid */
     /* A program has opened a regular file for writing; `fd` is a borrowed copy. May be NULL. */
     void (*on_open)(void *ctx, uint8_t host, int fd);
+    void (*on_read)(void *ctx, int fd);                     /* the same for reading, except in /proc and /sys */
     uint64_t (*on_sync)(void *ctx, uint8_t host);           /* a program syncs a file; returns the duration in ns */
     struct filesystem *(*disk_of)(void *ctx, uint8_t host); /* NULL for a plain folder; may itself be NULL */
     void (*on_exec)(void *ctx, pid_t pid);                  /* a process is stopped after an exec; may be NULL */

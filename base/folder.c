@@ -1,0 +1,115 @@
+/* Creates, copies, measures and removes whole folders; see the header. */
+#include "base/folder.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <ftw.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define BLOCK_BYTES 65536
+#define OPEN_FOLDERS_MAX 16
+
+int folder_make_parents(char *path) {
+    for (char *at = strchr(path + 1, '/'); at; at = strchr(at + 1, '/')) {
+        *at = 0;
+        int failed = mkdir(path, 0755) && errno != EEXIST;
+        *at = '/';
+        if (failed) return -1;
+    }
+    return 0;
+}
+
+static int copy_contents(int in, int out, uint64_t *checksum) {
+    uint8_t block[BLOCK_BYTES];
+    ssize_t size;
+    while ((size = read(in, block, sizeof block)) > 0) {
+        *checksum = hash_bytes(bytes_of(block, (size_t)size), *checksum);
+        errno = ENOSPC; /* the reason for a short write */
+        if (out >= 0 && write(out, block, (size_t)size) != size) return -1;
+    }
+    return (int)size;
+}
+
+static int copy_file(const char *from, const char *to, uint64_t *checksum) {
+    int in = open(from, O_RDONLY | O_CLOEXEC);
+    if (in < 0) return -1;
+    int out = to ? open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
+    int failed = (to && out < 0) || copy_contents(in, out, checksum), error = errno;
+    close(in);
+    if (out >= 0) close(out);
+    errno = error;
+    return failed ? -1 : 0;
+}
+
+static int copy_link(const char *from, const char *to, uint64_t *checksum) {
+    char target[PATH_MAX] = "";
+    if (readlink(from, target, sizeof target - 1) < 0) return -1;
+    *checksum = hash_bytes(bytes_str(target), *checksum);
+    return to ? symlink(target, to) : 0;
+}
+
+static int copy_entries(const char *from, const char *to, uint64_t *checksum);
+
+static int copy_entry(const char *from, const char *to, uint64_t *checksum) {
+    struct stat st;
+    if (lstat(from, &st)) return -1;
+    if (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) return 0;
+    *checksum = hash_bytes(bytes_str(strrchr(from, '/')), hash_mix(*checksum, st.st_mode));
+    if (to) rmdir(to); /* an empty folder gives way */
+    if (S_ISLNK(st.st_mode)) return copy_link(from, to, checksum);
+    if (S_ISREG(st.st_mode) && copy_file(from, to, checksum)) return -1;
+    if (S_ISDIR(st.st_mode) && ((to && mkdir(to, 0700)) || copy_entries(from, to, checksum))) return -1;
+    return to && (chown(to, st.st_uid, st.st_gid) || chmod(to, st.st_mode & 07777)) ? -1 : 0;
+}
+
+static int is_entry(const struct dirent *entry) {
+    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+}
+
+static int order_names(const struct dirent **a, const struct dirent **b) {
+    return strcmp((*a)->d_name, (*b)->d_name);
+}
+
+static int copy_entries(const char *from, const char *to, uint64_t *checksum) {
+    struct dirent **entries;
+    int count = scandir(from, &entries, is_entry, order_names), failed = 0;
+    if (count < 0) return -1;
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        char *source = xformat("%s/%s", from, name), *copy = to ? xformat("%s/%s", to, name) : NULL;
+        if (!failed) failed = copy_entry(source, copy, checksum);
+        free(source);
+        free(copy);
+        free(entries[i]);
+    }
+    free(entries);
+    return failed;
+}
+
+int folder_copy(const char *from, const char *to, uint64_t *checksum) {
+    *checksum = 0;
+    return copy_entries(from, to, checksum);
+}
+
+uint64_t folder_bytes(const char *path) {
+    uint64_t bytes = 0;
+    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)path, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+    for (const FTSENT *entry; tree && (entry = fts_read(tree));)
+        if (entry->fts_info == FTS_F) bytes += (uint64_t)entry->fts_statp->st_blocks * 512;
+    if (tree) fts_close(tree);
+    return bytes;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int kind, struct FTW *place) {
+    return remove(path);
+}
+
+int folder_remove(const char *path) {
+    return nftw(path, remove_entry, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+}

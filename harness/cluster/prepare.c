@@ -1,0 +1,150 @@
+/* Runs the commands of a target file's `prepare`; see the header. */
+#include "harness/cluster/prepare.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+
+#include "base/folder.h"
+#include "harness/cluster/internal.h"
+
+#define PREPARE_SEED 0
+#define COMMAND_NS_MAX (600 * NS_PER_S)
+#define INTERRUPT_POLL_NS (100 * NS_PER_MS)
+
+struct preparer { /* a host without clients, faults or a scenario */
+    const struct target *target;
+    host_maker *make_host;
+    struct world_config config;
+    struct world world;
+    struct faults faults;
+    struct machine machine;
+    struct host *host;
+    bool exited;
+    int status;
+};
+
+static uint64_t time_zero(const struct world *w) {
+    return 0;
+}
+
+static void on_command_exit(void *preparer, uint8_t node, int status) {
+    struct preparer *w = preparer;
+    w->exited = true;
+    w->status = status;
+}
+
+static int open_host(struct preparer *w, struct error *e) {
+    static const struct world_ops ops = {.now_ns = time_zero};
+    w->world = (struct world){.ops = &ops, .caller.history = history_new()};
+    faults_reset(&w->faults, NULL, NULL);
+    machine_begin(&w->machine, &w->world);
+    struct host_user user = {&w->config, w->target, &w->world, &w->faults, &w->machine, w, .on_exit = on_command_exit};
+    return (w->host = w->make_host(&user, e)) ? 0 : -1;
+}
+
+static void close_host(struct preparer *w) {
+    if (w->host) w->host->ops->free(w->host);
+    history_free(w->world.caller.history);
+    w->host = NULL;
+}
+
+static int run_command(struct preparer *w, uint8_t node, const char *const *argv, const char *const *env,
+                       struct error *e) {
+    struct host *h = w->host;
+    struct host_program p = {.argv = argv, .env = env, .directory = h->layout.nodes[node].folder, .control = -1};
+    w->exited = false;
+    if (h->ops->spawn(h, node, &p, e)) return -1;
+    uint64_t end_ns = h->ops->now_ns(h) + COMMAND_NS_MAX;
+    while (!w->exited) {
+        if (w->config.interrupts && *w->config.interrupts) return error_set(e, "%s was interrupted", argv[0]);
+        if (w->world.halted) return error_set(e, "%s never waits, so simulated time stands still", argv[0]);
+        if (h->ops->now_ns(h) >= end_ns)
+            return error_set(e, "%s still runs after %lu s; see its log: %s", argv[0], COMMAND_NS_MAX / NS_PER_S,
+                             h->node[node].log_path);
+        h->ops->run(h, h->ops->now_ns(h) + INTERRUPT_POLL_NS, &w->exited);
+    }
+    if (w->status == 0) return 0;
+    char tail[256];
+    format_log_tail(h->node[node].log_path, 0, tail, sizeof tail);
+    return error_set(e, "%s %s %d; %s %s%s%s", argv[0], WIFEXITED(w->status) ? "exited with status" : "died of signal",
+                     WIFEXITED(w->status) ? WEXITSTATUS(w->status) : WTERMSIG(w->status), *tail ? "the end of" : "see",
+                     h->node[node].log_path, *tail ? ": " : "", tail);
+}
+
+static int fill_disk(struct preparer *w, uint8_t node, const struct third_party_preparation *p, struct error *e) {
+    if (third_party_preparation_write(p, disk_of(w->host, node), e)) return -1;
+    for (size_t i = 0; i < p->commands_count; i++)
+        if (run_command(w, node, p->commands[i], p->env, e)) return -1;
+    return 0;
+}
+
+static int prepare_in_place(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
+                            struct error *e) {
+    uint64_t checksum;
+    if (p->copy != NODE_NONE && folder_copy(disk_of(w->host, p->copy), disk_of(w->host, node), &checksum))
+        return error_set(e, "cannot copy the disk of n%u: %s", p->copy + 1u, strerror(errno));
+    return fill_disk(w, node, p, e);
+}
+
+/* Each image gets a new host, so that it does not depend on which other images were in the cache. */
+static int make_image(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
+                      const struct image *source, struct image *image, struct error *e) {
+    if (image_clear(image, e)) return -1;
+    w->config.folder = image->entry;
+    int failed = open_host(w, e);
+    if (!failed) w->host->records_reads = true;
+    failed = failed || (source && image_copy(source, disk_of(w->host, node), e)) || fill_disk(w, node, p, e);
+    if (!failed) w->host->ops->add_final_samples(w->host);
+    failed = failed || image_save(image, disk_of(w->host, node), w->world.caller.history, e);
+    close_host(w); /* writes the list of programs */
+    return failed ? -1 : image_stamp(image, source ? source->checksum : 0, e);
+}
+
+static int prepare_image(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
+                         struct image images[NODES_MAX], struct error *e) {
+    const struct image *source = p->copy == NODE_NONE ? NULL : &images[p->copy];
+    const uint64_t inputs[] = {p->hash,         source ? source->key : 0, node,
+                               w->config.nodes, w->config.processors,     third_party_has(w->target->file, "user")};
+    if (image_open(&images[node], hash_bytes(bytes_of(inputs, sizeof inputs), 0), e)) return -1;
+    if (image_is_current(&images[node], source ? source->checksum : 0)) return 0;
+    return make_image(w, node, p, source, &images[node], e);
+}
+
+static int ask_target(struct preparer *w, struct third_party_preparation all[NODES_MAX], struct error *e) {
+    char **settings = third_party_settings(w->target->file, w->target->spec, e);
+    struct third_party_cluster layout = w->host->layout;
+    layout.settings = (const char *const *)settings;
+    int failed = !settings || third_party_preparations(w->target->file, &layout, all, e);
+    third_party_settings_free(settings);
+    return failed ? -1 : 0;
+}
+
+int prepare_nodes(const struct world_config *config, const struct target *target, host_maker *make_host,
+                  struct image images[NODES_MAX], struct error *e) {
+    /* The driver reports a system that is not installed. */
+    if (!target->file || !third_party_has(target->file, "prepare") || third_party_missing(target->file)) return 0;
+    bool cached = make_host == simulated_host_new;
+    struct preparer *w = xcalloc(1, sizeof *w);
+    w->target = target;
+    w->make_host = make_host;
+    w->config = (struct world_config){.nodes = config->nodes,
+                                      .seed = PREPARE_SEED,
+                                      .processors = config->processors,
+                                      .folder = cached ? NULL : config->folder,
+                                      .interrupts = config->interrupts};
+    struct third_party_preparation all[NODES_MAX] = {0};
+    int failed = open_host(w, e) || ask_target(w, all, e);
+    if (cached) close_host(w);
+    for (uint8_t node = 0; node < config->nodes && !failed; node++) {
+        struct error why;
+        if (!all[node].given) continue;
+        failed =
+            cached ? prepare_image(w, node, &all[node], images, &why) : prepare_in_place(w, node, &all[node], &why);
+        if (failed) error_set(e, "cannot prepare n%u: %s", node + 1u, why.text);
+    }
+    if (!cached) close_host(w);
+    for (uint8_t node = 0; node < config->nodes; node++) arena_free(&all[node].memory);
+    free(w);
+    return failed ? -1 : 0;
+}
