@@ -31,6 +31,7 @@ struct world_config {
     uint64_t op_timeout_ns;    /* the time after which an operation ends as `info` */
     uint64_t try_timeout_ns;   /* the time after which the client tries the next node */
     uint64_t election_timeout_ns, heartbeat_ns;
+    bool timeouts_given;               /* the scenario sets one of these two */
     uint32_t clock_drift_ppm_max;      /* the drift that lease reads tolerate */
     uint32_t snapshot_entries;         /* nodes take a snapshot after this many applied entries */
     uint32_t message_bytes;            /* the largest message between nodes; limits the batch of an append */

@@ -1,13 +1,22 @@
 -- etcd 3.3 and later (Debian's etcd-server) through its JSON gateway, which encodes keys and values in base64 and
 -- 64-bit numbers as strings. A value is stored as JSON; a missing key is nil.
 --
--- heartbeat and election are in ms. A serializable read asks only one member, so it may be stale.
+-- heartbeat and election are in ms. While both have their defaults, a scenario's heartbeat and election_timeout replace
+-- them. A serializable read asks only one member, so it may be stale.
 --
 -- pre_vote keeps etcd's default unless it is set: off up to etcd 3.4, and on from 3.5. Setting it changes etcd's
 -- environment, and so the trace hash in simulated time, even if the value is etcd's default.
 
 local function url(node, port)
   return "http://" .. node.address .. ":" .. port
+end
+
+-- The heartbeat and the election timeout, in ms.
+local function timeouts(cluster)
+  local heartbeat, election = cluster.settings.heartbeat, cluster.settings.election
+  if not cluster.election_timeout or heartbeat ~= "100" or election ~= "1000" then return heartbeat, election end
+  heartbeat, election = math.ceil(cluster.heartbeat * 1000 - 1e-6), math.ceil(cluster.election_timeout * 1000 - 1e-6)
+  return math.min(heartbeat, election // 5), election -- etcd refuses a heartbeat of more than a fifth
 end
 
 local prefix = "/v3"
@@ -492,6 +501,7 @@ return {
     pre_vote = { "default", "false", "true" },
   },
   promises = function(settings) return { reads = settings.reads == "serializable" and "stale" or "linearizable" } end,
+  takes_timeouts = true,
   failover = 8, -- seconds to replace a lost leader: several election timeouts, since an election can end in a tie
 
   node = function(cluster, node)
@@ -502,14 +512,15 @@ return {
     -- Options that some versions lack are set in the environment, where etcd ignores unknown names.
     local env = { ETCD_LOGGER = "zap", ETCD_LOG_OUTPUTS = "stderr" }
     if cluster.settings.pre_vote ~= "default" then env.ETCD_PRE_VOTE = cluster.settings.pre_vote end
+    local heartbeat, election = timeouts(cluster)
     local argv = {
       "etcd", "--name", node.name, "--data-dir", node.folder .. "/data",
       "--listen-client-urls", url(node, 2379), "--advertise-client-urls", url(node, 2379),
       "--listen-peer-urls", url(node, 2380), "--initial-advertise-peer-urls", url(node, 2380),
       "--initial-cluster", table.concat(members, ","), "--initial-cluster-state", "new",
       "--initial-cluster-token", "harrow" .. cluster.nodes[1].folder,
-      "--heartbeat-interval", cluster.settings.heartbeat,
-      "--election-timeout", cluster.settings.election,
+      "--heartbeat-interval", heartbeat,
+      "--election-timeout", election,
       "--snapshot-count", cluster.settings.snapshot_count,
     }
     return { argv = argv, env = env }

@@ -67,6 +67,7 @@ static int describe_file(struct target *t, struct error *e) {
     }
     t->has_data_folder = true;
     t->transfers = third_party_has(t->file, "transfer");
+    t->takes_timeouts = third_party_has(t->file, "takes_timeouts");
     t->checksums = third_party_has(t->file, "checksums");
     t->may_exit = third_party_has(t->file, "may_exit");
     t->stays_down = third_party_has(t->file, "stays_down");

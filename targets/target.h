@@ -16,6 +16,7 @@ struct target {
     bool runs_in_process; /* harrow can simulate its nodes without processes, which is cheap and always repeatable */
     bool speaks_wire;     /* its nodes speak harrow's wire protocol; otherwise its file has their clients */
     bool takes_settings;  /* the scenario's settings, such as election_timeout, reach its nodes */
+    bool takes_timeouts;  /* its file takes election_timeout and heartbeat, if the scenario sets one of them */
     bool transparent;     /* nodes report each change of their role and index, and check their own assertions */
     bool known_store;     /* harrow knows its data model: any key works, and every known operation must succeed */
     bool retries;         /* a client tries another node after try_timeout; otherwise it waits until the timeout */

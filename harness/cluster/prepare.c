@@ -130,6 +130,9 @@ int prepare_nodes(const struct world_config *config, const struct target *target
     w->make_host = make_host;
     w->config = (struct world_config){.nodes = config->nodes,
                                       .seed = PREPARE_SEED,
+                                      .election_timeout_ns = config->election_timeout_ns,
+                                      .heartbeat_ns = config->heartbeat_ns,
+                                      .timeouts_given = config->timeouts_given,
                                       .processors = config->processors,
                                       .folder = cached ? NULL : config->folder,
                                       .interrupts = config->interrupts};

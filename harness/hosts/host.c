@@ -14,6 +14,9 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
     *h = (struct host){.ops = ops, .user = *user, .layout.size = user->config->nodes};
     for (uint32_t i = 0; i < NODES_MAX; i++) h->node[i].log = -1;
     programs_init(&h->programs);
+    if (!user->target->takes_timeouts || !user->config->timeouts_given) return;
+    h->layout.election_timeout_ns = user->config->election_timeout_ns;
+    h->layout.heartbeat_ns = user->config->heartbeat_ns;
 }
 
 int host_make_folder(const char *path, struct error *e) {

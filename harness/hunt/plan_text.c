@@ -193,7 +193,9 @@ static void put_settings(struct buffer *out, const struct world_config *w) {
     const struct world_config *defaults = script_default_world();
     struct buffer f = {0};
     if (w->reads != defaults->reads) buffer_printf(&f, ", reads = \"%s\"", read_mode_names[w->reads]);
-    if (w->election_timeout_ns != defaults->election_timeout_ns)
+    /* A third-party system gets even the default timeouts only if the scenario names one. */
+    if (w->election_timeout_ns != defaults->election_timeout_ns ||
+        (w->timeouts_given && w->heartbeat_ns == defaults->heartbeat_ns))
         buffer_seconds(&f, ", election_timeout = ", w->election_timeout_ns);
     if (w->heartbeat_ns != defaults->heartbeat_ns) buffer_seconds(&f, ", heartbeat = ", w->heartbeat_ns);
     if (w->clock_drift_ppm_max != defaults->clock_drift_ppm_max)

@@ -39,6 +39,7 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id) {
                                  ? "the simulator needs a latency above 0, and uses its default network"
                                  : NULL;
     const char *no_fuse = r->world->capabilities & FAULT_WHOLE_DISKS ? NULL : "it needs FUSE; see `harrow doctor`";
+    const char *own_timeouts = r->target->takes_timeouts ? NULL : own_configuration;
     switch (id) {
     case SETTING_TIME: return r->time_ns == s->time_ns ? NULL : "--time replaces it";
     case SETTING_STABLE:
@@ -51,8 +52,8 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id) {
     case SETTING_WRITEBACK:
     case SETTING_FOLDER_SYNC: return simulator ? "the simulator of the bundled protocols has its own disks" : no_fuse;
     case SETTING_PROCESSORS: return p || r->world->real_time ? "only for third-party systems in simulated time" : NULL;
-    case SETTING_ELECTION_TIMEOUT: return p ? why_time_rounded(r, w->election_timeout_ns) : own_configuration;
-    case SETTING_HEARTBEAT: return p ? why_time_rounded(r, w->heartbeat_ns) : own_configuration;
+    case SETTING_ELECTION_TIMEOUT: return p ? why_time_rounded(r, w->election_timeout_ns) : own_timeouts;
+    case SETTING_HEARTBEAT: return p ? why_time_rounded(r, w->heartbeat_ns) : own_timeouts;
     case SETTING_SNAPSHOT_ENTRIES: return p ? why_snapshot_entries_capped(w, simulator) : own_configuration;
     case SETTING_CLOCK_DRIFT_PPM:
     case SETTING_MESSAGE_BYTES: return p ? NULL : own_configuration;

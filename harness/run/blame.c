@@ -32,7 +32,8 @@ static struct duration_setting find_overlong_setting(const struct runner *r) {
     const struct scenario *s = r->scenario;
     const struct world_config *w = &s->world;
     const struct duration_setting settings[] = {
-        {"an election_timeout", r->target->takes_settings ? w->election_timeout_ns : 0, s->settle_ns},
+        {"an election_timeout", r->target->takes_settings || r->target->takes_timeouts ? w->election_timeout_ns : 0,
+         s->settle_ns},
         {w->regions.count ? "an rtt" : "a latency",
          w->regions.count ? 2 * w->regions.one_way_ns[0][w->regions.count - 1] : w->latency_ns, w->election_timeout_ns},
         {"a jitter", w->jitter_ns, w->election_timeout_ns},

@@ -16,8 +16,12 @@ uint64_t client_try_timeout_ns(const struct runner *r) {
 }
 
 static uint64_t failover_ns(const struct runner *r) {
-    return r->target->takes_settings ? FAILOVER_TIMEOUTS * r->scenario->world.election_timeout_ns
-                                     : r->target->failover_ns;
+    const struct world_config *w = &r->scenario->world;
+    uint64_t elections_ns = FAILOVER_TIMEOUTS * w->election_timeout_ns, promised_ns = r->target->failover_ns;
+    if (r->target->takes_settings) return elections_ns;
+    /* A target file's promise is for its own timeouts, so it must grow with longer ones. */
+    bool grows = promised_ns && r->target->takes_timeouts && w->timeouts_given && elections_ns > promised_ns;
+    return grows ? elections_ns : promised_ns;
 }
 
 struct service_record service_record_of(const struct runner *r) {

@@ -89,8 +89,8 @@ static void read_cluster(struct fields *outer, struct world_config *w) {
     struct fields f = fields_within(outer, "cluster", "cluster");
     size_t mode = w->reads;
     fields_choice(&f, "reads", read_mode_names, 4, &mode);
-    fields_seconds(&f, "election_timeout", 0.001, TIMEOUT_MAX_S, &w->election_timeout_ns);
-    fields_seconds(&f, "heartbeat", 0.0001, TIMEOUT_MAX_S, &w->heartbeat_ns);
+    w->timeouts_given = fields_seconds(&f, "election_timeout", 0.001, TIMEOUT_MAX_S, &w->election_timeout_ns);
+    w->timeouts_given |= fields_seconds(&f, "heartbeat", 0.0001, TIMEOUT_MAX_S, &w->heartbeat_ns);
     fields_count(&f, "clock_drift_ppm", 0, 500000, &w->clock_drift_ppm_max);
     fields_count(&f, "snapshot_entries", 1, 1000000000, &w->snapshot_entries);
     w->message_bytes_given = fields_count(&f, "message_bytes", 512, 16384, &w->message_bytes);
