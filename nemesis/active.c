@@ -16,11 +16,19 @@ static bool applies_to_node(const struct active_fault *f, uint32_t node) {
     return f->id && f->spec.kind != FAULT_LINK && (f->spec.nodes >> node & 1);
 }
 
+static bool applies_to_program(const struct active_fault *f, uint32_t node, const char *program) {
+    return applies_to_node(f, node) && (!f->spec.program[0] || strcmp(f->spec.program, program) == 0);
+}
+
 struct node_condition faults_on_node(const struct faults *all, uint8_t node) {
+    return faults_on_program(all, node, "");
+}
+
+struct node_condition faults_on_program(const struct faults *all, uint8_t node, const char *program) {
     struct node_condition c = {.down = all->dead >> node & 1};
     for (const struct active_fault *f = all->list; f < all->list + all->slots; f++) {
         const struct fault_spec *spec = &f->spec;
-        if (!applies_to_node(f, node)) continue;
+        if (!applies_to_program(f, node, program)) continue;
         switch (spec->kind) {
         case FAULT_KILL:
         case FAULT_POWER: c.down |= spec->kill.failed_starts == 0; break;
@@ -37,8 +45,9 @@ struct node_condition faults_on_node(const struct faults *all, uint8_t node) {
     return c;
 }
 
-static bool apply_node_condition(struct faults *all, uint8_t node, enum fault_kind kind) {
+static bool apply_node_condition(struct faults *all, uint8_t node, enum fault_kind kind, const char *program) {
     struct node_condition c = faults_on_node(all, node);
+    if (*program) c.program = program;
     return kind != FAULT_KILL && kind != FAULT_POWER && all->ops->apply(all->world, node, kind, &c);
 }
 
@@ -47,12 +56,12 @@ void faults_reapply(struct faults *all, uint8_t node) {
     for (uint32_t i = 0; i < all->slots; i++)
         if (applies_to_node(&all->list[i], node)) kinds |= 1u << all->list[i].spec.kind;
     for (uint32_t kind = 0; kind < FAULT_KINDS; kind++)
-        if (kinds >> kind & 1) apply_node_condition(all, node, (enum fault_kind)kind);
+        if (kinds >> kind & 1) apply_node_condition(all, node, (enum fault_kind)kind, "");
 }
 
-bool faults_fail_start(struct faults *all, uint8_t node) {
+bool faults_fail_start(struct faults *all, uint8_t node, const char *program) {
     for (struct active_fault *f = all->list; f < all->list + all->slots; f++) {
-        if (!applies_to_node(f, node) || f->spec.kind != FAULT_KILL ||
+        if (!applies_to_program(f, node, program) || f->spec.kind != FAULT_KILL ||
             f->failed_starts[node] >= f->spec.kill.failed_starts)
             continue;
         f->failed_starts[node]++;
@@ -81,6 +90,11 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
         return error_set(e, "this world has no %s; see `harrow doctor` for details", fault_capability(missing));
     if (spec->kind != FAULT_LINK && (spec->nodes == 0 || spec->nodes >> all->nodes))
         return error_set(e, "the fault must name at least one node, and only nodes from n1 to n%u", all->nodes);
+    if (spec->program[0] && ((spec->kind != FAULT_KILL && spec->kind != FAULT_PAUSE) || spec->kill.forever))
+        return error_set(e, "this fault hits whole nodes, so it cannot name a program");
+    if (spec->program[0] && !all->ops->check_program)
+        return error_set(e, "the nodes of this target have no named programs; remove program = \"%s\"", spec->program);
+    if (spec->program[0] && all->ops->check_program(all->world, spec->program, e)) return -1;
     if (spec->kill.grace_ns && spec->kill.failed_starts)
         return error_set(e, "grace and failed_starts cannot be combined in one fault");
     if (spec->kill.forever && 2 * (uint32_t)__builtin_popcount(all->dead | spec->nodes) >= all->nodes)
@@ -127,7 +141,7 @@ uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct 
     else if (spec->kind == FAULT_KILL || spec->kind == FAULT_POWER)
         failed = kill_nodes(all, f, e);
     for (uint8_t i = 0; i < all->nodes; i++)
-        if (applies_to_node(f, i)) f->evidence.affected += apply_node_condition(all, i, spec->kind);
+        if (applies_to_node(f, i)) f->evidence.affected += apply_node_condition(all, i, spec->kind, spec->program);
     if (!failed) return f->id;
     faults_end(all, f->id);
     return 0;
@@ -138,7 +152,7 @@ static void gather_evidence(struct faults *all, struct active_fault *f) {
     if (after.affected > f->before.affected) f->evidence.affected += after.affected - f->before.affected;
     if (after.offered > f->before.offered) f->evidence.offered += after.offered - f->before.offered;
     for (uint8_t i = 0; i < all->nodes && f->spec.kill.grace_ns; i++)
-        if (f->reached >> i & 1) f->evidence.affected += all->ops->end_grace(all->world, i);
+        if (f->reached >> i & 1) f->evidence.affected += all->ops->end_grace(all->world, i, &f->spec);
 }
 
 struct fault_evidence faults_end(struct faults *all, uint32_t id) {
@@ -152,7 +166,7 @@ struct fault_evidence faults_end(struct faults *all, uint32_t id) {
     bool killed = f->spec.kind == FAULT_KILL || f->spec.kind == FAULT_POWER;
     for (uint8_t i = 0; i < all->nodes && f->spec.kind != FAULT_LINK; i++) {
         if (!(f->spec.nodes >> i & 1)) continue;
-        apply_node_condition(all, i, f->spec.kind);
+        apply_node_condition(all, i, f->spec.kind, f->spec.program);
         if (killed && !f->spec.kill.failed_starts && !faults_on_node(all, i).down) all->ops->start(all->world, i);
     }
     return f->evidence;

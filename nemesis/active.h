@@ -11,7 +11,9 @@
 
 struct node_condition { /* the combined effect of the active faults on one node; all zero if none */
     bool down, paused;
-    uint32_t slow_percent; /* 0: full speed */
+    const char *program;      /* for fault_ops.apply: the program that the fault names, or NULL */
+    uint32_t paused_programs; /* for a host: mask of the programs that are paused, even if the node is not */
+    uint32_t slow_percent;    /* 0: full speed */
     struct clock_condition clock;
     struct disk_condition disk;
     struct preempt_condition preempt;
@@ -36,8 +38,9 @@ struct fault_ops {
     /* Kills the nodes of a KILL or POWER fault; with a grace period, only asks them to exit. Sets *reached to the mask
      * of those that were running. Returns 0, or -1 with e set. */
     int (*kill)(void *world, const struct fault_spec *spec, uint32_t *reached, struct error *e);
-    bool (*end_grace)(void *world, uint8_t node); /* kills the node if it still runs; returns whether it is down */
-    void (*start)(void *world, uint8_t node);     /* starts the node soon, and retries until that succeeds */
+    /* Kills what still runs of the node, or of the fault's program. Returns whether that is down. */
+    bool (*end_grace)(void *world, uint8_t node, const struct fault_spec *spec);
+    void (*start)(void *world, uint8_t node); /* starts the node soon, and retries until that succeeds */
     /* Applies the node's new condition of this kind. Returns whether the effect was observed at once;
      * `count` reports effects that show later. */
     bool (*apply)(void *world, uint8_t node, enum fault_kind kind, const struct node_condition *c);
@@ -45,6 +48,8 @@ struct fault_ops {
      * Returns the node's running totals for this kind of fault. With at_end, an effect that is visible now counts too.
      */
     struct fault_evidence (*count)(void *world, uint8_t node, const struct fault_spec *spec, bool at_end);
+    /* Returns -1 with e set unless a node has a program of this name. NULL if programs have no names. */
+    int (*check_program)(void *world, const char *name, struct error *e);
 };
 
 struct faults {
@@ -65,11 +70,12 @@ void faults_reset(struct faults *all, const struct fault_ops *ops, void *world);
 uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct error *e);
 struct fault_evidence faults_end(struct faults *all, uint32_t id);
 
-struct node_condition faults_on_node(const struct faults *all, uint8_t node);
+struct node_condition faults_on_node(const struct faults *all, uint8_t node); /* without faults that name a program */
+struct node_condition faults_on_program(const struct faults *all, uint8_t node, const char *program);
 /* Applies the active faults to a node that has just started. */
 void faults_reapply(struct faults *all, uint8_t node);
-/* Returns whether a fault makes this start of the node fail, and counts that as evidence. */
-bool faults_fail_start(struct faults *all, uint8_t node);
+/* Returns whether a fault makes this start of a program fail, and counts that as evidence. */
+bool faults_fail_start(struct faults *all, uint8_t node, const char *program);
 
 /* Adds the conditions of the link's active faults to *c. Returns the number of those faults. */
 uint32_t faults_on_link(const struct faults *all, uint8_t from, uint8_t to, struct link_condition *c);

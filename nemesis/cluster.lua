@@ -427,18 +427,34 @@ local function on_nodes(kind, name, who, strengths, text, switches)
     local spec = { kind = kind, nodes = nodes, detail = names(nodes) }
     for key, value in pairs(strengths) do spec[key] = draw(name .. ": " .. key, value, cluster) end
     for key, value in pairs(switches or {}) do spec[key] = value end
+    if spec.program then spec.detail = spec.detail .. " " .. tostring(spec.program) end
     if text then spec.detail = spec.detail .. " " .. text(spec) end
     return spec
   end)
 end
 
+-- Like on_nodes, for a fault that hits only the program options.program, if that is given.
+local function on_program(kind, name, who, options, strengths)
+  if options.program ~= nil and (type(options.program) ~= "string" or options.program == "") then
+    core.fail(name .. ": program must be the name of a program, as in { program = \"sentinel\" }")
+  end
+  return on_nodes(kind, name, who, strengths or {}, nil, { program = options.program })
+end
+
+local function start_on_program(cluster, kind, name, who, options)
+  local strengths = copy(options or {})
+  strengths.program = nil
+  return on_program(kind, name, who, options or {}, strengths).start(cluster)
+end
+
 -- kill sends SIGKILL, and the nodes stay down until start_node. pause sends SIGSTOP, which lasts until resume.
-function Cluster:kill(who, options) return on_nodes("kill", "kill", who, options or {}).start(self) end
-function Cluster:pause(who, options) return on_nodes("pause", "pause", who, options or {}).start(self) end
+function Cluster:kill(who, options) return start_on_program(self, "kill", "kill", who, options) end
+function Cluster:pause(who, options) return start_on_program(self, "pause", "pause", who, options) end
 
 -- Sends SIGTERM, and SIGKILL after `grace` seconds. The nodes stay down until start_node.
 function Cluster:terminate(who, options)
-  return on_nodes("kill", "terminate", who, { grace = options and options.grace or 10 }).start(self)
+  options = options or {}
+  return on_program("kill", "terminate", who, options, { grace = options.grace or 10 }).start(self)
 end
 
 -- Kills the nodes. Each unsynced write survives completely with probability `keep`, and partly with `tear`.
@@ -488,5 +504,5 @@ return {
   new = new, names = names, contains = contains, directed = directed, both_ways = both_ways, primitive = primitive,
   options_of = options_of, none = none, draw = draw, draw_whole = draw_whole, colours = colours,
   check_fault = check_fault, check_who = check_who, check_range = check_range, keep_leader = keep_leader,
-  strict = strict, library = library, copy = copy, on_nodes = on_nodes,
+  strict = strict, library = library, copy = copy, on_nodes = on_nodes, on_program = on_program,
 }

@@ -14,6 +14,10 @@
 #define ENDPOINTS_MAX (NODES_MAX + REGIONS_MAX)
 #define FAULT_FILTER_MAX 256
 #define MESSAGE_NAME_MAX 32
+/* A node runs either one program without a name, number 0, or named programs, which are numbered from 1. */
+#define PROGRAMS_MAX 9
+#define PROGRAM_NAME_MAX 32
+#define ALL_PROGRAMS UINT32_MAX /* as a mask */
 
 enum fault_kind {
 #define FAULT_KIND(constant, ...) FAULT_##constant,
@@ -73,6 +77,7 @@ struct fault_spec {
     char filter[FAULT_FILTER_MAX];  /* LINK: only frames that match this tcpdump expression; "": all */
     char message[MESSAGE_NAME_MAX]; /* LINK: affects only this type of message; "": all */
     uint32_t nth;                   /* LINK: only the nth such message since the fault began, from 1; 0: all */
+    char program[PROGRAM_NAME_MAX]; /* KILL, PAUSE: affects only the program of this name; "": all */
     struct kill_condition kill;
     struct clock_condition clock;
     struct disk_condition disk;

@@ -1,14 +1,14 @@
 -- Process faults: kill, terminate, fail to start, pause, slow down and preempt. Each function returns a fault on the
--- nodes that `who` selects when it starts.
+-- nodes that `who` selects when it starts. With the option `program`, it hits only that program of each node.
 local core = ...
 local lib = core.import("nemesis/cluster.lua")
 local process = {}
 
-local on_nodes = lib.on_nodes
+local on_nodes, on_program = lib.on_nodes, lib.on_program
 
 -- Sends SIGKILL, and restarts the nodes at the end. Unsynced writes survive, because the machine keeps running.
-function process.kill(who)
-  return on_nodes("kill", "kill", who, {})
+function process.kill(who, options)
+  return on_program("kill", "kill", who, lib.options_of("process.kill", options, { program = lib.none }))
 end
 
 -- Kills nodes permanently; the final phase of the run leaves them out. It spares some of the selected nodes if the dead
@@ -37,22 +37,22 @@ end
 
 -- Sends SIGTERM, to test a node's orderly shutdown, and SIGKILL after `grace` seconds. Restarts the nodes at the end.
 function process.terminate(who, options)
-  options = lib.options_of("process.terminate", options, { grace = 10 })
-  return on_nodes("kill", "terminate", who, { grace = options.grace })
+  options = lib.options_of("process.terminate", options, { grace = 10, program = lib.none })
+  return on_program("kill", "terminate", who, options, { grace = options.grace })
 end
 
 -- Sends SIGKILL and restarts the nodes at once, but the first `times` starts fail, one second apart. If the fault ends
 -- earlier, the next start succeeds.
 function process.start_failure(who, options)
-  options = lib.options_of("process.start_failure", options, { times = 3 })
-  return on_nodes("kill", "start failure", who, {
+  options = lib.options_of("process.start_failure", options, { times = 3, program = lib.none })
+  return on_program("kill", "start failure", who, options, {
     failed_starts = lib.draw_whole("process.start_failure: times", options.times) })
 end
 
 -- Kills the nodes and restarts them after `down` seconds, however long the fault is scheduled to last.
 function process.restart(who, options)
-  options = lib.options_of("process.restart", options, { down = 0.5 })
-  local fault = on_nodes("kill", "restart", who, {})
+  options = lib.options_of("process.restart", options, { down = 0.5, program = lib.none })
+  local fault = on_program("kill", "restart", who, options)
   return {
     name = fault.name,
     colour = fault.colour,
@@ -62,8 +62,8 @@ function process.restart(who, options)
 end
 
 -- Sends SIGSTOP, and SIGCONT at the end. The nodes keep their memory, and messages to them wait.
-function process.pause(who)
-  return on_nodes("pause", "pause", who, {})
+function process.pause(who, options)
+  return on_program("pause", "pause", who, lib.options_of("process.pause", options, { program = lib.none }))
 end
 
 -- Limits the nodes to `percent` of their processor time.

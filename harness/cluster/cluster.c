@@ -38,14 +38,12 @@ static void on_timer(void *ctx, uint64_t tag) {
     case TIMER_CLIENT_SEND: c->driver->on_timer(c, id, true); break;
     case TIMER_START: node_on_start_timer(c, (uint8_t)id); break;
     case TIMER_WRITEBACK: disks_write_back(c); break;
-    case TIMER_KILL:
-        if (host_now_ns(c) >= c->node[id].kill_due_ns) node_end_grace(c, (uint8_t)id);
-        break;
+    case TIMER_KILL: node_end_grace(c, (uint8_t)id, ALL_PROGRAMS, host_now_ns(c)); break;
     }
 }
 
-static void on_node_exit(void *ctx, uint8_t node, int status) {
-    node_on_exit(ctx, node, status);
+static void on_node_exit(void *ctx, uint8_t node, uint8_t program, int status) {
+    node_on_exit(ctx, node, program, status);
 }
 
 static void on_calls(void *ctx) {
@@ -89,7 +87,7 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
     const struct cluster *c = cluster_of(w);
     if (node >= c->config.nodes) return (struct node_status){.leader = NODE_UNKNOWN};
     struct node_status status = c->driver->report(c, node).status;
-    status.up = status.up && c->node[node].runs;
+    status.up = status.up && c->node[node].runs && c->node[node].runs == c->node[node].programs;
     status.paused = faults_on_node(&c->faults, node).paused;
     status.opaque = !c->target->transparent;
     return status;

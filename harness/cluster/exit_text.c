@@ -46,18 +46,20 @@ void format_log_tail(const char *log, uint64_t from, char *out, size_t size) {
         used += (size_t)snprintf(out + used, size - used, "%s%.*s", used ? " | " : "", (int)sizes[i], text + starts[i]);
 }
 
-void describe_exit(struct node *n, uint8_t number, const char *log_path, int status, bool ordered) {
+void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered) {
+    struct node *n = &c->node[node];
+    const struct node_program p = n->program[program];
+    const char *log_path = c->host->node[node].log[program].path;
     char how[96], again[48] = "", tail[TAIL_LINES * (LINE_BYTES_MAX + 4)] = "";
-    if (!ordered) format_log_tail(log_path, n->log_start, tail, sizeof tail);
+    if (!ordered) format_log_tail(log_path, p.log_start, tail, sizeof tail);
     if (WIFEXITED(status))
         snprintf(how, sizeof how, "exited %s with status %d", ordered ? "on SIGTERM" : "by itself",
                  WEXITSTATUS(status));
     else
         snprintf(how, sizeof how, "died of signal %d (%s)%s", WTERMSIG(status), strsignal(WTERMSIG(status)),
                  ordered ? "" : ", which harrow did not send");
-    if (!ordered && n->restarts == 1) snprintf(again, sizeof again, ", and again when it was restarted");
-    if (!ordered && n->restarts > 1)
-        snprintf(again, sizeof again, ", and again after each of %u restarts", n->restarts);
-    snprintf(n->ended, sizeof n->ended, "%s%s; %s n%u/log%s%s", how, again, *tail ? "the end of" : "see", number + 1u,
-             *tail ? ": " : "", tail);
+    if (!ordered && p.restarts == 1) snprintf(again, sizeof again, ", and again when it was restarted");
+    if (!ordered && p.restarts > 1) snprintf(again, sizeof again, ", and again after each of %u restarts", p.restarts);
+    snprintf(n->ended, sizeof n->ended, "%s%s%s%s; %s n%u%s%s%s", p.name, program ? " " : "", how, again,
+             *tail ? "the end of" : "see", node + 1u, strrchr(log_path, '/'), *tail ? ": " : "", tail);
 }

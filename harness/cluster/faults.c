@@ -38,7 +38,7 @@ static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t
         *reached &= ~(1u << node);
         world_no_effect(&c->world, node, "power loss", "the node has not written any file to node.folder");
     }
-    nodes_kill(c, running);
+    nodes_kill(c, running, ALL_PROGRAMS);
     for (uint8_t node = 0; node < c->config.nodes; node++)
         if (spec->nodes >> node & 1 &&
             (disk_lose_power(c, node, spec->crash, e) || confinement_reboot(c->host->confinement[node], e)))
@@ -50,32 +50,50 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
     struct cluster *c = cluster;
     uint32_t running = 0;
     for (uint8_t node = 0; node < c->config.nodes; node++)
-        if (spec->nodes >> node & 1 && node_still_runs(c, node)) running |= 1u << node;
+        if (spec->nodes >> node & 1 && node_still_runs(c, node) & node_programs_named(&c->node[node], spec->program))
+            running |= 1u << node;
     *reached |= running;
     for (uint8_t node = 0; node < c->config.nodes; node++)
         if (running >> node & 1) host_inspect_node(c->host, node);
     if (spec->kind == FAULT_POWER) return lose_power(c, spec, running, reached, e);
-    if (!spec->kill.grace_ns) nodes_kill(c, running);
-    for (uint8_t node = 0; node < c->config.nodes && spec->kill.grace_ns; node++)
-        if (running >> node & 1) node_begin_grace(c, node, spec->kill.grace_ns);
+    if (!spec->kill.grace_ns && !spec->program[0]) nodes_kill(c, running, ALL_PROGRAMS);
+    for (uint8_t node = 0; node < c->config.nodes; node++) {
+        if (!(running >> node & 1)) continue;
+        uint32_t programs = node_programs_named(&c->node[node], spec->program);
+        if (spec->kill.grace_ns)
+            node_begin_grace(c, node, programs, spec->kill.grace_ns);
+        else if (spec->program[0])
+            nodes_kill(c, 1u << node, programs);
+    }
     return 0;
 }
 
-static bool end_grace_period(void *cluster, uint8_t node) {
+static bool end_grace_period(void *cluster, uint8_t node, const struct fault_spec *spec) {
     struct cluster *c = cluster;
-    node_end_grace(c, node);
-    return !c->node[node].runs;
+    uint32_t programs = node_programs_named(&c->node[node], spec->program);
+    node_end_grace(c, node, programs, UINT64_MAX);
+    return !(c->node[node].runs & programs);
 }
 
 static void restart_node(void *cluster, uint8_t node) {
-    struct cluster *c = cluster;
-    c->node[node].stays_down = false;
-    node_start_at(c, node, host_now_ns(c));
+    node_restart(cluster, node);
 }
 
-static bool apply_condition(void *cluster, uint8_t node, enum fault_kind kind, const struct node_condition *condition) {
-    struct host *h = ((struct cluster *)cluster)->host;
-    return h->ops->apply(h, node, kind, condition);
+static bool apply_condition(void *cluster, uint8_t node, enum fault_kind kind, const struct node_condition *given) {
+    struct cluster *c = cluster;
+    const struct node *n = &c->node[node];
+    struct node_condition condition = *given;
+    for (uint32_t i = 1; n->programs >> i; i++)
+        if (faults_on_program(&c->faults, node, n->program[i].name).paused) condition.paused_programs |= 1u << i;
+    bool observed = c->host->ops->apply(c->host, node, kind, &condition);
+    return observed && (!given->program || n->runs & node_programs_named(n, given->program));
+}
+
+static int check_program(void *cluster, const char *name, struct error *e) {
+    const struct cluster *c = cluster;
+    for (uint8_t node = 0; node < c->config.nodes; node++)
+        if (node_programs_named(&c->node[node], name)) return 0;
+    return error_set(e, "no node has a program '%s'; use a name from `programs` in the target file", name);
 }
 
 static struct fault_evidence count_evidence(void *cluster, uint8_t node, const struct fault_spec *spec, bool at_end) {
@@ -84,4 +102,4 @@ static struct fault_evidence count_evidence(void *cluster, uint8_t node, const s
 }
 
 const struct fault_ops cluster_fault_ops = {begin_or_end_link_fault, begin_kill_fault, end_grace_period, restart_node,
-                                            apply_condition,         count_evidence};
+                                            apply_condition,         count_evidence,   check_program};

@@ -6,6 +6,9 @@
 
 #include "harness/client/third_party.h"
 
+_Static_assert(THIRD_PARTY_PROGRAMS_MAX < PROGRAMS_MAX && THIRD_PARTY_NAME_MAX <= PROGRAM_NAME_MAX,
+               "programs must fit");
+
 struct file_nodes {
     struct third_party_target *file; /* loaded anew for each run, because it holds that run's counters */
     char **settings;
@@ -97,14 +100,35 @@ static void close_nodes(struct cluster *c) {
     free(f);
 }
 
-static int start_node(struct cluster *c, uint8_t node, struct error *e) {
+static int add_programs(struct cluster *c, uint8_t node, const struct third_party_command *command, struct error *e) {
+    for (size_t i = 0; i < command->programs_count; i++)
+        if (node_add_program(c, node, command->programs[i].name, e)) return -1;
+    return 0;
+}
+
+static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const struct third_party_command *command,
+                         struct error *e) {
+    if (program > command->programs_count ||
+        (program && strcmp(command->programs[program - 1].name, c->node[node].program[program].name) != 0))
+        return error_set(e, "node() must return the same programs at each start");
+    if (program) command = &command->programs[program - 1];
+    struct host_program p = {.argv = (const char *const *)command->argv,
+                             .env = (const char *const *)command->env,
+                             .directory = c->host->layout.nodes[node].folder,
+                             .control = -1,
+                             .program = program};
+    if (c->host->ops->spawn(c->host, node, &p, e)) return -1;
+    third_party_node_started(nodes_of(c)->pool, node);
+    if (command->has_ready) third_party_await_program(nodes_of(c)->pool, node, program);
+    return 0;
+}
+
+static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
     struct third_party_command command;
     if (third_party_command(nodes_of(c)->file, &c->host->layout, node, &command, e)) return -1;
-    struct host_program p = {(const char *const *)command.argv, (const char *const *)command.env,
-                             c->host->layout.nodes[node].folder, -1};
-    int failed = c->host->ops->spawn(c->host, node, &p, e);
+    int failed = program == 0 && command.programs_count ? add_programs(c, node, &command, e)
+                                                        : spawn_program(c, node, program, &command, e);
     third_party_command_free(&command);
-    if (!failed) third_party_node_started(nodes_of(c)->pool, node);
     return failed;
 }
 
@@ -118,7 +142,7 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
                                  .commit_index = s.applied_index,
                                  .applied_index = s.applied_index,
                                  .last_index = s.last_index};
-    return (struct node_report){status, s.served, s.error, s.mistake};
+    return (struct node_report){status, s.served, s.error, s.mistake, s.starting};
 }
 
 static uint8_t current_leader(const struct cluster *c) {

@@ -18,12 +18,14 @@ struct node_report {           /* what a driver knows of a running node */
     bool has_served;           /* the node has been up at some time since its process started */
     struct error error;        /* why the node does not answer requests; may be empty */
     bool mistake;              /* `error` was caused by a mistake in the target file */
+    uint32_t starting;         /* mask of the programs whose own `ready` has not returned true since their start */
 };
 
 struct driver { /* how the cluster talks to the nodes of a target */
     int (*open)(struct cluster *c, struct error *e);
     void (*close)(struct cluster *c); /* called even if open has failed */
-    int (*start)(struct cluster *c, uint8_t node, struct error *e);
+    /* Starts a program. In place of starting number 0, it may call node_add_program for each named one. */
+    int (*start)(struct cluster *c, uint8_t node, uint8_t program, struct error *e);
     void (*stopped)(struct cluster *c, uint8_t node); /* may be NULL */
     struct node_report (*report)(const struct cluster *c, uint8_t node);
     uint8_t (*leader)(const struct cluster *c);
@@ -36,15 +38,21 @@ struct driver { /* how the cluster talks to the nodes of a target */
 };
 extern const struct driver wire_driver, file_driver;
 
+struct node_program {
+    char name[PROGRAM_NAME_MAX]; /* "" for number 0 */
+    bool has_served;             /* the node was up while it ran, and before another program started */
+    bool stays_down;             /* it exited by itself, and the target disables restarts */
+    uint64_t start_due_ns;       /* when to start it, on the host's clock; UINT64_MAX if no start is planned */
+    uint64_t kill_due_ns;        /* when to send SIGKILL after a SIGTERM; 0: no SIGTERM was sent */
+    uint32_t restarts;           /* the number of restarts since the node last answered requests */
+    uint64_t log_start;          /* the size of its log when its process started */
+};
+
 struct node {
-    bool runs;
-    bool stays_down;       /* the node exited by itself, and the target disables restarts */
-    uint64_t start_due_ns; /* when to start the node, on the host's clock; UINT64_MAX if no start is planned */
-    uint64_t kill_due_ns;  /* when to send SIGKILL after a SIGTERM; 0: no SIGTERM was sent */
-    uint32_t restarts;     /* the number of restarts since the node last answered requests */
-    uint64_t log_start;    /* the size of its log when its process started */
-    bool exited_with_0;    /* at its last exit */
-    char ended[640];       /* describes the node's last exit or failed start; "" if there was none */
+    uint32_t programs, runs; /* masks of the programs that it has, and of those that run */
+    struct node_program program[PROGRAMS_MAX];
+    bool exited_with_0; /* at the last exit */
+    char ended[720];    /* describes the last exit or failed start of a program; "" if there was none */
 };
 
 enum cluster_timer { TIMER_WAKE, TIMER_CLIENT, TIMER_CLIENT_SEND, TIMER_START, TIMER_KILL, TIMER_WRITEBACK };
@@ -64,7 +72,7 @@ struct cluster {
     struct machine machine;
     bool corruption_noted;
     uint64_t fast_commits, slow_commits; /* totals over all node processes so far */
-    char violation[640]; /* the first crash or failed assertion of a node that checks its own assertions, or "" */
+    char violation[720]; /* the first crash or failed assertion of a node that checks its own assertions, or "" */
 };
 
 /* Like cluster_new, but takes the target and the driver as arguments. Tests use it. */
@@ -82,18 +90,22 @@ static inline void log_node_event(const struct cluster *c, uint8_t node, const c
 
 /* supervisor.c */
 int supervisor_start_all(struct cluster *c, struct error *e); /* returns when all nodes answer requests */
-void node_start_at(struct cluster *c, uint8_t node, uint64_t host_ns);
+int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e);
+uint32_t node_programs_named(const struct node *n, const char *name); /* returns a mask; "" means all */
+void node_restart(struct cluster *c, uint8_t node); /* soon starts the programs that no fault keeps down */
 void node_on_start_timer(struct cluster *c, uint8_t node);
-void node_on_exit(struct cluster *c, uint8_t node, int status);
-bool node_still_runs(struct cluster *c, uint8_t node); /* handles an exit that the host has not reported yet */
-void nodes_kill(struct cluster *c, uint32_t nodes);
+void node_on_exit(struct cluster *c, uint8_t node, uint8_t program, int status);
+/* Returns the mask of the running programs, after it has handled exits that the host has not reported yet. */
+uint32_t node_still_runs(struct cluster *c, uint8_t node);
+void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs);
 int node_set_power(struct cluster *c, uint8_t node, bool on, struct error *e); /* a start switches it on */
 /* Sends SIGTERM now, and SIGKILL after the grace period. */
-void node_begin_grace(struct cluster *c, uint8_t node, uint64_t grace_ns);
-void node_end_grace(struct cluster *c, uint8_t node);
+void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns);
+/* Kills those of the programs whose grace period ends by until_ns. */
+void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t until_ns);
 
-/* Writes a description of the node's exit to n->ended. `ordered` is true if harrow had sent SIGTERM. */
-void describe_exit(struct node *n, uint8_t number, const char *log_path, int status, bool ordered);
+/* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
+void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered);
 
 void format_log_tail(const char *log, uint64_t from, char *out, size_t size); /* joins its last lines */
 

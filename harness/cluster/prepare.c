@@ -28,7 +28,7 @@ static uint64_t time_zero(const struct world *w) {
     return 0;
 }
 
-static void on_command_exit(void *preparer, uint8_t node, int status) {
+static void on_command_exit(void *preparer, uint8_t node, uint8_t program, int status) {
     struct preparer *w = preparer;
     w->exited = true;
     w->status = status;
@@ -61,15 +61,15 @@ static int run_command(struct preparer *w, uint8_t node, const char *const *argv
         if (w->world.halted) return error_set(e, "%s never waits, so simulated time stands still", argv[0]);
         if (h->ops->now_ns(h) >= end_ns)
             return error_set(e, "%s still runs after %lu s; see its log: %s", argv[0], COMMAND_NS_MAX / NS_PER_S,
-                             h->node[node].log_path);
+                             h->node[node].log[0].path);
         h->ops->run(h, h->ops->now_ns(h) + INTERRUPT_POLL_NS, &w->exited);
     }
     if (w->status == 0) return 0;
     char tail[256];
-    format_log_tail(h->node[node].log_path, 0, tail, sizeof tail);
+    format_log_tail(h->node[node].log[0].path, 0, tail, sizeof tail);
     return error_set(e, "%s %s %d; %s %s%s%s", argv[0], WIFEXITED(w->status) ? "exited with status" : "died of signal",
                      WIFEXITED(w->status) ? WEXITSTATUS(w->status) : WTERMSIG(w->status), *tail ? "the end of" : "see",
-                     h->node[node].log_path, *tail ? ": " : "", tail);
+                     h->node[node].log[0].path, *tail ? ": " : "", tail);
 }
 
 static int fill_disk(struct preparer *w, uint8_t node, const struct third_party_preparation *p, struct error *e) {

@@ -1,5 +1,5 @@
-/* Starts, stops and restarts the nodes. A node that exits by itself is restarted after a second, as a service manager
- * would do. */
+/* Starts, stops and restarts the programs of the nodes. A program that exits by itself is restarted after a second, as
+ * a service manager would do. */
 #include "harness/cluster/internal.h"
 
 #include <errno.h>
@@ -19,53 +19,106 @@ static void record_node_state(const struct cluster *c, uint8_t node, enum sample
     world_sample(&c->world, (struct sample){.kind = (uint8_t)kind, .node = node}, NULL);
 }
 
-void node_start_at(struct cluster *c, uint8_t node, uint64_t host_ns) {
-    c->node[node].start_due_ns = host_ns;
+int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e) {
+    struct node *n = &c->node[node];
+    uint8_t program = (uint8_t)(32 - __builtin_clz(n->programs));
+    n->programs = (n->programs & ~1u) | 1u << program;
+    snprintf(n->program[program].name, PROGRAM_NAME_MAX, "%s", name);
+    return host_open_program_log(c->host, node, program, name, e);
+}
+
+uint32_t node_programs_named(const struct node *n, const char *name) {
+    for (uint32_t i = 1; n->programs >> i; i++)
+        if (strcmp(n->program[i].name, name) == 0) return 1u << i;
+    return *name ? 0 : n->programs;
+}
+
+static void start_at(struct cluster *c, uint8_t node, uint8_t program, uint64_t host_ns) {
+    c->node[node].program[program].start_due_ns = host_ns;
     cluster_set_timer(c, host_ns, TIMER_START, node);
 }
 
+void node_restart(struct cluster *c, uint8_t node) {
+    struct node *n = &c->node[node];
+    for (uint8_t i = 0; n->programs >> i; i++) {
+        n->program[i].stays_down = false;
+        n->program[i].start_due_ns = host_now_ns(c);
+    }
+    cluster_set_timer(c, host_now_ns(c), TIMER_START, node);
+}
+
 /* Schedules a restart. Does nothing before the run begins, because a failure then aborts the whole start. */
-static void restart_later(struct cluster *c, uint8_t node) {
-    if (c->start_ns) node_start_at(c, node, host_now_ns(c) + RESTART_DELAY_NS);
+static void restart_later(struct cluster *c, uint8_t node, uint8_t program) {
+    if (c->start_ns) start_at(c, node, program, host_now_ns(c) + RESTART_DELAY_NS);
 }
 
 int node_set_power(struct cluster *c, uint8_t node, bool on, struct error *e) {
     return c->host->ops->power ? c->host->ops->power(c->host, node, on, e) : 0;
 }
 
-static int start_node(struct cluster *c, uint8_t node, struct error *e) {
+static int start_program(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
+    struct node *n = &c->node[node];
+    struct node_program *p = &n->program[program];
     struct stat log;
     if (node_set_power(c, node, true, e)) return -1;
-    if (faults_fail_start(&c->faults, node)) return error_set(e, "a start-failure fault is active");
-    c->node[node].log_start = stat(c->host->node[node].log_path, &log) == 0 ? (uint64_t)log.st_size : 0;
+    if (faults_fail_start(&c->faults, node, p->name)) return error_set(e, "a start-failure fault is active");
+    p->log_start = fstat(c->host->node[node].log[program].fd, &log) == 0 ? (uint64_t)log.st_size : 0;
+    for (uint8_t i = 0; n->runs >> i; i++) n->program[i].has_served |= c->driver->report(c, node).has_served;
+    p->has_served = false;
     errno = 0;
-    if (c->driver->start(c, node, e)) {
+    if (c->driver->start(c, node, program, e)) {
         machine_on_failed_start(&c->machine, node, errno, e->text);
         return -1;
     }
-    c->node[node].runs = true;
-    if (c->start_ns) record_node_state(c, node, SAMPLE_NODE_UP);
+    if (!(n->programs >> program & 1)) return 0; /* the node has named programs instead */
+    if (c->start_ns && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP);
+    n->runs |= 1u << program;
     faults_reapply(&c->faults, node);
     return 0;
 }
 
-void node_on_start_timer(struct cluster *c, uint8_t node) {
+static void try_start(struct cluster *c, uint8_t node, uint8_t program) {
     struct node *n = &c->node[node];
+    struct node_program *p = &n->program[program];
     struct error e;
-    if (n->runs || n->stays_down || host_now_ns(c) < n->start_due_ns || faults_on_node(&c->faults, node).down) return;
-    n->start_due_ns = UINT64_MAX;
-    n->restarts += c->start_ns != 0;
-    if (start_node(c, node, &e) == 0) return;
+    p->start_due_ns = UINT64_MAX;
+    p->restarts += c->start_ns != 0;
+    if (start_program(c, node, program, &e) == 0) return;
     char attempt[32] = "";
-    if (n->restarts) snprintf(attempt, sizeof attempt, " (attempt %u)", n->restarts);
-    snprintf(n->ended, sizeof n->ended, "did not start%s: %.*s", attempt, (int)sizeof n->ended - 60, e.text);
+    if (p->restarts) snprintf(attempt, sizeof attempt, " (attempt %u)", p->restarts);
+    char *text = xformat("%s%sdid not start%s: %s", p->name, program ? " " : "", attempt, e.text);
+    snprintf(n->ended, sizeof n->ended, "%s", text);
+    free(text);
     log_node_event(c, node, n->ended);
-    restart_later(c, node);
+    restart_later(c, node, program);
 }
 
-static void mark_stopped(struct cluster *c, uint8_t node) {
-    c->node[node].runs = false;
-    c->node[node].kill_due_ns = 0;
+/* Returns whether a program must wait for an earlier one that runs, but is not ready yet. */
+static bool must_wait(const struct cluster *c, uint8_t node, uint8_t program) {
+    uint32_t earlier = c->node[node].runs & ((1u << program) - 1);
+    return earlier && c->driver->report(c, node).starting & earlier;
+}
+
+void node_on_start_timer(struct cluster *c, uint8_t node) {
+    const struct node *n = &c->node[node];
+    for (uint8_t i = 0; n->programs >> i; i++) {
+        const struct node_program *p = &n->program[i];
+        if (!((n->programs & ~n->runs) >> i & 1) || p->stays_down || host_now_ns(c) < p->start_due_ns ||
+            faults_on_program(&c->faults, node, p->name).down)
+            continue;
+        if (must_wait(c, node, i)) {
+            cluster_set_timer(c, host_now_ns(c) + START_POLL_NS, TIMER_START, node);
+            return;
+        }
+        try_start(c, node, i);
+    }
+}
+
+/* A node is down when none of its programs runs. */
+static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program) {
+    c->node[node].runs &= ~(1u << program);
+    c->node[node].program[program].kill_due_ns = 0;
+    if (c->node[node].runs) return;
     if (c->driver->stopped) c->driver->stopped(c, node);
     record_node_state(c, node, SAMPLE_NODE_DOWN);
 }
@@ -87,48 +140,63 @@ static void report_exit(struct cluster *c, uint8_t node, int status, bool has_se
     world_exit(&c->world, x, c->node[node].ended);
 }
 
-void node_on_exit(struct cluster *c, uint8_t node, int status) {
+void node_on_exit(struct cluster *c, uint8_t node, uint8_t program, int status) {
     struct node *n = &c->node[node];
+    struct node_program *p = &n->program[program];
     struct node_report report = c->driver->report(c, node);
-    bool crash = c->target->transparent && is_crash(status), ordered = n->kill_due_ns && !crash;
-    if (report.status.up) n->restarts = 0;
-    describe_exit(n, node, c->host->node[node].log_path, status, ordered);
+    bool crash = c->target->transparent && is_crash(status), ordered = p->kill_due_ns && !crash;
+    if (report.status.up) p->restarts = 0;
+    describe_exit(c, node, program, status, ordered);
     n->exited_with_0 = status == 0;
     log_node_event(c, node, n->ended);
-    mark_stopped(c, node);
-    if (!ordered) report_exit(c, node, status, report.has_served);
+    mark_stopped(c, node, program);
+    if (!ordered) report_exit(c, node, status, report.has_served || p->has_served);
     if (crash && !c->violation[0])
         snprintf(c->violation, sizeof c->violation, "n%u %.*s", node + 1u, (int)sizeof n->ended - 8, n->ended);
-    n->stays_down = !ordered && c->target->stays_down;
-    if (!n->stays_down) restart_later(c, node);
+    p->stays_down = !ordered && c->target->stays_down;
+    if (!p->stays_down) restart_later(c, node, program);
 }
 
-bool node_still_runs(struct cluster *c, uint8_t node) {
+uint32_t node_still_runs(struct cluster *c, uint8_t node) {
     if (c->node[node].runs && c->host->ops->reap) c->host->ops->reap(c->host, node);
     return c->node[node].runs;
 }
 
-void nodes_kill(struct cluster *c, uint32_t nodes) {
-    c->host->ops->kill(c->host, nodes);
+void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs) {
+    c->host->ops->kill(c->host, nodes, programs);
     for (uint8_t node = 0; node < c->config.nodes; node++) {
-        if (!(nodes >> node & 1)) continue;
-        if (c->driver->report(c, node).status.up) c->node[node].restarts = 0;
-        mark_stopped(c, node);
+        struct node *n = &c->node[node];
+        for (uint8_t i = 0; nodes >> node & 1 && n->runs >> i; i++) {
+            if (!((n->runs & programs) >> i & 1)) continue;
+            if (c->driver->report(c, node).status.up) n->program[i].restarts = 0;
+            mark_stopped(c, node, i);
+        }
     }
 }
 
-void node_begin_grace(struct cluster *c, uint8_t node, uint64_t grace_ns) {
+void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns) {
     struct node *n = &c->node[node];
-    if (n->kill_due_ns) return;
-    n->kill_due_ns = host_now_ns(c) + grace_ns;
-    c->host->ops->signal(c->host, node, SIGTERM);
-    cluster_set_timer(c, n->kill_due_ns, TIMER_KILL, node);
+    for (uint8_t i = 0; n->runs >> i; i++) {
+        struct node_program *p = &n->program[i];
+        if (!((n->runs & programs) >> i & 1) || p->kill_due_ns) continue;
+        p->kill_due_ns = host_now_ns(c) + grace_ns;
+        c->host->ops->signal(c->host, node, i, SIGTERM);
+        cluster_set_timer(c, p->kill_due_ns, TIMER_KILL, node);
+    }
 }
 
-void node_end_grace(struct cluster *c, uint8_t node) {
-    if (!c->node[node].kill_due_ns || !node_still_runs(c, node)) return;
-    log_node_event(c, node, "still ran when the time after SIGTERM was over, and was killed");
-    nodes_kill(c, 1u << node);
+void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t until_ns) {
+    for (uint8_t i = 0; c->node[node].runs >> i; i++) {
+        const struct node_program *p = &c->node[node].program[i];
+        if (!(programs >> i & 1) || !p->kill_due_ns || p->kill_due_ns > until_ns ||
+            !(node_still_runs(c, node) >> i & 1))
+            continue;
+        char *text =
+            xformat("%s%sstill ran when the time after SIGTERM was over, and was killed", p->name, i ? " " : "");
+        log_node_event(c, node, text);
+        free(text);
+        nodes_kill(c, 1u << node, i ? 1u << i : ALL_PROGRAMS);
+    }
 }
 
 /* Checks a node that is not up yet. Returns -1 and sets e if it has exited or has taken too long to start. */
@@ -142,16 +210,19 @@ static int check_start_progress(struct cluster *c, uint8_t node, uint64_t waited
     bool interrupted = c->host->real_time && c->config.interrupts && *c->config.interrupts;
     if (interrupted && waited_ns >= START_INTERRUPTED_NS_MAX)
         return error_set(e, "interrupted before n%u answered requests; see its log: %s", node + 1u,
-                         c->host->node[node].log_path);
+                         c->host->node[node].log[0].path);
     if (waited_ns < (report.mistake ? START_MISTAKE_NS_MAX : c->driver->start_ns_max)) return 0;
     return error_set(e, "n%u still does not answer requests after %.0f %s%s%.300s; see its log: %s", node + 1u,
                      (double)waited_ns / 1e9, c->host->real_time ? "s" : "simulated seconds",
-                     *report.error.text ? ": " : "", report.error.text, c->host->node[node].log_path);
+                     *report.error.text ? ": " : "", report.error.text, c->host->node[node].log[0].path);
 }
 
 int supervisor_start_all(struct cluster *c, struct error *e) {
     uint64_t began_ns = host_now_ns(c);
-    for (uint8_t node = 0; node < c->config.nodes; node++) node_start_at(c, node, c->host->node[node].start_ns);
+    for (uint8_t node = 0; node < c->config.nodes; node++) {
+        c->node[node].programs = 1;
+        start_at(c, node, 0, c->host->node[node].start_ns);
+    }
     for (;;) {
         uint8_t node = 0;
         while (node < c->config.nodes && c->world.ops->node_status(&c->world, node).up) node++;

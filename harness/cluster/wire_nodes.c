@@ -116,7 +116,7 @@ static void make_arguments(const struct cluster *c, const struct wire_node *n, s
     if (w->record) add_argument(a, "--record", xformat("%s/n%u/recording-%u", w->folder, n->id + 1u, n->starts + 1));
 }
 
-static int start_node(struct cluster *c, uint8_t node, struct error *e) {
+static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
     struct wire_node *n = &nodes_of(c)->node[node];
     struct arguments a = {.count = 0};
     int pair[2];

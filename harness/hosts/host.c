@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,7 +13,6 @@
 
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user) {
     *h = (struct host){.ops = ops, .user = *user, .layout.size = user->config->nodes};
-    for (uint32_t i = 0; i < NODES_MAX; i++) h->node[i].log = -1;
     programs_init(&h->programs);
     if (!user->target->takes_timeouts || !user->config->timeouts_given) return;
     h->layout.election_timeout_ns = user->config->election_timeout_ns;
@@ -34,15 +34,23 @@ int host_make_data_folder(const struct host *h, uint8_t node, struct error *e) {
     return failed ? -1 : 0;
 }
 
+static int open_log(struct host_log *log, char *path, struct error *e) {
+    *log = (struct host_log){path, open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)};
+    return log->fd < 0 ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
+}
+
 int host_open_log(struct host *h, uint8_t node, const char *folder, struct error *e) {
-    struct host_node *n = &h->node[node];
     char *own = xformat("%s/n%u", folder, node + 1u);
-    int failed = host_make_folder(own, e);
-    n->log_path = xformat("%s/log", own);
+    int failed = host_make_folder(own, e) || open_log(&h->node[node].log[0], xformat("%s/log", own), e);
     free(own);
-    if (failed) return -1;
-    n->log = open(n->log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-    return n->log < 0 ? error_set(e, "cannot write %s: %s", n->log_path, strerror(errno)) : 0;
+    return failed ? -1 : 0;
+}
+
+int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const char *name, struct error *e) {
+    struct host_log *logs = h->node[node].log;
+    int folder_size = (int)(strrchr(logs[0].path, '/') - logs[0].path);
+    dprintf(logs[0].fd, "harrow: the output of %s is in %s.log\n", name, name);
+    return open_log(&logs[program], xformat("%.*s/%s.log", folder_size, logs[0].path, name), e);
 }
 
 int host_disk_error(const struct host *h) {
@@ -55,8 +63,10 @@ int host_disk_error(const struct host *h) {
 void host_close_nodes(struct host *h, const char *temporary) {
     for (struct host_node *n = h->node; n < h->node + NODES_MAX; n++) {
         if (n->filesystem) filesystem_free(n->filesystem);
-        if (n->log >= 0) close(n->log);
-        free(n->log_path);
+        for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) {
+            if (log->path && log->fd >= 0) close(log->fd);
+            free(log->path);
+        }
         for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i]);
     }
     if (h->user.config->folder) programs_save(&h->programs, h->user.config->folder, temporary);

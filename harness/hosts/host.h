@@ -21,7 +21,7 @@ struct host_user { /* the run that a host serves; the host owns none of these */
     void *ctx;
     void (*on_timer)(void *ctx, uint64_t tag);
     /* Reports an exit, with the status from waitpid. Not called for a process that host_ops.kill ended. */
-    void (*on_exit)(void *ctx, uint8_t node, int status);
+    void (*on_exit)(void *ctx, uint8_t node, uint8_t program, int status);
     void (*on_calls)(void *ctx); /* called when calls of the target file's functions may have finished */
 };
 
@@ -29,6 +29,7 @@ struct host_program {
     const char *const *argv, *const *env; /* each ends with NULL; env may be NULL */
     const char *directory;                /* the working directory; NULL keeps harrow's */
     int control;                          /* a descriptor that the program inherits as number 3, or -1 */
+    uint8_t program; /* its number on the node. Number 0 runs alone; any other needs host_open_program_log first */
 };
 
 struct host;
@@ -41,9 +42,10 @@ struct host_ops {
     void (*run)(struct host *h, uint64_t until_ns, const bool *stop);
 
     int (*spawn)(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
-    void (*signal)(struct host *h, uint8_t node, int signal);
-    void (*kill)(struct host *h, uint32_t nodes); /* kills the nodes together, and waits for their exit */
-    void (*reap)(struct host *h, uint8_t node);   /* calls on_exit now if the process has just ended; may be NULL */
+    void (*signal)(struct host *h, uint8_t node, uint8_t program, int signal);
+    /* Kills these programs of the nodes together, with their descendants, and waits for their exit. */
+    void (*kill)(struct host *h, uint32_t nodes, uint32_t programs);
+    void (*reap)(struct host *h, uint8_t node); /* calls on_exit now for programs that have just ended; may be NULL */
     /* A node without power sends nothing and answers nothing. Switch it off before you kill it. May be NULL. */
     int (*power)(struct host *h, uint8_t node, bool on, struct error *e);
 
@@ -76,8 +78,10 @@ struct host {
     uint64_t poll_ns;                  /* how often to ask a node for its status */
     struct third_party_cluster layout; /* addresses and folders of the nodes, and how a target file reaches them */
     struct host_node {
-        char *log_path;
-        int log;                             /* the descriptor for the node's standard output and error */
+        struct host_log {
+            char *path; /* NULL if the node has no such program */
+            int fd;     /* for the program's standard output and error */
+        } log[PROGRAMS_MAX];
         struct filesystem *filesystem;       /* the node's disk; NULL if it is a plain folder */
         uint64_t start_ns;                   /* when to start the node for the first time */
         char *opened[HOST_OPENED_FILES_MAX]; /* see host_note_open_file; a ring of owned paths */
@@ -101,6 +105,8 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
 int host_make_folder(const char *path, struct error *e);
 int host_make_data_folder(const struct host *h, uint8_t node, struct error *e); /* call it before mounting the disk */
 int host_open_log(struct host *h, uint8_t node, const char *folder, struct error *e); /* opens FOLDER/nN/log */
+/* Opens NAME.log beside the node's log, and writes a line into the node's log that says so. */
+int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const char *name, struct error *e);
 int host_disk_error(const struct host *h); /* returns the errno of a real I/O error under a node's disk, or 0 */
 /* Closes the nodes' logs and disks, and saves the list of programs; see programs_save for `temporary`. */
 void host_close_nodes(struct host *h, const char *temporary);

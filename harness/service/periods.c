@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 struct fault_scope fault_scope_of(const struct fault_spec *spec) {
-    struct fault_scope scope = {.nodes = spec->nodes, .pauses = spec->kind == FAULT_PAUSE};
+    struct fault_scope scope = {.nodes = spec->nodes, .pauses = spec->kind == FAULT_PAUSE && !spec->program[0]};
     if (spec->kind != FAULT_LINK) return scope;
     memcpy(scope.links, spec->links, sizeof scope.links);
     scope.cuts = (spec->link.cut || spec->link.hold) && !spec->filter[0] && !spec->message[0] && !spec->nth;

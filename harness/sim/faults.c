@@ -20,7 +20,7 @@ static int kill_nodes(void *world, const struct fault_spec *spec, uint32_t *reac
     return 0;
 }
 
-static bool end_grace_period(void *world, uint8_t node) {
+static bool end_grace_period(void *world, uint8_t node, const struct fault_spec *spec) {
     struct sim_node *n = &((struct sim *)world)->node[node];
     if (n->stopping) node_crash(n, NULL);
     return !n->up;

@@ -211,7 +211,7 @@ static void record_sample(struct sim_node *n, enum sample_kind kind) {
 void node_boot(struct sim_node *n) {
     struct sim *s = n->sim;
     if (n->up || faults_on_node(&s->faults, n->id).down) return;
-    if (faults_fail_start(&s->faults, n->id)) {
+    if (faults_fail_start(&s->faults, n->id, "")) {
         if (s->world.trace) trace_node(s, NOTE_DOWN, n->id, "does not start: a fault prevents it");
         node_schedule_boot(n, NS_PER_S);
         return;

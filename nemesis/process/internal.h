@@ -34,6 +34,11 @@ void each_process(const struct process *p, folder_visitor *visit, void *ctx);
 int open_process_folder(pid_t pid);
 uint64_t read_auxv(int folder, uint64_t type);
 
+/* family.c. A child calls family_create, which is async-signal-safe. It returns process.family, or -1. */
+int family_create(void);
+void family_each_process(const struct process *p, folder_visitor *visit, void *ctx);
+bool family_signal(const struct process *p, int signal); /* returns whether any process was left */
+
 /* syncs.c: builds the seccomp filters. Call it in the parent, because libseccomp allocates memory. */
 void syncs_build_filter(void);
 /* Installs the filter in the child, between fork and exec; sets no_new_privs if necessary. Returns the listener's
@@ -61,6 +66,7 @@ struct clock_slot {
 struct process {
     char *name;                      /* argv[0], for messages; owned */
     struct confinement *confinement; /* or NULL */
+    int family;                      /* see family.c; -1 if the process has its confinement to itself */
     pid_t pid;
     int pidfd;
     int status;            /* the status from waitpid; valid if `ended` */

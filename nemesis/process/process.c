@@ -148,6 +148,11 @@ static int watch_own_calls(int channel, bool has_filesystem) {
     return failed;
 }
 
+static int send_family(int channel) {
+    int family = family_create();
+    return family < 0 ? -1 : send_descriptor(channel, family);
+}
+
 /* Sets up the child and executes the program. Returns only on failure: the step that failed, with errno set. */
 static enum step exec_program(const struct launch *l) {
     const struct process_options *o = l->options;
@@ -156,6 +161,7 @@ static enum step exec_program(const struct launch *l) {
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) || (!o->confinement && getppid() != l->parent)) return STEP_PARENT;
     if (o->network >= 0 && setns(o->network, CLONE_NEWNET)) return STEP_NETWORK;
     if (o->confinement && confinement_enter(o->confinement)) return STEP_CONFINE;
+    if (o->shares && send_family(l->channel)) return STEP_CONFINE;
     if (o->directory && chdir(o->directory)) return STEP_DIRECTORY;
     if (process_set_descriptors(o->output, o->streams, o->pass)) return STEP_OUTPUT;
     reset_signals();
@@ -203,9 +209,12 @@ static int await_exec(struct process *p, const struct launch *l, int channel, st
             errno = r.error;
             return -1;
         }
-        int listener;
-        memcpy(&listener, CMSG_DATA(header), sizeof listener);
-        if (!(p->syncs = syncs_start(listener, l->options->filesystem, p, e))) return -1;
+        int fd; /* first the family, if there is one, and then the listener */
+        memcpy(&fd, CMSG_DATA(header), sizeof fd);
+        if (l->options->shares && p->family < 0)
+            p->family = fd;
+        else if (!(p->syncs = syncs_start(fd, l->options->filesystem, p, e)))
+            return -1;
     }
 }
 
@@ -257,8 +266,12 @@ struct process *process_start(const struct process_options *o, struct error *e) 
     if (!l.program) return NULL;
     l.environment = environment_join((const char *const *)environ, o->env);
     struct process *p = xcalloc(1, sizeof *p);
-    *p = (struct process){
-        .name = xstrdup(o->argv[0]), .pidfd = -1, .patch_clock = o->patch_clock, .on_exec = o->on_exec, .ctx = o->ctx};
+    *p = (struct process){.name = xstrdup(o->argv[0]),
+                          .pidfd = -1,
+                          .family = -1,
+                          .patch_clock = o->patch_clock,
+                          .on_exec = o->on_exec,
+                          .ctx = o->ctx};
     pthread_mutex_init(&p->exec_lock, NULL);
     if (launch_child(p, &l, e)) {
         int error = errno;
@@ -288,6 +301,7 @@ void process_free(struct process *p) {
     if (p->pid > 0) process_kill(p);
     if (p->syncs) syncs_stop(p->syncs);
     if (p->pidfd >= 0) close(p->pidfd);
+    if (p->family >= 0) close(p->family);
     pthread_mutex_destroy(&p->exec_lock);
     free(p->name);
     free(p);
@@ -297,8 +311,14 @@ static uint64_t duration_ns(struct timeval t) {
     return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_usec * NS_PER_US;
 }
 
+static bool shares_confinement(const struct process *p) {
+    return p->confinement && p->family >= 0;
+}
+
 void signal_all(const struct process *p, int signal) {
-    if (p->confinement)
+    if (shares_confinement(p))
+        family_signal(p, signal);
+    else if (p->confinement)
         confinement_signal(p->confinement, signal);
     else
         kill(-p->pid, signal);
@@ -312,7 +332,10 @@ int open_process_folder(pid_t pid) {
 
 void each_process(const struct process *p, folder_visitor *visit, void *ctx) {
     if (p->confinement) {
-        confinement_each_process(p->confinement, visit, ctx);
+        if (shares_confinement(p))
+            family_each_process(p, visit, ctx);
+        else
+            confinement_each_process(p->confinement, visit, ctx);
         return;
     }
     int folder = open_process_folder(p->pid);
@@ -336,7 +359,9 @@ static bool reap_if_exited(struct process *p, bool wait) {
     pthread_mutex_lock(&p->exec_lock); /* or the tracer could wait for a process that we have reaped */
     while (wait4(p->pid, &p->status, 0, &used) < 0 && errno == EINTR) continue;
     pthread_mutex_unlock(&p->exec_lock);
-    if (p->confinement) confinement_await(p->confinement, true);
+    while (shares_confinement(p) && family_signal(p, SIGKILL))
+        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, NULL);
+    if (p->confinement && !shares_confinement(p)) confinement_await(p->confinement, true);
     uint64_t cpu_ns = duration_ns(used.ru_utime) + duration_ns(used.ru_stime);
     if (cpu_ns > p->ended_cpu_ns) p->ended_cpu_ns = cpu_ns;
     p->ended = true;
@@ -415,6 +440,7 @@ bool process_pause(struct process *p) {
         process_each_thread(p, note_if_running, &running);
         if (reap_if_exited(p, false)) return false;
         if (!running) return true;
+        if (shares_confinement(p)) slow_set_paused(p, true); /* for a child that was forked meanwhile */
         nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, NULL);
     }
     return false;

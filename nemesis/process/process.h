@@ -34,6 +34,8 @@ struct process_options {
     const int *streams; /* if not NULL: stdin, stdout and stderr, in place of /dev/null and `output` */
     /* NULL runs the program unconfined; use that only for harrow's own helpers, never for a user's program. */
     struct confinement *confinement;
+    /* Other programs run in the confinement, too. "All processes" then means this one and its descendants. */
+    bool shares;
     bool patch_clock, watch_syncs;
     struct filesystem *filesystem; /* with watch_syncs: the disk that sync and syncfs act on, or NULL */
     /* Called on another thread while the process, or a descendant, is stopped after an exec. May be NULL. */

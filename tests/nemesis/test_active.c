@@ -31,7 +31,7 @@ static int note_kill(void *world, const struct fault_spec *spec, uint32_t *reach
     return 0;
 }
 
-static bool note_end_grace(void *world, uint8_t node) {
+static bool note_end_grace(void *world, uint8_t node, const struct fault_spec *spec) {
     return node == 0; /* n1 exits, the others do not */
 }
 

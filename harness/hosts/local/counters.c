@@ -22,7 +22,7 @@ static json_t *endpoint_name(const struct local *l, uint8_t endpoint) {
 static uint64_t node_syncs(const struct local_node *n) {
     struct filesystem *filesystem = n->local->host.node[n->id].filesystem;
     struct disk_counters disk;
-    if (!filesystem) return n->ended_syncs + (n->process ? process_sync_counters(n->process).syncs : 0);
+    if (!filesystem) return local_sync_counters(n).syncs + n->ended_syncs;
     filesystem_counters(filesystem, &disk);
     return disk.syncs;
 }
@@ -39,7 +39,8 @@ void counters_read(const struct host *h, struct world_counters *out) {
             out->message_bytes += c.bytes;
         }
         if (out->syncs != COUNT_UNKNOWN) out->syncs += node_syncs(n);
-        out->cpu_ns += n->ended_cpu_ns + (n->process ? process_cpu_ns(n->process) : 0);
+        out->cpu_ns += n->ended_cpu_ns;
+        for (struct local_program *p = NULL; (p = next_program(n, p));) out->cpu_ns += process_cpu_ns(p->process);
     }
 }
 

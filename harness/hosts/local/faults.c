@@ -5,28 +5,49 @@
 
 #include "base/clock.h"
 
-static bool apply_to_process(struct local_node *n, enum fault_kind kind, const struct node_condition *c) {
+static bool apply_to_program(struct local_node *n, struct local_program *p, enum fault_kind kind,
+                             const struct node_condition *c) {
     struct error e;
-    if (kind == FAULT_SLOW) process_slow(n->process, c->slow_percent);
-    if (kind == FAULT_CLOCK && process_clock(n->process, c->clock, &e))
+    if (kind == FAULT_SLOW) process_slow(p->process, c->slow_percent);
+    if (kind == FAULT_CLOCK && process_clock(p->process, c->clock, &e))
         world_no_effect(n->local->world, n->id, "clock fault", e.text);
+    if (kind == FAULT_DISK && n->local->has_syncs)
+        process_syncs(p->process, &c->disk, hash_mix(n->local->config->seed, n->id));
     if (kind != FAULT_PAUSE) return false;
-    if (!c->paused) process_resume(n->process);
-    n->paused = c->paused && (n->paused || process_pause(n->process));
-    if (c->paused && !n->paused)
+    bool pauses = c->paused || c->paused_programs >> (p - n->program) & 1;
+    if (!pauses) process_resume(p->process);
+    p->paused = pauses && (p->paused || process_pause(p->process));
+    if (pauses && !p->paused)
         world_no_effect(n->local->world, n->id, "pause", "the process did not stop in time or has just exited");
-    return n->paused;
+    return p->paused;
 }
 
 bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
-    struct local *l = local_of(h);
-    struct local_node *n = &l->node[node];
-    if (kind != FAULT_DISK) return n->process && apply_to_process(n, kind, c);
-    if (h->node[node].filesystem)
+    struct local_node *n = &local_of(h)->node[node];
+    bool observed = false;
+    if (kind == FAULT_DISK && h->node[node].filesystem)
         filesystem_condition(h->node[node].filesystem, &c->disk);
-    else if (n->process && l->has_syncs)
-        process_syncs(n->process, &c->disk, hash_mix(l->config->seed, node));
-    return false;
+    else
+        for (struct local_program *p = NULL; (p = next_program(n, p));) observed |= apply_to_program(n, p, kind, c);
+    return observed;
+}
+
+struct disk_counters local_sync_counters(const struct local_node *n) {
+    struct disk_counters sum = {0};
+    for (struct local_program *p = NULL; (p = next_program(n, p));) {
+        struct disk_counters one = process_sync_counters(p->process);
+        sum.syncs += one.syncs;
+        sum.sync_errors += one.sync_errors;
+        sum.syncs_lied += one.syncs_lied;
+        sum.syncs_stalled += one.syncs_stalled;
+    }
+    return sum;
+}
+
+static uint64_t slow_stops(const struct local_node *n) {
+    uint64_t stops = 0;
+    for (struct local_program *p = NULL; (p = next_program(n, p));) stops += process_slow_stops(p->process);
+    return stops;
 }
 
 static uint64_t absolute_difference(uint64_t a, uint64_t b) {
@@ -35,7 +56,8 @@ static uint64_t absolute_difference(uint64_t a, uint64_t b) {
 
 static bool clock_is_skewed(const struct local_node *n, const struct clock_condition *c) {
     uint64_t wall, monotonic;
-    if (!n->process || process_clock_read(n->process, &wall, &monotonic) != 0) return false;
+    const struct local_program *p = next_program(n, NULL);
+    if (!p || process_clock_read(p->process, &wall, &monotonic) != 0) return false;
     uint64_t ours = clock_ns(CLOCK_REALTIME);
     if (c->wall_offset_ns) return absolute_difference(wall, ours) > NS_PER_MS;
     return absolute_difference(monotonic, monotonic_ns()) > 20 * NS_PER_US;
@@ -45,10 +67,10 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
     const struct local_node *n = &local_of(h)->node[node];
     struct disk_counters d;
     switch (spec->kind) {
-    case FAULT_SLOW: return (struct fault_evidence){n->process ? process_slow_stops(n->process) : 0, at_end};
+    case FAULT_SLOW: return (struct fault_evidence){slow_stops(n), at_end};
     case FAULT_CLOCK: return (struct fault_evidence){at_end && clock_is_skewed(n, &spec->clock), at_end};
     case FAULT_DISK:
-        d = n->process ? process_sync_counters(n->process) : (struct disk_counters){0};
+        d = local_sync_counters(n);
         if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
         struct fault_evidence e = disk_evidence(&d);
         if (spec->disk.io_delay_ns) e.affected += d.writes + d.reads;

@@ -118,7 +118,7 @@ static void close_handle(uv_handle_t *h, void *unused) {
 
 static void free_host(struct host *h) {
     struct local *l = local_of(h);
-    local_kill(h, UINT32_MAX);
+    local_kill(h, UINT32_MAX, ALL_PROGRAMS);
     host_close_nodes(h, NULL);
     for (uint32_t i = 0; i <= l->nodes; i++) confinement_free(h->confinement[i]);
     if (l->net_switch) switch_free(l->net_switch);

@@ -23,9 +23,11 @@
 struct local_node {
     struct local *local;
     uint8_t id;
-    struct process *process; /* NULL if the node is down */
-    uv_poll_t *exit_watch;   /* watches for the process's exit; owned, or NULL */
-    bool paused;
+    struct local_program {
+        struct process *process; /* NULL if the program is down */
+        uv_poll_t *exit_watch;   /* watches for the process's exit; owned, or NULL */
+        bool paused;
+    } program[PROGRAMS_MAX];
     uint32_t silence_rule;              /* cuts its links while it has no power; otherwise 0 */
     uint64_t ended_cpu_ns, ended_syncs; /* totals of the node's earlier processes */
 };
@@ -62,16 +64,24 @@ static inline struct local *local_of(const struct host *h) {
     return (struct local *)(uintptr_t)h;
 }
 
+/* Returns the node's next running program after `p`, or its first one if p is NULL. Returns NULL after the last. */
+static inline struct local_program *next_program(const struct local_node *n, const struct local_program *p) {
+    for (p = p ? p + 1 : n->program; p < n->program + PROGRAMS_MAX; p++)
+        if (p->process) return (struct local_program *)(uintptr_t)p;
+    return NULL;
+}
+
 /* nodes.c */
 int local_prepare_node(struct local *l, uint8_t node, struct error *e);
 int local_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
 int local_spawn_command(void *local, char *const *argv, const int streams[3], struct error *e);
 void local_poll_nodes(struct local *l); /* call it several times a second */
-void local_signal(struct host *h, uint8_t node, int signal);
-void local_kill(struct host *h, uint32_t nodes);
+void local_signal(struct host *h, uint8_t node, uint8_t program, int signal);
+void local_kill(struct host *h, uint32_t nodes, uint32_t programs);
 void local_reap(struct host *h, uint8_t node);
 
 /* faults.c */
+struct disk_counters local_sync_counters(const struct local_node *n); /* the sum of its running programs */
 int local_set_power(struct host *h, uint8_t node, bool on, struct error *e);
 int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
 bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);

@@ -27,22 +27,22 @@ static void free_handle(uv_handle_t *handle) {
     free(handle);
 }
 
-static void free_process(struct local_node *n) {
-    if (n->exit_watch) uv_close((uv_handle_t *)n->exit_watch, free_handle);
-    n->ended_cpu_ns += process_cpu_ns(n->process);
-    n->ended_syncs += process_sync_counters(n->process).syncs;
-    process_free(n->process);
-    n->exit_watch = NULL;
-    n->process = NULL;
-    n->paused = false;
+static void free_process(struct local_node *n, struct local_program *p) {
+    if (p->exit_watch) uv_close((uv_handle_t *)p->exit_watch, free_handle);
+    n->ended_cpu_ns += process_cpu_ns(p->process);
+    n->ended_syncs += process_sync_counters(p->process).syncs;
+    process_free(p->process);
+    *p = (struct local_program){0};
 }
 
 void local_reap(struct host *h, uint8_t node) {
     struct local_node *n = &local_of(h)->node[node];
-    int status;
-    if (!n->process || !process_ended(n->process, &status)) return;
-    free_process(n);
-    h->user.on_exit(h->user.ctx, node, status);
+    for (struct local_program *p = NULL; (p = next_program(n, p));) {
+        int status;
+        if (!process_ended(p->process, &status)) continue;
+        free_process(n, p);
+        h->user.on_exit(h->user.ctx, node, (uint8_t)(p - n->program), status);
+    }
 }
 
 static void on_process_exit(uv_poll_t *poll, int poll_status, int events) {
@@ -50,18 +50,18 @@ static void on_process_exit(uv_poll_t *poll, int poll_status, int events) {
     local_reap(&n->local->host, n->id);
 }
 
-static int watch_exit(struct local_node *n, struct error *e) {
+static int watch_exit(struct local_node *n, struct local_program *p, struct error *e) {
     uv_poll_t *watch = xcalloc(1, sizeof *watch);
-    int rc = uv_poll_init(&n->local->loop, watch, process_fd(n->process));
+    int rc = uv_poll_init(&n->local->loop, watch, process_fd(p->process));
     if (rc != 0) {
         free(watch);
     } else {
-        n->exit_watch = watch;
+        p->exit_watch = watch;
         watch->data = n;
         rc = uv_poll_start(watch, UV_READABLE, on_process_exit);
     }
     if (rc == 0) return 0;
-    free_process(n);
+    free_process(n, p);
     return error_set(e, "cannot watch the process of n%u: %s", n->id + 1u, uv_strerror(rc));
 }
 
@@ -81,18 +81,20 @@ int local_spawn(struct host *h, uint8_t node, const struct host_program *p, stru
     struct process_options o = {.argv = p->argv,
                                 .env = env,
                                 .directory = p->directory,
-                                .output = h->node[node].log,
+                                .output = h->node[node].log[p->program].fd,
                                 .network = l->network.endpoint[node],
                                 .pass = p->control,
                                 .confinement = h->confinement[node],
+                                .shares = p->program > 0,
                                 .patch_clock = l->has_clock,
                                 .watch_syncs = l->has_syncs,
                                 .filesystem = h->node[node].filesystem,
                                 .on_exec = l->has_syncs ? record_program : NULL,
                                 .ctx = &h->programs};
-    l->node[node].process = process_start(&o, e);
+    struct local_program *started = &l->node[node].program[p->program];
+    started->process = process_start(&o, e);
     free(env);
-    return l->node[node].process ? watch_exit(&l->node[node], e) : -1;
+    return started->process ? watch_exit(&l->node[node], started, e) : -1;
 }
 
 int local_spawn_command(void *local, char *const *argv, const int streams[3], struct error *e) {
@@ -114,21 +116,23 @@ int local_spawn_command(void *local, char *const *argv, const int streams[3], st
 /* Inspects one node at a time, since reading many descriptors delays the event loop. */
 void local_poll_nodes(struct local *l) {
     for (uint8_t node = 0; node < l->nodes; node++)
-        if (l->node[node].process) process_clock_refresh(l->node[node].process);
+        for (struct local_program *p = NULL; (p = next_program(&l->node[node], p));) process_clock_refresh(p->process);
     host_inspect_open_files(&l->host, (uint8_t)(l->polls++ % l->nodes));
 }
 
-void local_signal(struct host *h, uint8_t node, int signal) {
-    process_signal(local_of(h)->node[node].process, signal);
+void local_signal(struct host *h, uint8_t node, uint8_t program, int signal) {
+    process_signal(local_of(h)->node[node].program[program].process, signal);
 }
 
-void local_kill(struct host *h, uint32_t nodes) {
+void local_kill(struct host *h, uint32_t nodes, uint32_t programs) {
     struct local *l = local_of(h);
-    for (uint8_t node = 0; node < l->nodes; node++)
-        if (nodes >> node & 1 && l->node[node].process) process_begin_kill(l->node[node].process);
-    for (uint8_t node = 0; node < l->nodes; node++) {
-        if (!(nodes >> node & 1) || !l->node[node].process) continue;
-        process_kill(l->node[node].process);
-        free_process(&l->node[node]);
-    }
+    for (struct local_node *n = l->node; n < l->node + l->nodes; n++)
+        for (struct local_program *p = NULL; (p = next_program(n, p));)
+            if (nodes >> n->id & programs >> (p - n->program) & 1) process_begin_kill(p->process);
+    for (struct local_node *n = l->node; n < l->node + l->nodes; n++)
+        for (struct local_program *p = NULL; (p = next_program(n, p));) {
+            if (!(nodes >> n->id & programs >> (p - n->program) & 1)) continue;
+            process_kill(p->process);
+            free_process(n, p);
+        }
 }

@@ -42,7 +42,8 @@ static void measure_thread(void *ctx, int folder, pid_t id) {
 struct starvation starvation_measure(struct local *l) {
     struct measurement m = {.local = l, .worst.node = NODE_UNKNOWN};
     for (; m.node < l->nodes; m.node++)
-        if (l->node[m.node].process) process_each_thread(l->node[m.node].process, measure_thread, &m);
+        for (struct local_program *p = NULL; (p = next_program(&l->node[m.node], p));)
+            process_each_thread(p->process, measure_thread, &m);
     map64_free(&l->waited_ns);
     l->waited_ns = m.totals;
     return m.worst;

@@ -53,7 +53,10 @@ static void apply_preemption(struct simulated *s, uint8_t node, struct preempt_c
 bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
     struct simulated *s = simulated_of(h);
     struct simulated_node *n = &s->node[node];
-    if (kind == FAULT_PAUSE) pause_or_resume(s, node);
+    if (kind == FAULT_PAUSE) {
+        kernel_pause_programs(s->kernel, node, c->paused_programs);
+        pause_or_resume(s, node);
+    }
     if (kind == FAULT_SLOW) {
         bool began = !n->slow_percent && c->slow_percent;
         n->slow_percent = c->slow_percent;
@@ -68,7 +71,7 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
         if (h->node[node].filesystem) filesystem_condition(h->node[node].filesystem, &errors);
         if (!n->expires_reads) expire_reads(s, node);
     }
-    return kind == FAULT_PAUSE && c->paused && kernel_is_running(s->kernel, node);
+    return kind == FAULT_PAUSE && (c->paused || c->paused_programs) && kernel_is_running(s->kernel, node);
 }
 
 struct filesystem *disk_of_node(void *ctx, uint8_t node) {

@@ -115,7 +115,8 @@ int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, 
                                      .argv = p->argv,
                                      .environment = environment,
                                      .directory = p->directory,
-                                     .output = h->node[node].log};
+                                     .output = h->node[node].log[p->program].fd,
+                                     .number = p->program};
     host_show_command(h->confinement[node], p->argv, p->env);
     int failed = !path || save_target_for_replay(s, e) || kernel_start(s->kernel, node, &program, e);
     free(path);

@@ -52,9 +52,9 @@ static void on_read(void *ctx, int fd) {
     if (s->host.records_reads) programs_add_file(&s->host.programs, fd);
 }
 
-static void on_process_exit(void *ctx, uint8_t node, int status) {
+static void on_process_exit(void *ctx, uint8_t node, uint8_t program, int status) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
-    user->on_exit(user->ctx, node, status);
+    user->on_exit(user->ctx, node, program, status);
 }
 
 /* Writes a line to the trace, prefixed with the time as in the protocol simulator. That time is 0 when all nodes are
@@ -109,8 +109,8 @@ static void add_findings(struct host *h) {
     }
 }
 
-static void send_signal(struct host *h, uint8_t node, int signal) {
-    kernel_signal(simulated_of(h)->kernel, node, signal);
+static void send_signal(struct host *h, uint8_t node, uint8_t program, int signal) {
+    kernel_signal(simulated_of(h)->kernel, node, program, signal);
 }
 
 static int set_power(struct host *h, uint8_t node, bool on, struct error *e) {
@@ -118,9 +118,9 @@ static int set_power(struct host *h, uint8_t node, bool on, struct error *e) {
     return 0;
 }
 
-static void kill_nodes(struct host *h, uint32_t nodes) {
+static void kill_nodes(struct host *h, uint32_t nodes, uint32_t programs) {
     for (uint8_t node = 0; node < NODES_MAX; node++)
-        if (nodes >> node & 1) kernel_kill(simulated_of(h)->kernel, node);
+        if (nodes >> node & 1) kernel_kill_programs(simulated_of(h)->kernel, node, programs);
 }
 
 static void enter_endpoint(struct host *h, uint8_t endpoint) {
@@ -150,7 +150,7 @@ static void check_machine(struct host *h) {
 /* A replay keeps its logs in memory. Copies one to the stored run, so that the two can be compared. */
 static void save_replay_log(const struct simulated *s, uint8_t node) {
     char *path = xformat("%s/n%u/" SIMULATED_REPLAY_LOG, s->config->disks_folder, node + 1u);
-    int from = open(s->host.node[node].log_path, O_RDONLY | O_CLOEXEC);
+    int from = open(s->host.node[node].log[0].path, O_RDONLY | O_CLOEXEC);
     int to = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     while (sendfile(to, from, NULL, INT32_MAX) > 0) continue;
     if (from >= 0) close(from);
@@ -163,7 +163,7 @@ static void free_host(struct host *h) {
     stacks_free(s->stacks);
     kernel_free(s->kernel);
     for (uint8_t i = 0; i < s->nodes && s->config->disks_folder; i++)
-        if (h->node[i].log_path) save_replay_log(s, i);
+        if (h->node[i].log[0].path) save_replay_log(s, i);
     nodes_close(s);
     if (CPU_COUNT(&s->processors)) sched_setaffinity(0, sizeof s->processors, &s->processors);
     free(s);

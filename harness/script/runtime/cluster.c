@@ -140,6 +140,7 @@ static int core_begin_fault(lua_State *L) {
     read_links(&f, &spec, regions_endpoints(&s->scenario.world.regions, nodes));
     read_text_field(&f, "filter", spec.filter, sizeof spec.filter);
     read_text_field(&f, "message", spec.message, sizeof spec.message);
+    read_text_field(&f, "program", spec.program, sizeof spec.program);
     fields_count(&f, "nth", 1, UINT32_MAX, &spec.nth);
     fields_boolean(&f, "corrupt_regardless", &spec.corrupt_regardless);
     for (size_t i = 0; i < fault_fields_count && f.unread; i++) read_fault_field(&f, &fault_fields[i], &spec);

@@ -41,12 +41,12 @@ static int spawn(struct host *h, uint8_t node, const struct host_program *p, str
     return 0;
 }
 
-static void send_signal(struct host *h, uint8_t node, int signal) {
+static void send_signal(struct host *h, uint8_t node, uint8_t program, int signal) {
     assert(of(h)->node[node].runs);
     of(h)->node[node].last_signal = signal;
 }
 
-static void kill_nodes(struct host *h, uint32_t nodes) {
+static void kill_nodes(struct host *h, uint32_t nodes, uint32_t programs) {
     for (uint8_t node = 0; node < NODES_MAX; node++)
         if (nodes >> node & 1) of(h)->node[node].runs = false;
 }
@@ -55,7 +55,7 @@ static void reap(struct host *h, uint8_t node) {
     struct fake_node *n = &of(h)->node[node];
     if (!n->exited) return;
     n->runs = n->exited = false;
-    h->user.on_exit(h->user.ctx, node, n->exit_status);
+    h->user.on_exit(h->user.ctx, node, 0, n->exit_status);
 }
 
 static bool apply(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
@@ -105,7 +105,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     return 0;
 }
 
-static int start(struct cluster *c, uint8_t node, struct error *e) {
+static int start(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
     return c->host->ops->spawn(c->host, node, &(struct host_program){.control = -1}, e);
 }
 
@@ -140,6 +140,6 @@ void fake_node_exits(struct cluster *c, uint8_t node, int status) {
 }
 
 void fake_node_writes(struct cluster *c, uint8_t node, const char *text) {
-    ssize_t written = write(c->host->node[node].log, text, strlen(text));
+    ssize_t written = write(c->host->node[node].log[0].fd, text, strlen(text));
     assert(written == (ssize_t)strlen(text));
 }

@@ -41,10 +41,15 @@ static struct thread *some_thread(const struct program *p, const struct thread *
     return NULL;
 }
 
+static void send_kill(struct kernel *k, uint8_t host, uint32_t numbers) {
+    for (size_t i = 0; i < k->programs_count; i++)
+        if (k->programs[i]->host == host && numbers >> k->programs[i]->number & 1) kill(k->programs[i]->pid, SIGKILL);
+}
+
 /* Linux reports the exit of a main thread only after that of all other threads. */
 static void collect_program(struct program *p) {
     struct kernel *k = p->k;
-    uint8_t host = p->host;
+    uint8_t host = p->host, number = p->number;
     struct host_state *h = &k->hosts[host];
     for (struct thread *t; (t = some_thread(p, NULL));) {
         pid_t tid = t->tid;
@@ -52,7 +57,7 @@ static void collect_program(struct program *p) {
         if (tid != p->pid) collect(tid);
     }
     int status = collect(p->pid);
-    bool is_main = h->main == p->pid;
+    bool is_main = h->main[number] == p->pid;
     if (p->status_fd >= 0) send(p->status_fd, &status, sizeof status, MSG_NOSIGNAL);
     threads_wake(k, host, WAIT_VFORK, (uint64_t)p->pid);
     program_remove(p);
@@ -61,8 +66,9 @@ static void collect_program(struct program *p) {
     host_note_signal(k, host); /* SIGCHLD, and signals for its children */
     h->runs++;
     if (!is_main) return;
-    h->main = 0;
-    k->events->on_exit(k->events->ctx, host, status);
+    h->main[number] = 0;
+    if (number) send_kill(k, host, 1u << number); /* the caller collects them */
+    k->events->on_exit(k->events->ctx, host, number, status);
 }
 
 /* Starts again after each program, because its end may kill others. The running thread reports its own end. */
@@ -109,17 +115,27 @@ void thread_on_exit(struct thread *t) {
     programs_collect_killed(k, host);
 }
 
-void host_kill(struct kernel *k, uint8_t host) {
-    k->hosts[host].main = 0; /* so that on_exit is not called */
-    k->hosts[host].paused = false;
-    for (size_t i = 0; i < k->programs_count; i++)
-        if (k->programs[i]->host == host) kill(k->programs[i]->pid, SIGKILL);
+static void kill_programs(struct kernel *k, uint8_t host, uint32_t numbers) {
+    struct host_state *h = &k->hosts[host];
+    for (uint32_t i = 0; i < PROGRAMS_MAX; i++)
+        if (numbers >> i & 1) h->main[i] = 0; /* so that on_exit is not called */
+    if (!kernel_is_running(k, host)) h->paused = false;
+    send_kill(k, host, numbers);
     programs_collect_killed(k, host);
 }
 
+void host_kill(struct kernel *k, uint8_t host) {
+    kill_programs(k, host, ALL_PROGRAMS);
+}
+
+void kernel_kill_programs(struct kernel *k, uint8_t host, uint32_t numbers) {
+    trace(k, "%s%s killed", numbers == ALL_PROGRAMS ? "" : "a program of ", host_name(k, host).text);
+    kill_programs(k, host, numbers);
+    if (numbers != ALL_PROGRAMS) host_request_poll(k, host); /* the others may wait on its pipes */
+}
+
 void kernel_kill(struct kernel *k, uint8_t host) {
-    trace(k, "%s killed", host_name(k, host).text);
-    host_kill(k, host);
+    kernel_kill_programs(k, host, ALL_PROGRAMS);
 }
 
 void kernel_kill_tool(struct kernel *k, int pid) {
@@ -133,5 +149,7 @@ void kernel_kill_tool(struct kernel *k, int pid) {
 }
 
 bool kernel_is_running(const struct kernel *k, uint8_t host) {
-    return k->hosts[host].main != 0;
+    for (uint32_t i = 0; i < PROGRAMS_MAX; i++)
+        if (k->hosts[host].main[i]) return true;
+    return false;
 }

@@ -45,8 +45,9 @@
 #define SCRATCH_PAGE (CODE_PAGE + PAGE_BYTES)
 
 struct host_state {
-    uint32_t address; /* in network byte order */
-    pid_t main;       /* the process that kernel_start started, or 0 */
+    uint32_t address;         /* in network byte order */
+    pid_t main[PROGRAMS_MAX]; /* the processes that kernel_start started, or 0 */
+    uint32_t paused_programs; /* mask of their numbers */
     bool paused;
     bool needs_poll; /* something happened here, so waiting threads must be checked */
     uint64_t runs;   /* how often a thread has continued in its own code, or a program has exited */

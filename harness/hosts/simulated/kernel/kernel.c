@@ -140,6 +140,12 @@ void kernel_pause(struct kernel *k, uint8_t host, bool paused) {
     if (!paused) threads_undefer(k, host);
 }
 
+void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers) {
+    bool resumes = k->hosts[host].paused_programs & ~numbers;
+    k->hosts[host].paused_programs = numbers;
+    if (resumes) threads_undefer(k, host);
+}
+
 void kernel_hash_add(struct kernel *k, uint64_t word) {
     k->hash = hash_mix(k->hash, word);
 }

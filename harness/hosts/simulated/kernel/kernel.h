@@ -32,7 +32,8 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     /* Called when all programs wait, after data has arrived at the caller's hosts or on_time has run. It may use the
      * caller's connections. If it did, it returns true and is called again. */
     bool (*on_idle)(void *ctx);
-    void (*on_exit)(void *ctx, uint8_t host, int status); /* a host's main process exited; status as from waitpid */
+    /* A main process has exited; status as from waitpid. */
+    void (*on_exit)(void *ctx, uint8_t host, uint8_t number, int status);
     /* A program has opened a regular file for writing; `fd` is a borrowed copy. May be NULL. */
     void (*on_open)(void *ctx, uint8_t host, int fd);
     void (*on_read)(void *ctx, int fd);                     /* the same for reading, except in /proc and /sys */
@@ -81,19 +82,23 @@ struct kernel_program {
     const char *directory; /* working directory */
     int output;            /* stdout and stderr; the caller still owns the descriptor */
     const int *streams;    /* stdin, stdout and stderr; NULL selects /dev/null and `output` */
+    uint8_t number; /* below PROGRAMS_MAX; if it is not 0, the descendants are killed when the main process exits */
 };
-/* Starts the main process of a host, which must not have one yet. On failure, returns -1 and sets e and errno. */
+/* Starts a main process of a host, under a number that is free. On failure, returns -1 and sets e and errno. */
 int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e);
 /* Starts a program on one of the caller's hosts, which may run several. When it exits, its status (an int, as from
  * waitpid) can be read from the descriptor *status. Returns its process id, or -1. */
 int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_program *p, int *status, struct error *e);
 void kernel_kill_tool(struct kernel *k, int pid); /* kills the tool and its descendants */
 bool kernel_is_running(const struct kernel *k, uint8_t host);
-void kernel_kill(struct kernel *k, uint8_t host);               /* kills the host, without calling on_exit */
-void kernel_signal(struct kernel *k, uint8_t host, int signal); /* signals the host's main process */
+void kernel_kill(struct kernel *k, uint8_t host); /* kills the host, without calling on_exit */
+/* The same for the main processes whose numbers are in the mask, and their descendants. */
+void kernel_kill_programs(struct kernel *k, uint8_t host, uint32_t numbers);
+void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal); /* signals a main process */
 /* A host without power forgets its connections, and neither sends nor answers. Switch it off before you kill it. */
 void kernel_set_power(struct kernel *k, uint8_t host, bool on);
 void kernel_pause(struct kernel *k, uint8_t host, bool paused);
+void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers); /* and resumes the others */
 void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c);
 void kernel_preempt(struct kernel *k, uint8_t host, struct preempt_condition c);
 struct fault_evidence kernel_preemptions(const struct kernel *k, uint8_t host); /* holds, and chances for one */

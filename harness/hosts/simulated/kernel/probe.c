@@ -24,7 +24,7 @@ static bool ignore_idle(void *ctx) {
     return false;
 }
 
-static void on_sleep_exit(void *ctx, uint8_t host, int status) {
+static void on_sleep_exit(void *ctx, uint8_t host, uint8_t number, int status) {
     struct probe *t = ctx;
     t->over = true;
     if (status != 0 || kernel_now(t->k) / NS_PER_S != PROBE_SLEEP_S)

@@ -106,9 +106,9 @@ void program_signal(struct program *p, int signal_number) {
     if (signal_number == SIGKILL) programs_collect_killed(p->k, p->host);
 }
 
-void kernel_signal(struct kernel *k, uint8_t host, int signal_number) {
+void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal_number) {
     for (size_t i = 0; i < k->programs_count; i++) {
-        if (k->programs[i]->pid != k->hosts[host].main) continue;
+        if (k->programs[i]->pid != k->hosts[host].main[number]) continue;
         program_signal(k->programs[i], signal_number);
         return;
     }

@@ -123,6 +123,7 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
         return NULL;
     }
     struct program *started = program_add(k, pid, host);
+    started->number = p->number;
     send(channel[0], "", 1, MSG_NOSIGNAL);
     close(channel[1]);
     bool executed = program_await_exec(thread_add(started, pid));
@@ -142,9 +143,9 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
 }
 
 int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
-    assert(!k->hosts[host].main && !is_caller_host(k, host));
+    assert(!k->hosts[host].main[p->number] && !is_caller_host(k, host));
     const struct program *started = start_program(k, host, p, e);
-    if (started) k->hosts[host].main = started->pid;
+    if (started) k->hosts[host].main[p->number] = started->pid;
     return started ? 0 : -1;
 }
 

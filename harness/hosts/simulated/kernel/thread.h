@@ -132,6 +132,7 @@ struct program { /* one traced process */
     int pidfd;
     int status_fd; /* the socket to which a tool's exit status is sent, or -1 */
     uint8_t host;
+    uint8_t number;      /* of the main process that it is or descends from */
     uint32_t threads;    /* live threads */
     uint64_t started_ns; /* on the host's monotonic clock */
     char name[32];       /* of the file that it last executed */

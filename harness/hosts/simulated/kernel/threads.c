@@ -96,7 +96,8 @@ void threads_run(struct kernel *k) {
             preempt_shuffle(k);
             struct thread *t = k->queue[k->queue_first++];
             uint8_t host = t->program->host;
-            t->deferred = k->hosts[host].paused || t->program->stopped;
+            t->deferred = k->hosts[host].paused || k->hosts[host].paused_programs >> t->program->number & 1 ||
+                          t->program->stopped;
             if (t->deferred) continue;
             thread_run(t);
             inodes_update(k, host);

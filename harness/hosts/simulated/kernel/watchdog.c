@@ -108,7 +108,7 @@ static const char *call_name(long number) {
 /* Kills the thread's program, so that the wait for it ends. That is no exit of the node. */
 static void halt(struct thread *t) {
     t->k->halted = true;
-    host_of(t)->main = 0;
+    host_of(t)->main[t->program->number] = 0;
     kill(t->program->pid, SIGKILL);
 }
 

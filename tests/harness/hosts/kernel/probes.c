@@ -180,7 +180,7 @@ static bool on_idle(void *ctx) {
     return false;
 }
 
-static void on_probe_exit(void *ctx, uint8_t host, int status) {
+static void on_probe_exit(void *ctx, uint8_t host, uint8_t number, int status) {
     struct trial *t = ctx;
     t->status = status;
     t->ended = true;

@@ -256,7 +256,7 @@ static void a_child_dies_with_its_parent_if_it_asks_to(void) {
 }
 
 static void send_sigterm(struct kernel *k) {
-    kernel_signal(k, 0, SIGTERM);
+    kernel_signal(k, 0, 0, SIGTERM);
 }
 
 static void a_signal_from_harrow_reaches_a_program_that_waits(void) {
