@@ -17,7 +17,7 @@ for exports in text_of("harness/script/modules.c"):gmatch('%.lua",%s*(%b{})') do
 add_names(text_of("harness/service/service.c"), '%] = {"([%w_]+)"')
 
 local target = { "base64", "fail", "http", "info", "json", "ok", "process", "redis", "retry", "sometimes", "tcp",
-  "with_update" }
+  "with_update", os = { fields = { "sleep" } } }
 local wireshark = { "DissectorTable", "Field", "Pref", "Proto", "ProtoExpert", "ProtoField", "base",
   "dissect_tcp_pdus", "expert" }
 

@@ -20,6 +20,7 @@ declare -A symptoms=(
     ['#7564']='was acknowledged, but is missing'
     ['#5177']='recovers: .*exited by itself'
     ['ZOOKEEPER-2310']='recovers: .*exited by itself'
+    ['Vault 2.0.1']='linearizable: .*read by process'
     ['#3489']='recovers: .*exited by itself'
 )
 declare -A packages=([etcd]=etcd-server [NATS]=nats-server [Redis]=redis-server [ZooKeeper]=zookeeper)

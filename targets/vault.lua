@@ -1,0 +1,150 @@
+-- Vault with its integrated Raft storage: the key-value engine, version 2, through the HTTP API. A value is stored as
+-- JSON, and a deleted key as an empty text. Node 1 is initialised with one unseal key, the others join it, and each
+-- node is unsealed after each start.
+--
+-- unseal=once sends the key and waits. unseal=repeat sends it again for as long as the node says that it is sealed, as
+-- an impatient script does.
+
+local function url(node)
+  return "http://" .. node.address .. ":8200"
+end
+
+local function open(cluster, node)
+  return { http = http.connect(url(node)), token = cluster.shared and cluster.shared.token }
+end
+
+-- Returns the status and the decoded answer; or nil, a reason, and whether the request was sent.
+local function call(connection, method, path, request, timeout)
+  local options = { headers = { ["X-Vault-Token"] = connection.token }, timeout = timeout }
+  local status, body, sent = connection.http:request(method, "/v1/" .. path, request and json.encode(request), options)
+  if not status then return nil, body, sent end
+  local answer = json.decode(body)
+  return status, type(answer) == "table" and answer or {}
+end
+
+local function reason_of(status, answer)
+  if not status then return answer end
+  return status .. " " .. (answer.errors and answer.errors[1] or ""):gsub("%s+", " ")
+end
+
+local kept = {} -- the operator's connections, by node
+
+-- Returns the answer to a request of the operator; or nil and a reason.
+local function ask(cluster, node, ...)
+  kept[node.id] = kept[node.id] or open(cluster, node)
+  local status, answer = call(kept[node.id], ...)
+  if status and status < 300 then return answer end
+  return nil, reason_of(status, answer)
+end
+
+-- Returns true if the node is unsealed; else harrow calls it again.
+local function unseal(cluster, node, key)
+  local function is_open() return (ask(cluster, node, "GET", "sys/seal-status") or {}).sealed == false end
+  if is_open() then return true end
+  local patient = cluster.settings.unseal == "once"
+  local answer, reason = ask(cluster, node, "PUT", "sys/unseal", { key = key }, not patient and 0.3 or nil)
+  while answer and patient and not is_open() do os.sleep(0.1) end
+  return is_open(), reason
+end
+
+local secrets -- they outlast a failed setup, because a node can be initialised only once
+
+local function setup(cluster)
+  local first = cluster.nodes[1]
+  local function post(path, request) return assert(ask(cluster, first, "POST", path, request)) end
+  secrets = secrets or post("sys/init", { secret_shares = 1, secret_threshold = 1 })
+  kept[first.id].token = secrets.root_token
+  assert(unseal(cluster, first, secrets.keys[1]))
+  post("sys/storage/raft/autopilot/configuration", { server_stabilization_time = "1s" })
+  post("sys/mounts/kv", { type = "kv", options = { version = "2" } })
+  return { key = secrets.keys[1], token = secrets.root_token }
+end
+
+local function path(key)
+  return "kv/data/k" .. key:gsub("[^%w-]", function(character) return ("_%02x"):format(character:byte()) end)
+end
+
+-- Returns the version (0: absent) and the value; or nil and an outcome.
+local function get(connection, key)
+  local status, answer = call(connection, "GET", path(key))
+  if status == 200 then
+    local text = answer.data.data.value
+    return answer.data.metadata.version, text ~= "" and json.decode(text) or nil
+  end
+  if reason_of(status, answer) == "404 " then return 0 end -- with an error, it is the engine that is missing
+  return nil, retry(reason_of(status, answer))
+end
+
+-- Returns the outcome; or nil if the key has another version. A redirect (307) is unknown: a standby also sends one
+-- when it has forwarded the request and then lost its connection to the active node.
+local function put(connection, key, value, version)
+  local request = { data = { value = value == nil and "" or json.encode(value) }, options = { cas = version } }
+  local status, answer, sent = call(connection, "POST", path(key), request)
+  if status == 200 then return ok(nil) end
+  local reason = reason_of(status, answer)
+  if status == 400 and reason:find("check-and-set", 1, true) then return nil end
+  if reason == "503 Vault is sealed" then return retry(reason) end
+  return (status or sent) and info(reason) or fail(reason)
+end
+
+local function update(connection, key, change)
+  while true do
+    local version, value = get(connection, key)
+    if not version then return value end
+    local new, outcome = change(value)
+    outcome = outcome or put(connection, key, new, version)
+    if outcome then return outcome end
+  end
+end
+
+return {
+  doc = "Vault with integrated Raft storage: the key-value engine, accessed through its HTTP API",
+  install = { command = "vault" },
+  ports = { client = 8200, peer = 8201 },
+  settings = { unseal = { "once", "repeat" } },
+
+  node = function(cluster, node)
+    local config = json.encode {
+      disable_mlock = true, api_addr = url(node), cluster_addr = "https://" .. node.address .. ":8201",
+      listener = { tcp = { address = node.address .. ":8200", tls_disable = true } },
+      storage = { raft = {
+        path = node.folder, node_id = node.name, performance_multiplier = "1",
+        autopilot_reconcile_interval = "2s", autopilot_update_interval = "1s",
+        retry_join = node.id > 1 and json.encode { { leader_api_addr = url(cluster.nodes[1]) } } or nil,
+      } },
+    }
+    return { argv = { "vault", "server", "-config=vault.json" }, files = { ["vault.json"] = config } }
+  end,
+
+  setup = setup,
+  started = function(cluster, node) return unseal(cluster, node, cluster.shared.key) end,
+
+  -- All nodes must be voters, or the first fault would meet a smaller cluster than the scenario means.
+  ready = function(cluster, node)
+    local answer, reason = ask(cluster, node, "GET", "sys/storage/raft/configuration")
+    if not answer then return false, reason end
+    local _, voters = json.encode(answer):gsub('"voter":true', "")
+    return voters == cluster.size, "not all nodes are voters"
+  end,
+
+  -- The leader is the active node. The last one wins if there are two.
+  leader = function(cluster)
+    local active
+    for _, node in ipairs(cluster.nodes) do
+      if (ask(cluster, node, "GET", "sys/leader", nil, 0.2) or {}).is_self then active = node.id end
+    end
+    return active
+  end,
+
+  open = open,
+  close = function(connection) connection.http:close() end,
+
+  operations = with_update(update, {
+    read = function(connection, key)
+      local version, value = get(connection, key)
+      return version and ok(value) or value
+    end,
+    write = function(connection, key, value) return put(connection, key, value) end,
+    delete = function(connection, key) return put(connection, key, nil) end,
+  }),
+}
