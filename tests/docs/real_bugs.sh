@@ -47,7 +47,7 @@ check_row() { # a row of the table
         return
     fi
     "$harrow" "${words[@]}" --no-shrink --no-report --out "$temporary/store" >"$temporary/out.txt" 2>&1 || status=$?
-    if [ "$status" -eq 1 ] && grep -E "^  seed [0-9]+: .*($symptom)" "$temporary/out.txt"; then
+    if [ "$status" -eq 1 ] && grep -E "^  seed [0-9][^:]*: .*($symptom)" "$temporary/out.txt"; then
         ok "$what"
     else
         not_ok "$what" "status $status: $(head -n 20 "$temporary/out.txt")"
