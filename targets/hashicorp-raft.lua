@@ -1,7 +1,7 @@
 -- The Go library hashicorp/raft with BoltDB, inside the service docs/examples/raft-kv.go. Node 1 starts the cluster,
 -- and the others join it. A value is stored as JSON, and an absent key as an empty text.
 --
--- reads=barrier puts an entry into the log before each read; local reads the node's own state. election is in ms.
+-- reads=barrier puts an entry into the log before each read; local reads the node's own state.
 
 local function connect(node)
   return http.connect("http://" .. node.address .. ":8080")
@@ -48,16 +48,17 @@ return {
   doc = "hashicorp/raft with BoltDB, in the small service raft-kv of harrow's examples",
   install = { command = "raft-kv" },
   ports = { client = 8080, peer = 7000 },
-  settings = { reads = { "barrier", "local" }, election = 500, snapshots = 8192 },
+  settings = { reads = { "barrier", "local" }, snapshots = 8192 },
   promises = function(settings) return { reads = settings.reads == "local" and "stale" or "linearizable" } end,
-  failover = 10, -- several rounds of an election, with timeouts of up to 1 s
+  failover = 5, -- several rounds of an election
+  takes_timeouts = true, -- the library sends ten heartbeats in each election timeout
 
   node = function(cluster, node)
-    local settings = cluster.settings
+    local settings, election = cluster.settings, ("%.3fs"):format(cluster.election_timeout or 0.5)
     return {
       argv = {
         "raft-kv", "-address=" .. node.address, "-join=" .. (node.id > 1 and cluster.nodes[1].address or ""),
-        "-reads=" .. settings.reads, "-election=" .. settings.election .. "ms", "-snapshots=" .. settings.snapshots,
+        "-reads=" .. settings.reads, "-election=" .. election, "-snapshots=" .. settings.snapshots,
       },
     }
   end,
