@@ -9,6 +9,7 @@
 #include <signal.h>
 
 #include "harness/regions.h"
+#include "targets/digest.h"
 #include "targets/error_kind.h"
 
 struct world;
@@ -85,6 +86,21 @@ struct node_exit { /* a node's process ended although harrow did not stop it */
     uint32_t text; /* the id of an interned text: how the process ended, and the end of its log */
 };
 
+struct node_failure { /* what a third-party node wrote to its log or its file of assertions */
+    uint64_t time_ns;
+    uint8_t node;
+    enum failure_kind {
+        FAILURE_LINE,  /* a log line that the target file names */
+        FAILURE_PANIC, /* a log line that is a failure by default */
+        FAILURE_ASSERTION,
+        FAILURE_WRONG_PATTERN, /* this and the next kind mean that harrow may have missed a failure */
+        FAILURE_WRONG_ASSERTION,
+    } kind;
+    bool starting, stopping; /* the node had not served requests yet; harrow had sent it SIGTERM */
+    uint32_t text;           /* the id of an interned text */
+    size_t summary_size;     /* the bytes of the text before its details; 0 if it has none */
+};
+
 struct world_caller { /* the caller of a world, and its callbacks */
     void *ctx;
     struct history *history; /* the world adds strings, lists and samples to it */
@@ -100,6 +116,7 @@ struct node_status {
     uint8_t role;   /* enum role */
     uint8_t leader; /* the leader according to this node, or NODE_UNKNOWN */
     uint64_t term, commit_index, applied_index, last_index, state_hash;
+    uint64_t led_term; /* a term that a third-party node has just led, or 0 */
 };
 
 struct world_counters { /* totals over all nodes; counting starts before time 0 */
@@ -162,9 +179,11 @@ struct world_ops {
     const char *(*violation)(const struct world *w, const char **invariant);
     /* Adds the world's final counts to the history as SAMPLE_LINK samples. May be NULL. */
     void (*add_final_samples)(struct world *w);
-    /* Wakes the caller once, when one of the nodes reaches the protocol event `moment` (see `harrow moments`). Returns
-     * -1 for an unknown event. Only worlds with the capability FAULT_AIMED support this call. */
+    /* Wakes the caller once, when one of the nodes reaches `moment` (see `harrow moments`). Returns -1 for an
+     * unknown moment. Only worlds with the capability FAULT_MOMENTS support this call. */
     int (*wake_at_moment)(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
+    /* Returns the latest digest of a node, and goes on asking for digests. Only for a target with `has_digest`. */
+    void (*digest)(struct world *w, uint8_t node, struct node_digest *out);
     /* Only in simulated time: draws all further random numbers from this seed. */
     void (*reseed)(struct world *w, uint64_t seed);
 };
@@ -191,6 +210,9 @@ struct world {
     /* A problem of the machine that runs harrow, such as a full disk, or NULL. Failures that it can explain become
      * unknown. */
     const char *machine_fault;
+    struct node_failure *failures; /* in the order of time; the world owns them */
+    size_t failures_count, failures_capacity;
+    bool has_assertions;    /* a node has reported the result of an assertion */
     const char *notice;     /* a warning for the user, or NULL */
     const char *weak_fault; /* a warning that a fault works only in part on this machine, or NULL */
     bool halted;            /* simulated time stands still for good; the user or a SAMPLE_FINDING says why */

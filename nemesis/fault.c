@@ -46,7 +46,8 @@ const char *fault_capability(uint32_t needs) {
 #define FAULT_KIND(constant, name, colour, sentence) name " faults",
 #include "nemesis/faults.def"
         "link filters", "disks in FUSE (for disk.full, disk.rot, disk.read_error and disk.slow)",
-        "faults aimed at moments or messages (these need a bundled protocol in the simulator)"};
+        "faults aimed at messages (these need a bundled protocol in the simulator)",
+        "faults aimed at moments (these need a bundled protocol in the simulator, or logs.moments in the target file)"};
     if (__builtin_ctz(needs) == FAULT_PREEMPT)
         return "preempt faults (these need a third-party system in simulated time)";
     return names[__builtin_ctz(needs)];

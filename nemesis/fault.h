@@ -24,12 +24,14 @@ enum fault_kind {
 #include "nemesis/faults.def"
     FAULT_KINDS,
 };
-/* A capability mask has a bit for each kind of fault, and three more. With this bit, link faults can use filters. */
+/* A capability mask has a bit for each kind of fault, and four more. With this bit, link faults can use filters. */
 #define FAULT_LINK_FILTERS (UINT32_C(1) << FAULT_KINDS)
 /* The world supports the disk faults that need harrow's own file system, for which intercepting syncs is not enough. */
 #define FAULT_WHOLE_DISKS (UINT32_C(2) << FAULT_KINDS)
-/* The world can observe a protocol's named events ("moments") and messages, so faults can be aimed at them. */
+/* The world can observe a protocol's messages, so faults can be aimed at them. */
 #define FAULT_AIMED (UINT32_C(4) << FAULT_KINDS)
+/* The same for named events ("moments"): points in the code of a protocol, or lines in the log of a node. */
+#define FAULT_MOMENTS (UINT32_C(8) << FAULT_KINDS)
 
 /* The C type of a field, for each unit in faults.def. */
 #define FAULT_TYPE_SWITCH bool

@@ -33,7 +33,7 @@ end
 --   fault = a fault, or a function(cluster) that returns one (or nil to skip this round)
 --   min = 2, max = 8: seconds to wait before each; or mean = seconds, exponentially distributed
 --   duration = { 2, 6 }: seconds that it lasts; a number or { low, high }
---   when: a moment of the protocol, which the fault awaits after each wait
+--   when: a moment of the target, which the fault awaits after each wait
 --   times: the number of rounds; by default, until the run ends
 --   after, before: the first wait begins at the time `after`; no fault starts later than `before`
 local function every(options)
@@ -51,7 +51,7 @@ local function every(options)
       core.fail("every: " .. key .. ": expected a number, not a " .. type(options[key]))
     end
   end
-  if options.when then core.need(nil, true) end
+  if options.when then core.need(nil, nil, true) end
   if not options.fault then core.fail("every: the fault is missing; write every { fault = partition.halves() }") end
   if type(options.fault) ~= "function" then lib.check_fault(options.fault) end
   if given.min and not given.max then options.max = math.max(options.max, options.min) end

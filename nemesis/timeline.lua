@@ -57,7 +57,7 @@ local function timeline(events)
     if i > 1 and event.at < events[i - 1].at then
       core.fail("timeline: event " .. i .. " is earlier than the one before it; sort them by their time")
     end
-    core.need(event[1], event.when or event.message)
+    core.need(event[1], event.message, event.when)
   end
   return function()
     local specs = {}

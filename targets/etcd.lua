@@ -553,6 +553,16 @@ return {
     }
   end,
 
+  -- The member's own copy of the first keys, with their values, revisions and leases. The gateway of etcd 3.4 has no
+  -- path to its hash of the keys.
+  digest = function(_, node)
+    local request = range_request("")
+    request.serializable, request.limit = true, 10000
+    local status, body = asking(node).http:post(prefix .. "/kv/range", json.encode(request))
+    if status ~= 200 then return nil, body end
+    return body:match('"kvs":.*') or "no keys", body:match('"revision":%s*"(%d+)"')
+  end,
+
   transfer = function(cluster, from, to)
     ask(cluster, from) -- fills in the member ids
     for member, id in pairs(numbers or {}) do

@@ -69,6 +69,9 @@ static int describe_file(struct target *t, struct error *e) {
     t->transfers = third_party_has(t->file, "transfer");
     t->takes_timeouts = third_party_has(t->file, "takes_timeouts");
     t->checksums = third_party_has(t->file, "checksums");
+    t->assertions = !third_party_has(t->file, "ignore_assertions");
+    t->exact_terms = third_party_has(t->file, "exact_terms");
+    t->has_digest = third_party_has(t->file, "digest");
     t->may_exit = third_party_has(t->file, "may_exit");
     t->stays_down = third_party_has(t->file, "stays_down");
     t->failover_ns = third_party_failover_ns(t->file);

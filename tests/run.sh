@@ -21,7 +21,7 @@ timeout_s=${HARROW_TEST_TIMEOUT:-2400} # several times what the slowest takes
 lanes=none  # process ids of the shells of start_lane, one a line
 priority=() # a command that lowers the priority of what only computes; these programs do more:
 real_time='kv machine node test_abuse test_filesystem test_ground_truth test_liar'
-real_time+=' test_durability blame confinement surroundings network doctor release settings test_node_limits'
+real_time+=' test_durability blame inside confinement surroundings network doctor release settings test_node_limits'
 real_time+=' test_namespaces test_process test_switch test_syncs test_third_party test_third_party_calls'
 read -ra make <<<"${HARROW_MAKE:-make}"
 logs=$PWD/build/check/$part
@@ -219,6 +219,7 @@ shell_tests() {
         cpython.sh | real_bugs.sh | shipped.sh) ;;
         races.sh) start_program shell races "$script" "$part" ;;
         client_programs.sh) start_program shell client_programs "$script" "$part" ;;
+        inside.sh) start_program shell inside "$script" "$part" ;;
         *) start_program shell "$(basename "$script" .sh)" "$script" ;;
         esac
     done

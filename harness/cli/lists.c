@@ -6,7 +6,8 @@
 #include "base/embedded.h"
 #include "checkers/transactions/transactions.h"
 #include "targets/node/catalogue.h"
-#include "targets/third_party/third_party.h"
+#include "targets/target.h"
+#include "targets/third_party/logs.h"
 
 static void list_scenario(struct cli *c, const struct embedded_file *file, json_t *array) {
     struct error e = {{0}};
@@ -122,13 +123,15 @@ int command_models(struct cli *c) {
 }
 
 int command_moments(struct cli *c) {
-    const char *name = c->arguments_count ? c->arguments[0] : protocol_at(0)->name, *texts[MOMENTS_MAX];
-    if (!protocol_find(name))
-        return cli_usage(c, "\"%s\" is not a bundled protocol; `harrow targets` lists them", name);
+    const char *name = c->arguments_count ? c->arguments[0] : protocol_at(0)->name, *texts[MOMENTS_MAX] = {0};
+    struct error e;
+    const struct target *t = target_get(name, &e);
+    if (!t) return cli_usage(c, "%s", e.text);
     json_t *array = json_array();
-    protocol_moments(protocol_find(name), texts);
+    if (t->protocol) protocol_moments(t->protocol, texts);
+    if (t->file) third_party_log_moments(t->file, texts);
     for (size_t i = 0; i < MOMENTS_MAX; i++) {
-        if (texts[i]) json_array_append_new(array, json_string(texts[i]));
+        if (texts[i]) json_array_append_new(array, json_text(texts[i]));
         if (texts[i] && !c->json) puts(texts[i]);
     }
     cli_print_json(c, array);

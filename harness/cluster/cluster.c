@@ -1,5 +1,5 @@
 /* Implements struct world_ops for a cluster, by calling the host, the driver or the supervisor. */
-#include "harness/cluster/internal.h"
+#include "harness/cluster/inside.h"
 
 #include <stdlib.h>
 
@@ -38,6 +38,7 @@ static void on_timer(void *ctx, uint64_t tag) {
     case TIMER_CLIENT_SEND: c->driver->on_timer(c, id, true); break;
     case TIMER_START: node_on_start_timer(c, (uint8_t)id); break;
     case TIMER_WRITEBACK: disks_write_back(c); break;
+    case TIMER_LOGS: inside_poll(c); break;
     case TIMER_KILL: node_end_grace(c, (uint8_t)id, ALL_PROGRAMS, host_now_ns(c)); break;
     }
 }
@@ -51,10 +52,15 @@ static void on_calls(void *ctx) {
     c->driver->on_calls(c);
 }
 
+static void on_step(void *ctx) {
+    inside_poll(ctx);
+}
+
 static enum world_end run_until(struct world *w, uint64_t time_ns) {
     struct cluster *c = cluster_of(w);
     w->stopping = false;
     c->host->ops->run(c->host, c->start_ns + time_ns, &w->stopping);
+    inside_read(c);
     if (c->violation[0] && c->config.invariants) return WORLD_VIOLATION;
     return w->stopping ? WORLD_STOPPED : WORLD_TIME;
 }
@@ -66,7 +72,10 @@ static uint8_t submit_operation(struct world *w, uint32_t client, const struct w
 static uint32_t fault_begin(struct world *w, const struct fault_spec *spec, struct error *e) {
     struct cluster *c = cluster_of(w);
     if (c->host->ops->refuse && c->host->ops->refuse(c->host, spec, e)) return 0;
-    return faults_begin(&c->faults, spec, e);
+    inside_read_before_fault(c);
+    uint32_t fault = faults_begin(&c->faults, spec, e);
+    if (spec->kind == FAULT_POWER) inside_skip(c, spec->nodes);
+    return fault;
 }
 
 static struct fault_evidence fault_end(struct world *w, uint32_t fault) {
@@ -107,10 +116,15 @@ static const char *first_violation(const struct world *w, const char **invariant
 
 static void add_final_samples(struct world *w) {
     struct cluster *c = cluster_of(w);
+    inside_finish(c);
     c->host->ops->check_machine(c->host);
     for (uint8_t node = 0; node < c->config.nodes; node++) host_inspect_node(c->host, node);
     if (c->host->ops->add_final_samples) c->host->ops->add_final_samples(c->host);
     if (c->driver->add_final_samples) c->driver->add_final_samples(c);
+}
+
+static void read_digest(struct world *w, uint8_t node, struct node_digest *out) {
+    cluster_of(w)->driver->digest(cluster_of(w), node, out);
 }
 
 static void reseed(struct world *w, uint64_t seed) {
@@ -122,6 +136,7 @@ static void free_world(struct world *w) {
     struct cluster *c = cluster_of(w);
     if (c->driver_state) c->driver->close(c);
     if (c->host) c->host->ops->free(c->host);
+    inside_close(c);
     heap_free(&c->wakes);
     free(c);
 }
@@ -140,6 +155,8 @@ static const struct world_ops cluster_ops = {
     .counters = read_counters,
     .violation = first_violation,
     .add_final_samples = add_final_samples,
+    .wake_at_moment = inside_wake_at_moment,
+    .digest = read_digest,
     .reseed = reseed,
 };
 
@@ -147,7 +164,7 @@ static int open_host(struct cluster *c, host_maker *make_host, struct error *e) 
     struct image images[NODES_MAX] = {0};
     if (prepare_nodes(&c->config, c->target, make_host, images, e) == 0)
         c->host = make_host(&(struct host_user){&c->config, c->target, &c->world, &c->faults, &c->machine, c, on_timer,
-                                                on_node_exit, on_calls},
+                                                on_node_exit, on_calls, on_step},
                             e);
     int failed = !c->host || images_install(images, c->host, e);
     images_close(images);
@@ -159,11 +176,12 @@ static int start_cluster(struct cluster *c, struct error *e) {
     c->world.real_time = h->real_time;
     c->world.capabilities = c->faults.capabilities = h->capabilities;
     disks_configure(c);
-    if (c->driver->open(c, e) || supervisor_start_all(c, e)) {
+    if (inside_open(c, e) || c->driver->open(c, e) || supervisor_start_all(c, e)) {
         h->ops->check_machine(h);
         return -1;
     }
     if (h->ops->begin) h->ops->begin(h);
+    inside_read(c);
     c->start_ns = host_now_ns(c);
     return 0;
 }

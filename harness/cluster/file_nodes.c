@@ -1,6 +1,6 @@
 /* The driver for nodes that a target file describes. The file's functions build each node's command line, read its
  * status, and send the clients' requests. */
-#include "harness/cluster/internal.h"
+#include "harness/cluster/inside.h"
 
 #include <stdlib.h>
 
@@ -112,12 +112,15 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
         (program && strcmp(command->programs[program - 1].name, c->node[node].program[program].name) != 0))
         return error_set(e, "node() must return the same programs at each start");
     if (program) command = &command->programs[program - 1];
+    const char **env = inside_follow(c, node, program, (const char *const *)command->env);
     struct host_program p = {.argv = (const char *const *)command->argv,
-                             .env = (const char *const *)command->env,
+                             .env = env,
                              .directory = c->host->layout.nodes[node].folder,
                              .control = -1,
                              .program = program};
-    if (c->host->ops->spawn(c->host, node, &p, e)) return -1;
+    int failed = c->host->ops->spawn(c->host, node, &p, e);
+    free(env);
+    if (failed) return -1;
     third_party_node_started(nodes_of(c)->pool, node);
     if (command->has_ready) third_party_await_program(nodes_of(c)->pool, node, program);
     return 0;
@@ -139,6 +142,7 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
                                  .role = s.role,
                                  .leader = s.leader,
                                  .term = s.term,
+                                 .led_term = s.led_term,
                                  .commit_index = s.applied_index,
                                  .applied_index = s.applied_index,
                                  .last_index = s.last_index};
@@ -172,6 +176,10 @@ static void record_moment_counts(struct cluster *c) {
         history_moment(c->world.caller.history, text, count);
 }
 
-const struct driver file_driver = {open_nodes,  close_nodes,    start_node,           NULL,
-                                   report_node, current_leader, transfer_leadership,  submit_operation,
-                                   on_timer,    on_calls,       record_moment_counts, 60 * NS_PER_S};
+static void read_digest(struct cluster *c, uint8_t node, struct node_digest *out) {
+    third_party_digest(nodes_of(c)->pool, node, out);
+}
+
+const struct driver file_driver = {open_nodes,           close_nodes,         start_node,       NULL,     report_node,
+                                   current_leader,       transfer_leadership, submit_operation, on_timer, on_calls,
+                                   record_moment_counts, 60 * NS_PER_S,       read_digest};

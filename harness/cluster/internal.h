@@ -5,6 +5,7 @@
  *   faults.c        applies faults to the nodes
  *   disks.c         the settings of the nodes' disks, and what a power loss did to them
  *   prepare.c       the commands that run before a node's first start; images.c keeps their results
+ *   inside.c        follows the logs and assertions of third-party nodes; see inside.h
  *   wire_nodes.c    the driver for nodes that speak harrow's wire protocol; wire_clients.c has their clients
  *   file_nodes.c    the driver for nodes that a target file describes */
 #pragma once
@@ -35,6 +36,7 @@ struct driver { /* how the cluster talks to the nodes of a target */
     void (*on_calls)(struct cluster *c);          /* handles finished calls of the target file; may be NULL */
     void (*add_final_samples)(struct cluster *c); /* may be NULL */
     uint64_t start_ns_max;                        /* the longest wait for a new node to answer requests */
+    void (*digest)(struct cluster *c, uint8_t node, struct node_digest *out); /* may be NULL */
 };
 extern const struct driver wire_driver, file_driver;
 
@@ -55,7 +57,15 @@ struct node {
     char ended[720];    /* describes the last exit or failed start of a program; "" if there was none */
 };
 
-enum cluster_timer { TIMER_WAKE, TIMER_CLIENT, TIMER_CLIENT_SEND, TIMER_START, TIMER_KILL, TIMER_WRITEBACK };
+enum cluster_timer {
+    TIMER_WAKE,
+    TIMER_CLIENT,
+    TIMER_CLIENT_SEND,
+    TIMER_START,
+    TIMER_KILL,
+    TIMER_WRITEBACK,
+    TIMER_LOGS
+};
 
 struct cluster {
     struct world world;
@@ -64,8 +74,9 @@ struct cluster {
     struct host *host;
     const struct driver *driver;
     void *driver_state;
-    uint64_t start_ns; /* time 0 on the host's clock; 0 until all nodes are up */
-    struct heap wakes; /* the caller's pending timers, with their tags */
+    struct inside *inside; /* NULL if the target has no file */
+    uint64_t start_ns;     /* time 0 on the host's clock; 0 until all nodes are up */
+    struct heap wakes;     /* the caller's pending timers, with their tags */
     uint64_t sequence;
     struct node node[NODES_MAX];
     struct faults faults;

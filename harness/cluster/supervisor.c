@@ -1,6 +1,6 @@
 /* Starts, stops and restarts the programs of the nodes. A program that exits by itself is restarted after a second, as
  * a service manager would do. */
-#include "harness/cluster/internal.h"
+#include "harness/cluster/inside.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -145,6 +145,7 @@ void node_on_exit(struct cluster *c, uint8_t node, uint8_t program, int status) 
     struct node_program *p = &n->program[program];
     struct node_report report = c->driver->report(c, node);
     bool crash = c->target->transparent && is_crash(status), ordered = p->kill_due_ns && !crash;
+    inside_read(c);
     if (report.status.up) p->restarts = 0;
     describe_exit(c, node, program, status, ordered);
     n->exited_with_0 = status == 0;
@@ -191,6 +192,7 @@ void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t
         if (!(programs >> i & 1) || !p->kill_due_ns || p->kill_due_ns > until_ns ||
             !(node_still_runs(c, node) >> i & 1))
             continue;
+        inside_read(c);
         char *text =
             xformat("%s%sstill ran when the time after SIGTERM was over, and was killed", p->name, i ? " " : "");
         log_node_event(c, node, text);

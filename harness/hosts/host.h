@@ -23,6 +23,7 @@ struct host_user { /* the run that a host serves; the host owns none of these */
     /* Reports an exit, with the status from waitpid. Not called for a process that host_ops.kill ended. */
     void (*on_exit)(void *ctx, uint8_t node, uint8_t program, int status);
     void (*on_calls)(void *ctx); /* called when calls of the target file's functions may have finished */
+    void (*on_step)(void *ctx);  /* in simulated time: programs may have run, and the clock has not advanced since */
 };
 
 struct host_program {
@@ -68,6 +69,7 @@ struct host_ops {
     void (*add_final_samples)(struct host *h); /* adds samples at the end of a run; may be NULL */
 };
 #define HOST_OPENED_FILES_MAX 32u
+#define HOST_ASSERTIONS_SUFFIX ".assertions" /* ends the name of the folder for a program's assertions */
 #define HOST_TAG_END (UINT64_C(1) << 48)
 
 struct host {

@@ -35,6 +35,7 @@ static bool may_be_stray(const struct inspection *s, const char *path) {
     if (h->stray_data[0] || *path != '/' || is_below(path, h->layout.nodes[s->node].folder)) return false;
     for (size_t i = 0; i < sizeof harmless_paths / sizeof *harmless_paths; i++)
         if (fnmatch(harmless_paths[i], path, 0) == 0) return false;
+    if (strstr(path, HOST_ASSERTIONS_SUFFIX "/")) return false;
     return strcmp(path, h->node[s->node].log[0].path) != 0;
 }
 

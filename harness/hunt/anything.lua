@@ -219,7 +219,7 @@ for _, row in ipairs(rows) do
   if chance(0.4) and can_combine(row, second) then
     fault = "all_of(" .. fault .. ", " .. template_of(second) .. ")"
   end
-  add_nemesis(fault, row[1] == "moment" and ('when = "%s", '):format(choose(all_moments)) or "",
+  add_nemesis(fault, row[1] == "moment" and ('when = %q, '):format(choose(all_moments)) or "",
     calm + (has_mild and not mild[row[1]] and math.min(3 * timeout, time / 8) or 0), schedule_of(row))
 end
 

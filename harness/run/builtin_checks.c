@@ -27,8 +27,9 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
         return check_result_new(name, VERDICT_UNKNOWN, "the run ended before the cluster could recover");
     if (v->recovered && v->undecided[0]) return check_result_new(name, VERDICT_UNKNOWN, "%s", v->undecided);
     if (v->recovered && took_ns <= v->allowed_ns)
-        return check_result_new(name, VERDICT_VALID, "%s %.1f s after %s%s%s%s",
+        return check_result_new(name, VERDICT_VALID, "%s %.1f s after %s%s%s%s%s",
                                 r->history->faults_count ? "recovered" : "healthy", took_s, since, serving,
+                                v->digests > 1 ? "; the digests are equal" : "",
                                 v->not_probed[0] ? "; not tried again: " : "", v->not_probed);
     if (v->recovered)
         return check_result_new(name, VERDICT_UNKNOWN,

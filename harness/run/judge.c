@@ -38,6 +38,8 @@ static void add_check(struct check_list *c, struct check_result result, uint32_t
 
 static void run_checks(const struct runner *r, const struct lateness *late, struct check_list *c) {
     add_check(c, invariants_check(r), TRAIT_INVARIANTS | TRAIT_EXCUSABLE);
+    add_check(c, assertions_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
+    add_check(c, terms_check(r), 0);
     if (r->interrupted_ns)
         add_check(c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", seconds(r->interrupted_ns)),
                   0);
@@ -55,6 +57,7 @@ static void run_checks(const struct runner *r, const struct lateness *late, stru
     struct check_result exits = exits_check(r);
     checks_insert(c, exits.verdict == VERDICT_INVALID && !r->recovery.dead ? first_timed : c->count, exits,
                   TRAIT_EXCUSABLE | TRAIT_IN_SUMMARY);
+    add_check(c, logs_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
     add_check(c, load_check(r), 0);
     add_check(c, faults_check(r), 0);
     if (r->world->real_time) add_check(c, lateness_check(r->world), 0);
@@ -91,7 +94,9 @@ static void set_cause(const struct runner *r, const struct listed_check *c, stru
     }
     bool not_recovered = c->traits & TRAIT_RECOVERS && c->result.verdict == VERDICT_INVALID;
     bool invariant_failed = c->traits & TRAIT_INVARIANTS;
-    snprintf(out->cause, sizeof out->cause, "%s%s", name, not_recovered || invariant_failed ? ": " : "");
+    bool by_detail = c->traits & TRAIT_DETAIL_IS_CAUSE && c->result.verdict == VERDICT_INVALID;
+    snprintf(out->cause, sizeof out->cause, "%s%s", name, not_recovered || invariant_failed || by_detail ? ": " : "");
+    if (by_detail) cause_append(out, c->result.detail, node_message_summary_size(c->result.detail));
     if (not_recovered) cause_append(out, r->recovery.problem, r->recovery.problem_summary_size);
     if (!invariant_failed) return;
     const char *invariant = "invariant", *text = r->world->ops->violation(r->world, &invariant);

@@ -111,4 +111,5 @@ void phases_run(struct runner *r) {
     r->recorded.events = r->world->events;
     r->recorded.trace_hash = r->world->trace_hash;
     if (!runner_stopped(r) && r->recovery.recovered && r->clients_free == r->clients) run_all_probes(r);
+    if (!runner_stopped(r)) digests_compare(r);
 }

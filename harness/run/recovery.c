@@ -147,6 +147,12 @@ static uint64_t elapsed_on_time_ns(const struct runner *r, uint64_t from_ns, uin
     return to_ns - from_ns - late_ns;
 }
 
+bool recovery_timed_out(const struct runner *r, uint64_t from_ns) {
+    uint64_t now = now_ns(r), after_ns = now - from_ns, allowed_ns = r->recovery.allowed_ns;
+    return after_ns >= allowed_ns &&
+           (after_ns >= SETTLE_LATE_FACTOR * allowed_ns || elapsed_on_time_ns(r, from_ns, now) >= allowed_ns);
+}
+
 void recovery_await(struct runner *r) {
     struct recovery *v = &r->recovery;
     v->tried = true;
@@ -161,9 +167,7 @@ void recovery_await(struct runner *r) {
         v->recovered = v->recovered || healthy || (client_view_only && is_healthy(r, v, false));
         /* Operations that are still open may make a recovered cluster apply more entries. */
         if (healthy && idle) return;
-        bool timed_out = after_ns >= v->allowed_ns && (after_ns >= SETTLE_LATE_FACTOR * v->allowed_ns ||
-                                                       elapsed_on_time_ns(r, v->from_ns, now) >= v->allowed_ns);
-        if (timed_out && (!v->recovered || (client_view_only && idle))) return;
+        if (recovery_timed_out(r, v->from_ns) && (!v->recovered || (client_view_only && idle))) return;
         if (after_ns >= SETTLE_LATE_FACTOR * v->allowed_ns + DRAIN_MAX_NS) {
             if (idle) return;
             error_set(&r->failure, "some operations never ended (%u)", r->clients - r->clients_free);

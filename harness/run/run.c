@@ -10,6 +10,7 @@
 #include "checkers/transactions/transactions.h"
 #include "harness/cluster/cluster.h"
 #include "targets/node/catalogue.h"
+#include "targets/third_party/logs.h"
 
 #define STATUS_BAD_SCENARIO 254
 #define STATUS_INTERNAL_ERROR 255
@@ -54,6 +55,7 @@ void runner_free(struct runner *r) {
     free(r->no_effect);
     requests_free(&r->requests);
     free(r->exits);
+    map64_free(&r->terms.leaders);
     free(r->folder);
     free(r);
 }
@@ -149,11 +151,14 @@ static bool supports_feature(const void *options, const char *feature) {
     return strcmp(feature, "preempt") == 0 ? on_simulated_kernel : target_supports(target, feature);
 }
 
+_Static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of any target");
+
 struct script *run_load_script(const struct run_options *o, struct error *e) {
     const char *moments[MOMENTS_MAX];
     const struct target *target = target_of(o->target);
     const struct protocol *p = world_is_real_time(o->world) ? NULL : target->protocol;
     if (p) protocol_moments(p, moments);
+    size_t moments_count = p ? MOMENTS_MAX : target->file ? third_party_log_moments(target->file, moments) : 0;
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,
@@ -161,7 +166,7 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
                                 .supports = supports_feature,
                                 .target = o,
                                 .moments = moments,
-                                .moments_count = p ? MOMENTS_MAX : 0,
+                                .moments_count = moments_count,
                                 .journal = o->journal};
     return script_load(o->scenario_name, o->scenario_text, &so, e);
 }
@@ -177,6 +182,8 @@ static int prepare_run(struct runner *r, struct error *e) {
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;
     history_clear(r->history);
     r->exits_count = 0;
+    map64_free(&r->terms.leaders);
+    r->terms = (struct terms){0};
     free(r->no_effect);
     r->no_effect = NULL;
     bool has_folder = r->maker == &local_maker || (r->maker == &simulated_maker && o->rundb);

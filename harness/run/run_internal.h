@@ -32,6 +32,7 @@ struct recovery { /* how the cluster recovered after the faults */
     char undecided[400];         /* why the probes could not decide, or "" */
     bool probe_failed;           /* a probe failed; runner.probe holds its last attempt */
     uint32_t probed;             /* how many kinds of request were served again */
+    uint32_t digests;            /* how many nodes had the same digest */
     bool some_nodes;             /* some kinds of request were not tried through every node */
     char not_probed[128];        /* the names of the kinds of request that were not probed */
 };
@@ -61,6 +62,12 @@ struct requests {
     uint32_t serving[REQUEST_OTHER + 1]; /* for each class, the mask of nodes that served before the first fault */
 };
 
+struct terms {            /* the leaders that third-party nodes reported */
+    struct map64 leaders; /* the node for each term */
+    uint64_t count;
+    char conflict[128]; /* describes the first term with two leaders, or "" */
+};
+
 struct runner {
     const struct world_maker *maker;
     bool maker_is_fixed; /* a test has set `maker` */
@@ -80,6 +87,7 @@ struct runner {
     struct error failure;
     struct recovery recovery;
     struct requests requests;
+    struct terms terms;
     struct {
         uint64_t next_ns;
         struct sample roles[NODES_MAX];
@@ -151,6 +159,8 @@ void run_all_probes(struct runner *r);
 void sample_nodes(struct runner *r);
 
 void recovery_await(struct runner *r);
+bool recovery_timed_out(const struct runner *r, uint64_t from_ns); /* whether the time to recover has passed */
+void digests_compare(struct runner *r); /* waits for equal digests, and records the outcome in r->recovery */
 /* The first function sets v->problem. The second appends details that run_result.cause omits. Both return false. */
 bool recovery_set_problem(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);
 bool recovery_add_detail(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -185,6 +195,7 @@ enum check_trait {
     TRAIT_IN_SUMMARY = 4,  /* the summary of a valid run includes the check's detail */
     TRAIT_INVARIANTS = 8,
     TRAIT_RECOVERS = 16,
+    TRAIT_DETAIL_IS_CAUSE = 32, /* the beginning of the check's detail tells its failures apart */
 };
 struct check_list {
     struct listed_check {
@@ -211,6 +222,10 @@ struct check_result faults_check(const struct runner *r);
 struct check_result lateness_check(const struct world *w);
 struct check_result settings_check(const struct runner *r);
 struct check_result exits_check(const struct runner *r);
+struct check_result logs_check(const struct runner *r);
+struct check_result assertions_check(const struct runner *r);
+struct check_result terms_check(const struct runner *r);
+void terms_observe(struct runner *r, uint8_t node, uint64_t term); /* the node has led this term, unless it is 0 */
 void exits_record(void *runner, const struct node_exit *x);
 
 /* Runs the check on `h`, which may be a modified copy of the run's history. Timed checks always use the original. */

@@ -275,7 +275,7 @@ struct world *sim_new(const struct world_config *c, struct world_caller caller, 
     s->world = (struct world){.ops = &sim_ops,
                               .caller = caller,
                               .capabilities = (((1u << FAULT_KINDS) - 1) & ~(1u << FAULT_PREEMPT)) | FAULT_WHOLE_DISKS |
-                                              FAULT_AIMED};
+                                              FAULT_AIMED | FAULT_MOMENTS};
     s->oracle = oracle_new();
     if (sim_reset(&s->world, c, e) != 0) {
         sim_free(&s->world);

@@ -37,6 +37,11 @@ static bool on_idle(void *ctx) {
     return ran;
 }
 
+static void on_step(void *ctx) {
+    const struct host_user *user = &((struct simulated *)ctx)->host.user;
+    if (user->on_step) user->on_step(user->ctx);
+}
+
 static void record_program(void *ctx, pid_t pid) {
     struct simulated *s = ctx;
     if (s->config->folder) programs_add(&s->host.programs, pid);
@@ -226,6 +231,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
     s->events = (struct kernel_events){.ctx = s,
                                        .on_time = on_time,
                                        .on_idle = on_idle,
+                                       .on_step = on_step,
                                        .on_exit = on_process_exit,
                                        .on_exec = record_program,
                                        .on_open = on_open,

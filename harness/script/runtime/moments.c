@@ -56,7 +56,8 @@ static int core_await(lua_State *L) {
     struct fields f = fields_of(L, 1, "await");
     struct error e;
     if (!fields_string(&f, "moment", &n->moment)) script_fail(L, "await: name a moment; `harrow moments` lists them");
-    if (!(s->world->capabilities & FAULT_AIMED)) script_fail(L, "this world has no %s", fault_capability(FAULT_AIMED));
+    if (!(s->world->capabilities & FAULT_MOMENTS))
+        script_fail(L, "this world has no %s", fault_capability(FAULT_MOMENTS));
     if (s->world->ops->wake_at_moment(s->world, n->moment, cluster_nodes_field(&f),
                                       SCRIPT_TAG | (uint64_t)(n - s->nemeses), &e))
         script_fail(L, "%s", e.text);
@@ -65,10 +66,11 @@ static int core_await(lua_State *L) {
     return lua_yieldk(L, 0, 0, finish_await);
 }
 
-/* need(kind, aimed): adds a fault kind, and FAULT_AIMED if `aimed`, to the capabilities that the world must have. */
+/* need(kind, message, moment): adds a fault kind, and what it is aimed at, to what the world must support. */
 static int core_need(lua_State *L) {
     int kind = fault_kind_find(luaL_optstring(L, 1, ""));
     script_of(L)->needs |= (kind < 0 ? 0 : 1u << kind) | (lua_toboolean(L, 2) ? FAULT_AIMED : 0);
+    if (lua_toboolean(L, 3)) script_of(L)->needs |= FAULT_MOMENTS;
     return 0;
 }
 

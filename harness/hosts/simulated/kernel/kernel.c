@@ -100,11 +100,12 @@ static void run_until_idle(struct kernel *k) {
     for (bool again = true; again;) {
         do threads_run(k);
         while (!k->halted && network_read_sockets(k));
-        if (k->halted || !k->caller_has_work) return;
+        if (k->halted || !k->caller_has_work) break;
         k->caller_has_work = again = k->events->on_idle(k->events->ctx);
         for (uint32_t i = k->options.hosts - k->options.callers; i < k->options.hosts; i++)
             k->hosts[i].needs_poll = true;
     }
+    if (k->events->on_step) k->events->on_step(k->events->ctx);
 }
 
 static void handle_event(struct kernel *k, struct heap_item item) {
