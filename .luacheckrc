@@ -6,7 +6,7 @@ unused_args = false -- a callback names all that it gets
 local scenario = {
   "chance", "choose", "drawn", "expect", "exponential", "moments", "now", "param", "random", "shuffle", "sleep",
   "spawn", "subset", "supports", "uniform",
-  "append", "counter", "register", "set",
+  "append", "counter", "register", "set", "transactions",
   "available", "check", "latency", "linearizable", "recovers",
 }
 local function text_of(path) return assert(io.open(path)):read("*a") end

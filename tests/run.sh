@@ -218,8 +218,8 @@ shell_tests() {
         run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh) ;;
         cpython.sh | real_bugs.sh | shipped.sh) ;;
         races.sh) start_program shell races "$script" "$part" ;;
-        client_programs.sh) start_program shell client_programs "$script" "$part" ;;
         inside.sh) start_program shell inside "$script" "$part" ;;
+        client_programs.sh | sql_databases.sh) start_program shell "$(basename "$script" .sh)" "$script" "$part" ;;
         *) start_program shell "$(basename "$script" .sh)" "$script" ;;
         esac
     done

@@ -21,13 +21,19 @@ declare -A symptoms=(
     ['#5177']='recovers: .*exited by itself'
     ['ZOOKEEPER-2310']='recovers: .*exited by itself'
     ['Vault 2.0.1']='linearizable: .*read by process'
+    ['Jepsen 2020']='list-append: G2-item'
+    ['Jepsen 2023']='list-append: .*lost-update'
+    ['Jepsen 2026']='list-append: .*not read-committed'
+    ['Jepsen 2026, P4']='list-append: .*lost-update'
     ['#3489']='recovers: .*exited by itself'
 )
 declare -A packages=([etcd]=etcd-server [NATS]=nats-server [Redis]=redis-server [ZooKeeper]=zookeeper)
+packages[MariaDB]=mariadb-server
 
 export CHECKPOINT_DISABLE=1 # HashiCorp's programs never check for updates
 
 installed_version() { # of a system; those without a package are asked
+    [ "$1" != PostgreSQL ] || { /opt/postgresql-12.3/bin/postgres --version; return; }
     if [ -n "${packages[$1]:-}" ]; then dpkg-query -W -f '${Version}' "${packages[$1]}"; else "${1,,}" version; fi
 }
 

@@ -1,0 +1,140 @@
+-- MariaDB through mysqlclient and libmariadb: one node alone, or several as a Galera cluster in which each node takes
+-- writes. Each operation is a transaction on one table of keys and JSON texts, with a round trip for each step.
+
+local python = "/usr/bin/python3" -- Debian's, which finds Debian's mysqlclient
+
+local client = [[
+import json, sys, MySQLdb
+UPSERT = "insert into kv values (%(k)s, %(v)s) on duplicate key update v = "
+STEPS = {
+    "read": "select v from kv where k = %(k)s",
+    "write": UPSERT + "values(v)",
+    "append": UPSERT + "json_merge_preserve(v, values(v))",
+    "add": UPSERT + "cast(v as signed) + cast(values(v) as signed)",
+    "delete": "delete from kv where k = %(k)s",
+    "cas": "update kv set v = %(v)s where k = %(k)s and v = %(old)s",
+}
+STEPS["r"], STEPS["w"] = STEPS["read"], STEPS["write"]
+FOUND_ROWS, CHANGED, NOT_IN_CLUSTER, DEADLOCK = 2, 1020, 1047, 1213
+connections = {}
+
+def run_step(cursor, f, key, value=None):  # returns the step with its answer, or None after a mismatch
+    old, new = value if f == "cas" else (None, [value] if f == "append" else value)
+    sql = "insert ignore into kv values (%(k)s, %(v)s)" if f == "cas" and old is None else STEPS[f]
+    cursor.execute(sql, {"k": str(key), "v": json.dumps(new), "old": json.dumps(old)})
+    if f in ("r", "read"): value = json.loads((cursor.fetchone() or ["null"])[0])
+    return None if f == "cas" and cursor.rowcount == 0 else [f, key, value]
+
+def perform(f, key, value, address, **_):
+    steps, answers = value if f == "txn" else [ [f, key, value] ], []
+    for i, step in enumerate(steps, 1):
+        if step[0] not in STEPS: return {"type": "fail", "error": f"wrong step {i}: no such step in mariadb"}
+    outcome = "retry"  # what an error means at this point
+    try:
+        if address not in connections:
+            connections[address] = MySQLdb.connect(host=address, user="harrow", database="harrow",
+                                                   client_flag=FOUND_ROWS)
+        outcome, connection = "fail", connections[address]
+        for step in steps:
+            answers.append(run_step(connection.cursor(), *step))
+            if answers[-1] is None:
+                connection.rollback()
+                return {"type": "fail", "error": "mismatch"}
+        outcome = "info"
+        connection.commit()
+        return {"type": "ok", "value": answers if f == "txn" else answers[0][2]}
+    except MySQLdb.Error as error:
+        code = error.args[0]
+        if code == NOT_IN_CLUSTER and outcome == "fail": outcome = "retry"
+        if code in (DEADLOCK, CHANGED): outcome = "fail"  # a conflict rolled it back
+        if code != DEADLOCK and address in connections: connections.pop(address).close()
+        return {"type": outcome, "error": str(error.args[-1])}
+
+print(json.dumps({"type": "ready"}), flush=True)
+for request in map(json.loads, sys.stdin):
+    print(json.dumps({"id": request["id"], **perform(**request)}), flush=True)
+]]
+
+local schema = [[
+create database harrow;
+create table harrow.kv (k varbinary(250) primary key, v longblob);
+flush privileges;
+create user harrow;
+grant all on *.* to harrow;
+]]
+
+-- Starts a server at the position of Galera that is in its data, as Debian's service does. mariadbd-safe does so, too,
+-- but it hides the log and the crashes.
+local recover = [[
+import os, subprocess, sys
+log = subprocess.run(sys.argv[1:] + ["--wsrep-recover"], stderr=subprocess.PIPE, text=True).stderr
+if "Recovered position: " not in log: sys.exit(log)
+os.execv(sys.argv[1], sys.argv[1:] + ["--wsrep-start-position=" + log.split("Recovered position: ")[1].split()[0] ])
+]]
+
+local function command(program, node, options)
+  local argv = { program, "--no-defaults", "--datadir=" .. node.folder .. "/data", "--innodb-buffer-pool-size=32M",
+    "--innodb-log-file-size=8M", "--innodb-use-native-aio=0", "--skip-name-resolve" }
+  for _, option in ipairs(options) do argv[#argv + 1] = "--" .. option end
+  return argv
+end
+
+-- The state of a Galera cluster that has just lost power. It forms again by itself, so no node needs a special start.
+local function galera_state(cluster, node)
+  local function uuid(id) return ("%08x-0000-11ef-8000-000000000000"):format(id) end
+  local view = { "my_uuid: " .. uuid(node.id), "#vwbeg", "view_id: 3 " .. uuid(1) .. " 1", "bootstrap: 0" }
+  for id = 1, cluster.size do view[#view + 1] = "member: " .. uuid(id) .. " 0" end
+  return {
+    ["data/gvwstate.dat"] = table.concat(view, "\n") .. "\n#vwend\n",
+    ["data/grastate.dat"] = "version: 2.1\nuuid: " .. uuid(255) .. "\nseqno: 0\nsafe_to_bootstrap: 0\n",
+  }
+end
+
+return {
+  doc = "MariaDB (package mariadb-server) through mysqlclient: alone, or with Galera on several nodes",
+  install = { package = "mariadb-server galera-4 rsync python3-mysqldb", command = "mariadb-install-db" },
+  settings = {
+    isolation = { "repeatable-read", "serializable", "read-committed" },
+    flush = { "1", "0", "2" }, -- innodb_flush_log_at_trx_commit
+    reads = { "synced", "local" }, -- whether a node of Galera first catches up with the cluster
+  },
+  promises = function(s)
+    return { reads = s.reads == "local" and "stale" or "linearizable", transactions = s.isolation }
+  end,
+  user = true,
+
+  prepare = function(cluster, node)
+    local files = cluster.size > 1 and galera_state(cluster, node) or {}
+    if node.id > 1 then return { copy = 1, files = files } end
+    files["schema.sql"] = schema
+    local options = { "skip-test-db", "force", "extra-file=" .. node.folder .. "/schema.sql" }
+    return { files = files, commands = { command("mariadb-install-db", node, options) } }
+  end,
+
+  node = function(cluster, node)
+    local s, addresses = cluster.settings, {}
+    local options = { "bind-address=" .. node.address, "socket=/tmp/socket", "innodb-lock-wait-timeout=2",
+      "log-warnings=1", "transaction-isolation=" .. s.isolation, "innodb-flush-log-at-trx-commit=" .. s.flush }
+    if cluster.size == 1 then return { argv = command("/usr/sbin/mariadbd", node, options) } end
+    for i, other in ipairs(cluster.nodes) do addresses[i] = other.address end
+    for _, option in ipairs {
+      "wsrep-on=ON", "wsrep-provider=/usr/lib/galera/libgalera_smm.so", "binlog-format=row",
+      "wsrep-cluster-address=gcomm://" .. table.concat(addresses, ","), "wsrep-node-address=" .. node.address,
+      "wsrep-provider-options=gcache.size=8M", "wsrep-sync-wait=" .. (s.reads == "synced" and 7 or 0),
+    } do options[#options + 1] = option end
+    local argv = command("/usr/sbin/mariadbd", node, options)
+    return { argv = table.move(argv, 1, #argv, 4, { python, "-Sc", recover }) }
+  end,
+
+  ready = function(_, node)
+    local listens, word = tcp.connect(node.address, 3306) -- much cheaper than a program
+    if not listens then return false, word end
+    listens:close()
+    local status, _, why = process.run { "mariadb", "--no-defaults", "-h", node.address, "-uharrow", "-e",
+      "select 1 from harrow.kv limit 1" }
+    return status == 0, why
+  end,
+
+  client = function() return { argv = { python, "-c", client } } end,
+  operations = { "read", "write", "cas", "delete", "append", "add", "txn" },
+}

@@ -1,0 +1,115 @@
+-- PostgreSQL through psycopg2 and libpq. Node 1 is the primary, the others are streaming standbys; nobody is promoted.
+-- Each operation is a transaction on one table of keys and JSON values, with a round trip for each step.
+
+local python = "/usr/bin/python3" -- Debian's, which finds Debian's psycopg2
+
+local client = [[
+import json, sys, psycopg2
+primary, isolation, reads = sys.argv[1:]
+UPSERT = "insert into kv values (%(k)s, %(v)s) on conflict (k) do update set v = "
+STEPS = {
+    "read": "select v from kv where k = %(k)s",
+    "write": UPSERT + "excluded.v",
+    "append": UPSERT + "kv.v || excluded.v",
+    "set-add": UPSERT + "kv.v || excluded.v where not kv.v @> excluded.v",
+    "add": UPSERT + "to_jsonb(kv.v::bigint + excluded.v::bigint)",
+    "delete": "delete from kv where k = %(k)s",
+    "cas": "update kv set v = %(v)s where k = %(k)s and v = %(old)s",
+}
+STEPS["r"], STEPS["w"] = STEPS["read"], STEPS["write"]
+connections = {}
+
+def run_step(cursor, f, key, value=None):  # returns the step with its answer, or None after a mismatch
+    old, new = value if f == "cas" else (None, [value] if f in ("append", "set-add") else value)
+    sql = UPSERT + "kv.v where false" if f == "cas" and old is None else STEPS[f]
+    cursor.execute(sql, {"k": str(key), "v": json.dumps(new), "old": json.dumps(old)})
+    if f in ("r", "read"): value = (cursor.fetchone() or [None])[0]
+    return None if f == "cas" and cursor.rowcount == 0 else [f, key, value]
+
+def perform(f, key, value, address, **_):
+    steps, answers = value if f == "txn" else [ [f, key, value] ], []
+    for i, step in enumerate(steps, 1):
+        if step[0] not in STEPS: return {"type": "fail", "error": f"wrong step {i}: no such step in postgres"}
+    if reads == "primary" or any(step[0] not in ("r", "read") for step in steps): address = primary
+    outcome = "retry"  # what an error means at this point
+    try:
+        if address not in connections or connections[address].closed:
+            connections[address] = psycopg2.connect(host=address, user="harrow", dbname="postgres",
+                                                    sslmode="disable", gssencmode="disable")
+            connections[address].set_session(isolation_level=isolation.replace("-", " "))
+        outcome = "fail"
+        with connections[address] as connection, connection.cursor() as cursor:  # commits at its end
+            for step in steps:
+                answers.append(run_step(cursor, *step))
+                if answers[-1] is None: raise psycopg2.DataError("mismatch")
+            outcome = "info"
+        return {"type": "ok", "value": answers if f == "txn" else answers[0][2]}
+    except psycopg2.Error as error:
+        if error.pgcode in ("40001", "40P01"): outcome = "fail"  # a conflict or a deadlock rolled it back
+        return {"type": outcome, "error": str(error).split("\n")[0]}
+
+print(json.dumps({"type": "ready"}), flush=True)
+for request in map(json.loads, sys.stdin):
+    print(json.dumps({"id": request["id"], **perform(**request)}), flush=True)
+]]
+
+-- Runs a command with its first argument as the standard input.
+local with_input = "import subprocess, sys; subprocess.run(sys.argv[2:], input=sys.argv[1].encode(), check=True)"
+
+local models = { ["repeatable-read"] = "snapshot-isolation" } -- the other levels have the names of their models
+
+return {
+  doc = "PostgreSQL (package postgresql) through psycopg2: a primary (node 1) and standbys, without failover",
+  install = { package = "postgresql python3-psycopg2", command = "pg_isready" },
+  settings = {
+    bin = "/usr/lib/postgresql/15/bin",
+    isolation = { "serializable", "repeatable-read", "read-committed" },
+    fsync = { "on", "off" },
+    standbys = { "asynchronous", "synchronous" },
+    reads = { "primary", "any" },
+  },
+  promises = function(s)
+    return { reads = s.reads == "any" and "stale" or "linearizable", transactions = models[s.isolation] or s.isolation }
+  end,
+  user = true,
+
+  prepare = function(cluster, node)
+    if node.id > 1 then return { copy = 1, files = { ["data/standby.signal"] = "" } } end
+    local bin = cluster.settings.bin
+    return { commands = {
+      { bin .. "/initdb", "-D", "data", "-U", "harrow", "-A", "trust", "--no-locale", "-EUTF8", "--wal-segsize=1" },
+      { python, "-Sc", with_input, "create table kv (k text primary key, v jsonb)",
+        bin .. "/postgres", "--single", "-D", "data", "-c", "exit_on_error=on", "postgres" },
+    } }
+  end,
+
+  node = function(cluster, node)
+    local s = cluster.settings
+    local argv = {
+      s.bin .. "/postgres", "-D", "data", "--listen_addresses=" .. node.address, "--unix_socket_directories=",
+      "--hba_file=" .. node.folder .. "/hba.conf", "--shared_buffers=16MB", "--deadlock_timeout=50ms",
+      "--fsync=" .. s.fsync, "--wal_retrieve_retry_interval=200ms", "--log_error_verbosity=terse",
+      ("--primary_conninfo=host=%s user=harrow application_name=%s"):format(cluster.nodes[1].address, node.name),
+    }
+    if s.standbys == "synchronous" and cluster.size > 1 then -- a commit waits until a majority of the nodes has it
+      argv[#argv + 1] = ("--synchronous_standby_names=any %d (*)"):format(cluster.size // 2)
+    end
+    return { argv = argv, files = { ["hba.conf"] = "host all all all trust\nhost replication all all trust\n" } }
+  end,
+
+  ready = function(cluster, node)
+    local listens, word = tcp.connect(node.address, 5432) -- much cheaper than a program
+    if not listens then return false, word end
+    listens:close()
+    local status, why = process.run { "pg_isready", "-h", node.address, "-U", "harrow", "-d", "postgres" }
+    return status == 0, why
+  end,
+
+  leader = function() return 1 end,
+
+  client = function(cluster)
+    local s = cluster.settings
+    return { argv = { python, "-c", client, cluster.nodes[1].address, s.isolation, s.reads } }
+  end,
+  operations = { "read", "write", "cas", "delete", "append", "add", "set-add", "txn" },
+}
