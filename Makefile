@@ -61,8 +61,8 @@ library_flags := -fPIC -fvisibility=hidden
 
 # The library of checkers reads files, but not the run database.
 sources := $(sort $(shell find base history checkers nemesis targets reports harness -name '*.c'))
-check_library_sources := $(filter-out history/rundb/% base/folder.c base/embedded% base/program.c base/proc.c, \
-	$(filter base/% history/% checkers/%,$(sources)))
+check_library_sources := $(filter-out history/rundb/% base/folder.c base/embedded% base/program.c base/proc.c \
+	base/lua_bundle.c,$(filter base/% history/% checkers/%,$(sources)))
 # Text files that become part of the program.
 embedded_files := $(sort $(wildcard nemesis/*.lua targets/*.lua targets/third_party/*.lua harness/lua/*.lua \
 	harness/lua/workloads/*.lua harness/bench/*.lua harness/hunt/*.lua scenarios/*.lua reports/*.css reports/*.js \

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/embedded.h"
+#include "base/lua_bundle.h"
 #include "targets/node/catalogue.h"
 
 #define FILE_BYTES_MAX (1u << 20)
@@ -16,12 +17,15 @@ static struct target *loaded;
 static int read_file(const char *path, struct bytes *out, struct error *e) {
     FILE *in = fopen(path, "rb");
     if (!in) return error_set(e, "cannot read the target %s: %s", path, strerror(errno));
-    uint8_t *text = xmalloc(FILE_BYTES_MAX + 1);
-    size_t size = fread(text, 1, FILE_BYTES_MAX + 1, in);
-    bool failed = ferror(in) || size > FILE_BYTES_MAX;
+    struct buffer text = {0};
+    buffer_reserve(&text, FILE_BYTES_MAX + 1);
+    text.size = fread(text.data, 1, FILE_BYTES_MAX + 1, in);
+    int failed = ferror(in) || text.size > FILE_BYTES_MAX
+                     ? error_set(e, "cannot read the target %s: the file is larger than 1 MiB or is not text", path)
+                     : lua_bundle(path, &text, e);
     fclose(in);
-    *out = bytes_of(text, size);
-    return failed ? error_set(e, "cannot read the target %s: the file is larger than 1 MiB or is not text", path) : 0;
+    *out = bytes_of(text.data, text.size);
+    return failed;
 }
 
 static bool is_path(const char *spec) {

@@ -5,6 +5,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#include "base/lua_bundle.h"
 #include <sys/mman.h>
 
 enum { TABLE_ROWS = 1024, TEXT_BYTES_MAX = 200, STEP_KINDS_MAX = 32 };
@@ -41,7 +43,9 @@ static void find_sometimes_calls(struct coverage *c, struct bytes file) {
     const uint8_t *at = file.data, *end = file.data + file.size;
     while ((at = memmem(at, (size_t)(end - at), name, strlen(name)))) {
         const uint8_t *line = memrchr(file.data, '\n', (size_t)(at - file.data));
-        if (!line) line = file.data;
+        line = line ? line + 1 : file.data;
+        if (memmem(line, (size_t)(at - line), LUA_BUNDLE_MARGIN, strlen(LUA_BUNDLE_MARGIN)) == line)
+            line += strlen(LUA_BUNDLE_MARGIN);
         bool comment = memmem(line, (size_t)(at - line), "--", 2);
         for (at += strlen(name); at < end && (*at == '(' || *at == ' ');) at++;
         const uint8_t *closing_quote =

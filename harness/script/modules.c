@@ -1,6 +1,7 @@
 /* Compiles scenarios and the library modules, which are embedded Lua files. A hunt loads the same scenario thousands of
  * times, so the bytecode is cached. Only bytecode that this file produced is ever loaded. */
 #include "base/embedded.h"
+#include "base/lua_bundle.h"
 #include "harness/script/runtime/runtime.h"
 
 #include <stdlib.h>
@@ -76,6 +77,22 @@ void modules_compile_cached(lua_State *L, struct bytes text) {
     }
 }
 
+static void compile_required(lua_State *L, const char *chunk, struct bytes text) {
+    struct script *s = script_of(L);
+    struct error e;
+    if (source_check(chunk + 1, text, &e)) luaL_error(L, "%s", e.text);
+    load_chunk(L, text.data, text.size, chunk, "t");
+    s->needs |= source_needs(text);
+    s->expectations.written |= source_calls(text, "expect") && !source_calls(text, "function expect");
+}
+
+/* The faults that a scenario names must be known before the run starts, so it cannot require a file later. */
+static int require_file(lua_State *L) {
+    const struct script *s = script_of(L);
+    if (s->loaded) script_fail(L, "require works only while the scenario is being loaded; call it at the top");
+    return lua_bundle_require(L, s->name, s->text, compile_required);
+}
+
 /* Pushes the table of functions that only library modules get. */
 static void push_core_table(lua_State *L) {
     if (lua_getfield(L, LUA_REGISTRYINDEX, "harrow.core") == LUA_TTABLE) return;
@@ -139,6 +156,8 @@ bool modules_find(lua_State *L, const char *name) {
 }
 
 void modules_open(lua_State *L) {
+    lua_pushcfunction(L, require_file);
+    lua_setfield(L, -2, "require");
     for (const struct module *m = modules; m < modules + sizeof modules / sizeof *modules; m++) {
         modules_push(L, m->file);
         for (const char *const *global = m->globals; *global; global++) {

@@ -1,5 +1,6 @@
 /* Loads and frees scripts, and finds a scenario by path or name. */
 #include "base/embedded.h"
+#include "base/lua_bundle.h"
 #include "base/lua_source.h"
 #include "harness/script/loader/loader.h"
 #include "harness/script/runtime/runtime.h"
@@ -167,6 +168,10 @@ int script_find(const char *argument, char **name, struct bytes *text, struct er
         /* fopen succeeds on a directory, which may have the same name as a shipped scenario. */
         if (find_embedded(argument, name, text) == 0) return 0;
         return error_set(e, "%s: %s", argument, strerror(why));
+    }
+    if (lua_bundle(argument, &content, e)) {
+        buffer_free(&content);
+        return -1;
     }
     buffer_append(&content, "", 1);
     *name = xstrdup(argument);

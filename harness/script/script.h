@@ -124,7 +124,7 @@ const char *script_missed_event(const struct script *s); /* names the first time
 /* Returns the name of a fault that explains the exit of a node, or NULL. */
 const char *script_explain_exit(const struct script *s, const struct node_exit *x);
 /* Returns the scenario's text with drawn() and between() replaced by their results, or NULL if it uses neither or calls
- * between() in a loop. `text` is the content of its file. The caller frees the result. */
+ * between() in a loop or in a required file. `text` is the content of its file. The caller frees the result. */
 char *script_drawn_text(const struct script *s, struct bytes text);
 /* Returns whether the text of drawn() already reflects this --set, so that a rerun of the text must omit it. */
 bool script_uses_up(const struct script *s, const char *parameter);

@@ -23,9 +23,10 @@ static int draw_between(lua_State *L) {
         lua_pushnumber(L, (double)drawn / 1e9);
     if (s->loaded) return 1;
     const char *text = text_of(L, lua_gettop(L));
+    struct script_place at = script_place(s, L);
     ARRAY_ROOM(s->betweens, s->betweens_count, s->betweens_capacity);
     s->betweens[s->betweens_count++] =
-        (struct between){script_line(s, L), arena_copy(&s->arena, text, strlen(text) + 1)};
+        (struct between){at.required ? 0 : at.line, arena_copy(&s->arena, text, strlen(text) + 1)};
     lua_pop(L, 1);
     return 1;
 }

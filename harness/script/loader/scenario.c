@@ -130,5 +130,5 @@ void scenario_read(lua_State *L) {
     fields_end(&f);
     params_finish(L);
     out->needs = s->needs;
-    s->expectations.written = source_calls(s->text, "expect") && !source_calls(s->text, "function expect");
+    s->expectations.written |= source_calls(s->text, "expect") && !source_calls(s->text, "function expect");
 }

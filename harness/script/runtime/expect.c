@@ -14,11 +14,13 @@ static int record_expectation(lua_State *L, bool holds) {
     uint64_t began_ns = (uint64_t)lua_tointeger(L, BEGAN), now_ns = world_now_ns(s->world);
     x->held += holds;
     if (!holds && x->failed++ == 0) {
+        struct script_place at = script_place(s, L);
         char within[32] = "";
         if (now_ns > began_ns)
             snprintf(within, sizeof within, " within %g s", ns_to_seconds((uint64_t)lua_tointeger(L, WITHIN)));
-        snprintf(x->failure, sizeof x->failure, "%s:%d: expected at %.3f s%s, but not true: %s", s->short_name,
-                 script_line(s, L), ns_to_seconds(began_ns), within, lua_tostring(L, TEXT));
+        snprintf(x->failure, sizeof x->failure, "%s:%d: expected at %.3f s%s, but not true: %s",
+                 at.required ? at.file : s->short_name, at.line, ns_to_seconds(began_ns), within,
+                 lua_tostring(L, TEXT));
         x->began_ns = began_ns;
         x->failed_ns = now_ns;
         world_sample(s->world, (struct sample){.kind = SAMPLE_LOG, .node = NODE_UNKNOWN}, x->failure);

@@ -100,8 +100,8 @@ static const char *hint_for_global(const char *name) {
 
 int mistakes_undeclared(lua_State *L) {
     static const char *const tables[] = {"partition", "network", "process", "clock", "disk", "gen"};
-    static const char *const refused[] = {"io",   "os",       "package", "require", "debug",
-                                          "load", "loadfile", "dofile",  "warn",    "collectgarbage"};
+    static const char *const refused[] = {"io",       "os",     "package", "debug",         "load",
+                                          "loadfile", "dofile", "warn",    "collectgarbage"};
     if (lua_type(L, 2) != LUA_TSTRING) return 0;
     const char *name = lua_tostring(L, 2), *nearest;
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {

@@ -15,29 +15,32 @@
 #define CAUGHT_ERROR_INSTRUCTIONS 1000
 #define PCALL_DEPTH_MAX 1000
 
-int script_line(struct script *s, lua_State *L) {
+struct script_place script_place(struct script *s, lua_State *L) {
     lua_Debug frame;
     for (int level = 0; lua_getstack(L, level, &frame); level++) {
         lua_getinfo(L, "Sl", &frame);
-        if (frame.currentline > 0 && strcmp(frame.source, s->chunk) == 0) return frame.currentline;
+        bool required = *frame.source == '=';
+        if (frame.currentline > 0 && (required || strcmp(frame.source, s->chunk) == 0))
+            return (struct script_place){frame.source + 1, frame.currentline, required};
     }
-    return 0;
+    return (struct script_place){s->name, 0};
+}
+
+static bool starts_with_file(const char *message, const char *file) {
+    return strncmp(message, file, strlen(file)) == 0 && message[strlen(file)] == ':';
 }
 
 /* Writes the message to `out`, prefixed with the full file name and, if known, the line. */
 static void format_error_with_line(struct script *s, lua_State *L, const char *message, char *out, size_t size) {
-    size_t shown = strlen(s->short_name), named = strlen(s->name);
-    if (strncmp(message, s->name, named) == 0 && message[named] == ':') {
+    struct script_place at = script_place(s, L);
+    if (starts_with_file(message, s->name) || starts_with_file(message, at.file)) {
         snprintf(out, size, "%s", message);
-    } else if (strncmp(message, s->short_name, shown) == 0 && message[shown] == ':') {
-        snprintf(out, size, "%s%s", s->name, message + shown);
+    } else if (starts_with_file(message, s->short_name)) {
+        snprintf(out, size, "%s%s", s->name, message + strlen(s->short_name));
+    } else if (at.line) {
+        snprintf(out, size, "%s:%d: %s", at.file, at.line, message);
     } else {
-        int line = script_line(s, L);
-        if (line) {
-            snprintf(out, size, "%s:%d: %s", s->name, line, message);
-        } else {
-            snprintf(out, size, "%s: %s", s->name, message);
-        }
+        snprintf(out, size, "%s: %s", s->name, message);
     }
     mistakes_explain(out, size);
 }
@@ -95,14 +98,13 @@ int script_protect(struct script *s, struct prng *random, lua_CFunction body, vo
     return result;
 }
 
-_Noreturn static void raise_at_line(lua_State *L, int line, const char *format, va_list args) {
-    struct script *s = script_of(L);
+_Noreturn static void raise_at(lua_State *L, struct script_place at, const char *format, va_list args) {
     char text[sizeof((struct error *)0)->text];
     vsnprintf(text, sizeof text, format, args);
-    if (line) {
-        lua_pushfstring(L, "%s:%d: %s", s->name, line, text);
+    if (at.line) {
+        lua_pushfstring(L, "%s:%d: %s", at.file, at.line, text);
     } else {
-        lua_pushfstring(L, "%s: %s", s->name, text);
+        lua_pushfstring(L, "%s: %s", at.file, text);
     }
     lua_error(L);
     abort();
@@ -111,14 +113,14 @@ _Noreturn static void raise_at_line(lua_State *L, int line, const char *format, 
 _Noreturn void script_fail(lua_State *L, const char *format, ...) {
     va_list args;
     va_start(args, format);
-    raise_at_line(L, script_line(script_of(L), L), format, args);
+    raise_at(L, script_place(script_of(L), L), format, args);
     va_end(args);
 }
 
 _Noreturn void script_fail_at(lua_State *L, uint32_t line, const char *format, ...) {
     va_list args;
     va_start(args, format);
-    raise_at_line(L, (int)line, format, args);
+    raise_at(L, (struct script_place){script_of(L)->name, (int)line}, format, args);
     va_end(args);
 }
 
@@ -132,13 +134,14 @@ static bool is_past_deadline(const struct script *s) {
 /* Raises the error for a used-up budget or deadline. Every later instruction raises it again, to defeat pcall. */
 _Noreturn static void raise_limit_error(lua_State *L) {
     struct script *s = script_of(L);
+    struct script_place at = script_place(s, L);
     if (!s->exhausted && s->budget >= 0) {
-        snprintf(s->exhausted_text, sizeof s->exhausted_text, "%s:%d: the time limit was reached here", s->name,
-                 script_line(s, L));
+        snprintf(s->exhausted_text, sizeof s->exhausted_text, "%s:%d: the time limit was reached here", at.file,
+                 at.line);
     } else if (!s->exhausted) {
         snprintf(s->exhausted_text, sizeof s->exhausted_text,
-                 "%s:%d: executed more than %llu instructions without a pause; is this an endless loop?", s->name,
-                 script_line(s, L), (unsigned long long)s->instructions_max);
+                 "%s:%d: executed more than %llu instructions without a pause; is this an endless loop?", at.file,
+                 at.line, (unsigned long long)s->instructions_max);
     }
     s->exhausted = true;
     lua_sethook(L, instruction_count_hook, LUA_MASKCOUNT, 1);

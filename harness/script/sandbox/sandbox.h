@@ -28,8 +28,13 @@ int script_error_of_thread(struct script *s, lua_State *co, int status, struct e
 _Noreturn void script_fail(lua_State *L, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Raises an error at the given line. With line 0, the message names only the file. */
 _Noreturn void script_fail_at(lua_State *L, uint32_t line, const char *format, ...) PRINTF_LIKE(3, 4);
-/* Returns the current line of the innermost function that is in the scenario's file, or 0 if there is none. */
-int script_line(struct script *s, lua_State *L);
+struct script_place {
+    const char *file;
+    int line;      /* 0 if unknown */
+    bool required; /* the file is not the scenario itself */
+};
+/* Returns the current line of the innermost function that is in the scenario or in a file that it requires. */
+struct script_place script_place(struct script *s, lua_State *L);
 /* Charges the budget for work in C, which Lua's instruction count does not include. */
 void script_charge(lua_State *L, uint64_t instructions);
 /* Replaces functions of the top table by wrappers. Upvalue 1 of a wrapper is the original, and upvalue 2 its name. */

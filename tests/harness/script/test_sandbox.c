@@ -146,8 +146,8 @@ static void patterns_match_as_in_the_manual(void **state) {
 }
 
 static void scripts_cannot_access_the_machine(void **state) {
-    static const char *const names[] = {"io",   "os",       "package", "require",        "debug",
-                                        "load", "loadfile", "dofile",  "collectgarbage", "warn"};
+    static const char *const names[] = {"io",       "os",     "package",        "debug", "load",
+                                        "loadfile", "dofile", "collectgarbage", "warn"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         char text[64], message[200];
         snprintf(text, sizeof text, "\nlocal x = %s", names[i]);

@@ -1,0 +1,185 @@
+/* Appends required files to the text of a Lua file, and loads them from there. */
+#include "base/lua_bundle.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <lauxlib.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/lua_source.h"
+
+#define HEADING "\n-- A copy of the required file "
+#define FILE_NAME_BYTES 200
+#define BUNDLE_BYTES_MAX ((size_t)1 << 20)
+
+/* Turns "lib.keys" or "lib/keys" into "lib/keys.lua". Returns false for a name that could leave the folder. */
+static bool file_of_module(struct bytes name, char file[FILE_NAME_BYTES]) {
+    if (name.size + sizeof ".lua" > FILE_NAME_BYTES) return false;
+    bool in_word = false;
+    for (size_t i = 0; i < name.size; i++) {
+        uint8_t c = name.data[i];
+        bool separates = in_word && (c == '.' || c == '/');
+        in_word = isalnum(c) || c == '_' || c == '-';
+        if (!in_word && !separates) return false;
+        file[i] = separates ? '/' : (char)c;
+    }
+    memcpy(file + name.size, ".lua", sizeof ".lua");
+    return in_word;
+}
+
+static int folder_size(const char *path) { /* including the last slash */
+    const char *slash = strrchr(path, '/');
+    return slash ? (int)(slash + 1 - path) : 0;
+}
+
+static const uint8_t *find(struct bytes text, const char *word) {
+    return text.size ? memmem(text.data, text.size, word, strlen(word)) : NULL;
+}
+
+/* Returns the first line of the copy of a file, or NULL. */
+static const uint8_t *find_copy(struct bytes text, const char *file) {
+    char heading[sizeof HEADING + FILE_NAME_BYTES + 2];
+    snprintf(heading, sizeof heading, HEADING "%s:\n", file);
+    const uint8_t *at = find(text, heading);
+    return at ? at + strlen(heading) : NULL;
+}
+
+size_t lua_bundle_own_size(struct bytes text) {
+    const uint8_t *at = find(text, HEADING);
+    return at ? (size_t)(at - text.data) : text.size;
+}
+
+/* Lua also ends a line at a carriage return, so each kind of line break becomes a newline. */
+static void append_copy(struct buffer *text, const char *file, struct bytes content) {
+    buffer_printf(text, HEADING "%s:\n" LUA_BUNDLE_MARGIN, file);
+    for (size_t i = 0; i < content.size; i++) {
+        const uint8_t *c = content.data + i;
+        bool last = i + 1 == content.size;
+        if (*c != '\r' && *c != '\n')
+            buffer_append(text, c, 1);
+        else if (!last && !(*c == '\r' && c[1] == '\n'))
+            buffer_printf(text, "\n" LUA_BUNDLE_MARGIN);
+    }
+    buffer_append(text, "\n", 1);
+}
+
+/* Reads a file unless a link leads out of the folder. Returns the reason for a failure, or NULL. */
+static const char *read_inside(const char *folder, const char *path, struct buffer *out) {
+    char real_folder[PATH_MAX], real[PATH_MAX], block[4096];
+    struct stat status;
+    if (!realpath(folder, real_folder) || !realpath(path, real) || stat(real, &status)) return strerror(errno);
+    size_t size = strlen(real_folder);
+    if (size > 1 && (strncmp(real, real_folder, size) != 0 || real[size] != '/'))
+        return "a link leads out of the folder; copy the file instead";
+    if (!S_ISREG(status.st_mode)) return "it is not a regular file";
+    FILE *in = fopen(real, "rb");
+    if (!in) return strerror(errno);
+    while (out->size <= BUNDLE_BYTES_MAX && (size = fread(block, 1, sizeof block, in))) buffer_append(out, block, size);
+    const char *why = ferror(in) ? strerror(errno) : NULL;
+    fclose(in);
+    return why;
+}
+
+/* Returns the string in `require "name"` or `require("name")`, where `rest` follows the word. */
+static struct bytes literal_argument(struct bytes rest) {
+    const uint8_t *at = rest.data, *end = at + rest.size;
+    while (at < end && (isspace(*at) || *at == '(')) at++;
+    const uint8_t *close = at < end && (*at == '"' || *at == '\'') ? memchr(at + 1, *at, (size_t)(end - at - 1)) : NULL;
+    return close ? bytes_of(at + 1, (size_t)(close - at - 1)) : bytes_str("");
+}
+
+static int append_required(const char *folder, const char *from, struct bytes source, struct buffer *text,
+                           struct error *e);
+
+/* Appends a file and those that it requires. `from` and `line` are the place that requires it. */
+static int append_file(const char *folder, const char *file, const char *from, uint32_t line, struct buffer *text,
+                       struct error *e) {
+    char *path = xformat("%s%s", folder, file);
+    struct buffer raw = {0};
+    struct error encoding;
+    int failed = 0;
+    if (stat(path, &(struct stat){0}) == 0 || (errno != ENOENT && errno != ENOTDIR)) {
+        const char *why = read_inside(*folder ? folder : ".", path, &raw);
+        struct bytes content = bytes_of(raw.data, raw.size);
+        if (!why && text->size + raw.size > BUNDLE_BYTES_MAX) why = "together, the files are larger than 1 MiB";
+        if (!why && lua_source(&content, &encoding)) why = "it is in UTF-16; save it as UTF-8";
+        if (!why) append_copy(text, file, content);
+        failed = why ? error_set(e, "%s:%u: cannot require %s: %s", from, line, path, why)
+                     : append_required(folder, path, content, text, e);
+    }
+    buffer_free(&raw);
+    free(path);
+    return failed;
+}
+
+static int append_required(const char *folder, const char *from, struct bytes source, struct buffer *text,
+                           struct error *e) {
+    uint32_t line = 1;
+    for (const uint8_t *at; (at = find(source, "require"));) {
+        for (const uint8_t *c = source.data; c < at; c++) line += *c == '\n';
+        at += strlen("require");
+        source = bytes_of(at, source.size - (size_t)(at - source.data));
+        char file[FILE_NAME_BYTES];
+        if (!file_of_module(literal_argument(source), file) || find_copy(bytes_of(text->data, text->size), file))
+            continue;
+        if (append_file(folder, file, from, line, text, e)) return -1;
+    }
+    return 0;
+}
+
+int lua_bundle(const char *path, struct buffer *text, struct error *e) {
+    if (!text->size) return 0;
+    char *folder = xformat("%.*s", folder_size(path), path);
+    uint8_t *own = memcpy(xmalloc(text->size), text->data, text->size); /* appending moves the text */
+    int failed = append_required(folder, path, bytes_of(own, text->size), text, e);
+    free(own);
+    free(folder);
+    return failed;
+}
+
+/* Pushes the lines of the copy that begins at `at`, without their margin. */
+static struct bytes push_copy(lua_State *L, const uint8_t *at, const uint8_t *end) {
+    size_t margin = strlen(LUA_BUNDLE_MARGIN), size;
+    luaL_Buffer b;
+    luaL_buffinit(L, &b);
+    for (const uint8_t *next; (size_t)(end - at) >= margin && memcmp(at, LUA_BUNDLE_MARGIN, margin) == 0; at = next) {
+        next = memchr(at, '\n', (size_t)(end - at));
+        next = next ? next + 1 : end;
+        luaL_addlstring(&b, (const char *)at + margin, (size_t)(next - at) - margin);
+    }
+    luaL_pushresult(&b);
+    const char *text = lua_tolstring(L, -1, &size);
+    return bytes_of(text, size);
+}
+
+int lua_bundle_require(lua_State *L, const char *path, struct bytes text, lua_bundle_compile *compile) {
+    size_t size;
+    const char *name = luaL_checklstring(L, 1, &size);
+    char file[FILE_NAME_BYTES];
+    if (!file_of_module(bytes_of(name, size), file))
+        return luaL_error(L, "cannot require '%s': name a file in the same folder or below, as in require \"lib.keys\"",
+                          name);
+    lua_settop(L, 1);
+    luaL_getsubtable(L, LUA_REGISTRYINDEX, "harrow.required");
+    if (lua_getfield(L, 2, file) == LUA_TLIGHTUSERDATA)
+        return luaL_error(L, "cannot require '%s': it requires itself, or it failed to load before", name);
+    if (!lua_isnil(L, -1)) return 1;
+    const char *folder = lua_pushlstring(L, path, (size_t)folder_size(path));
+    const char *chunk = lua_pushfstring(L, "=%s%s", folder, file);
+    const uint8_t *copy = find_copy(text, file);
+    if (!copy)
+        return luaL_error(L,
+                          "cannot require '%s': there is no file %s, or the name does not follow require in quotes%s",
+                          name, chunk + 1, strstr(file, "/lua.lua") ? "; leave out \".lua\"" : "");
+    lua_pushlightuserdata(L, NULL); /* marks the file as being loaded */
+    lua_setfield(L, 2, file);
+    compile(L, chunk, push_copy(L, copy, text.data + text.size));
+    lua_pushvalue(L, 1);
+    lua_call(L, 1, 1);
+    if (lua_isnil(L, -1)) lua_pushboolean(L, true);
+    lua_pushvalue(L, -1);
+    lua_setfield(L, 2, file);
+    return 1;
+}

@@ -1,0 +1,19 @@
+/* `require` for target files and scenarios. When harrow reads such a file, it appends the files that it requires to its
+ * text, as comments. `require` looks only there, so whatever stores or copies the text has all that it needs. */
+#pragma once
+
+#include <lua.h>
+
+#include "base/base.h"
+
+#define LUA_BUNDLE_MARGIN "--|" /* begins each line of an appended file */
+
+/* Appends to `text`, the content of the file at `path`, each file that it requires and does not contain yet. A file
+ * that does not exist is left for lua_bundle_require to report, since its name may stand in a comment. */
+int lua_bundle(const char *path, struct buffer *text, struct error *e);
+size_t lua_bundle_own_size(struct bytes text); /* returns the size of the text without the appended files */
+
+/* Implements require(name) for the file `path`. `compile` pushes the function of a required file, or raises an error.
+ * `chunk` is the path of that file after a "=". */
+typedef void lua_bundle_compile(lua_State *L, const char *chunk, struct bytes text);
+int lua_bundle_require(lua_State *L, const char *path, struct bytes text, lua_bundle_compile *compile);
