@@ -2,6 +2,7 @@
 #include "harness/bench/bench.h"
 #include "harness/cli/cli.h"
 #include "harness/suite/suite.h"
+#include "harness/target/target_command.h"
 
 #define OPT(name) OPTION_BIT(OPTION_##name)
 #define OUTPUT_OPTIONS (OPT(QUIET) | OPT(JSON))

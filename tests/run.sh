@@ -220,6 +220,7 @@ shell_tests() {
         races.sh) start_program shell races "$script" "$part" ;;
         inside.sh) start_program shell inside "$script" "$part" ;;
         client_programs.sh | sql_databases.sh) start_program shell "$(basename "$script" .sh)" "$script" "$part" ;;
+        target.sh | tls.sh) start_program shell "$(basename "$script" .sh)" "$script" "$part" ;;
         *) start_program shell "$(basename "$script" .sh)" "$script" ;;
         esac
     done

@@ -46,6 +46,9 @@ void print_completions(char **words, size_t count) {
         offer_embedded_files(typed, "targets");
     } else if (strcmp(before, "--world") == 0) {
         for (const struct world_kind *kind = world_kinds; kind->name; kind++) offer_word(typed, "%s", kind->name);
+    } else if (count == 2 && strcmp(k->name, "target") == 0) {
+        offer_word(typed, "new");
+        offer_word(typed, "check");
     } else if (*before != '-' && strstr(k->arguments, "RUN")) {
         offer_runs(typed);
     } else if (*before != '-' && (strstr(k->arguments, "SCENARIO") || strstr(k->arguments, "PATH"))) {

@@ -1,0 +1,75 @@
+-- The runs of `harrow target check`. They have one client, so a failure points to the target file, not to a race.
+local step, failover = param("step", "serves"), param("failover", 0.0)
+
+local function options(mix)
+  for f in pairs(mix or {}) do
+    if not supports(f) then mix[f] = nil end
+  end
+  return { keys = 2, clients = 1, rate = 50, mix = mix }
+end
+
+local function txn()
+  return transactions { clients = 1, rate = 50, lists = false }
+end
+
+local function basic(mix)
+  if supports("read") then return register(options(mix)) end
+  if supports("txn") then return txn() end
+  error("the target needs the operation read or txn to be checked")
+end
+
+-- In a workload with one client, every comparison would hold. Here half of them must fail.
+local function cas()
+  local ops = {}
+  for _, pair in ipairs { table.pack(7, 8), table.pack(nil, 1), table.pack(nil, 9), { 1, 2 }, { 1, 3 }, { 2, 4 } } do
+    ops[#ops + 1] = { f = "cas", key = "k", value = pair }
+    ops[#ops + 1] = { f = "read", key = "k" }
+  end
+  return generator { clients = 1, ops }
+end
+
+local workloads = {
+  serves = function() return basic { read = 1 } end,
+  leader = function() return basic { read = 1 } end, -- not every system promises that writes survive the leader
+  cas = cas,
+  delete = function() return basic { read = 2, write = 1, delete = 1 } end,
+  append = function() return append(options()) end,
+  add = function() return counter(options()) end,
+  ["set-add"] = function() return set(options()) end,
+  txn = txn,
+}
+
+local scenario = {
+  doc = "The step '" .. step .. "' of harrow target check.",
+  nodes = 3, time = 2, settle = 60, min_ops = 1,
+  workload = workloads[step] and workloads[step]() or basic { read = 1, write = 1 },
+}
+
+if step == "cas" then
+  scenario.checks = { linearizable() }
+elseif step == "restart" then
+  scenario.time = 4
+  scenario.nemesis = function(cluster)
+    sleep(1)
+    local node = cluster:leader() == cluster.size and 1 or cluster.size
+    cluster:kill(node)
+    sleep(1)
+    cluster:start_node(node)
+  end
+elseif step == "leader" then
+  local demand = expect -- a scenario that calls expect by its name must do so in every run
+  local wait = 5 + 2 * failover
+  scenario.time = wait + (failover > 0 and wait or 0) + 2
+  scenario.nemesis = function(cluster)
+    demand("some node is the leader", function() return cluster:leader() ~= nil end, wait)
+    local old = cluster:leader()
+    if not old then return end
+    cluster:kill(old)
+    if failover > 0 and cluster.size >= 3 then
+      demand("another node takes over", function() return (cluster:leader() or old) ~= old end, wait)
+    end
+    sleep(1)
+    cluster:start_node(old)
+  end
+end
+return scenario

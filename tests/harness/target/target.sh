@@ -1,0 +1,87 @@
+#!/usr/bin/env bash
+# harrow target new and check: the template works, and each planted mistake fails at its own step.
+# With the argument "check", it plants only the first mistakes.
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+manual=$OLDPWD/docs/third-party.md
+
+run target new my-store
+expect_says "new writes a file with the name in it" "$status $(grep doc my-store.lua | tail -n 1)" '^0 .*"my-store"'
+echo mine >taken.lua
+expect_refused "new refuses an existing file" 'taken.lua exists' target new taken.lua
+expect "and leaves it as it was" [ "$(cat taken.lua)" = mine ]
+expect_refused "new refuses a name that is not plain" 'letters' target new 'a"b'
+expect_refused "an unknown verb is refused" 'no verb' target make x
+expect_refused "a bundled protocol is refused" 'not a target file' target check raft
+expect_says "the verbs are completed" "$("$harrow" --complete target c)" '^check$'
+
+fails_at() { # STEP PATTERN ARGUMENTS...
+    local step=$1 pattern=$2
+    shift 2
+    run target check "$@"
+    expect_says "check fails at the step $step" "$status $(grep -E '^(failed|unknown) ' out.txt)" \
+        "^1 failed +$step .*$pattern"
+}
+fails_at loads 'needs the command my-store' my-store.lua
+fails_at loads 'taken.lua:' taken.lua
+
+if "$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' >/dev/null; then
+    skip "target check: this machine cannot run programs"
+    finish
+fi
+
+# The template, edited for the store of the manual.
+awk '/^```/ {inside = $0 == "```python" && !seen++; next} inside' "$manual" >store.py
+sed -e 's/command = "my-store"/command = "python3"/' \
+    -e 's|argv = .*|argv = { "python3", cluster.here .. "/store.py", node.address, "log", "always" },|' \
+    my-store.lua >store.lua
+run target check store.lua --set nodes=1 --world sim
+for step in loads starts serves write restart repeats leader; do
+    expect_says "the edited template passes the step $step" "$out" "^ok +$step "
+done
+expect_says "a missing operation is skipped aloud" "$out" '^skipped +cas '
+
+# A store inside the target file, which its only client keeps. `change` plants the mistake.
+planted() { # STEP PATTERN CHANGE
+    cat >planted.lua <<END
+local values = {}
+local t = {
+  doc = "a table",
+  node = function() return { argv = { "sleep", "1000" } } end,
+  ready = function() return true end,
+  leader = function() return 1 end,
+  open = function() return true end,
+  operations = {
+    read = function(_, key) return ok(values[key]) end,
+    write = function(_, key, value) values[key] = value; return ok() end,
+  },
+}
+$3
+return t
+END
+    fails_at "$1" "$2" planted.lua --world sim
+}
+planted starts 'n[123] ' 't.node = function() return { argv = { "false" } } end'
+planted serves 'planted.lua:13' 't.operations.read = function() return typo end'
+planted write 'linearizable' 't.operations.write = function() return ok() end'
+[ "${1:-check-all}" = check-all ] || finish
+
+planted cas 'linearizable' 't.operations.cas = function(_, key, _, new) values[key] = new; return ok() end'
+planted delete 'never' 't.operations.delete = function() return fail("no") end'
+planted restart 'n3 is down' 't.node = function() return { argv = { "sh", "-c", "mkdir once && exec sleep 1000" } } end'
+# The node syncs once for each stored run.
+# shellcheck disable=SC2016
+planted repeats 'differ' 't.node = function(cluster)
+  return { argv = { "sh", "-c", "touch f; for run in $0/*; do sync f; done; exec sleep 1000",
+    cluster.here .. "/store" } } end'
+planted leader 'some node is the leader' 't.leader = function() return nil end'
+planted leader 'takes over' 't.failover = 1'
+run target check planted.lua --world sim --json
+expect "--json prints JSON" is_json <out.txt
+# The node needs a file on its disk, which it sees only if the simulated steps have left the mounts alone.
+sed -i 's|argv = { "python3", cluster.here .. "/store.py"|files = { ["s.py"] = SERVER }, argv = { "python3", "s.py"|' \
+    store.lua
+{ echo 'local SERVER = [==[' && cat store.py && echo ']==]' && cat store.lua; } >both.lua
+run target check both.lua --set nodes=1
+expect_says "the last step is in real time" "$out" '^(ok +local |unknown +local .*(was late|waited for a processor))'
+finish
