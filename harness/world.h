@@ -111,6 +111,7 @@ struct world_caller { /* the caller of a world, and its callbacks */
 };
 
 struct node_status {
+    const char *kind; /* NULL if the nodes of the target are all alike */
     bool up, paused;
     bool opaque;    /* a third-party node: its indices cannot be compared with those of other nodes */
     uint8_t role;   /* enum role */
@@ -192,6 +193,8 @@ struct world {
     struct world_caller caller;
     uint32_t capabilities;       /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
     bool partial_order;          /* the target orders only conflicting commands: no ranges, revisions or leases */
+    bool several_leaders;        /* `leader` returns only one of them; their status has the role of a leader */
+    uint32_t not_serving;        /* mask of the nodes that clients never ask */
     bool stopping;               /* set by the caller: run_until returns after the current callback and clears it */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
     /* Set by the caller of a simulated world to get a line of text for every event, or NULL. Set it before the nodes

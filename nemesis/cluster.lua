@@ -34,9 +34,15 @@ local function stand_in(cluster)
   return choose(peers)
 end
 
--- Returns the live leader or nil. For a target without leaders, returns a random live node.
+-- Returns the live leader or nil; of several leaders, a random one. For a target without leaders, a random live node.
 function Cluster:leader()
+  local several = core.leaders()
+  if several then return several[1] and choose(several) end
   return core.leader() or stand_in(self)
+end
+
+function Cluster:leaders()
+  return core.leaders() or { self:leader() }
 end
 
 -- Waits at most `timeout` seconds for a leader. Returns it, or nil.
@@ -57,8 +63,23 @@ function Cluster:await(moment, who)
   return self.there
 end
 
+-- If every node leads a shard, all but one count as followers.
 function Cluster:followers()
-  return self:without(self:leader())
+  local several = core.leaders()
+  return self:without(several and #several < self.size and several or self:leader())
+end
+
+-- The nodes of a kind, as a list.
+function Cluster:kind(name)
+  local nodes, kinds = {}, {}
+  for _, node in ipairs(self.nodes) do
+    local kind = core.status(node).kind
+    if kind and kind == name then nodes[#nodes + 1] = node end
+    if kind ~= kinds[#kinds] then kinds[#kinds + 1] = kind end
+  end
+  if #nodes > 0 then return nodes end
+  core.fail("there is no kind of node '" .. tostring(name) .. "'; "
+    .. (kinds[1] and "the kinds are: " .. table.concat(kinds, ", ") or "this target has no kinds"))
 end
 
 -- The nodes in a region, as a list.
@@ -92,6 +113,10 @@ end
 local selectors = {
   random = function(cluster) return { cluster:random_node() } end,
   leader = function(cluster) return { cluster:await_leader(5) or cluster:random_node() } end,
+  leaders = function(cluster)
+    local leaders = cluster:await_leader(5) and cluster:leaders()
+    return leaders or { cluster:random_node() }
+  end,
   follower = function(cluster) return { choose(cluster:followers()) } end,
   followers = function(cluster) return cluster:followers() end,
   minority = function(cluster) return subset(cluster.nodes, math.max(1, cluster.minority)) end,
@@ -121,7 +146,15 @@ local function check_who(who)
     local number = who:match("^n?(%d+)$")
     if number then core.fail("nodes are numbers; write " .. number .. ", not '" .. who .. "'") end
     core.fail("unknown selection of nodes '" .. who .. "'; use a number, a list, or one of: leader, follower, "
-      .. "followers, random, minority, majority, some, all, there")
+      .. "followers, leaders, random, minority, majority, some, all, there")
+  end
+  if type(who) == "table" and who.kind ~= nil then
+    for key, value in pairs(who) do
+      if key ~= "kind" and (key ~= "count" or value ~= "all" and (number_type(value) ~= "integer" or value < 1)) then
+        core.fail("select nodes of a kind as in { kind = \"meta\", count = 2 }; count is a number from 1, or \"all\"")
+      end
+    end
+    return who
   end
   if type(who) == "table" and next(who) ~= nil and who[1] == nil then
     core.fail("the first argument must select nodes, as in disk.power_loss(\"leader\", { keep = 0 })")
@@ -139,13 +172,21 @@ local function check_who(who)
   return who
 end
 
--- Returns the nodes that `who` selects, sorted. `who` is a node, a list, a function(cluster), or a key of `selectors`.
+-- Returns the nodes that `who` selects, sorted. `who` is a node, a list, a function(cluster), a key of `selectors`,
+-- or { kind =, count = }.
 function Cluster:pick(who)
   if number_type(who) == "integer" and who > 0 and who <= self.size then return { who } end -- the common case
   if who == nil then who = "random" end
   if type(who) == "function" then who = who(self) end
   check_who(who)
   local chosen = {}
+  if type(who) == "table" and who.kind ~= nil then
+    local nodes, count = self:kind(who.kind), who.count or 1
+    if count ~= "all" and count > #nodes then
+      core.fail("cannot select " .. count .. " nodes of the kind '" .. who.kind .. "', which has " .. #nodes)
+    end
+    who = count == "all" and nodes or subset(nodes, count)
+  end
   if type(who) == "string" then
     if self.size == 1 and (who == "follower" or who == "followers") then
       core.fail("a cluster of one node has no " .. who)

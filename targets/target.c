@@ -72,6 +72,7 @@ static int describe_file(struct target *t, struct error *e) {
     t->has_data_folder = true;
     t->transfers = third_party_has(t->file, "transfer");
     t->takes_timeouts = third_party_has(t->file, "takes_timeouts");
+    t->several_leaders = third_party_has(t->file, "leaders");
     t->checksums = third_party_has(t->file, "checksums");
     t->assertions = !third_party_has(t->file, "ignore_assertions");
     t->exact_terms = third_party_has(t->file, "exact_terms");

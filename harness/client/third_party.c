@@ -24,12 +24,30 @@ struct third_party_client {
     uint64_t retry_ns; /* the time of the next try; 0 while a call is running */
 };
 
+static uint32_t serving_count(const struct third_party_clients *x) {
+    return x->nodes - (uint32_t)__builtin_popcount(x->not_serving);
+}
+
+/* Lists the nodes that serve, nearest first. It spreads the clients evenly, as if there were no other nodes. */
+static void list_nearest(const struct third_party_clients *x, uint32_t slot, uint8_t out[NODES_MAX]) {
+    struct regions regions = x->config->regions;
+    uint8_t serving[NODES_MAX] = {0};
+    uint32_t count = 0;
+    for (uint8_t node = 0; node < x->nodes; node++) {
+        if (x->not_serving >> node & 1) continue;
+        regions.of_node[count] = regions.of_node[node];
+        serving[count++] = node;
+    }
+    regions_nearest(&regions, count, slot, out);
+    for (uint32_t i = 0; i < count; i++) out[i] = serving[out[i]];
+}
+
 void third_party_clients_open(struct third_party_clients *x) {
     x->list = xcalloc(x->config->clients, sizeof *x->list);
     for (uint32_t slot = 0; slot < x->config->clients; slot++) {
         struct third_party_client *c = &x->list[slot];
         *c = (struct third_party_client){.all = x, .slot = slot, .token = 1};
-        regions_nearest(&x->config->regions, x->nodes, slot, c->nearest);
+        list_nearest(x, slot, c->nearest);
         c->asked = c->nearest[0];
     }
 }
@@ -89,7 +107,7 @@ static bool may_ask_node(const struct third_party_client *c, uint8_t node) {
 static void move_to_next_node(struct third_party_client *c) {
     uint32_t at = 0;
     while (c->nearest[at] != c->asked) at++;
-    do at = (at + 1) % c->all->nodes;
+    do at = (at + 1) % serving_count(c->all);
     while (!may_ask_node(c, c->nearest[at]));
     c->asked = c->nearest[at];
 }
@@ -123,7 +141,7 @@ static bool is_pinned(const struct third_party_client *c) {
  * A random part of up to half is subtracted, so that clients do not all return at once. */
 static uint64_t backoff_ns(struct third_party_client *c) {
     struct third_party_clients *x = c->all;
-    uint32_t candidates = is_pinned(c) ? 1 : x->nodes;
+    uint32_t candidates = is_pinned(c) ? 1 : serving_count(x);
     if (c->refusals % candidates != 0) return 0;
     uint64_t ns = BACKOFF_MIN_NS;
     for (uint32_t i = candidates; i < c->refusals && ns < BACKOFF_MAX_NS; i += candidates) ns *= 2;
@@ -202,7 +220,7 @@ uint8_t third_party_clients_submit(struct third_party_clients *x, uint32_t slot,
     c->refusals = 0;
     c->deadline_ns = now + x->config->op_timeout_ns;
     if (is_pinned(c) || !may_ask_node(c, c->asked)) c->asked = c->nearest[0];
-    if (op->through) c->asked = (uint8_t)(op->through - 1);
+    if (op->through && !(x->not_serving >> (op->through - 1) & 1)) c->asked = (uint8_t)(op->through - 1);
     call_target(c);
     set_timer(c, c->deadline_ns);
     return c->asked;

@@ -10,6 +10,7 @@ struct third_party_clients { /* the world sets every field except `list` */
     struct world_caller caller;
     const uint32_t *other_sides; /* as in struct world */
     uint32_t nodes;
+    uint32_t not_serving; /* as in struct world */
     const struct third_party_target *target;
     struct third_party_pool *pool;
     struct prng *prng;

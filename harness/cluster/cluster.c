@@ -98,6 +98,7 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
     struct node_status status = c->driver->report(c, node).status;
     status.up = status.up && c->node[node].runs && c->node[node].runs == c->node[node].programs;
     status.paused = faults_on_node(&c->faults, node).paused;
+    status.kind = c->kinds.name[node];
     status.opaque = !c->target->transparent;
     return status;
 }
@@ -193,6 +194,7 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->world.trace = config->trace;
     c->world.trace_ctx = config->trace_ctx;
     c->world.partial_order = target->protocol && !target->protocol->orders_all;
+    c->world.several_leaders = target->several_leaders;
     c->config = *config;
     c->target = target;
     c->driver = driver;

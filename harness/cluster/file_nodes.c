@@ -68,6 +68,8 @@ static int open_nodes(struct cluster *c, struct error *e) {
     if (c->config.record) return error_set(e, "only bundled targets can be recorded; remove --record for %s", t->spec);
     if (!(f->file = third_party_load(t->name, t->text, e))) return -1;
     if (!(f->settings = third_party_settings(f->file, t->spec, e))) return -1;
+    if (third_party_kinds(t->file, c->config.nodes, &c->kinds, e)) return -1;
+    c->world.not_serving = c->kinds.not_serving;
     const char *missing = third_party_missing(f->file);
     if (missing) return error_set(e, "cannot run %s here: %s", t->spec, missing);
     h->layout.commands.log_folder = c->config.folder;
@@ -77,6 +79,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
                                               .other_sides = c->world.other_sides,
                                               .caller = {c, c->world.caller.history, .on_complete = on_complete},
                                               .nodes = c->config.nodes,
+                                              .not_serving = c->kinds.not_serving,
                                               .target = f->file,
                                               .pool = f->pool,
                                               .prng = &h->client_prng,

@@ -79,6 +79,7 @@ struct cluster {
     struct heap wakes;     /* the caller's pending timers, with their tags */
     uint64_t sequence;
     struct node node[NODES_MAX];
+    struct third_party_kinds kinds;
     struct faults faults;
     struct machine machine;
     bool corruption_noted;

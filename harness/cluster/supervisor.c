@@ -93,8 +93,11 @@ static void try_start(struct cluster *c, uint8_t node, uint8_t program) {
     restart_later(c, node, program);
 }
 
-/* Returns whether a program must wait for an earlier one that runs, but is not ready yet. */
+/* A program waits for an earlier one that runs, but is not ready yet. A node's first start waits for the nodes of the
+ * kind that comes before its own. */
 static bool must_wait(const struct cluster *c, uint8_t node, uint8_t program) {
+    for (uint8_t other = 0; !c->start_ns && c->kinds.after[node] >> other; other++)
+        if (c->kinds.after[node] >> other & 1 && !c->world.ops->node_status(&c->world, other).up) return true;
     uint32_t earlier = c->node[node].runs & ((1u << program) - 1);
     return earlier && c->driver->report(c, node).starting & earlier;
 }

@@ -194,7 +194,7 @@ static enum probe_outcome probe_kind(struct prober *p, const struct request_kind
     p->leases_tried |= lease;
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
         struct world_op op;
-        if (r->world->dead >> node & 1) continue;
+        if ((r->world->dead | r->world->not_serving) >> node & 1) continue;
         if (!lease && !make_request(p, k, &op)) return PROBE_SKIPPED;
         if (!(lease ? probe_lease(p, node, any_node) : retry_until_served(p, op, name, node, any_node, NULL)))
             return PROBE_FAILED;

@@ -110,6 +110,7 @@ static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_
         leaders++;
         leader = i;
     }
+    if (r->target->several_leaders) return leaders > 0 || recovery_set_problem(v, "there is no leader");
     if (!reported) return true;
     if (!leaderless && leaders != 1)
         return recovery_set_problem(v, leaders ? "%u nodes claim to be the leader" : "there is no leader", leaders);
@@ -117,6 +118,7 @@ static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_
     for (uint32_t i = 0; i < nodes; i++) {
         const struct node_status *n = &status[i];
         if (dead >> i & 1) continue;
+        if (n->kind && n->leader == NODE_UNKNOWN && n->kind != l->kind) continue; /* its kind has no part in it */
         if (!leaderless && n->leader != leader)
             return recovery_set_problem(v, "n%u does not follow the leader n%u", i + 1, leader + 1);
         if (!compare_states) continue;

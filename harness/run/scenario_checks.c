@@ -34,6 +34,7 @@ struct service_record service_record_of(const struct runner *r) {
                                    .endpoints = regions_endpoints(&w->regions, w->nodes),
                                    .end_ns = r->main_end_ns,
                                    .failover_ns = failover_ns(r),
+                                   .several_leaders = r->target->several_leaders,
                                    .retry_ns = client_try_timeout_ns(r)};
 }
 

@@ -50,6 +50,11 @@ void service_judge(const struct service_record *s, const struct service_check *k
         service_result(out, VERDICT_VALID, "not checked: it is optional, and the target file has no `failover`");
         return;
     }
+    if (s->several_leaders && (k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_STABLE_LEADER)) {
+        service_result(out, k->optional ? VERDICT_VALID : VERDICT_UNKNOWN,
+                       "not checked: the target has several leaders");
+        return;
+    }
     if (!k->limit_ns) {
         limited.limit_ns = s->failover_ns ? s->failover_ns : FAILOVER_DEFAULT_NS;
         if (k->kind == SERVICE_MAJORITY_SERVES) limited.limit_ns += s->retry_ns;

@@ -35,7 +35,8 @@ struct service_record { /* what a run observed */
     uint32_t nodes, endpoints;
     uint64_t end_ns;      /* the end of the main phase */
     uint64_t failover_ns; /* the time in which the target promises to replace a leader; 0: no promise */
-    uint64_t retry_ns;    /* how long a client waits for a node that does not answer */
+    bool several_leaders;
+    uint64_t retry_ns; /* how long a client waits for a node that does not answer */
 };
 
 enum service_kind {

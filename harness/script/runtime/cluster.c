@@ -194,16 +194,25 @@ static int core_leader(lua_State *L) {
     return 1;
 }
 
-/* peers(): returns the running nodes of a leaderless protocol. */
-static int core_peers(lua_State *L) {
+static int push_nodes_in_role(lua_State *L, enum role role) {
     struct world *w = world_of(L);
-    uint32_t peers = 0;
+    uint32_t nodes = 0;
     for (uint8_t node = 0; node < script_of(L)->scenario.world.nodes; node++) {
         struct node_status status = w->ops->node_status(w, node);
-        if (status.up && status.role == ROLE_PEER) peers |= UINT32_C(1) << node;
+        if (status.up && status.role == role) nodes |= UINT32_C(1) << node;
     }
-    nodes_to_lua(L, peers);
+    nodes_to_lua(L, nodes);
     return 1;
+}
+
+/* peers(): returns the running nodes of a leaderless protocol. */
+static int core_peers(lua_State *L) {
+    return push_nodes_in_role(L, ROLE_PEER);
+}
+
+/* leaders(): returns the live leaders of a target that has several, and nothing for other targets. */
+static int core_leaders(lua_State *L) {
+    return world_of(L)->several_leaders ? push_nodes_in_role(L, ROLE_LEADER) : 0;
 }
 
 static uint8_t node_argument(lua_State *L, int at) {
@@ -249,6 +258,7 @@ static int core_node_status(lua_State *L) {
     set_boolean(L, "up", status.up);
     set_boolean(L, "dead", w->dead >> node_argument(L, 1) & 1);
     set_boolean(L, "paused", status.paused);
+    if (status.kind) set_string(L, "kind", status.kind);
     if (status.up && status.role < ROLES) set_string(L, "role", history_role_names[status.role]);
     if (status.leader != NODE_UNKNOWN) set_integer(L, "leader", status.leader + 1);
     set_integer(L, "term", (lua_Integer)status.term);
@@ -259,13 +269,10 @@ static int core_node_status(lua_State *L) {
 }
 
 void cluster_open_core(lua_State *L) {
-    static const luaL_Reg functions[] = {{"begin", core_begin_fault},
-                                         {"finish", core_finish_fault},
-                                         {"leader", core_leader},
-                                         {"transfer", core_transfer_leadership},
-                                         {"status", core_node_status},
-                                         {"peers", core_peers},
-                                         {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"begin", core_begin_fault},  {"finish", core_finish_fault},
+                                         {"leader", core_leader},      {"transfer", core_transfer_leadership},
+                                         {"status", core_node_status}, {"peers", core_peers},
+                                         {"leaders", core_leaders},    {NULL, NULL}};
     luaL_setfuncs(L, functions, 0);
     lua_createtable(L, 0, FAULT_KINDS); /* core.colours maps each fault kind to its colour */
     for (size_t i = 0; i < FAULT_KINDS; i++) set_string(L, fault_kinds[i].name, fault_kinds[i].colour);
