@@ -1,0 +1,119 @@
+-- Redis with Sentinel (Debian's redis-sentinel), or Valkey. Each node runs a server and a sentinel; node 1 is the first
+-- primary. A client asks its node's sentinel for the primary. Replication is asynchronous, so a failover can lose
+-- acknowledged writes, as the documentation of Sentinel says. A value is stored as its JSON text.
+
+local port, sentinel_port, group = 6379, 26379, "harrow"
+
+-- Errors of a server that has not executed the command, and may be able to later.
+local busy = { LOADING = true, MASTERDOWN = true, NOREPLICAS = true, BUSY = true }
+
+local function ask(node, at_port, ...)
+  local connection = redis.connect(node.address, at_port)
+  if not connection then return nil end
+  local reply = connection:command(...)
+  connection:close()
+  return reply
+end
+
+-- What the node's sentinel knows of the primary: ip, config-epoch, num-other-sentinels and more.
+local function primary_of(node)
+  local fields, list = {}, ask(node, sentinel_port, "SENTINEL", "MASTER", group) or {}
+  for i = 1, #list, 2 do fields[list[i]] = list[i + 1] end
+  return fields
+end
+
+-- Sends a command to the primary, and returns the outcome. `convert` turns the reply into an outcome.
+local function call(client, convert, ...)
+  if not client.server then
+    local address = primary_of(client.node).ip
+    client.server = address and redis.connect(address, port)
+    if not client.server then return retry(address and "the primary does not answer" or "no sentinel") end
+  end
+  local reply, word, sent, text = client.server:command(...)
+  if not word then return convert(reply) end
+  if word ~= "reply" then return sent and info(word) or fail(word) end
+  if not text:find("READONLY", 1, true) then return (busy[text:match("^%u+")] and retry or fail)(text) end
+  client.server:close() -- it has become a replica
+  client.server = nil
+  return retry("READONLY")
+end
+
+local function done() return ok(nil) end
+
+local read = [[
+local kind = redis.call('TYPE', KEYS[1]).ok
+if kind == 'list' then return '[' .. table.concat(redis.call('LRANGE', KEYS[1], 0, -1), ',') .. ']' end
+if kind == 'set' then return '[' .. table.concat(redis.call('SORT_RO', KEYS[1], 'ALPHA'), ',') .. ']' end
+return redis.call('GET', KEYS[1])]]
+
+local compare_and_set = [[
+if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return 0 end
+redis.call('SET', KEYS[1], ARGV[2])
+return 1]]
+
+return {
+  doc = "Redis or Valkey with Sentinel (package redis-sentinel): a server and a sentinel on each node",
+  install = { package = "redis-server redis-sentinel", command = "redis-sentinel" },
+  settings = { down_after_ms = 1000, min_replicas = 0, appendfsync = { "always", "everysec", "no" } },
+  promises = { reads = "stale" },
+
+  node = function(cluster, node)
+    local first, settings = cluster.nodes[1].address, cluster.settings
+    local common = ("bind %s\nprotected-mode no\n"):format(node.address)
+    local server = { "port " .. port, "appendonly yes", "appendfsync " .. settings.appendfsync, 'save ""',
+      "repl-diskless-sync-delay 0", "min-replicas-to-write " .. settings.min_replicas, "min-replicas-max-lag 2",
+      node.id > 1 and ("replicaof %s %d"):format(first, port) or nil }
+    local sentinel = { "port " .. sentinel_port,
+      ("sentinel monitor %s %s %d %d"):format(group, first, port, cluster.size // 2 + 1),
+      ("sentinel down-after-milliseconds %s %s"):format(group, settings.down_after_ms),
+      ("sentinel failover-timeout %s 5000"):format(group) }
+    for i = 2, cluster.size do -- a sentinel would take 10 s to discover them
+      sentinel[#sentinel + 1] = ("sentinel known-replica %s %s %d"):format(group, cluster.nodes[i].address, port)
+    end
+    return {
+      programs = {
+        { name = "redis", argv = { "redis-server", node.folder .. "/redis.conf" },
+          ready = function() return ask(node, port, "PING") == "PONG" end },
+        { name = "sentinel", argv = { "redis-sentinel", node.folder .. "/sentinel.conf" } },
+      },
+      files = { ["redis.conf"] = common .. table.concat(server, "\n") .. "\n",
+        ["sentinel.conf"] = common .. table.concat(sentinel, "\n") .. "\n" },
+    }
+  end,
+
+  ready = function(cluster, node)
+    local known = tonumber(primary_of(node)["num-other-sentinels"] or -1)
+    return known >= cluster.size - 1, "its sentinel does not answer, or does not know all the others"
+  end,
+
+  -- A former primary stays one for some seconds after its sentinel has learned of the failover. It no longer leads.
+  status = function(cluster, node)
+    local text, primary = ask(node, port, "INFO", "replication"), primary_of(node)
+    if not text then return nil end
+    local follows = text:match("master_host:([%d.]+)") or node.address
+    local status = { role = follows == node.address and (primary.ip or follows) == follows and "leader" or "follower",
+      term = tonumber(primary["config-epoch"] or 0), applied = tonumber(text:match("master_repl_offset:(%d+)")) }
+    for _, other in ipairs(cluster.nodes) do
+      if other.address == follows then status.leader = other.id end
+    end
+    return status
+  end,
+
+  open = function(_, node) return { node = node } end,
+  close = function(client) return client.server and client.server:close() end,
+
+  operations = {
+    read = function(client, key)
+      return call(client, function(text) return ok(text and json.decode(text)) end, "EVAL", read, 1, key)
+    end,
+    write = function(client, key, value) return call(client, done, "SET", key, json.encode(value)) end,
+    delete = function(client, key) return call(client, done, "DEL", key) end,
+    cas = function(client, key, expected, value)
+      return call(client, function(swapped) return swapped == 1 and ok(nil) or fail("mismatch") end,
+        "EVAL", compare_and_set, 1, key, expected == nil and "" or json.encode(expected), json.encode(value))
+    end,
+    append = function(client, key, element) return call(client, done, "RPUSH", key, json.encode(element)) end,
+    add = function(client, key, amount) return call(client, ok, "INCRBY", key, amount) end,
+    ["set-add"] = function(client, key, element) return call(client, done, "SADD", key, json.encode(element)) end,
+  },
+}
