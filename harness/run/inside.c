@@ -75,7 +75,12 @@ struct check_result terms_check(const struct runner *r) {
     return check_result_new("terms", VERDICT_VALID, "%lu term%s with one leader", t->count, plural(t->count));
 }
 
-/* Returns whether all nodes have the same digest. If not, says why in `problem` (they differ) or in `undecided`. */
+static const char *kind_of(const struct runner *r, uint8_t node) {
+    return r->world->ops->node_status(r->world, node).kind;
+}
+
+/* Returns whether the nodes of each kind have the same digest.
+ * If not, says why in `problem` (they differ) or in `undecided`. */
 static bool digests_agree(const struct runner *r, struct recovery *v) {
     struct node_digest all[NODES_MAX];
     uint32_t compared = 0;
@@ -88,7 +93,7 @@ static bool digests_agree(const struct runner *r, struct recovery *v) {
             snprintf(v->undecided, sizeof v->undecided, "n%u gave no digest of its state: %.300s", i + 1u, d->why.text);
         if (d->state != DIGEST_KNOWN) continue;
         for (uint8_t j = 0; j < i; j++) {
-            if (!(compared >> j & 1)) continue;
+            if (!(compared >> j & 1) || kind_of(r, j) != kind_of(r, i)) continue;
             if (strcmp(all[j].version, d->version) != 0) {
                 snprintf(v->undecided, sizeof v->undecided,
                          "the digests cannot be compared: n%u is at version %s, and n%u at %s", j + 1u, all[j].version,
