@@ -492,6 +492,7 @@ end
 return {
   doc = "etcd (package etcd-server), accessed through its JSON gateway",
   install = { package = "etcd-server", command = "etcd" },
+  ignore_assertions = true, -- packaged builds have none; remove this line for a build with the Antithesis SDK
   ports = { client = 2379, peer = 2380 },
   settings = {
     reads = { "linearizable", "serializable" },

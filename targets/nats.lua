@@ -160,6 +160,7 @@ end
 return {
   doc = "NATS JetStream 2.9 (package nats-server): a key-value bucket with a replica on each of up to 5 nodes",
   install = { package = "nats-server", command = "nats-server" },
+  ignore_assertions = true, -- packaged builds have none; remove this line for a build with the Antithesis SDK
   ports = { client = client_port, cluster = cluster_port, monitor = monitor_port },
   settings = { reads = { "leader", "direct" }, expect = { "key", "stream" } },
   promises = { reads = "stale" }, -- a leader that has been deposed still answers reads

@@ -60,7 +60,8 @@ static bool on_assertion(struct cluster *c, uint8_t node, const json_t *a) {
 
 void assertions_on_line(struct cluster *c, uint8_t node, struct bytes line) {
     if (!memmem(line.data, line.size, "\"" KEY "\"", strlen(KEY) + 2)) return;
-    json_t *json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, NULL);
+    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, NULL);
+    if (!json) json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, NULL); /* for a huge integer */
     if (!json) json = parse_without_details(line);
     const json_t *assertion = json_object_get(json, KEY);
     if (!json || (assertion && !on_assertion(c, node, assertion))) {

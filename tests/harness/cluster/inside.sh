@@ -100,7 +100,7 @@ check_assertions() {
     held=$(assertion always true true true 'indices grow' '{"index": 77}')
     try "$broken >$sdk"
     expect_run "a broken \"always\" is invalid, with its place" 1 \
-        'why +assertions: "indices grow" is false at log.go:42 in Append \(n1 at .*"index":7'
+        'why +assertions: "indices grow" is false at log.go:42 in Append \(n1 at .*"index":7\}'
     [ "$world" = sim ] || return 0
     try "$(assertion reachability false true true 'no such state' '{"x": NaN}') >>$fallback"
     expect_run "so is a reached \"unreachable\" as Python writes it" 1 'why +assertions: "no such state" was reached'
