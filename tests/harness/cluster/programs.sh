@@ -62,8 +62,8 @@ return { nodes = 1, time = $2, min_ops = 1,
   nemesis = function(cluster) $3 end, checks = { linearizable() } }
 END
 }
-scenario faults.lua 2.5 'local second = { program = "second" }
-  cluster:during(process.pause(1, second), 1) sleep(0.5) cluster:during(process.terminate(1, second), 0.5)'
+scenario faults.lua 5.5 'local second = { program = "second" }
+  cluster:during(process.pause(1, second), 1) sleep(2) cluster:during(process.terminate(1, second), 2)'
 scenario kill.lua 1 'cluster:during(process.kill(1, { program = "first" }), 0.1)'
 scenario whole.lua 1 'cluster:during(process.kill(1), 0.1)'
 scenario power.lua 1 'cluster:during(disk.power_loss(1), 0.1)'
