@@ -35,7 +35,7 @@ network.latency|0.05|seen seen seen seen|writes are slow
 network.jitter|0.4|seen seen seen seen|writes are slow|clients = 60
 network.regions|{ names = { "a" }, placement = { 1, 1, 1 }, rtt = { { 0.1 } } }|seen seen seen seen|writes are slow'
 # The other fields of a scenario say what to do or to check. They are the same in every world.
-others='doc clients workload operations nemesis checks expect cluster client network'
+others='doc needs clients workload operations nemesis checks expect cluster client network'
 
 scenario() { # Lua statements that change the fields
     cat <<END
