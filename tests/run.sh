@@ -217,6 +217,7 @@ shell_tests() {
         case ${script##*/} in
         run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh) ;;
         cpython.sh | real_bugs.sh | shipped.sh) ;;
+        programs.sh) start_program shell programs "$script" "$part" ;;
         races.sh) start_program shell races "$script" "$part" ;;
         inside.sh) start_program shell inside "$script" "$part" ;;
         client_programs.sh | sql_databases.sh) start_program shell "$(basename "$script" .sh)" "$script" "$part" ;;
