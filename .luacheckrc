@@ -27,6 +27,7 @@ end
 files["targets/*.lua"] = { read_globals = target }
 files["targets/third_party"] = { read_globals = target }
 files["tests/harness/hosts/servers"] = { read_globals = target }
+files["tests/harness/cluster/servers"] = { read_globals = target }
 
 -- The build joins the table `operations`, the dissector and the parts of the protocols into one file.
 files["targets/node/dissector.lua"] = {
