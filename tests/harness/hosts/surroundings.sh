@@ -42,6 +42,10 @@ case $1 in
 tmp) mkdir -p /tmp/harrow-store && echo 1 >/tmp/harrow-store/value ;;
 outside) exec 9>"$here/value" && echo 1 >&9 ;;
 briefly) echo 1 >"$here/value" ;;
+daemon)
+    echo "earlier children: $(cat /proc/[0-9]*/comm | grep -c sleep)"
+    sleep 1000 &
+    ;;
 esac
 exec perl -MSocket -e 'my $where = 0 + \my @array;
     print STDERR "memory: $where @{[(split / /, `cat /proc/$$/stat`)[27]]}\n";
@@ -52,7 +56,7 @@ END
 cat >node.lua <<'END'
 return {
   doc = "Prints what a node finds",
-  settings = { store = { "none", "tmp", "outside", "briefly" } },
+  settings = { store = { "none", "tmp", "outside", "briefly", "daemon" } },
   node = function(cluster)
     return { argv = { "sh", cluster.here .. "/node.sh", cluster.settings.store },
       env = { TZ = "Asia/Tokyo", HOME = "/home/node", V3 = "", V1 = "", V4 = "", V2 = "" } }
@@ -80,6 +84,7 @@ return { nodes = 2, time = 0.3, settle = 60, min_ops = 1, checks = {},
   end }
 END
 sed /power_loss/d restarts.lua >kill.lua
+sed 's/kill(2)/terminate(1, { grace = 60 })/' kill.lua >terminate.lua
 
 as=(env)
 run_node() { # scenario, settings of the target, options...; sets `folder` to the run's
@@ -130,6 +135,11 @@ check_warnings() { # world
     expect_says "sim world: so does a file that is closed again" "$out$err" "n1 wrote $(pwd -P)/value outside"
 }
 
+check_exit() { # world
+    run_node terminate.lua :store=daemon --world "$1"
+    expect "$1 world: the children of a node end with it" [ "$(said n1 'earlier children')" = $'0\n0' ]
+}
+
 check_path_and_replay() {
     local first
     run_node idle.lua "" --json
@@ -156,6 +166,7 @@ fi
 for world in "${worlds[@]}"; do
     check_machine "user $(id -u)" "$world"
     check_warnings "$world"
+    check_exit "$world"
 done
 as=(setpriv --reuid=65534 --regid=65534 --clear-groups)
 if "${as[@]}" unshare -Urm true 2>/dev/null; then

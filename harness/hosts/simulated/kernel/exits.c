@@ -67,7 +67,7 @@ static void collect_program(struct program *p) {
     h->runs++;
     if (!is_main) return;
     h->main[number] = 0;
-    if (number) send_kill(k, host, 1u << number); /* the caller collects them */
+    send_kill(k, host, 1u << number); /* the caller collects them */
     k->events->on_exit(k->events->ctx, host, number, status);
 }
 
