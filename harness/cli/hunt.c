@@ -36,7 +36,8 @@ static void write_failure_trace(const struct cli *c, struct run_options o, const
         repeat_to_find_difference(cli_out(c), &o, *run ? folder : NULL);
     else if (*run && run_traced(runner, &o, path, &lines, &result, &e))
         fprintf(stderr, "harrow hunt: cannot write the trace: %s\n", e.text);
-    if (lines) fprintf(cli_out(c), "trace    %s (%lu lines)\n", path, lines);
+    const char *cut = o.interrupted && *o.interrupted ? ", interrupted" : "";
+    if (lines) fprintf(cli_out(c), "trace    %s (%lu lines%s)\n", path, lines, cut);
     run_result_free(&result);
     runner_free(runner);
     free(folder);
@@ -68,18 +69,20 @@ static bool run_failure_again(const struct cli *c, const struct hunt *h, struct 
     bool repeatable = true;
     struct error e = {{0}};
     struct run_options o = failing_options(h);
-    o.interrupted = NULL;
+    bool is_quick = target_of(o.target)->runs_in_process; /* otherwise the run may take minutes */
+    o.interrupted = is_quick ? NULL : &interrupt_count;
     o.report = !c->given[OPTION_NO_REPORT];
     o.rundb = cli_open_rundb(c, false, &e);
     if (!o.rundb) fprintf(stderr, "harrow hunt: cannot store the failing run: %s\n", e.text);
     int status = run_once(&o, result, &e);
-    if (status) {
-        cli_fail(status, c, &e);
+    if (status || (!is_quick && interrupt_count)) {
+        if (status) cli_fail(status, c, &e);
+        if (!status) run_result_free(result);
         show_failure(c, h, result);
     } else {
         FILE *out = cli_out(c);
         const struct pool_report *f = first_failure(h);
-        bool hashed = !target_of(o.target)->runs_in_process; /* bundled targets are hunted without a hash */
+        bool hashed = !is_quick; /* bundled targets are hunted without a hash */
         repeatable =
             hashed ? result->trace_hash == f->trace_hash : result->events == f->events && result->verdict == f->verdict;
         if (!repeatable)

@@ -107,6 +107,24 @@ check_other_commands() {
     expect_said "and so does shrink" 254 'does not fail again' '^first difference'
 }
 
+# The node computes without end in its second run, in which the hunt repeats the failure.
+check_interrupt() {
+    local pid
+    echo 0 >starts
+    # shellcheck disable=SC2016 # the variables are the node's
+    sed 's/>"$0"; sleep 100/>"$0"; [ $n = 0 ] || perl -e "\\$i++ while 1"; sleep 100/
+        s/doc = "a test",/& compute_limit = 1000,/' leaky.lua >endless.lua
+    timeout -s KILL 120 "$harrow" hunt short.lua --target ./endless.lua:leak=answers --seeds 1 --out store \
+        >out.txt 2>&1 </dev/null &
+    pid=$!
+    await grep -qx 2 starts || true
+    kill "$pid"
+    status=0
+    wait "$pid" || status=$?
+    expect_said "one SIGTERM ends a hunt that repeats its failure" 1 '^seed 1'
+    expect_none "which is not taken for a run that differs" "$(grep 'differ' out.txt)"
+}
+
 # The target drops a connection in each call, and allocates more or less garbage.
 check_garbage() {
     cat >garbage.lua <<'END'
@@ -139,5 +157,6 @@ END
 check_unsupported
 check_repeat
 check_other_commands
+check_interrupt
 check_garbage
 finish
