@@ -262,16 +262,19 @@ static int configure_fabric_ports(struct network *n, bool bridge, struct error *
     int failed = bridge ? add_bridge(&l, e) : 0;
     uint32_t master = bridge ? if_nametoindex(BRIDGE_INTERFACE) : 0;
     for (uint32_t i = 0; i < n->endpoints && failed == 0; i++)
-        failed = disable_offloads(n->interface[i], e) || bring_interface_up(&l, n->interface[i], master, e) ? -1 : 0;
+        if (n->endpoint[i] >= 0)
+            failed = disable_offloads(n->interface[i], e) ? -1 : bring_interface_up(&l, n->interface[i], master, e);
     mnl_socket_close(l.socket);
     return failed;
 }
 
 static int await_all_interfaces(const struct network *n, struct error *e) {
-    for (uint32_t i = 0; i < n->endpoints; i++)
+    for (uint32_t i = 0; i < n->endpoints; i++) {
+        if (n->endpoint[i] < 0) continue;
         if (network_enter(n->fabric, e) || await_interface_up(n->interface[i], e) || network_enter(n->endpoint[i], e) ||
             await_interface_up(ENDPOINT_INTERFACE, e))
             return -1;
+    }
     return 0;
 }
 
@@ -288,10 +291,12 @@ static void assign_names(struct network *n, uint32_t endpoints) {
 int network_make(struct network *n, const struct network_options *o, struct error *e) {
     assert(o->endpoints >= 1 && o->endpoints <= ENDPOINTS_MAX);
     assign_names(n, o->endpoints);
+    n->remote = o->remote;
     int original = open_current_namespace();
     if (original < 0) return error_set(e, "network: /proc/thread-self/ns/net: %s", strerror(errno));
     int failed = make_fabric(n, e);
-    for (uint32_t i = 0; i < n->endpoints && failed == 0; i++) failed = make_endpoint(n, i, e);
+    for (uint32_t i = 0; i < n->endpoints && failed == 0; i++)
+        if (!(n->remote >> i & 1)) failed = make_endpoint(n, i, e);
     if (failed == 0) failed = configure_fabric_ports(n, o->bridge, e) || await_all_interfaces(n, e) ? -1 : 0;
     if (network_enter(original, failed ? NULL : e)) failed = -1;
     close(original);
@@ -329,6 +334,7 @@ int network_socket(const struct network *n, uint32_t endpoint, int type, uint16_
 
 struct net_switch *network_switch(const struct network *n, struct switch_options *o, struct error *e) {
     o->endpoints = n->endpoints;
+    o->remote = n->remote;
     for (uint32_t i = 0; i < n->endpoints; i++) {
         memcpy(o->ports[i].interface, n->interface[i], sizeof o->ports[i].interface);
         memcpy(o->ports[i].mac, n->mac[i], sizeof o->ports[i].mac);

@@ -12,9 +12,9 @@
 #include "nemesis/process/confinement.h"
 
 struct network {
-    uint32_t endpoints;
+    uint32_t endpoints, remote;
     int fabric;                        /* the descriptor of the switch's network namespace */
-    int endpoint[ENDPOINTS_MAX];       /* the descriptor of each endpoint's network namespace */
+    int endpoint[ENDPOINTS_MAX];       /* the descriptor of each endpoint's network namespace; -1 if remote */
     char interface[ENDPOINTS_MAX][16]; /* the names of the veth ends in the fabric */
     uint8_t mac[ENDPOINTS_MAX][6];
     char address[ENDPOINTS_MAX][16];
@@ -23,7 +23,8 @@ struct switch_options;
 
 struct network_options {
     uint32_t endpoints;
-    bool bridge; /* connect the endpoints with a kernel bridge, as a baseline for benchmarks */
+    uint32_t remote; /* a mask of the endpoints on other machines: they get an address, but no namespace */
+    bool bridge;     /* connect the endpoints with a kernel bridge, as a baseline for benchmarks */
 };
 /* Builds the network. Call it after namespaces_enter, or as root. The calling thread keeps its network namespace. */
 int network_make(struct network *n, const struct network_options *o, struct error *e);

@@ -23,6 +23,7 @@ int capture_open(struct net_switch *s, struct error *e) {
         pcap_open_dead_with_tstamp_precision(DLT_EN10MB, (int)o->pcap_snap_bytes, PCAP_TSTAMP_PRECISION_NANO);
     int status = dead_handle ? 0 : error_set(e, "%s: out of memory in libpcap", o->pcap_folder);
     for (uint32_t i = 0; i < o->endpoints && !status; i++) {
+        if (is_remote(s, i)) continue;
         char *path = capture_path(o, i);
         FILE *file = fopen(path, "we");
         if (file)
@@ -54,6 +55,7 @@ static void stop_capturing(struct net_switch *s, uint8_t endpoint) {
 void capture_frame(struct net_switch *s, uint8_t endpoint, struct bytes frame, uint64_t wall_ns) {
     pcap_dumper_t *capture = s->ports[endpoint].capture;
     if (!capture) return;
+    wall_ns += (uint64_t)s->capture_offset_ns;
     uint32_t snap = s->options.pcap_snap_bytes, size = (uint32_t)frame.size;
     struct pcap_pkthdr header = {
         .ts = {.tv_sec = (time_t)(wall_ns / NS_PER_S), .tv_usec = (suseconds_t)(wall_ns % NS_PER_S)},
@@ -67,6 +69,13 @@ void capture_flush(struct net_switch *s) {
     s->capture_flushed_ns = s->now_ns;
     for (uint8_t i = 0; i < s->options.endpoints; i++)
         if (s->ports[i].capture && pcap_dump_flush(s->ports[i].capture)) stop_capturing(s, i);
+}
+
+void switch_sync_captures(struct net_switch *s, int64_t offset_ns) {
+    switch_lock(s);
+    s->capture_offset_ns = offset_ns;
+    capture_flush(s);
+    switch_unlock(s);
 }
 
 void capture_close(struct net_switch *s) {

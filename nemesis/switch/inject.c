@@ -13,8 +13,10 @@ static void count_send(struct net_switch *s, uint8_t to, const struct send_info 
         return;
     }
     struct link_counters *n = &s->links[d->from][to].counters;
-    n->delivered++;
-    n->bytes += frame.size;
+    if (!d->received) {
+        n->delivered++;
+        n->bytes += frame.size;
+    }
     s->frames++;
     lateness_record_frame(s, d->delayed, d->due_ns);
     capture_frame(s, to, frame, s->now_ns + s->wall_offset_ns);
@@ -46,6 +48,11 @@ void inject_flush(struct net_switch *s) {
 
 void inject_frame(struct net_switch *s, uint8_t to, struct bytes frame, struct send_info departure) {
     struct frame_batch *b = &s->batch;
+    if (is_remote(s, to)) {
+        switch_read_clock(s);
+        count_send(s, to, &departure, frame, remote_send(s, departure.from, to, frame));
+        return;
+    }
     if (b->count && (b->to != to || b->count == BATCH_FRAMES_MAX)) inject_flush(s);
     b->to = to;
     departure.size = (uint32_t)frame.size;

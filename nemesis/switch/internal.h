@@ -5,6 +5,7 @@
  *   wait.c       whether the thread sleeps or spins, and its priority
  *   forward.c    decides what happens to a frame, queues it and releases it
  *   inject.c     sends frames in batches
+ *   remote.c     exchanges frames with the switches of other machines
  *   rules.c      active rules and filters, their evidence, and the log
  *   alter.c      flips bits and repairs checksums
  *   reset.c      resets TCP connections
@@ -43,6 +44,9 @@ struct link {
     uint64_t plain, filtered;        /* masks of the rules that apply, without and with a filter */
     struct lane lane;
     struct link_counters counters;
+    uint32_t next_packet; /* between machines: the number of the packet that is sent or expected next */
+    int64_t transit_ns;   /* the usual time from a packet's stamp to its arrival, with the offset of the clocks */
+    uint64_t received_ns; /* when the last packet arrived, or 0 */
 };
 
 struct rule {
@@ -63,7 +67,8 @@ struct queued_frame { /* a frame that waits until it is due */
 
 struct send_info { /* describes a frame that is about to be sent */
     uint8_t from;
-    bool delayed; /* if true, due_ns is its scheduled time, and otherwise due_ns is its arrival time */
+    bool received; /* it comes from another switch, which has counted it */
+    bool delayed;  /* if true, due_ns is its scheduled time, and otherwise due_ns is its arrival time */
     uint32_t size;
     uint64_t due_ns;
 };
@@ -121,6 +126,9 @@ struct net_switch {
     uint8_t scratch[FRAME_BYTES_MAX];
     struct frame_batch batch; /* empty while nobody holds the lock */
 
+    void (*send_packet)(void *ctx, uint8_t to, struct bytes packet);
+    void *send_packet_ctx;
+
     struct histogram delayed; /* lateness of the delayed frames */
     uint64_t frames, kernel_dropped, overflowed, inject_failed;
     bool window_open; /* the thread has been active since it last read the kernel's drop counters */
@@ -129,8 +137,13 @@ struct net_switch {
     uint32_t late_count, late_capacity;
 
     uint64_t capture_flushed_ns;
+    int64_t capture_offset_ns;
     bool capture_failed;
 };
+
+static inline bool is_remote(const struct net_switch *s, uint32_t endpoint) {
+    return s->options.remote >> endpoint & 1;
+}
 
 /* switch.c */
 uint64_t switch_read_clock(struct net_switch *s); /* reads CLOCK_MONOTONIC into now_ns */
@@ -148,6 +161,9 @@ size_t wait_events(struct net_switch *s, uint64_t last_frame_ns, struct epoll_ev
 /* Copies the frame into the batch. First sends the batch if it is full or for another port. */
 void inject_frame(struct net_switch *s, uint8_t to, struct bytes frame, struct send_info departure);
 void inject_flush(struct net_switch *s); /* sends the batch */
+
+/* remote.c */
+bool remote_send(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame); /* false without a tunnel */
 
 /* forward.c */
 void forward_from_port(struct net_switch *s, uint8_t from, int frames_max); /* reads and forwards a port's frames */
@@ -184,9 +200,11 @@ bool flip_bit_break_checksum(uint8_t *frame, size_t size, struct prng *p); /* le
 
 /* reset.c: if the frame belongs to a TCP connection older than reset_ns, sends an RST to both ends and returns true. */
 bool reset_if_old(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t reset_ns);
+void reset_note_opening(struct net_switch *s, struct bytes frame); /* if the frame is a SYN, its connection is new */
 
 /* lateness.c */
 void lateness_record_frame(struct net_switch *s, bool delayed, uint64_t due_ns); /* records a frame that is sent now */
+void lateness_open_window(struct net_switch *s);                                 /* does nothing if one is open */
 void lateness_close_window(struct net_switch *s);                                /* reads the kernel's drop counters */
 
 /* capture.c */

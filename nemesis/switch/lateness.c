@@ -39,6 +39,17 @@ void lateness_record_frame(struct net_switch *s, bool delayed, uint64_t due_ns) 
     }
 }
 
+void switch_mark_late(struct net_switch *s, uint64_t since_ns) {
+    switch_lock(s);
+    lateness_record_frame(s, false, since_ns);
+    switch_unlock(s);
+}
+
+void lateness_open_window(struct net_switch *s) {
+    if (!s->window_open) s->window_ends_ns = s->options.start_ns + window_start(s, s->now_ns) + SWITCH_WINDOW_NS;
+    s->window_open = true;
+}
+
 void lateness_close_window(struct net_switch *s) {
     uint64_t dropped = s->overflowed - s->overflowed_seen;
     s->overflowed_seen = s->overflowed;

@@ -60,18 +60,25 @@ static uint64_t connection_hash(const uint8_t *frame, const struct tcphdr *tcp) 
     return hash_u64((uint64_t)address[0] << 16 | tcp->source) + hash_u64((uint64_t)address[1] << 16 | tcp->dest);
 }
 
-bool reset_if_old(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t reset_ns) {
+static bool read_tcp_header(struct bytes frame, struct tcphdr *tcp) {
     struct ip_segment g;
-    struct tcphdr tcp;
     if (!segment_find(frame.data, frame.size, &g) || !g.checksum || g.udp) return false;
-    memcpy(&tcp, frame.data + g.start, sizeof tcp);
-    uint64_t connection = connection_hash(frame.data, &tcp);
-    if (tcp.syn && !tcp.ack) {
-        bool fresh;
-        *map64_put(&s->connections, connection, &fresh) = s->now_ns;
-        return false;
-    }
-    const uint64_t *began_ns = map64_get(&s->connections, connection);
+    memcpy(tcp, frame.data + g.start, sizeof *tcp);
+    return true;
+}
+
+void reset_note_opening(struct net_switch *s, struct bytes frame) {
+    struct tcphdr tcp;
+    bool fresh;
+    if (read_tcp_header(frame, &tcp) && tcp.syn && !tcp.ack)
+        *map64_put(&s->connections, connection_hash(frame.data, &tcp), &fresh) = s->now_ns;
+}
+
+bool reset_if_old(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t reset_ns) {
+    struct tcphdr tcp;
+    if (!read_tcp_header(frame, &tcp)) return false;
+    reset_note_opening(s, frame);
+    const uint64_t *began_ns = map64_get(&s->connections, connection_hash(frame.data, &tcp));
     if (tcp.rst || (began_ns && *began_ns >= reset_ns)) return false;
     reset_both_ends(s, from, to, frame.data, tcp);
     return true;

@@ -109,13 +109,10 @@ static int port_open(struct net_switch *s, uint8_t endpoint, struct error *e) {
 }
 
 static void update_window_and_captures(struct net_switch *s) {
-    if (!s->window_open) {
-        s->window_open = true;
-        uint64_t since_ns = s->now_ns - s->options.start_ns;
-        s->window_ends_ns = s->now_ns + SWITCH_WINDOW_NS - since_ns % SWITCH_WINDOW_NS;
-    } else if (s->now_ns >= s->window_ends_ns) {
+    if (!s->window_open)
+        lateness_open_window(s);
+    else if (s->now_ns >= s->window_ends_ns)
         lateness_close_window(s);
-    }
     if (s->now_ns - s->capture_flushed_ns >= NS_PER_S) capture_flush(s);
 }
 
@@ -178,7 +175,7 @@ static int open_ports_and_files(struct net_switch *s, struct error *e) {
         const struct switch_port *given = &s->options.ports[i];
         memcpy(s->ports[i].interface, given->interface, sizeof given->interface);
         for (int byte = 0; byte < 6; byte++) s->ports[i].mac = s->ports[i].mac << 8 | given->mac[byte];
-        if (port_open(s, i, e)) return -1;
+        if (!is_remote(s, i) && port_open(s, i, e)) return -1;
     }
     return log_open(s, e) || capture_open(s, e) ? -1 : 0;
 }

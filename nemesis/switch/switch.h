@@ -10,6 +10,9 @@
  *
  * Endpoints are numbered as in fault.h: the nodes, then the clients. Broadcasts, and frames from or to any other
  * address, are dropped.
+ *
+ * A network may span several machines, with a switch on each. A switch applies the rules to the frames of its own
+ * endpoints and counts them, so give every rule to every switch, and add up their evidence and counters.
  */
 #pragma once
 
@@ -24,6 +27,7 @@ struct switch_port {
 struct switch_options {
     uint32_t endpoints; /* 1..ENDPOINTS_MAX */
     uint32_t nodes;     /* how many endpoints are nodes; the rest are clients. 0: all but the last */
+    uint32_t remote;    /* a mask of the endpoints on other machines; they have no interface and no capture here */
     struct switch_port ports[ENDPOINTS_MAX];
     uint64_t seed;        /* for the random decisions about frames */
     uint64_t start_ns;    /* the CLOCK_MONOTONIC time from which the log and the late windows count */
@@ -61,6 +65,17 @@ uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MA
 /* Removes a rule. Returns its evidence: how many frames matched the rule, and how many of them it affected. */
 struct fault_evidence switch_rule_remove(struct net_switch *s, uint32_t rule);
 
+/* A packet is a frame with a header, on its way to the switch of the endpoint `to`. `send` is called on any thread with
+ * the switch locked, and must not block. Without it (NULL), frames to remote endpoints are dropped. */
+#define SWITCH_PACKET_BYTES_MAX 2064u
+void switch_tunnel(struct net_switch *s, void (*send)(void *ctx, uint8_t to, struct bytes packet), void *ctx);
+/* Delivers another switch's packet, from any thread. Returns false unless it goes from a remote endpoint to a local
+ * one. If it was held up on its way, or earlier ones are missing, the window is late. */
+bool switch_receive(struct net_switch *s, struct bytes packet);
+void switch_mark_late(struct net_switch *s, uint64_t since_ns); /* marks all windows since that monotonic time */
+
+/* Adds offset_ns to the time stamps of frames captured from now on, and flushes the captures. */
+void switch_sync_captures(struct net_switch *s, int64_t offset_ns);
 /* Returns the first errno value from writing the log or a capture, or 0. */
 int switch_write_error(struct net_switch *s);
 void switch_counters(struct net_switch *s, uint8_t from, uint8_t to, struct link_counters *out);

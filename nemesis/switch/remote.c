@@ -1,0 +1,69 @@
+/*
+ * Exchanges frames with the switches of other machines. A packet has a number and a time stamp, so the receiver notices
+ * when the tunnel loses or holds up frames, and the system under test is not blamed for it. The stamps need no common
+ * clock: a packet is late by as much as it took longer than the fastest recent one.
+ */
+#include "nemesis/switch/internal.h"
+
+#include <endian.h>
+
+#define CLOCK_DRIFT_DIVISOR 1000 /* two clocks drift apart by at most one part in this many */
+
+struct packet_header { /* little-endian */
+    uint64_t sent_ns;
+    uint32_t number;
+    uint16_t from, to;
+};
+static_assert(sizeof(struct packet_header) + FRAME_BYTES_MAX == SWITCH_PACKET_BYTES_MAX, "a header and a frame");
+
+void switch_tunnel(struct net_switch *s, void (*send)(void *ctx, uint8_t to, struct bytes packet), void *ctx) {
+    switch_lock(s);
+    s->send_packet = send;
+    s->send_packet_ctx = ctx;
+    switch_unlock(s);
+}
+
+bool remote_send(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame) {
+    if (!s->send_packet) return false;
+    uint8_t packet[SWITCH_PACKET_BYTES_MAX];
+    struct packet_header h = {htole64(s->now_ns), htole32(s->links[from][to].next_packet++), htole16(from),
+                              htole16(to)};
+    memcpy(packet, &h, sizeof h);
+    memcpy(packet + sizeof h, frame.data, frame.size);
+    s->send_packet(s->send_packet_ctx, to, bytes_of(packet, sizeof h + frame.size));
+    return true;
+}
+
+/* Returns when a packet with this stamp should have arrived. */
+static uint64_t expected_arrival(struct net_switch *s, struct link *l, uint64_t sent_ns) {
+    int64_t transit_ns = (int64_t)(s->now_ns - sent_ns);
+    l->transit_ns += (int64_t)((s->now_ns - l->received_ns) / CLOCK_DRIFT_DIVISOR);
+    if (!l->received_ns || transit_ns < l->transit_ns) l->transit_ns = transit_ns;
+    l->received_ns = s->now_ns;
+    return sent_ns + (uint64_t)l->transit_ns;
+}
+
+bool switch_receive(struct net_switch *s, struct bytes packet) {
+    struct packet_header h;
+    if (packet.size < sizeof h + ETHERNET_HEADER_BYTES || packet.size > SWITCH_PACKET_BYTES_MAX) return false;
+    memcpy(&h, packet.data, sizeof h);
+    uint16_t from = le16toh(h.from), to = le16toh(h.to);
+    if (from >= s->options.endpoints || to >= s->options.endpoints || !is_remote(s, from) || is_remote(s, to))
+        return false;
+    struct bytes frame = bytes_of(packet.data + sizeof h, packet.size - sizeof h);
+    struct link *l = &s->links[from][to], *back = &s->links[to][from];
+    switch_lock(s);
+    lateness_open_window(s);
+    int32_t missing = (int32_t)(le32toh(h.number) - l->next_packet);
+    if (missing >= 0) {
+        s->overflowed += (uint32_t)missing;
+        l->next_packet = le32toh(h.number) + 1;
+    }
+    /* This switch decides about the answers, so it must know which connections are new. */
+    if (back->condition.reset_ns || back->filtered) reset_note_opening(s, frame);
+    uint64_t due_ns = expected_arrival(s, l, le64toh(h.sent_ns));
+    inject_frame(s, (uint8_t)to, frame, (struct send_info){.from = (uint8_t)from, .received = true, .due_ns = due_ns});
+    inject_flush(s);
+    switch_unlock(s);
+    return true;
+}
