@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#define OVERTAKEN_LINES_MAX 4096 /* keeps the time for sorting linear */
 #define LOADED_BYTES_MAX (256u << 20)
 #define RANDOM_ID_BYTES_MIN 8u
 
@@ -52,6 +53,13 @@ static void add_samples(struct logs *logs, const struct history *h, uint32_t *ne
     }
 }
 
+/* Lines from other hosts arrive a little after their time, so the file is only nearly in order. */
+static void order_last_line(struct logs *logs) {
+    struct log_line *end = logs->lines + logs->count, *at = end - 1, last = *at;
+    for (; at > logs->lines && end - at < OVERTAKEN_LINES_MAX && at[-1].time_ns > last.time_ns; at--) at[0] = at[-1];
+    *at = last;
+}
+
 void logs_load(struct logs *logs, const char *folder, const struct history *h) {
     char *path = folder ? xformat("%s/" LOGS_FILE, folder) : NULL, *text = NULL;
     FILE *in = path ? fopen(path, "re") : NULL;
@@ -67,6 +75,7 @@ void logs_load(struct logs *logs, const char *folder, const struct history *h) {
         }
         add_samples(logs, h, &sample, line.time_ns);
         logs_add(logs, &line);
+        order_last_line(logs);
     }
     add_samples(logs, h, &sample, UINT64_MAX);
     if (in) fclose(in);

@@ -1,7 +1,9 @@
 /* Implements struct world_ops for a cluster, by calling the host, the driver or the supervisor. */
 #include "harness/cluster/inside.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "harness/cluster/prepare.h"
 
@@ -29,6 +31,26 @@ static void wake_at(struct world *w, uint64_t time_ns, uint64_t tag) {
     cluster_set_timer(c, c->start_ns + time_ns, TIMER_WAKE, 0);
 }
 
+static void ask_all_disks(struct cluster *c, struct disk_request request) {
+    for (uint8_t node = 0; node < c->config.nodes; node++) host_disk(c->host, node, request, NULL);
+}
+
+static void write_back(struct cluster *c) {
+    ask_all_disks(c, (struct disk_request){DISK_WRITE_BACK});
+    cluster_set_timer(c, host_now_ns(c) + c->config.writeback_ns / WRITEBACK_TICKS + 1, TIMER_WRITEBACK, 0);
+}
+
+static void configure_disks(struct cluster *c) {
+    if (!c->host->node[0].filesystem && !c->host->files) return;
+    struct filesystem_settings s = {.folder_sync = c->config.folder_sync, .simulated = !c->host->real_time};
+    if (c->host->real_time && c->config.sync_given) {
+        s.sync_min_ns = c->config.sync_min_ns;
+        s.sync_max_ns = c->config.sync_max_ns;
+    }
+    ask_all_disks(c, (struct disk_request){DISK_CONFIGURE, .settings = s});
+    if (c->config.writeback_ns) write_back(c);
+}
+
 static void on_timer(void *ctx, uint64_t tag) {
     struct cluster *c = ctx;
     uint32_t id = (uint32_t)tag;
@@ -37,7 +59,7 @@ static void on_timer(void *ctx, uint64_t tag) {
     case TIMER_CLIENT: c->driver->on_timer(c, id, false); break;
     case TIMER_CLIENT_SEND: c->driver->on_timer(c, id, true); break;
     case TIMER_START: node_on_start_timer(c, (uint8_t)id); break;
-    case TIMER_WRITEBACK: disks_write_back(c); break;
+    case TIMER_WRITEBACK: write_back(c); break;
     case TIMER_LOGS: inside_poll(c); break;
     case TIMER_LOG_TIMES: log_times_on_timer(c); break;
     case TIMER_KILL: node_end_grace(c, (uint8_t)id, ALL_PROGRAMS, host_now_ns(c)); break;
@@ -60,6 +82,17 @@ static void on_step(void *ctx) {
 
 static void on_output(void *ctx) {
     log_times_read(ctx);
+}
+
+/* What a node prints between a power cut and its death is about a disk without power, and no failure. */
+static void add_output(void *ctx, uint8_t node, int log, struct bytes text, uint64_t time_ns, bool powerless) {
+    struct cluster *c = ctx;
+    log_times_read(c);
+    if (powerless) inside_read(c);
+    ssize_t written = write(log, text.data, text.size);
+    if (written != (ssize_t)text.size) machine_check(&c->machine, c->config.folder, written < 0 ? errno : ENOSPC);
+    if (powerless) inside_skip(c, 1u << node);
+    log_times_read_node(c, node, c->start_ns && time_ns > c->start_ns ? time_ns - c->start_ns : 0);
 }
 
 static enum world_end run_until(struct world *w, uint64_t time_ns) {
@@ -123,10 +156,11 @@ static const char *first_violation(const struct world *w, const char **invariant
 
 static void add_final_samples(struct world *w) {
     struct cluster *c = cluster_of(w);
+    ask_all_disks(c, (struct disk_request){DISK_INSPECT});
+    if (c->host->files) c->host->files->flush(c->host, NULL);
     inside_finish(c);
     log_times_close(c);
     c->host->ops->check_machine(c->host);
-    for (uint8_t node = 0; node < c->config.nodes; node++) host_inspect_node(c->host, node);
     if (c->host->ops->add_final_samples) c->host->ops->add_final_samples(c->host);
     if (c->driver->add_final_samples) c->driver->add_final_samples(c);
 }
@@ -173,10 +207,10 @@ static int open_host(struct cluster *c, host_maker *make_host, struct error *e) 
     struct image images[NODES_MAX] = {0};
     if (prepare_nodes(&c->config, c->target, make_host, images, e) == 0)
         c->host = make_host(&(struct host_user){&c->config, c->target, &c->world, &c->faults, &c->machine, c, on_timer,
-                                                on_node_exit, on_calls, on_step, on_output},
+                                                on_node_exit, on_calls, on_step, on_output, add_output},
                             e);
     if (c->config.stops) c->config.stops->host = c->host;
-    int failed = !c->host || images_install(images, c->host, e);
+    int failed = !c->host || images_install(images, c->host, e) || (c->host->files && prepare_elsewhere(c->host, e));
     images_close(images);
     return failed ? -1 : 0;
 }
@@ -186,7 +220,7 @@ static int start_cluster(struct cluster *c, struct error *e) {
     c->world.real_time = h->real_time;
     c->world.capabilities = c->faults.capabilities =
         h->capabilities | FAULT_SETTINGS | (c->target->restores ? FAULT_NEW_CLUSTER : 0);
-    disks_configure(c);
+    configure_disks(c);
     if (log_times_open(c, e) || inside_open(c, e) || c->driver->open(c, e) || supervisor_start_all(c, e)) {
         h->ops->check_machine(h);
         return -1;

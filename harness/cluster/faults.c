@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#include "nemesis/filesystem/filesystem.h"
-
 /* Makes corrupted frames keep a wrong TCP checksum if the target has no checksums of its own: such a system relies on
  * TCP, and would store corrupted bytes by design. A fault with corrupt_regardless is left unchanged. */
 static void keep_tcp_checksums(struct cluster *c, struct fault_spec *spec) {
@@ -32,16 +30,16 @@ static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t
                       struct error *e) {
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (!(spec->nodes >> node & 1)) continue;
-        filesystem_power_off(c->host->node[node].filesystem);
+        host_disk(c->host, node, (struct disk_request){DISK_POWER_OFF}, NULL);
         if (node_set_power(c, node, false, e)) return -1;
-        if (!(running >> node & 1) || filesystem_used(c->host->node[node].filesystem)) continue;
+        if (!(running >> node & 1) || host_disk_used(c->host, node)) continue;
         *reached &= ~(1u << node);
         world_no_effect(&c->world, node, "power loss", "the node has not written any file to node.folder");
     }
     nodes_kill(c, running, ALL_PROGRAMS);
     for (uint8_t node = 0; node < c->config.nodes; node++)
         if (spec->nodes >> node & 1 &&
-            (disk_lose_power(c, node, spec->crash, e) || confinement_reboot(c->host->confinement[node], e)))
+            host_disk(c->host, node, (struct disk_request){DISK_POWER_LOSS, .fate = spec->crash}, e))
             return -1;
     return 0;
 }
@@ -56,7 +54,7 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
             running |= 1u << node;
     *reached |= running;
     for (uint8_t node = 0; node < c->config.nodes; node++)
-        if (running >> node & 1) host_inspect_node(c->host, node);
+        if (running >> node & 1) host_disk(c->host, node, (struct disk_request){DISK_INSPECT}, NULL);
     if (spec->kind == FAULT_POWER) return lose_power(c, spec, running, reached, e);
     if (!spec->kill.grace_ns && !spec->program[0]) nodes_kill(c, running, ALL_PROGRAMS);
     for (uint8_t node = 0; node < c->config.nodes; node++) {

@@ -66,7 +66,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     if (!(f->settings = third_party_settings(f->file, t->spec, e))) return -1;
     if (third_party_kinds(t->file, founders_count(c), &c->kinds, e)) return -1;
     c->world.not_serving = c->kinds.not_serving;
-    const char *missing = third_party_missing(f->file);
+    const char *missing = h->files ? NULL : third_party_missing(f->file);
     if (missing) return error_set(e, "cannot run %s here: %s", t->spec, missing);
     h->layout.commands.log_folder = c->config.folder;
     h->layout.settings = (const char *const *)f->settings;
@@ -126,7 +126,7 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
                              .directory = c->host->layout.nodes[node].folder,
                              .control = -1,
                              .program = program};
-    int failed = c->host->ops->spawn(c->host, node, &p, e);
+    int failed = prepare_spawn(c->host, node, &p, e);
     free(env);
     if (failed) return -1;
     third_party_node_started(nodes_of(c)->pool, node);

@@ -230,18 +230,23 @@ static void follow_assertions(struct cluster *c, uint8_t node, const char *folde
 const char **inside_follow(struct cluster *c, uint8_t node, uint8_t program, const char *const *env) {
     struct inside *in = c->inside;
     if (in) follow(c, node, c->host->node[node].log[program].path, true)->program = program;
-    if (!in || !c->target->assertions) return environment_join((const char *const[]){NULL}, env);
+    struct host *h = c->host;
+    /* Whether a program on another machine has an SDK is unknown. */
+    if (!in || !(c->target->assertions || h->files)) return environment_join((const char *const[]){NULL}, env);
     /* Beside the node's disk, where no fault reaches. The program may run as another user. */
-    char *folder = xformat("%s%s%s" HOST_ASSERTIONS_SUFFIX, c->host->layout.nodes[node].folder, program ? "-" : "",
-                           c->node[node].program[program].name);
+    const char *own = h->layout.nodes[node].folder;
+    char *suffix = xformat("%s%s" HOST_ASSERTIONS_SUFFIX, program ? "-" : "", c->node[node].program[program].name);
+    char *folder =
+        h->files ? xformat("%s/n%u/data%s", c->config.folder, node + 1u, suffix) : xformat("%s%s", own, suffix);
     if (mkdir(folder, 0777) == 0) chmod(folder, 0777);
-    follow_assertions(c, node, folder, "sdk.jsonl");
-    follow_assertions(c, node, folder, "local.jsonl");
+    for (size_t i = 0; i < HOST_ASSERTION_FILES; i++) follow_assertions(c, node, folder, host_assertion_files[i]);
+    if (h->files) h->files->follow(h, node, program, suffix, folder);
     free(in->variables[0]);
     free(in->variables[1]);
-    in->variables[0] = xformat("ANTITHESIS_OUTPUT_DIR=%s", folder);
-    in->variables[1] = xformat("ANTITHESIS_SDK_LOCAL_OUTPUT=%s/local.jsonl", folder);
+    in->variables[0] = xformat("ANTITHESIS_OUTPUT_DIR=%s%s", own, suffix);
+    in->variables[1] = xformat("ANTITHESIS_SDK_LOCAL_OUTPUT=%s%s/%s", own, suffix, host_assertion_files[1]);
     free(folder);
+    free(suffix);
     return environment_join((const char *const[]){in->variables[0], in->variables[1], NULL}, env);
 }
 

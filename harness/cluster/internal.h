@@ -5,7 +5,6 @@
  *   upgrades.c      lets nodes restart with other settings of the target, or from another node's backup
  *   exit_text.c     describes how a process ended
  *   faults.c        applies faults to the nodes
- *   disks.c         the settings of the nodes' disks, and what a power loss did to them
  *   prepare.c       the commands that run before a node's first start; images.c keeps their results
  *   inside.c        follows the logs and assertions of third-party nodes; see inside.h
  *   log_times.c     gives the lines of all logs their times
@@ -176,11 +175,6 @@ int node_command(struct cluster *c, struct third_party_target *file, uint8_t nod
 void node_log_settings(const struct cluster *c, uint8_t node);
 int nodes_copy_backup(struct cluster *c, uint8_t source, struct error *e); /* the power loss then restores it */
 
-/* disks.c */
-void disks_configure(struct cluster *c);
-void disks_write_back(struct cluster *c); /* handles TIMER_WRITEBACK */
-int disk_lose_power(struct cluster *c, uint8_t node, struct disk_crash fate, struct error *e);
-
 /* wire_changes.c */
 #define WIRE_CHANGES_TIMER UINT32_MAX /* in place of a client's number */
 struct channel;
@@ -207,5 +201,6 @@ void wire_clients_on_timer(struct wire_clients *all, uint32_t client, bool send)
 /* log_times.c */
 int log_times_open(struct cluster *c, struct error *e);
 void log_times_read(struct cluster *c);
+void log_times_read_node(struct cluster *c, uint8_t node, uint64_t time_ns); /* gives the new lines this time */
 void log_times_on_timer(struct cluster *c);
 void log_times_close(struct cluster *c); /* reads the rest; may be called again */

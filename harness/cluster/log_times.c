@@ -36,7 +36,7 @@ int log_times_open(struct cluster *c, struct error *e) {
     return 0;
 }
 
-static void end_line(struct cluster *c, uint8_t node, uint8_t program) {
+static void end_line(struct cluster *c, uint8_t node, uint8_t program, uint64_t time_ns) {
     struct buffer *text = &c->log_times->readers[node][program].line;
     if (text->size && text->data[text->size - 1] == '\r') text->size--;
     if (text->size == 0) return;
@@ -45,14 +45,13 @@ static void end_line(struct cluster *c, uint8_t node, uint8_t program) {
         buffer_append(text, CUT_MARK, strlen(CUT_MARK));
     }
     buffer_append(text, "", 1);
-    const struct log_line line = {world_now_ns(&c->world), node, c->node[node].program[program].name,
-                                  (const char *)text->data};
+    const struct log_line line = {time_ns, node, c->node[node].program[program].name, (const char *)text->data};
     if (c->log_times->out) log_line_write(c->log_times->out, &line);
     if (c->config.on_log_line) c->config.on_log_line(c->config.log_ctx, &line);
     text->size = 0;
 }
 
-static void read_log(struct cluster *c, uint8_t node, uint8_t program) {
+static void read_log(struct cluster *c, uint8_t node, uint8_t program, uint64_t time_ns) {
     struct log_reader *r = &c->log_times->readers[node][program];
     const char *path = c->host->node[node].log[program].path;
     char block[1 << 14];
@@ -61,16 +60,20 @@ static void read_log(struct cluster *c, uint8_t node, uint8_t program) {
         got = read(r->fd, block, sizeof block);
         for (ssize_t i = 0; i < got; i++) {
             if (block[i] == '\n')
-                end_line(c, node, program);
+                end_line(c, node, program, time_ns);
             else if (block[i] && r->line.size <= LOG_LINE_BYTES_MAX)
                 buffer_append(&r->line, &block[i], 1);
         }
     }
 }
 
+void log_times_read_node(struct cluster *c, uint8_t node, uint64_t time_ns) {
+    for (uint8_t program = 0; c->log_times && program < PROGRAMS_MAX; program++) read_log(c, node, program, time_ns);
+}
+
 void log_times_read(struct cluster *c) {
     for (uint8_t node = 0; c->log_times && node < c->config.nodes; node++)
-        for (uint8_t program = 0; program < PROGRAMS_MAX; program++) read_log(c, node, program);
+        log_times_read_node(c, node, world_now_ns(&c->world));
 }
 
 void log_times_on_timer(struct cluster *c) {
@@ -86,7 +89,7 @@ void log_times_close(struct cluster *c) {
     log_times_read(c);
     for (uint8_t node = 0; node < NODES_MAX; node++) {
         for (uint8_t program = 0; program < PROGRAMS_MAX; program++) {
-            end_line(c, node, program);
+            end_line(c, node, program, world_now_ns(&c->world));
             buffer_free(&t->readers[node][program].line);
             if (t->readers[node][program].fd >= 0) close(t->readers[node][program].fd);
         }

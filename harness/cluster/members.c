@@ -12,7 +12,7 @@ static bool read_view(struct world *w, uint8_t node, struct members_view *out) {
 }
 
 int node_erase(struct cluster *c, uint8_t node, struct error *e) {
-    if (host_erase_node(c->host, node, e)) return -1;
+    if (host_disk(c->host, node, (struct disk_request){DISK_ERASE}, e)) return -1;
     c->node[node].must_erase = c->node[node].preparing = false;
     c->node[node].prepare_steps = 0;
     return 0;
@@ -40,7 +40,7 @@ void node_admit(struct cluster *c, uint8_t node) {
 static void retire(struct world *w, uint8_t node) {
     struct cluster *c = (struct cluster *)w;
     inside_read(c);
-    if (node_still_runs(c, node)) host_inspect_node(c->host, node);
+    if (node_still_runs(c, node)) host_disk(c->host, node, (struct disk_request){DISK_INSPECT}, NULL);
     nodes_kill(c, 1u << node, ALL_PROGRAMS);
     faults_vacate(&c->faults, node);
     w->vacant |= 1u << node;

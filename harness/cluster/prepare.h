@@ -16,6 +16,11 @@ struct image {
 int prepare_nodes(const struct world_config *config, const struct target *target, host_maker *make_host,
                   struct image images[NODES_MAX], struct error *e);
 
+/* For nodes on other machines: checks that those have the target's program, and runs `prepare` there. */
+int prepare_elsewhere(struct host *h, struct error *e);
+/* Starts a program of a target file. A node on another machine first gets the files that were written for it. */
+int prepare_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
+
 struct cluster;
 /* Prepares a node that joins during the run, on the node itself. Call it in place of each start: it starts the next
  * command and sets `preparing` of the node, or else leaves that false. */

@@ -18,7 +18,8 @@ int node_command(struct cluster *c, struct third_party_target *file, uint8_t nod
     return failed;
 }
 
-static int find_program(const char *name, struct error *e) {
+static int find_program(struct host *h, uint8_t node, const char *name, struct error *e) {
+    if (h->files) return h->files->need(h, node, name), 0;
     char *path = program_find(name);
     int failed = path ? 0 : error_set(e, "there is no program %s", name);
     free(path);
@@ -29,11 +30,11 @@ static int find_program(const char *name, struct error *e) {
 static int check_programs(struct cluster *c, uint8_t node, struct error *e) {
     const struct target *t = node_target(c, node);
     struct third_party_command command;
-    if (!t->file) return *t->bin ? find_program(t->bin, e) : 0;
+    if (!t->file) return *t->bin ? find_program(c->host, node, t->bin, e) : 0;
     if (node_command(c, t->file, node, &command, e)) return -1;
-    int failed = command.argv ? find_program(command.argv[0], e) : 0;
+    int failed = command.argv ? find_program(c->host, node, command.argv[0], e) : 0;
     for (size_t i = 0; i < command.programs_count && !failed; i++)
-        failed = find_program(command.programs[i].argv[0], e);
+        failed = find_program(c->host, node, command.programs[i].argv[0], e);
     third_party_command_free(&command);
     return failed;
 }
@@ -58,6 +59,7 @@ void node_log_settings(const struct cluster *c, uint8_t node) {
 }
 
 int nodes_copy_backup(struct cluster *c, uint8_t source, struct error *e) {
+    if (c->host->files) return error_set(e, "harrow cannot restore a backup across hosts; run this without --hosts");
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (c->node[node].programs != 1) return error_set(e, "harrow cannot restore nodes with named programs");
         if (filesystem_copy_image(c->host->node[node].filesystem, c->host->node[source].filesystem, e)) return -1;

@@ -12,6 +12,8 @@
 #include "base/program.h"
 #include "nemesis/filesystem/filesystem.h"
 
+const char *const host_assertion_files[HOST_ASSERTION_FILES] = {"sdk.jsonl", "local.jsonl"};
+
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user) {
     *h = (struct host){.ops = ops, .user = *user, .layout = {user->config->nodes, user->config->spares}};
     programs_init(&h->programs);

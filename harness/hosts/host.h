@@ -9,6 +9,7 @@
 #include "harness/hosts/machine.h"
 #include "harness/hosts/programs.h"
 #include "nemesis/active.h"
+#include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/confinement.h"
 #include "targets/target.h"
 
@@ -25,6 +26,8 @@ struct host_user { /* the run that a host serves; the host owns none of these */
     void (*on_calls)(void *ctx);  /* called when calls of the target file's functions may have finished */
     void (*on_step)(void *ctx);   /* in simulated time: programs may have run, and the clock has not advanced since */
     void (*on_output)(void *ctx); /* only with stops.prompt_logs: a program may just have printed a line */
+    /* Only with host.files: adds to a log what a program printed at that time, with `powerless` after a power cut. */
+    void (*add_output)(void *ctx, uint8_t node, int log, struct bytes text, uint64_t time_ns, bool powerless);
 };
 
 struct host_program {
@@ -70,12 +73,46 @@ struct host_ops {
     void (*check_machine)(struct host *h);     /* records a full disk or an OOM kill in user.machine */
     void (*add_final_samples)(struct host *h); /* adds samples at the end of a run; may be NULL */
 };
+
+struct disk_request {
+    enum {
+        DISK_CONFIGURE,
+        DISK_WRITE_BACK,
+        DISK_SYNC,       /* syncs all files, whatever faults are active */
+        DISK_POWER_OFF,  /* before the programs are killed */
+        DISK_POWER_LOSS, /* after that; adds a sample for each damaged file, and reboots the confinement */
+        DISK_ERASE,      /* see host_erase_node */
+        DISK_INSPECT,    /* see host_inspect_node */
+    } kind;
+    struct filesystem_settings settings;
+    struct disk_crash fate;
+};
+
+/* Reaches the files of nodes on other machines. In the layout, `folder` is then a path on the node's machine, and
+ * `disk` is a folder here, from which `deliver` sends files. What fails there becomes world.machine_fault. Functions
+ * marked "waits" are only for the time before and after the run. */
+struct host_files {
+    void (*disk)(struct host *h, uint8_t node, struct disk_request request);
+    bool (*disk_used)(const struct host *h, uint8_t node);
+    /* Moves the files in `disk` to the node. Without `replace`, a file that the node already has stays as it is. */
+    int (*deliver)(struct host *h, uint8_t node, bool replace, struct error *e);
+    int (*copy)(struct host *h, uint8_t from, uint8_t to, struct error *e); /* copies a node's files; waits */
+    /* Checks that the node's machine has this program, or this file if it is a path. */
+    void (*need)(struct host *h, uint8_t node, const char *name);
+    /* Call it before each start of a third-party program. Its assertions go to the folder whose path is that of the
+     * node's plus `suffix`, and are appended to the files in `copy`, a folder here. */
+    void (*follow)(struct host *h, uint8_t node, uint8_t program, const char *suffix, const char *copy);
+    int (*flush)(struct host *h, struct error *e); /* waits for all earlier requests, and for the output so far */
+};
 #define HOST_OPENED_FILES_MAX 32u
 #define HOST_ASSERTIONS_SUFFIX ".assertions" /* ends the name of the folder for a program's assertions */
+#define HOST_ASSERTION_FILES 2u
+extern const char *const host_assertion_files[HOST_ASSERTION_FILES]; /* their names in that folder */
 #define HOST_TAG_END (UINT64_C(1) << 48)
 
 struct host {
     const struct host_ops *ops;
+    const struct host_files *files; /* NULL if the nodes' files are on this machine */
     struct host_user user;
     uint32_t capabilities; /* the faults that the host supports; see struct world */
     bool real_time;
@@ -121,6 +158,10 @@ void host_close_nodes(struct host *h, const char *temporary);
 void host_show_folders(const struct host *h);
 /* The same for what a command names, in one confinement. `env` may be NULL. */
 void host_show_command(struct confinement *c, const char *const *argv, const char *const *env);
+
+/* disks.c; both work wherever the node is. */
+int host_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e);
+bool host_disk_used(const struct host *h, uint8_t node); /* see filesystem_used */
 
 /* stray_data.c. Both set world.notice at the first file that holds data outside the node's
  * folder. The first looks at the files that the node has open, and the second also at its /tmp and /dev/shm. */

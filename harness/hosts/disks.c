@@ -1,27 +1,10 @@
-/* Sets up the nodes' disks, writes their files back, and records what a power loss did to them. */
-#include "harness/cluster/internal.h"
+/* Carries out requests to the nodes' disks, and records what a power loss did to them. */
+#include "harness/hosts/host.h"
 
 #include <jansson.h>
 #include <stdlib.h>
 
 #include "base/json_numbers.h"
-#include "nemesis/filesystem/filesystem.h"
-
-void disks_write_back(struct cluster *c) {
-    for (uint8_t node = 0; node < c->config.nodes; node++) filesystem_writeback_tick(c->host->node[node].filesystem);
-    cluster_set_timer(c, host_now_ns(c) + c->config.writeback_ns / WRITEBACK_TICKS + 1, TIMER_WRITEBACK, 0);
-}
-
-void disks_configure(struct cluster *c) {
-    if (!c->host->node[0].filesystem) return;
-    struct filesystem_settings s = {.folder_sync = c->config.folder_sync, .simulated = !c->host->real_time};
-    if (c->host->real_time && c->config.sync_given) {
-        s.sync_min_ns = c->config.sync_min_ns;
-        s.sync_max_ns = c->config.sync_max_ns;
-    }
-    for (uint8_t node = 0; node < c->config.nodes; node++) filesystem_configure(c->host->node[node].filesystem, s);
-    if (c->config.writeback_ns) disks_write_back(c);
-}
 
 static json_t *describe_loss(const struct file_loss *l) {
     static const char *const names[] = {[FILE_GONE] = "is gone, because its name was not synced",
@@ -50,8 +33,8 @@ static json_t *file_name(const char *path) {
     return name;
 }
 
-int disk_lose_power(struct cluster *c, uint8_t node, struct disk_crash fate, struct error *e) {
-    struct filesystem *f = c->host->node[node].filesystem;
+static int lose_power(struct host *h, uint8_t node, struct disk_crash fate, struct error *e) {
+    struct filesystem *f = h->node[node].filesystem;
     if (filesystem_power_loss(f, fate, e)) return -1;
     size_t count;
     const struct file_loss *losses = filesystem_losses(f, &count);
@@ -60,9 +43,32 @@ int disk_lose_power(struct cluster *c, uint8_t node, struct disk_crash fate, str
         json_t *o = json_pack("{s:o, s:o, s:I, s:I}", "file", file_name(l->path), "what", describe_loss(l),
                               "writes_lost", (json_int_t)l->writes_lost, "writes_torn", (json_int_t)l->writes_torn);
         char *text = shorten_json_numbers(json_dumps(o, JSON_COMPACT));
-        world_sample(&c->world, (struct sample){.kind = SAMPLE_LOSS, .node = node}, text);
+        world_sample(h->user.world, (struct sample){.kind = SAMPLE_LOSS, .node = node}, text);
         free(text);
         json_decref(o);
     }
-    return 0;
+    return confinement_reboot(h->confinement[node], e);
+}
+
+static void sync_disk(struct filesystem *disk) {
+    struct disk_sync all = filesystem_begin_sync(disk);
+    all.error_ppm = all.lie_ppm = 0;
+    filesystem_end_sync(disk, &all);
+}
+
+int host_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e) {
+    if (h->files) return h->files->disk(h, node, request), 0;
+    struct filesystem *f = h->node[node].filesystem;
+    if (request.kind == DISK_ERASE) return host_erase_node(h, node, e);
+    if (request.kind == DISK_INSPECT) host_inspect_node(h, node);
+    if (!f) return 0;
+    if (request.kind == DISK_CONFIGURE) filesystem_configure(f, request.settings);
+    if (request.kind == DISK_WRITE_BACK) filesystem_writeback_tick(f);
+    if (request.kind == DISK_SYNC) sync_disk(f);
+    if (request.kind == DISK_POWER_OFF) filesystem_power_off(f);
+    return request.kind == DISK_POWER_LOSS ? lose_power(h, node, request.fate, e) : 0;
+}
+
+bool host_disk_used(const struct host *h, uint8_t node) {
+    return h->files ? h->files->disk_used(h, node) : filesystem_used(h->node[node].filesystem);
 }
