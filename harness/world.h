@@ -27,6 +27,10 @@ enum cost {               /* what a simulated node spends processor time on */
             COSTS
 };
 
+struct hosts_options { /* --hosts, --connect and --links as they were given, or NULL */
+    const char *names, *connect, *links;
+};
+
 /* The settings of a world, mostly from the scenario. A zero selects the target's default. */
 struct world_config {
     const char *target; /* such as "raft" or "etcd:reads=serializable" */
@@ -67,6 +71,7 @@ struct world_config {
     /* Capture all links in pcap files; only in real time: record the inputs of each bundled node. */
     bool pcap, record;
     uint32_t pcap_snap_bytes;
+    struct hosts_options hosts;
     struct stops *stops;      /* may be NULL */
     const char *pcap_folder;  /* in simulated time */
     uint32_t needs;           /* mask of the faults that the scenario may start */

@@ -99,6 +99,7 @@ void host_show_folders(const struct host *h) {
     const struct target *t = h->user.target;
     for (uint32_t i = 0; i <= h->layout.size; i++) {
         struct confinement *c = h->confinement[i];
+        if (!host_has(h, i)) continue;
         if (h->user.config->folder) confinement_show(c, h->user.config->folder);
         if (!t->file) continue;
         if (i < h->layout.size && third_party_has(t->file, "user")) confinement_run_as_nobody(c);

@@ -1,6 +1,7 @@
 /* A host runs the processes of a cluster. It offers mechanisms only: a clock and timers, starting and signalling
  * processes, and conditions of links, clocks and disks. harness/cluster decides when to use them.
  *   local/      this machine in real time, with a network namespace for each node and harrow's switch between them
+ *   remote/     several machines in real time, each with the local host and a share of the nodes
  *   simulated/  real processes on a simulated kernel, whose time, network and random numbers come from the seed
  *
  * A host calls back only from `run` and `reap`, and on the thread that called them. */
@@ -28,6 +29,7 @@ struct host_user { /* the run that a host serves; the host owns none of these */
     void (*on_output)(void *ctx); /* only with stops.prompt_logs: a program may just have printed a line */
     /* Only with host.files: adds to a log what a program printed at that time, with `powerless` after a power cut. */
     void (*add_output)(void *ctx, uint8_t node, int log, struct bytes text, uint64_t time_ns, bool powerless);
+    uint32_t elsewhere; /* mask of the endpoints that are on other machines */
 };
 
 struct host_program {
@@ -140,6 +142,10 @@ struct host {
 /* Creates a host, or returns NULL and sets e. Call it only after namespaces_enter. */
 typedef struct host *host_maker(const struct host_user *user, struct error *e);
 host_maker local_host_new, simulated_host_new;
+
+static inline bool host_has(const struct host *h, uint32_t endpoint) {
+    return !(h->user.elsewhere >> endpoint & 1);
+}
 
 /* Helpers that the local and the simulated host share. */
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user);

@@ -17,11 +17,12 @@ static void record_late_window(struct local *l, uint64_t number, uint64_t late_n
                   json_pack("{s:I, s:I}", "late_ns", (json_int_t)late_ns, "dropped", (json_int_t)dropped));
 }
 
-void lateness_record(struct local *l, uint64_t due_ns, uint64_t done_ns) {
-    uint64_t first = due_ns / LATE_WINDOW_NS, last = done_ns / LATE_WINDOW_NS, late_ns = done_ns - due_ns;
+void local_mark_late(struct host *h, uint64_t from_ns, uint64_t to_ns, uint64_t late_ns, uint64_t dropped) {
+    struct local *l = local_of(h);
+    uint64_t first = from_ns / LATE_WINDOW_NS, last = to_ns / LATE_WINDOW_NS;
     if (late_ns > l->world->late_worst_ns) l->world->late_worst_ns = late_ns;
     if (last - first >= RECORDED_WINDOWS_MAX) first = last - RECORDED_WINDOWS_MAX + 1;
-    for (uint64_t number = first; number <= last; number++) record_late_window(l, number, late_ns, 0);
+    for (uint64_t number = first; number <= last; number++) record_late_window(l, number, late_ns, dropped);
 }
 
 /* Records windows as starved if a node's thread waited for a processor for over LATE_NS per window on average. Linux

@@ -51,7 +51,7 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
             struct heap_item item = heap_pop(&l->timers);
             l->world->events++;
             if (l->start_ns && now - item.time_ns > LATE_NS)
-                lateness_record(l, item.time_ns - l->start_ns, now - l->start_ns);
+                local_mark_late(h, item.time_ns - l->start_ns, now - l->start_ns, now - item.time_ns, 0);
             h->user.on_timer(h->user.ctx, item.payload);
         }
         if (l->start_ns) lateness_poll(l, now - l->start_ns);
@@ -106,11 +106,23 @@ static void set_link_latencies(struct local *l) {
     }
 }
 
-static void begin_run(struct host *h) {
+uv_loop_t *local_loop(struct host *h) {
+    return &local_of(h)->loop;
+}
+
+struct net_switch *local_switch(struct host *h) {
+    return local_of(h)->net_switch;
+}
+
+void local_begin_at(struct host *h, uint64_t start_ns) {
     struct local *l = local_of(h);
     set_link_latencies(l);
     starvation_measure(l); /* discards the waits for a processor before time 0 */
-    l->start_ns = monotonic_ns();
+    l->start_ns = start_ns ? start_ns : monotonic_ns();
+}
+
+static void begin_run(struct host *h) {
+    local_begin_at(h, 0);
 }
 
 static void close_handle(uv_handle_t *h, void *unused) {
@@ -170,7 +182,8 @@ static int make_event_loop(struct local *l, struct error *e) {
 
 /* Creates the network and the switch, and leaves this thread in the clients' network namespace. */
 static int make_network(struct local *l, struct error *e) {
-    struct network_options o = {.endpoints = regions_endpoints(&l->config->regions, l->nodes)};
+    struct network_options o = {.endpoints = regions_endpoints(&l->config->regions, l->nodes),
+                                .remote = l->host.user.elsewhere};
     if (network_make(&l->network, &o, e) != 0) return -1;
     l->network_made = true;
     char *log = xformat("%s/switch.jsonl", l->config->folder);
@@ -185,7 +198,7 @@ static int make_network(struct local *l, struct error *e) {
     l->net_switch = network_switch(&l->network, &so, e);
     free(log);
     if (!l->net_switch) return -1;
-    return network_enter(l->network.endpoint[l->nodes], e);
+    return host_has(&l->host, l->nodes) ? network_enter(l->network.endpoint[l->nodes], e) : 0;
 }
 
 static void find_capabilities(struct local *l) {
@@ -202,9 +215,11 @@ static void find_capabilities(struct local *l) {
 static int make_confinements(struct local *l, struct error *e) {
     char folder[PATH_MAX];
     for (uint32_t i = 0; i <= l->nodes; i++)
-        if (!(l->host.confinement[i] = network_confine(&l->network, l->nodes, i, e))) return -1;
+        if (host_has(&l->host, i) && !(l->host.confinement[i] = network_confine(&l->network, l->nodes, i, e)))
+            return -1;
     host_show_folders(&l->host);
-    if (getcwd(folder, sizeof folder)) confinement_show(l->host.confinement[l->nodes], folder); /* commands run there */
+    if (host_has(&l->host, l->nodes) && getcwd(folder, sizeof folder))
+        confinement_show(l->host.confinement[l->nodes], folder); /* commands run there */
     return 0;
 }
 

@@ -10,7 +10,7 @@
 
 #include <jansson.h>
 
-#include "harness/hosts/host.h"
+#include "harness/hosts/local/local.h"
 #include "harness/hosts/local/namespaces.h"
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
@@ -18,7 +18,6 @@
 #include "targets/node/channel.h"
 
 #define RECORDED_WINDOWS_MAX 1024u
-#define LATE_NS (20 * NS_PER_MS) /* a longer delay in harrow marks the time window as late */
 
 struct local_node {
     struct local *local;
@@ -88,7 +87,6 @@ bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, c
 struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
 
 /* lateness.c; its times count from the start of the run */
-void lateness_record(struct local *l, uint64_t due_ns, uint64_t done_ns); /* marks that span's windows as late */
 void lateness_poll(struct local *l, uint64_t now_ns); /* checks whether the switch was late or a node starved */
 
 /* starvation.c */

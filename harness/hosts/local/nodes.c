@@ -14,7 +14,9 @@ int local_prepare_node(struct local *l, uint8_t node, struct error *e) {
     memcpy(place->address, l->network.address[node], sizeof l->network.address[node]);
     if ((size_t)snprintf(place->folder, sizeof place->folder, "%s/n%u/data", folder, node + 1u) >= sizeof place->folder)
         return error_set(e, "the path %s is too long", folder);
-    if (host_open_log(h, node, folder, e) || host_make_folder(place->folder, e)) return -1;
+    if (host_open_log(h, node, folder, e)) return -1;
+    if (!host_has(h, node)) return 0;
+    if (host_make_folder(place->folder, e)) return -1;
     if (l->has_filesystem) snprintf(place->disk, sizeof place->disk, "%s/n%u/disk", folder, node + 1u);
     if ((l->has_filesystem && host_make_folder(place->disk, e)) || host_make_data_folder(h, node, e)) return -1;
     if (!l->has_filesystem) return 0;
@@ -118,7 +120,8 @@ int local_spawn_command(void *local, char *const *argv, const int streams[3], st
 void local_poll_nodes(struct local *l) {
     for (uint8_t node = 0; node < l->nodes; node++)
         for (struct local_program *p = NULL; (p = next_program(&l->node[node], p));) process_clock_refresh(p->process);
-    host_inspect_open_files(&l->host, (uint8_t)(l->polls++ % l->nodes));
+    uint8_t next = (uint8_t)(l->polls++ % l->nodes);
+    if (host_has(&l->host, next)) host_inspect_open_files(&l->host, next);
 }
 
 void local_signal(struct host *h, uint8_t node, uint8_t program, int signal) {

@@ -1,0 +1,137 @@
+/* Private to harness/hosts/remote.
+ *   remote.c    the controller: starts and ends the agents, and notices lost and late hosts
+ *   requests.c  the controller's requests about processes and faults, and the evidence that comes back
+ *   agent.c     the agent: executes the requests on its local host, and reports
+ *
+ * Both ends are the same build, so the data of a message may be a struct. */
+#pragma once
+
+#include "harness/hosts/local/local.h"
+#include "harness/hosts/remote/connect.h"
+#include "harness/hosts/remote/remote.h"
+
+enum message_type {
+    /* To an agent. Each has a row in the table of agent.c. */
+    TO_AGENT_START, /* data: struct world_config; the agent makes its host and answers FROM_AGENT_READY */
+    TO_AGENT_BEGIN, /* time 0, on the agent's clock */
+    TO_AGENT_SPAWN,
+    TO_AGENT_CONTROL, /* a frame for a node's control socket */
+    TO_AGENT_SIGNAL,
+    TO_AGENT_KILL,
+    TO_AGENT_POWER,
+    TO_AGENT_LINK,   /* data: struct fault_spec */
+    TO_AGENT_APPLY,  /* data: struct node_condition */
+    TO_AGENT_COUNT,  /* data: struct fault_spec */
+    TO_AGENT_FINISH, /* the agent adds its final samples */
+    TO_AGENT_SYNC,   /* the agent reports all that it has, and answers FROM_AGENT_SYNCED */
+
+    /* To the controller. Each has a row in the table of remote.c. */
+    FROM_AGENT_READY,
+    FROM_AGENT_EXIT,
+    FROM_AGENT_CONTROL,
+    FROM_AGENT_APPLIED,   /* when a request of a fault was executed, and its evidence */
+    FROM_AGENT_SAMPLE,    /* one that the agent's world got, for example by world_sample */
+    FROM_AGENT_NO_EFFECT, /* from world_no_effect */
+    FROM_AGENT_COUNTERS,  /* data: struct world_counters */
+    FROM_AGENT_PROBLEM,   /* the machine has failed, so the run is unknown */
+    FROM_AGENT_SYNCED,
+    MESSAGE_TYPES
+};
+
+struct peer { /* an agent, as the controller sees it */
+    struct remote *remote;
+    const char *name;
+    struct link *link;
+    uint32_t nodes; /* mask of its nodes */
+    char *folder;   /* the run's folder on that machine; owned, and NULL until the agent is ready */
+    uv_poll_t poll;
+    bool lost;
+    uint32_t syncs_due;     /* unanswered TO_AGENT_SYNC */
+    uint64_t late_worst_ns; /* the longest delay of a ping or a request */
+    struct world_counters counters;
+};
+
+struct remote_node {
+    struct peer *peer;
+    uint8_t id;
+    bool powerless;
+    struct channel *control;        /* the other end of the driver's socket; may be NULL */
+    uint32_t process[PROGRAMS_MAX]; /* the number of each program's process; 0 if it is down */
+    uint32_t control_process;       /* the process that `control` leads to */
+};
+
+struct remote {
+    struct host_ops ops;          /* the local host's, with those about nodes replaced */
+    const struct host_ops *local; /* the original ones */
+    struct host *host;
+    uint32_t peers_count;
+    struct peer peer[NODES_MAX];
+    struct remote_node node[NODES_MAX];
+    const char *links;  /* for the result: "controller", "direct" or "mixed" */
+    uint64_t start_ns;  /* time 0; 0 until then */
+    uint32_t processes; /* how many were started */
+    uv_timer_t tick;
+    uint64_t starved_next_ns;
+    struct remote_fault *faults; /* indexed by the fault's id */
+    size_t faults_count, faults_capacity;
+    char problem[640];
+};
+
+struct agent {
+    struct link *link;
+    struct host *host;          /* NULL until TO_AGENT_START */
+    struct world_config config; /* its folder is on this machine */
+    struct target target;       /* has no file */
+    struct world world;         /* its samples go to the controller */
+    struct machine machine;
+    uint32_t nodes;    /* mask of its nodes */
+    uint64_t start_ns; /* time 0; 0 until then */
+    struct agent_node {
+        struct agent *agent;
+        uint8_t id;
+        struct channel *control;
+        uint32_t process[PROGRAMS_MAX], control_process; /* as in struct remote_node */
+    } node[NODES_MAX];
+    struct map64 rules;        /* of the switch, by the id of their fault */
+    struct map64 totals;       /* the last counts of each fault on each node */
+    int64_t affected, offered; /* what the current request adds to the evidence of its fault; may be negative */
+    uint32_t samples_sent;
+    bool problem_sent;
+};
+
+typedef void controller_handler(struct peer *p, const struct link_message *m);
+typedef void agent_handler(struct agent *a, const struct link_message *m);
+
+static inline struct remote *remote_of(const struct host *h) {
+    return (struct remote *)(uintptr_t)h->ops;
+}
+
+static inline json_int_t message_number(const struct link_message *m, const char *key) {
+    return json_integer_value(json_object_get(m->json, key));
+}
+
+/* Copies the message's data into a struct. Returns false if the sizes differ. */
+static inline bool message_struct(const struct link_message *m, void *out, size_t size) {
+    if (m->data.size == size) memcpy(out, m->data.data, size);
+    return m->data.size == size;
+}
+
+/* remote.c */
+/* Waits until all agents have executed all earlier requests, and handles what they have sent until then. Returns -1 if
+ * a host is lost or has failed; `problem` then says why. Do not call it from a handler. */
+int remote_sync(struct remote *r);
+/* Makes the run unknown, with the text "host NAME " and then this one. */
+void remote_problem(struct peer *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns);       /* on the controller's clock */
+struct remote_node *message_node(struct peer *p, const struct link_message *m); /* by its key "node"; NULL if not p's */
+
+/* requests.c */
+/* Queues a request, and takes over `json`, which must be an object. If a fault is just beginning or ending, the agent
+ * answers with its evidence. */
+void remote_request(struct peer *p, enum message_type type, json_t *json, struct bytes data);
+void requests_install(struct host_ops *ops);
+controller_handler requests_on_exit, requests_on_control, requests_on_applied;
+void requests_complete_faults(struct remote *r); /* adds the agents' evidence and times to the history */
+
+/* agent.c */
+void agent_send(struct agent *a, enum message_type type, json_t *json, struct bytes data);
