@@ -217,7 +217,7 @@ shell_tests() {
     for script in $(tests_named '*.sh'); do
         case ${script##*/} in
         run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh) ;;
-        cpython.sh | real_bugs.sh | shipped.sh) ;;
+        cpython.sh | real_bugs.sh | shipped.sh | parallel.sh | many_shards.sh) ;;
         programs.sh) start_program shell programs "$script" "$part" ;;
         operators.sh) start_program shell operators "$script" "$part" ;;
         catalogue.sh | costs.sh | kv.sh | workloads.sh)
@@ -273,6 +273,8 @@ check-all)
     start_program long cpython tests/harness/hosts/cpython.sh
     start_program long real_bugs tests/docs/real_bugs.sh
     start_program long shipped tests/targets/third_party/shipped.sh
+    start_program long parallel tests/harness/merge/parallel.sh
+    start_program long many_shards tests/harness/merge/many_shards.sh
     start_program check determinism tests/harness/sim/determinism.sh
     start_program shell lint tests/project/lint.sh all
     shell_tests
