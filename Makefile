@@ -66,7 +66,7 @@ check_library_sources := $(filter-out history/rundb/% base/folder.c base/embedde
 # Text files that become part of the program.
 embedded_files := $(sort $(wildcard nemesis/*.lua targets/*.lua targets/third_party/*.lua harness/lua/*.lua \
 	harness/lua/workloads/*.lua harness/bench/*.lua harness/hunt/*.lua scenarios/*.lua reports/*.css reports/*.js \
-	harness/target/*.lua harness/demo.sh))
+	harness/target/*.lua harness/demo.sh harness/hosts/remote/start.sh))
 tests_named = $(sort $(shell find tests -name '$(1)' ! -path 'tests/toy/*' ! -path '*/servers/*' 2>/dev/null))
 test_sources := $(call tests_named,test_*.c)
 fuzz_sources := $(call tests_named,fuzz_*.c)

@@ -39,6 +39,10 @@ int main(int argc, char **argv) {
         printf("harrow %s\n", HARROW_VERSION);
         return flush_output(EXIT_VALID);
     }
+    if (strcmp(argv[1], "--build") == 0) { /* for hosts/remote/start.sh */
+        printf("%s\n", harrow_build);
+        return flush_output(EXIT_VALID);
+    }
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0) {
         print_usage(stdout);
         return flush_output(EXIT_VALID);

@@ -56,3 +56,5 @@ uint64_t link_take_delay_ns(struct link *k);
 
 /* For the agent: ends this process as soon as the peer is lost, whatever its other threads are doing. */
 void link_exit_when_lost(struct link *k);
+/* Appends the last lines of the file `errors` to the text of `e`. */
+void link_describe_errors(int errors, struct error *e);
