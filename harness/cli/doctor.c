@@ -18,6 +18,7 @@
 
 #include "base/embedded.h"
 #include "harness/hosts/local/namespaces.h"
+#include "harness/hosts/remote/connect.h"
 #include "harness/hosts/simulated/kernel/kernel.h"
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
@@ -32,6 +33,7 @@
 struct doctor {
     struct cli *c;
     json_t *array;
+    const char *host; /* that the next lines are about, or NULL */
     bool broken;
 };
 struct probe_result {
@@ -44,8 +46,8 @@ struct probe_results {
 
 /* Prints one line of the report. `fix` is the remedy, or NULL if the feature works. */
 static void report_feature(struct doctor *d, const char *what, const char *state, const char *detail, const char *fix) {
-    json_array_append_new(d->array, json_pack("{s:s, s:s, s:o, s:o}", "what", what, "state", state, "detail",
-                                              json_text(detail), "fix", json_text_or_null(fix)));
+    json_array_append_new(d->array, json_pack("{s:s, s:s, s:o, s:o, s:s*}", "what", what, "state", state, "detail",
+                                              json_text(detail), "fix", json_text_or_null(fix), "host", d->host));
     if (d->c->json) return;
     printf("%-14s %-8s %s\n", what, state, detail);
     if (fix) printf("%-14s %-8s -> %s\n", "", "", fix);
@@ -251,7 +253,45 @@ static void check_output_folder(struct doctor *d) {
     free(folder);
 }
 
+static bool is_among(const char *word, const char *const *words) {
+    while (*words && strcmp(*words, word) != 0) words++;
+    return *words;
+}
+
+/* Repeats what the host's own doctor says. Returns whether nodes can run there. */
+static bool check_host(struct doctor *d, const struct host_list *hosts, uint32_t host) {
+    static const char *const needed[] = {"local", "confine", "network", "libpcap", NULL};
+    static const char *const unused[] = {"harrow",   "lua", "sqlite",   "gnuplot", "store",
+                                         "terminal", "sim", "programs", NULL};
+    struct error e;
+    d->host = hosts->host[host].name;
+    if (!d->c->json) putchar('\n');
+    fflush(stdout);
+    json_t *rows = host_examine(hosts, host, &e);
+    report_feature(d, "host", rows ? "ok" : "missing", d->host, rows ? NULL : e.text);
+    bool enough = rows;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const char *what, *state, *detail;
+        json_t *fix;
+        if (json_unpack(json_array_get(rows, i), "{s:s, s:s, s:s, s:o}", "what", &what, "state", &state, "detail",
+                        &detail, "fix", &fix) ||
+            is_among(what, unused))
+            continue;
+        report_feature(d, what, state, detail, json_string_value(fix));
+        if (is_among(what, needed) && strcmp(state, "ok") != 0) enough = false;
+    }
+    json_decref(rows);
+    return enough;
+}
+
 int command_doctor(struct cli *c) {
+    struct error e;
+    struct host_list *hosts = NULL;
+    const char *names = c->given[OPTION_HOSTS], *connect = c->given[OPTION_CONNECT];
+    if (connect && !names) error_set(&e, "--connect needs --hosts");
+    if (names) hosts = host_list_parse(names, connect, &e);
+    if ((names || connect) && !hosts) return cli_fail(EXIT_USAGE, c, &e);
+    if (hosts && launcher_start(hosts, &e)) return cli_fail(EXIT_INTERNAL, c, &e);
     struct doctor d = {.c = c, .array = json_array()};
     char machine[256];
     cli_machine(machine, sizeof machine);
@@ -269,6 +309,8 @@ int command_doctor(struct cli *c) {
     report_feature(&d, "sim", "ok",
                    "simulated world; supports these faults: link, kill, pause, slow, clock, power, disk", NULL);
     bool local = check_local_world(&d);
+    for (uint32_t i = 0; hosts && i < hosts->count; i++) local &= check_host(&d, hosts, i);
+    host_list_free(hosts);
     cli_print_json(c, d.array);
     if (d.broken) return EXIT_INVALID;
     return local ? EXIT_VALID : EXIT_UNKNOWN;

@@ -13,7 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define GRACE_MS 2000 /* for the command to end by itself */
+#define GRACE_MS 2000         /* for the command to end by itself */
+#define MAKE_SOCKET HOSTS_MAX /* in place of a host */
 
 struct request {
     uint32_t host;
@@ -25,6 +26,26 @@ static struct msghdr message_of(struct request *r) {
     r->part = (struct iovec){&r->host, sizeof r->host};
     return (struct msghdr){
         .msg_iov = &r->part, .msg_iovlen = 1, .msg_control = r->control, .msg_controllen = sizeof r->control};
+}
+
+/* Sends a number and two descriptors. */
+static int send_pair(int to, uint32_t host, const int fds[2]) {
+    struct request r = {.host = host};
+    struct msghdr m = message_of(&r);
+    struct cmsghdr *header = (struct cmsghdr *)(void *)r.control;
+    *header =
+        (struct cmsghdr){.cmsg_len = CMSG_LEN(2 * sizeof *fds), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
+    memcpy(CMSG_DATA(header), fds, 2 * sizeof *fds);
+    return TEMP_FAILURE_RETRY(sendmsg(to, &m, MSG_NOSIGNAL)) < 0 ? -1 : 0;
+}
+
+static bool receive_pair(int from, uint32_t *host, int fds[2]) {
+    struct request r;
+    struct msghdr m = message_of(&r);
+    if (TEMP_FAILURE_RETRY(recvmsg(from, &m, MSG_CMSG_CLOEXEC)) <= 0 || m.msg_flags & MSG_CTRUNC) return false;
+    memcpy(fds, CMSG_DATA((struct cmsghdr *)(void *)r.control), 2 * sizeof *fds);
+    *host = r.host;
+    return true;
 }
 
 /* Holds the stream until the command has ended, so that its last words are in `errors` when the link closes. */
@@ -58,19 +79,21 @@ static _Noreturn void serve(const struct host_list *list, int requests) {
     signal(SIGCHLD, SIG_IGN);
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     for (int fd = 0; fd <= 2; fd++) dup2(null, fd);
-    for (;;) {
-        struct request r;
-        struct msghdr m = message_of(&r);
-        if (recvmsg(requests, &m, MSG_CMSG_CLOEXEC) <= 0 || m.msg_controllen < sizeof r.control) _exit(0);
-        int fds[2];
-        memcpy(fds, CMSG_DATA((struct cmsghdr *)(void *)r.control), sizeof fds);
+    uint32_t host;
+    for (int fds[2]; receive_pair(requests, &host, fds); close(fds[0]), close(fds[1])) {
+        if (host == MAKE_SOCKET) {
+            int made = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+            if (made < 0) continue;
+            send_pair(fds[0], host, (const int[]){made, made});
+            close(made);
+            continue;
+        }
         pid_t pid = fork();
         if (pid == 0) close(requests);
-        if (pid == 0) supervise(list->host[r.host].command, fds[0], fds[1]);
+        if (pid == 0) supervise(list->host[host].command, fds[0], fds[1]);
         if (pid < 0) dprintf(fds[1], "fork: %s\n", strerror(errno));
-        close(fds[0]);
-        close(fds[1]);
     }
+    _exit(0);
 }
 
 int launcher_start(struct host_list *list, struct error *e) {
@@ -88,11 +111,16 @@ int launcher_start(struct host_list *list, struct error *e) {
 }
 
 int launcher_run(const struct host_list *list, uint32_t host, int stream, int errors) {
-    const int fds[] = {stream, errors};
-    struct request r = {.host = host};
-    struct msghdr m = message_of(&r);
-    struct cmsghdr *header = (struct cmsghdr *)(void *)r.control;
-    *header = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof fds), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
-    memcpy(CMSG_DATA(header), fds, sizeof fds);
-    return sendmsg(list->launcher, &m, MSG_NOSIGNAL) < 0 ? -1 : 0;
+    return send_pair(list->launcher, host, (const int[]){stream, errors});
+}
+
+int launcher_socket(const struct host_list *list) {
+    int reply[2], made[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, reply)) return -1;
+    send_pair(list->launcher, MAKE_SOCKET, (const int[]){reply[1], reply[1]});
+    close(reply[1]);
+    bool received = receive_pair(reply[0], &(uint32_t){0}, made);
+    close(reply[0]);
+    if (received) close(made[1]);
+    return received ? made[0] : -1;
 }
