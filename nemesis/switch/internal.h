@@ -130,7 +130,7 @@ struct net_switch {
     void *send_packet_ctx;
 
     struct histogram delayed; /* lateness of the delayed frames */
-    uint64_t frames, kernel_dropped, overflowed, inject_failed;
+    uint64_t frames, kernel_dropped, overflowed, inject_failed, tunnel_dropped;
     bool window_open; /* the thread has been active since it last read the kernel's drop counters */
     uint64_t window_ends_ns, overflowed_seen;
     struct late_window *late;

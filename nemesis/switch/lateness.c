@@ -88,6 +88,7 @@ void switch_lateness(struct net_switch *s, struct switch_lateness *out) {
                                     .max_ns = s->delayed.max,
                                     .kernel_dropped = s->kernel_dropped + s->overflowed,
                                     .inject_failed = s->inject_failed,
+                                    .tunnel_dropped = s->tunnel_dropped,
                                     .realtime = atomic_load(&s->realtime)};
     clockid_t clock;
     if (pthread_getcpuclockid(s->thread, &clock) == 0) out->cpu_ns = clock_ns(clock);

@@ -57,7 +57,10 @@ bool switch_receive(struct net_switch *s, struct bytes packet) {
     int32_t missing = (int32_t)(le32toh(h.number) - l->next_packet);
     if (missing >= 0) {
         s->overflowed += (uint32_t)missing;
+        s->tunnel_dropped += (uint32_t)missing;
         l->next_packet = le32toh(h.number) + 1;
+    } else {
+        s->tunnel_dropped--; /* it was only overtaken */
     }
     /* This switch decides about the answers, so it must know which connections are new. */
     if (back->condition.reset_ns || back->filtered) reset_note_opening(s, frame);

@@ -88,6 +88,7 @@ struct switch_lateness {
     uint64_t p50_ns, p99_ns, max_ns; /* how long after their due time the delayed frames were sent */
     uint64_t kernel_dropped;         /* frames dropped before the switch saw them, or because its queue was full */
     uint64_t inject_failed;          /* frames too large for an interface (offloads are on), or for a closed port */
+    uint64_t tunnel_dropped;         /* frames from other switches that are missing, as later ones show */
     uint64_t cpu_ns;                 /* processor time of the switch's thread */
     bool realtime;                   /* whether SCHED_FIFO is allowed, which keeps delays exact on a busy machine */
 };
