@@ -23,7 +23,7 @@ priority=() # a command that lowers the priority of what only computes; these pr
 real_time='kv machine node test_abuse test_filesystem test_ground_truth test_liar'
 real_time+=' test_durability blame inside confinement surroundings network doctor release settings test_node_limits'
 real_time+=' operators test_namespaces test_process test_switch test_syncs test_third_party test_third_party_calls'
-real_time+=' target_members test_tunnel'
+real_time+=' target_members test_link test_tunnel'
 read -ra make <<<"${HARROW_MAKE:-make}"
 logs=$PWD/build/check/$part
 results=$logs/results
@@ -183,7 +183,7 @@ valgrind_tests() {
     fi
     # What lives from ptrace, namespaces and other programs does not run inside valgrind; the sanitizers see it.
     local not_here='test_abuse test_filesystem test_ground_truth test_liar test_namespaces test_process test_switch'
-    not_here+=' test_confinement test_durability test_syncs test_tunnel'
+    not_here+=' test_confinement test_durability test_syncs test_tunnel test_link'
     not_here+=" $(tests_named 'test_kernel_*.c' | xargs basename -s .c | xargs)"
     unit_tests valgrind gcc-O2 env HARROW_TEST_QUICK=1 \
         valgrind -q --error-exitcode=99 --leak-check=full \
