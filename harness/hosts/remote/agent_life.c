@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -21,6 +22,9 @@ static int start_cleaner(const char *folder) {
     int ends[2];
     pid_t pid = pipe2(ends, O_CLOEXEC) ? -1 : fork();
     if (pid) return pid < 0 ? -1 : close(ends[0]);
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
     setsid();
     prctl(PR_SET_NAME, "harrow-cleaner");
     close(ends[1]);

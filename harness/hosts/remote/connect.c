@@ -118,6 +118,7 @@ static void *start_agent(void *session) {
         fail(s, "started harrow, but the agent failed");
         return NULL;
     }
+    (void)!ftruncate(s->errors, 0); /* what the login printed explains no later loss */
     s->link = link_new(s->stream, s->stream, s->errors);
     while (!link_status(s->link).round_trip_ns && !link_lost(s->link)) poll(NULL, 0, 1);
     if (link_lost(s->link)) error_set(&s->error, "host %s: %s", s->list->host[s->host].name, link_lost(s->link));
