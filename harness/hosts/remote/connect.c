@@ -64,7 +64,9 @@ static const char *follow_script(const struct session *s, struct bytes program) 
         ssize_t got = TEMP_FAILURE_RETRY(read(s->stream, &line[size], 1));
         if (got <= 0) return got < 0 && errno == EAGAIN ? "did not answer for 60 s" : "could not start harrow";
         if (line[size] != '\n' && ++size < sizeof line - 1) continue;
-        line[size] = 0;
+        line[size - (size && line[size - 1] == '\r')] = 0;
+        if (strcmp(line, "harrow says terminal") == 0 && ftruncate(s->errors, 0) == 0) /* drops the script's echo */
+            return "allocates a terminal, which garbles data; remove its option -t";
         if (strcmp(line, "harrow says start") == 0) return NULL;
         if (strcmp(line, "harrow says copy") == 0)
             send_all(s->stream, program.data, program.size); /* the next read reports a failure */

@@ -82,7 +82,9 @@ void link_describe_errors(int errors, struct error *e) {
     ssize_t size = end > 0 ? pread(errors, text, ERRORS_BYTES, end > ERRORS_BYTES ? end - ERRORS_BYTES : 0) : 0;
     text[size > 0 ? size : 0] = 0;
     const char *separator = ": ";
-    for (char *rest, *line = strtok_r(text, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest)) {
+    char *first = end > ERRORS_BYTES ? strchr(text, '\n') : NULL; /* skips a partial line */
+    if (!first || !first[1]) first = text;
+    for (char *rest, *line = strtok_r(first, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest)) {
         size_t used = strlen(e->text);
         snprintf(e->text + used, sizeof e->text - used, "%s%s", separator, line);
         separator = "; ";

@@ -5,7 +5,7 @@ say() { printf '\nharrow says %s\n' "$1"; }
 fail() { printf '%s\n' "$*" >&2; exit 1; }
 is_same() { [ "$("$1" --build 2>/dev/null </dev/null)" = "$build" ]; }
 
-[ ! -t 0 ] || fail "the command allocates a terminal, which garbles data; remove its option -t"
+[ ! -t 0 ] || { say terminal; exit; }
 case $folder in
 '') folder=${XDG_CACHE_HOME:-$HOME/.cache}/harrow ;;
 \~ | \~/*) folder=$HOME${folder#?} ;;
