@@ -4,6 +4,9 @@
 -- Clients avoid the slow node only on a bundled protocol with a leader. Otherwise they wait, and delay the open loop.
 -- So they do if the protocol writes to every replica before it answers.
 local led = supports "cluster" and supports "transfer" and supports "slow_minority"
+local no_delay = led and latency { p99 = 0.2, when = "during" } or check("latency", function()
+  return true, "not checked: clients of this target may have to wait for the slow node"
+end)
 
 return {
   doc = "A follower behind a slow link, or short of processor time, must not slow the others down.",
@@ -18,6 +21,6 @@ return {
   },
   checks = {
     counter(), linearizable(), available { within = 3, during = true },
-    catches_up { within = led and 3 or 10, optional = true }, led and latency { p99 = 0.2, when = "during" } or nil,
+    catches_up { within = led and 3 or 10, optional = true }, no_delay,
   },
 }

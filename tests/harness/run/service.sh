@@ -75,6 +75,8 @@ expect_says "a missing limit is refused" "$err" 's.lua:1: lag: the limit is miss
 
 run run slow-follower --set nodes=2 --seed 1 --no-report
 says "slow-follower notices that two nodes wait for each other" latency invalid
+run run slow-follower --target chain --seed 1 --time 8 --no-report
+says "slow-follower says when it does not check the latency" latency valid "not checked"
 
 # The planted liveness bugs.
 run run leader-kill --seed 1 --mutant raft/no-writes-after-failover --no-report
