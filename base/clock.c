@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 
 #include "base/base.h"
+#include "base/bisect.h"
 
 uint64_t clock_ns(clockid_t clock) {
     struct timespec t;
@@ -23,13 +24,6 @@ uint64_t ended_children_ns(void) {
 }
 
 size_t first_at_or_after(const uint64_t *times_ns, size_t count, uint64_t at_ns) {
-    size_t low = 0, high = count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (times_ns[middle] < at_ns)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(size_t, at, 0, count, times_ns[at] < at_ns);
+    return at;
 }

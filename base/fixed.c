@@ -1,6 +1,7 @@
 /* Fixed-point logarithm and power of two, and the Zipf distribution built on them. Integers only: libm's results differ
  * between processors, and one different latency is a different schedule. */
 #include "base/base.h"
+#include "base/bisect.h"
 
 #include <stdlib.h>
 
@@ -59,16 +60,8 @@ void zipf_init(struct zipf *z, uint32_t n, uint32_t exponent_permille) {
 
 uint32_t zipf_draw(const struct zipf *z, struct prng *p) {
     uint64_t at = prng_below(p, z->cumulative[z->n - 1]);
-    uint32_t low = 0, high = z->n - 1;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (z->cumulative[middle] > at) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return low;
+    BISECT(uint32_t, rank, 0, z->n - 1, z->cumulative[rank] <= at);
+    return rank;
 }
 
 void zipf_free(struct zipf *z) {

@@ -1,6 +1,7 @@
 /* Finds when a cluster served again after each fault. The clients may notice that late, because all of them can be
  * waiting for a node that never answers. Their single tries tell this wait from the cluster's own outage. The method is
  * described in docs/compare.md, under "Failover". */
+#include "base/bisect.h"
 #include "reports/compare_internal.h"
 
 #include <stdlib.h>
@@ -28,15 +29,8 @@ static struct try_record *tries_of_operations(const struct measure_input *in, ui
 }
 
 static uint32_t first_ending_after(const struct search *s, uint64_t at_ns) {
-    uint32_t low = 0, high = s->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (s->tries[middle].end_ns < at_ns)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(uint32_t, at, 0, s->count, s->tries[at].end_ns < at_ns);
+    return at;
 }
 
 static const struct try_record *first_answer(const struct search *s, uint64_t from_ns) {

@@ -1,5 +1,6 @@
 /* From the operations of one key to a collection: failed operations go, and so do puts that were not acknowledged and
  * whose element nobody took, for neither they nor a take of unknown result that took them can be missed by others. */
+#include "base/bisect.h"
 #include "checkers/collections/internal.h"
 
 #include <stdlib.h>
@@ -138,15 +139,8 @@ bool collection_read(struct collection *c, const struct history *h, const struct
 }
 
 static uint32_t rank_of(const uint32_t *sorted, uint32_t count, uint32_t position) {
-    uint32_t low = 0, high = count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (sorted[middle] < position)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(uint32_t, at, 0, count, sorted[at] < position);
+    return at;
 }
 
 /* Positions close up, keeping their order. */

@@ -2,6 +2,7 @@
  * last write up to that revision. A write of unknown outcome can have any revision. */
 #include <inttypes.h>
 
+#include "base/bisect.h"
 #include "checkers/streams/internal.h"
 #include "checkers/streams/streams.h"
 
@@ -40,15 +41,8 @@ static bool ranks_lower(const void *context, uint32_t a, uint32_t b) {
 
 /* The last of the writes whose rank is not greater; NONE. */
 static uint32_t last_up_to(const struct history *h, const uint32_t *writes, uint32_t count, int64_t rank) {
-    uint32_t low = 0;
-    for (uint32_t high = count; low < high;) {
-        uint32_t middle = low + (high - low) / 2;
-        if (rank_of(h, writes[middle]) <= rank)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low ? writes[low - 1] : NONE;
+    BISECT(uint32_t, at, 0, count, rank_of(h, writes[at]) <= rank);
+    return at ? writes[at - 1] : NONE;
 }
 
 static void judge_read(struct key_check *k, const struct writes *w, uint32_t op) {

@@ -3,6 +3,7 @@
  * What a watch returned is by now known to be a part of the sequence, in the range and with the prefix that it asked
  * for. So it is enough to count. One pass over the sequence counts changes by key, and each watch looks at the count
  * before and after its range. */
+#include "base/bisect.h"
 #include "checkers/streams/watch_internal.h"
 
 #include <inttypes.h>
@@ -26,15 +27,8 @@ struct counting {
 
 /* How many revisions are lower. */
 static uint32_t rank_of_revision(const struct counting *c, int64_t number) {
-    uint32_t low = 0, high = c->w->revisions_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (c->w->revisions[c->ranks[middle]].number < number)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(uint32_t, at, 0, c->w->revisions_count, c->w->revisions[c->ranks[at]].number < number);
+    return at;
 }
 
 static void add_range(struct counting *c, const struct answer *a, struct span keys, bool doubtful) {

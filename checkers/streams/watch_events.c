@@ -1,4 +1,5 @@
 /* Watches: what each of them returned, by itself and against what is known of the sequence of changes by then. */
+#include "base/bisect.h"
 #include "checkers/streams/watch_internal.h"
 
 #include <inttypes.h>
@@ -155,15 +156,8 @@ static void read_event(const struct watch *x, const struct event *e) {
 
 /* Was a compaction of the wanted revision attempted before the end of the watch? */
 static bool may_be_compacted(const struct watches *w, uint32_t op, int64_t wanted) {
-    uint32_t low = 0, high = w->compactions_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (w->compactions[middle].invoked < w->returned[op])
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low > 0 && w->compactions[low - 1].most >= wanted;
+    BISECT(uint32_t, at, 0, w->compactions_count, w->compactions[at].invoked < w->returned[op]);
+    return at > 0 && w->compactions[at - 1].most >= wanted;
 }
 
 /* An operation that compacts: without any, a store may compact by itself. */

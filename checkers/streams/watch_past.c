@@ -2,6 +2,7 @@
  *
  * Reads are checked in order of invocation. Each takes the lowest revision that explains it, and no read that begins
  * after its end may see a lower one. */
+#include "base/bisect.h"
 #include "checkers/streams/watch_internal.h"
 
 #include <inttypes.h>
@@ -34,16 +35,9 @@ static void index_changes(struct past *p) {
 
 /* Returns the place of the key's first change after the revision, and sets *latest to the one before it, or NONE. */
 static uint32_t place_after(const struct past *p, uint32_t key, int64_t revision, uint32_t *latest) {
-    uint32_t low = p->first[key];
-    for (uint32_t high = p->first[key + 1]; low < high;) {
-        uint32_t middle = low + (high - low) / 2;
-        if (number_at(p, middle) <= revision)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *latest = low > p->first[key] ? p->changes[low - 1] : NONE;
-    return low;
+    BISECT(uint32_t, at, p->first[key], p->first[key + 1], number_at(p, at) <= revision);
+    *latest = at > p->first[key] ? p->changes[at - 1] : NONE;
+    return at;
 }
 
 /* Completes `why` with the latest change of the key. `ops` has the witnesses, and room for two more. */
@@ -93,16 +87,9 @@ static void mark(struct past *p, uint32_t op, int64_t revision) {
 /* Returns the highest revision that the store can have had when the operation ended. */
 static int64_t ceiling_of(const struct past *p, uint32_t op) {
     const struct watches *w = p->w;
-    uint32_t low = 0;
-    for (uint32_t high = w->revisions_count; low < high;) {
-        uint32_t middle = low + (high - low) / 2;
-        if (p->begun[middle] <= w->returned[op])
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low == w->revisions_count) return INT64_MAX;
-    int64_t later = w->revisions[p->ranks[low]].number;
+    BISECT(uint32_t, at, 0, w->revisions_count, p->begun[at] <= w->returned[op]);
+    if (at == w->revisions_count) return INT64_MAX;
+    int64_t later = w->revisions[p->ranks[at]].number;
     return later - (later > INT64_MIN);
 }
 

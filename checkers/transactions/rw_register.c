@@ -8,6 +8,7 @@
  *   read b began, then a comes before b. (These are the zones of Gibbons and Korach, SIAM J. Comput. 1997.) Of that
  *   order only those pairs are kept that do not follow from others. Where transactions need not read from snapshots, a
  *   late read says nothing. */
+#include "base/bisect.h"
 #include "checkers/transactions/internal.h"
 
 #include <stdlib.h>
@@ -138,16 +139,8 @@ static void earliest_add(struct earliest *e, const struct zone *zones, uint32_t 
 }
 
 static uint32_t first_beginning(const struct zone *zones, uint32_t count, uint32_t at) {
-    uint32_t low = 0, high = count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (zones[middle].last_begin < at) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    BISECT(uint32_t, first, 0, count, zones[first].last_begin < at);
+    return first;
 }
 
 /* The zones behind a, without those that are behind another one behind a. */

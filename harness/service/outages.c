@@ -1,5 +1,6 @@
 /* Checks which nodes served requests: majority_serves, minority_refuses, and the part of `available` that treats reads
  * and writes separately. */
+#include "base/bisect.h"
 #include "harness/service/internal.h"
 
 #include <stdio.h>
@@ -26,15 +27,8 @@ struct outage_search { /* a search for outages of one class of requests */
 
 /* Returns the index of the first request that was sent at time_ns or later. */
 static size_t first_request_from(const struct service_record *s, uint64_t time_ns) {
-    size_t low = 0, high = s->requests_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (s->requests[middle].sent_ns < time_ns)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(size_t, at, 0, s->requests_count, s->requests[at].sent_ns < time_ns);
+    return at;
 }
 
 static bool matches_class(const struct outage_search *w, const struct request *r) {

@@ -7,19 +7,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/bisect.h"
 #include "nemesis/filesystem/internal.h"
 
 /* Returns the index of the first page that ends after `offset`. */
 static size_t find_page(const struct node *n, uint64_t offset) {
-    size_t low = 0, high = n->pages_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (n->pages[middle].offset + PAGE_BYTES > offset)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return low;
+    BISECT(size_t, at, 0, n->pages_count, n->pages[at].offset + PAGE_BYTES <= offset);
+    return at;
 }
 
 /* Copies the part of [from, to) that the pages hold to `out`, or else overwrites it with `in`, or else with zeros. */

@@ -1,4 +1,5 @@
 /* The changes that watches read: rows in order of their revisions, until they are compacted. */
+#include "base/bisect.h"
 #include "targets/kv/internal.h"
 
 #include <stdlib.h>
@@ -28,15 +29,8 @@ void kv_change_add(struct kv_changes *c, const struct kv_row *row) {
 }
 
 static uint32_t first_since(const struct kv_changes *c, uint64_t revision) {
-    uint32_t low = c->first, high = c->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (c->items[middle].revision < revision)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(uint32_t, at, c->first, c->count, c->items[at].revision < revision);
+    return at;
 }
 
 void kv_changes_since(const struct kv_changes *c, struct bytes prefix, uint64_t from, uint64_t revision_now,
