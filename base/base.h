@@ -113,6 +113,7 @@ static inline const char *plural(uint64_t count) { /* the suffix for a noun that
 
 /* Returns the size of the first UTF-8 sequence (RFC 3629), or 0 if it is invalid, overlong or a surrogate. */
 size_t utf8_size(struct bytes text);
+void make_printable(char *text); /* replaces each byte that is not printable ASCII by '?' */
 void utf8_put(struct buffer *out, uint32_t code);
 #define BASE64_SIZE(size) (((size) + 2) / 3 * 4)
 extern const char base64_alphabet[65];

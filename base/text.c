@@ -16,6 +16,11 @@ size_t utf8_size(struct bytes text) {
     return size;
 }
 
+void make_printable(char *text) {
+    for (; *text; text++)
+        if (*text < ' ' || *text > '~') *text = '?';
+}
+
 void utf8_put(struct buffer *out, uint32_t code) {
     uint8_t text[4];
     size_t size = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;

@@ -310,6 +310,7 @@ struct world {
     const char *machine_fault;
     struct node_failure *failures; /* in the order of time; the world owns them */
     size_t failures_count, failures_capacity;
+    bool discards_disks;    /* set before `free`: the disks of nodes on other hosts need not come back */
     bool has_assertions;    /* a node has reported the result of an assertion */
     const char *notice;     /* a warning for the user, or NULL */
     const char *weak_fault; /* a warning that a fault works only in part on this machine, or NULL */

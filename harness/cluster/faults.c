@@ -30,11 +30,9 @@ static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t
                       struct error *e) {
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (!(spec->nodes >> node & 1)) continue;
-        host_disk(c->host, node, (struct disk_request){DISK_POWER_OFF}, NULL);
+        if (host_disk(c->host, node, (struct disk_request){DISK_POWER_OFF, .node_runs = running >> node & 1}, NULL))
+            *reached &= ~(1u << node);
         if (node_set_power(c, node, false, e)) return -1;
-        if (!(running >> node & 1) || host_disk_used(c->host, node)) continue;
-        *reached &= ~(1u << node);
-        world_no_effect(&c->world, node, "power loss", "the node has not written any file to node.folder");
     }
     nodes_kill(c, running, ALL_PROGRAMS);
     for (uint8_t node = 0; node < c->config.nodes; node++)

@@ -81,8 +81,7 @@ static bool is_known(const struct world *w, const struct node_failure *f) {
 void inside_add_failure(struct cluster *c, struct node_failure f, const char *text) {
     struct world *w = &c->world;
     char *copy = xstrdup(text);
-    for (char *at = copy; *at; at++)
-        if (*at < ' ' || *at > '~') *at = '?';
+    make_printable(copy);
     f.text = history_intern(w->caller.history, copy);
     f.time_ns = world_now_ns(w);
     free(copy);

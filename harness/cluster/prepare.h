@@ -40,8 +40,3 @@ int image_copy(const struct image *i, const char *disk, struct error *e);
 int images_install(const struct image images[NODES_MAX], const struct host *h, struct error *e);
 /* Unlocks the entries. If one is new, first removes others until the cache is within its limit. */
 void images_close(struct image images[NODES_MAX]);
-
-static inline const char *disk_of(const struct host *h, uint8_t node) {
-    const struct third_party_node *place = &h->layout.nodes[node];
-    return *place->disk ? place->disk : place->folder;
-}

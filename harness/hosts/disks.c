@@ -33,6 +33,13 @@ static json_t *file_name(const char *path) {
     return name;
 }
 
+static int power_off(struct host *h, uint8_t node, bool runs) {
+    filesystem_power_off(h->node[node].filesystem);
+    if (!runs || filesystem_used(h->node[node].filesystem)) return 0;
+    world_no_effect(h->user.world, node, "power loss", "the node has not written any file to node.folder");
+    return 1;
+}
+
 static int lose_power(struct host *h, uint8_t node, struct disk_crash fate, struct error *e) {
     struct filesystem *f = h->node[node].filesystem;
     if (filesystem_power_loss(f, fate, e)) return -1;
@@ -65,10 +72,6 @@ int host_disk(struct host *h, uint8_t node, struct disk_request request, struct 
     if (request.kind == DISK_CONFIGURE) filesystem_configure(f, request.settings);
     if (request.kind == DISK_WRITE_BACK) filesystem_writeback_tick(f);
     if (request.kind == DISK_SYNC) sync_disk(f);
-    if (request.kind == DISK_POWER_OFF) filesystem_power_off(f);
+    if (request.kind == DISK_POWER_OFF) return power_off(h, node, request.node_runs);
     return request.kind == DISK_POWER_LOSS ? lose_power(h, node, request.fate, e) : 0;
-}
-
-bool host_disk_used(const struct host *h, uint8_t node) {
-    return h->files ? h->files->disk_used(h, node) : filesystem_used(h->node[node].filesystem);
 }

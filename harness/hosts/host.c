@@ -16,6 +16,7 @@ const char *const host_assertion_files[HOST_ASSERTION_FILES] = {"sdk.jsonl", "lo
 
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user) {
     *h = (struct host){.ops = ops, .user = *user, .layout = {user->config->nodes, user->config->spares}};
+    h->third_party = user->target->file != NULL;
     programs_init(&h->programs);
     if (!user->target->takes_timeouts || !user->config->timeouts_given) return;
     h->layout.election_timeout_ns = user->config->election_timeout_ns;
@@ -48,14 +49,14 @@ int host_erase_node(struct host *h, uint8_t node, struct error *e) {
     return h->confinement[node] ? confinement_reboot(h->confinement[node], e) : 0;
 }
 
-static int open_log(struct host_log *log, char *path, struct error *e) {
+int host_open_log_file(struct host_log *log, char *path, struct error *e) {
     *log = (struct host_log){path, open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)};
     return log->fd < 0 ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
 }
 
 int host_open_log(struct host *h, uint8_t node, const char *folder, struct error *e) {
     char *own = xformat("%s/n%u", folder, node + 1u);
-    int failed = host_make_folder(own, e) || open_log(&h->node[node].log[0], xformat("%s/log", own), e);
+    int failed = host_make_folder(own, e) || host_open_log_file(&h->node[node].log[0], xformat("%s/log", own), e);
     free(own);
     return failed ? -1 : 0;
 }
@@ -66,7 +67,7 @@ int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const c
     dprintf(logs[0].fd, "harrow: the output of %s is in %s.log\n", name, name);
     if (logs[program].path && logs[program].fd >= 0) close(logs[program].fd); /* of an earlier node in this place */
     free(logs[program].path);
-    return open_log(&logs[program], xformat("%.*s/%s.log", folder_size, logs[0].path, name), e);
+    return host_open_log_file(&logs[program], xformat("%.*s/%s.log", folder_size, logs[0].path, name), e);
 }
 
 int host_disk_error(const struct host *h) {
@@ -95,6 +96,11 @@ static bool locates_programs(const char *variable) {
     return end - variable >= 4 && (strncmp(end - 4, "PATH", 4) == 0 || strncmp(end - 4, "HOME", 4) == 0);
 }
 
+void host_show_search_paths(struct confinement *c) {
+    for (char **variable = environ; *variable; variable++)
+        if (locates_programs(*variable)) confinement_show(c, *variable);
+}
+
 void host_show_folders(const struct host *h) {
     const struct target *t = h->user.target;
     for (uint32_t i = 0; i <= h->layout.size; i++) {
@@ -105,8 +111,7 @@ void host_show_folders(const struct host *h) {
         if (i < h->layout.size && third_party_has(t->file, "user")) confinement_run_as_nobody(c);
         if (t->has_own_folder) confinement_show_folder(c, third_party_folder(t->file));
         confinement_show(c, t->spec);
-        for (char **variable = environ; *variable; variable++)
-            if (h->real_time && locates_programs(*variable)) confinement_show(c, *variable);
+        if (h->real_time) host_show_search_paths(c);
     }
 }
 

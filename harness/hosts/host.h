@@ -88,6 +88,7 @@ struct disk_request {
     } kind;
     struct filesystem_settings settings;
     struct disk_crash fate;
+    bool node_runs; /* for DISK_POWER_OFF */
 };
 
 /* Reaches the files of nodes on other machines. In the layout, `folder` is then a path on the node's machine, and
@@ -95,10 +96,11 @@ struct disk_request {
  * marked "waits" are only for the time before and after the run. */
 struct host_files {
     void (*disk)(struct host *h, uint8_t node, struct disk_request request);
-    bool (*disk_used)(const struct host *h, uint8_t node);
     /* Moves the files in `disk` to the node. Without `replace`, a file that the node already has stays as it is. */
     int (*deliver)(struct host *h, uint8_t node, bool replace, struct error *e);
     int (*copy)(struct host *h, uint8_t from, uint8_t to, struct error *e); /* copies a node's files; waits */
+    /* Sends the node's machine what this text names in the folder of the target file, by the layout's `here`. */
+    void (*supply)(struct host *h, uint8_t node, struct bytes text);
     /* Checks that the node's machine has this program, or this file if it is a path. */
     void (*need)(struct host *h, uint8_t node, const char *name);
     /* Call it before each start of a third-party program. Its assertions go to the folder whose path is that of the
@@ -118,6 +120,7 @@ struct host {
     struct host_user user;
     uint32_t capabilities; /* the faults that the host supports; see struct world */
     bool real_time;
+    bool third_party;                  /* a target file describes the nodes */
     uint64_t poll_ns;                  /* how often to ask a node for its status */
     struct third_party_cluster layout; /* addresses and folders of the nodes, and how a target file reaches them */
     struct host_node {
@@ -153,6 +156,7 @@ int host_make_folder(const char *path, struct error *e);
 int host_make_data_folder(const struct host *h, uint8_t node, struct error *e); /* call it before mounting the disk */
 /* Empties the disk and the /tmp of a node whose programs are all dead. Its logs stay. */
 int host_erase_node(struct host *h, uint8_t node, struct error *e);
+int host_open_log_file(struct host_log *log, char *path, struct error *e);            /* takes over `path` */
 int host_open_log(struct host *h, uint8_t node, const char *folder, struct error *e); /* opens FOLDER/nN/log */
 /* Opens NAME.log beside the node's log, and writes a line into the node's log that says so. */
 int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const char *name, struct error *e);
@@ -162,12 +166,18 @@ void host_close_nodes(struct host *h, const char *temporary);
 /* Sets the nodes' user, and makes visible in all confinements what lies below /tmp of the run's and the target's
  * folder, settings and PATH. */
 void host_show_folders(const struct host *h);
+void host_show_search_paths(struct confinement *c); /* the part of that for PATH and its like */
 /* The same for what a command names, in one confinement. `env` may be NULL. */
 void host_show_command(struct confinement *c, const char *const *argv, const char *const *env);
 
-/* disks.c; both work wherever the node is. */
+/* disks.c. Works wherever the node is. Returns 1 if DISK_POWER_OFF finds that the running node has never used its disk,
+ * and -1 with e set on failure. An agent reports both by itself. */
 int host_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e);
-bool host_disk_used(const struct host *h, uint8_t node); /* see filesystem_used */
+
+static inline const char *disk_of(const struct host *h, uint8_t node) {
+    const struct third_party_node *place = &h->layout.nodes[node];
+    return *place->disk ? place->disk : place->folder;
+}
 
 /* stray_data.c. Both set world.notice at the first file that holds data outside the node's
  * folder. The first looks at the files that the node has open, and the second also at its /tmp and /dev/shm. */

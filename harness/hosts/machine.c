@@ -20,6 +20,10 @@ static void record_machine_fault(struct machine *m, char *text) {
     free(text);
 }
 
+void machine_fail(struct machine *m, const char *why) {
+    record_machine_fault(m, xstrdup(why));
+}
+
 /* Returns how many processes the OOM killer has killed since boot, or 0 if Linux does not report it. */
 static uint64_t read_oom_kills(void) {
     char line[128];

@@ -125,13 +125,13 @@ static void inspect_noted_files(struct inspection *s) {
 }
 
 void host_inspect_open_files(struct host *h, uint8_t node) {
-    if (!h->confinement[node] || !h->user.target->file || h->stray_data[0]) return;
+    if (!h->confinement[node] || !h->third_party || h->stray_data[0]) return;
     confinement_each_process(h->confinement[node], inspect_descriptors, &(struct inspection){h, node});
 }
 
 void host_inspect_node(struct host *h, uint8_t node) {
     struct inspection s = {h, node};
-    if (!h->confinement[node] || !h->user.target->file) return;
+    if (!h->confinement[node] || !h->third_party) return;
     host_inspect_open_files(h, node);
     inspect_noted_files(&s);
     inspect_folder(&s, confinement_open_folder(h->confinement[node], "/tmp"), "/tmp", 0);

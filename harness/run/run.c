@@ -252,6 +252,7 @@ static void remove_disks(const struct runner *r) {
 }
 
 static void clean_up_run(struct runner *r, bool failed) {
+    if (r->world) r->world->discards_disks = !failed && !r->options->keep_disks;
     if (!r->maker->reset || r->options->pcap) free_world(r); /* which closes the captures */
     if (r->maker == &local_maker && !failed && !r->options->keep_disks) remove_disks(r);
     if (r->script) script_free(r->script);

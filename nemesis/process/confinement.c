@@ -18,8 +18,7 @@
 #include "nemesis/process/internal.h"
 
 #define NAMESPACE_FLAGS (CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC)
-#define NOBODY 65534u                       /* the id of a user and a group that every /etc/passwd has */
-#define AFTER_A_NAME " \t\n\"'`:;,=&|<>)]}" /* what may follow a path in a command, a list or a configuration file */
+#define NOBODY 65534u /* the id of a user and a group that every /etc/passwd has */
 
 /* Programs may own files, change their user (also in a user namespace of their own), and use the run's own processes,
  * memory and network. */
@@ -165,7 +164,7 @@ static void show_named_entries(struct confinement *c, const char *text, bool fol
             if (*at != '/') continue;
             const char *name = at + strspn(at, "/");
             for (size_t longest = strcspn(name, "/"), size = longest; size > 0; size--)
-                if ((size == longest || strchr(AFTER_A_NAME, name[size])) && show_entry(c, i, name, size, follow))
+                if ((size == longest || strchr(AFTER_A_PATH, name[size])) && show_entry(c, i, name, size, follow))
                     break;
         }
     }

@@ -13,6 +13,8 @@
 #include "base/base.h"
 #include "base/proc.h"
 
+#define AFTER_A_PATH " \t\n\"'`:;,=&|<>)]}" /* what may follow a path in a command, a list or a configuration file */
+
 struct confinement;
 
 struct confinement_options {

@@ -24,6 +24,13 @@ enum message_type {
     TO_AGENT_COUNT,  /* data: struct fault_spec */
     TO_AGENT_FINISH, /* the agent adds its final samples */
     TO_AGENT_SYNC,   /* the agent reports all that it has, and answers FROM_AGENT_SYNCED */
+    TO_AGENT_SET_UP, /* this and the next six: see files.h */
+    TO_AGENT_DISK,
+    TO_AGENT_PIECE,
+    TO_AGENT_NEED,
+    TO_AGENT_FOLLOW,
+    TO_AGENT_FETCH,
+    TO_AGENT_TAKEN, /* acknowledges output */
 
     /* To the controller. Each has a row in the table of remote.c. */
     FROM_AGENT_READY,
@@ -35,6 +42,9 @@ enum message_type {
     FROM_AGENT_COUNTERS,  /* data: struct world_counters */
     FROM_AGENT_PROBLEM,   /* the machine has failed, so the run is unknown */
     FROM_AGENT_SYNCED,
+    FROM_AGENT_OUTPUT, /* this and the next two: see files.h */
+    FROM_AGENT_NOTICE,
+    FROM_AGENT_PIECE,
     MESSAGE_TYPES
 };
 
@@ -74,6 +84,7 @@ struct remote {
     uint64_t starved_next_ns;
     struct remote_fault *faults; /* indexed by the fault's id */
     size_t faults_count, faults_capacity;
+    struct files *files;
     char problem[640];
 };
 
@@ -120,6 +131,7 @@ static inline bool message_struct(const struct link_message *m, void *out, size_
 /* Waits until all agents have executed all earlier requests, and handles what they have sent until then. Returns -1 if
  * a host is lost or has failed; `problem` then says why. Do not call it from a handler. */
 int remote_sync(struct remote *r);
+controller_handler remote_handle; /* passes a message to the handler for its type */
 /* Makes the run unknown, with the text "host NAME " and then this one. */
 void remote_problem(struct peer *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns);       /* on the controller's clock */

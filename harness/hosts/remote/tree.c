@@ -135,8 +135,7 @@ int tree_write(struct tree_writer *w, struct bytes piece, struct error *e) {
     if (r.failed) return error_set(e, "a file for %s arrived damaged", w->folder);
     char *path = xformat("%.*s", (int)p.path.size, p.path.data), *name = path;
     int folder = open_parent(w, &name), failed = folder < 0 ? -1 : write_entry(w, folder, name, &p);
-    for (char *at = path; failed && *at; at++)
-        if (*at < ' ' || *at > '~') *at = '?';
+    make_printable(path);
     if (failed) error_set(e, "cannot write %s/%s: %s", w->folder, path, strerror(errno));
     if (folder >= 0) close(folder);
     free(path);

@@ -102,8 +102,7 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
 /* The names of programs, and the texts that quote them, may hold any bytes. */
 static json_t *ascii_json(const char *text) {
     char *copy = xstrdup(text);
-    for (unsigned char *c = (unsigned char *)copy; *c; c++)
-        if (*c < ' ' || *c > '~') *c = '?';
+    make_printable(copy);
     json_t *string = json_string(copy);
     free(copy);
     return string;
