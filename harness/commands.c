@@ -9,6 +9,7 @@
 
 #define OPT(name) OPTION_BIT(OPTION_##name)
 #define OUTPUT_OPTIONS (OPT(QUIET) | OPT(JSON))
+#define HOSTS_OPTIONS (OPT(HOSTS) | OPT(CONNECT) | OPT(LINKS))
 #define RUN_OPTIONS                                                                                                    \
     (OPT(TARGET) | OPT(WORLD) | OPT(MUTANT) | OPT(TIME) | OPT(SET) | OPT(WITHOUT) | OPT(NO_INVARIANTS) | OPT(PCAP) |   \
      OPT(PCAP_SNAP) | OPT(RECORD) | OPT(KEEP_DISKS))

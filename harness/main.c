@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "harness/hosts/remote/remote.h"
 #include "reports/console.h"
 
 /* Flushes standard output, and returns the exit status. A failed write, as to a full disk, must not exit with 0. */
@@ -51,9 +52,13 @@ int main(int argc, char **argv) {
         print_completions(argv + 2, (size_t)argc - 2);
         return flush_output(EXIT_VALID);
     }
+    struct error e = {{0}};
+    if (strcmp(argv[1], "agent") == 0 && argc == 2 && agent_serve(&e)) { /* started by --hosts */
+        fprintf(stderr, "%s\n", e.text);
+        return EXIT_INTERNAL;
+    }
     struct cli *c = xcalloc(1, sizeof *c);
     c->command = command_find(argv[1]);
-    struct error e = {{0}};
     bool help_asked = false;
     int status;
     if (!c->command) {

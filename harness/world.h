@@ -308,6 +308,8 @@ struct world {
     /* A problem of the machine that runs harrow, such as a full disk, or NULL. Failures that it can explain become
      * unknown. */
     const char *machine_fault;
+    const char *host_problem; /* names a host that was lost, late or broken, or is NULL; the run is then unknown */
+    json_t *hosts, *links;    /* on several machines, after add_final_samples: as in the result; the world owns them */
     struct node_failure *failures; /* in the order of time; the world owns them */
     size_t failures_count, failures_capacity;
     bool discards_disks;    /* set before `free`: the disks of nodes on other hosts need not come back */

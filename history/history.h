@@ -144,6 +144,7 @@ struct history {
     uint32_t samples_count, samples_capacity;
     struct try_record *tries; /* in the order of their ends; imported histories and old runs have none */
     uint32_t tries_count, tries_capacity;
+    bool faults_revised;          /* faults have changed after their end, so they must be stored again */
     bool keeps_tries;             /* false in hunts, which need none */
     struct moment_count *moments; /* in memory only */
     uint32_t moments_count, moments_capacity;

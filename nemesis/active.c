@@ -145,7 +145,9 @@ uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct 
     }
     struct active_fault *f = &all->list[slot];
     if (slot == all->slots) all->slots++;
-    *f = (struct active_fault){.id = ++all->begun, .spec = *spec, .before = sum_node_evidence(all, spec, false)};
+    all->changing = ++all->begun;
+    all->begins = true;
+    *f = (struct active_fault){.id = all->begun, .spec = *spec, .before = sum_node_evidence(all, spec, false)};
     all->aims |= spec->message[0] != 0;
     int failed = 0;
     if (spec->kind == FAULT_LINK)
@@ -155,6 +157,8 @@ uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct 
     for (uint8_t i = 0; i < all->nodes; i++)
         if (applies_to_node(f, i) && !(vacant_places(all) >> i & 1))
             f->evidence.affected += apply_node_condition(all, i, spec->kind, spec->program);
+    all->changing = 0;
+    all->begins = false;
     if (!failed) return f->id;
     faults_end(all, f->id);
     return 0;
@@ -170,6 +174,7 @@ void faults_vacate(struct faults *all, uint8_t node) {
     all->dead &= ~(1u << node);
     for (struct active_fault *f = all->list; f < all->list + all->slots; f++) {
         if (!applies_to_node(f, node)) continue;
+        all->changing = f->id;
         gather_counts(all, f);
         f->evidence.affected += f->spec.kill.grace_ns && f->reached >> node & 1;
         f->reached &= ~(1u << node);
@@ -177,6 +182,7 @@ void faults_vacate(struct faults *all, uint8_t node) {
         f->before = sum_node_evidence(all, &f->spec, false);
         apply_node_condition(all, node, f->spec.kind, f->spec.program);
     }
+    all->changing = 0;
 }
 
 static void gather_evidence(struct faults *all, struct active_fault *f) {
@@ -189,6 +195,7 @@ struct fault_evidence faults_end(struct faults *all, uint32_t id) {
     struct active_fault *f = all->list;
     while (f < all->list + all->slots && f->id != id) f++;
     if (id == 0 || f == all->list + all->slots) return (struct fault_evidence){0};
+    all->changing = id;
     gather_evidence(all, f);
     f->id = 0;
     while (all->slots && all->list[all->slots - 1].id == 0) all->slots--;
@@ -199,6 +206,7 @@ struct fault_evidence faults_end(struct faults *all, uint32_t id) {
         apply_node_condition(all, i, f->spec.kind, f->spec.program);
         if (killed && !f->spec.kill.failed_starts && !faults_on_node(all, i).down) all->ops->start(all->world, i);
     }
+    all->changing = 0;
     return f->evidence;
 }
 

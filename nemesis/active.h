@@ -61,6 +61,8 @@ struct faults {
     const uint32_t *vacant; /* the world's mask of the places without a node, which count as down; may be NULL */
     bool aims;              /* whether any fault in this run has named a message type */
     uint32_t begun;         /* the number of faults begun so far */
+    uint32_t changing;      /* the id of the fault for which `ops` are being called, or 0 */
+    bool begins;            /* that fault is beginning */
     uint32_t slots;         /* only list[0 .. slots - 1] can be in use */
     struct active_fault list[FAULTS_MAX];
 };

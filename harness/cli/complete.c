@@ -61,6 +61,8 @@ void print_completions(char **words, size_t count) {
         for (size_t i = 0; consistency_name(i); i++) offer_word(typed, "%s", consistency_name(i));
     } else if (strcmp(before, "--world") == 0) {
         for (const struct world_kind *kind = world_kinds; kind->name; kind++) offer_word(typed, "%s", kind->name);
+    } else if (strcmp(before, "--links") == 0) {
+        for (size_t i = 0; i < 3; i++) offer_word(typed, "%s", (const char *[]){"auto", "controller", "direct"}[i]);
     } else if (count == 2 && strcmp(k->name, "target") == 0) {
         offer_word(typed, "new");
         offer_word(typed, "check");

@@ -247,6 +247,7 @@ int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct
     const struct command *k = c->command;
     bool common = options_of(k) == rows;
     size_t arguments_max = k->arguments_required + k->arguments_optional;
+    if (common && c->given[OPTION_HOSTS] && !c->given[OPTION_WORLD]) c->given[OPTION_WORLD] = "local";
     c->json = common && c->given[OPTION_JSON];
     c->quiet = common && c->given[OPTION_QUIET];
     if (c->arguments_count < k->arguments_required)

@@ -37,6 +37,7 @@ int cli_refuse_real_time(struct cli *c, const struct run_info *info, struct run_
     if (recordable) {
         o->world = world_kinds[0].name;
         o->record = o->pcap = false;
+        o->hosts = (struct hosts_options){0};
         simulated = run_replay_command(o);
         fprintf(stderr, "run the scenario on simulated nodes, where every run can be replayed:\n  %s\n", simulated);
     }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "harness/hosts/local/namespaces.h"
+#include "harness/hosts/remote/remote.h"
 #include "targets/node/catalogue.h"
 
 #define WORDS_MAX 64 /* the limit on the words in all pragma lines of a scenario */
@@ -93,6 +94,7 @@ struct run_options cli_source_options(struct source *s, const struct cli *c) {
         .scenario_text = s->text,
         .target = target_for_mutant(target, mutant),
         .world = cli_text(c, OPTION_WORLD, world_kinds[0].name),
+        .hosts = {c->given[OPTION_HOSTS], c->given[OPTION_CONNECT], c->given[OPTION_LINKS]},
         .mutant = mutant,
         .seed = seeded->number[OPTION_SEED],
         .time_ns = timed->number[OPTION_TIME],
@@ -153,6 +155,11 @@ const char *cli_size_warning(const struct scenario *s) {
 int cli_prepare_process(const struct run_options *o, struct error *e) {
     const struct target *target = target_get(o->target, e);
     if (!target) return -1;
+    if (o->hosts.names && !world_is_real_time(o->world))
+        return error_set(e, "--hosts runs real processes, so remove --world; --shard spreads simulated runs");
+    if (!o->hosts.names && (o->hosts.connect || o->hosts.links))
+        return error_set(e, "--connect and --links need --hosts");
+    if (o->hosts.names && remote_prepare(&o->hosts, e)) return -1;
     if (world_is_real_time(o->world)) return namespaces_enter(e);
     if (o->record) return error_set(e, "--record needs real processes: add --world local");
     if (o->keep_disks)

@@ -125,11 +125,37 @@ static void blame_target_file(const struct runner *r, struct check_list *c) {
     add_cause(c, cause, TRAIT_EXCUSABLE);
 }
 
+static struct check_result describe_hosts(const struct world *w) {
+    struct check_result out = check_result_new("hosts", VERDICT_VALID, "%s", "");
+    for (size_t i = 0; i < json_array_size(w->hosts); i++) {
+        const json_t *host = json_array_get(w->hosts, i), *nodes = json_object_get(host, "nodes");
+        const char *name = json_string_value(json_object_get(host, "name"));
+        for (size_t n = 0; n < json_array_size(nodes); n++)
+            detail_append(&out, "%s ", json_string_value(json_array_get(nodes, n)));
+        detail_append(&out, "on %s (clock %+.1f ms)%s", name ? name : "?",
+                      json_number_value(json_object_get(host, "clock_offset")) * 1e3,
+                      i + 1 < json_array_size(w->hosts) ? ", " : "");
+    }
+    const char *links = json_string_value(json_object_get(w->links, "summary"));
+    if (links) detail_append(&out, "; %s", links);
+    return out;
+}
+
+/* Faults may have begun or ended at other times than the scenario meant, so no violation can be trusted. */
+static void blame_host(const struct world *w, struct check_list *c) {
+    for (struct listed_check *k = c->items; k < c->items + c->count; k++)
+        if (k->result.verdict == VERDICT_INVALID) downgrade_to_unknown(&k->result, xstrdup("see host"));
+    checks_insert(c, 0, check_result_new("host", VERDICT_UNKNOWN, "%s", w->host_problem), 0);
+}
+
 void check_outside_causes(const struct runner *r, struct check_list *c) {
     const char *fault = r->world->machine_fault;
     blame_settings(r, c);
     blame_costs(r, c);
     blame_forced_change(r, c);
-    if (fault) add_cause(c, check_result_new("machine", VERDICT_VALID, "%s", fault), TRAIT_EXCUSABLE);
+    if (fault && !r->world->host_problem)
+        add_cause(c, check_result_new("machine", VERDICT_VALID, "%s", fault), TRAIT_EXCUSABLE);
     blame_target_file(r, c);
+    if (r->world->hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
+    if (r->world->host_problem) blame_host(r->world, c);
 }

@@ -58,6 +58,9 @@ static char *options_json(const struct runner *r) {
                   (json_int_t)o->pcap_snap_bytes, "record", o->record, "nodes", (json_int_t)(w->nodes - w->spares),
                   "sets", sets, "regions", regions, "parameters", parameters ? parameters : json_object());
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));
+    if (o->hosts.names) json_object_set_new(root, "hosts", json_text(o->hosts.names));
+    if (o->hosts.connect) json_object_set_new(root, "connect", json_text(o->hosts.connect));
+    if (o->hosts.links) json_object_set_new(root, "links", json_text(o->hosts.links));
     json_object_set_new(root, "build", json_string(harrow_build));
     char *text = root ? shorten_json_numbers(json_dumps(root, JSON_COMPACT)) : NULL;
     json_decref(root);

@@ -33,6 +33,8 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->lost_files = lost_files_json(h);
     out->findings = findings_json(h);
     out->changes = runner_membership(r) ? history_changes(h) : NULL;
+    out->hosts = json_incref(r->world->hosts);
+    out->links = json_incref(r->world->links);
     out->faults = h->faults_count;
     out->events = r->recorded.events;
     out->time_ns = r->time_ns;
@@ -109,6 +111,8 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "nodes", json_integer(r->nodes));
     if (r->spares) json_object_set_new(root, "spares", json_integer(r->spares));
     json_object_set_new(root, "regions", regions_json(&r->regions, r->nodes + r->spares));
+    if (r->hosts) json_object_set(root, "hosts", r->hosts);
+    if (r->links) json_object_set(root, "links", r->links);
     json_object_set_new(root, "faults", json_integer((json_int_t)r->faults));
     if (r->changes) json_object_set(root, "changes", r->changes);
     json_object_set_new(root, "lost_files", r->lost_files ? json_incref(r->lost_files) : json_array());
@@ -164,6 +168,9 @@ static char *add_settings(const struct run_options *o, struct buffer *out) {
     }
     for (int k = 0, n = 0; k < FAULT_KINDS; k++)
         if (o->without & (1u << k)) buffer_printf(out, "%s%s", n++ ? "," : " --without ", fault_kinds[k].name);
+    if (o->hosts.names) run_add_option(out, "--hosts", o->hosts.names);
+    if (o->hosts.connect) run_add_option(out, "--connect", o->hosts.connect);
+    if (o->hosts.links) run_add_option(out, "--links", o->hosts.links);
     if (!o->invariants) buffer_printf(out, " --no-invariants");
     if (o->pcap) buffer_printf(out, " --pcap");
     if (o->pcap && o->pcap_snap_bytes) buffer_printf(out, " --pcap-snap %u", o->pcap_snap_bytes);
@@ -206,5 +213,7 @@ void run_result_free(struct run_result *r) {
     json_decref(r->lost_files);
     json_decref(r->findings);
     json_decref(r->changes);
+    json_decref(r->hosts);
+    json_decref(r->links);
     *r = (struct run_result){0};
 }

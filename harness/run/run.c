@@ -9,6 +9,7 @@
 #include "base/folder.h"
 #include "checkers/transactions/transactions.h"
 #include "harness/cluster/cluster.h"
+#include "harness/hosts/remote/remote.h"
 #include "targets/node/catalogue.h"
 #include "targets/third_party/logs.h"
 
@@ -20,7 +21,7 @@ static struct world *simulated_cluster(const struct world_config *c, struct worl
 }
 
 static struct world *local_cluster(const struct world_config *c, struct world_caller caller, struct error *e) {
-    return cluster_new(c, caller, local_host_new, e);
+    return cluster_new(c, caller, c->hosts.names ? remote_host_new : local_host_new, e);
 }
 
 static const struct world_maker sim_maker = {.make = sim_new, .reset = sim_reset};
@@ -81,6 +82,7 @@ static int prepare_world(struct runner *r, struct error *e) {
         return error_set(e, "%s: %u clients are not supported; use 1 to %u", o->scenario_name, c.clients, CLIENTS_MAX);
     c.folder = r->folder;
     c.disks_folder = o->disks_folder;
+    c.hosts = o->hosts;
     c.stops = o->stops;
     c.needs = r->scenario->needs;
     c.pcap_folder = r->folder ? r->folder : o->pcap_folder;

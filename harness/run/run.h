@@ -21,6 +21,7 @@ struct run_options {
     const char *scenario_name; /* names the scenario in messages and the run database */
     struct bytes scenario_text;
     const char *target, *world, *mutant; /* for example "raft", "sim" and "" */
+    struct hosts_options hosts;
     uint64_t seed;
     uint64_t time_ns;   /* the length of the main phase; 0: use the scenario's time */
     uint64_t warmup_ns; /* the world's counters start at this time */
@@ -76,6 +77,7 @@ struct run_result {
     json_t *lost_files;       /* as lost_files_json returns */
     json_t *findings;         /* as findings_json returns */
     json_t *changes;          /* as history_changes returns */
+    json_t *hosts, *links;    /* NULL unless the run was on several machines */
     uint64_t events, trace_hash;
     double virtual_seconds, wall_seconds;
     uint64_t warmup_ns, main_ns;     /* when the warm-up and the main phase ended */

@@ -30,7 +30,8 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
                   " WHERE run_id = ? AND op = ?",
     [INSERT_FAULT] = "INSERT INTO faults (run_id, fault, name, detail, colour, start_ns, end_ns, affected, offered)"
                      " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
-    [UPDATE_FAULT] = "UPDATE faults SET end_ns = ?, affected = ?, offered = ? WHERE run_id = ? AND fault = ?",
+    [UPDATE_FAULT] =
+        "UPDATE faults SET start_ns = ?, end_ns = ?, affected = ?, offered = ? WHERE run_id = ? AND fault = ?",
     [INSERT_SAMPLE] = "INSERT INTO samples (run_id, sample, time_ns, kind, node, role, term, text)"
                       " VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
     [INSERT_TRY] = "INSERT INTO tries (run_id, try, op, node, start_ns, end_ns, outcome) VALUES (?, ?, ?, ?, ?, ?, ?)",
@@ -177,8 +178,8 @@ static bool insert_fault(struct batch *p, uint32_t i) {
 
 static bool update_fault(struct batch *p, uint32_t i) {
     const struct fault_record *f = &p->h->faults[i];
-    return WRITE_ROW(p->s, UPDATE_FAULT, end_time_cell(f->end_ns), int_cell(f->affected), int_cell(f->offered),
-                     int_cell(p->run_id), int_cell(i));
+    return WRITE_ROW(p->s, UPDATE_FAULT, int_cell(f->start_ns), end_time_cell(f->end_ns), int_cell(f->affected),
+                     int_cell(f->offered), int_cell(p->run_id), int_cell(i));
 }
 
 static bool insert_sample(struct batch *p, uint32_t i) {
@@ -226,8 +227,9 @@ static bool any_open_row_ended(const struct history *h, const struct saved_rows 
 }
 
 static bool has_unsaved_rows(const struct progress *done, const struct history *h) {
-    return h->count > done->ops.count || h->faults_count > done->faults.count || h->samples_count > done->samples ||
-           any_open_row_ended(h, &done->ops, op_is_open) || any_open_row_ended(h, &done->faults, fault_is_open);
+    return h->faults_revised || h->count > done->ops.count || h->faults_count > done->faults.count ||
+           h->samples_count > done->samples || any_open_row_ended(h, &done->ops, op_is_open) ||
+           any_open_row_ended(h, &done->faults, fault_is_open);
 }
 
 static bool batch_write(struct batch *p) {
@@ -237,6 +239,8 @@ static bool batch_write(struct batch *p) {
     if (!write_rows(p, &done->ops, &next->ops, h->count, op_is_open, insert_op, update_op)) return false;
     if (!write_rows(p, &done->faults, &next->faults, h->faults_count, fault_is_open, insert_fault, update_fault))
         return false;
+    for (uint32_t i = 0; h->faults_revised && i < done->faults.count; i++)
+        if (!update_fault(p, i)) return false;
     for (next->samples = done->samples; next->samples < h->samples_count; next->samples++)
         if (!insert_sample(p, next->samples)) return false;
     return true;

@@ -2,6 +2,7 @@
  *   remote.c    the controller: starts and ends the agents, and notices lost and late hosts
  *   requests.c  the controller's requests about processes and faults, and the evidence that comes back
  *   agent.c     the agent: executes the requests on its local host, and reports
+ *   control.c   carries the control socket of `harrow node`
  *
  * Both ends are the same build, so the data of a message may be a struct. */
 #pragma once
@@ -9,6 +10,9 @@
 #include "harness/hosts/local/local.h"
 #include "harness/hosts/remote/connect.h"
 #include "harness/hosts/remote/remote.h"
+#include "harness/hosts/remote/tunnel.h"
+
+#define NOT_STARTED_STATUS (1 << 8) /* the exit status 1, as waitpid reports it */
 
 enum message_type {
     /* To an agent. Each has a row in the table of agent.c. */
@@ -48,6 +52,13 @@ enum message_type {
     MESSAGE_TYPES
 };
 
+struct control {             /* one end of a node's control socket */
+    struct channel *channel; /* NULL if it is closed */
+    struct link *link;
+    uint32_t process;
+    uint8_t message, node;
+};
+
 struct peer { /* an agent, as the controller sees it */
     struct remote *remote;
     const char *name;
@@ -55,8 +66,7 @@ struct peer { /* an agent, as the controller sees it */
     uint32_t nodes; /* mask of its nodes */
     char *folder;   /* the run's folder on that machine; owned, and NULL until the agent is ready */
     uv_poll_t poll;
-    bool lost;
-    uint32_t syncs_due;     /* unanswered TO_AGENT_SYNC */
+    bool lost, synced;
     uint64_t late_worst_ns; /* the longest delay of a ping or a request */
     struct world_counters counters;
 };
@@ -64,10 +74,9 @@ struct peer { /* an agent, as the controller sees it */
 struct remote_node {
     struct peer *peer;
     uint8_t id;
-    bool powerless;
-    struct channel *control;        /* the other end of the driver's socket; may be NULL */
+    bool powerless, signalled;
+    struct control control;
     uint32_t process[PROGRAMS_MAX]; /* the number of each program's process; 0 if it is down */
-    uint32_t control_process;       /* the process that `control` leads to */
 };
 
 struct remote {
@@ -77,7 +86,8 @@ struct remote {
     uint32_t peers_count;
     struct peer peer[NODES_MAX];
     struct remote_node node[NODES_MAX];
-    const char *links;  /* for the result: "controller", "direct" or "mixed" */
+    struct tunnel *tunnel;
+    bool finished;      /* the run is over */
     uint64_t start_ns;  /* time 0; 0 until then */
     uint32_t processes; /* how many were started */
     uv_timer_t tick;
@@ -95,13 +105,12 @@ struct agent {
     struct target target;       /* has no file */
     struct world world;         /* its samples go to the controller */
     struct machine machine;
+    struct tunnel *tunnel;
     uint32_t nodes;    /* mask of its nodes */
     uint64_t start_ns; /* time 0; 0 until then */
     struct agent_node {
-        struct agent *agent;
-        uint8_t id;
-        struct channel *control;
-        uint32_t process[PROGRAMS_MAX], control_process; /* as in struct remote_node */
+        struct control control;
+        uint32_t process[PROGRAMS_MAX]; /* as in struct remote_node */
     } node[NODES_MAX];
     struct map64 rules;        /* of the switch, by the id of their fault */
     struct map64 totals;       /* the last counts of each fault on each node */
@@ -117,6 +126,16 @@ static inline struct remote *remote_of(const struct host *h) {
     return (struct remote *)(uintptr_t)h->ops;
 }
 
+/* Nodes go to the agents in turn. Agents are numbered from 1. */
+static inline uint32_t agent_of_node(uint32_t node, uint32_t agents) {
+    return node % agents + 1;
+}
+
+/* Converts a time of the controller's clock to one of the run. */
+static inline uint64_t remote_run_ns(const struct remote *r, uint64_t ns) {
+    return r->start_ns && ns > r->start_ns ? ns - r->start_ns : 0;
+}
+
 static inline json_int_t message_number(const struct link_message *m, const char *key) {
     return json_integer_value(json_object_get(m->json, key));
 }
@@ -128,6 +147,7 @@ static inline bool message_struct(const struct link_message *m, void *out, size_
 }
 
 /* remote.c */
+struct tunnel_options remote_placement(struct host *h, uint32_t agents, uint32_t self); /* without links and names */
 /* Waits until all agents have executed all earlier requests, and handles what they have sent until then. Returns -1 if
  * a host is lost or has failed; `problem` then says why. Do not call it from a handler. */
 int remote_sync(struct remote *r);
@@ -143,7 +163,15 @@ struct remote_node *message_node(struct peer *p, const struct link_message *m); 
 void remote_request(struct peer *p, enum message_type type, json_t *json, struct bytes data);
 void requests_install(struct host_ops *ops);
 controller_handler requests_on_exit, requests_on_control, requests_on_applied;
+void requests_abandon(struct peer *p);           /* reports exits for its processes, so that a start fails at once */
 void requests_complete_faults(struct remote *r); /* adds the agents' evidence and times to the history */
+
+/* control.c */
+/* Takes over the socket, and sends its frames as messages of this type. */
+void control_open(struct control *c, struct host *h, int fd, struct link *link, enum message_type message, uint8_t node,
+                  uint32_t process);
+void control_deliver(struct control *c, const struct link_message *m); /* unless it is for an earlier process */
+void control_close(struct control *c);
 
 /* agent.c */
 void agent_send(struct agent *a, enum message_type type, json_t *json, struct bytes data);
