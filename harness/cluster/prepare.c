@@ -3,9 +3,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #include "base/folder.h"
 #include "harness/cluster/internal.h"
@@ -54,10 +52,11 @@ static void close_host(struct preparer *w) {
 }
 
 int prepare_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
-    if (!h->files) return h->ops->spawn(h, node, p, e);
+    if (!h->files) return host_spawn(h, node, *p, e);
+    if (p->input.size) h->files->supply(h, node, p->input);
     for (const char *const *word = p->argv; *word; word++) h->files->supply(h, node, bytes_str(*word));
     for (const char *const *word = p->env; word && *word; word++) h->files->supply(h, node, bytes_str(*word));
-    return h->files->deliver(h, node, false, e) ? -1 : h->ops->spawn(h, node, p, e);
+    return h->files->deliver(h, node, false, e) ? -1 : host_spawn(h, node, *p, e);
 }
 
 static int write_files(struct host *h, uint8_t node, const struct third_party_preparation *p, struct error *e) {
@@ -67,18 +66,12 @@ static int write_files(struct host *h, uint8_t node, const struct third_party_pr
 
 static int start_command(struct host *h, uint8_t node, const struct third_party_step *command, const char *const *env,
                          struct error *e) {
-    struct host_program p = {
-        .argv = command->argv, .env = env, .directory = h->layout.nodes[node].folder, .control = -1};
-    struct bytes input = command->input;
-    if (!input.size) return prepare_spawn(h, node, &p, e);
-    if (h->files) h->files->supply(h, node, input);
-    int log = h->node[node].log[0].fd, streams[3] = {memfd_create("stdin", MFD_CLOEXEC), log, log};
-    p.streams = streams;
-    int failed = streams[0] < 0 || pwrite(streams[0], input.data, input.size, 0) != (ssize_t)input.size
-                     ? error_set(e, "cannot store the input of %s: %s", p.argv[0], strerror(errno))
-                     : prepare_spawn(h, node, &p, e);
-    if (streams[0] >= 0) close(streams[0]);
-    return failed;
+    struct host_program p = {.argv = command->argv,
+                             .env = env,
+                             .directory = h->layout.nodes[node].folder,
+                             .control = -1,
+                             .input = command->input};
+    return prepare_spawn(h, node, &p, e);
 }
 
 static int run_command(struct preparer *w, uint8_t node, const struct third_party_step *command, const char *const *env,

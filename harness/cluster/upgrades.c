@@ -59,7 +59,7 @@ void node_log_settings(const struct cluster *c, uint8_t node) {
 }
 
 int nodes_copy_backup(struct cluster *c, uint8_t source, struct error *e) {
-    if (c->host->files) return error_set(e, "harrow cannot restore a backup across hosts; run this without --hosts");
+    if (c->host->files) return error_set(e, "harrow cannot restore a backup across hosts; remove --hosts");
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (c->node[node].programs != 1) return error_set(e, "harrow cannot restore nodes with named programs");
         if (filesystem_copy_image(c->host->node[node].filesystem, c->host->node[source].filesystem, e)) return -1;

@@ -141,7 +141,13 @@ static void make_arguments(const struct cluster *c, const struct wire_node *n, s
     add_argument(a, "--seed", xformat("%lu", hash_mix(w->seed, n->id) >> 1));
     add_argument(a, "--control", xstrdup("3"));
     /* The recording is stored beside the log, not on the node's disk, so that a power loss cannot delete it. */
-    if (w->record) add_argument(a, "--record", xformat("%s/n%u/recording-%u", w->folder, n->id + 1u, n->starts + 1));
+    if (!w->record) return;
+    const char *data = places[n->id].folder;
+    if (c->host->files)
+        add_argument(a, "--record",
+                     xformat("%.*s/recording-%u", (int)(strrchr(data, '/') - data), data, n->starts + 1));
+    else
+        add_argument(a, "--record", xformat("%s/n%u/recording-%u", w->folder, n->id + 1u, n->starts + 1));
 }
 
 static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,6 +22,17 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
     if (!user->target->takes_timeouts || !user->config->timeouts_given) return;
     h->layout.election_timeout_ns = user->config->election_timeout_ns;
     h->layout.heartbeat_ns = user->config->heartbeat_ns;
+}
+
+int host_spawn(struct host *h, uint8_t node, struct host_program p, struct error *e) {
+    if (!p.input.size || h->files) return h->ops->spawn(h, node, &p, e);
+    int log = h->node[node].log[0].fd, streams[3] = {memfd_create("stdin", MFD_CLOEXEC), log, log};
+    p.streams = streams;
+    int failed = streams[0] < 0 || pwrite(streams[0], p.input.data, p.input.size, 0) != (ssize_t)p.input.size
+                     ? error_set(e, "cannot store the input of %s: %s", p.argv[0], strerror(errno))
+                     : h->ops->spawn(h, node, &p, e);
+    if (streams[0] >= 0) close(streams[0]);
+    return failed;
 }
 
 int host_make_folder(const char *path, struct error *e) {

@@ -37,7 +37,8 @@ struct host_program {
     const char *directory;                /* the working directory; NULL keeps harrow's */
     int control;                          /* a descriptor that the program inherits as number 3, or -1 */
     const int *streams;                   /* its standard input, output and error; NULL: no input, and its log */
-    uint8_t program; /* its number on the node. Number 0 runs alone; any other needs host_open_program_log first */
+    uint8_t program;    /* its number on the node. Number 0 runs alone; any other needs host_open_program_log first */
+    struct bytes input; /* only for host_spawn */
 };
 
 struct host;
@@ -152,6 +153,8 @@ static inline bool host_has(const struct host *h, uint32_t endpoint) {
 
 /* Helpers that the local and the simulated host share. */
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user);
+/* Starts a program, which reads p.input from its standard input. */
+int host_spawn(struct host *h, uint8_t node, struct host_program p, struct error *e);
 int host_make_folder(const char *path, struct error *e);
 int host_make_data_folder(const struct host *h, uint8_t node, struct error *e); /* call it before mounting the disk */
 /* Empties the disk and the /tmp of a node whose programs are all dead. Its logs stay. */

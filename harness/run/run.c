@@ -214,6 +214,10 @@ static int prepare_run(struct runner *r, struct error *e) {
     if (!r->script) return -1;
     r->scenario = script_scenario(r->script);
     if (check_membership(r, e)) return -1;
+    if (r->scenario->needs & FAULT_NEW_CLUSTER && o->hosts.names)
+        return error_set(
+            e, "%s restores one node's backup on all nodes, which harrow cannot do across hosts; remove --hosts",
+            o->scenario_name);
     r->workload = r->scenario->workload;
     r->final_reads = r->scenario->final_reads;
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;

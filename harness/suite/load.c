@@ -88,6 +88,7 @@ static char *unmet_need(const struct test *t, const struct scenario *scenario) {
     if (scenario->needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
         return xstrdup(fault_capability(FAULT_SETTINGS));
     if (scenario->needs & FAULT_NEW_CLUSTER && !target->restores) return xstrdup(fault_capability(FAULT_NEW_CLUSTER));
+    if (scenario->needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return xstrdup("all nodes on one machine");
     if ((scenario->needs >> FAULT_MEMBERS & 1 || scenario->world.spares) && !target->changes_members)
         return xstrdup("a target whose members can change");
     bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);

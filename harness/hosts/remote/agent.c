@@ -1,6 +1,6 @@
 /* The agent: executes the controller's requests on a local host that has only its share of the nodes, and reports
  * exits, evidence, samples and counters. The process ends when its connection does. */
-#include "harness/hosts/remote/remote_internal.h"
+#include "harness/hosts/remote/files.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -9,7 +9,8 @@
 
 #include "base/clock.h"
 
-#define REPORT_NS (50 * NS_PER_MS)
+#define OUTPUT_POLL_NS (2 * NS_PER_MS) /* how exact the times of log lines are */
+#define POLLS_PER_REPORT 25
 #define START_WAIT_NS (600 * NS_PER_S) /* other hosts may still be receiving their copy of harrow */
 
 void agent_send(struct agent *a, enum message_type type, json_t *json, struct bytes data) {
@@ -41,8 +42,9 @@ static void send_report(struct agent *a) {
 
 static void on_timer(void *ctx, uint64_t tag) {
     struct agent *a = ctx;
-    send_report(a);
-    a->host->ops->set_timer(a->host, monotonic_ns() + REPORT_NS, 0);
+    agent_files_send(a, 0);
+    if (tag == 0) send_report(a);
+    a->host->ops->set_timer(a->host, monotonic_ns() + OUTPUT_POLL_NS, (tag + 1) % POLLS_PER_REPORT);
 }
 
 static void on_node_exit(void *ctx, uint8_t node, uint8_t program, int status) {
@@ -51,6 +53,7 @@ static void on_node_exit(void *ctx, uint8_t node, uint8_t program, int status) {
     machine_on_exit(&a->machine, node, status);
     a->host->ops->check_machine(a->host);
     send_samples(a);
+    agent_files_send(a, 1u << node);
     agent_send(a, FROM_AGENT_EXIT,
                json_pack("{s:i, s:i, s:I, s:i}", "node", node, "program", program, "process", (json_int_t)*process,
                          "status", status),
@@ -101,11 +104,12 @@ static void spawn(struct agent *a, const struct link_message *m) {
     const char **argv = unpack_strings(&at, message_number(m, "arguments"));
     const char **env = unpack_strings(&at, message_number(m, "variables"));
     struct host_program p = {argv, env, *at ? at : NULL, -1, .program = (uint8_t)message_number(m, "program")};
+    at += strlen(at) + 1;
+    p.input = bytes_of(at, m->data.size - (size_t)(at - (const char *)m->data.data));
     uint8_t node = node_of(m);
     struct error e, why;
     a->node[node].process[p.program] = (uint32_t)message_number(m, "process");
-    if (message_flag(m, "control") ? spawn_with_control(a, node, &p, &why)
-                                   : a->host->ops->spawn(a->host, node, &p, &why)) {
+    if (message_flag(m, "control") ? spawn_with_control(a, node, &p, &why) : host_spawn(a->host, node, p, &why)) {
         error_set(&e, "cannot start n%u: %s", node + 1u, why.text);
         send_problem(a, e.text);
         on_node_exit(a, node, p.program, NOT_STARTED_STATUS);
@@ -138,6 +142,7 @@ static void kill_nodes(struct agent *a, const struct link_message *m) {
         a->affected += runs && message_flag(m, "begins");
     }
     a->host->ops->kill(a->host, nodes, programs);
+    agent_files_send(a, nodes);
 }
 
 static void set_power(struct agent *a, const struct link_message *m) {
@@ -187,16 +192,22 @@ static void finish_run(struct agent *a, const struct link_message *m) {
 
 static void answer_sync(struct agent *a, const struct link_message *m) {
     a->host->ops->check_machine(a->host);
+    agent_files_send(a, a->nodes);
     send_report(a);
     link_send(a->link, LINK_BULK, FROM_AGENT_SYNCED, NULL, (struct bytes){0});
 }
 
 static void execute(struct agent *a, const struct link_message *m) {
     static agent_handler *const handlers[MESSAGE_TYPES] = {
-        [TO_AGENT_BEGIN] = begin_run,    [TO_AGENT_SPAWN] = spawn,           [TO_AGENT_CONTROL] = deliver_control,
-        [TO_AGENT_SIGNAL] = send_signal, [TO_AGENT_KILL] = kill_nodes,       [TO_AGENT_POWER] = set_power,
-        [TO_AGENT_LINK] = link_fault,    [TO_AGENT_APPLY] = apply_condition, [TO_AGENT_COUNT] = count_evidence,
-        [TO_AGENT_FINISH] = finish_run,  [TO_AGENT_SYNC] = answer_sync,
+        [TO_AGENT_BEGIN] = begin_run,         [TO_AGENT_SPAWN] = spawn,
+        [TO_AGENT_CONTROL] = deliver_control, [TO_AGENT_SIGNAL] = send_signal,
+        [TO_AGENT_KILL] = kill_nodes,         [TO_AGENT_POWER] = set_power,
+        [TO_AGENT_LINK] = link_fault,         [TO_AGENT_APPLY] = apply_condition,
+        [TO_AGENT_COUNT] = count_evidence,    [TO_AGENT_FINISH] = finish_run,
+        [TO_AGENT_SYNC] = answer_sync,        [TO_AGENT_SET_UP] = agent_files_set_up,
+        [TO_AGENT_DISK] = agent_files_disk,   [TO_AGENT_PIECE] = agent_files_piece,
+        [TO_AGENT_NEED] = agent_files_need,   [TO_AGENT_FOLLOW] = agent_files_follow,
+        [TO_AGENT_FETCH] = agent_files_fetch, [TO_AGENT_TAKEN] = agent_files_taken,
     };
     json_int_t fault = message_number(m, "fault"), time_ns = (json_int_t)monotonic_ns();
     assert(m->type < MESSAGE_TYPES && handlers[m->type]);

@@ -15,11 +15,12 @@ struct output_head {  /* begins the data of FROM_AGENT_OUTPUT */
 
 /* Call it when all agents are ready. Fills in host.files and the nodes' part of the layout. */
 int files_open(struct remote *r, struct error *e);
-/* Call it when the nodes are dead. Brings back captures, recordings and, unless world.discards_disks, the disks. */
+/* Kills the nodes, and brings back captures, recordings and, unless world.discards_disks, the disks. */
 void files_close(struct remote *r);
 controller_handler files_on_output, files_on_notice, files_on_piece;
 
-void agent_files_poll(struct agent *a);  /* call it every few milliseconds */
-void agent_files_flush(struct agent *a); /* sends all output so far; call it before reporting an exit */
+/* Sends some of the new output of all nodes, and all of it for the nodes in the mask. Call it every few milliseconds,
+ * and before reporting an exit. */
+void agent_files_send(struct agent *a, uint32_t completely);
 agent_handler agent_files_set_up, agent_files_disk, agent_files_piece, agent_files_need, agent_files_follow,
     agent_files_fetch, agent_files_taken;

@@ -1,5 +1,5 @@
 /* The controller: starts and ends the agents, takes their reports, and notices a host that is lost or late. */
-#include "harness/hosts/remote/remote_internal.h"
+#include "harness/hosts/remote/files.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -81,9 +81,6 @@ static void on_ready(struct peer *p, const struct link_message *m) {
     free(p->folder);
     p->folder = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
     h->capabilities &= (uint32_t)message_number(m, "capabilities");
-    for (uint32_t i = 0; i < h->layout.size; i++)
-        if (p->nodes >> i & 1)
-            snprintf(h->layout.nodes[i].folder, sizeof h->layout.nodes[i].folder, "%s/n%u/data", p->folder, i + 1);
 }
 
 /* The agent counts from the same time 0 as the controller. */
@@ -143,6 +140,9 @@ void remote_handle(struct peer *p, const struct link_message *m) {
         [FROM_AGENT_COUNTERS] = on_counters,
         [FROM_AGENT_PROBLEM] = on_problem,
         [FROM_AGENT_SYNCED] = on_synced,
+        [FROM_AGENT_OUTPUT] = files_on_output,
+        [FROM_AGENT_NOTICE] = files_on_notice,
+        [FROM_AGENT_PIECE] = files_on_piece,
     };
     if (m->type < MESSAGE_TYPES && handlers[m->type]) handlers[m->type](p, m);
 }
@@ -239,6 +239,8 @@ static void free_remote(struct host *h) {
     for (struct remote_node *n = r->node; n < r->node + NODES_MAX; n++) control_close(&n->control);
     for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) uv_poll_stop(&p->poll);
     uv_timer_stop(&r->tick);
+    r->finished = true;
+    files_close(r);
     tunnel_free(r->tunnel);
     r->local->free(h);
     for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) {
@@ -301,7 +303,7 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     h->capabilities = UINT32_MAX; /* what all agents can do */
     uv_timer_init(local_loop(h), &r->tick);
     r->tick.data = r;
-    if (start_agents(r, e) == 0) return h;
+    if (start_agents(r, e) == 0 && files_open(r, e) == 0) return h;
     user->world->machine_fault = user->world->host_problem = NULL; /* e has the reason */
     free_remote(h);
     return NULL;
