@@ -189,7 +189,12 @@ static void direct_links_carry_frames_of_all_sizes_over_a_small_mtu(void **state
 static void a_path_that_drops_large_datagrams_is_not_used(void **state) {
     make_hosts();
     rule(outer_switch, (struct link_condition){.cut = true}, "ip[2:2] > 1000");
-    connect_hosts(LINKS_AUTO);
+    if (getenv("HARROW_TEST_FULL")) { /* the whole search takes 10 s */
+        assert_int_equal(tunnel_connect(host[0].tunnel, LINKS_DIRECT, &e), -1);
+        assert_non_null(strstr(e.text, "one cannot reach two"));
+    } else {
+        connect_hosts(LINKS_AUTO);
+    }
     AWAIT(report_has("\"without_direct_link\":[[\"one\",\"two\"]]"));
     pass_between_all();
     assert_true(report_has("\"mixed: 4 frames direct, 2 through the controller\""));
