@@ -73,7 +73,7 @@ uint32_t switch_late(struct net_switch *s, struct late_window *out, uint32_t max
     uint32_t count = s->late_count < max ? s->late_count : max;
     if (count) memcpy(out, s->late, count * sizeof *out);
     s->late_count -= count;
-    memmove(s->late, s->late + count, s->late_count * sizeof *s->late);
+    if (count) memmove(s->late, s->late + count, s->late_count * sizeof *s->late);
     switch_unlock(s);
     return count;
 }
