@@ -316,7 +316,7 @@ struct world {
     bool has_assertions;    /* a node has reported the result of an assertion */
     const char *notice;     /* a warning for the user, or NULL */
     const char *weak_fault; /* a warning that a fault works only in part on this machine, or NULL */
-    bool halted;            /* simulated time stands still for good; the user or a SAMPLE_FINDING says why */
+    bool halted;            /* the run cannot go on; the user, a SAMPLE_FINDING or host_problem says why */
 };
 
 static inline uint64_t world_now_ns(const struct world *w) {

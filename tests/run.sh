@@ -274,6 +274,7 @@ check-all)
     start_program long real_bugs tests/docs/real_bugs.sh
     start_program long shipped tests/targets/third_party/shipped.sh
     start_program long hosts_files tests/harness/hosts/remote/files.sh
+    start_program long hosts_evidence tests/harness/hosts/remote/evidence.sh
     start_program long parallel tests/harness/merge/parallel.sh
     start_program long many_shards tests/harness/merge/many_shards.sh
     start_program check determinism tests/harness/sim/determinism.sh

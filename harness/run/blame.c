@@ -137,7 +137,7 @@ static struct check_result describe_hosts(const struct world *w) {
                       i + 1 < json_array_size(w->hosts) ? ", " : "");
     }
     const char *links = json_string_value(json_object_get(w->links, "summary"));
-    if (links) detail_append(&out, "; %s", links);
+    if (links) detail_append(&out, "; links: %s", links);
     return out;
 }
 

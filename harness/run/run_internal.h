@@ -11,7 +11,7 @@ enum halt {
     HALT_DONE,        /* the generator is exhausted and all clients are idle */
     HALT_VIOLATION,   /* an invariant failed */
     HALT_INTERRUPTED, /* the user interrupted the run twice */
-    HALT_STANDSTILL,  /* simulated time no longer advances */
+    HALT_STANDSTILL,  /* simulated time no longer advances, or a host is lost */
     HALT_SCRIPT,      /* the scenario raised an error; runner.failure holds the message */
     HALT_BROKEN,      /* harrow or the world failed; runner.failure holds the message */
 };

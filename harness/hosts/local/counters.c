@@ -53,7 +53,7 @@ void counters_record_links(struct host *h) {
         for (uint8_t to = 0; to < endpoints; to++) {
             struct link_counters c;
             switch_counters(l->net_switch, from, to, &c);
-            if (c.offered == 0) continue;
+            if (c.offered == 0 || !host_has(h, from)) continue;
             json_t *o =
                 json_pack("{s:o, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "from",
                           endpoint_name(l, from), "to", endpoint_name(l, to), "offered", (json_int_t)c.offered,

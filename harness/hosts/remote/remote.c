@@ -65,6 +65,7 @@ static void lose_peer(struct peer *p, const char *why) {
     if (p->late_worst_ns > HOST_LATE_NS) *r->problem = 0;
     if (r->start_ns) {
         remote_problem(p, "was lost at %.1f s: %s", run_seconds(r, monotonic_ns()), why);
+        r->host->user.world->halted = r->host->user.world->stopping = true;
     } else {
         remote_problem(p, "was lost: %s", why);
         requests_abandon(p);

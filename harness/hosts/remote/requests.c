@@ -96,6 +96,7 @@ static int spawn(struct host *h, uint8_t node, const struct host_program *p, str
     if (n->peer->lost) return error_set(e, "its host %s is lost", n->peer->name);
     int control = p->control < 0 ? -1 : fcntl(p->control, F_DUPFD_CLOEXEC, 0);
     if (p->control >= 0 && control < 0) return error_set(e, "cannot keep the control socket: %s", strerror(errno));
+    n->signalled = false;
     uint32_t process = n->process[p->program] = ++r->processes;
     if (control >= 0) control_open(&n->control, h, control, n->peer->link, TO_AGENT_CONTROL, node, process);
     struct buffer strings = {0};
@@ -130,7 +131,6 @@ static void note_exit_before_kill(const struct remote_node *n, int status) {
 static void report_exit(struct remote_node *n, uint8_t program, int status) {
     struct host *h = n->peer->remote->host;
     n->process[program] = 0;
-    n->signalled = false;
     h->user.on_exit(h->user.ctx, n->id, program, status);
 }
 
