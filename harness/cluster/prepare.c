@@ -213,7 +213,11 @@ int prepare_elsewhere(struct host *h, struct error *e) {
     h->user.on_exit = on_command_exit;
     h->user.add_output = add_command_output;
     int failed = prepare_founders(w, NULL, e);
-    for (uint8_t node = 0; node < w->config.nodes; node++) host_disk(h, node, (struct disk_request){DISK_SYNC}, NULL);
+    for (uint8_t node = 0; node < w->config.nodes;
+         node++) { /* nothing but the disk remains, as with a host of their own */
+        host_disk(h, node, (struct disk_request){DISK_REBOOT}, NULL);
+        host_disk(h, node, (struct disk_request){DISK_SYNC}, NULL);
+    }
     h->user = w->lender;
     free(w);
     return failed ? -1 : h->files->flush(h, e);

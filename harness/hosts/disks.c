@@ -67,6 +67,7 @@ int host_disk(struct host *h, uint8_t node, struct disk_request request, struct 
     if (h->files) return h->files->disk(h, node, request), 0;
     struct filesystem *f = h->node[node].filesystem;
     if (request.kind == DISK_ERASE) return host_erase_node(h, node, e);
+    if (request.kind == DISK_REBOOT) return confinement_reboot(h->confinement[node], e);
     if (request.kind == DISK_INSPECT) host_inspect_node(h, node);
     if (!f) return 0;
     if (request.kind == DISK_CONFIGURE) filesystem_configure(f, request.settings);

@@ -84,6 +84,7 @@ struct disk_request {
         DISK_SYNC,       /* syncs all files, whatever faults are active */
         DISK_POWER_OFF,  /* before the programs are killed */
         DISK_POWER_LOSS, /* after that; adds a sample for each damaged file, and reboots the confinement */
+        DISK_REBOOT,     /* only reboots the confinement */
         DISK_ERASE,      /* see host_erase_node */
         DISK_INSPECT,    /* see host_inspect_node */
     } kind;

@@ -66,8 +66,11 @@ static void supply(struct host *h, uint8_t node, struct bytes text) {
     while (here.size && (at = memmem(at, (size_t)(end - at), here.data, here.size))) {
         at += here.size;
         char *rest = xformat("%.*s", (int)(end - at), at), *name = rest + strspn(rest, "/");
-        name[strcspn(name, "/" AFTER_A_PATH)] = 0;
+        name[strcspn(name, "/\n")] = 0;
+        char *whole = xformat("%s/%s", third_party_folder(h->user.target->file), name); /* a name may have spaces */
+        if (access(whole, F_OK)) name[strcspn(name, AFTER_A_PATH)] = 0;
         supply_entry(remote_of(h)->node[node].peer, strcmp(name, ".") ? name : "");
+        free(whole);
         free(rest);
     }
 }
@@ -211,10 +214,9 @@ static int open_node(struct remote *r, uint8_t node, struct error *e) {
         (size_t)snprintf(place->disk, sizeof place->disk, "%s/n%u/disk", here, node + 1u) >= sizeof place->disk)
         return error_set(e, "the path %s or %s is too long", here, there);
     if (t->has_own_folder) snprintf(place->here, sizeof place->here, "%s" TARGET_FOLDER, there);
-    send_to(
-        h, node, TO_AGENT_SET_UP,
-        json_pack("{s:i, s:i}", "third_party", h->third_party, "nobody", t->file && third_party_has(t->file, "user")),
-        (struct bytes){0});
+    bool nobody = t->file && third_party_has(t->file, "user");
+    json_t *how = json_pack("{s:i, s:i}", "third_party", h->third_party, "nobody", nobody);
+    send_to(h, node, TO_AGENT_SET_UP, how, (struct bytes){0});
     return host_make_folder(place->disk, e);
 }
 

@@ -120,7 +120,7 @@ static int write_entry(struct tree_writer *w, int folder, const char *name, cons
     if (p->kind == PIECE_FOLDER) return mkdirat(folder, name, (p->mode & 0777) | S_IRWXU) && errno != EEXIST ? -1 : 0;
     if (p->kind != PIECE_LINK || !w->links) return errno = EPERM, -1;
     char *target = xformat("%.*s", (int)p->data.size, p->data.data);
-    int failed = symlinkat(target, folder, name);
+    int failed = symlinkat(target, folder, name) && (errno != EEXIST || w->replace) ? -1 : 0;
     free(target);
     return failed;
 }

@@ -6,12 +6,12 @@ make_hosts 2
 
 # The store lives in the Lua state of its only client. Its nodes run the shell commands, and then sleep.
 try() { # commands, more fields of the target, nemesis, options...
-    printf '%s\nexec sleep 1000\n' "$1" >node.sh
+    printf '%s\nexec sleep 1000\n' "$1" >'the node.sh'
     cat >store.lua <<END
 local value
 local target = { doc = "a test",
   node = function(cluster, node)
-    return { argv = { "sh", cluster.here .. "/node.sh", node.name },
+    return { argv = { "sh", cluster.here .. "/the node.sh", node.name },
       files = { ["etc/conf"] = cluster.here .. "/extra/word" } }
   end,
   ready = function() return true end,
@@ -24,13 +24,14 @@ END
     echo "return { nodes = 2, time = 2, min_ops = 1, checks = { linearizable() }, nemesis = ${3:-nil},
       workload = register { keys = 1, clients = 1, rate = 30, mix = { read = 1, write = 1 } } }" >s.lua
     rm -rf runs
-    run run s.lua --target ./store.lua --hosts "$hosts" --connect 'enter {}' --links controller --no-report --out runs \
+    run run s.lua --target ./store.lua --hosts "$hosts" --connect "$connect" --links controller --no-report --out runs \
         "${@:4}"
     folder=$(echo runs/s-*)
 }
 expect_run() { expect_says "$1" "$status ${out//$'\n'/ } ${err//$'\n'/ }" "^$2 .*$3"; } # what, status, pattern
 after() { echo "function(c) c:await('$1') $2 end"; }                                    # moment, statements
 up='logs = { moments = { up = "n2 is up" } },'
+connect='enter {}'
 mkdir extra
 echo beside >extra/word
 echo private >unnamed
@@ -39,20 +40,29 @@ try 'echo "$1 in $HOME: $(cat "$(cat etc/conf)" made input own | xargs); $(ls "$
     'prepare = function(_, node)
       if node.id == 2 then return { copy = 1, files = { own = "second" } } end
       return { files = { own = "first" },
-        commands = { { "sh", "-c", "echo $HOME >made; ln -s made link" },
+        commands = { { "sh", "-c", "echo $HOME >made; ln -s made link; echo a >/tmp/left" },
                      { "sh", "-c", "cat >input", stdin = "typed\n" } } }
     end' '' --keep-disks
 expect_says "prepare runs on the node's host, with its input" "$(cat "$folder/n1/log")" \
     '^n1 in /tmp/h1: beside /tmp/h1 typed first;'
 expect_says "a prepared disk is copied to another host" "$(cat "$folder/n2/log")" \
     '^n2 in /tmp/h2: beside /tmp/h1 typed second;'
-expect_says "only named files leave the target's folder" "$(cat "$folder/n2/log")" '; extra node.sh$'
+expect_says "only named files leave the target's folder" "$(cat "$folder/n2/log")" '; extra the node.sh$'
+expect_none "what prepare leaves in /tmp is gone" "$(grep 'outside its folder' <<<"$out$err")"
 expect "--keep-disks brings the disks back" [ "$(cat "$folder/n2/disk/link")" = /tmp/h1 ]
 
+# The hosts' monotonic clocks are behind, so a line would seem to precede the run if nobody corrected its time.
+behind=(unshare --time --monotonic=-20 --fork)
+if enter h1 "${behind[@]}" true 2>/dev/null; then
+    connect+=" ${behind[*]}"
+else
+    skip "clock offsets: cannot make a time namespace"
+fi
 try 'cat etc/conf; echo; echo edited >etc/conf; sleep 0.5; echo "$1 is up"' "$up" \
     "$(after up 'c:during(process.kill(2), 0.1)')"
 expect_says "a restart keeps a file that the node has changed" "$(cat "$folder/n2/log")" '^edited$'
 expect_says "a line has the time of the run" "$(cat "$folder/logs.txt")" '^ *[0-9]+\.[0-9]+ n2 n2 is up$'
+connect='enter {}'
 [ "$status" -ne 0 ] || expect "the disks of a valid run stay behind" [ ! -e "$folder/n2/disk" ]
 
 try 'echo "found: $(ls | xargs)"; echo a >synced; sync synced .; echo b >lost; sleep 0.5; echo "$1 is up"' "$up" \
