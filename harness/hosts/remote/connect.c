@@ -22,18 +22,30 @@
 struct session {
     const struct host_list *list;
     uint32_t host;
+    const volatile sig_atomic_t *interrupts;
     int stream, errors;
     struct link *link;
     struct error error;
 };
 
-static bool send_all(int stream, const void *data, size_t size) {
-    for (size_t at = 0; at < size;) {
-        ssize_t done = send(stream, (const char *)data + at, size - at, MSG_NOSIGNAL);
-        if (done < 0 && errno != EINTR) return false;
-        if (done > 0) at += (size_t)done;
+/* Waits until the stream is ready. Returns why it gave up, or NULL. */
+static const char *await(const struct session *s, short event) {
+    for (int tenths = 0; tenths < 10 * PATIENCE_S; tenths++) {
+        if (s->interrupts && *s->interrupts) return "was interrupted";
+        if (poll(&(struct pollfd){s->stream, event}, 1, 100) > 0) return NULL;
     }
-    return true;
+    return "did not answer for 60 s";
+}
+
+/* Like await. A closed stream is left for the next read to find. */
+static const char *send_all(const struct session *s, struct bytes b) {
+    for (ssize_t done = 0; b.size && done >= 0;) {
+        const char *why = await(s, POLLOUT);
+        if (why) return why;
+        done = send(s->stream, b.data, b.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+        if (done > 0) b = bytes_of(b.data + done, b.size - (size_t)done);
+    }
+    return NULL;
 }
 
 static void set_variable(struct buffer *script, const char *name, const char *value) {
@@ -53,7 +65,7 @@ static void send_script(const struct session *s, const char *arguments, size_t s
     set_variable(&script, "folder", folder ? folder : "");
     set_variable(&script, "build", harrow_build);
     buffer_printf(&script, "%.*s}\n", (int)body->size, (const char *)body->text);
-    send_all(s->stream, script.data, script.size);
+    send_all(s, bytes_of(script.data, script.size));
     buffer_free(&script);
 }
 
@@ -61,17 +73,18 @@ static void send_script(const struct session *s, const char *arguments, size_t s
 static const char *follow_script(const struct session *s, struct bytes program) {
     char line[200];
     for (size_t total = 0, size = 0; total < LOGIN_TEXT_BYTES; total++) {
-        ssize_t got = TEMP_FAILURE_RETRY(read(s->stream, &line[size], 1));
-        if (got <= 0) return got < 0 && errno == EAGAIN ? "did not answer for 60 s" : "could not start harrow";
+        const char *why = await(s, POLLIN);
+        if (why || read(s->stream, &line[size], 1) != 1) return why ? why : "could not start harrow";
         if (line[size] != '\n' && ++size < sizeof line - 1) continue;
         line[size - (size && line[size - 1] == '\r')] = 0;
         if (strcmp(line, "harrow says terminal") == 0 && ftruncate(s->errors, 0) == 0) /* drops the script's echo */
             return "allocates a terminal, which garbles data; remove its option -t";
         if (strcmp(line, "harrow says start") == 0) return NULL;
         if (strcmp(line, "harrow says copy") == 0)
-            send_all(s->stream, program.data, program.size); /* the next read reports a failure */
+            why = send_all(s, program);
         else if (size)
             dprintf(s->errors, "%s\n", line); /* from a login script; shown only if the start fails */
+        if (why) return why;
         size = 0;
     }
     return "prints text without end";
@@ -103,9 +116,6 @@ static int start_harrow(struct session *s, const char *arguments) {
     if (pair[1] >= 0) close(pair[1]);
     s->stream = pair[0];
     if (!why) {
-        const struct timeval patience = {PATIENCE_S};
-        setsockopt(s->stream, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-        setsockopt(s->stream, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
         send_script(s, arguments, (size_t)st.st_size);
         why = follow_script(s, bytes_of(program, (size_t)st.st_size));
     }
@@ -116,8 +126,9 @@ static int start_harrow(struct session *s, const char *arguments) {
 static void *start_agent(void *session) {
     struct session *s = session;
     if (start_harrow(s, "agent")) return NULL;
-    if (TEMP_FAILURE_RETRY(recv(s->stream, &(char){0}, 1, MSG_PEEK)) <= 0) { /* its first ping */
-        fail(s, "started harrow, but the agent failed");
+    const char *why = await(s, POLLIN);
+    if (why || recv(s->stream, &(char){0}, 1, MSG_PEEK) != 1) { /* its first ping */
+        fail(s, why ? why : "started harrow, but the agent failed");
         return NULL;
     }
     (void)!ftruncate(s->errors, 0); /* what the login printed explains no later loss */
@@ -127,14 +138,15 @@ static void *start_agent(void *session) {
     return NULL;
 }
 
-int agents_start(const struct host_list *list, uint32_t count, struct link **links, struct error *e) {
+int agents_start(const struct host_list *list, uint32_t count, const volatile sig_atomic_t *interrupts,
+                 struct link **links, struct error *e) {
     struct session *s = xcalloc(count, sizeof *s);
     pthread_t thread[HOSTS_MAX];
     bool started[HOSTS_MAX];
     int failed = 0;
     assert(count <= list->count);
     for (uint32_t i = 0; i < count; i++) {
-        s[i] = (struct session){list, i};
+        s[i] = (struct session){list, i, interrupts};
         if (!(started[i] = thread_start(&thread[i], start_agent, &s[i]) == 0)) start_agent(&s[i]);
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -153,7 +165,7 @@ json_t *host_examine(const struct host_list *list, uint32_t host, struct error *
     struct session s = {list, host};
     json_t *rows = NULL;
     if (start_harrow(&s, "doctor --json --out .") == 0) {
-        rows = json_loadfd(s.stream, JSON_DISABLE_EOF_CHECK, NULL);
+        if (!await(&s, POLLIN)) rows = json_loadfd(s.stream, JSON_DISABLE_EOF_CHECK, NULL);
         if (rows) {
             close(s.stream);
             close(s.errors);

@@ -6,6 +6,8 @@
  *   agent_life.c the agent's folder, namespaces and end */
 #pragma once
 
+#include <signal.h>
+
 #include "harness/hosts/remote/link.h"
 
 #define HOSTS_MAX 64u
@@ -33,8 +35,9 @@ int launcher_start(struct host_list *list, struct error *e);
 int launcher_socket(const struct host_list *list);
 
 /* Starts an agent for one run on each of the first `count` hosts, in parallel, and waits until all have answered a
- * ping. On failure, none is left, and the error names the host. link_free ends an agent. */
-int agents_start(const struct host_list *list, uint32_t count, struct link **links, struct error *e);
+ * ping. On failure or an interrupt, none is left, and the error names the host. link_free ends an agent. */
+int agents_start(const struct host_list *list, uint32_t count, const volatile sig_atomic_t *interrupts,
+                 struct link **links, struct error *e);
 /* Returns the rows of `harrow doctor --json` on that host, or NULL. */
 json_t *host_examine(const struct host_list *list, uint32_t host, struct error *e);
 

@@ -262,7 +262,7 @@ static int start_agents(struct remote *r, struct error *e) {
     struct host *h = r->host;
     uint32_t nodes = h->layout.size, count = hosts->count < nodes ? hosts->count : nodes;
     struct tunnel_options o = remote_placement(h, count, 0);
-    if (agents_start(hosts, count, o.link + 1, e)) return -1;
+    if (agents_start(hosts, count, h->user.config->interrupts, o.link + 1, e)) return -1;
     for (uint32_t i = 1; i <= count; i++) {
         struct peer *p = &r->peer[r->peers_count++];
         *p = (struct peer){.remote = r, .name = o.name[i] = hosts->host[i - 1].name, .link = o.link[i]};
