@@ -216,8 +216,8 @@ shell_tests() {
     local script
     for script in $(tests_named '*.sh'); do
         case ${script##*/} in
-        run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | lint.sh) ;;
-        cpython.sh | real_bugs.sh | shipped.sh | parallel.sh | many_shards.sh) ;;
+        run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | several_hosts.sh | lint.sh) ;;
+        cpython.sh | real_bugs.sh | shipped.sh | parallel.sh | many_shards.sh | files.sh | evidence.sh) ;;
         programs.sh) start_program shell programs "$script" "$part" ;;
         operators.sh) start_program shell operators "$script" "$part" ;;
         catalogue.sh | costs.sh | kv.sh | workloads.sh)
@@ -246,7 +246,9 @@ wait_for_all() {
 
 # On real processes: the local world and third-party systems.
 real_processes() {
-    start_lane "local self" "local machine"
+    local hosts=("several_hosts check")
+    [ "$part" = check ] || hosts+=("several_hosts "{commands,raft,etcd,ends,"nobody raft etcd ends"})
+    start_lane "local self" "local machine" "${hosts[@]}"
     start_lane "local nobody" "local ends" "durability $part"
     start_lane "servers $part" "local disks" "local compare"
 }
