@@ -59,10 +59,10 @@ driver "sees a program that was not built" "1 passed, 1 failed, 0 skipped" 1 tru
 program good 'echo ok 1 - a'
 driver "runs nothing after a failed build" "0 passed, 1 failed, 0 skipped" 1 false
 
-for script in local servers durability harness/sim/determinism project/lint; do
+for script in local servers several_hosts durability harness/sim/determinism project/lint; do
     mkdir -p "$(dirname tests/$script)"
     printf '#!/bin/sh\necho "ok %s $*"\n' $script >tests/$script.sh
     chmod +x tests/$script.sh
 done
-part=check driver "runs the tests on real processes, too" "12 passed, 0 failed, 0 skipped" 0 true
+part=check driver "runs the tests on real processes, too" "13 passed, 0 failed, 0 skipped" 0 true
 finish
