@@ -1,0 +1,86 @@
+/* The driver for node programs, which exchange the JSON lines of Maelstrom's protocol on standard input and output.
+ * harrow is their network, and plays their clients and services.
+ *   nodes.c     the driver: starts the programs, and sends them `init`
+ *   pipes.c     reads and writes their lines without blocking
+ *   router.c    delivers messages, and applies the faults of the links
+ *   clients.c   turns operations into requests, and replies into completions
+ *   services.c  lin-kv, seq-kv, lww-kv and lin-tso
+ *   mistakes.c  describes what a program did wrong
+ *   trace.c     writes messages to the trace */
+#pragma once
+
+#include "harness/cluster/internal.h"
+
+#define INIT_CLIENT "c0" /* sends `init`; the router keeps the replies to it */
+
+struct message {
+    json_t *json;           /* the whole message, which owns the next three */
+    const char *src, *dest; /* "n1", "c4", "lin-kv" */
+    json_t *body;           /* an object */
+    struct buffer line;     /* as the receiver gets it, with the newline */
+    uint8_t from, to;       /* endpoints: below config.nodes a node, otherwise the place of a client or service */
+    uint64_t number;        /* counts the messages of a run from 1; a duplicate has that of its original */
+    uint64_t sent_ns;       /* on the host's clock */
+};
+
+struct node_pipes {
+    int input, output;    /* harrow's ends of the program's standard input and output; -1 while it does not run */
+    struct buffer unsent; /* what did not fit into `input` yet */
+    struct buffer unread; /* the start of a line from `output` */
+    bool initialized;     /* the process has answered `init` */
+    uint64_t started_ns;  /* on the host's clock */
+};
+
+struct maelstrom {
+    struct cluster *cluster;
+    struct node_pipes node[NODES_MAX];
+    struct router *router;
+    struct clients *clients;
+    struct services *services;
+    uint64_t server_messages, client_messages; /* sent so far; the latter are those from or to a client */
+};
+
+static inline struct maelstrom *maelstrom_of(const struct cluster *c) {
+    return c->driver_state;
+}
+
+/* router.c */
+/* Sends a message of a client or service, and takes over `body`. `from` is the sender's endpoint: that of
+ * regions_client_endpoint, or config.nodes for a service. It is never delivered from inside this call. A message to a
+ * node that is down is lost. */
+void router_send(struct maelstrom *m, uint8_t from, const char *src, const char *dest, json_t *body);
+
+/* clients.c. A client's name is "c" and a number above 0, with (number - 1) % config.clients as its slot. Its timers
+ * are of the kind TIMER_CLIENT. The router owns each message that it passes to a function. */
+int clients_open(struct maelstrom *m, struct error *e);
+void clients_close(struct maelstrom *m); /* also if clients_open has failed or was not called */
+/* Called when a process has answered `init`, after a restart too. May send it messages, such as `topology`. */
+void clients_on_init(struct maelstrom *m, uint8_t node);
+bool clients_start(struct cluster *c); /* this and the next two are those of struct driver */
+uint8_t clients_submit(struct cluster *c, uint32_t client, const struct world_op *op);
+void clients_add_final_samples(struct cluster *c);
+void clients_on_timer(struct maelstrom *m, uint32_t client);
+void clients_receive(struct maelstrom *m, const struct message *message);
+
+/* services.c */
+bool service_exists(const char *name);
+void services_receive(struct maelstrom *m, const struct message *message);
+void services_close(struct maelstrom *m);
+
+/* mistakes.c */
+enum mistake {
+    MISTAKE_NOT_JSON,    /* a debug print, or broken JSON */
+    MISTAKE_NO_MESSAGE,  /* JSON without the strings `src` and `dest` and the object `body` */
+    MISTAKE_DESTINATION, /* `dest` is no node, client or service */
+    MISTAKE_LONG_LINE,
+    MISTAKE_FLOOD,  /* too many messages are under way */
+    MISTAKE_UNREAD, /* too much waits for the node to read it */
+};
+/* Reports a mistake of a node, with the line that shows it, if any. The router drops that line. */
+void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct bytes line);
+void mistake_explain_silence(const struct maelstrom *m, uint8_t node, struct error *out); /* no answer to `init` yet */
+
+/* trace.c. Called only if world.trace is set. */
+void trace_sent(struct maelstrom *m, const struct message *message, const struct frame_fate *fate);
+/* `lost` says why the receiver does not get the message, or is NULL. */
+void trace_arrived(struct maelstrom *m, const struct message *message, const char *lost);
