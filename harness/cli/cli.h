@@ -55,8 +55,8 @@ struct command {
     const char *doc, *help; /* doc is a one-line summary; help is the full text */
     option_mask options;    /* one bit for each row of options_of() that the command accepts */
 };
-extern const struct command commands[];        /* all commands; the last row has no name */
-extern const struct option_row node_options[]; /* the options of `harrow node` */
+extern const struct command commands[];                             /* all commands; the last row has no name */
+extern const struct option_row node_options[], maelstrom_options[]; /* these two commands have their own options */
 const struct command *command_find(const char *name);
 int refuse_command(const char *name); /* prints that there is no such command; returns EXIT_USAGE */
 void print_command_help(const struct command *k, FILE *out);
@@ -188,6 +188,6 @@ typedef int command_function(struct cli *c); /* returns the exit status */
 /* Calls `run`. With --shard, it first sets c->shard, and makes the shard's folder the store. */
 int cli_run_shard(struct cli *c, command_function *run);
 command_function command_check, command_convert, command_demo, command_doctor, command_draw, command_explain,
-    command_help, command_hunt, command_index, command_kv, command_models, command_moments, command_mutants,
-    command_node, command_report, command_run, command_runs, command_scenarios, command_show, command_shrink,
-    command_targets;
+    command_help, command_hunt, command_index, command_kv, command_maelstrom, command_models, command_moments,
+    command_mutants, command_node, command_report, command_run, command_runs, command_scenarios, command_show,
+    command_shrink, command_targets;

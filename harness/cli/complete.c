@@ -66,6 +66,9 @@ void print_completions(char **words, size_t count) {
     } else if (count == 2 && strcmp(k->name, "target") == 0) {
         offer_word(typed, "new");
         offer_word(typed, "check");
+    } else if (count == 2 && k->run == command_maelstrom) {
+        offer_word(typed, "test");
+        offer_word(typed, "serve");
     } else if (k->run == command_kv) {
         for (const char *const *verb = kv_verbs_after(before); *verb; verb++) offer_word(typed, "%s", *verb);
     } else if (*before != '-' && strstr(k->arguments, "RUN")) {

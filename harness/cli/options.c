@@ -141,7 +141,7 @@ static const struct option_row rows[] = {
 };
 
 const struct option_row *options_of(const struct command *k) {
-    return k->run == command_node ? node_options : rows;
+    return k->run == command_node ? node_options : k->run == command_maelstrom ? maelstrom_options : rows;
 }
 
 static bool accepts_option(const struct command *k, int option) {

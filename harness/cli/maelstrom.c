@@ -1,0 +1,184 @@
+/* harrow maelstrom: translates a command line of Maelstrom into one of `harrow run`, prints it, and runs it. */
+#include "harness/cli/cli.h"
+
+#include <stdlib.h>
+
+enum {
+#define FLAG(name, ...) FLAG_##name,
+#include "harness/cli/maelstrom.def"
+    FLAGS
+};
+static_assert((int)FLAGS <= (int)OPTIONS_COUNT, "struct cli has room for them");
+
+enum { CONSTANT, UNIFORM, EXPONENTIAL, DISTRIBUTIONS };
+
+#define WORKLOADS "echo unique-ids broadcast g-set g-counter pn-counter lin-kv kafka " TXN
+
+static int count_names(const char *text, uint64_t *count) {
+    for (const char *at = text; at; at = strchr(at + 1, ',')) ++*count;
+    return *text ? 0 : -1;
+}
+
+static int count_lines(const char *path, uint64_t *count) {
+    FILE *file = fopen(path, "re");
+    if (!file) return -1;
+    for (char name[256]; *count <= NODES_MAX && fscanf(file, "%255s", name) == 1;) ++*count;
+    fclose(file);
+    return *count ? 0 : -1;
+}
+
+static int parse_concurrency(const char *text, uint64_t *count) {
+    const char *end = NULL;
+    return parse_u64(text, UINT32_MAX, count, &end) || !*count || (*end && strcmp(end, "n") != 0) ? -1 : 0;
+}
+
+static int parse_distribution(const char *text, uint64_t *out) {
+    return parse_choice(text, (const char *const[]){"constant", "uniform", "exponential"}, DISTRIBUTIONS, out);
+}
+
+const struct option_row maelstrom_options[] = {
+#define FLAG(name, becomes, workloads, ...) [FLAG_##name] = {__VA_ARGS__},
+#include "harness/cli/maelstrom.def"
+    [FLAGS] = {0},
+};
+
+static const struct {
+    const char *becomes, *workloads;
+} meanings[] = {
+#define FLAG(name, becomes, workloads, ...) {becomes, workloads},
+#include "harness/cli/maelstrom.def"
+};
+
+struct words { /* a command line of harrow; it owns the words */
+    char *word[2 * FLAGS + 2];
+    int count;
+};
+
+/* Adds an option ("--seed") or a parameter ("rate"), and takes over `value`. */
+static void add(struct words *w, const char *name, char *value) {
+    w->word[w->count++] = xstrdup(*name == '-' ? name : "--set");
+    w->word[w->count++] = *name == '-' ? xstrdup(value) : xformat("%s=%s", name, value);
+    free(value);
+}
+
+static bool is_among(const char *name, const char *list) {
+    char *all = xformat(" %s ", list), *one = xformat(" %s ", name);
+    bool found = !strchr(name, ' ') && strstr(all, one);
+    free(all);
+    free(one);
+    return found;
+}
+
+static void add_plain_flags(const struct cli *c, const char *workload, struct words *w) {
+    for (size_t i = 0; i < FLAGS; i++) {
+        const char *becomes = meanings[i].becomes, *name = maelstrom_options[i].name;
+        if (!c->given[i] || !becomes) continue;
+        if (*becomes == '!')
+            printf("note     --%s is ignored: %s\n", name, becomes + 1);
+        else if (meanings[i].workloads && !is_among(workload, meanings[i].workloads))
+            printf("note     --%s is ignored: it does not apply to %s\n", name, workload);
+        else
+            add(w, becomes, xstrdup(c->given[i]));
+    }
+}
+
+static void add_cluster(const struct cli *c, struct words *w) {
+    uint64_t named = c->number[FLAG_NODE] + c->number[FLAG_NODES] + c->number[FLAG_NODES_FILE];
+    uint64_t nodes = cli_number(c, FLAG_NODE_COUNT, named ? named : 5);
+    if (nodes > NODES_MAX) {
+        printf("note     harrow has at most %d nodes, so this test has fewer than you asked for\n", NODES_MAX);
+        nodes = NODES_MAX;
+    }
+    if (c->given[FLAG_NODE_COUNT] || named)
+        printf("note     harrow names the nodes itself: n1%s%.0lu\n", nodes > 1 ? " to n" : "", nodes > 1 ? nodes : 0);
+    add(w, "nodes", xformat("%lu", nodes));
+    if (!c->given[FLAG_CONCURRENCY]) return;
+    bool per_node = strchr(c->given[FLAG_CONCURRENCY], 'n');
+    add(w, "clients", xformat("%lu", c->number[FLAG_CONCURRENCY] * (per_node ? nodes : 1)));
+}
+
+static void add_latency(const struct cli *c, struct words *w) {
+    double seconds = (double)c->number[FLAG_LATENCY] / 1000;
+    add(w, "latency", xformat("%.7g", seconds));
+    add(w, "jitter", xformat("%.7g", c->number[FLAG_LATENCY_DIST] == CONSTANT ? 0 : seconds));
+    if (c->number[FLAG_LATENCY_DIST] == EXPONENTIAL)
+        printf("note     --latency-dist exponential is approximated by uniform, with the same mean\n");
+}
+
+static void add_target(const struct cli *c, struct words *w) {
+    struct buffer spec = {0};
+    buffer_printf(&spec, "%s%s", strchr(c->given[FLAG_BIN], '/') ? "" : "./", c->given[FLAG_BIN]);
+    for (size_t i = 1; i < c->arguments_count; i++) {
+        buffer_printf(&spec, "%s%s", i == 1 ? ":args=" : " ", c->arguments[i]);
+        printf("note     \"%s\" is not a flag, so the program gets it as an argument\n", c->arguments[i]);
+    }
+    add(w, "--target", (char *)spec.data);
+}
+
+/* Prints the command, runs it, and frees its words. */
+static int run_command(const char *name, struct words *w) {
+    struct buffer line = {0};
+    struct error e = {{0}};
+    struct cli *c = xcalloc(1, sizeof *c);
+    bool help_asked;
+    c->command = command_find(name);
+    buffer_printf(&line, "harrow %s%s%s", name, w->count % 2 ? " " : "", w->count % 2 ? w->word[0] : "");
+    for (int i = w->count % 2; i < w->count; i += 2) run_add_option(&line, w->word[i], w->word[i + 1]);
+    printf("runs     %s\n", (const char *)line.data);
+    fflush(stdout);
+    int status =
+        options_parse(c, w->count, w->word, &help_asked, &e) ? cli_fail(EXIT_USAGE, c, &e) : c->command->run(c);
+    while (w->count) free(w->word[--w->count]);
+    buffer_free(&line);
+    free(c);
+    return status;
+}
+
+static int run_test(const struct cli *c, const char *workload, uint64_t seed) {
+    const char *availability = c->given[FLAG_AVAILABILITY];
+    struct words w = {{xstrdup(workload)}, 1};
+    add_target(c, &w);
+    add(&w, "--seed", xformat("%lu", seed));
+    add(&w, "--time", xstrdup(cli_text(c, FLAG_TIME_LIMIT, "60")));
+    add_cluster(c, &w);
+    add(&w, "rate", xstrdup(cli_text(c, FLAG_RATE, "5")));
+    add_latency(c, &w);
+    if (availability) add(&w, "availability", xstrdup(strcmp(availability, "total") == 0 ? "1" : availability));
+    add_plain_flags(c, workload, &w);
+    return run_command("run", &w);
+}
+
+static int check_test(const struct cli *c, const char *workload) {
+    const char *bin = c->given[FLAG_BIN], *suffix = bin ? strrchr(bin, '.') : NULL;
+    if (!bin) return cli_usage(c, "test needs --bin FILE, the program of a node");
+    if (!is_among(workload, WORKLOADS))
+        return cli_usage(c, "there is no workload \"%s\"; use one of: " WORKLOADS, workload);
+    if (strchr(bin, ':') || (suffix && strcmp(suffix, ".lua") == 0))
+        return cli_usage(c, "the path of a node program cannot contain a colon or end in .lua; make a link to %s", bin);
+    for (size_t i = 1; i < c->arguments_count; i++)
+        if (!*c->arguments[i] || strpbrk(c->arguments[i], ": \t\n"))
+            return cli_usage(c,
+                             "an argument of the program cannot be empty or contain a blank or colon, as \"%s\" does; "
+                             "start the program from a script",
+                             c->arguments[i]);
+    return 0;
+}
+
+int command_maelstrom(struct cli *c) {
+    if (strcmp(c->arguments[0], "serve") == 0) {
+        struct words w = {0};
+        puts("harrow needs no server. Open this page in a browser; it links to the report of each run.");
+        if (c->given[FLAG_OUT]) add(&w, "--out", xstrdup(c->given[FLAG_OUT]));
+        return run_command("index", &w);
+    }
+    if (strcmp(c->arguments[0], "test") != 0)
+        return cli_usage(c, "there is no \"%s\"; harrow has Maelstrom's commands test and serve", c->arguments[0]);
+    const char *workload = cli_text(c, FLAG_WORKLOAD, "lin-kv");
+    uint64_t seed = cli_number(c, FLAG_SEED, cli_random_seed());
+    int status = check_test(c, workload);
+    for (uint64_t i = 0; status == EXIT_VALID && i < cli_number(c, FLAG_TEST_COUNT, 1); i++) {
+        if (i) putchar('\n');
+        status = interrupt_count ? EXIT_UNKNOWN : run_test(c, workload, seed + i);
+    }
+    return status;
+}
