@@ -4,11 +4,13 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/embedded.h"
 #include "base/lua_bundle.h"
 #include "targets/node/catalogue.h"
+#include "targets/program.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 
@@ -46,6 +48,8 @@ bool target_exists(const char *spec) {
 
 static int find_shipped_file(struct target *t, struct error *e) {
     const struct embedded_file *file = shipped_file(t->spec);
+    if (!file && access(t->name, F_OK) == 0)
+        return error_set(e, "there is no target \"%s\"; for the file of that name, write ./%s", t->spec, t->spec);
     if (!file) return error_set(e, "there is no target \"%s\"; `harrow targets` lists them", t->spec);
     t->text = bytes_of(memcpy(xmalloc(file->size), file->text, file->size), file->size);
     return 0;
@@ -123,9 +127,25 @@ static int describe_protocol(struct target *t, struct error *e) {
     return 0;
 }
 
+/* A target file needs no extension, so a file without a shebang line is one if it loads. */
+static bool is_program(const struct target *t) {
+    struct stat status; /* a pipe can be read only once */
+    if (!is_path(t->spec) || strstr(basename(t->name), ".lua")) return false;
+    if (stat(t->name, &status) || !S_ISREG(status.st_mode)) return false;
+    struct error ignored;
+    struct bytes text = {0};
+    bool may_load = read_file(t->name, &text, &ignored) == 0 && text.size && text.data[0] != '#';
+    struct third_party_target *file = may_load ? third_party_load(t->name, text, &ignored) : NULL;
+    bool loads = file != NULL;
+    third_party_free(file);
+    free((void *)(uintptr_t)text.data);
+    return !loads;
+}
+
 static int describe(struct target *t, const char *path, struct error *e) {
     t->protocol = path ? NULL : protocol_find(t->name);
     if (t->protocol) return describe_protocol(t, e);
+    if (!path && is_program(t)) return program_describe(t, e);
     if (!path && is_path(t->spec)) path = t->name;
     t->has_own_folder = is_path(t->spec);
     return (path ? read_file(path, &t->text, e) : find_shipped_file(t, e)) || describe_file(t, e) ? -1 : 0;
@@ -177,10 +197,12 @@ void target_use_file(const char *spec, const char *path) {
 }
 
 bool target_has_operation(const struct target *t, const char *name) {
+    if (t->is_program) return program_has_operation(name);
     return t->file && third_party_has_operation(t->file, name);
 }
 
 bool target_names_leader(const struct target *t) {
+    if (t->is_program) return false;
     return !t->file || third_party_has(t->file, "leader") || third_party_has(t->file, "leaders") ||
            third_party_has(t->file, "status");
 }
@@ -192,6 +214,9 @@ bool target_supports(const struct target *t, const char *feature) {
     if (strcmp(feature, "membership") == 0) return t->changes_members;
     if (strcmp(feature, "forgets") == 0) return t->forgets;
     if (strcmp(feature, "session_reads") == 0) return t->promises.session_order;
+    if (strcmp(feature, "maelstrom") == 0) return t->is_program;
+    if (t->is_program)
+        return program_has_operation(feature) || strcmp(feature, "failover") == 0 || strcmp(feature, "disorder") == 0;
     if (t->file) return third_party_supports(t->file, feature);
     if (strcmp(feature, "slow_minority") == 0) return !t->protocol || !t->protocol->waits_for_all;
     if (order) return !t->protocol || t->protocol->orders_all;

@@ -1,5 +1,5 @@
-/* A target: a system under test, with its settings. It is a bundled protocol or a Lua file that describes a third-party
- * system. Code outside of targets/ asks what a target can do, not which of the two it is. */
+/* A target: a system under test, with its settings. It is a bundled protocol, a Lua file that describes a third-party
+ * system, or a node program. Code outside of targets/ asks what a target can do, not which of these it is. */
 #pragma once
 
 #include "targets/node/variant.h"
@@ -14,6 +14,10 @@ struct target {
     const struct protocol *protocol; /* its step function, invariants and planted bugs, or NULL */
     char variant[VARIANT_TEXT_MAX];  /* the protocol's name and settings, without `bin` */
     char bin[1024];                  /* the build of harrow whose `harrow node` runs the protocol; "": this one */
+
+    bool is_program;    /* each node is one process that speaks Maelstrom's protocol; harrow is their network */
+    char **argv, **env; /* of that process: an absolute path and the setting `args`; the other settings */
+    char *folder;       /* where the program is */
 
     bool runs_in_process; /* harrow can simulate its nodes without processes, which is cheap and always repeatable */
     bool speaks_wire;     /* its nodes speak harrow's wire protocol; otherwise its file has their clients */

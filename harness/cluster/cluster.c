@@ -76,8 +76,10 @@ static void on_calls(void *ctx) {
 }
 
 static void on_step(void *ctx) {
-    log_times_read(ctx);
-    inside_poll(ctx);
+    struct cluster *c = ctx;
+    log_times_read(c);
+    inside_poll(c);
+    if (c->driver->on_step) c->driver->on_step(c);
 }
 
 static void on_output(void *ctx) {
@@ -171,6 +173,7 @@ static void read_digest(struct world *w, uint8_t node, struct node_digest *out) 
 
 static void reseed(struct world *w, uint64_t seed) {
     struct host *h = cluster_of(w)->host;
+    cluster_of(w)->seed = seed;
     if (h->ops->reseed) h->ops->reseed(h, seed);
 }
 
@@ -241,6 +244,7 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->world.partial_order = target->protocol && !target->protocol->orders_all;
     c->world.several_leaders = target->several_leaders;
     c->config = *config;
+    c->seed = config->seed;
     c->world.vacant = mask_of_first(config->nodes) & ~(uint32_t)mask_of_first(founders_count(c));
     c->world.non_voters = c->world.non_members = c->world.vacant;
     c->target = target;
@@ -260,5 +264,6 @@ struct world *cluster_new(const struct world_config *config, struct world_caller
                           struct error *e) {
     const struct target *t = target_get(config->target, e);
     if (!t) return NULL;
-    return cluster_new_with(config, caller, make_host, t, t->speaks_wire ? &wire_driver : &file_driver, e);
+    const struct driver *driver = t->speaks_wire ? &wire_driver : t->is_program ? &program_driver : &file_driver;
+    return cluster_new_with(config, caller, make_host, t, driver, e);
 }

@@ -10,7 +10,8 @@
  *   log_times.c     gives the lines of all logs their times
  *   wire_nodes.c    the driver for nodes that speak harrow's wire protocol; wire_clients.c has their clients,
  *                   and wire_changes.c asks them to change their members
- *   file_nodes.c    the driver for nodes that a target file describes; file_members.c changes their members */
+ *   file_nodes.c    the driver for nodes that a target file describes; file_members.c changes their members
+ *   maelstrom/      the driver for node programs */
 #pragma once
 
 #include "harness/cluster/cluster.h"
@@ -53,8 +54,11 @@ struct driver { /* how the cluster talks to the nodes of a target */
     bool (*start_clients)(struct cluster *c); /* called until it returns true, while all nodes are up; may be NULL */
     /* May be NULL. If the target can change its members, `open` sets world.membership to &cluster_membership_ops. */
     const struct driver_members *members;
+    /* A driver that carries the nodes' messages itself has these; see host_user.on_step and fault_ops.link. */
+    void (*on_step)(struct cluster *c);
+    int (*link)(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
 };
-extern const struct driver wire_driver, file_driver;
+extern const struct driver wire_driver, file_driver, program_driver;
 
 struct node_program {
     char name[PROGRAM_NAME_MAX]; /* "" for number 0 */
@@ -107,6 +111,7 @@ struct cluster {
     uint64_t start_ns;           /* time 0 on the host's clock; 0 until all nodes are up */
     struct heap wakes;           /* the caller's pending timers, with their tags */
     uint64_t sequence;
+    uint64_t seed; /* that of the run, or of the latest `reseed` */
     struct node node[NODES_MAX];
     uint32_t incarnations; /* the number of nodes that have been enlisted */
     struct third_party_kinds kinds;

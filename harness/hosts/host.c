@@ -17,7 +17,7 @@ const char *const host_assertion_files[HOST_ASSERTION_FILES] = {"sdk.jsonl", "lo
 
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user) {
     *h = (struct host){.ops = ops, .user = *user, .layout = {user->config->nodes, user->config->spares}};
-    h->third_party = user->target->file != NULL;
+    h->third_party = user->target->file || user->target->is_program;
     programs_init(&h->programs);
     if (!user->target->takes_timeouts || !user->config->timeouts_given) return;
     h->layout.election_timeout_ns = user->config->election_timeout_ns;
@@ -119,9 +119,9 @@ void host_show_folders(const struct host *h) {
         struct confinement *c = h->confinement[i];
         if (!host_has(h, i)) continue;
         if (h->user.config->folder) confinement_show(c, h->user.config->folder);
-        if (!t->file) continue;
-        if (i < h->layout.size && third_party_has(t->file, "user")) confinement_run_as_nobody(c);
-        if (t->has_own_folder) confinement_show_folder(c, third_party_folder(t->file));
+        if (!h->third_party) continue;
+        if (i < h->layout.size && t->file && third_party_has(t->file, "user")) confinement_run_as_nobody(c);
+        if (t->has_own_folder) confinement_show_folder(c, t->file ? third_party_folder(t->file) : t->folder);
         confinement_show(c, t->spec);
         if (h->real_time) host_show_search_paths(c);
     }

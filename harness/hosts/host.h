@@ -69,6 +69,8 @@ struct host_ops {
     void (*enter)(struct host *h, uint8_t endpoint);
     /* Calls on_calls whenever fd is readable; fd -1 stops watching. NULL if the host runs the calls itself. */
     int (*watch_calls)(struct host *h, int fd, struct error *e);
+    /* Tells that harrow has filled or drained a pipe of the node. NULL if its programs notice that by themselves. */
+    void (*wake)(struct host *h, uint8_t node);
     void (*hash)(struct host *h, uint64_t word);   /* adds to the trace hash; NULL if the host keeps no hash */
     void (*reseed)(struct host *h, uint64_t seed); /* NULL if runs on this host are not deterministic */
 
@@ -122,7 +124,7 @@ struct host {
     struct host_user user;
     uint32_t capabilities; /* the faults that the host supports; see struct world */
     bool real_time;
-    bool third_party;                  /* a target file describes the nodes */
+    bool third_party;                  /* the nodes are not harrow's own */
     uint64_t poll_ns;                  /* how often to ask a node for its status */
     struct third_party_cluster layout; /* addresses and folders of the nodes, and how a target file reaches them */
     struct host_node {

@@ -100,7 +100,7 @@ static int prepare_world(struct runner *r, struct error *e) {
     }
     if (!r->world) r->world = r->maker->make(&c, loop_caller(r), e);
     if (!r->world) return -1;
-    uint32_t missing = r->scenario->needs & ~r->world->capabilities & ~(1u << FAULT_MEMBERS);
+    uint32_t missing = r->scenario->needs & ~r->world->capabilities & ~(1u << FAULT_MEMBERS | FAULT_CORRUPTION);
     if (missing)
         return error_set(e, "%s needs %s, which the %s world does not support here; see `harrow doctor`",
                          o->scenario_name, fault_capability(missing), o->world);
@@ -113,8 +113,24 @@ static int check_membership(const struct runner *r, struct error *e) {
     if (t->changes_members || (!changes && !r->scenario->world.spares)) return 0;
     return error_set(e, "%s %s, but %s has a fixed membership: %s", r->options->scenario_name,
                      changes ? "changes the members" : "has spare places", t->name,
-                     t->protocol ? "the protocol has no reconfiguration; use raft or multipaxos"
-                                 : "its target file has no functions to list, add and remove members");
+                     t->protocol     ? "the protocol has no reconfiguration; use raft or multipaxos"
+                     : t->is_program ? "Maelstrom's protocol names all nodes in `init`"
+                                     : "its target file has no functions to list, add and remove members");
+}
+
+/* Refuses what needs packets or harrow's own nodes. */
+static int check_node_program(const struct runner *r, struct error *e) {
+    const struct run_options *o = r->options;
+    const char *why = o->hosts.names ? "its nodes run on one machine; remove --hosts"
+                      : o->pcap      ? "its messages are no packets; remove --pcap, and see them with --trace"
+                      : o->record    ? "only bundled targets can be recorded; remove --record"
+                      : *o->mutant   ? "only bundled targets have mutants; remove --mutant"
+                      : r->scenario->needs & FAULT_LINK_FILTERS
+                          ? "its messages are no packets, so a fault cannot have a `filter`"
+                      : r->scenario->needs & FAULT_CORRUPTION
+                          ? "its messages have no checksums, so network.corrupt and network.storm cannot be used"
+                          : NULL;
+    return why ? error_set(e, "%s is a node program: %s", r->target->name, why) : 0;
 }
 
 static int choose_target(struct runner *r, struct error *e) {
@@ -213,7 +229,7 @@ static int prepare_run(struct runner *r, struct error *e) {
     r->script = run_load_script(o, e);
     if (!r->script) return -1;
     r->scenario = script_scenario(r->script);
-    if (check_membership(r, e)) return -1;
+    if (check_membership(r, e) || (r->target->is_program && check_node_program(r, e))) return -1;
     if (r->scenario->needs & FAULT_NEW_CLUSTER && o->hosts.names)
         return error_set(
             e, "%s restores one node's backup on all nodes, which harrow cannot do across hosts; remove --hosts",

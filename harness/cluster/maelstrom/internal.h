@@ -11,7 +11,10 @@
 
 #include "harness/cluster/internal.h"
 
-#define INIT_CLIENT "c0" /* sends `init`; the router keeps the replies to it */
+#define INIT_CLIENT "c0" /* sets nodes up; its messages take no time, and no fault disturbs them */
+#define LINE_BYTES_MAX (16u << 20)
+#define UNDER_WAY_MAX 200000u /* more messages, or more bytes than the next, are a flood */
+#define UNDER_WAY_BYTES_MAX (256u << 20)
 
 struct message {
     json_t *json;           /* the whole message, which owns the next three */
@@ -21,12 +24,17 @@ struct message {
     uint8_t from, to;       /* endpoints: below config.nodes a node, otherwise the place of a client or service */
     uint64_t number;        /* counts the messages of a run from 1; a duplicate has that of its original */
     uint64_t sent_ns;       /* on the host's clock */
+    uint64_t hash;          /* of its text */
 };
 
 struct node_pipes {
-    int input, output;    /* harrow's ends of the program's standard input and output; -1 while it does not run */
-    struct buffer unsent; /* what did not fit into `input` yet */
+    int input[2], output[2]; /* the program's standard input and output */
+    bool open;               /* its process runs */
+    struct buffer unsent;    /* from `written` on: what did not fit into `input` yet */
+    size_t written;
     struct buffer unread; /* the start of a line from `output` */
+    bool is_full;         /* `input` has no room */
+    bool skips_line;      /* the current line is too long */
     bool initialized;     /* the process has answered `init` */
     uint64_t started_ns;  /* on the host's clock */
 };
@@ -34,6 +42,7 @@ struct node_pipes {
 struct maelstrom {
     struct cluster *cluster;
     struct node_pipes node[NODES_MAX];
+    int epoll; /* watches the pipes */
     struct router *router;
     struct clients *clients;
     struct services *services;
@@ -44,9 +53,21 @@ static inline struct maelstrom *maelstrom_of(const struct cluster *c) {
     return c->driver_state;
 }
 
+/* pipes.c */
+int pipes_open(struct maelstrom *m, uint8_t node, struct error *e);
+void pipes_close(struct maelstrom *m, uint8_t node);                    /* also if pipes_open has failed */
+bool pipes_write(struct maelstrom *m, uint8_t node, struct bytes line); /* false if too much waits already */
+void pipes_read(struct maelstrom *m, uint8_t node);
+void pipes_poll(struct cluster *c); /* reads and writes each pipe that is ready */
+
 /* router.c */
+struct router *router_new(void);
+void router_free(struct router *r);
+void router_on_line(struct maelstrom *m, uint8_t node, struct bytes line);
+void router_on_timer(struct maelstrom *m);
+int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
 /* Sends a message of a client or service, and takes over `body`. `from` is the sender's endpoint: that of
- * regions_client_endpoint, or config.nodes for a service. It is never delivered from inside this call. A message to a
+ * regions_client_endpoint, or config.nodes for a service. No answer comes from inside this call. A message to a
  * node that is down is lost. */
 void router_send(struct maelstrom *m, uint8_t from, const char *src, const char *dest, json_t *body);
 
@@ -73,8 +94,7 @@ enum mistake {
     MISTAKE_NO_MESSAGE,  /* JSON without the strings `src` and `dest` and the object `body` */
     MISTAKE_DESTINATION, /* `dest` is no node, client or service */
     MISTAKE_LONG_LINE,
-    MISTAKE_FLOOD,  /* too many messages are under way */
-    MISTAKE_UNREAD, /* too much waits for the node to read it */
+    MISTAKE_FLOOD, /* too many messages are under way */
 };
 /* Reports a mistake of a node, with the line that shows it, if any. The router drops that line. */
 void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct bytes line);

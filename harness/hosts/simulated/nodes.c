@@ -101,7 +101,7 @@ static int write_file(const char *folder, const char *name, struct bytes text, s
 }
 
 static int save_target_for_replay(struct simulated *s, struct error *e) {
-    if (!s->config->folder || s->target_kept) return 0;
+    if (!s->config->folder || s->target_kept || s->host.user.target->is_program) return 0;
     s->target_kept = true;
     return write_file(s->config->folder, SIMULATED_TARGET_FILE, s->host.user.target->text, e);
 }

@@ -143,6 +143,10 @@ static void enter_endpoint(struct host *h, uint8_t endpoint) {
     simulated_of(h)->calling_from = endpoint;
 }
 
+static void wake_node(struct host *h, uint8_t node) {
+    kernel_wake(simulated_of(h)->kernel, node);
+}
+
 static void add_to_trace_hash(struct host *h, uint64_t word) {
     kernel_hash_add(simulated_of(h)->kernel, word);
 }
@@ -202,6 +206,7 @@ static const struct host_ops simulated_ops = {
     .apply = simulated_apply_condition,
     .count = simulated_evidence,
     .enter = enter_endpoint,
+    .wake = wake_node,
     .hash = add_to_trace_hash,
     .reseed = reseed,
     .counters = read_counters,

@@ -94,6 +94,7 @@ struct kernel {
 
     struct net *net;
     bool caller_has_work; /* something happened at one of the caller's hosts, so on_idle must be called */
+    bool woken;           /* by kernel_wake, since the threads last ran */
 
     struct network network; /* the namespaces of the hosts; this thread stays in its fabric */
     struct confinement *confinements[KERNEL_HOSTS_MAX];

@@ -96,7 +96,7 @@ uint64_t kernel_now(const struct kernel *k) {
 }
 
 /* Runs threads and the caller's code until all of them wait and all written data has become packets. */
-static void run_until_idle(struct kernel *k) {
+static void run_step(struct kernel *k) {
     for (bool again = true; again;) {
         do threads_run(k);
         while (!k->halted && network_read_sockets(k));
@@ -105,7 +105,17 @@ static void run_until_idle(struct kernel *k) {
         for (uint32_t i = k->options.hosts - k->options.callers; i < k->options.hosts; i++)
             k->hosts[i].needs_poll = true;
     }
+    k->woken = false;
     if (k->events->on_step) k->events->on_step(k->events->ctx);
+}
+
+static void run_until_idle(struct kernel *k) {
+    do run_step(k);
+    while (k->woken && !k->halted);
+}
+
+void kernel_wake(struct kernel *k, uint8_t host) {
+    k->hosts[host].needs_poll = k->woken = true;
 }
 
 static void handle_event(struct kernel *k, struct heap_item item) {

@@ -104,6 +104,7 @@ void kernel_kill_programs(struct kernel *k, uint8_t host, uint32_t numbers);
 void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal); /* signals a main process */
 /* A host without power forgets its connections, and neither sends nor answers. Switch it off before you kill it. */
 void kernel_set_power(struct kernel *k, uint8_t host, bool on);
+void kernel_wake(struct kernel *k, uint8_t host); /* the caller has read or written a pipe of the host */
 void kernel_pause(struct kernel *k, uint8_t host, bool paused);
 void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers); /* and resumes the others */
 void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c);

@@ -1,0 +1,97 @@
+/* The driver for node programs: starts each with its pipes, and sends it `init`. */
+#include "harness/cluster/maelstrom/internal.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "harness/cluster/inside.h"
+
+#define INIT_NS_MAX (10 * NS_PER_S) /* as in Maelstrom */
+
+static int open_nodes(struct cluster *c, struct error *e) {
+    struct host *h = c->host;
+    struct maelstrom *m = c->driver_state = xcalloc(1, sizeof *m);
+    m->cluster = c;
+    m->router = router_new();
+    if ((m->epoll = epoll_create1(EPOLL_CLOEXEC)) < 0) return error_set(e, "epoll_create1: %s", strerror(errno));
+    c->world.capabilities = c->faults.capabilities = (c->world.capabilities & ~FAULT_LINK_FILTERS) | FAULT_AIMED;
+    /* They start together, because a message to a node that has not started would be lost. */
+    for (uint8_t node = 0; node < c->config.nodes; node++) h->node[node].start_ns = 0;
+    if (h->ops->watch_calls && h->ops->watch_calls(h, m->epoll, e)) return -1;
+    return clients_open(m, e);
+}
+
+static void close_nodes(struct cluster *c) {
+    struct maelstrom *m = maelstrom_of(c);
+    if (c->host->ops->watch_calls) c->host->ops->watch_calls(c->host, -1, NULL);
+    c->host->ops->kill(c->host, UINT32_MAX, ALL_PROGRAMS); /* or their logs would complain of the closed pipes */
+    for (uint8_t node = 0; node < c->config.nodes; node++) pipes_close(m, node);
+    clients_close(m);
+    services_close(m);
+    router_free(m->router);
+    if (m->epoll >= 0) close(m->epoll);
+    free(m);
+}
+
+static void send_init(struct maelstrom *m, uint8_t node) {
+    json_t *ids = json_array();
+    for (uint32_t i = 1; i <= m->cluster->config.nodes; i++) json_array_append_new(ids, json_sprintf("n%u", i));
+    const char *name = json_string_value(json_array_get(ids, node));
+    router_send(m, (uint8_t)m->cluster->config.nodes, INIT_CLIENT, name,
+                json_pack("{s:s, s:s, s:o, s:i}", "type", "init", "node_id", name, "node_ids", ids, "msg_id", 1));
+}
+
+static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
+    struct maelstrom *m = maelstrom_of(c);
+    const struct target *t = node_target(c, node);
+    const struct node_pipes *p = &m->node[node];
+    int failed = pipes_open(m, node, e);
+    const char **env = inside_follow(c, node, 0, (const char *const *)t->env);
+    struct host_program process = {.argv = (const char *const *)t->argv,
+                                   .env = env,
+                                   .directory = c->host->layout.nodes[node].folder,
+                                   .control = -1,
+                                   .streams = (int[]){p->input[0], p->output[1], c->host->node[node].log[0].fd}};
+    failed = failed || host_spawn(c->host, node, process, e);
+    free(env);
+    failed ? pipes_close(m, node) : send_init(m, node);
+    return -failed;
+}
+
+/* A fault drops what harrow has not read yet, because the node may have written it after its disk lost power. */
+static void on_stopped(struct cluster *c, uint8_t node) {
+    if (!c->faults.changing) pipes_read(maelstrom_of(c), node);
+    pipes_close(maelstrom_of(c), node);
+}
+
+static struct node_report report_node(const struct cluster *c, uint8_t node) {
+    const struct node_pipes *p = &maelstrom_of(c)->node[node];
+    struct node_report report = {{.up = p->open && p->initialized, .leader = NODE_UNKNOWN}, p->initialized};
+    if (p->open && !p->initialized) mistake_explain_silence(maelstrom_of(c), node, &report.error);
+    return report;
+}
+
+static uint8_t no_leader(const struct cluster *c) {
+    return NODE_UNKNOWN;
+}
+
+static void on_timer(struct cluster *c, uint32_t client, bool send) {
+    send ? router_on_timer(maelstrom_of(c)) : clients_on_timer(maelstrom_of(c), client);
+}
+
+const struct driver program_driver = {.open = open_nodes,
+                                      .close = close_nodes,
+                                      .start = start_node,
+                                      .stopped = on_stopped,
+                                      .report = report_node,
+                                      .leader = no_leader,
+                                      .submit = clients_submit,
+                                      .on_timer = on_timer,
+                                      .on_calls = pipes_poll,
+                                      .on_step = pipes_poll,
+                                      .link = router_link_fault,
+                                      .add_final_samples = clients_add_final_samples,
+                                      .start_ns_max = INIT_NS_MAX,
+                                      .start_clients = clients_start};

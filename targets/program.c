@@ -1,0 +1,55 @@
+/* Describes a target that is a node program: its command, and its settings as environment variables. */
+#include "targets/program.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* Appends a copy of `size` bytes to a list that ends with NULL. */
+static void add_word(char ***list, const char *word, size_t size) {
+    size_t count = 0;
+    while (*list && (*list)[count]) count++;
+    *list = xrealloc(*list, (count + 2) * sizeof **list);
+    (*list)[count] = xformat("%.*s", (int)size, word);
+    (*list)[count + 1] = NULL;
+}
+
+static void add_arguments(struct target *t, const char *text) {
+    for (size_t size; (size = strcspn(text += strspn(text, " "), " ")); text += size) add_word(&t->argv, text, size);
+}
+
+/* As in a target file, the last value of a setting counts. */
+static bool is_set_again(const char *setting, const char *rest) {
+    for (; *rest; rest += 1 + third_party_name_size(rest + 1))
+        if (strncmp(rest + 1, setting, strcspn(setting, "=") + 1) == 0) return true;
+    return false;
+}
+
+int program_describe(struct target *t, struct error *e) {
+    static const char no_cache[] = "PYTHONDONTWRITEBYTECODE=1"; /* or the first run would differ from the second */
+    char *path = realpath(t->name, NULL);
+    if (!path) return error_set(e, "cannot read the target %s: %s", t->name, strerror(errno));
+    add_word(&t->argv, path, strlen(path));
+    add_word(&t->env, no_cache, strlen(no_cache));
+    *strrchr(t->folder = path, '/') = 0;
+    for (const char *at = t->spec + strlen(t->name); *at++;) {
+        char *setting = xformat("%.*s", (int)third_party_name_size(at), at);
+        at += strlen(setting);
+        if (!is_set_again(setting, at)) {
+            if (strncmp(setting, "args=", strlen("args=")) == 0)
+                add_arguments(t, setting + strlen("args="));
+            else
+                add_word(&t->env, setting, strlen(setting));
+        }
+        free(setting);
+    }
+    t->is_program = t->has_own_folder = t->assertions = true;
+    return 0;
+}
+
+bool program_has_operation(const char *name) {
+    static const char *const names[] = {"echo", "generate", "read", "write",    "cas",
+                                        "add",  "set-add",  "txn",  "maelstrom"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(names[i], name) == 0) return true;
+    return false;
+}
