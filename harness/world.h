@@ -27,6 +27,23 @@ enum cost {               /* what a simulated node spends processor time on */
             COSTS
 };
 
+enum topology { /* the neighbors that node programs are told to use for broadcasts */
+                TOPOLOGY_NONE,
+                TOPOLOGY_GRID,
+                TOPOLOGY_LINE,
+                TOPOLOGY_TOTAL,
+                TOPOLOGY_TREE,
+                TOPOLOGY_TREE2,
+                TOPOLOGY_TREE3,
+                TOPOLOGY_TREE4,
+                TOPOLOGIES
+};
+
+struct message_counts { /* what node programs, their clients and their services have sent, lost messages included */
+    uint64_t clients;   /* from or to a client; 0 for other targets */
+    uint64_t servers;   /* all others */
+};
+
 struct hosts_options { /* --hosts, --connect and --links as they were given, or NULL */
     const char *names, *connect, *links;
 };
@@ -64,6 +81,7 @@ struct world_config {
     uint64_t costs_ps[COSTS];          /* in picoseconds; if all are 0, a step takes no time */
     uint64_t bandwidth;                /* bytes per second on each link, in each direction; 0: no limit */
     uint32_t processors;               /* how many a third-party node sees in simulated time */
+    enum topology topology;
     /* Whether the scenario sets the latency, the sync time and the message size. Their defaults suit only the
      * simulator: real links and disks have their own delays, and a node process allows larger messages. */
     bool network_given, sync_given;
@@ -291,6 +309,7 @@ struct world {
     uint32_t not_serving;        /* mask of the nodes that clients never ask */
     bool stopping;               /* set by the caller: run_until returns after the current callback and clears it */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
+    struct message_counts messages;
     /* Set by the caller of a simulated world to get a line of text for every event, or NULL. Set it before the nodes
      * boot, or the trace omits some of their effects. */
     void (*trace)(void *ctx, const char *line);

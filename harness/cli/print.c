@@ -85,6 +85,9 @@ void print_result(FILE *out, const struct run_result *r, const struct run_option
                 r->virtual_seconds, simulated ? "simulated " : "", r->wall_seconds);
         print_failures(out, &r->failures, OP_FAIL, r->ops_fail);
         print_failures(out, &r->failures, OP_INFO, r->ops_info);
+        if (r->messages.clients)
+            fprintf(out, "    messages: %lu of clients, %lu between servers (%.2f per operation)\n",
+                    r->messages.clients, r->messages.servers, run_per_operation(r, r->messages.servers));
         report_changes(out, r->changes, 3);
         print_lost_files(out, r->lost_files, 5);
         findings_print(out, r->findings);

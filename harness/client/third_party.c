@@ -138,7 +138,7 @@ static void set_starting(struct third_party_client *c, bool starting) {
 /* Starts the client program if the target has one and it does not run, so that no operation has to wait for it. */
 static void start_program(struct third_party_client *c) {
     struct third_party_clients *x = c->all;
-    if (!third_party_has(x->target, "client")) return;
+    if (!x->target || !third_party_has(x->target, "client")) return;
     struct third_party_call call = {.f = "", .key = "", .timeout_ns = PROGRAM_START_NS_MAX, .starts_program = true};
     x->submit(x->ctx, c->slot, c->token, &call);
     set_starting(c, true);

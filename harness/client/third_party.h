@@ -11,8 +11,8 @@ struct third_party_clients { /* the world sets every field except the last three
     const uint32_t *other_sides; /* as in struct world */
     const uint32_t *non_members; /* as in struct world */
     uint32_t nodes;
-    uint32_t not_serving; /* as in struct world */
-    const struct third_party_target *target;
+    uint32_t not_serving;                    /* as in struct world */
+    const struct third_party_target *target; /* NULL, like the pool, if the world ends each call itself in time */
     struct third_party_pool *pool;
     struct prng *prng;
     void *ctx;

@@ -56,6 +56,21 @@ static void on_client_start(void *cluster, uint32_t client, bool begins) {
         c->world.caller.on_client_start(c->world.caller.ctx, client, begins);
 }
 
+struct third_party_clients cluster_clients(struct cluster *c) {
+    struct world_caller caller = {c, c->world.caller.history, .on_complete = on_complete,
+                                  .on_client_start = on_client_start};
+    return (struct third_party_clients){.config = &c->config,
+                                        .other_sides = c->world.other_sides,
+                                        .non_members = &c->world.non_members,
+                                        .caller = caller,
+                                        .nodes = c->config.nodes,
+                                        .not_serving = c->kinds.not_serving,
+                                        .prng = &c->host->client_prng,
+                                        .ctx = c,
+                                        .now_ns = now_ns,
+                                        .wake_at = wake_at};
+}
+
 static int open_nodes(struct cluster *c, struct error *e) {
     const struct target *t = c->target;
     struct host *h = c->host;
@@ -76,21 +91,10 @@ static int open_nodes(struct cluster *c, struct error *e) {
     }
     uint32_t slots = c->config.clients + (f->members ? c->config.nodes : 0);
     if (!(f->pool = third_party_pool_new(f->file, &h->layout, slots, e))) return -1;
-    struct world_caller caller = {c, c->world.caller.history, .on_complete = on_complete,
-                                  .on_client_start = on_client_start};
-    f->clients = (struct third_party_clients){.config = &c->config,
-                                              .other_sides = c->world.other_sides,
-                                              .non_members = &c->world.non_members,
-                                              .caller = caller,
-                                              .nodes = c->config.nodes,
-                                              .not_serving = c->kinds.not_serving,
-                                              .target = f->file,
-                                              .pool = f->pool,
-                                              .prng = &h->client_prng,
-                                              .ctx = c,
-                                              .now_ns = now_ns,
-                                              .wake_at = wake_at,
-                                              .submit = submit_call};
+    f->clients = cluster_clients(c);
+    f->clients.target = f->file;
+    f->clients.pool = f->pool;
+    f->clients.submit = submit_call;
     third_party_clients_open(&f->clients);
     if (h->ops->watch_calls && h->ops->watch_calls(h, third_party_pool_fd(f->pool), e)) return -1;
     third_party_poll(f->pool, h->poll_ns);

@@ -14,6 +14,7 @@
  *   maelstrom/      the driver for node programs */
 #pragma once
 
+#include "harness/client/third_party.h"
 #include "harness/cluster/cluster.h"
 
 struct cluster;
@@ -179,6 +180,9 @@ int node_command(struct cluster *c, struct third_party_target *file, uint8_t nod
                  struct error *e);
 void node_log_settings(const struct cluster *c, uint8_t node);
 int nodes_copy_backup(struct cluster *c, uint8_t source, struct error *e); /* the power loss then restores it */
+
+/* file_nodes.c */
+struct third_party_clients cluster_clients(struct cluster *c); /* the caller sets `submit`, and opens them */
 
 /* wire_changes.c */
 #define WIRE_CHANGES_TIMER UINT32_MAX /* in place of a client's number */

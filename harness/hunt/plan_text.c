@@ -215,6 +215,7 @@ static void put_settings(struct buffer *out, const struct world_config *w) {
     if (w->writeback_ns) buffer_seconds(&f, ", writeback = ", w->writeback_ns);
     if (w->folder_sync) buffer_printf(&f, ", folder_sync = true");
     if (w->processors) buffer_printf(&f, ", processors = %u", w->processors);
+    if (w->topology) buffer_printf(&f, ", topology = \"%s\"", topology_names[w->topology]);
     for (size_t i = 0; i < COSTS; i++)
         if (w->costs_ps[i])
             buffer_printf(&f, ", %s = %.15g", script_settings[SETTING_MESSAGE_COST + i].name,

@@ -67,6 +67,7 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id,
     case SETTING_WRITEBACK:
     case SETTING_FOLDER_SYNC: return simulator ? "the simulator of the bundled protocols has its own disks" : no_fuse;
     case SETTING_PROCESSORS: return p || r->world->real_time ? "only for third-party systems in simulated time" : NULL;
+    case SETTING_TOPOLOGY: return r->target->is_program ? NULL : "only for node programs";
     case SETTING_ELECTION_TIMEOUT: return why_timeout_changed(r, w->election_timeout_ns, changed->election_timeout);
     case SETTING_HEARTBEAT: return why_timeout_changed(r, w->heartbeat_ns, changed->heartbeat);
     case SETTING_SNAPSHOT_ENTRIES: return p ? why_snapshot_entries_capped(w, simulator) : own_configuration;

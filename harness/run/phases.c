@@ -114,6 +114,7 @@ void phases_run(struct runner *r) {
     members_settle(r);
     if (!runner_stopped(r)) run_final_reads(r);
     r->recorded.time_ns = now_ns(r);
+    r->recorded.messages = r->world->messages;
     r->recorded.events = r->world->events;
     r->recorded.trace_hash = r->world->trace_hash;
     if (!runner_stopped(r) && r->recovery.recovered && r->clients_free == r->clients) run_all_probes(r);

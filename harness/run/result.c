@@ -44,6 +44,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->virtual_seconds = (double)r->recorded.time_ns / 1e9;
     out->main_ns = r->main_end_ns;
     out->counters = r->counters;
+    out->messages = r->recorded.messages;
     out->spares = r->scenario->world.spares;
     out->nodes = r->scenario->world.nodes - out->spares;
     out->regions = r->scenario->world.regions;
@@ -92,6 +93,18 @@ static json_t *failures_json(const struct failures *f) {
     return array;
 }
 
+double run_per_operation(const struct run_result *r, uint64_t count) {
+    uint64_t ops = r->ops_ok + r->ops_fail + r->ops_info;
+    return ops ? (double)count / (double)ops : 0;
+}
+
+static json_t *messages_json(const struct run_result *r) {
+    uint64_t servers = r->messages.servers, all = servers + r->messages.clients;
+    return json_pack("{s:I, s:I, s:I, s:f, s:f}", "all", (json_int_t)all, "clients", (json_int_t)r->messages.clients,
+                     "servers", (json_int_t)servers, "all_per_op", run_per_operation(r, all), "servers_per_op",
+                     run_per_operation(r, servers));
+}
+
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out) {
     char *replay = run_replay_command(o);
     json_t *root = json_object();
@@ -108,6 +121,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
                         json_pack("{s:I, s:I, s:I}", "ok", (json_int_t)r->ops_ok, "fail", (json_int_t)r->ops_fail,
                                   "info", (json_int_t)r->ops_info));
     json_object_set_new(root, "failures", failures_json(&r->failures));
+    if (r->messages.clients) json_object_set_new(root, "messages", messages_json(r));
     json_object_set_new(root, "nodes", json_integer(r->nodes));
     if (r->spares) json_object_set_new(root, "spares", json_integer(r->spares));
     json_object_set_new(root, "regions", regions_json(&r->regions, r->nodes + r->spares));

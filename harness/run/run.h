@@ -82,6 +82,7 @@ struct run_result {
     double virtual_seconds, wall_seconds;
     uint64_t warmup_ns, main_ns;     /* when the warm-up and the main phase ended */
     struct world_counters counters;  /* counted from warmup_ns to the end of the main phase */
+    struct message_counts messages;  /* counted from the start of the nodes to the end of the final reads */
     uint32_t nodes, spares, clients; /* `nodes` is the size at the start */
     char workload[32];               /* a library workload's name, such as "bank"; "" for a custom workload */
     uint64_t time_ns;                /* as the scenario and the options set it */
@@ -104,6 +105,7 @@ struct script *run_load_script(const struct run_options *o, struct error *e);
 /* Returns a warning if this number of nodes is a poor choice for a test with faults, or else NULL. */
 const char *run_size_warning(uint32_t nodes);
 void run_result_free(struct run_result *r);
+double run_per_operation(const struct run_result *r, uint64_t count); /* 0 if there was no operation */
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out); /* run --json */
 /* Returns an array of the files that power losses changed: time, node, file, what, writes_lost and writes_torn. */
 json_t *lost_files_json(const struct history *h);

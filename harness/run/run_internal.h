@@ -100,6 +100,7 @@ struct runner {
     } observed;
     struct {
         uint64_t time_ns, events, trace_hash;
+        struct message_counts messages;
     } recorded;                                     /* the world's state after the final reads, before the probes */
     struct world_counters counted_before, counters; /* the totals at the end of the warm-up; the increase since then */
 

@@ -7,7 +7,8 @@
 #define FAILOVER_TIMEOUTS 10u
 
 bool is_timed_check(const struct scenario_check *k) {
-    if (k->kind == CHECK_SERVICE) return k->service.kind != SERVICE_MINORITY_REFUSES;
+    if (k->kind == CHECK_SERVICE)
+        return k->service.kind != SERVICE_MINORITY_REFUSES && k->service.kind != SERVICE_MESSAGES;
     return k->kind == CHECK_AVAILABLE || k->kind == CHECK_LATENCY;
 }
 
@@ -35,7 +36,8 @@ struct service_record service_record_of(const struct runner *r) {
                                    .end_ns = r->main_end_ns,
                                    .failover_ns = failover_ns(r),
                                    .several_leaders = r->target->several_leaders,
-                                   .retry_ns = client_try_timeout_ns(r)};
+                                   .retry_ns = client_try_timeout_ns(r),
+                                   .messages = r->recorded.messages};
 }
 
 void judge_timed_check(const struct service_record *s, const struct scenario_check *k, struct check_result *out) {

@@ -1,7 +1,7 @@
 /* The settings of a scenario: the rows of settings.def. */
 #pragma once
 
-#include <stdbool.h>
+#include "harness/world.h"
 
 enum setting_id {
 #define SETTING(constant, ...) SETTING_##constant,
@@ -14,3 +14,4 @@ struct setting_row {
     bool settable;
 };
 extern const struct setting_row script_settings[SETTINGS_COUNT];
+extern const char *const topology_names[TOPOLOGIES];

@@ -41,4 +41,4 @@ void service_name_operation(struct check_result *out, uint32_t op); /* records o
 
 typedef void service_function(const struct service_record *s, const struct service_check *k, struct check_result *out);
 service_function judge_new_leader, judge_stable_leader, judge_majority_serves, judge_minority_refuses, judge_lag,
-    judge_catches_up, judge_latency, judge_throughput, judge_success;
+    judge_catches_up, judge_latency, judge_throughput, judge_success, judge_messages;

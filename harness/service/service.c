@@ -19,6 +19,7 @@ static const struct {
     [SERVICE_LATENCY] = {"latency", judge_latency},
     [SERVICE_THROUGHPUT] = {"throughput", judge_throughput},
     [SERVICE_SUCCESS] = {"success", judge_success},
+    [SERVICE_MESSAGES] = {"messages", judge_messages},
 };
 
 const char *const service_when_names[WHEN_COUNT] = {"always", "before", "during", "after"};

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "checkers/checkers.h"
+#include "harness/world.h"
 #include "nemesis/fault.h"
 
 struct fault_scope {               /* the nodes and links that a fault affects */
@@ -38,6 +39,7 @@ struct service_record { /* what a run observed */
     uint64_t failover_ns; /* the time in which the target promises to replace a leader; 0: no promise */
     bool several_leaders;
     uint64_t retry_ns; /* how long a client waits for a node that does not answer */
+    struct message_counts messages;
 };
 
 enum service_kind {
@@ -50,6 +52,7 @@ enum service_kind {
     SERVICE_LATENCY,
     SERVICE_THROUGHPUT,
     SERVICE_SUCCESS,
+    SERVICE_MESSAGES,
     SERVICE_KINDS
 };
 enum service_when { WHEN_ALWAYS, WHEN_BEFORE, WHEN_DURING, WHEN_AFTER, WHEN_COUNT };
@@ -62,6 +65,7 @@ struct service_check {
     uint32_t most;      /* the upper limit: elections for STABLE_LEADER, log entries for LAG */
     uint32_t per_fault; /* STABLE_LEADER allows this many more elections for each fault */
     double least;       /* the lower limit: operations a second for THROUGHPUT, share of requests for SUCCESS */
+    double per_op;      /* the upper limit for MESSAGES */
     enum service_when when;
 };
 const char *service_name(enum service_kind kind);

@@ -1,4 +1,5 @@
-/* Checks latency, throughput and the share of requests that are served, before, during or after faults. */
+/* Checks latency, throughput and the share of requests that are served, before, during or after faults, and
+ * the messages that an operation costs. */
 #include "harness/service/internal.h"
 
 #include <stdlib.h>
@@ -97,4 +98,18 @@ void judge_success(const struct service_record *s, const struct service_check *k
     }
     if (first && out->verdict == VERDICT_INVALID) service_name_operation(out, first->op);
     free(spans.times);
+}
+
+void judge_messages(const struct service_record *s, const struct service_check *k, struct check_result *out) {
+    uint32_t ops = s->history->count;
+    if (!s->messages.clients) {
+        service_result(out, VERDICT_UNKNOWN, "harrow counts only the messages of node programs");
+    } else if (ops == 0) {
+        service_result(out, VERDICT_UNKNOWN, "no operation ran");
+    } else {
+        double per_op = (double)s->messages.servers / ops;
+        service_result(out, per_op > k->per_op ? VERDICT_INVALID : VERDICT_VALID,
+                       "%.2f messages between servers per operation (%lu for %u); the limit is %.14g", per_op,
+                       s->messages.servers, ops, k->per_op);
+    }
 }

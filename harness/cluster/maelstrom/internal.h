@@ -4,6 +4,7 @@
  *   pipes.c     reads and writes their lines without blocking
  *   router.c    delivers messages, and applies the faults of the links
  *   clients.c   turns operations into requests, and replies into completions
+ *   requests.c  the requests and replies of each workload, error codes, and topologies
  *   services.c  lin-kv, seq-kv, lww-kv and lin-tso
  *   mistakes.c  describes what a program did wrong
  *   trace.c     writes messages to the trace */
@@ -36,6 +37,7 @@ struct node_pipes {
     bool is_full;         /* `input` has no room */
     bool skips_line;      /* the current line is too long */
     bool initialized;     /* the process has answered `init` */
+    bool lacks_topology;  /* it has not answered the `topology` that follows */
     uint64_t started_ns;  /* on the host's clock */
 };
 
@@ -46,7 +48,6 @@ struct maelstrom {
     struct router *router;
     struct clients *clients;
     struct services *services;
-    uint64_t server_messages, client_messages; /* sent so far; the latter are those from or to a client */
 };
 
 static inline struct maelstrom *maelstrom_of(const struct cluster *c) {
@@ -73,20 +74,21 @@ void router_send(struct maelstrom *m, uint8_t from, const char *src, const char 
 
 /* clients.c. A client's name is "c" and a number above 0, with (number - 1) % config.clients as its slot. Its timers
  * are of the kind TIMER_CLIENT. The router owns each message that it passes to a function. */
-int clients_open(struct maelstrom *m, struct error *e);
-void clients_close(struct maelstrom *m); /* also if clients_open has failed or was not called */
+int rpc_clients_open(struct maelstrom *m, struct error *e);
+void rpc_clients_close(struct maelstrom *m); /* also if rpc_clients_open has failed or was not called */
 /* Called when a process has answered `init`, after a restart too. May send it messages, such as `topology`. */
-void clients_on_init(struct maelstrom *m, uint8_t node);
-bool clients_start(struct cluster *c); /* this and the next two are those of struct driver */
-uint8_t clients_submit(struct cluster *c, uint32_t client, const struct world_op *op);
-void clients_add_final_samples(struct cluster *c);
-void clients_on_timer(struct maelstrom *m, uint32_t client);
-void clients_receive(struct maelstrom *m, const struct message *message);
+void rpc_clients_on_init(struct maelstrom *m, uint8_t node);
+uint8_t rpc_clients_submit(struct cluster *c, uint32_t client, const struct world_op *op);
+void rpc_clients_on_timer(struct maelstrom *m, uint32_t client);
+void rpc_clients_receive(struct maelstrom *m, const struct message *message);
 
 /* services.c */
 bool service_exists(const char *name);
 void services_receive(struct maelstrom *m, const struct message *message);
-void services_close(struct maelstrom *m);
+struct services *services_new(uint64_t seed);
+void services_free(struct services *s); /* accepts NULL */
+/* Executes a node's request to the named service, and returns the body of the reply. */
+json_t *services_answer(struct services *s, const char *name, uint8_t node, const json_t *body, uint64_t now_ns);
 
 /* mistakes.c */
 enum mistake {
@@ -98,6 +100,7 @@ enum mistake {
 };
 /* Reports a mistake of a node, with the line that shows it, if any. The router drops that line. */
 void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct bytes line);
+void mistake_in_reply(struct maelstrom *m, uint8_t node, const char *text);
 void mistake_explain_silence(const struct maelstrom *m, uint8_t node, struct error *out); /* no answer to `init` yet */
 
 /* trace.c. Called only if world.trace is set. */

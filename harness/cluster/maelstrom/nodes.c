@@ -20,7 +20,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     /* They start together, because a message to a node that has not started would be lost. */
     for (uint8_t node = 0; node < c->config.nodes; node++) h->node[node].start_ns = 0;
     if (h->ops->watch_calls && h->ops->watch_calls(h, m->epoll, e)) return -1;
-    return clients_open(m, e);
+    return rpc_clients_open(m, e);
 }
 
 static void close_nodes(struct cluster *c) {
@@ -28,8 +28,8 @@ static void close_nodes(struct cluster *c) {
     if (c->host->ops->watch_calls) c->host->ops->watch_calls(c->host, -1, NULL);
     c->host->ops->kill(c->host, UINT32_MAX, ALL_PROGRAMS); /* or their logs would complain of the closed pipes */
     for (uint8_t node = 0; node < c->config.nodes; node++) pipes_close(m, node);
-    clients_close(m);
-    services_close(m);
+    rpc_clients_close(m);
+    services_free(m->services);
     router_free(m->router);
     if (m->epoll >= 0) close(m->epoll);
     free(m);
@@ -68,7 +68,9 @@ static void on_stopped(struct cluster *c, uint8_t node) {
 
 static struct node_report report_node(const struct cluster *c, uint8_t node) {
     const struct node_pipes *p = &maelstrom_of(c)->node[node];
-    struct node_report report = {{.up = p->open && p->initialized, .leader = NODE_UNKNOWN}, p->initialized};
+    bool ready = p->initialized && !p->lacks_topology;
+    struct node_report report = {{.up = p->open && ready, .leader = NODE_UNKNOWN}, ready};
+    if (p->lacks_topology) error_set(&report.error, "it has answered init, but not the message topology");
     if (p->open && !p->initialized) mistake_explain_silence(maelstrom_of(c), node, &report.error);
     return report;
 }
@@ -78,7 +80,7 @@ static uint8_t no_leader(const struct cluster *c) {
 }
 
 static void on_timer(struct cluster *c, uint32_t client, bool send) {
-    send ? router_on_timer(maelstrom_of(c)) : clients_on_timer(maelstrom_of(c), client);
+    send ? router_on_timer(maelstrom_of(c)) : rpc_clients_on_timer(maelstrom_of(c), client);
 }
 
 const struct driver program_driver = {.open = open_nodes,
@@ -87,11 +89,9 @@ const struct driver program_driver = {.open = open_nodes,
                                       .stopped = on_stopped,
                                       .report = report_node,
                                       .leader = no_leader,
-                                      .submit = clients_submit,
+                                      .submit = rpc_clients_submit,
                                       .on_timer = on_timer,
                                       .on_calls = pipes_poll,
                                       .on_step = pipes_poll,
                                       .link = router_link_fault,
-                                      .add_final_samples = clients_add_final_samples,
-                                      .start_ns_max = INIT_NS_MAX,
-                                      .start_clients = clients_start};
+                                      .start_ns_max = INIT_NS_MAX};

@@ -154,7 +154,8 @@ static bool is_setup(const struct message *message) {
  * down for all but the services until it has answered `init`. */
 static const char *give_to_node(struct maelstrom *m, const struct message *message) {
     const struct node_pipes *p = &m->node[message->to];
-    bool starting = !p->initialized && m->cluster->start_ns && !is_setup(message) && !service_exists(message->src);
+    bool starting = (!p->initialized || p->lacks_topology) && m->cluster->start_ns && !is_setup(message) &&
+                    !service_exists(message->src);
     if (!p->open || starting) return "down";
     if (pipes_write(m, message->to, bytes_of(message->line.data, message->line.size))) return NULL;
     m->cluster->world.notice = "a node did not read its standard input, so messages to it were lost";
@@ -174,9 +175,9 @@ static void arrive(struct maelstrom *m, const struct message *message, const cha
         services_receive(m, message);
     } else if (!m->node[message->from].initialized && is_setup(message) && strcmp(type_of(message), "init_ok") == 0) {
         m->node[message->from].initialized = true;
-        clients_on_init(m, message->from);
+        rpc_clients_on_init(m, message->from);
     } else {
-        clients_receive(m, message);
+        rpc_clients_receive(m, message);
     }
 }
 
@@ -213,7 +214,7 @@ static void send_message(struct maelstrom *m, struct message message, struct byt
     buffer_append(&message.line, fields, (size_t)(text.data + text.size - fields));
     buffer_append(&message.line, "\n", 1);
     bool of_client = *message.src == 'c' || *message.dest == 'c';
-    ++*(of_client ? &m->client_messages : &m->server_messages);
+    ++*(of_client ? &c->world.messages.clients : &c->world.messages.servers);
     struct frame_fate fate = {.copies = 1};
     if (!is_setup(&message)) {
         struct link_condition condition = link_condition(c, &message);

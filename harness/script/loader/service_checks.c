@@ -11,6 +11,7 @@ static const char *const examples[SERVICE_KINDS] = {
     [SERVICE_LATENCY] = "latency { p99 = SECONDS }",
     [SERVICE_THROUGHPUT] = "throughput { at_least = OPERATIONS_PER_SECOND }",
     [SERVICE_SUCCESS] = "success { at_least = 0.99 }",
+    [SERVICE_MESSAGES] = "messages { per_op = NUMBER }",
 };
 
 static bool read_when_option(struct fields *f, struct service_check *check) {
@@ -45,6 +46,7 @@ static int new_service_check(lua_State *L) {
         fields_number(&f, "at_least", 0, 1, &check.least);
         read_when_option(&f, &check);
         break;
+    case SERVICE_MESSAGES: has_limit = fields_number(&f, "per_op", 0, 1e9, &check.per_op); break;
     case SERVICE_MINORITY_REFUSES: break;
     default: fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &check.limit_ns);
     }

@@ -11,6 +11,8 @@ const struct setting_row script_settings[SETTINGS_COUNT] = {
 #include "harness/script/settings.def"
 };
 
+const char *const topology_names[TOPOLOGIES] = {"", "grid", "line", "total", "tree", "tree2", "tree3", "tree4"};
+
 /* In seconds, from `harrow bench costs`; docs/costs.md names the machine. */
 const double measured_costs[COSTS] = {[COST_MESSAGE] = 7.2e-6, [COST_BYTE] = 2.1e-9,  [COST_SYNC] = 190e-6,
                                       [COST_READ] = 2.9e-6,    [COST_WRITE] = 6.3e-6, [COST_APPLY] = 3.4e-6};
@@ -109,7 +111,7 @@ static void read_costs(struct fields *f, struct world_config *w) {
 static void read_cluster(struct fields *outer, struct world_config *w) {
     if (!fields_table(outer, "cluster")) return;
     struct fields f = fields_within(outer, "cluster", "cluster");
-    size_t mode = w->reads;
+    size_t mode = w->reads, topology;
     fields_choice(&f, "reads", read_mode_names, 4, &mode);
     w->timeouts_given = fields_seconds(&f, "election_timeout", 0.001, TIMEOUT_MAX_S, &w->election_timeout_ns);
     w->timeouts_given |= fields_seconds(&f, "heartbeat", 0.0001, TIMEOUT_MAX_S, &w->heartbeat_ns);
@@ -123,6 +125,8 @@ static void read_cluster(struct fields *outer, struct world_config *w) {
     read_writeback(&f, w);
     fields_boolean(&f, "folder_sync", &w->folder_sync);
     fields_count(&f, "processors", 1, 64, &w->processors);
+    if (fields_choice(&f, "topology", topology_names + 1, TOPOLOGIES - 1, &topology))
+        w->topology = (enum topology)(topology + 1);
     script_of(f.L)->scenario.leader_nodes = read_leader(&f, w);
     fields_end(&f);
     if (w->heartbeat_ns >= w->election_timeout_ns) {

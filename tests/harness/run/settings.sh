@@ -25,6 +25,7 @@ cluster.sync|0.1|seen seen seen seen|writes are slow
 cluster.writeback|30|- shared shared shared
 cluster.folder_sync|true|- shared shared shared
 cluster.processors|4|- - shared -
+cluster.topology|"line"|- above above above
 cluster.election_timeout|0.27|hash argv - -|--election-timeout 270
 cluster.heartbeat|0.02|hash argv - -|--heartbeat 20
 cluster.clock_drift_ppm|500000|hash argv - -|--clock-drift-ppm 500000|cluster.reads, cluster.heartbeat = "lease", 0.25
