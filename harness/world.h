@@ -335,7 +335,11 @@ struct world {
     bool has_assertions;    /* a node has reported the result of an assertion */
     const char *notice;     /* a warning for the user, or NULL */
     const char *weak_fault; /* a warning that a fault works only in part on this machine, or NULL */
-    bool halted;            /* the run cannot go on; the user, a SAMPLE_FINDING or host_problem says why */
+    bool halted;            /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or `mistake` says why */
+    struct node_mistake {   /* how a node program broke Maelstrom's protocol; the world owns the texts */
+        char *text, *last_lines; /* each may be NULL */
+        bool certain;            /* false if the program has only exceeded a limit of harrow */
+    } mistake;
 };
 
 static inline uint64_t world_now_ns(const struct world *w) {

@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#define COMPUTE_LIMIT_NS (5 * NS_PER_S) /* short, so that an endless loop soon ends the run */
+
 /* Appends a copy of `size` bytes to a list that ends with NULL. */
 static void add_word(char ***list, const char *word, size_t size) {
     size_t count = 0;
@@ -30,6 +32,7 @@ int program_describe(struct target *t, struct error *e) {
     if (!path) return error_set(e, "cannot read the target %s: %s", t->name, strerror(errno));
     add_word(&t->argv, path, strlen(path));
     add_word(&t->env, no_cache, strlen(no_cache));
+    t->compute_limit_ns = COMPUTE_LIMIT_NS;
     *strrchr(t->folder = path, '/') = 0;
     for (const char *at = t->spec + strlen(t->name); *at++;) {
         char *setting = xformat("%.*s", (int)third_party_name_size(at), at);
@@ -37,6 +40,8 @@ int program_describe(struct target *t, struct error *e) {
         if (!is_set_again(setting, at)) {
             if (strncmp(setting, "args=", strlen("args=")) == 0)
                 add_arguments(t, setting + strlen("args="));
+            else if (strncmp(setting, "compute_limit=", strlen("compute_limit=")) == 0)
+                t->compute_limit_ns = strtoul(strchr(setting, '=') + 1, NULL, 10) % UINT32_MAX * NS_PER_S;
             else
                 add_word(&t->env, setting, strlen(setting));
         }

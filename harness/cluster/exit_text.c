@@ -11,8 +11,7 @@
 #define TAIL_LINES 3
 #define LINE_BYTES_MAX 140
 
-/* Reads the last bytes that the process wrote, and returns their number. */
-static size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size) {
+size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size) {
     int fd = open(log, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return 0;
     uint64_t end = (uint64_t)lseek(fd, 0, SEEK_END);

@@ -159,6 +159,7 @@ void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t
 /* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
 void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered);
 
+size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size); /* returns the count of bytes read */
 void format_log_tail(const char *log, uint64_t from, char *out, size_t size); /* joins its last lines */
 
 extern const struct fault_ops cluster_fault_ops;

@@ -155,7 +155,7 @@ void check_outside_causes(const struct runner *r, struct check_list *c) {
     blame_forced_change(r, c);
     if (fault && !r->world->host_problem)
         add_cause(c, check_result_new("machine", VERDICT_VALID, "%s", fault), TRAIT_EXCUSABLE);
-    blame_target_file(r, c);
+    if (!r->world->mistake.text) blame_target_file(r, c);
     if (r->world->hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
     if (r->world->host_problem) blame_host(r->world, c);
 }

@@ -123,6 +123,7 @@ void check_findings(const struct runner *r, struct check_list *c) {
             downgrade_to_unknown(&k->result, xstrdup("see simulator"));
     }
     if (wrong) insert_simulator_check(c, wrong, "a program may have got an answer that Linux never gives");
-    if (standstill && !wrong) insert_simulator_check(c, standstill, "simulated time stood still");
+    if (standstill && !wrong && !r->world->mistake.text)
+        insert_simulator_check(c, standstill, "simulated time stood still");
     json_decref(findings);
 }

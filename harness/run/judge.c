@@ -66,8 +66,14 @@ static void run_checks(const struct runner *r, const struct lateness *late, stru
     if (r->world->real_time) add_check(c, lateness_check(r->world), 0);
     struct check_result settings = settings_check(r);
     checks_insert(c, settings.verdict == VERDICT_VALID ? c->count : 0, settings, TRAIT_IN_SUMMARY);
-    check_outside_causes(r, c);
-    check_findings(r, c);
+}
+
+static struct check_result protocol_check(const struct node_mistake *m) {
+    struct check_result out =
+        check_result_new("protocol", m->certain ? VERDICT_INVALID : VERDICT_UNKNOWN, "%s", m->text);
+    if (m->last_lines && m->certain) out.explanation = xstrdup(m->last_lines);
+    if (m->last_lines && !m->certain) detail_append(&out, "\n%s", m->last_lines);
+    return out;
 }
 
 const struct check_result *run_deciding_check(const struct run_result *r) {
@@ -137,7 +143,12 @@ static bool only_speed_failed(const struct check_list *list) {
 void judge_run(struct runner *r, struct run_result *out) {
     struct check_list c = {0};
     struct lateness late = find_late_windows(r->history);
-    run_checks(r, &late, &c);
+    if (r->world->mistake.text) /* it has cut the run short, so the other checks have nothing to say */
+        add_check(&c, protocol_check(&r->world->mistake), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
+    else
+        run_checks(r, &late, &c);
+    check_outside_causes(r, &c);
+    check_findings(r, &c);
     lateness_free(&late);
     result_summarize(r, out);
     out->checks = xmalloc(c.count * sizeof *out->checks);

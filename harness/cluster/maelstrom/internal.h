@@ -28,6 +28,13 @@ struct message {
     uint64_t hash;          /* of its text */
 };
 
+struct node_watch { /* what mistakes.c knows of a process */
+    uint64_t written,
+        consumed; /* the bytes that harrow has put into its input, and that it had read at the last look */
+    bool has_printed, has_worked, was_asked;         /* any message; one that is not part of the setup; by a client */
+    uint32_t unread_s, partial_s, silent_s, setup_s; /* how long it has been stuck in each way */
+};
+
 struct node_pipes {
     int input[2], output[2]; /* the program's standard input and output */
     bool open;               /* its process runs */
@@ -38,7 +45,7 @@ struct node_pipes {
     bool skips_line;      /* the current line is too long */
     bool initialized;     /* the process has answered `init` */
     bool lacks_topology;  /* it has not answered the `topology` that follows */
-    uint64_t started_ns;  /* on the host's clock */
+    struct node_watch watch;
 };
 
 struct maelstrom {
@@ -48,6 +55,7 @@ struct maelstrom {
     struct router *router;
     struct clients *clients;
     struct services *services;
+    uint64_t printed; /* the messages of all nodes */
 };
 
 static inline struct maelstrom *maelstrom_of(const struct cluster *c) {
@@ -94,14 +102,20 @@ json_t *services_answer(struct services *s, const char *name, uint8_t node, cons
 enum mistake {
     MISTAKE_NOT_JSON,    /* a debug print, or broken JSON */
     MISTAKE_NO_MESSAGE,  /* JSON without the strings `src` and `dest` and the object `body` */
+    MISTAKE_SOURCE,      /* `src` is no node, client or service; a node that forwards a request may keep its `src` */
     MISTAKE_DESTINATION, /* `dest` is no node, client or service */
     MISTAKE_LONG_LINE,
     MISTAKE_FLOOD, /* too many messages are under way */
 };
-/* Reports a mistake of a node, with the line that shows it, if any. The router drops that line. */
+#define WATCH_TIMER UINT32_MAX /* in place of a client's number */
+/* Ends the run for a mistake of a node, with the line that shows it. */
 void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct bytes line);
-void mistake_in_reply(struct maelstrom *m, uint8_t node, const char *text);
-void mistake_explain_silence(const struct maelstrom *m, uint8_t node, struct error *out); /* no answer to `init` yet */
+void mistake_in_reply(struct maelstrom *m, uint8_t node, const char *text);   /* the text continues "n1 ..." */
+int mistake_in_program(const char *path, struct error *e);                    /* checks that the file can be started */
+void mistakes_on_message(struct maelstrom *m, const struct message *message); /* when it is sent */
+void mistakes_on_stop(struct maelstrom *m, uint8_t node);
+void mistakes_on_end(struct cluster *c);  /* after the host has added its findings */
+void mistakes_watch(struct maelstrom *m); /* looks for nodes that are stuck, and sets WATCH_TIMER to do so again */
 
 /* trace.c. Called only if world.trace is set. */
 void trace_sent(struct maelstrom *m, const struct message *message, const struct frame_fate *fate);

@@ -8,7 +8,7 @@
 
 #include "harness/cluster/inside.h"
 
-#define INIT_NS_MAX (10 * NS_PER_S) /* as in Maelstrom */
+#define START_NS_MAX (60 * NS_PER_S) /* mistakes.c gives up earlier, and says why */
 
 static int open_nodes(struct cluster *c, struct error *e) {
     struct host *h = c->host;
@@ -20,7 +20,8 @@ static int open_nodes(struct cluster *c, struct error *e) {
     /* They start together, because a message to a node that has not started would be lost. */
     for (uint8_t node = 0; node < c->config.nodes; node++) h->node[node].start_ns = 0;
     if (h->ops->watch_calls && h->ops->watch_calls(h, m->epoll, e)) return -1;
-    return rpc_clients_open(m, e);
+    mistakes_watch(m);
+    return mistake_in_program(c->target->name, e) ? -1 : rpc_clients_open(m, e);
 }
 
 static void close_nodes(struct cluster *c) {
@@ -32,6 +33,8 @@ static void close_nodes(struct cluster *c) {
     services_free(m->services);
     router_free(m->router);
     if (m->epoll >= 0) close(m->epoll);
+    free(c->world.mistake.text);
+    free(c->world.mistake.last_lines);
     free(m);
 }
 
@@ -64,15 +67,13 @@ static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct e
 static void on_stopped(struct cluster *c, uint8_t node) {
     if (!c->faults.changing) pipes_read(maelstrom_of(c), node);
     pipes_close(maelstrom_of(c), node);
+    mistakes_on_stop(maelstrom_of(c), node);
 }
 
 static struct node_report report_node(const struct cluster *c, uint8_t node) {
     const struct node_pipes *p = &maelstrom_of(c)->node[node];
     bool ready = p->initialized && !p->lacks_topology;
-    struct node_report report = {{.up = p->open && ready, .leader = NODE_UNKNOWN}, ready};
-    if (p->lacks_topology) error_set(&report.error, "it has answered init, but not the message topology");
-    if (p->open && !p->initialized) mistake_explain_silence(maelstrom_of(c), node, &report.error);
-    return report;
+    return (struct node_report){{.up = p->open && ready, .leader = NODE_UNKNOWN}, ready};
 }
 
 static uint8_t no_leader(const struct cluster *c) {
@@ -80,7 +81,8 @@ static uint8_t no_leader(const struct cluster *c) {
 }
 
 static void on_timer(struct cluster *c, uint32_t client, bool send) {
-    send ? router_on_timer(maelstrom_of(c)) : rpc_clients_on_timer(maelstrom_of(c), client);
+    struct maelstrom *m = maelstrom_of(c);
+    send ? router_on_timer(m) : client == WATCH_TIMER ? mistakes_watch(m) : rpc_clients_on_timer(m, client);
 }
 
 const struct driver program_driver = {.open = open_nodes,
@@ -94,4 +96,5 @@ const struct driver program_driver = {.open = open_nodes,
                                       .on_calls = pipes_poll,
                                       .on_step = pipes_poll,
                                       .link = router_link_fault,
-                                      .start_ns_max = INIT_NS_MAX};
+                                      .add_final_samples = mistakes_on_end,
+                                      .start_ns_max = START_NS_MAX};

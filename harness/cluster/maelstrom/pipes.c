@@ -24,7 +24,7 @@ static int open_pipe(int ends[2], int own_end) {
 
 int pipes_open(struct maelstrom *m, uint8_t node, struct error *e) {
     struct node_pipes *p = &m->node[node];
-    *p = (struct node_pipes){{-1, -1}, {-1, -1}, .open = true, .started_ns = host_now_ns(m->cluster)};
+    *p = (struct node_pipes){{-1, -1}, {-1, -1}, .open = true};
     if (open_pipe(p->input, WRITE_END) || open_pipe(p->output, READ_END) ||
         watch(m, EPOLL_CTL_ADD, node, p->output[READ_END], EPOLLIN))
         return error_set(e, "cannot create the pipes of n%u: %s", node + 1u, strerror(errno));
@@ -56,6 +56,7 @@ static void flush(struct maelstrom *m, uint8_t node) {
     ssize_t written = write(p->input[WRITE_END], p->unsent.data + p->written, p->unsent.size - p->written);
     if (written > 0) {
         p->written += (size_t)written;
+        p->watch.written += (size_t)written;
         wake(m, node);
     }
     if (2 * p->written >= p->unsent.size) {

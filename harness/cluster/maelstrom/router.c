@@ -215,6 +215,7 @@ static void send_message(struct maelstrom *m, struct message message, struct byt
     buffer_append(&message.line, "\n", 1);
     bool of_client = *message.src == 'c' || *message.dest == 'c';
     ++*(of_client ? &c->world.messages.clients : &c->world.messages.servers);
+    mistakes_on_message(m, &message);
     struct frame_fate fate = {.copies = 1};
     if (!is_setup(&message)) {
         struct link_condition condition = link_condition(c, &message);
@@ -250,6 +251,8 @@ void router_on_line(struct maelstrom *m, uint8_t node, struct bytes line) {
         mistake_report(m, node, MISTAKE_NOT_JSON, line);
     else if (!message.src || !message.dest || !json_is_object(message.body))
         mistake_report(m, node, MISTAKE_NO_MESSAGE, line);
+    else if (endpoint_named(&m->cluster->config, message.src) == NODE_NONE)
+        mistake_report(m, node, MISTAKE_SOURCE, line);
     else if (message.to == NODE_NONE)
         mistake_report(m, node, MISTAKE_DESTINATION, line);
     else if (r->due.count + r->held.count >= UNDER_WAY_MAX || r->bytes >= UNDER_WAY_BYTES_MAX)

@@ -3,13 +3,7 @@
 
 #define WEAK __attribute__((weak))
 
-WEAK void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct bytes line) {
-}
-WEAK void mistake_explain_silence(const struct maelstrom *m, uint8_t node, struct error *out) {
-}
 WEAK void trace_sent(struct maelstrom *m, const struct message *message, const struct frame_fate *fate) {
 }
 WEAK void trace_arrived(struct maelstrom *m, const struct message *message, const char *lost) {
-}
-WEAK void mistake_in_reply(struct maelstrom *m, uint8_t node, const char *text) {
 }

@@ -96,7 +96,7 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     kernel_run(s->kernel, until_ns, stop);
     w->events = kernel_events_count(s->kernel);
     w->trace_hash = kernel_hash(s->kernel);
-    w->halted = kernel_has_halted(s->kernel);
+    w->halted |= kernel_has_halted(s->kernel);
 }
 
 /* The names of programs, and the texts that quote them, may hold any bytes. */
