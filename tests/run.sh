@@ -223,6 +223,7 @@ shell_tests() {
         catalogue.sh | costs.sh | kv.sh | workloads.sh)
             start_program shell "$(basename "$script" .sh)" "$script" "$part"
             ;;
+        node_workloads.sh) start_program shell node_workloads "$script" "$part" ;;
         browser.sh) start_program shell browser "$script" "$part" ;;
         races.sh) start_program shell races "$script" "$part" ;;
         spans.sh) start_program shell spans "$script" "$part" ;;

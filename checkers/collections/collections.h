@@ -50,3 +50,5 @@ void check_g_counter(const struct history *h, const struct check_options *o, str
 void check_pn_counter(const struct history *h, const struct check_options *o, struct check_result *out);
 void check_g_set(const struct history *h, const struct check_options *o, struct check_result *out);
 void check_broadcast(const struct history *h, const struct check_options *o, struct check_result *out);
+extern const struct model_option median_ms_option, max_ms_option;
+void check_stable_latency(const struct history *h, const struct check_options *o, struct check_result *out);

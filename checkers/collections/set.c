@@ -145,9 +145,9 @@ static void judge_element(const struct set_history *s, uint32_t e, const struct 
     if (present > absent) {
         v->stable = true;
         v->recovered += s->members[e].returned == NONE;
-        if (!absent_late) return;
-        uint64_t stale_ns = s->h->invoke_ns[s->reads[sight->absent].op] - sight->known_ns;
-        v->stale++;
+        uint64_t stale_ns = absent_late ? s->h->invoke_ns[s->reads[sight->absent].op] - sight->known_ns : 0;
+        if (v->latencies) buffer_append(v->latencies, &stale_ns, sizeof stale_ns);
+        v->stale += absent_late;
         if (stale_ns >= v->stale_ns_max) v->stale_ns_max = stale_ns;
     } else if (absent_late) {
         if (++*lost == 1) report_lost(s, e, sight, &v->k.finding);

@@ -43,10 +43,14 @@ struct set_verdict {
     void (*judge)(struct set_history *, struct budget *, struct set_verdict *);
     struct buffer unread;
     uint64_t adds, reads, recovered, never_read, stale, stale_ns_max;
-    uint64_t repeating; /* reads that have an element twice, if that is allowed */
+    uint64_t repeating;       /* reads that have an element twice, if that is allowed */
+    struct buffer *latencies; /* if not NULL, gets a uint64_t for each element that stayed: for how long it was stale */
     bool stable, repeats_allowed;
 };
 void judge_set_full(struct set_history *s, struct budget *b, struct set_verdict *v);
+/* Runs v->judge over each key. Returns true if all are valid; otherwise sets the result. */
+bool set_judge_keys(struct set_verdict *v, const char *name, const struct history *h, const struct check_options *o,
+                    struct check_result *out);
 /* Runs `judge` over each key and makes the result. */
 void check_sets(const struct history *h, const char *name, const struct check_options *o, struct check_result *out,
                 void (*judge)(struct set_history *, struct budget *, struct set_verdict *));

@@ -132,6 +132,12 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
     element_table_free(&s.table);
 }
 
+bool set_judge_keys(struct set_verdict *v, const char *name, const struct history *h, const struct check_options *o,
+                    struct check_result *out) {
+    static const char *const names[] = {"read", "add", "broadcast", NULL}; /* the last is Maelstrom's word for add */
+    return key_check_start(&v->k, name, names, h, o, out) && key_check_all(&v->k, judge_key, out);
+}
+
 static void print_account(const struct set_verdict *v, struct buffer *out) {
     buffer_printf(out, "%" PRIu64 " element%s, %" PRIu64 " read%s", v->adds, plural(v->adds), v->reads,
                   plural(v->reads));
@@ -152,10 +158,8 @@ struct set_check {
 static void judge_sets(const void *what, const struct history *h, const struct check_options *o,
                        struct check_result *out) {
     const struct set_check *check = what;
-    static const char *const names[] = {"read", "add", "broadcast", NULL}; /* the last is Maelstrom's word for add */
     struct set_verdict v = {.judge = check->judge};
-    if (!key_check_start(&v.k, check->name, names, h, o, out)) return;
-    if (key_check_all(&v.k, judge_key, out)) {
+    if (set_judge_keys(&v, check->name, h, o, out)) {
         struct buffer account = {0};
         print_account(&v, &account);
         result_set_read(out, o, &account, &v.unread);

@@ -288,6 +288,26 @@ static int hunt_and_print(const struct cli *c, struct hunt *h) {
     return failed ? cli_fail(EXIT_INTERNAL, c, &e) : finish_hunt(c, h);
 }
 
+static bool has_set(const struct run_options *o, const char *key) {
+    for (size_t i = 0; i < o->sets_count; i++)
+        if (strcmp(o->sets[i].key, key) == 0) return true;
+    return false;
+}
+
+/* Adds the parameter `workload`, which the default scenario needs for a node program. */
+static int choose_node_workload(const struct cli *c, struct source *source, struct run_options *o, struct error *e) {
+    if (c->arguments_count || !target_of(o->target)->is_program) return 0;
+    if (!has_set(o, "workload")) {
+        const char *found = cli_prepare_process(o, e) ? NULL : hunt_find_workload(o, e);
+        if (!found) return -1;
+        source->sets[o->sets_count++] = (struct script_set){"workload", found};
+        fprintf(cli_out(c), "note     the node serves the workload %s; --set workload=NAME chooses another\n", found);
+    }
+    if (!has_set(o, "faults"))
+        fprintf(cli_out(c), "note     no node is killed; --set faults=any,kill,power adds that\n");
+    return 0;
+}
+
 static int hunt_seeds(struct cli *c) {
     struct error e = {{0}};
     struct source source;
@@ -312,15 +332,15 @@ static int hunt_seeds(struct cli *c) {
         return cli_fail(EXIT_USAGE, c, &e);
     h.options = cli_source_options(&source, c);
     h.options.seed = h.seeds.first;
-    int status = EXIT_USAGE;
-    if (!c->quiet) {
+    int status = EXIT_USAGE, failed = choose_node_workload(c, &source, &h.options, &e);
+    if (!failed && !c->quiet) {
         fprintf(cli_out(c), "first seed %lu\n", h.seeds.first);
         print_header(cli_out(c), &h.options);
         fflush(cli_out(c));
     }
     bool stores = c->given[OPTION_OUT] || cli_real_time(c);
-    if (cli_check_write_option(c, &h.options, &e) || check_scenario(c, &h, &e) || cli_prepare_process(&h.options, &e) ||
-        open_shard(c, &h.options, &e) || (stores && cli_check_rundb(c, &e))) {
+    if (failed || cli_check_write_option(c, &h.options, &e) || check_scenario(c, &h, &e) ||
+        cli_prepare_process(&h.options, &e) || open_shard(c, &h.options, &e) || (stores && cli_check_rundb(c, &e))) {
         cli_fail(status, c, &e);
     } else {
         status = hunt_and_print(c, &h);

@@ -5,6 +5,7 @@ local function pick(...) return choose { ... } end
 
 -- Whether the scenario can set the nodes' timeouts. Runs of other targets also cost a thousand times as much.
 local tunable = supports "cluster"
+if not tunable and supports "maelstrom" then return drawn(maelstrom.draw()) end
 local timeout = param("election_timeout", tunable and pick(0.15, 0.3, 0.3, 0.5) or 1)
 local function fitting_size() -- the kinds of a target may need another number of nodes than 3
   for size = 3, 15 do

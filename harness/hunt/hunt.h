@@ -9,6 +9,7 @@
  *   findings.c    collects what the simulated kernel could not do
  *   repeat.c      finds the first event in which two runs of one seed differ; it has its own header
  *   anything.lua  the default scenario, in which the seed chooses all settings at random
+ *   node_workload.c finds the workload that a node program serves
  *   coverage.c    counts the moments (named events) that the runs reached, and the operations that succeeded
  *   shrink.c      searches for a smaller failing run, by applying edits (edits.c) to a plan
  *   plan.c        lists a run's faults and operations as a plan; plan_text.c writes a plan as a scenario
@@ -136,6 +137,9 @@ struct shrunk {
 };
 /* Finds a small scenario that fails for the same cause as the run with these options. */
 int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out, struct error *e);
+
+/* Returns the name of a workload that the target, a node program, serves; or NULL. */
+const char *hunt_find_workload(const struct run_options *o, struct error *e);
 
 /* Writes the scenario with the random values that the seed chooses. Returns false if it has no random values. */
 bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e);

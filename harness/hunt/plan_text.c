@@ -112,10 +112,9 @@ static void put_value(struct buffer *out, const char *before, const struct histo
 
 /* Returns the name of an operation in a scenario, which may differ from the name that the history records. */
 static const char *operation_name(const struct plan *p, uint32_t op) {
-    const struct workload_config *c = p->origin->scenario->workload_config;
     uint16_t recorded = p->origin->history->f[op];
-    for (uint16_t f = 0; c && f < OP_CUSTOM; f++)
-        if (workload_kinds[c->kind].functions >> f & 1 && known_operations[f].recorded == recorded)
+    for (uint16_t f = 0; f < OP_CUSTOM; f++)
+        if (known_operations[f].recorded == recorded && runner_has_sent(p->origin->runner, f))
             return known_operations[f].name;
     return history_function_name(p->origin->history, recorded);
 }
@@ -146,7 +145,7 @@ static void put_workload(struct buffer *out, const struct plan *p) {
         unsigned long key = op->key == NO_STRING ? 0 : strtoul(history_text(p->origin->history, op->key) + 1, NULL, 10);
         if (key >= keys) keys = key + 1;
     }
-    if (p->has_ops && p->ops_count == 0)
+    if (p->has_ops && p->ops_count == 0 && !target_of(p->origin->options.target)->is_program)
         buffer_printf(out, "  workload = register { keys = 1 },\n");
     else if (c)
         buffer_printf(out, "  workload = %s { keys = %lu%s },\n", workload_kinds[c->kind].name, keys,

@@ -107,6 +107,33 @@ struct check_result load_check(const struct runner *r) {
     return out;
 }
 
+static bool is_between_nodes(const struct runner *r, const struct fault_scope *scope) {
+    uint32_t endpoints = 0;
+    for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) endpoints |= scope->links[i] ? scope->links[i] | 1u << i : 0;
+    return endpoints && !(endpoints >> r->scenario->world.nodes);
+}
+
+/* Node programs may need no messages to each other, as for unique ids. Then faults of links are rightly idle. */
+static void check_effects(const struct runner *r, struct check_result *out) {
+    if (!r->target->is_program || r->recorded.messages.servers || !r->history->faults_count) {
+        check_faults(r->history, out);
+        return;
+    }
+    struct history others = *r->history;
+    others.faults = xmalloc(others.faults_count * sizeof *others.faults);
+    others.faults_count = 0;
+    for (uint32_t i = 0; i < r->history->faults_count; i++)
+        if (!is_between_nodes(r, &script_fault_scopes(r->script)[i]))
+            others.faults[others.faults_count++] = r->history->faults[i];
+    if (others.faults_count)
+        check_faults(&others, out);
+    else
+        *out = check_result_new("faults", VERDICT_VALID, "only faults of links");
+    if (others.faults_count < r->history->faults_count)
+        detail_append(out, "; the nodes sent each other no messages, so no fault of a link could affect them");
+    free(others.faults);
+}
+
 struct check_result faults_check(const struct runner *r) {
     struct check_result out = {0};
     uint32_t nemeses = r->scenario->nemeses;
@@ -134,7 +161,7 @@ struct check_result faults_check(const struct runner *r) {
             detail_append(&out,
                           "; the target file has no `leader` or `status`, so a nemesis waits for a leader in vain");
     } else {
-        check_faults(r->history, &out);
+        check_effects(r, &out);
         if (out.verdict == VERDICT_UNKNOWN && r->no_effect) detail_append(&out, "; %s", r->no_effect);
     }
     return out;

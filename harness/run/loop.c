@@ -85,8 +85,13 @@ int loop_check_function(const struct runner *r, uint16_t f, struct error *e) {
     return -1;
 }
 
+bool is_for_one_node(const struct runner *r, uint32_t key) {
+    return r->target->is_program && key == NO_STRING;
+}
+
 static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {
-    struct world_op w = {.op = op, .f = f, .key = key, .argument = argument, .anywhere = r->final_phase};
+    bool anywhere = r->final_phase && !is_for_one_node(r, key);
+    struct world_op w = {.op = op, .f = f, .key = key, .argument = argument, .anywhere = anywhere};
     uint8_t node = r->world->ops->submit(r->world, client, &w);
     requests_sent(r, client, &w, node);
     if (r->history->node[op] == NODE_UNKNOWN) r->history->node[op] = node;

@@ -11,24 +11,32 @@
 struct read_retries { /* a generator that repeats the failed final reads */
     struct generator base;
     uint32_t *ops, count, next;
-    const struct history *history;
+    const struct runner *runner;
+    uint64_t due_ns;
 };
+
+/* Returns the client for the next read, or c->clients if the read has to wait. */
+static uint32_t retry_client(const struct read_retries *a, const struct gen_context *c) {
+    uint32_t old = a->ops[a->next], own = c->history->process[old] % c->clients, client = 0;
+    if (is_for_one_node(a->runner, c->history->key[old])) return c->busy[own] ? c->clients : own;
+    while (client < c->clients && c->busy[client]) client++;
+    return client;
+}
 
 static enum gen_state retry_peek(struct generator *g, const struct gen_context *c, uint64_t *due_ns, struct error *e) {
     const struct read_retries *a = (const struct read_retries *)g;
     if (a->next == a->count) return GEN_DONE;
-    *due_ns = c->now_ns;
-    return c->free_clients ? GEN_READY : GEN_PENDING;
+    *due_ns = a->due_ns > c->now_ns ? a->due_ns : c->now_ns;
+    return retry_client(a, c) < c->clients ? GEN_READY : GEN_PENDING;
 }
 
 static int retry_take(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e) {
     struct read_retries *a = (struct read_retries *)g;
+    op->client = retry_client(a, c);
     uint32_t old = a->ops[a->next++];
-    op->client = 0;
-    while (c->busy[op->client]) op->client++;
-    op->f = a->history->f[old];
-    op->key = a->history->key[old];
-    op->argument = a->history->argument[old];
+    op->f = c->history->f[old];
+    op->key = c->history->key[old];
+    op->argument = c->history->argument[old];
     op->intended_ns = c->now_ns;
     return 0;
 }
@@ -38,7 +46,7 @@ static const struct generator_ops retry_ops = {.peek = retry_peek, .take = retry
 /* Only reads are retried. For other operations, `fail` can be the right answer, and repeating an `info` could apply it
  * twice. */
 static void collect_failed_reads(struct read_retries *a, uint32_t first) {
-    const struct history *h = a->history;
+    const struct history *h = a->runner->history;
     a->count = a->next = 0;
     for (uint32_t op = first; op < h->count; op++) {
         if (h->status[op] == OP_OK || !operation_is_read(h, op)) continue;
@@ -61,7 +69,7 @@ static bool reads_worked_earlier(const struct history *h) {
 static void run_final_reads(struct runner *r) {
     struct generator *g = r->final_reads;
     if (!g) return;
-    struct read_retries a = {.base = {&retry_ops}, .history = r->history};
+    struct read_retries a = {.base = {&retry_ops}, .runner = r};
     uint32_t tries = 0;
     uint64_t from_ns = now_ns(r);
     r->final_phase = true;
@@ -70,14 +78,20 @@ static void run_final_reads(struct runner *r) {
         tries++;
         loop_run(r, g, now_ns(r) + FINAL_PHASE_MAX_NS, true);
         collect_failed_reads(&a, first);
+        /* A node program does not report whether it has recovered, so its tries are spread over the time for that. */
+        if (r->target->is_program) a.due_ns = now_ns(r) + r->recovery.allowed_ns / (FINAL_READ_TRIES - 1);
         g = a.count ? &a.base : NULL;
     }
     const struct history *h = r->history;
     if (a.count && r->recovery.recovered && !runner_stopped(r) && reads_worked_earlier(h)) {
         recovery_set_problem(&r->recovery, "%u final read%s failed after %u tr%s", a.count, plural(a.count), tries,
                              tries == 1 ? "y" : "ies");
-        recovery_add_detail(&r->recovery, "; the first one, of key %s: %s", history_text(h, h->key[a.ops[0]]),
-                            history_text(h, h->error[a.ops[0]]));
+        uint32_t op = a.ops[0];
+        if (is_for_one_node(r, h->key[op]))
+            recovery_add_detail(&r->recovery, "; the first one, on n%u", h->node[op] + 1u);
+        else
+            recovery_add_detail(&r->recovery, "; the first one, of key %s", history_text(h, h->key[op]));
+        recovery_add_detail(&r->recovery, ": %s", history_text(h, h->error[op]));
         recovery_fail(r, from_ns);
     }
     free(a.ops);

@@ -82,9 +82,13 @@ bool operation_was_served(const struct runner *r, uint32_t op) {
         &(struct completion){.status = h->status[op], .result = h->result[op], .error_kind = r->error_kinds[op]});
 }
 
+bool runner_has_sent(const struct runner *r, uint16_t f) {
+    return r->requests.functions >> f & 1;
+}
+
 void requests_reset(struct requests *q, uint32_t clients) {
     q->open = xrealloc(q->open, clients * sizeof *q->open);
-    q->count = q->kinds_count = 0;
+    q->count = q->kinds_count = q->functions = 0;
     ARRAY_ROOM(q->log, q->count, q->capacity); /* allocates now, so that loops never start at NULL */
     ARRAY_ROOM(q->kinds, q->kinds_count, q->kinds_capacity);
     memset(q->serving, 0, sizeof q->serving);
@@ -98,6 +102,7 @@ void requests_free(struct requests *q) {
 
 void requests_sent(struct runner *r, uint32_t client, const struct world_op *op, uint8_t node) {
     struct requests *q = &r->requests;
+    if (op->f < OP_CUSTOM) q->functions |= 1u << op->f;
     q->open[client] = (struct open_request){*op, q->count};
     ARRAY_ROOM(q->log, q->count, q->capacity);
     q->log[q->count++] = (struct request){now_ns(r), UINT64_MAX, op->op, REQUEST_OTHER, node, NODE_UNKNOWN};

@@ -171,6 +171,9 @@ static int make_folder(struct runner *r, struct error *e) {
 
 /* Refuses a workload with an operation that the target lacks. That operation would always fail and test nothing. */
 static int check_workload(const struct runner *r, struct error *e) {
+    if (scenario_needs_program(r->scenario) && !r->target->is_program)
+        return error_set(e, "%s needs a node program, which %s is not; give one, as in --target ./node.py",
+                         r->options->scenario_name, r->options->target);
     const struct generator *const generators[] = {r->workload, r->final_reads};
     for (size_t i = 0; i < 2; i++) {
         const struct generator *g = generators[i];

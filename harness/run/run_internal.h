@@ -60,6 +60,7 @@ struct requests {
     } * open;         /* each client's request in progress */
     struct request_kind *kinds;
     size_t kinds_count, kinds_capacity;
+    uint32_t functions;                  /* mask of the known operations that were sent */
     uint32_t serving[REQUEST_OTHER + 1]; /* for each class, the mask of nodes that served before the first fault */
 };
 
@@ -166,6 +167,9 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
 /* Runs one request without recording it, and leaves its completion in r->probe. Every client must be idle. */
 void loop_probe(struct runner *r, struct world_op op);
 /* Returns -1 with e set if the target does not support the operation. */
+/* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
+ * or counter, and all copies must converge. */
+bool is_for_one_node(const struct runner *r, uint32_t key);
 int loop_check_function(const struct runner *r, uint16_t f, struct error *e);
 
 /* Runs all phases up to the probes. The outcome is in r->halt, r->recovery and the history. */

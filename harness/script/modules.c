@@ -24,6 +24,7 @@ static const struct module modules_on_demand[] = {
     {"nemesis/churn.lua", {"churn"}},
     {"nemesis/operators.lua", {"operator", "restored"}},
     {"harness/lua/generator.lua", {"gen", "generator"}},
+    {"harness/lua/maelstrom.lua", {"maelstrom"}},
     {"harness/lua/workloads/transactions.lua", {"bank", "config", "write_skew", "long_fork"}},
     {"harness/lua/workloads/queues.lua", {"queue", "jobs"}},
     {"harness/lua/workloads/logs.lua", {"log"}},

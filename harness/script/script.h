@@ -107,6 +107,10 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     uint64_t settings[SETTINGS_COUNT]; /* a hash of each setting's value; 0 if the scenario omits the setting */
 };
 
+static inline bool scenario_needs_program(const struct scenario *s) {
+    return s->operation && strcmp(s->operation, "maelstrom") == 0;
+}
+
 /* Loads a scenario. Messages call the file `name`. On failure, returns NULL with e set to "NAME:LINE: what". */
 struct script *script_load(const char *name, struct bytes text, const struct script_options *o, struct error *e);
 void script_free(struct script *s);

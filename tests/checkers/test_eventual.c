@@ -222,11 +222,35 @@ static void each_final_read_has_every_element(void **state) {
     history_free(h);
 }
 
+static void stable_latencies_end_at_the_last_read_that_lacks_the_element(void **state) {
+    struct history *h = history_new();
+    const uint64_t ms = NS_PER_MS;
+    struct value elements[] = {I(1), I(2), I(3)};
+    for (uint32_t i = 0; i < 3; i++) add_op(h, i, 0, 10 * ms, OP_ADD, NULL, elements[i], OP_OK, NIL);
+    for (uint32_t i = 1; i <= 3; i++) /* the elements are stale for 0, 20 and 50 ms */
+        add_op(h, 0, 30 * i * ms, (30 * i + 1) * ms, OP_READ, NULL, NIL, OP_OK, history_list(h, elements, i));
+    expect(h, check_stable_latency, VERDICT_VALID, "3 elements, median 20");
+    const char *const models[] = {"stable-latency:median-ms=20:max-ms=50", "stable-latency:median-ms=19",
+                                  "stable-latency:max-ms=49"};
+    for (size_t i = 0; i < 3; i++) {
+        struct check_options o = {0};
+        struct check_result r;
+        assert_int_equal(model_options_parse(checker_find(models[i]), models[i], h, &o, NULL), 0);
+        check_stable_latency(h, &o, &r);
+        assert_int_equal(r.verdict, i ? VERDICT_INVALID : VERDICT_VALID);
+        check_result_free(&r);
+    }
+    history_free(h);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(agree_with_the_definitions),        cmocka_unit_test(final_reads_of_a_counter_have_the_sum),
-        cmocka_unit_test(adds_of_unknown_end_may_count),     cmocka_unit_test(many_adds_of_unknown_end_keep_the_limits),
+        cmocka_unit_test(agree_with_the_definitions),
+        cmocka_unit_test(final_reads_of_a_counter_have_the_sum),
+        cmocka_unit_test(adds_of_unknown_end_may_count),
+        cmocka_unit_test(many_adds_of_unknown_end_keep_the_limits),
         cmocka_unit_test(each_final_read_has_every_element),
+        cmocka_unit_test(stable_latencies_end_at_the_last_read_that_lacks_the_element),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

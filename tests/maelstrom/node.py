@@ -2,7 +2,7 @@
 """A small node for all of Maelstrom's workloads. It stays correct under every fault, including power losses.
 
 Sets and counters spread by gossip. Keys, transactions and logs live on the first node, to which the others forward.
-Every change is synced to a journal before the node answers. Settings, as in node.py:workload=g-counter,bug=lost-update:
+Every change is synced to a journal before the node answers. Settings, as in node.py:workload=g-counter:bug=lost-update:
 
   workload  serve only this workload. Required for g-set and the counters, whose `read` looks like that of broadcast
   bug       one of BUGS
@@ -17,6 +17,7 @@ BUGS = {
     "wrong-echo": "the reply lacks the last character",
     "duplicate-id": "the count of ids is not stored, so it starts again after a restart",
     "lost-broadcast": "gossip is sent only once",
+    "refused-read": "the last node refuses to read its set or counter",
     "lost-update": "nodes exchange the total of a counter, and keep the greater one",
     "stale-read": "a node answers a read from its cache if the first node is slow to answer",
     "local-txn": "each node runs transactions on its own data",
@@ -132,6 +133,8 @@ def execute_once(name, body):
 
 def read_facts():
     values = list(facts.values())
+    if BUG == "refused-read" and me == nodes[-1]:
+        return {"type": "error", "code": 11, "text": "not now"}
     if WORKLOAD in ("g-counter", "pn-counter"):
         return {"value": total if BUG == "lost-update" else sum(values)}
     return {"value" if WORKLOAD == "g-set" else "messages": values}

@@ -8,7 +8,7 @@ local SECONDS_MAX = 100000000 -- small multiples of it still fit in 64 bits of n
 
 -- The minimum and maximum of each option that may be fractional. A TTL is sent in milliseconds.
 local limits = {
-  rate = { 0.001, COUNT_MAX }, compact = { 0, 1 },
+  rate = { 0.001, COUNT_MAX }, compact = { 0, 1 }, converge = { 0, 100 }, -- the final phase lasts at most 120 s
   ttl = { 0.001, SECONDS_MAX }, visible_after = { 0.001, SECONDS_MAX },
   hold = { 0, SECONDS_MAX }, pause = { 0, SECONDS_MAX }, reign = { 0, SECONDS_MAX }, within = { 0, SECONDS_MAX },
 }
@@ -66,13 +66,14 @@ function common.options(name, defaults, given)
 end
 
 -- Wraps the workloads of a file to record how they are called, so that a hunt can write the call into a scenario.
-function common.library(workloads)
+function common.library(workloads, prefix)
   local out = {}
   for name, make in pairs(workloads) do
     out[name] = function(given)
       local workload, fields = make(given), {}
       for field, value in pairs(given or {}) do fields[#fields + 1] = " " .. field .. " = " .. tostring(value) end
-      core.sources[workload.body] = name .. " {" .. table.concat(fields, ",") .. (#fields > 0 and " }" or "}")
+      local options = " {" .. table.concat(fields, ",") .. (#fields > 0 and " }" or "}")
+      core.sources[workload.body] = (prefix or "") .. name .. options
       return workload
     end
   end

@@ -1,0 +1,41 @@
+/* Finds out which of Maelstrom's workloads a node program serves, with a short simulated run of each. */
+#include "harness/hunt/hunt.h"
+
+#include <stdlib.h>
+
+/* The simple ones come last, since a node often still serves the exercises that it began with. pn-counter is missing,
+ * because a node for g-counter may accept negative numbers, too. */
+static const char *const workloads[] = {"broadcast",       "lin-kv", "g-set",      "g-counter", "txn-list-append",
+                                        "txn-rw-register", "kafka",  "unique-ids", "echo"};
+
+/* Sets *why to the reason if the run fails or is not valid. */
+static bool serves(const struct run_options *hunt, const char *workload, struct error *why) {
+    char *text = xformat("return maelstrom.trial \"%s\"", workload);
+    struct run_options o = {.scenario_name = workload,
+                            .scenario_text = bytes_str(text),
+                            .target = hunt->target,
+                            .world = "sim",
+                            .mutant = hunt->mutant,
+                            .seed = 1,
+                            .invariants = true,
+                            .interrupted = hunt->interrupted};
+    struct run_result result;
+    bool served = false;
+    if (run_once(&o, &result, why) == 0) {
+        for (const struct check_result *c = result.checks; c < result.checks + result.checks_count; c++)
+            served |= strcmp(c->name, "serves") == 0 && c->verdict == VERDICT_VALID;
+        error_set(why, "%s", result.why);
+        run_result_free(&result);
+    }
+    free(text);
+    return served;
+}
+
+const char *hunt_find_workload(const struct run_options *o, struct error *e) {
+    struct error why = {{0}};
+    for (size_t i = 0; i < sizeof workloads / sizeof *workloads; i++)
+        if (serves(o, workloads[i], &why)) return workloads[i];
+    error_set(e, "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. With echo: %s",
+              o->target, why.text);
+    return NULL;
+}

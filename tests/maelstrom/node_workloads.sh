@@ -1,0 +1,69 @@
+#!/usr/bin/env bash
+# The scenarios of Maelstrom's workloads accept the correct node.py, and each of their checks rejects a planted bug.
+#     node_workloads.sh [check-all]    check-all adds faults for the correct node, and hunts that find and shrink bugs
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
+tree=$OLDPWD
+node=$tree/tests/maelstrom/node.py
+workloads=(echo unique-ids broadcast g-set g-counter pn-counter lin-kv txn-list-append txn-rw-register kafka)
+
+run test "$tree"/scenarios/{echo,kafka}.lua --target raft
+expect_says "a target that is no node program is refused" "$out$err" 'needs a node program'
+mkdir suite
+cp "$tree"/scenarios/{broadcast,lin-kv,txn-list-append,txn-rw-register}.lua suite
+run test suite --target raft --seeds 1 -j 1
+expect_says "a suite leaves out what needs a node program" "$status $err" '^0 left out .*broadcast.lua: it needs a node'
+expect_refused "a misspelt fault is refused" "no fault 'partitions'; the faults are" run lin-kv --set faults=partitions
+
+PATH=/usr/bin:$PATH # the launcher of a version manager takes longer than a whole run
+if ! command -v python3 >/dev/null; then
+    skip "python3 is not installed"
+    finish
+fi
+
+try() { # what, status and pattern, workload, bug, parameters...
+    local what=$1 pattern=$2 workload=$3 bug=$4 sets=()
+    shift 4
+    for parameter in nodes=2 interval=1 "$@"; do sets+=(--set "$parameter"); done
+    run run "$workload" --target "$node:workload=$workload${bug:+:bug=$bug}" --seed 1 --time 4 --no-report "${sets[@]}"
+    expect_says "$workload: $what" "$status ${out//$'\n'/ } $err" "^$pattern"
+}
+
+for workload in "${workloads[@]}"; do try "the correct node is valid" 0 "$workload" "" faults=partition; done
+try "a wrong reply" '1 .*why +echo: ' echo wrong-echo nodes=1
+try "an id that repeats after a restart" '1 .*why +unique-ids: ' unique-ids duplicate-id nodes=1 faults=kill
+try "a lost message, on a node without a client" '1 .*why +broadcast: ' broadcast lost-broadcast faults=partition \
+    clients=1
+try "a node that refuses its final read" '1 .*why +recovers: .*final read.* on n2' broadcast refused-read
+try "slow gossip" '1 .*why +stable-latency: .*max .* \(over the limit\)' broadcast "" faults=partition stable_max=0.1
+try "a lost element" '1 .*why +g-set: ' g-set lost-broadcast faults=partition
+try "a lost update" '1 .*why +g-counter: ' g-counter lost-update faults=partition
+try "a lost update" '1 .*why +pn-counter: ' pn-counter lost-update faults=partition
+try "a stale read" '1 .*why +linearizable: ' lin-kv stale-read faults=partition keys=1 interval=2 timeout=0.3
+try "a node that is cut off" '1 .*why +availability: ' lin-kv "" faults=partition availability=1
+try "nodes with their own lists" '1 .*why +list-append: ' txn-list-append local-txn
+try "nodes with their own registers" '1 .*why +rw-register: ' txn-rw-register local-txn
+try "a weaker model allows that" 0 txn-rw-register local-txn consistency=read-uncommitted,read-committed
+try "a skipped message" '1 .*why +log: ' kafka skipped-message
+[ "${1:-check}" = check-all ] || finish
+
+for workload in "${workloads[@]}"; do
+    run hunt --target "$node:workload=$workload" --set faults=any,kill,power --seeds 1..10
+    expect_says "$workload: a hunt finds the workload, and no bug in the correct node" "$status ${out//$'\n'/ }" \
+        "^0 .*serves the workload ${workload/pn-/g-};"
+done
+
+hunt() { # workload, bug, check, faults
+    run hunt --target "$node:workload=$1:bug=$2" --set "faults=$4" --seeds 1..500 --write "$2.lua" --json
+    expect_says "a hunt finds $2" "$status ${out//$'\n'/ }" "^1 .*\"check\": \"$3\""
+    expect_says "and shrinks it to at most 5 faults" "${out//$'\n'/ }" '"shrinking": .*"faults": [0-5],'
+    run run "$2.lua" --no-report
+    expect_status "the shrunk scenario fails" 1
+    run run "$2.lua" --target "$node:workload=$1" --no-report
+    expect "but not with the correct node" [ "$status" -eq 0 -o "$status" -eq 2 ]
+}
+hunt g-counter lost-update g-counter any
+hunt lin-kv stale-read linearizable any
+hunt broadcast lost-broadcast broadcast any
+hunt unique-ids duplicate-id unique-ids any,kill,power
+finish
