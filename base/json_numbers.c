@@ -1,10 +1,15 @@
-/* Shortens the numbers in a JSON text; see the header. */
+/* Rewrites the numbers in a JSON text; see the header. */
 #include "base/json_numbers.h"
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "base/base.h"
+
+#define BIG_PREFIX "\"\\u0000integer "
 
 /* Returns the size of the JSON number or string at `at`; otherwise 1. */
 static size_t json_token_size(const char *at) {
@@ -31,5 +36,38 @@ char *shorten_json_numbers(char *json) {
         at += size;
     }
     if (to) *to = 0;
+    return json;
+}
+
+/* Returns the size of the integer at `at` if it does not fit into 64 bits with a sign; otherwise 0. */
+static size_t big_integer_size(const char *at) {
+    char *end;
+    errno = 0;
+    bool big = (*at == '-' || (*at >= '1' && *at <= '9')) && strtoll(at, &end, 10) && errno == ERANGE;
+    return big && *end != '.' && *end != 'e' && *end != 'E' ? (size_t)(end - at) : 0;
+}
+
+char *quote_big_integers(const char *json) {
+    struct buffer out = {0};
+    for (size_t size; *json; json += size) {
+        size_t big = big_integer_size(json);
+        size = big ? big : json_token_size(json);
+        buffer_printf(&out, big ? BIG_PREFIX "%.*s\"" : "%.*s", (int)size, json);
+    }
+    buffer_append(&out, "", 1);
+    return (char *)out.data;
+}
+
+char *unquote_big_integers(char *json) {
+    char *to = json;
+    size_t prefix = strlen(BIG_PREFIX);
+    for (const char *at = json; *at;) {
+        size_t size = json_token_size(at);
+        size_t big = strncmp(at, BIG_PREFIX, prefix) == 0 ? big_integer_size(at + prefix) : 0;
+        bool quoted = big && size == prefix + big + 1;
+        to = (char *)memmove(to, quoted ? at + prefix : at, quoted ? big : size) + (quoted ? big : size);
+        at += size;
+    }
+    *to = 0;
     return json;
 }

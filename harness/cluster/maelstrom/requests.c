@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/json_numbers.h"
+
 #define CODE_NO_SUCH_KEY 20
 #define CODE_PRECONDITION 22
 
@@ -207,7 +209,7 @@ static void read_error(const struct rpc_call *call, const json_t *reply, struct 
 /* Ids of different types differ, such as 1 and "1", so all but integers are compared as JSON text. */
 static json_t *comparable_id(json_t *id) {
     if (json_is_integer(id)) return id;
-    char *text = json_dumps(id, JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS);
+    char *text = unquote_big_integers(json_dumps(id, JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS));
     json_decref(id);
     id = json_string(text);
     free(text);

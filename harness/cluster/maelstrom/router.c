@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/json_numbers.h"
+
 struct router {
     struct heap due, held; /* the messages under way; those that a fault holds back */
     uint64_t sent, sequence;
@@ -237,15 +239,26 @@ static struct message message_of(const struct maelstrom *m, uint8_t from, json_t
 void router_send(struct maelstrom *m, uint8_t from, const char *src, const char *dest, json_t *body) {
     json_t *json = json_pack("{s:s, s:s, s:o}", "src", src, "dest", dest, "body", body);
     struct message message = message_of(m, from, json);
-    char *text = json_dumps(json, JSON_COMPACT);
+    char *text = unquote_big_integers(json_dumps(json, JSON_COMPACT));
     if (message.to < m->cluster->config.nodes) send_message(m, message, bytes_str(text));
     free(text);
     json_decref(json);
 }
 
+static json_t *parse_line(struct bytes line) {
+    json_error_t why;
+    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, &why);
+    if (json || json_error_code(&why) != json_error_numeric_overflow) return json;
+    char *text = xformat("%.*s", (int)line.size, (const char *)line.data), *quoted = quote_big_integers(text);
+    json = json_loads(quoted, JSON_ALLOW_NUL, NULL);
+    free(quoted);
+    free(text);
+    return json;
+}
+
 void router_on_line(struct maelstrom *m, uint8_t node, struct bytes line) {
     const struct router *r = m->router;
-    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, NULL);
+    json_t *json = parse_line(line);
     struct message message = message_of(m, node, json);
     if (!json)
         mistake_report(m, node, MISTAKE_NOT_JSON, line);
