@@ -231,6 +231,7 @@ struct trace_note { /* one line of the trace as data */
     uint64_t began_ns;           /* when the message was sent, or the sync was requested */
     enum note_route { ROUTE_PEERS, ROUTE_REQUEST, ROUTE_ANSWER } route; /* of a message, like the fields below */
     struct bytes payload;
+    const char *service;   /* takes the place of the client, as "lin-kv" for a node program; or NULL */
     uint64_t token, index; /* the try; the log position that an ok answer reflects, or else UINT64_MAX */
     uint32_t op;           /* of a request that is being sent; UINT32_MAX if it is for no operation */
 };

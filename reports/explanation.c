@@ -57,15 +57,9 @@ static const char *state_text(const json_t *step) {
                        number(s, "durable"), number(s, "commit"));
 }
 
-void report_explanation_text(const json_t *x, struct buffer *out) {
+static void steps_text(const json_t *x, struct buffer *out) {
     size_t i;
     const json_t *item, *curve = json_object_get(x, "curve");
-    buffer_printf(out, "%s\n\n%s\n", string(x, "why"), summary(x));
-    if (json_object_get(x, "contrast")) {
-        contrast_text(x, out);
-        texts_free();
-        return;
-    }
     if (json_array_size(curve))
         buffer_printf(out, "Of %.0f continuations with other seeds, this many fail:\n", number(x, "seeds"));
     json_array_foreach(curve, i, item) {
@@ -80,9 +74,23 @@ void report_explanation_text(const json_t *x, struct buffer *out) {
                       string(item, "text"));
         if (*string(item, "effects")) buffer_printf(out, "%18s%s\n", "", string(item, "effects"));
         if (*string(item, "remarks")) buffer_printf(out, "%18sNote: %s\n", "", string(item, "remarks"));
-        if (flag(item, "offending"))
-            buffer_printf(out, "%18snow %s\n%18sThis is where it showed: line %.0f of the trace.\n", "",
-                          state_text(item), "", number(item, "line"));
+        if (!flag(item, "offending")) continue;
+        if (*state_text(item)) buffer_printf(out, "%18snow %s\n", "", state_text(item));
+        buffer_printf(out, "%18sThis is where it showed: line %.0f of the trace.\n", "", number(item, "line"));
+    }
+}
+
+/* Of a third-party system, harrow sees no steps. A node program has both steps and a contrast. */
+static bool has_steps(const json_t *x) {
+    return !json_object_get(x, "contrast") || has(x, "recorded_from");
+}
+
+void report_explanation_text(const json_t *x, struct buffer *out) {
+    buffer_printf(out, "%s\n\n%s\n", string(x, "why"), summary(x));
+    if (has_steps(x)) steps_text(x, out);
+    if (json_object_get(x, "contrast")) {
+        if (has_steps(x)) buffer_printf(out, "\n");
+        contrast_text(x, out);
     }
     texts_free();
 }
@@ -179,9 +187,10 @@ static void story_print(struct buffer *out, const json_t *x) {
     size_t i;
     const json_t *step, *steps = json_object_get(x, "steps");
     buffer_printf(out,
-                  "<h3>The steps that matter<small>time runs down; a circle shows the term or round, and is filled "
-                  "for a leader; arrows are messages</small></h3>"
+                  "<h3>The steps that matter<small>time runs down; %sarrows are messages</small></h3>"
                   "<div class=story style=\"--lanes:min(%.0fpx,38%%)\">",
+                  json_object_get(x, "contrast") ? ""
+                                                 : "a circle shows the term or round, and is filled for a leader; ",
                   LANE_WIDTH * number(x, "nodes"));
     json_array_foreach(steps, i, step) {
         const char *effects = string(step, "effects");
@@ -220,18 +229,15 @@ void section_explanation(struct buffer *out, const struct view *v) {
     if (!v->culprit || v->culprit->verdict != VERDICT_INVALID || world_is_real_time(v->run->world)) return;
     buffer_printf(out, "<section id=story class=bad-edge><h2>How it went wrong</h2>\n");
     if (x) buffer_printf(out, "<p class=lead>%s</p>\n", summary(x));
-    if (json_object_get(x, "contrast")) {
+    if (json_object_get(x, "contrast"))
         contrast_print(out, x);
-        buffer_printf(out, "</section>\n");
-        return;
-    }
-    if (json_array_size(json_object_get(x, "curve")))
+    else if (json_array_size(json_object_get(x, "curve")))
         curve_print(out, v);
     else
         buffer_printf(out,
                       "<p class=note><code>harrow explain %s</code> finds out when the failure became certain.</p>\n",
                       html(v->run->run));
-    if (json_array_size(json_object_get(x, "steps"))) story_print(out, x);
+    if (has_steps(x) && json_array_size(json_object_get(x, "steps"))) story_print(out, x);
     if (json_array_size(json_object_get(trace, "lines"))) trace_print(out, trace);
     buffer_printf(out, "</section>\n");
 }

@@ -11,6 +11,7 @@
 #include "base/lua_bundle.h"
 #include "targets/node/catalogue.h"
 #include "targets/program.h"
+#include "targets/third_party/logs.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 
@@ -194,6 +195,13 @@ const char *target_for_mutant(const char *spec, const char *mutant) {
 void target_use_file(const char *spec, const char *path) {
     struct error ignored;
     if (access(path, R_OK) == 0) load(spec, path, &ignored);
+}
+
+size_t target_moments(const struct target *t, const char **names) {
+    if (!t->is_program) return t->file ? third_party_log_moments(t->file, names) : 0;
+    names[0] = MOMENT_ANSWERS;
+    names[1] = MOMENT_SENDS;
+    return 2;
 }
 
 bool target_has_operation(const struct target *t, const char *name) {

@@ -58,6 +58,11 @@ bool target_exists(const char *spec); /* it names a bundled or shipped target, o
 /* From now on, the file of this target is the one at `path`, if that can be read. */
 void target_use_file(const char *spec, const char *path);
 
+#define MOMENT_ANSWERS "it answers a client" /* the moments of each node program */
+#define MOMENT_SENDS "it sends a message"    /* to a node or a service */
+/* Stores the moments of a target file or a node program, and returns their number, at most LOG_PATTERNS_MAX. */
+size_t target_moments(const struct target *t, const char **names);
+
 bool target_has_operation(const struct target *t, const char *name); /* of its file; see also known_store */
 bool target_names_leader(const struct target *t);                    /* false if its file cannot tell who leads */
 bool target_supports(const struct target *t, const char *feature);   /* as supports() in a scenario */

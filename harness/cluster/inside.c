@@ -24,8 +24,9 @@ struct followed_file {
     struct buffer line; /* the beginning of a line whose end has not been written yet */
 };
 
-struct waiter { /* a nemesis that waits for a moment */
-    uint32_t pattern, nodes;
+struct waiter {         /* a nemesis that waits for a moment */
+    const char *moment; /* the history owns it */
+    uint32_t nodes;
     uint64_t tag;
 };
 
@@ -42,10 +43,10 @@ struct inside {
 
 int inside_open(struct cluster *c, struct error *e) {
     const char *names[LOG_PATTERNS_MAX];
-    if (!c->target->file) return 0;
+    if (!c->target->file && !c->target->is_program) return 0;
     struct inside *in = c->inside = xcalloc(1, sizeof *in);
     in->patterns = third_party_log_patterns(c->target->file);
-    size_t count = third_party_log_moments(c->target->file, names);
+    size_t count = target_moments(c->target, names);
     for (size_t i = 0; i < count; i++) history_moment(c->world.caller.history, names[i], 0);
     if (count) c->world.capabilities |= FAULT_MOMENTS;
     return (in->matcher = log_matcher_new(c->target->file, e)) ? 0 : -1;
@@ -90,18 +91,37 @@ void inside_add_failure(struct cluster *c, struct node_failure f, const char *te
     w->failures[w->failures_count++] = f;
 }
 
-static void on_moment(struct cluster *c, uint8_t node, uint32_t pattern) {
+void inside_on_moment(struct cluster *c, uint8_t node, const char *moment) {
     struct inside *in = c->inside;
     size_t kept = 0;
-    history_moment(c->world.caller.history, in->patterns->items[pattern].moment, 1);
+    history_moment(c->world.caller.history, moment, 1);
     for (size_t i = 0; i < in->waiters_count; i++) {
         const struct waiter *w = &in->waiters[i];
-        if (w->pattern == pattern && w->nodes >> node & 1)
+        if (w->nodes >> node & 1 && strcmp(w->moment, moment) == 0)
             c->world.ops->wake_at(&c->world, 0, w->tag | (uint64_t)node << WAKE_NODE_SHIFT);
         else
             in->waiters[kept++] = *w;
     }
     in->waiters_count = kept;
+}
+
+/* Returns the rest of a moment that begins with this event, or NULL. */
+static const char *subject_of(const char *moment, const char *event) {
+    return strncmp(moment, event, strlen(event)) == 0 && moment[strlen(event)] ? moment + strlen(event) : NULL;
+}
+
+void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct bytes text) {
+    const struct inside *in = c->inside;
+    for (size_t i = 0; i < in->waiters_count;) {
+        const struct waiter *w = &in->waiters[i];
+        const char *subject = w->nodes >> node & 1 ? subject_of(w->moment, event) : NULL;
+        bool whole = strcmp(event, EVENT_LOGS) != 0;
+        if (subject && (!whole || strlen(subject) == text.size) &&
+            memmem(text.data, text.size, subject, strlen(subject)))
+            inside_on_moment(c, node, w->moment); /* removes this waiter, and no earlier one */
+        else
+            i++;
+    }
 }
 
 static void on_failure_line(struct cluster *c, const struct followed_file *log, bool is_default, struct bytes line) {
@@ -121,12 +141,13 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
     uint64_t matches;
     if (line.data[line.size - 1] == '\r') line.size--;
     if (line.size > MATCHED_BYTES_MAX) line.size = MATCHED_BYTES_MAX;
+    if (c->target->is_program) inside_on_event(c, log->node, EVENT_LOGS, line);
     if (log_matcher_match(in->matcher, line, &matches, &e))
         inside_add_failure(c, (struct node_failure){.kind = FAILURE_WRONG_PATTERN, .node = log->node}, e.text);
     for (uint32_t i = 0; i < in->patterns->count; i++) {
         if (!(matches >> i & 1)) continue;
         if (in->patterns->items[i].kind == LOG_MOMENT)
-            on_moment(c, log->node, i);
+            inside_on_moment(c, log->node, in->patterns->items[i].moment);
         else
             on_failure_line(c, log, in->patterns->items[i].kind == LOG_DEFAULT_FAILURE, line);
     }
@@ -263,18 +284,31 @@ void inside_poll(struct cluster *c) {
     set_timer(c);
 }
 
+static bool has_moment(const struct target *t, const char *moment) {
+    const char *names[LOG_PATTERNS_MAX];
+    for (size_t i = target_moments(t, names); i-- > 0;)
+        if (strcmp(names[i], moment) == 0) return true;
+    return t->is_program &&
+           (subject_of(moment, EVENT_SENDS) || subject_of(moment, EVENT_GETS) || subject_of(moment, EVENT_LOGS));
+}
+
 int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e) {
     struct cluster *c = (struct cluster *)w;
     struct inside *in = c->inside;
+    struct history *h = w->caller.history;
+    const char *name = c->target->name;
+    if (!has_moment(c->target, moment) && c->target->is_program)
+        return error_set(e,
+                         "%s has no moment \"%s\"; write \"" EVENT_SENDS "TYPE\", \"" EVENT_GETS "TYPE\", \"" EVENT_LOGS
+                         "TEXT\", or one that `harrow moments %s` lists",
+                         name, moment, name);
+    if (!has_moment(c->target, moment))
+        return error_set(e, "%s has no moment \"%s\" in its field `logs`; `harrow moments %s` lists them", name, moment,
+                         name);
     inside_read(c); /* earlier lines must not wake this nemesis */
-    for (uint32_t i = 0; i < in->patterns->count; i++) {
-        const char *name = in->patterns->items[i].moment;
-        if (!name || strcmp(name, moment) != 0) continue;
-        ARRAY_ROOM(in->waiters, in->waiters_count, in->waiters_capacity);
-        in->waiters[in->waiters_count++] = (struct waiter){i, nodes, tag};
-        if (!in->timer_set) set_timer(c);
-        return 0;
-    }
-    return error_set(e, "%s has no moment \"%s\" in its field `logs`; `harrow moments %s` lists them", c->target->name,
-                     moment, c->target->name);
+    history_moment(h, moment, 0);
+    ARRAY_ROOM(in->waiters, in->waiters_count, in->waiters_capacity);
+    in->waiters[in->waiters_count++] = (struct waiter){history_text(h, history_intern(h, moment)), nodes, tag};
+    if (!in->timer_set) set_timer(c);
+    return 0;
 }

@@ -1,7 +1,7 @@
 /* A look inside third-party nodes: harrow follows the files that their programs write. See docs/inside.md.
  *   inside.c      follows the files, and finds failures and moments in the logs
  *   assertions.c  reads the lines of the Antithesis SDKs
- * The functions that take a cluster do nothing if its target has no file. */
+ * The functions that take a cluster do nothing for a bundled protocol. */
 #pragma once
 
 #include "harness/cluster/internal.h"
@@ -17,6 +17,13 @@ void inside_skip(struct cluster *c, uint32_t nodes); /* drops what these nodes w
 void inside_finish(struct cluster *c);               /* reads the rest, at the end of a run */
 
 int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
+void inside_on_moment(struct cluster *c, uint8_t node, const char *moment);
+/* A node program also has the moments that consist of an event and a message's type, or a part of a log line. They
+ * count only while a nemesis waits for them. */
+#define EVENT_SENDS "it sends "
+#define EVENT_GETS "it gets "
+#define EVENT_LOGS "it logs "
+void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct bytes text);
 void inside_poll(struct cluster *c); /* handles TIMER_LOGS, and each step of simulated time */
 
 /* Adds a failure at the current time. It copies the text, and replaces its control characters. */

@@ -212,5 +212,7 @@ void wire_clients_on_timer(struct wire_clients *all, uint32_t client, bool send)
 int log_times_open(struct cluster *c, struct error *e);
 void log_times_read(struct cluster *c);
 void log_times_read_node(struct cluster *c, uint8_t node, uint64_t time_ns); /* gives the new lines this time */
+/* Adds a line that is in no log, and empties `text`. Call it only if c->log_times is set. */
+void log_times_add(struct cluster *c, uint8_t node, const char *program, struct buffer *text);
 void log_times_on_timer(struct cluster *c);
 void log_times_close(struct cluster *c); /* reads the rest; may be called again */

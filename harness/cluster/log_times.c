@@ -36,8 +36,8 @@ int log_times_open(struct cluster *c, struct error *e) {
     return 0;
 }
 
-static void end_line(struct cluster *c, uint8_t node, uint8_t program, uint64_t time_ns) {
-    struct buffer *text = &c->log_times->readers[node][program].line;
+/* Passes a line on, and empties `text`. */
+static void emit_line(struct cluster *c, uint8_t node, const char *program, struct buffer *text, uint64_t time_ns) {
     if (text->size && text->data[text->size - 1] == '\r') text->size--;
     if (text->size == 0) return;
     if (text->size > LOG_LINE_BYTES_MAX) {
@@ -45,10 +45,18 @@ static void end_line(struct cluster *c, uint8_t node, uint8_t program, uint64_t 
         buffer_append(text, CUT_MARK, strlen(CUT_MARK));
     }
     buffer_append(text, "", 1);
-    const struct log_line line = {time_ns, node, c->node[node].program[program].name, (const char *)text->data};
+    const struct log_line line = {time_ns, node, program, (const char *)text->data};
     if (c->log_times->out) log_line_write(c->log_times->out, &line);
     if (c->config.on_log_line) c->config.on_log_line(c->config.log_ctx, &line);
     text->size = 0;
+}
+
+static void end_line(struct cluster *c, uint8_t node, uint8_t program, uint64_t time_ns) {
+    emit_line(c, node, c->node[node].program[program].name, &c->log_times->readers[node][program].line, time_ns);
+}
+
+void log_times_add(struct cluster *c, uint8_t node, const char *program, struct buffer *text) {
+    emit_line(c, node, program, text, world_now_ns(&c->world));
 }
 
 static void read_log(struct cluster *c, uint8_t node, uint8_t program, uint64_t time_ns) {

@@ -144,6 +144,30 @@ static void reach_entries_of_failure(struct search *s, uint32_t failure) {
         reach_entry(s, GRAPH_NONE, committed > known ? known + 1 : committed, committed > known ? NEAR : FAR);
 }
 
+/* A node program shows no entries. So this follows the news of a request instead: each node that may have heard it
+ * passes it on with its next message to each node that has not. */
+static void reach_news(struct search *s, uint32_t first) {
+    const struct graph *g = s->g;
+    uint32_t heard_in[NODES_MAX], told[NODES_MAX] = {0}; /* a step; a mask of nodes */
+    for (size_t i = 0; i < NODES_MAX; i++) heard_in[i] = i == g->steps[first].node ? first : GRAPH_NONE;
+    for (uint32_t i = first; i < s->end; i++) {
+        uint8_t node = g->steps[i].node;
+        if (i < heard_in[node]) continue;
+        if (i == heard_in[node]) reach(s, i, i == first ? CLOSE : FAR);
+        if (g->steps[i].input == INPUT_DOWN) {
+            reach(s, i, NEAR);
+            heard_in[node] = GRAPH_NONE;
+        }
+        EACH_EFFECT(e, g, i) {
+            const struct graph_message *m = &g->messages[e->message];
+            if (m->to == NODE_NONE || heard_in[m->to] < i || told[node] >> m->to & 1) continue;
+            told[node] |= 1u << m->to;
+            reach(s, i, m->lost ? NEAR : FAR);
+            if (m->receiver < heard_in[m->to]) heard_in[m->to] = m->receiver;
+        }
+    }
+}
+
 /* Shows an election that led nowhere: the candidate's next messages from its peers. */
 static void reach_candidacy(struct search *s, uint32_t step, uint32_t distance) {
     const struct graph_step *steps = s->g->steps;
@@ -184,6 +208,9 @@ struct causes causes_find(const struct graph *g, uint32_t failure, const struct 
         uint32_t answer = graph_answer(g, c->ops[i]);
         if (answer != GRAPH_NONE) reach(&s, g->messages[answer].sender, CLOSE);
         reach_entry(&s, c->ops[i], 0, CLOSE);
+        uint32_t request = answer != GRAPH_NONE && g->opaque ? g->messages[answer].request : GRAPH_NONE;
+        if (request != GRAPH_NONE && g->messages[request].receiver != GRAPH_NONE)
+            reach_news(&s, g->messages[request].receiver);
     }
     reach_context(&s, context_ns, failure == GRAPH_NONE);
     struct causes found = {0};

@@ -59,11 +59,18 @@ static void name_effect(const struct history *h, const struct graph_effect *e, s
     if (!e->for_session) name_operation(h, e->op, out);
 }
 
+static void name_endpoint(const struct graph *g, uint8_t node, uint32_t message, struct buffer *out) {
+    if (node != NODE_NONE)
+        buffer_printf(out, " n%u", node + 1u);
+    else
+        buffer_printf(out, " %s", message == GRAPH_NONE ? "a client" : g->messages[message].outsider);
+}
+
 void describe_input(const struct graph *g, const struct history *h, uint32_t step, struct buffer *out) {
     const struct graph_step *s = &g->steps[step];
     buffer_printf(out, s->input == INPUT_MESSAGE ? "n%u gets \"%s\" from" : "n%u %s", s->node + 1u, s->text);
     if (s->input != INPUT_MESSAGE) return;
-    buffer_printf(out, s->peer != NODE_NONE ? " n%u" : " a client", s->peer + 1u);
+    name_endpoint(g, s->peer, s->message, out);
     if (s->message != GRAPH_NONE && !g->messages[s->message].for_session)
         name_operation(h, g->messages[s->message].op, out);
     if (s->time_ns - s->began_ns >= NS_PER_S / 10)
@@ -93,7 +100,7 @@ void describe_effects(const struct graph *g, const struct history *h, uint32_t s
         shown += !again;
         if (!again) add_clause(out, m ? "sends \"%s\" to" : "%s", m ? e->text : "");
         if (!m) name_effect(h, e, out);
-        if (m) buffer_printf(out, m->to != NODE_NONE ? " n%u" : " a client", m->to + 1u);
+        if (m) name_endpoint(g, m->to, e->message, out);
         if (m && !m->for_session && !named) name_operation(h, m->op, out);
         if (m && m->lost) buffer_printf(out, " (lost)");
     }

@@ -151,13 +151,17 @@ static void on_send(struct graph *g, const struct trace_note *n) {
                               .request = n->route == ROUTE_ANSWER ? find(&r->requests, n->token) : GRAPH_NONE,
                               .index = n->index,
                               .lost = !n->fate.copies || n->fate.damaged,
-                              .text = keep_text(g, n->text)};
+                              .text = keep_text(g, n->text),
+                              .outsider = n->service ? keep_text(g, n->service) : "a client"};
     if (m.request != GRAPH_NONE) {
         m.op = g->messages[m.request].op;
         m.for_session = g->messages[m.request].for_session;
     }
     if (m.route == ROUTE_REQUEST) *map64_put(&r->requests, n->token, NULL) = g->messages_count;
     if (m.sender != GRAPH_NONE) add_effect(g, &r->nodes[n->node], EFFECT_SEND, m.text)->message = g->messages_count;
+    /* A service replies at once, so the step that asked it is the cause of its reply. */
+    if (n->service && m.route == ROUTE_REQUEST && r->last_answer != GRAPH_NONE)
+        m.sender = g->messages[r->last_answer].sender;
     *map64_put(&r->messages, n->message, NULL) = g->messages_count;
     ARRAY_ROOM(g->messages, g->messages_count, r->messages_capacity);
     g->messages[g->messages_count++] = m;

@@ -1,6 +1,6 @@
-/* What caused what in a simulated run of a bundled protocol: steps, their effects, and the messages between them. It is
- * recorded from the notes of a replay. Items refer to each other by their position in the graph's arrays, which are in
- * the order of time. GRAPH_NONE stands for no item, and for one from before the recording began. */
+/* What caused what in a simulated run of a bundled protocol or a node program: steps, their effects, and the messages
+ * between them. It is recorded from the notes of a replay. Items refer to each other by their position in the arrays,
+ * which are in the order of time. GRAPH_NONE stands for no item, and for one from before the recording began. */
 #pragma once
 
 #include "harness/run/run.h"
@@ -55,11 +55,13 @@ struct graph_message { /* each request is one try of an operation */
     bool for_session;             /* a request that has arrived, or its answer, only opens a session for `op` */
     bool lost;                    /* the network dropped it, or its receiver was down */
     const char *text;
+    const char *outsider; /* of a request or an answer: "a client", or the name of a service */
 };
 
 struct graph {
     uint64_t from_ns, until_ns; /* only this time is recorded */
     uint64_t lines;             /* of the trace, up to until_ns */
+    bool opaque;                /* set by the caller for node programs, whose only known effects are their messages */
     const char *term_name;      /* "term" or "round" */
     struct graph_step *steps;
     struct graph_effect *effects;

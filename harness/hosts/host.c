@@ -100,6 +100,7 @@ void host_close_nodes(struct host *h, const char *temporary) {
     }
     if (h->user.config->folder) programs_save(&h->programs, h->user.config->folder, temporary);
     programs_free(&h->programs);
+    free(h->reads_below);
 }
 
 /* Returns whether this variable of the user's, such as PATH, LD_LIBRARY_PATH or JAVA_HOME, says where programs are. */

@@ -63,10 +63,10 @@ void programs_add_name(struct programs *all, const char *name) {
     free(path);
 }
 
-void programs_add_file(struct programs *all, int fd) {
+void programs_add_file(struct programs *all, int fd, const char *prefix) {
     char name[32], path[PATH_MAX];
     snprintf(name, sizeof name, "fd/%d", fd);
-    if (read_process_link(getpid(), name, path) && *path == '/') add_path(all, path);
+    if (read_process_link(getpid(), name, path) && strncmp(path, prefix, strlen(prefix)) == 0) add_path(all, path);
 }
 
 /* Returns 0 for a file that cannot be read, such as one that a node made for itself. Accepts NULL. */

@@ -20,8 +20,8 @@ void programs_init(struct programs *all);
 void programs_free(struct programs *all);
 /* Adds the program of a process that is stopped after an exec; for a script, also its interpreter. */
 void programs_add(struct programs *all, pid_t pid);
-void programs_add_name(struct programs *all, const char *name); /* adds what program_find finds */
-void programs_add_file(struct programs *all, int fd);
+void programs_add_name(struct programs *all, const char *name);           /* adds what program_find finds */
+void programs_add_file(struct programs *all, int fd, const char *prefix); /* only if its path begins like that */
 /* Programs below `temporary`, which may be NULL, end with the run: they get the hash 0, and are never compared. */
 void programs_save(const struct programs *all, const char *folder, const char *temporary);
 /* Returns whether a program of the run in `folder` has changed, or PATH leads to another one. Sets `path` to it. */

@@ -207,7 +207,7 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
     const struct target *target = target_of(o->target);
     const struct protocol *p = world_is_real_time(o->world) ? NULL : target->protocol;
     if (p) protocol_moments(p, moments);
-    size_t moments_count = p ? MOMENTS_MAX : target->file ? third_party_log_moments(target->file, moments) : 0;
+    size_t moments_count = p ? MOMENTS_MAX : target_moments(target, moments);
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,

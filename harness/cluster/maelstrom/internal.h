@@ -7,7 +7,7 @@
  *   requests.c  the requests and replies of each workload, error codes, and topologies
  *   services.c  lin-kv, seq-kv, lww-kv and lin-tso
  *   mistakes.c  describes what a program did wrong
- *   trace.c     writes messages to the trace */
+ *   trace.c     shows messages in the trace, among the logs and in explanations */
 #pragma once
 
 #include "harness/cluster/internal.h"
@@ -46,6 +46,7 @@ struct node_pipes {
     bool initialized;     /* the process has answered `init` */
     bool lacks_topology;  /* it has not answered the `topology` that follows */
     struct node_watch watch;
+    uint64_t input_ns; /* the time of its last step in the notes of the trace */
 };
 
 struct maelstrom {
@@ -55,8 +56,14 @@ struct maelstrom {
     struct router *router;
     struct clients *clients;
     struct services *services;
-    uint64_t printed; /* the messages of all nodes */
+    uint64_t printed;     /* the messages of all nodes */
+    uint32_t *operations; /* the latest one of each client */
 };
+
+static inline const char *message_type(const struct message *message) {
+    const char *type = json_string_value(json_object_get(message->body, "type"));
+    return type ? type : "";
+}
 
 static inline struct maelstrom *maelstrom_of(const struct cluster *c) {
     return c->driver_state;
@@ -117,7 +124,8 @@ void mistakes_on_stop(struct maelstrom *m, uint8_t node);
 void mistakes_on_end(struct cluster *c);  /* after the host has added its findings */
 void mistakes_watch(struct maelstrom *m); /* looks for nodes that are stuck, and sets WATCH_TIMER to do so again */
 
-/* trace.c. Called only if world.trace is set. */
+/* trace.c */
+void trace_process(struct maelstrom *m, uint8_t node, bool starts);
 void trace_sent(struct maelstrom *m, const struct message *message, const struct frame_fate *fate);
 /* `lost` says why the receiver does not get the message, or is NULL. */
 void trace_arrived(struct maelstrom *m, const struct message *message, const char *lost);

@@ -15,6 +15,8 @@ static int open_nodes(struct cluster *c, struct error *e) {
     struct maelstrom *m = c->driver_state = xcalloc(1, sizeof *m);
     m->cluster = c;
     m->router = router_new();
+    m->operations = xcalloc(c->config.clients, sizeof *m->operations);
+    h->reads_below = xformat("%s/", c->target->folder); /* its modules are part of the program */
     if ((m->epoll = epoll_create1(EPOLL_CLOEXEC)) < 0) return error_set(e, "epoll_create1: %s", strerror(errno));
     c->world.capabilities = c->faults.capabilities = (c->world.capabilities & ~FAULT_LINK_FILTERS) | FAULT_AIMED;
     /* They start together, because a message to a node that has not started would be lost. */
@@ -35,6 +37,7 @@ static void close_nodes(struct cluster *c) {
     if (m->epoll >= 0) close(m->epoll);
     free(c->world.mistake.text);
     free(c->world.mistake.last_lines);
+    free(m->operations);
     free(m);
 }
 
@@ -59,6 +62,7 @@ static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct e
                                    .streams = (int[]){p->input[0], p->output[1], c->host->node[node].log[0].fd}};
     failed = failed || host_spawn(c->host, node, process, e);
     free(env);
+    if (!failed) trace_process(m, node, true);
     failed ? pipes_close(m, node) : send_init(m, node);
     return -failed;
 }
@@ -68,6 +72,7 @@ static void on_stopped(struct cluster *c, uint8_t node) {
     if (!c->faults.changing) pipes_read(maelstrom_of(c), node);
     pipes_close(maelstrom_of(c), node);
     mistakes_on_stop(maelstrom_of(c), node);
+    trace_process(maelstrom_of(c), node, false);
 }
 
 static struct node_report report_node(const struct cluster *c, uint8_t node) {
@@ -78,6 +83,11 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
 
 static uint8_t no_leader(const struct cluster *c) {
     return NODE_UNKNOWN;
+}
+
+static uint8_t submit(struct cluster *c, uint32_t client, const struct world_op *op) {
+    maelstrom_of(c)->operations[client] = op->op;
+    return rpc_clients_submit(c, client, op);
 }
 
 static void on_timer(struct cluster *c, uint32_t client, bool send) {
@@ -91,7 +101,7 @@ const struct driver program_driver = {.open = open_nodes,
                                       .stopped = on_stopped,
                                       .report = report_node,
                                       .leader = no_leader,
-                                      .submit = rpc_clients_submit,
+                                      .submit = submit,
                                       .on_timer = on_timer,
                                       .on_calls = pipes_poll,
                                       .on_step = pipes_poll,

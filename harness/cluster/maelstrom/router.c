@@ -135,11 +135,6 @@ int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, st
     return 0;
 }
 
-static const char *type_of(const struct message *message) {
-    const char *type = json_string_value(json_object_get(message->body, "type"));
-    return type ? type : "";
-}
-
 static void report_if_late(const struct cluster *c, const struct message *message) {
     const struct late_packet_listener *listener = &c->world.on_late_packet;
     if (!listener->call || !is_between_nodes(c, message)) return;
@@ -168,14 +163,15 @@ static void arrive(struct maelstrom *m, const struct message *message, const cha
     struct cluster *c = m->cluster;
     bool to_node = message->to < c->config.nodes;
     if (!lost && to_node) lost = give_to_node(m, message);
-    if (c->world.trace) trace_arrived(m, message, lost);
+    trace_arrived(m, message, lost);
     if (lost) return;
     if (c->host->ops->hash) c->host->ops->hash(c->host, hash_mix(message->hash, host_now_ns(c)));
     report_if_late(c, message);
     if (to_node) return;
     if (service_exists(message->dest)) {
         services_receive(m, message);
-    } else if (!m->node[message->from].initialized && is_setup(message) && strcmp(type_of(message), "init_ok") == 0) {
+    } else if (!m->node[message->from].initialized && is_setup(message) &&
+               strcmp(message_type(message), "init_ok") == 0) {
         m->node[message->from].initialized = true;
         rpc_clients_on_init(m, message->from);
     } else {
@@ -221,10 +217,10 @@ static void send_message(struct maelstrom *m, struct message message, struct byt
     struct frame_fate fate = {.copies = 1};
     if (!is_setup(&message)) {
         struct link_condition condition = link_condition(c, &message);
-        if (c->faults.aims) faults_on_message(&c->faults, message.from, message.to, type_of(&message), &condition);
+        if (c->faults.aims) faults_on_message(&c->faults, message.from, message.to, message_type(&message), &condition);
         fate = transmit(m, &message, condition);
     }
-    if (c->world.trace) trace_sent(m, &message, &fate);
+    trace_sent(m, &message, &fate);
     if (is_setup(&message)) arrive(m, &message, NULL);
     buffer_free(&message.line);
 }

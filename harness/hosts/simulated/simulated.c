@@ -65,7 +65,7 @@ static void on_open(void *ctx, uint8_t node, int fd) {
 
 static void on_read(void *ctx, int fd) {
     struct simulated *s = ctx;
-    if (s->host.records_reads) programs_add_file(&s->host.programs, fd);
+    if (s->host.reads_below) programs_add_file(&s->host.programs, fd, s->host.reads_below);
 }
 
 static void on_process_exit(void *ctx, uint8_t node, uint8_t program, int status) {
