@@ -58,6 +58,10 @@ expect_says "too many messages are invalid" "$result" \
     '^1 .*"why": "messages: 2.00 messages between servers per operation'
 try gossip "$broadcasts" --set topology=line
 expect_says "the limit itself is valid" "$result" '^0 .*messages valid 1.00 '
+try gossip "cluster = { topology = 'line' }, checks = { messages { per_op = 0 } },
+  workload = generator { clients = 1, gen.stagger(0.1, gen.repeated { f = 'set-add', value = 1 }) },
+  nemesis = function(cluster) sleep(1) cluster:during(process.kill(1), 1) end"
+expect_says "a node gets its topology again after a restart" "$result" '^0 .* 1 fault;.*every node serves'
 try no-topology "$broadcasts"
 expect_says "a node must accept its topology" "$result" '^1 .*must be "topology_ok"'
 expect_refused "a misspelt topology is refused" 'topology must be "grid", "line"' run s.lua --set topology=ring

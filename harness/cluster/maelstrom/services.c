@@ -169,6 +169,8 @@ void services_receive(struct maelstrom *m, const struct message *message) {
     const char *type = json_string_value(json_object_get(message->body, "type"));
     if (type && strcmp(type, "error") == 0) return;
     if (!m->services) m->services = services_new(c->config.seed);
+    /* As on the links, a small change of the scenario then changes few of the answers. */
+    prng_seed(&m->services->prng, hash_mix(c->seed, host_now_ns(c)), message->hash);
     json_t *reply = services_answer(m->services, message->dest, message->from, message->body, host_now_ns(c));
     router_send(m, (uint8_t)c->config.nodes, message->dest, message->src, reply);
 }
