@@ -101,7 +101,8 @@ function maelstrom.scenario(s)
   local interval, share, per_op = param("interval", 10), param("availability", 0), param("messages_per_op", 0)
   if interval <= 0 then core.fail("--set interval=" .. interval .. ": expected more than 0 seconds") end
   s.nodes, s.time, s.min_ops = param("nodes", 5), s.time or 20, s.min_ops or 1
-  s.client = s.client or { pinned = supports "maelstrom" }
+  s.client = s.client or {}
+  if s.client.pinned == nil then s.client.pinned = supports "maelstrom" end
   if param("rate", 20) == 0 then s.operations = {} end
   s.nemesis = type(s.nemesis) == "table" and s.nemesis[1] and s.nemesis or { s.nemesis }
   local seen = {}
@@ -151,16 +152,17 @@ function maelstrom.draw()
       :format(choose(names), pace / 4, pace / 2, pace, 1.5 * pace)
   end
   local latency = param("latency", choose { 0.0005, 0.005, 0.02 })
+  local timeout = param("timeout", math.max(choose { 1, 1, 5 }, 10 * latency))
   return ([[
 return {
   nodes = %s, time = %g, min_ops = 1,
-  client = { pinned = true },
+  client = { pinned = true, timeout = %g },
   network = { latency = %g, jitter = %g },
   %s
   nemesis = {
 %s  },
 }
-]]):format(nodes, param("time", 8 + 3 * pace), latency, latency / 2, workload, table.concat(nemeses))
+]]):format(nodes, param("time", 8 + 3 * pace), timeout, latency, latency / 2, workload, table.concat(nemeses))
 end
 
 -- A node may acknowledge a request that it has misunderstood. So a read must return a write, with the right type.

@@ -24,12 +24,13 @@ fi
 try() { # what, status and pattern, workload, bug, parameters...
     local what=$1 pattern=$2 workload=$3 bug=$4 sets=()
     shift 4
-    for parameter in nodes=2 interval=1 "$@"; do sets+=(--set "$parameter"); done
+    for parameter in nodes=2 interval=1 timeout=0.3 "$@"; do sets+=(--set "$parameter"); done
     run run "$workload" --target "$node:workload=$workload${bug:+:bug=$bug}" --seed 1 --time 4 --no-report "${sets[@]}"
     expect_says "$workload: $what" "$status ${out//$'\n'/ } $err" "^$pattern"
 }
 
-for workload in "${workloads[@]}"; do try "the correct node is valid" 0 "$workload" "" faults=partition; done
+correct() { for workload; do try "the correct node is valid" 0 "$workload" "" faults=partition; done; }
+correct unique-ids broadcast kafka
 try "a wrong reply" '1 .*why +echo: ' echo wrong-echo nodes=1
 try "an id that repeats after a restart" '1 .*why +unique-ids: ' unique-ids duplicate-id nodes=1 faults=kill
 try "a lost message, on a node without a client" '1 .*why +broadcast: ' broadcast lost-broadcast faults=partition \
@@ -39,7 +40,7 @@ try "slow gossip" '1 .*why +stable-latency: .*max .* \(over the limit\)' broadca
 try "a lost element" '1 .*why +g-set: ' g-set lost-broadcast faults=partition
 try "a lost update" '1 .*why +g-counter: ' g-counter lost-update faults=partition
 try "a lost update" '1 .*why +pn-counter: ' pn-counter lost-update faults=partition
-try "a stale read" '1 .*why +linearizable: ' lin-kv stale-read faults=partition keys=1 interval=2 timeout=0.3
+try "a stale read" '1 .*why +linearizable: ' lin-kv stale-read faults=partition keys=1 interval=2 timeout=1 clients=12
 try "a node that is cut off" '1 .*why +availability: ' lin-kv "" faults=partition availability=1
 try "nodes with their own lists" '1 .*why +list-append: ' txn-list-append local-txn
 try "nodes with their own registers" '1 .*why +rw-register: ' txn-rw-register local-txn
@@ -47,6 +48,7 @@ try "a weaker model allows that" 0 txn-rw-register local-txn consistency=read-un
 try "a skipped message" '1 .*why +log: ' kafka skipped-message
 [ "${1:-check}" = check-all ] || finish
 
+correct echo g-set g-counter pn-counter lin-kv txn-list-append txn-rw-register
 for workload in "${workloads[@]}"; do
     run hunt --target "$node:workload=$workload" --set faults=any,kill,power --seeds 1..10
     expect_says "$workload: a hunt finds the workload, and no bug in the correct node" "$status ${out//$'\n'/ }" \
