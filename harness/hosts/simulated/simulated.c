@@ -273,6 +273,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .callers = s->endpoints - s->nodes,
                                .processors = c->processors,
                                .compute_limit_ns = user->target->compute_limit_ns,
+                               .polls_wait = user->target->is_program,
                                .interrupts = c->interrupts,
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};

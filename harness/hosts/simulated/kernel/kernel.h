@@ -62,6 +62,7 @@ struct kernel_options {
     const char *folder;                 /* an empty folder, for the files that replace /etc/hosts and the like */
     const struct kernel_events *events; /* not copied; must outlive the kernel */
     uint64_t compute_limit_ns;          /* the processor time after which a standstill ends the run; 0 selects 30 s */
+    bool polls_wait; /* a loop that polls without a timeout stays responsive, for more processor time */
     /* Counts the user's interrupts; may be NULL. The kernel halts two seconds after the first, or at the second. */
     const volatile sig_atomic_t *interrupts;
     struct capture *capture; /* gets all packets; may be NULL */

@@ -106,6 +106,8 @@ struct thread {
         uint64_t at_ns, until_ns; /* the simulated time of the counted calls, and the end of the last hold */
         uint32_t calls, fruitless_calls, yields;
         uint32_t holds, all_holds; /* since another thread woke it, and since time last passed while it waited */
+        bool polls_wait;           /* its polls without a timeout wait a little, until it waits for anything else */
+        uint32_t poll_waits;       /* since a descriptor woke it */
     } throttle;
     uint64_t polling_from_ns, polling_until_ns; /* of the latest loop that read the clock without waiting */
     uint64_t processor_ns;
@@ -196,6 +198,11 @@ bool descriptors_ready(struct pollfd *fds, size_t count);
 /* throttle.c */
 /* Counts a call that has found nothing to do, such as a poll with a timeout of zero. Such calls make time pass. */
 void throttle_count_fruitless(struct thread *t);
+/* The same for a poll. Returns true if the poll is to wait after all, until the deadline that this sets. */
+bool throttle_poll(struct thread *t);
+static inline bool has_throttle_deadline(const struct thread *t) {
+    return t->throttle.polls_wait && t->deadline.ns == t->throttle.until_ns;
+}
 
 /* io.c */
 /* Returns whether a call that reads from `copy` can go on. Otherwise it blocks, with the socket's timeout if any. */

@@ -11,6 +11,8 @@
 #define SHORT_HOLDS_MAX 200u /* for a thread that may be working; initdb needs about 50 in a row */
 #define DOUBLINGS_MAX 13u    /* up to 0.8 s */
 #define HOLDS_PER_DOUBLING 50u
+#define POLL_WAIT_NS (500 * NS_PER_US)
+#define POLL_DOUBLINGS_MAX 4u /* up to 8 ms */
 #define YIELD_NS NS_PER_US
 #define YIELDS_PER_DOUBLING 8u
 
@@ -20,6 +22,20 @@ static uint64_t doubled(uint64_t ns, uint32_t times) {
 
 void throttle_count_fruitless(struct thread *t) {
     t->throttle.fruitless_calls++;
+}
+
+/* The holds of a program that polls in its main loop would soon delay each of its messages by most of a second. */
+bool throttle_poll(struct thread *t) {
+    struct throttle *b = &t->throttle;
+    b->polls_wait |= t->k->options.polls_wait && b->fruitless_calls + 1 >= FRUITLESS_CALLS_MAX;
+    if (!b->polls_wait) {
+        throttle_count_fruitless(t);
+        return false;
+    }
+    b->until_ns = t->k->now_ns + doubled(POLL_WAIT_NS, b->poll_waits);
+    b->poll_waits += b->poll_waits < POLL_DOUBLINGS_MAX;
+    t->deadline = (struct deadline){TIME_SIMULATED, b->until_ns};
+    return true;
 }
 
 /* Returns the time for which the thread must be held before its next call, or 0. */
@@ -42,7 +58,7 @@ bool throttle_if_busy(struct thread *t) {
         t->wake = WAKE_NONE;
         t->deadline = (struct deadline){TIME_NEVER};
     }
-    if (t->wake == WAKE_EVENT) t->throttle.holds = t->throttle.fruitless_calls = 0;
+    if (t->wake == WAKE_EVENT) t->throttle.holds = t->throttle.fruitless_calls = t->throttle.poll_waits = 0;
     uint64_t hold_ns = t->wake ? 0 : count_call(&t->throttle, t->k->now_ns);
     if (!hold_ns) return false;
     t->throttle.until_ns = t->k->now_ns + hold_ns;

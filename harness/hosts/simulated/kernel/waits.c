@@ -55,6 +55,7 @@ void thread_change_deadline(struct thread *t, struct deadline deadline) {
 void thread_wait(struct thread *t, enum wait_kind wait) {
     if (t->unhandled) return; /* it was killed */
     if (wait == WAIT_THROTTLED || wait == WAIT_HELD) processor_charge(t, t->deadline.ns - t->k->now_ns);
+    t->throttle.polls_wait = has_throttle_deadline(t);
     t->state = THREAD_WAITING;
     t->wait = wait;
     t->answered = false;
