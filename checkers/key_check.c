@@ -53,6 +53,7 @@ bool finding_name(struct finding *f, const struct history *h, struct value eleme
 }
 
 void finding_name_key(struct finding *f, const struct history *h, uint32_t key) {
+    if (key == NO_STRING) return;
     struct buffer line = {0};
     print_key(h, key, &line);
     buffer_printf(&line, ": %.*s", (int)f->line.size, (const char *)f->line.data);

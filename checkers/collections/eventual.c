@@ -8,6 +8,7 @@
 #include "checkers/collections/set_internal.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct span { /* of sums, both ends included */
@@ -102,8 +103,9 @@ static bool sums_have(const struct sums *s, int64_t sum) {
 static void report_sum(struct eventual_check *k, uint32_t read, const struct sums *s) {
     const struct history *h = k->k.h;
     struct buffer *line = &k->k.finding.line;
-    print_key(h, h->key[read], line);
-    buffer_printf(line, ": the final read by process %u returned ", (unsigned)h->process[read]);
+    buffer_printf(line, "the final read by process %u", (unsigned)h->process[read]);
+    if (h->node[read] != NODE_UNKNOWN) buffer_printf(line, " on n%u", h->node[read] + 1u);
+    buffer_printf(line, " returned ");
     print_value(h, h->result[read], line);
     buffer_printf(line, ", but the sum of the adds is ");
     for (size_t i = 0; i < s->count && i < SPANS_SHOWN_MAX; i++) {
@@ -111,6 +113,7 @@ static void report_sum(struct eventual_check *k, uint32_t read, const struct sum
         if (s->spans[i].high > s->spans[i].low) buffer_printf(line, " to %" PRId64, s->spans[i].high);
     }
     if (s->count > SPANS_SHOWN_MAX) buffer_printf(line, " or more");
+    finding_name_key(&k->k.finding, h, h->key[read]);
 }
 
 /* Names the read and every add that it must have. */
@@ -211,10 +214,14 @@ static void judge_final_sets(struct set_history *s, struct budget *b, struct set
         const struct set_read *read = &s->reads[r];
         uint64_t missing = 0;
         if (!s->h->final_phase[read->op]) continue;
+        char what[64] = "acknowledged, but missing from a final read";
+        if (s->h->node[read->op] != NODE_UNKNOWN)
+            snprintf(what, sizeof what, "acknowledged, but missing from the final read on n%u",
+                     s->h->node[read->op] + 1u);
         set_read_duplicate(s, read, r + 1);
         for (uint32_t e = 0; e < s->table.count; e++)
             if (s->members[e].returned < read->invoked && s->stamps[e] != r + 1)
-                set_name(s, e, ++missing, "acknowledged, but missing from a final read", &v->k.finding);
+                set_name(s, e, ++missing, what, &v->k.finding);
         if (!missing) continue;
         finding_op(&v->k.finding, read->op);
         v->k.finding.more = missing - 1;
@@ -227,17 +234,18 @@ static void judge_all_sets(struct set_history *s, struct budget *b, struct set_v
     judge_set_full(s, b, v);
 }
 
-/* First what set-full finds, then what it forgives. */
+/* First what set-full finds, then what it forgives. A final read is also the clearest evidence of a loss. */
 static void check_eventual_set(const struct history *h, const char *name, const struct check_options *o,
                                struct check_result *out) {
     struct budget b = budget_of(o);
     check_sets(h, "set-full", o, out, judge_all_sets);
-    if (out->verdict != VERDICT_INVALID) {
+    if (out->verdict != VERDICT_INVALID || out->violations == SET_LOST) {
         struct check_options left = budget_left_as_options(&b, o);
         struct check_result final;
         check_sets(h, name, &left, &final, judge_final_sets);
-        struct check_result other = final.verdict > out->verdict ? *out : final;
-        if (final.verdict > out->verdict) *out = final;
+        bool decides = final.verdict > out->verdict || final.verdict == VERDICT_INVALID;
+        struct check_result other = decides ? *out : final;
+        if (decides) *out = final;
         check_result_free(&other);
     }
     free(out->name);

@@ -35,6 +35,10 @@ void check_stable_latency(const struct history *h, const struct check_options *o
                    buffer_text(&text));
     } else if (judged) {
         result_set(out, VERDICT_UNKNOWN, "no element was seen to persist");
+    } else if (out->verdict == VERDICT_INVALID) { /* the check of the set reports that */
+        check_result_free(out);
+        result_start(out, "stable-latency");
+        result_set(out, VERDICT_UNKNOWN, "not measured, because elements were lost or never added");
     }
     buffer_free(&latencies);
     buffer_free(&text);
