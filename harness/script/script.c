@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* Raises in L the error that ended the coroutine, with its line number. */
 _Noreturn static void raise_coroutine_error(lua_State *L, lua_State *co, int status) {
@@ -156,6 +157,8 @@ static int find_embedded(const char *argument, char **name, struct bytes *text) 
 }
 
 int script_find(const char *argument, char **name, struct bytes *text, struct error *e) {
+    /* A node program is often named after its workload, as in `harrow run echo --target ./echo`. */
+    if (!strpbrk(argument, "./") && access(argument, X_OK) == 0 && find_embedded(argument, name, text) == 0) return 0;
     FILE *file = fopen(argument, "rb");
     if (!file) {
         int why = errno;
