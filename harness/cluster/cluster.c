@@ -75,11 +75,11 @@ static void on_calls(void *ctx) {
     c->driver->on_calls(c);
 }
 
-static void on_step(void *ctx) {
+static void on_step(void *ctx, uint8_t node) {
     struct cluster *c = ctx;
-    log_times_read(c);
+    log_times_read_node(c, node, world_now_ns(&c->world));
     inside_poll(c);
-    if (c->driver->on_step) c->driver->on_step(c);
+    if (c->driver->on_step) c->driver->on_step(c, node);
 }
 
 static void on_output(void *ctx) {

@@ -56,7 +56,7 @@ struct driver { /* how the cluster talks to the nodes of a target */
     /* May be NULL. If the target can change its members, `open` sets world.membership to &cluster_membership_ops. */
     const struct driver_members *members;
     /* A driver that carries the nodes' messages itself has these; see host_user.on_step and fault_ops.link. */
-    void (*on_step)(struct cluster *c);
+    void (*on_step)(struct cluster *c, uint8_t node);
     int (*link)(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
 };
 extern const struct driver wire_driver, file_driver, program_driver;

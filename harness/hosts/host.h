@@ -24,9 +24,9 @@ struct host_user { /* the run that a host serves; the host owns none of these */
     void (*on_timer)(void *ctx, uint64_t tag);
     /* Reports an exit, with the status from waitpid. Not called for a process that host_ops.kill ended. */
     void (*on_exit)(void *ctx, uint8_t node, uint8_t program, int status);
-    void (*on_calls)(void *ctx);  /* called when calls of the target file's functions may have finished */
-    void (*on_step)(void *ctx);   /* in simulated time: programs may have run, and the clock has not advanced since */
-    void (*on_output)(void *ctx); /* only with stops.prompt_logs: a program may just have printed a line */
+    void (*on_calls)(void *ctx);              /* called when calls of the target file's functions may have finished */
+    void (*on_step)(void *ctx, uint8_t node); /* in simulated time: it has run, and the clock has not advanced since */
+    void (*on_output)(void *ctx);             /* only with stops.prompt_logs: a program may just have printed a line */
     /* Only with host.files: adds to a log what a program printed at that time, with `powerless` after a power cut. */
     void (*add_output)(void *ctx, uint8_t node, int log, struct bytes text, uint64_t time_ns, bool powerless);
     uint32_t elsewhere; /* mask of the endpoints that are on other machines */

@@ -73,8 +73,8 @@ static inline struct maelstrom *maelstrom_of(const struct cluster *c) {
 int pipes_open(struct maelstrom *m, uint8_t node, struct error *e);
 void pipes_close(struct maelstrom *m, uint8_t node);                    /* also if pipes_open has failed */
 bool pipes_write(struct maelstrom *m, uint8_t node, struct bytes line); /* false if too much waits already */
-void pipes_read(struct maelstrom *m, uint8_t node);
-void pipes_poll(struct cluster *c); /* reads and writes each pipe that is ready */
+void pipes_serve(struct cluster *c, uint8_t node);                      /* reads and writes what it can */
+void pipes_poll(struct cluster *c); /* in real time: serves each node whose pipes are ready */
 
 /* router.c */
 struct router *router_new(void);

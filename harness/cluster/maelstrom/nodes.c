@@ -69,7 +69,7 @@ static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct e
 
 /* A fault drops what harrow has not read yet, because the node may have written it after its disk lost power. */
 static void on_stopped(struct cluster *c, uint8_t node) {
-    if (!c->faults.changing) pipes_read(maelstrom_of(c), node);
+    if (!c->faults.changing) pipes_serve(c, node);
     pipes_close(maelstrom_of(c), node);
     mistakes_on_stop(maelstrom_of(c), node);
     trace_process(maelstrom_of(c), node, false);
@@ -104,7 +104,7 @@ const struct driver program_driver = {.open = open_nodes,
                                       .submit = submit,
                                       .on_timer = on_timer,
                                       .on_calls = pipes_poll,
-                                      .on_step = pipes_poll,
+                                      .on_step = pipes_serve,
                                       .link = router_link_fault,
                                       .add_final_samples = mistakes_on_end,
                                       .start_ns_max = START_NS_MAX};

@@ -76,7 +76,7 @@ bool pipes_write(struct maelstrom *m, uint8_t node, struct bytes line) {
     return true;
 }
 
-void pipes_read(struct maelstrom *m, uint8_t node) {
+static void read_lines(struct maelstrom *m, uint8_t node) {
     struct node_pipes *p = &m->node[node];
     struct buffer *b = &p->unread;
     buffer_reserve(b, PIPE_BYTES);
@@ -95,15 +95,14 @@ void pipes_read(struct maelstrom *m, uint8_t node) {
     p->skips_line = true;
 }
 
-/* Goes by the nodes' numbers, so that the order of epoll decides nothing. */
-void pipes_poll(struct cluster *c) {
+void pipes_serve(struct cluster *c, uint8_t node) {
     struct maelstrom *m = maelstrom_of(c);
+    if (m->node[node].is_full) flush(m, node);
+    if (m->node[node].open) read_lines(m, node);
+}
+
+void pipes_poll(struct cluster *c) {
     struct epoll_event events[2 * NODES_MAX];
-    uint32_t ready[NODES_MAX] = {0};
-    for (int i = epoll_wait(m->epoll, events, 2 * NODES_MAX, 0); i-- > 0;)
-        ready[events[i].data.u32] |= events[i].events;
-    for (uint8_t node = 0; node < c->config.nodes; node++) {
-        if (ready[node] & EPOLLOUT) flush(m, node);
-        if (ready[node] & EPOLLIN) pipes_read(m, node);
-    }
+    int count = epoll_wait(maelstrom_of(c)->epoll, events, 2 * NODES_MAX, 0);
+    for (int i = 0; i < count; i++) pipes_serve(c, (uint8_t)events[i].data.u32);
 }

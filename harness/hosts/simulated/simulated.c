@@ -39,9 +39,9 @@ static bool on_idle(void *ctx) {
     return ran;
 }
 
-static void on_step(void *ctx) {
+static void on_step(void *ctx, uint8_t host) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
-    if (user->on_step) user->on_step(user->ctx);
+    if (user->on_step && host < user->config->nodes) user->on_step(user->ctx, host);
 }
 
 static void on_thread_stop(void *ctx) {

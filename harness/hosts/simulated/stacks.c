@@ -143,7 +143,7 @@ static void poll_waiting_stacks(struct stacks *s) {
     for (size_t i = 0; i < s->count; i++)
         for (uint32_t n = 0; s->list[i]->state == STACK_WAITS && n < s->list[i]->count; n++)
             s->fds[count++] = s->list[i]->fds[n];
-    while (poll(s->fds, count, 0) < 0 && errno == EINTR) continue;
+    while (count && poll(s->fds, count, 0) < 0 && errno == EINTR) continue;
     count = 0;
     for (size_t i = 0; i < s->count; i++) {
         struct stack *stack = s->list[i];

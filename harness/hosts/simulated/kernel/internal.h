@@ -51,6 +51,7 @@ struct host_state {
     bool paused;
     bool needs_poll; /* something happened here, so waiting threads must be checked */
     uint64_t runs;   /* how often a thread has continued in its own code, or a program has exited */
+    bool has_run;    /* a thread has had a turn since the last on_step */
     struct prng prng;
     int64_t wall_ns; /* the offset of its wall clock: random at first, and changed by its programs */
     struct clock_condition clock;

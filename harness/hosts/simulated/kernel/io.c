@@ -157,8 +157,16 @@ static void transfer(struct thread *t, struct io_call call, int copy, int mode, 
         syscall_return(t, (int64_t)t->progress);
 }
 
+/* A short write to a pipe with room cannot block. Linux executes it without us, which saves a stop. */
+static bool fits_into_pipe(struct thread *t, struct io_call call, int copy, mode_t type) {
+    struct pollfd pipe = {.fd = copy, .events = POLLOUT};
+    return S_ISFIFO(type) && call.writes && call.layout == BUFFER && syscall_arg(t, 2) <= PIPE_BUF && !t->wake &&
+           !t->preemption.steps && descriptors_ready(&pipe, 1) && pipe.revents == POLLOUT;
+}
+
 /* Handles a call on a pipe, socket, terminal or other descriptor that can block. */
 static void handle_stream(struct thread *t, struct io_call call, int copy, mode_t type) {
+    if (fits_into_pipe(t, call, copy, type)) return;
     bool is_socket = S_ISSOCK(type);
     int mode = fcntl(copy, F_GETFL);
     if (mode & O_NONBLOCK || call.flags & (MSG_DONTWAIT | MSG_ERRQUEUE)) {

@@ -106,7 +106,11 @@ static void run_step(struct kernel *k) {
             k->hosts[i].needs_poll = true;
     }
     k->woken = false;
-    if (k->events->on_step) k->events->on_step(k->events->ctx);
+    for (uint8_t i = 0; k->events->on_step && i < k->options.hosts; i++) {
+        if (!k->hosts[i].has_run) continue;
+        k->hosts[i].has_run = false;
+        k->events->on_step(k->events->ctx, i);
+    }
 }
 
 static void run_until_idle(struct kernel *k) {

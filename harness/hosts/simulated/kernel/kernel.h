@@ -32,8 +32,8 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     /* Called when all programs wait, after data has arrived at the caller's hosts or on_time has run. It may use the
      * caller's connections. If it did, it returns true and is called again. */
     bool (*on_idle)(void *ctx);
-    void (*on_step)(void *ctx);        /* all programs wait, and the clock is about to advance; may be NULL */
-    void (*on_thread_stop)(void *ctx); /* the running thread has stopped at a system call; may be NULL */
+    void (*on_step)(void *ctx, uint8_t host); /* it has run, all programs wait, and time will pass; may be NULL */
+    void (*on_thread_stop)(void *ctx);        /* the running thread has stopped at a system call; may be NULL */
     /* A main process has exited; status as from waitpid. */
     void (*on_exit)(void *ctx, uint8_t host, uint8_t number, int status);
     /* A program has opened a regular file for writing; `fd` is a borrowed copy. May be NULL. */

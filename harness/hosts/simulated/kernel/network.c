@@ -64,6 +64,7 @@ void network_on_packet(struct kernel *k, uint64_t payload) {
 }
 
 void net_watch(struct kernel *k, int operation, int fd, uint32_t events, enum net_source source, uint64_t id) {
+    k->net->has_watched = true;
     struct epoll_event event = {.events = events, .data.u64 = id << SOURCE_BITS | source};
     epoll_ctl(k->net->epoll_fd, operation, fd, &event);
 }
@@ -87,7 +88,7 @@ static int compare_by_id(const void *a, const void *b) {
 /* Handles sockets in the order of their creation, because epoll's order may differ between runs. */
 bool network_read_sockets(struct kernel *k) {
     struct net *net = k->net;
-    size_t count = find_ready(net);
+    size_t count = net->has_watched ? find_ready(net) : 0;
     bool room = false;
     if (count > 1) qsort(net->ready, count, sizeof *net->ready, compare_by_id);
     for (size_t i = 0; i < count; i++) {

@@ -110,7 +110,8 @@ struct net {
     size_t bound_count, bound_capacity;
     struct datagram **datagrams; /* NULL once delivered */
     size_t datagrams_count, datagrams_capacity;
-    int epoll_fd; /* watches our_fd of all sockets, and the taps */
+    int epoll_fd;     /* watches our_fd of all sockets, and the taps */
+    bool has_watched; /* any descriptor, ever */
     struct epoll_event *ready;
     size_t ready_capacity;
     struct socket *unflushed; /* see network_flush_loopback */

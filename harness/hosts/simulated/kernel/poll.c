@@ -118,6 +118,14 @@ static void forget_ready_descriptors(struct thread *t) {
         if (t->descriptors[i].revents) t->descriptors[i].fd = -1;
 }
 
+/* If all descriptors of a select are ready, its sets stay as they are. Answering it here saves a stop. */
+static bool answers_select(struct thread *t) {
+    for (size_t i = 0; i < t->descriptors_count; i++)
+        if (!(t->descriptors[i].revents & t->descriptors[i].events)) return false;
+    syscall_return(t, (int64_t)t->descriptors_count);
+    return true;
+}
+
 /* Handles a call whose timeout has not expired. */
 static void poll_or_wait(struct thread *t, struct poll_call call) {
     bool depends_on_signals = call.has_mask || signalfd_may_be_ready(t) || signal_interrupts(t);
@@ -127,6 +135,7 @@ static void poll_or_wait(struct thread *t, struct poll_call call) {
     bool valid = add_descriptors(t, call.family);
     bool ready = valid && !depends_on_signals && descriptors_ready(t->descriptors, t->descriptors_count);
     if (is_plain && ready) return;
+    if (ready && call.family == FAMILY_SELECT && !t->preemption.steps && answers_select(t)) return;
     if (ready || !valid || depends_on_signals) {
         uint64_t args[6];
         syscall_args(t, args);

@@ -140,6 +140,7 @@ static int on_stop(struct thread *t, int status) {
 void thread_run(struct thread *t) {
     struct host_state *h = host_of(t);
     t->state = THREAD_RUNNING;
+    h->has_run = true;
     host_request_poll(t->k, t->program->host);
     clock_page_update(t);
     atomics_on_turn(t);
