@@ -42,6 +42,8 @@ int program_describe(struct target *t, struct error *e) {
                 add_arguments(t, setting + strlen("args="));
             else if (strncmp(setting, "compute_limit=", strlen("compute_limit=")) == 0)
                 t->compute_limit_ns = strtoul(strchr(setting, '=') + 1, NULL, 10) % UINT32_MAX * NS_PER_S;
+            else if (strcmp(setting, "first_id=0") == 0)
+                t->counts_from_0 = true;
             else
                 add_word(&t->env, setting, strlen(setting));
         }

@@ -17,6 +17,7 @@ struct target {
 
     bool is_program;    /* each node is one process that speaks Maelstrom's protocol; harrow is their network */
     char **argv, **env; /* of that process: an absolute path and the setting `args`; the other settings */
+    bool counts_from_0; /* the setting first_id=0: in messages, the last node is called n0 */
     char *folder;       /* where the program is */
 
     bool runs_in_process; /* harrow can simulate its nodes without processes, which is cheap and always repeatable */

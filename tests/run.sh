@@ -23,7 +23,7 @@ priority=() # a command that lowers the priority of what only computes; these pr
 real_time='kv machine node test_abuse test_filesystem test_ground_truth test_liar'
 real_time+=' test_durability blame inside confinement surroundings network doctor release settings test_node_limits'
 real_time+=' operators test_namespaces test_process test_switch test_syncs test_third_party test_third_party_calls'
-real_time+=' target_members test_link test_tunnel'
+real_time+=' target_members test_link test_tunnel router'
 read -ra make <<<"${HARROW_MAKE:-make}"
 logs=$PWD/build/check/$part
 results=$logs/results
@@ -226,6 +226,7 @@ shell_tests() {
         node_workloads.sh) start_program shell node_workloads "$script" "$part" ;;
         browser.sh) start_program shell browser "$script" "$part" ;;
         races.sh) start_program shell races "$script" "$part" ;;
+        router.sh) start_program shell router "$script" "$part" ;;
         spans.sh) start_program shell spans "$script" "$part" ;;
         node_members.sh) start_program shell node_members "$script" "$part" ;;
         inside.sh) start_program shell inside "$script" "$part" ;;

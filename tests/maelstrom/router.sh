@@ -69,6 +69,9 @@ expect "a seed gives one hash, in any environment" [ "${hash:-none}" = "$(field 
 run_node fault.lua ./node --seed 2
 expect "another seed gives another hash" [ "$hash" != "$(field trace_hash <<<"$out")" ]
 
+run_node fault.lua ./node:first_id=0
+expect_status "nodes can be numbered from 0" 0
+expect "and then the last one is n0" grep -q 'saw the name n0' "$(find store -path '*/n2/log')"
 cp node echo
 run_node echo ./echo --time 1
 expect_status "a program does not hide the scenario of the same name" 0

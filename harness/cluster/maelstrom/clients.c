@@ -35,7 +35,7 @@ static void send_request(void *cluster, uint32_t slot, uint64_t token, const str
     }
     char src[16], dest[16];
     snprintf(src, sizeof src, "c%u", slot + 1);
-    snprintf(dest, sizeof dest, "n%u", what->node + 1);
+    snprintf(dest, sizeof dest, "n%u", node_number(c, (uint8_t)what->node));
     client->outcome = (struct rpc_outcome){OP_INFO, .reason = {"timeout"}};
     json_object_set_new(client->call.body, "msg_id", json_integer(++client->sent));
     router_send(maelstrom_of(c), regions_client_endpoint(&c->config.regions, c->config.nodes, slot), src, dest,
@@ -138,11 +138,12 @@ void rpc_clients_on_init(struct maelstrom *m, uint8_t node) {
     const struct world_config *config = &m->cluster->config;
     if (!config->topology) return;
     char dest[16];
-    snprintf(dest, sizeof dest, "n%u", node + 1u);
+    snprintf(dest, sizeof dest, "n%u", node_number(m->cluster, node));
     m->node[node].lacks_topology = true;
     router_send(m, (uint8_t)config->nodes, INIT_CLIENT, dest,
                 json_pack("{s:s, s:o, s:i}", "type", "topology", "topology",
-                          topology_neighbors(config->topology, config->nodes), "msg_id", TOPOLOGY_ID));
+                          topology_neighbors(config->topology, config->nodes, !m->cluster->target->counts_from_0),
+                          "msg_id", TOPOLOGY_ID));
 }
 
 static void on_topology_reply(struct maelstrom *m, const struct message *reply) {

@@ -69,6 +69,11 @@ static inline struct maelstrom *maelstrom_of(const struct cluster *c) {
     return c->driver_state;
 }
 
+/* Returns the number in a node's name in messages. All nodes but the last have the same name in harrow's reports. */
+static inline uint32_t node_number(const struct cluster *c, uint8_t node) {
+    return c->target->counts_from_0 ? (node + 1u) % c->config.nodes : node + 1u;
+}
+
 /* pipes.c */
 int pipes_open(struct maelstrom *m, uint8_t node, struct error *e);
 void pipes_close(struct maelstrom *m, uint8_t node);                    /* also if pipes_open has failed */

@@ -42,10 +42,13 @@ static void close_nodes(struct cluster *c) {
 }
 
 static void send_init(struct maelstrom *m, uint8_t node) {
+    const struct cluster *c = m->cluster;
     json_t *ids = json_array();
-    for (uint32_t i = 1; i <= m->cluster->config.nodes; i++) json_array_append_new(ids, json_sprintf("n%u", i));
-    const char *name = json_string_value(json_array_get(ids, node));
-    router_send(m, (uint8_t)m->cluster->config.nodes, INIT_CLIENT, name,
+    char name[16];
+    snprintf(name, sizeof name, "n%u", node_number(c, node));
+    for (uint32_t i = 0; i < c->config.nodes; i++)
+        json_array_append_new(ids, json_sprintf("n%u", i + !c->target->counts_from_0));
+    router_send(m, (uint8_t)c->config.nodes, INIT_CLIENT, name,
                 json_pack("{s:s, s:s, s:o, s:i}", "type", "init", "node_id", name, "node_ids", ids, "msg_id", 1));
 }
 

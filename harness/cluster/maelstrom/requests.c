@@ -257,15 +257,15 @@ static bool are_neighbors(enum topology topology, uint32_t nodes, uint32_t a, ui
     }
 }
 
-json_t *topology_neighbors(enum topology topology, uint32_t nodes) {
+json_t *topology_neighbors(enum topology topology, uint32_t nodes, uint32_t first_number) {
     json_t *all = json_object();
     for (uint32_t a = 0; a < nodes; a++) {
         char name[16];
-        snprintf(name, sizeof name, "n%u", a + 1);
+        snprintf(name, sizeof name, "n%u", a + first_number);
         json_t *list = json_array();
         for (uint32_t b = 0; b < nodes; b++)
             if (a != b && are_neighbors(topology, nodes, a < b ? a : b, a < b ? b : a))
-                json_array_append_new(list, json_sprintf("n%u", b + 1));
+                json_array_append_new(list, json_sprintf("n%u", b + first_number));
         json_object_set_new(all, name, list);
     }
     return all;

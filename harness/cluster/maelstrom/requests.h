@@ -31,4 +31,5 @@ int rpc_call_make(struct rpc_call *call, const struct history *h, const struct w
 struct rpc_outcome rpc_call_outcome(const struct rpc_call *call, json_t *reply);
 void rpc_call_free(struct rpc_call *call);
 
-json_t *topology_neighbors(enum topology topology, uint32_t nodes); /* maps the name of each node to a list of names */
+/* Maps the name of each node to a list of names. */
+json_t *topology_neighbors(enum topology topology, uint32_t nodes, uint32_t first_number);

@@ -194,9 +194,11 @@ static int64_t number_in(const char *name, char letter) {
     return digits && digits < 10 && !name[1 + digits] && (name[1] != '0' || digits == 1) ? atol(name + 1) : -1;
 }
 
-static uint8_t endpoint_named(const struct world_config *c, const char *name) {
+static uint8_t endpoint_named(const struct cluster *cluster, const char *name) {
+    const struct world_config *c = &cluster->config;
     int64_t node = number_in(name, 'n'), client = number_in(name, 'c');
-    if (node >= 1 && node <= c->nodes) return (uint8_t)(node - 1);
+    for (uint8_t i = 0; i < c->nodes; i++)
+        if (node == node_number(cluster, i)) return i;
     if (client >= 1) return regions_client_endpoint(&c->regions, c->nodes, (uint32_t)(client - 1) % c->clients);
     return client == 0 || service_exists(name) ? (uint8_t)c->nodes : NODE_NONE;
 }
@@ -229,7 +231,7 @@ static struct message message_of(const struct maelstrom *m, uint8_t from, json_t
     const char *dest = json_string_value(json_object_get(json, "dest"));
     return (struct message){json,         json_string_value(json_object_get(json, "src")),
                             dest,         json_object_get(json, "body"),
-                            .from = from, .to = dest ? endpoint_named(&m->cluster->config, dest) : NODE_NONE};
+                            .from = from, .to = dest ? endpoint_named(m->cluster, dest) : NODE_NONE};
 }
 
 void router_send(struct maelstrom *m, uint8_t from, const char *src, const char *dest, json_t *body) {
@@ -260,7 +262,7 @@ void router_on_line(struct maelstrom *m, uint8_t node, struct bytes line) {
         mistake_report(m, node, MISTAKE_NOT_JSON, line);
     else if (!message.src || !message.dest || !json_is_object(message.body))
         mistake_report(m, node, MISTAKE_NO_MESSAGE, line);
-    else if (endpoint_named(&m->cluster->config, message.src) == NODE_NONE)
+    else if (endpoint_named(m->cluster, message.src) == NODE_NONE)
         mistake_report(m, node, MISTAKE_SOURCE, line);
     else if (message.to == NODE_NONE)
         mistake_report(m, node, MISTAKE_DESTINATION, line);

@@ -54,7 +54,7 @@ static void print_message(struct cluster *c, const struct message *message, bool
     bool logged = c->log_times && is_node(c, at);
     if (!logged && !c->world.trace) return;
     char node[8], *body = body_text(message, c->world.trace ? SIZE_MAX : LOG_LINE_BYTES_MAX);
-    snprintf(node, sizeof node, "n%u", message->from + 1u);
+    snprintf(node, sizeof node, "n%u", node_number(c, message->from));
     const char *sender = is_node(c, message->from) ? node : message->src;
     bool other_src = strcmp(sender, message->src) != 0;
     struct buffer text = {0};

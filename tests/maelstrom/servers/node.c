@@ -72,6 +72,7 @@ static void handle(const json_t *message) {
         me = json_incref(json_object_get(body, "node_id"));
         nodes = json_incref(json_object_get(body, "node_ids"));
         long synced = count_start("synced", true), unsynced = count_start("unsynced", false);
+        if (strcmp(json_string_value(me), "n0") == 0) fputs("saw the name n0\n", stderr);
         if (synced) fprintf(stderr, "saw a restart %s data\n", unsynced < synced ? "that lost" : "with all");
     }
     if (strcmp(type, "echo") == 0) json_object_set(reply, "echo", json_object_get(body, "echo"));

@@ -150,7 +150,7 @@ static void wrong_replies_are_named(void **state) {
 }
 
 static void check_topology(enum topology topology, uint32_t nodes, const char *expected) {
-    json_t *neighbors = topology_neighbors(topology, nodes);
+    json_t *neighbors = topology_neighbors(topology, nodes, 1);
     assert_json(neighbors, expected);
     json_decref(neighbors);
 }
