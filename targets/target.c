@@ -23,7 +23,8 @@ static int read_file(const char *path, struct bytes *out, struct error *e) {
     struct buffer text = {0};
     buffer_reserve(&text, FILE_BYTES_MAX + 1);
     text.size = fread(text.data, 1, FILE_BYTES_MAX + 1, in);
-    int failed = ferror(in) || text.size > FILE_BYTES_MAX
+    int failed = ferror(in) ? error_set(e, "cannot read the target %s: %s", path, strerror(errno))
+                 : text.size > FILE_BYTES_MAX
                      ? error_set(e, "cannot read the target %s: the file is larger than 1 MiB or is not text", path)
                      : lua_bundle(path, &text, e);
     fclose(in);

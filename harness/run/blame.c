@@ -115,8 +115,8 @@ static void blame_target_file(const struct runner *r, struct check_list *c) {
         struct failures why;
         failures_find(r->history, FUNCTION_NONE, &why);
         cause =
-            check_result_new("target", VERDICT_UNKNOWN,
-                             "no operation succeeded, so the system or its target file may be set up wrongly: %s (%u)",
+            check_result_new("target", VERDICT_UNKNOWN, "no operation succeeded%s: %s (%u)",
+                             r->target->is_program ? "" : ", so the system or its target file may be set up wrongly",
                              why.items[0].reason, why.items[0].count);
         failures_free(&why);
     } else {

@@ -42,7 +42,6 @@ struct node_pipes {
     size_t written;
     struct buffer unread; /* the start of a line from `output` */
     bool is_full;         /* `input` has no room */
-    bool skips_line;      /* the current line is too long */
     bool initialized;     /* the process has answered `init` */
     bool lacks_topology;  /* it has not answered the `topology` that follows */
     struct node_watch watch;

@@ -128,20 +128,6 @@ void mistakes_on_stop(struct maelstrom *m, uint8_t node) {
     free(text);
 }
 
-void mistakes_on_end(struct cluster *c) {
-    struct maelstrom *m = maelstrom_of(c);
-    const struct history *h = c->world.caller.history;
-    for (const struct sample *s = h->samples; !had_faults(m) && s && s < h->samples + h->samples_count; s++) {
-        json_t *finding = s->kind == SAMPLE_FINDING ? json_loads(history_text(h, s->text), 0, NULL) : NULL;
-        const char *kind = json_string_value(json_object_get(finding, "kind"));
-        if (kind && strcmp(kind, history_finding_names[FINDING_STANDSTILL]) == 0 && s->node != NODE_UNKNOWN)
-            end_run(m, s->node, false,
-                    "never waits; look for an endless loop, or allow more seconds with the setting compute_limit",
-                    (struct bytes){0});
-        json_decref(finding);
-    }
-}
-
 void mistakes_on_message(struct maelstrom *m, const struct message *message) {
     const struct cluster *c = m->cluster;
     if (message->from < c->config.nodes) {
@@ -158,10 +144,7 @@ void mistakes_on_message(struct maelstrom *m, const struct message *message) {
     }
 }
 
-#define FLUSH "flush standard output after each message (Python: flush=True)"
-
-static void watch_node(struct maelstrom *m, uint8_t node) {
-    struct node_pipes *p = &m->node[node];
+static void count_stuck_second(struct node_pipes *p) {
     struct node_watch *w = &p->watch;
     int waiting = 0;
     ioctl(p->input[0], FIONREAD, &waiting);
@@ -170,23 +153,52 @@ static void watch_node(struct maelstrom *m, uint8_t node) {
     w->partial_s += p->unread.size > 0;
     w->silent_s += w->was_asked && !w->has_worked;
     w->setup_s += !p->initialized || p->lacks_topology;
-    if (w->unread_s < PATIENCE_S && w->partial_s < PATIENCE_S && w->silent_s < PATIENCE_S && w->setup_s < PATIENCE_S)
-        return;
-    const char *text =
-        p->unread.size    ? "does not finish a line; end each message with a newline, and " FLUSH
-        : w->unread_s > 1 ? "does not read its standard input; look for an endless loop, or a wait that never ends"
-        : !w->has_printed ? "has read init, but printed nothing in 10 s; answer it with init_ok, and " FLUSH
-        : !p->initialized ? "did not answer init in 10 s; reply to its src with the type init_ok"
-        : p->lacks_topology
-            ? "did not answer topology in 10 s; reply with the type topology_ok and in_reply_to, and " FLUSH
-            : "has printed nothing since its start; answer the requests of clients, and " FLUSH;
-    bool certain = p->unread.size || w->setup_s >= PATIENCE_S;
-    end_run(m, node, certain, text, bytes_of(p->unread.data, p->unread.size));
+}
+
+#define FLUSH ", and flush standard output after each message (Python: flush=True)"
+
+static const char *how_it_is_stuck(const struct node_pipes *p) {
+    if (p->unread.size) return "does not finish a line; end each message with a newline" FLUSH;
+    if (p->watch.unread_s > 1) return "does not read its standard input; look for an endless loop or wait";
+    if (!p->watch.has_printed) return "has read init, but printed nothing; reply with the type init_ok" FLUSH;
+    if (!p->initialized) return "has not answered init; reply to its src with the type init_ok";
+    if (p->lacks_topology) return "has not answered topology; reply with the type topology_ok and in_reply_to" FLUSH;
+    return "has printed nothing since its start; answer the requests of clients" FLUSH;
+}
+
+static void report_if_stuck(struct maelstrom *m, uint8_t node, uint32_t limit_s) {
+    const struct node_pipes *p = &m->node[node];
+    const struct node_watch *w = &p->watch;
+    bool certain = w->partial_s >= PATIENCE_S || w->setup_s >= PATIENCE_S;
+    if (certain || w->unread_s >= limit_s || w->partial_s >= limit_s || w->silent_s >= limit_s)
+        end_run(m, node, certain, how_it_is_stuck(p), bytes_of(p->unread.data, p->unread.size));
 }
 
 void mistakes_watch(struct maelstrom *m) {
-    if (had_faults(m)) return;
-    for (uint8_t node = 0; node < m->cluster->config.nodes; node++)
-        if (m->node[node].open) watch_node(m, node);
+    for (uint8_t node = 0; node < m->cluster->config.nodes; node++) {
+        if (m->node[node].open) count_stuck_second(&m->node[node]);
+        if (!had_faults(m)) report_if_stuck(m, node, PATIENCE_S);
+    }
     cluster_set_timer(m->cluster, host_now_ns(m->cluster) + NS_PER_S, TIMER_CLIENT, WATCH_TIMER);
+}
+
+static bool is_standstill(const struct history *h, const struct sample *s) {
+    json_t *finding = s->kind == SAMPLE_FINDING ? json_loads(history_text(h, s->text), 0, NULL) : NULL;
+    const char *kind = json_string_value(json_object_get(finding, "kind"));
+    bool found = kind && strcmp(kind, history_finding_names[FINDING_STANDSTILL]) == 0;
+    json_decref(finding);
+    return found && s->node != NODE_UNKNOWN;
+}
+
+/* A run in which no operation succeeded proves nothing, so here a shorter silence and a run with faults count, too. */
+void mistakes_on_end(struct cluster *c) {
+    const struct history *h = c->world.caller.history;
+    bool served = false;
+    for (uint32_t i = 0; i < h->samples_count; i++)
+        if (is_standstill(h, &h->samples[i]) && !had_faults(maelstrom_of(c)))
+            end_run(maelstrom_of(c), h->samples[i].node, false,
+                    "never waits; look for an endless loop, or allow more seconds with the setting compute_limit",
+                    (struct bytes){0});
+    for (uint32_t op = 0; op < h->count; op++) served |= h->status[op] == OP_OK;
+    for (uint8_t node = 0; !served && node < c->config.nodes; node++) report_if_stuck(maelstrom_of(c), node, 2);
 }

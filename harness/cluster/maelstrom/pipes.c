@@ -84,19 +84,16 @@ static void read_lines(struct maelstrom *m, uint8_t node) {
     if (size <= 0) return;
     if (size >= PIPE_BUF) wake(m, node); /* it may wait for room */
     uint8_t *line = b->data, *at = b->data + b->size, *end = at + size;
-    for (; (at = memchr(at, '\n', (size_t)(end - at))); line = ++at) {
-        if (!p->skips_line) router_on_line(m, node, bytes_of(line, (size_t)(at - line)));
-        p->skips_line = false;
-    }
-    b->size = p->skips_line ? 0 : (size_t)(end - line);
+    for (; (at = memchr(at, '\n', (size_t)(end - at))); line = ++at)
+        router_on_line(m, node, bytes_of(line, (size_t)(at - line)));
+    b->size = (size_t)(end - line);
     if (line > b->data) memmove(b->data, line, b->size);
-    if (b->size <= LINE_BYTES_MAX) return;
-    mistake_report(m, node, MISTAKE_LONG_LINE, bytes_of(b->data, b->size));
-    p->skips_line = true;
+    if (b->size > LINE_BYTES_MAX) mistake_report(m, node, MISTAKE_LONG_LINE, bytes_of(b->data, b->size));
 }
 
 void pipes_serve(struct cluster *c, uint8_t node) {
     struct maelstrom *m = maelstrom_of(c);
+    if (c->world.mistake.text) return; /* a node that floods must block, or its step would never end */
     if (m->node[node].is_full) flush(m, node);
     if (m->node[node].open) read_lines(m, node);
 }
