@@ -26,6 +26,28 @@ static bool is_set_again(const char *setting, const char *rest) {
     return false;
 }
 
+static bool is_named(const char *setting, const char *name) {
+    return strncmp(setting, name, strlen(name)) == 0 && setting[strlen(name)] == '=';
+}
+
+static int apply_setting(struct target *t, const char *setting, struct error *e) {
+    const char *value = strchr(setting, '=');
+    if (is_named(setting, "args")) {
+        add_arguments(t, value + 1);
+    } else if (is_named(setting, "compute_limit")) {
+        char *end;
+        unsigned long seconds = strtoul(value + 1, &end, 10);
+        if (*end || seconds < 1 || seconds > UINT32_MAX) return error_set(e, "%s: expected whole seconds", setting);
+        t->compute_limit_ns = seconds * NS_PER_S;
+    } else if (is_named(setting, "first_id")) {
+        if (strcmp(value, "=0") != 0 && strcmp(value, "=1") != 0) return error_set(e, "%s: expected 0 or 1", setting);
+        t->counts_from_0 = value[1] == '0';
+    } else {
+        add_word(&t->env, setting, strlen(setting));
+    }
+    return 0;
+}
+
 int program_describe(struct target *t, struct error *e) {
     static const char no_cache[] = "PYTHONDONTWRITEBYTECODE=1"; /* or the first run would differ from the second */
     char *path = realpath(t->name, NULL);
@@ -37,17 +59,9 @@ int program_describe(struct target *t, struct error *e) {
     for (const char *at = t->spec + strlen(t->name); *at++;) {
         char *setting = xformat("%.*s", (int)third_party_name_size(at), at);
         at += strlen(setting);
-        if (!is_set_again(setting, at)) {
-            if (strncmp(setting, "args=", strlen("args=")) == 0)
-                add_arguments(t, setting + strlen("args="));
-            else if (strncmp(setting, "compute_limit=", strlen("compute_limit=")) == 0)
-                t->compute_limit_ns = strtoul(strchr(setting, '=') + 1, NULL, 10) % UINT32_MAX * NS_PER_S;
-            else if (strcmp(setting, "first_id=0") == 0)
-                t->counts_from_0 = true;
-            else
-                add_word(&t->env, setting, strlen(setting));
-        }
+        int failed = is_set_again(setting, at) ? 0 : apply_setting(t, setting, e);
         free(setting);
+        if (failed) return -1;
     }
     t->is_program = t->has_own_folder = t->assertions = true;
     return 0;

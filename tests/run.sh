@@ -229,6 +229,9 @@ shell_tests() {
         router.sh) start_program shell router "$script" "$part" ;;
         spans.sh) start_program shell spans "$script" "$part" ;;
         node_members.sh) start_program shell node_members "$script" "$part" ;;
+        examples.sh | node_mistakes.sh | maelstrom_flags.sh)
+            start_program shell "$(basename "$script" .sh)" "$script" "$part"
+            ;;
         inside.sh) start_program shell inside "$script" "$part" ;;
         client_programs.sh | sql_databases.sh | target_members.sh)
             start_program shell "$(basename "$script" .sh)" "$script" "$part"

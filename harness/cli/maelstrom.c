@@ -89,8 +89,10 @@ static void add_cluster(const struct cli *c, struct words *w) {
         printf("note     harrow has at most %d nodes, so this test has fewer than you asked for\n", NODES_MAX);
         nodes = NODES_MAX;
     }
-    if (c->given[FLAG_NODE_COUNT] || named)
-        printf("note     harrow names the nodes itself: n1%s%.0lu\n", nodes > 1 ? " to n" : "", nodes > 1 ? nodes : 0);
+    if (c->given[FLAG_NODE_COUNT])
+        printf("note     with --node-count, the ids begin at n0; harrow's output calls that node n%lu\n", nodes);
+    else if (named)
+        puts("note     the names of the nodes are only counted; their ids begin at n1");
     add(w, "nodes", xformat("%lu", nodes));
     if (!c->given[FLAG_CONCURRENCY]) return;
     bool per_node = strchr(c->given[FLAG_CONCURRENCY], 'n');
@@ -108,6 +110,7 @@ static void add_latency(const struct cli *c, struct words *w) {
 static void add_target(const struct cli *c, struct words *w) {
     struct buffer spec = {0};
     buffer_printf(&spec, "%s%s", strchr(c->given[FLAG_BIN], '/') ? "" : "./", c->given[FLAG_BIN]);
+    if (c->given[FLAG_NODE_COUNT]) buffer_printf(&spec, ":first_id=0");
     for (size_t i = 1; i < c->arguments_count; i++) {
         buffer_printf(&spec, "%s%s", i == 1 ? ":args=" : " ", c->arguments[i]);
         printf("note     \"%s\" is not a flag, so the program gets it as an argument\n", c->arguments[i]);

@@ -1,0 +1,78 @@
+#!/usr/bin/env bash
+# harrow maelstrom: what Maelstrom's flags become, and the notes about those that do not fit.
+#     maelstrom_flags.sh [check-all]    check-all adds the command lines of the Gossip Glomers, with a shorter time
+node=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../maelstrom" && pwd)/node.py
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+
+# The program does not exist, so harrow prints the command, but starts nothing.
+becomes() { # flags, pattern
+    local flags
+    read -ra flags <<<"$1"
+    run maelstrom test --bin absent --seed 7 "${flags[@]}"
+    expect_says "${1:-no flags}" "${out//$'\n'/ }" "$2"
+}
+becomes '' 'harrow run lin-kv --target ./absent --seed 7 --time 60 --set nodes=5 --set rate=5 --set latency=0 '
+becomes '--node-count 3 --concurrency 4n' 'calls that node n3.*absent:first_id=0 .*nodes=3 --set clients=12 '
+becomes '--concurrency 4 --nodes a,b -n c' 'only counted.*nodes=3 --set clients=4 '
+printf 'a\nb\n' >names
+becomes '--nodes-file names' 'nodes=2 '
+becomes '--node-count 25 --concurrency 2n' 'at most 15 nodes.*nodes=15 --set clients=30 '
+becomes '-w broadcast --latency 100 --topology tree4' 'latency=0.1 --set jitter=0 --set topology=tree4'
+becomes '--latency 10 --latency-dist exponential' 'exponential is approximated.*latency=0.01 --set jitter=0.01'
+becomes '--nemesis partition --nemesis-interval 3 --availability total' 'availability=1 .*faults=partition .*interval=3'
+becomes '-w txn-list-append --key-count 2 --max-txn-length 3 --max-writes-per-key 4 --consistency-models serializable' \
+    'consistency=serializable --set keys=2 --set txn_length=3 --set writes_per_key=4'
+becomes '-w echo --topology line' 'topology is ignored: it does not apply to echo.*jitter=0 seed'
+becomes '--log-stderr --no-ssh --password secret' 'log-stderr is ignored.*no-ssh is ignored.*password is ignored'
+becomes 'fast -- -v' "\"fast\" is not a flag.*'./absent:args=fast -v'"
+
+expect_refused "no program" 'needs --bin' maelstrom test -w echo
+expect_refused "an unknown workload" 'use one of: echo' maelstrom test --bin x -w leader-kill
+expect_refused "a misspelt flag" 'did you mean --time-limit' maelstrom test --bin x --time-limt 3
+expect_refused "a bad concurrency" 'concurrency cannot be' maelstrom test --bin x --concurrency 2m
+expect_refused "an argument with a blank" 'from a script' maelstrom test --bin x 'a b'
+expect_refused "another command" 'test and serve' maelstrom demo
+
+doctor=$("$harrow" doctor 2>&1) || true
+grep -Eq '^programs +ok' <<<"$doctor" || { skip "this machine cannot run node programs"; finish; }
+
+cp "$node" . # the nodes may not see the tree
+node=$PWD/node.py
+cat >node <<END
+#!/bin/sh
+echo "arguments: \$#, \$*" >&2
+exec python3 "$node"
+END
+chmod +x node
+run maelstrom test -w broadcast --bin node --node-count 2 --time-limit 1 --seed 1 --out two a b
+expect_status "a bare name as --bin" 0
+expect "the program gets its arguments" grep -qx 'arguments: 2, a b' two/broadcast-*/n1/log
+run replay last --out two --trace trace
+expect "the last node has the id n0" grep -q 'from n2 as n0' trace
+run maelstrom serve --out two
+expect "serve writes the page that it names" [ -s "${out##* }" ]
+
+[ "${1:-check}" = check-all ] || finish
+
+run maelstrom test -w echo --bin node --nodes n1 --time-limit 1 --seed 4 --test-count 2
+expect "--test-count runs several seeds" [ "$status $(grep '^seed' <<<"$out" | xargs)" = '0 seed 4 seed 5' ]
+printf '#!/bin/sh\nexec env bug=wrong-echo python3 "%s"\n' "$node" >node
+run maelstrom test -w echo --bin node --nodes n1 --time-limit 1 --seed 4 --test-count 2
+expect "and stops at the first failure" [ "$status $(grep -Eo '^seed.*|^why +echo' <<<"$out" | xargs)" = \
+    '1 seed 4 why echo' ]
+
+while read -ra flags; do
+    printf '#!/bin/sh\nexec env workload=%s python3 "%s"\n' "${flags[0]}" "$node" >node
+    run maelstrom test --bin node --seed 1 -w "${flags[@]}" --time-limit 4
+    expect_status "${flags[*]}" 0
+done <<END
+echo --node-count 1
+unique-ids --rate 1000 --node-count 3 --availability total --nemesis partition
+broadcast --node-count 5 --rate 10 --nemesis partition
+broadcast --node-count 25 --rate 100 --latency 100
+g-counter --node-count 3 --rate 100 --nemesis partition
+kafka --node-count 2 --concurrency 2n --rate 1000
+txn-rw-register --node-count 1 --rate 1000 --concurrency 2n --consistency-models read-uncommitted --availability total
+END
+finish
