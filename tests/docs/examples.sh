@@ -4,6 +4,8 @@
 # A block marked "console" is run: each line "$ COMMAND", in a folder that the blocks of one page share. The lines below
 # a command are its output, in which "..." stands for any lines. "console etcd 3.4.23" needs that version of that
 # program. A block such as "lua NAME" is saved as the file NAME first. Other blocks are not run.
+#
+#     examples.sh [check-all]    check-all adds the examples of first-node.md, which take long
 tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
@@ -109,5 +111,7 @@ expect_none "the source files that the manual names exist" "$(
     grep -ohP '\x60\K(base|checkers|harness|history|nemesis|reports|targets|tests)/[\w/.-]*(?=\x60)' "${pages[@]}" |
         missing_files
 )"
-for page in "${pages[@]}"; do check_examples "$page"; done
+for page in "${pages[@]}"; do
+    [[ $page == docs/first-node.md && ${1:-check} != check-all ]] || check_examples "$page"
+done
 finish
