@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # harrow maelstrom: what Maelstrom's flags become, and the notes about those that do not fit.
 #     maelstrom_flags.sh [check-all]    check-all adds the command lines of the Gossip Glomers, with a shorter time
-node=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../maelstrom" && pwd)/node.py
+program=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../maelstrom" && pwd)/node.py
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -37,12 +37,12 @@ expect_refused "another command" 'test and serve' maelstrom demo
 doctor=$("$harrow" doctor 2>&1) || true
 grep -Eq '^programs +ok' <<<"$doctor" || { skip "this machine cannot run node programs"; finish; }
 
-cp "$node" . # the nodes may not see the tree
-node=$PWD/node.py
+cp "$program" . # the nodes may not see the tree
+program=$PWD/node.py
 cat >node <<END
 #!/bin/sh
 echo "arguments: \$#, \$*" >&2
-exec python3 "$node"
+exec python3 "$program"
 END
 chmod +x node
 run maelstrom test -w broadcast --bin node --node-count 2 --time-limit 1 --seed 1 --out two a b
@@ -57,13 +57,13 @@ expect "serve writes the page that it names" [ -s "${out##* }" ]
 
 run maelstrom test -w echo --bin node --nodes n1 --time-limit 1 --seed 4 --test-count 2
 expect "--test-count runs several seeds" [ "$status $(grep '^seed' <<<"$out" | xargs)" = '0 seed 4 seed 5' ]
-printf '#!/bin/sh\nexec env bug=wrong-echo python3 "%s"\n' "$node" >node
+printf '#!/bin/sh\nexec env bug=wrong-echo python3 "%s"\n' "$program" >node
 run maelstrom test -w echo --bin node --nodes n1 --time-limit 1 --seed 4 --test-count 2
 expect "and stops at the first failure" [ "$status $(grep -Eo '^seed.*|^why +echo' <<<"$out" | xargs)" = \
     '1 seed 4 why echo' ]
 
 while read -ra flags; do
-    printf '#!/bin/sh\nexec env workload=%s python3 "%s"\n' "${flags[0]}" "$node" >node
+    printf '#!/bin/sh\nexec env workload=%s python3 "%s"\n' "${flags[0]}" "$program" >node
     run maelstrom test --bin node --seed 1 -w "${flags[@]}" --time-limit 4
     expect_status "${flags[*]}" 0
 done <<END
