@@ -76,7 +76,8 @@ static char *describe_bad_json(struct bytes line) {
     json_t *first = json_loadb(text, line.size, JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, &why);
     bool begins_well = json_is_object(first);
     json_decref(first);
-    if (begins_well) return xstrdup("printed more than one message on a line; end each message with a newline");
+    if (begins_well)
+        return xstrdup("printed more than one message on a line, or text after one; end each message with a newline");
     if (line.size == 0 || *text != '{')
         return xstrdup("printed a line that is no message; standard output is only for messages, so print debug "
                        "output to standard error");
@@ -160,7 +161,7 @@ static void count_stuck_second(struct node_pipes *p) {
 static const char *how_it_is_stuck(const struct node_pipes *p) {
     if (p->unread.size) return "does not finish a line; end each message with a newline" FLUSH;
     if (p->watch.unread_s > 1) return "does not read its standard input; look for an endless loop or wait";
-    if (!p->watch.has_printed) return "has read init, but printed nothing; reply with the type init_ok" FLUSH;
+    if (!p->watch.has_printed) return "has read init, but printed nothing in 10 s; reply with the type init_ok" FLUSH;
     if (!p->initialized) return "has not answered init; reply to its src with the type init_ok";
     if (p->lacks_topology) return "has not answered topology; reply with the type topology_ok and in_reply_to" FLUSH;
     return "has printed nothing since its start; answer the requests of clients" FLUSH;
