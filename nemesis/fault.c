@@ -73,7 +73,7 @@ const char *fault_capability(uint32_t needs) {
 #include "nemesis/faults.def"
         "link filters",
         "disks in FUSE (for disk.full, disk.rot, disk.read_error and disk.slow)",
-        "faults aimed at messages (these need a bundled protocol in the simulator)",
+        "faults aimed at messages (these need a bundled protocol in the simulator, or a node program)",
         "faults aimed at moments (these need a bundled protocol in the simulator, or logs.moments in the target file)",
         "restarts with another build or other settings (for a bundled protocol, these need --world local)",
         "restores into a new cluster (these need a bundled protocol with a leader, or `restore` in the target file)"};

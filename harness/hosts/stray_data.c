@@ -58,8 +58,8 @@ static void inspect_file(struct inspection *s, const char *path, const struct st
     if (s->mapped) return;
     snprintf(h->stray_data, sizeof h->stray_data,
              "n%u wrote %.300s outside its folder, where disk faults do not reach and syncs are not tested; make it "
-             "keep its data in node.folder",
-             s->node + 1u, path);
+             "keep its data in %s",
+             s->node + 1u, path, h->user.target->is_program ? "its working folder" : "node.folder");
     for (char *at = h->stray_data; *at; at++)
         if ((unsigned char)*at < ' ' || *at == 0x7f) *at = '?';
     h->user.world->notice = h->stray_data;

@@ -28,7 +28,7 @@ write_scenario() { # a fault
 check_fault() { # world, fault, what the nodes see
     local what="$1: $2" missing
     if [[ $2 == disk.* ]] && missing=$(lacks fuse); then skip "$what: $missing" && return; fi
-    if [[ $1$2 == localclock.* ]] && missing=$(lacks clock); then skip "$what: $missing" && return; fi
+    if [[ $1$2 == localclock.* ]] && missing=$(lacks clocks); then skip "$what: $missing" && return; fi
     write_scenario "$2"
     run_node fault.lua ./node --world "$1"
     expect_says "$what has evidence" "${out//$'\n'/}" '"faults", *"verdict": "valid", *"detail": "[^"]*took effect'

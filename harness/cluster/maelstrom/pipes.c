@@ -35,7 +35,7 @@ void pipes_close(struct maelstrom *m, uint8_t node) {
     struct node_pipes *p = &m->node[node];
     if (!p->open) return;
     watch(m, EPOLL_CTL_DEL, node, p->output[READ_END], 0); /* a child that is being forked may hold a copy */
-    watch(m, EPOLL_CTL_DEL, node, p->input[WRITE_END], 0);
+    if (p->is_full) watch(m, EPOLL_CTL_DEL, node, p->input[WRITE_END], 0);
     for (int end = 0; end < 2; end++) {
         if (p->input[end] >= 0) close(p->input[end]);
         if (p->output[end] >= 0) close(p->output[end]);

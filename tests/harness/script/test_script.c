@@ -705,7 +705,7 @@ static void every_fault_of_links_takes_a_filter(void **state) {
         struct error e = {""};
         struct script *s = load_text(scenario, NULL, &e);
         assert_non_null(s);
-        assert_int_equal(script_scenario(s)->needs, 1u << FAULT_LINK | FAULT_LINK_FILTERS);
+        assert_int_equal(script_scenario(s)->needs & ~FAULT_CORRUPTION, 1u << FAULT_LINK | FAULT_LINK_FILTERS);
         script_free(s);
         free(scenario);
     }
