@@ -56,6 +56,7 @@ struct maelstrom {
     struct clients *clients;
     struct services *services;
     uint64_t printed;     /* the messages of all nodes */
+    char notice[200];     /* about a node that is stuck at the end of the run */
     uint32_t *operations; /* the latest one of each client */
 };
 

@@ -193,13 +193,19 @@ static bool is_standstill(const struct history *h, const struct sample *s) {
 
 /* A run in which no operation succeeded proves nothing, so here a shorter silence and a run with faults count, too. */
 void mistakes_on_end(struct cluster *c) {
+    struct maelstrom *m = maelstrom_of(c);
     const struct history *h = c->world.caller.history;
     bool served = false;
     for (uint32_t i = 0; i < h->samples_count; i++)
-        if (is_standstill(h, &h->samples[i]) && !had_faults(maelstrom_of(c)))
-            end_run(maelstrom_of(c), h->samples[i].node, false,
+        if (is_standstill(h, &h->samples[i]) && !had_faults(m))
+            end_run(m, h->samples[i].node, false,
                     "never waits; look for an endless loop, or allow more seconds with the setting compute_limit",
                     (struct bytes){0});
     for (uint32_t op = 0; op < h->count; op++) served |= h->status[op] == OP_OK;
-    for (uint8_t node = 0; !served && node < c->config.nodes; node++) report_if_stuck(maelstrom_of(c), node, 2);
+    for (uint8_t node = 0; node < c->config.nodes; node++) {
+        if (!served) report_if_stuck(m, node, 2);
+        if (c->world.mistake.text || m->node[node].watch.unread_s < PATIENCE_S) continue;
+        snprintf(m->notice, sizeof m->notice, "n%u %s", node + 1u, how_it_is_stuck(&m->node[node]));
+        c->world.notice = m->notice;
+    }
 }

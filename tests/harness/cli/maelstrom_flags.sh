@@ -49,7 +49,7 @@ run maelstrom test -w broadcast --bin node --node-count 2 --time-limit 1 --seed 
 expect_status "a bare name as --bin" 0
 expect "the program gets its arguments" grep -qx 'arguments: 2, a b' two/broadcast-*/n1/log
 run replay last --out two --trace trace
-expect "the last node has the id n0" grep -q 'from n2 as n0' trace
+expect "the last node has the id n0" grep -q 'n0 gets from c2' trace
 run maelstrom serve --out two
 expect "serve writes the page that it names" [ -s "${out##* }" ]
 

@@ -76,8 +76,17 @@ silences() {
 }
 
 loops() {
+    cat >node <<'END'
+#!/bin/sh
+sed -u '1s/.*/{"src":"n1","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}/
+    1!{s/"src":\("c[0-9]*"\),"dest":"n1"/"src":"n1","dest":\1/; s/"echo",/"echo_ok",/; s/msg_id/in_reply_to/}; 5q'
+sleep 1000
+END
+    run run echo --target ./node --world "$world" --seed 1 --set nodes=1 --set faults=clock --time 15 --no-report
+    expect_run "a node that gets stuck in a run with faults" '[12]' 'note +n1 does not read its standard input'
     try "a flood" 2 'floods the network' 'answer; yes "$init_ok" | sed s/c0/n1/ &'
-    try "messages that multiply" 2 'floods the network' 'answer; answer | sed s/c0/n1/; exec sed -un /init_ok/{p\;p}'
+    try "messages that multiply" 2 'floods the network' 'answer; answer | sed s/c0/n1/
+        exec python3 -uc "import sys; [sys.stdout.write(2 * line) for line in sys.stdin]"'
     try "an endless line" 2 'too long' 'yes | tr -d "\n"'
     try "an endless loop" 2 'endless loop' 'answer; read -r line; while :; do i=$((i + 1)); done'
 }
