@@ -309,6 +309,7 @@ static const struct checker checkers[] = {
     {.name = "stable-latency",
      .doc = "how long reads of a set may lack an acknowledged element (as in Maelstrom)",
      .functions = "add broadcast read",
+     .fits = is_set,
      .by_name_only = true,
      .depends_on_time = true,
      .measures_time = true,
