@@ -3,10 +3,20 @@
 
 #include <stdlib.h>
 
-/* The simple ones come last, since a node often still serves the exercises that it began with. pn-counter is missing,
- * because a node for g-counter may accept negative numbers, too. */
-static const char *const workloads[] = {"broadcast",       "lin-kv", "g-set",      "g-counter", "txn-list-append",
-                                        "txn-rw-register", "kafka",  "unique-ids", "echo"};
+#include "targets/target.h"
+
+/* The simple ones come last, since a node often still serves the exercises that it began with. A node for g-counter may
+ * accept negative numbers, too, so pn-counter is chosen only by the name of the program. */
+static const char *const workloads[] = {"broadcast",       "lin-kv",          "g-set", "g-counter",  "pn-counter",
+                                        "txn-list-append", "txn-rw-register", "kafka", "unique-ids", "echo"};
+
+static bool is_named_after(const char *program, const char *workload) {
+    char *name = xstrdup(basename(program));
+    for (char *at = name; (at = strchr(at, '_'));) *at = '-';
+    bool found = strstr(name, workload);
+    free(name);
+    return found;
+}
 
 /* Sets *why to the reason if the run fails or is not valid. */
 static bool serves(const struct run_options *hunt, const char *workload, struct error *why) {
@@ -33,9 +43,11 @@ static bool serves(const struct run_options *hunt, const char *workload, struct 
 
 const char *hunt_find_workload(const struct run_options *o, struct error *e) {
     struct error why = {{0}};
-    for (size_t i = 0; i < sizeof workloads / sizeof *workloads; i++)
-        if (serves(o, workloads[i], &why)) return workloads[i];
-    error_set(e, "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. With echo: %s",
+    for (int named = 1; named >= 0; named--) /* the name of the program saves time, but proves nothing */
+        for (size_t i = 0; i < sizeof workloads / sizeof *workloads && !(o->interrupted && *o->interrupted); i++)
+            if (is_named_after(target_of(o->target)->name, workloads[i]) == named && serves(o, workloads[i], &why))
+                return workloads[i];
+    error_set(e, "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. The last try: %s",
               o->target, why.text);
     return NULL;
 }

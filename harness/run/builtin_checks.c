@@ -113,9 +113,9 @@ static bool is_between_nodes(const struct runner *r, const struct fault_scope *s
     return endpoints && !(endpoints >> r->scenario->world.nodes);
 }
 
-/* Node programs may need no messages to each other, as for unique ids. Then faults of links are rightly idle. */
+/* Node programs may need no messages to each other, as when they use a service. Then link faults are idle. */
 static void check_effects(const struct runner *r, struct check_result *out) {
-    if (!r->target->is_program || r->recorded.messages.servers || !r->history->faults_count) {
+    if (!r->target->is_program || r->recorded.messages.peers || !r->history->faults_count) {
         check_faults(r->history, out);
         return;
     }

@@ -55,6 +55,10 @@ for workload in "${workloads[@]}"; do
         "^0 .*serves the workload ${workload/pn-/g-};"
 done
 
+ln -s "$node" pn_counter.py
+run hunt --target ./pn_counter.py:workload=pn-counter --seeds 1..2
+expect_says "the name of a program tells the counters apart" "$status ${out//$'\n'/ }" '^0 .*workload pn-counter;'
+
 hunt() { # workload, bug, check, faults
     run hunt --target "$node:workload=$1:bug=$2" --set "faults=$4" --seeds 1..500 --write "$2.lua" --json
     expect_says "a hunt finds $2" "$status ${out//$'\n'/ }" "^1 .*\"check\": \"$3\""
