@@ -59,7 +59,7 @@ ln -s "$node" pn_counter.py
 run hunt --target ./pn_counter.py:workload=pn-counter --seeds 1..2
 expect_says "the name of a program tells the counters apart" "$status ${out//$'\n'/ }" '^0 .*workload pn-counter;'
 
-hunt() { # workload, bug, check, faults
+find_and_shrink() { # workload, bug, check, faults
     run hunt --target "$node:workload=$1:bug=$2" --set "faults=$4" --seeds 1..500 --write "$2.lua" --json
     expect_says "a hunt finds $2" "$status ${out//$'\n'/ }" "^1 .*\"check\": \"$3\""
     expect_says "and shrinks it to at most 5 faults" "${out//$'\n'/ }" '"shrinking": .*"faults": [0-5],'
@@ -68,8 +68,8 @@ hunt() { # workload, bug, check, faults
     run run "$2.lua" --target "$node:workload=$1" --no-report
     expect "but not with the correct node" [ "$status" -eq 0 -o "$status" -eq 2 ]
 }
-hunt g-counter lost-update g-counter any
-hunt lin-kv stale-read linearizable any
-hunt broadcast lost-broadcast broadcast any
-hunt unique-ids duplicate-id unique-ids any,kill,power
+find_and_shrink g-counter lost-update g-counter any
+find_and_shrink lin-kv stale-read linearizable any
+find_and_shrink broadcast lost-broadcast broadcast any
+find_and_shrink unique-ids duplicate-id unique-ids any,kill,power
 finish
