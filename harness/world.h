@@ -53,7 +53,7 @@ struct hosts_options { /* --hosts, --connect and --links as they were given, or 
 struct world_config {
     const char *target; /* such as "raft" or "etcd:reads=serializable" */
     const char *mutant; /* "" for the correct code */
-    uint32_t nodes;     /* all places, including the spare ones: 1..NODES_MAX */
+    uint32_t nodes;     /* all places, including the spare ones: 1..RUN_NODES_MAX */
     uint32_t spares;    /* the last places have no node at first; changes of the members use them */
     uint32_t clients;   /* client slots, 1..4096 */
     uint64_t seed;
@@ -203,7 +203,7 @@ struct world_counters { /* totals over all nodes; counting starts before time 0 
     uint64_t fast_commits, slow_commits; /* as in struct probe; 0 where there is no fast path */
     /* Processor time of the node processes. The simulator counts its whole thread, including clients and checks. */
     uint64_t cpu_ns;
-    struct node_counters node[NODES_MAX];
+    struct node_counters node[RUN_NODES_MAX];
 };
 #define COUNT_UNKNOWN UINT64_MAX
 
@@ -320,7 +320,7 @@ struct world {
     struct late_packet_listener on_late_packet; /* set by the caller */
     uint32_t dead;                              /* set by the caller: mask of the nodes that never restart */
     /* Set by the caller if clients stay on one side: for each node, the nodes that a partition separates from it. */
-    uint32_t other_sides[NODES_MAX];
+    uint32_t other_sides[RUN_NODES_MAX];
     /* In real time, harrow itself can fall behind. The world counts the windows of 0.1 s in which that happened, and
      * keeps the longest delay. Times measured in those windows say nothing about the system. */
     bool real_time;

@@ -8,10 +8,8 @@
  */
 #pragma once
 
-#include "base/cluster.h"
+#include "base/endpoints.h"
 
-#define REGIONS_MAX 15
-#define ENDPOINTS_MAX (NODES_MAX + REGIONS_MAX)
 #define FAULT_FILTER_MAX 256
 #define MESSAGE_NAME_MAX 32
 /* A node runs either one program without a name, number 0, or named programs, which are numbered from 1. */

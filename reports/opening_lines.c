@@ -67,7 +67,7 @@ static void add_contrasted(struct opening *o, struct map64 *shown) {
         if (i + CONTRASTED_MAX < json_array_size(json_object_get(o->v->explanation, "lines")) || time < 0 || time > 1e9)
             continue;
         map64_put(shown, log_pattern(&line), NULL);
-        opening_add(o, (uint64_t)(time * 1e9), node >= 1 && node <= NODES_MAX ? (uint8_t)(node - 1) : NODE_UNKNOWN,
+        opening_add(o, (uint64_t)(time * 1e9), node >= 1 && node <= RUN_NODES_MAX ? (uint8_t)(node - 1) : NODE_UNKNOWN,
                     "line", text_printf("%s <span class=only>rare in passing runs</span>", line_html(line.text)));
     }
 }

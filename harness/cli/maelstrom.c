@@ -22,7 +22,7 @@ static int count_names(const char *text, uint64_t *count) {
 static int count_lines(const char *path, uint64_t *count) {
     FILE *file = fopen(path, "re");
     if (!file) return -1;
-    for (char name[256]; *count <= NODES_MAX && fscanf(file, "%255s", name) == 1;) ++*count;
+    for (char name[256]; *count <= RUN_NODES_MAX && fscanf(file, "%255s", name) == 1;) ++*count;
     fclose(file);
     return *count ? 0 : -1;
 }
@@ -85,10 +85,6 @@ static void add_plain_flags(const struct cli *c, const char *workload, struct wo
 static void add_cluster(const struct cli *c, struct words *w) {
     uint64_t named = c->number[FLAG_NODE] + c->number[FLAG_NODES] + c->number[FLAG_NODES_FILE];
     uint64_t nodes = cli_number(c, FLAG_NODE_COUNT, named ? named : 5);
-    if (nodes > NODES_MAX) {
-        printf("note     harrow has at most %d nodes, so this test has fewer than you asked for\n", NODES_MAX);
-        nodes = NODES_MAX;
-    }
     if (c->given[FLAG_NODE_COUNT])
         printf("note     with --node-count, the ids begin at n0; harrow's output calls that node n%lu\n", nodes);
     else if (named)

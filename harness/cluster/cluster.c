@@ -207,7 +207,7 @@ static const struct world_ops cluster_ops = {
 };
 
 static int open_host(struct cluster *c, host_maker *make_host, struct error *e) {
-    struct image images[NODES_MAX] = {0};
+    struct image images[RUN_NODES_MAX] = {0};
     if (prepare_nodes(&c->config, c->target, make_host, images, e) == 0)
         c->host = make_host(&(struct host_user){&c->config, c->target, &c->world, &c->faults, &c->machine, c, on_timer,
                                                 on_node_exit, on_calls, on_step, on_output, add_output},
@@ -245,7 +245,7 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->world.several_leaders = target->several_leaders;
     c->config = *config;
     c->seed = config->seed;
-    c->world.vacant = mask_of_first(config->nodes) & ~(uint32_t)mask_of_first(founders_count(c));
+    c->world.vacant = first_nodes(config->nodes) & ~first_nodes(founders_count(c));
     c->world.non_voters = c->world.non_members = c->world.vacant;
     c->target = target;
     c->driver = driver;

@@ -136,7 +136,7 @@ static void report_findings(const struct image *i, const struct world *w, uint8_
     free(line);
 }
 
-int images_install(const struct image images[NODES_MAX], const struct host *h, struct error *e) {
+int images_install(const struct image images[RUN_NODES_MAX], const struct host *h, struct error *e) {
     for (uint8_t node = 0; node < h->layout.size; node++) {
         if (!images[node].entry) continue;
         if (image_copy(&images[node], disk_of(h, node), e)) return -1;
@@ -188,11 +188,11 @@ static void trim_cache(const struct image *image) {
     free(folder);
 }
 
-void images_close(struct image images[NODES_MAX]) {
+void images_close(struct image images[RUN_NODES_MAX]) {
     const struct image *made = images;
-    while (made < images + NODES_MAX && !made->is_new) made++;
-    if (made < images + NODES_MAX) trim_cache(made); /* first, so that the locks protect this run's images */
-    for (struct image *i = images; i < images + NODES_MAX; i++) {
+    while (made < images + RUN_NODES_MAX && !made->is_new) made++;
+    if (made < images + RUN_NODES_MAX) trim_cache(made); /* first, so that the locks protect this run's images */
+    for (struct image *i = images; i < images + RUN_NODES_MAX; i++) {
         if (i->entry && i->lock >= 0) unlock_file(i->lock);
         free(i->entry);
     }

@@ -130,7 +130,7 @@ static int make_image(struct preparer *w, uint8_t node, const struct third_party
 }
 
 static int prepare_image(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
-                         struct image images[NODES_MAX], struct error *e) {
+                         struct image images[RUN_NODES_MAX], struct error *e) {
     const struct image *source = p->copy == NODE_NONE ? NULL : &images[p->copy];
     const uint64_t inputs[] = {p->hash,         source ? source->key : 0, node,
                                w->config.nodes, w->config.processors,     third_party_has(w->target->file, "user")};
@@ -139,7 +139,7 @@ static int prepare_image(struct preparer *w, uint8_t node, const struct third_pa
     return make_image(w, node, p, source, &images[node], e);
 }
 
-static int ask_target(struct preparer *w, struct third_party_preparation all[NODES_MAX], struct error *e) {
+static int ask_target(struct preparer *w, struct third_party_preparation all[RUN_NODES_MAX], struct error *e) {
     char **settings = third_party_settings(w->target->file, w->target->spec, e);
     struct third_party_cluster layout = w->host->layout;
     layout.size = w->config.nodes;
@@ -152,7 +152,7 @@ static int ask_target(struct preparer *w, struct third_party_preparation all[NOD
 
 /* With `images`, closes the host before it makes them. */
 static int prepare_founders(struct preparer *w, struct image *images, struct error *e) {
-    struct third_party_preparation all[NODES_MAX] = {0};
+    struct third_party_preparation all[RUN_NODES_MAX] = {0};
     int failed = ask_target(w, all, e);
     if (images) close_host(w);
     for (uint8_t node = 0; node < w->config.nodes && !failed; node++) {
@@ -180,7 +180,7 @@ static struct preparer *preparer_new(const struct world_config *config, const st
 }
 
 int prepare_nodes(const struct world_config *config, const struct target *target, host_maker *make_host,
-                  struct image images[NODES_MAX], struct error *e) {
+                  struct image images[RUN_NODES_MAX], struct error *e) {
     bool cached = make_host == simulated_host_new;
     if (!cached && make_host != local_host_new) return 0; /* see prepare_elsewhere */
     /* The driver reports a system that is not installed. */

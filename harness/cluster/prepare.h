@@ -14,7 +14,7 @@ struct image {
 
 /* Does nothing for a target without `prepare`. `images` must be zeroed; close them even after a failure. */
 int prepare_nodes(const struct world_config *config, const struct target *target, host_maker *make_host,
-                  struct image images[NODES_MAX], struct error *e);
+                  struct image images[RUN_NODES_MAX], struct error *e);
 
 /* For nodes on other machines: checks that those have the target's program, and runs `prepare` there. */
 int prepare_elsewhere(struct host *h, struct error *e);
@@ -37,6 +37,6 @@ int image_save(struct image *i, const char *disk, const struct history *h, struc
 int image_stamp(const struct image *i, uint64_t source, struct error *e); /* marks the entry as complete */
 int image_copy(const struct image *i, const char *disk, struct error *e);
 /* Copies the images to the nodes' disks, and adds the findings of their commands to the host's world. */
-int images_install(const struct image images[NODES_MAX], const struct host *h, struct error *e);
+int images_install(const struct image images[RUN_NODES_MAX], const struct host *h, struct error *e);
 /* Unlocks the entries. If one is new, first removes others until the cache is within its limit. */
-void images_close(struct image images[NODES_MAX]);
+void images_close(struct image images[RUN_NODES_MAX]);

@@ -167,7 +167,7 @@ static bool reset_setting(struct plan *p, uint32_t n) {
  * (2). */
 static bool renumber_clients(struct plan *p, uint32_t n) {
     if (n > 2 || !plan_is_standalone(p) || !p->has_ops || p->world.regions.count) return false;
-    uint32_t before = p->world.clients, nodes = plan_founders(p), used[NODES_MAX] = {0};
+    uint32_t before = p->world.clients, nodes = plan_founders(p), used[RUN_NODES_MAX] = {0};
     uint32_t *numbers = xcalloc(before, sizeof *numbers);
     p->world.clients = 1;
     for (struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++) {
@@ -194,7 +194,7 @@ static bool simplify_values(struct plan *p, uint32_t n) {
     return changed;
 }
 
-enum { NON_FIELD_EDITS = NODES_MAX + 1 };
+enum { NON_FIELD_EDITS = RUN_NODES_MAX + 1 };
 
 static uint32_t count_event_edits(const struct plan *p) {
     return p->events_count * (NON_FIELD_EDITS + (uint32_t)fault_fields_count);

@@ -42,8 +42,8 @@ static bool renumber_event(struct journal_event *e, const uint8_t *numbers) {
 static void renumber(struct plan *p, const uint8_t *numbers, uint32_t founders) {
     struct regions before = p->world.regions;
     uint32_t events = p->events_count, now = plan_founders(p);
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        if (numbers[i] < NODES_MAX) p->world.regions.of_node[numbers[i]] = before.of_node[i];
+    for (uint32_t i = 0; i < RUN_NODES_MAX; i++)
+        if (numbers[i] < RUN_NODES_MAX) p->world.regions.of_node[numbers[i]] = before.of_node[i];
     p->events_count = 0;
     for (uint32_t i = 0; i < events; i++) {
         struct journal_event e = p->events[i];
@@ -92,7 +92,7 @@ uint32_t count_spare_edits(const struct plan *p) {
 
 /* Removes all spares that no change names (n = 0), or one spare, the last one first. */
 bool remove_spares(struct plan *p, uint32_t n) {
-    uint32_t spares = (uint32_t)(mask_of_first(p->world.nodes) & ~mask_of_first(plan_founders(p)));
+    uint32_t spares = first_nodes(p->world.nodes) & ~first_nodes(plan_founders(p));
     uint32_t mask = n ? 1u << (p->world.nodes - n) : spares & ~changed_places(p);
     remove_places(p, mask);
     return mask != 0;

@@ -83,7 +83,7 @@ static const char *kind_of(const struct runner *r, uint8_t node) {
 /* Returns whether the nodes of each kind have the same digest.
  * If not, says why in `problem` (they differ) or in `undecided`. */
 static bool digests_agree(const struct runner *r, struct recovery *v) {
-    struct node_digest all[NODES_MAX];
+    struct node_digest all[RUN_NODES_MAX];
     uint32_t compared = 0;
     v->undecided[0] = 0;
     for (uint8_t i = 0; i < r->scenario->world.nodes; i++) {

@@ -25,7 +25,7 @@ static bool needs_applied_indices(const struct runner *r) {
 }
 
 void sample_nodes(struct runner *r) {
-    uint64_t applied[NODES_MAX], now = now_ns(r), period_ns = r->time_ns / SAMPLES_MAX;
+    uint64_t applied[RUN_NODES_MAX], now = now_ns(r), period_ns = r->time_ns / SAMPLES_MAX;
     bool indices = now >= r->observed.next_ns && !r->final_phase && needs_applied_indices(r), any = false;
     if (r->script) script_watch_transfer(r->script);
     if (!indices && r->target->transparent) return;

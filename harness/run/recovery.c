@@ -74,7 +74,7 @@ static bool report_node_down(struct recovery *v, const struct history *h, uint32
 }
 
 /* Returns true if all nodes run. Otherwise sets v->problem, preferring a dead node, which may block the others. */
-static bool all_nodes_running(const struct runner *r, struct recovery *v, struct node_status status[NODES_MAX]) {
+static bool all_nodes_running(const struct runner *r, struct recovery *v, struct node_status status[RUN_NODES_MAX]) {
     uint32_t nodes = r->scenario->world.nodes;
     v->dead = false;
     for (uint32_t i = 0; i < nodes; i++) {
@@ -96,7 +96,7 @@ static bool all_nodes_running(const struct runner *r, struct recovery *v, struct
 /* Whether all nodes run, follow one leader and, with compare_states, have the same log and state. Sets v->problem if
  * not. A third-party system has no comparable indices, and may not report a leader either. */
 static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_states) {
-    struct node_status status[NODES_MAX];
+    struct node_status status[RUN_NODES_MAX];
     if (!all_nodes_running(r, v, status)) return false;
     bool reported = false, leaderless = true;
     uint32_t nodes = r->scenario->world.nodes, leaders = 0;

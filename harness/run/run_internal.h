@@ -97,7 +97,7 @@ struct runner {
     struct terms terms;
     struct {
         uint64_t next_ns;
-        struct sample roles[NODES_MAX];
+        struct sample roles[RUN_NODES_MAX];
     } observed;
     struct {
         uint64_t time_ns, events, trace_hash;

@@ -7,11 +7,11 @@
 
 struct leadership *leaderships_of(const struct history *h, size_t *count) {
     struct leadership *all = NULL;
-    size_t capacity = 0, open[NODES_MAX] = {0}; /* for each node that leads, its index in `all` plus one */
+    size_t capacity = 0, open[RUN_NODES_MAX] = {0}; /* for each node that leads, its index in `all` plus one */
     *count = 0;
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
-        if (s->node >= NODES_MAX || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
+        if (s->node >= RUN_NODES_MAX || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
         if (open[s->node]) all[open[s->node] - 1].to_ns = s->time_ns;
         open[s->node] = 0;
         if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER) continue;

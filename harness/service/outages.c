@@ -95,12 +95,12 @@ void service_judge_reads_and_writes(const struct service_record *s, uint64_t wit
 }
 
 struct node_names { /* a set of nodes as text, such as "n1 n2 n5" */
-    char text[4 * NODES_MAX + 1];
+    char text[4 * RUN_NODES_MAX + 1];
 };
 static struct node_names node_list(uint32_t set) {
     struct node_names names = {""};
     size_t size = 0;
-    for (uint8_t node = 0; node < NODES_MAX; node++)
+    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
         if (has_node(set, node))
             size += (size_t)snprintf(names.text + size, sizeof names.text - size, "%sn%u", size ? " " : "", node + 1u);
     return names;

@@ -15,8 +15,8 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     return scope;
 }
 
-void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[NODES_MAX]) {
-    uint32_t reach[NODES_MAX], all = (1u << nodes) - 1;
+void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[RUN_NODES_MAX]) {
+    uint32_t reach[RUN_NODES_MAX], all = (1u << nodes) - 1;
     for (uint32_t i = 0; i < nodes; i++) reach[i] = (all & ~cut[i]) | 1u << i;
     for (uint32_t via = 0; via < nodes; via++) /* the transitive closure */
         for (uint32_t i = 0; i < nodes; i++)
@@ -88,7 +88,7 @@ struct period *periods_of(const struct service_record *s, uint64_t end_ns, size_
         if (h->samples[i].kind == SAMPLE_MEMBERS) times[times_count++] = h->samples[i].time_ns;
     qsort(times, times_count, sizeof *times, order_u64);
     struct period *periods = xcalloc(times_count, sizeof *periods);
-    struct members members = {.voters = mask_of_first(s->nodes)};
+    struct members members = {0}; /* until the first sample, all nodes are voters */
     uint32_t sample = 0;
     *count = 0;
     for (size_t i = 0; times[i] < end_ns; i++) {
@@ -100,8 +100,8 @@ struct period *periods_of(const struct service_record *s, uint64_t end_ns, size_
             if (h->samples[sample].kind == SAMPLE_MEMBERS && h->samples[sample].time_ns > p->from_ns) break;
             history_sample_members(h, &h->samples[sample], &members);
         }
-        p->members = members_all(&members);
-        p->voters = members_voting(&members);
+        p->members = members.voters ? members_all(&members) : first_nodes(s->nodes);
+        p->voters = members.voters ? members_voting(&members) : first_nodes(s->nodes);
         analyze_period(s, p);
     }
     free(times);

@@ -78,7 +78,7 @@ void service_judge_reads_and_writes(const struct service_record *s, uint64_t wit
 
 /* Sets sides[n] to the mask of the nodes that node n reaches and that reach n, directly or through other nodes.
  * cut[n] is the mask of the nodes that receive nothing from n. */
-void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[NODES_MAX]);
+void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[RUN_NODES_MAX]);
 
 struct leadership {                /* a time in which a node reported that it was the leader */
     uint64_t from_ns, to_ns, term; /* to_ns is UINT64_MAX if it led to the end */

@@ -44,7 +44,7 @@ static json_t *span_json(const struct spans *s, const struct run_span *span) {
 
 /* Returns the resourceSpans of the batch that begins at `first`. */
 static json_t *batch_json(const struct spans *s, uint32_t first) {
-    json_t *resources = json_array(), *lists[NODES_MAX + 1] = {NULL};
+    json_t *resources = json_array(), *lists[RUN_NODES_MAX + 1] = {NULL};
     for (uint32_t i = first; i < s->count && i - first < BATCH_SPANS; i++) {
         uint32_t service = s->items[i].node == NODE_NONE ? 0 : s->items[i].node + 1u;
         if (!lists[service]) {

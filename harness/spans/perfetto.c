@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-enum { CLIENTS_PID = NODES_MAX + 1, FAULTS_PID, PIDS };
+enum { CLIENTS_PID = RUN_NODES_MAX + 1, FAULTS_PID, PIDS };
 
 struct lanes {
     uint64_t *free_ns;

@@ -72,6 +72,19 @@ expect "another seed gives another hash" [ "$hash" != "$(field trace_hash <<<"$o
 run_node fault.lua ./node:first_id=0
 expect_status "nodes can be numbered from 0" 0
 expect "and then the last one is n0" grep -q 'saw the name n0' "$(find store -path '*/n2/log')"
+
+echo "return { nodes = 25, time = 0.5, settle = 0.1, min_ops = 1, client = { pinned = true },
+  workload = maelstrom.echo { clients = 25, rate = 100 }, checks = { check 'echo' },
+  nemesis = function(cluster) sleep(0.1) cluster:during(partition.one_way(17, { 18, 25 }), 0.25) end }" >large.lua
+run_node large.lua ./node
+expect_status "25 nodes are valid" 0
+expect_says "only n18 and n25 miss messages when they are cut off from n17" \
+    "$(grep -rl --include log '^saw a gap' store | grep -o '/n[0-9]*/' | sort | tr -d '/\n')" '^n18n25$'
+expect_refused "30 nodes are refused" 'from 1 to 29' run large.lua --target ./node --set nodes=30
+expect_refused "a protocol cannot have 16 nodes" 'from 1 to 15' run leader-kill --target raft --set nodes=16
+echo "return { nodes = 29, workload = register {}, network = { regions = { names = { 'a', 'b' } } } }" >regions.lua
+expect_refused "nodes and regions must fit together" 'at most 30 nodes and regions' run regions.lua --target ./node
+
 cp node echo
 run_node echo ./echo --time 1
 expect_status "a program does not hide the scenario of the same name" 0

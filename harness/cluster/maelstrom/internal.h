@@ -50,7 +50,7 @@ struct node_pipes {
 
 struct maelstrom {
     struct cluster *cluster;
-    struct node_pipes node[NODES_MAX];
+    struct node_pipes node[RUN_NODES_MAX];
     int epoll; /* watches the pipes */
     struct router *router;
     struct clients *clients;

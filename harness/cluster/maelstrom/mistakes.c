@@ -10,9 +10,9 @@
 #define QUOTE_BYTES_MAX 200
 #define PATIENCE_S 10 /* how long a node may be stuck; Maelstrom waits as long for init_ok */
 #define LOG_LINES 12
-/* Nodes may send the sum of these. Gossip from each of 15 nodes to all others takes 392 messages, with the replies. */
+/* Nodes may send the sum of these. Gossip from each of n nodes to all others takes 2 n^2 messages, with replies. */
 #define FLOOD_MESSAGES UINT64_C(50000)
-#define FLOOD_PER_OPERATION UINT64_C(600)
+#define FLOOD_PER_OPERATION(nodes) ((nodes) > 17 ? UINT64_C(2) * (nodes) * (nodes) : 600)
 #define FLOOD_PER_NODE_AND_S UINT64_C(1000)
 
 static int check_interpreter(const char *path, char *line, struct error *e) {
@@ -136,7 +136,7 @@ void mistakes_on_message(struct maelstrom *m, const struct message *message) {
         w->partial_s = 0;
         w->has_printed = true;
         w->has_worked |= strcmp(message->dest, INIT_CLIENT) != 0;
-        uint64_t allowed = FLOOD_MESSAGES + FLOOD_PER_OPERATION * (uint64_t)c->world.caller.history->count +
+        uint64_t allowed = FLOOD_MESSAGES + FLOOD_PER_OPERATION(c->config.nodes) * c->world.caller.history->count +
                            FLOOD_PER_NODE_AND_S * c->config.nodes * (world_now_ns(&c->world) / NS_PER_S);
         if (++m->printed > allowed && !had_faults(m))
             mistake_report(m, message->from, MISTAKE_FLOOD, bytes_of(message->line.data, message->line.size - 1));

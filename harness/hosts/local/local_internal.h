@@ -47,7 +47,7 @@ struct local {
     struct network network;
     bool network_made;
     struct net_switch *net_switch;
-    struct local_node node[NODES_MAX];
+    struct local_node node[RUN_NODES_MAX];
     uint32_t polls; /* counts the calls of local_poll_nodes */
     bool has_filesystem, has_syncs, has_clock;
     /* lateness.c */

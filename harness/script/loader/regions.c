@@ -107,6 +107,9 @@ void regions_read(struct fields *network, struct world_config *w) {
     struct fields f = fields_within(network, NULL, "network.regions");
     f.outer = "network"; /* errors report the line of `network` */
     read_region_names(&f, &w->regions);
+    if (w->nodes + w->regions.count > ENDPOINTS_MAX)
+        fields_fail(&f, "names", "names: a run has at most %d nodes and regions in all, not %u nodes and %u regions",
+                    ENDPOINTS_MAX, w->nodes, w->regions.count);
     read_placement(&f, &w->regions, w->nodes - w->spares, w->nodes);
     read_client_placement(&f, &w->regions, w->clients);
     read_rtt(&f, &w->regions);

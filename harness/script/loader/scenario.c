@@ -97,9 +97,15 @@ static void refuse_misplaced_fields(const struct fields *f) {
     }
 }
 
+static void read_nodes(struct fields *f, struct world_config *w) {
+    const struct script_options *o = script_of(f->L)->options;
+    bool is_program = o->supports && o->supports(o->target, "maelstrom");
+    fields_count(f, "nodes", 1, is_program ? RUN_NODES_MAX : NODES_MAX, &w->nodes);
+}
+
 /* Adds the spare places to world.nodes. What is read before this call sees only the first nodes. */
 static void read_spares(struct fields *f, struct world_config *w) {
-    uint32_t room = NODES_MAX - w->nodes;
+    uint32_t room = w->nodes < NODES_MAX ? NODES_MAX - w->nodes : 0;
     if (script_of(f->L)->needs >> FAULT_MEMBERS & 1) w->spares = room < SPARES_DEFAULT ? room : SPARES_DEFAULT;
     if (fields_count(f, "spares", 0, NODES_MAX - 1, &w->spares) && w->spares > room)
         fields_fail(f, "spares", "spares: there are %d places, so %u nodes leave room for at most %u spares", NODES_MAX,
@@ -125,7 +131,7 @@ void scenario_read(lua_State *L) {
     f.in_scenario = true;
     fields_string(&f, "doc", &out->doc);
     fields_string(&f, "needs", &out->operation);
-    fields_count(&f, "nodes", 1, NODES_MAX, &out->world.nodes);
+    read_nodes(&f, &out->world);
     fields_seconds(&f, "time", 0.1, TIME_MAX_S, &out->time_ns);
     fields_seconds(&f, "settle", 0.1, TIME_MAX_S, &out->settle_ns);
     fields_count(&f, "min_ops", 0, 1000000000, &out->min_ops);

@@ -124,7 +124,7 @@ const struct fault_scope *script_fault_scopes(const struct script *s) {
 }
 
 static void update_partition_sides(struct script *s) {
-    uint32_t nodes = s->scenario.world.nodes, cut[NODES_MAX] = {0}, sides[NODES_MAX];
+    uint32_t nodes = s->scenario.world.nodes, cut[RUN_NODES_MAX] = {0}, sides[RUN_NODES_MAX];
     if (!s->scenario.world.clients_stay_on_side && !s->membership) return;
     for (size_t i = 0; i < s->faults_count; i++) {
         const struct fault_scope *scope = &s->scopes[s->faults[i].record];
@@ -226,7 +226,7 @@ static int core_begin_fault(lua_State *L) {
     fields_end(&f);
     ARRAY_ROOM(s->faults, s->faults_count, s->faults_capacity);
     struct error e = {""};
-    char names[4 * NODES_MAX + 1];
+    char names[4 * RUN_NODES_MAX + 1];
     bool unwanted =
         s->without >> kind & 1 || (s->leave_out.has && s->leave_out.has(s->leave_out.ctx, s->history->faults_count));
     bool spared = !unwanted && spare_majority(s, &spec);

@@ -44,8 +44,8 @@ static void set_nodes(lua_State *L, const char *field, uint32_t mask) {
 static int core_members(lua_State *L) {
     const struct script *s = script_of(L);
     const struct world_config *c = &s->scenario.world;
-    struct places p = {.voters = mask_of_first(c->nodes - c->spares), .dead = s->world ? s->world->dead : 0};
-    p.vacant = mask_of_first(c->nodes) & ~p.voters;
+    struct places p = {.voters = first_nodes(c->nodes - c->spares), .dead = s->world ? s->world->dead : 0};
+    p.vacant = first_nodes(c->nodes) & ~p.voters;
     if (s->membership) p = membership_places(s->membership);
     lua_createtable(L, 0, 6);
     set_nodes(L, "voters", p.voters);

@@ -17,7 +17,7 @@ becomes '--node-count 3 --concurrency 4n' 'calls that node n3.*absent:first_id=0
 becomes '--concurrency 4 --nodes a,b -n c' 'only counted.*nodes=3 --set clients=4 '
 printf 'a\nb\n' >names
 becomes '--nodes-file names' 'nodes=2 '
-becomes '--node-count 25 --concurrency 2n' 'at most 15 nodes.*nodes=15 --set clients=30 '
+becomes '--node-count 25 --concurrency 2n' 'nodes=25 --set clients=50 '
 becomes '-w broadcast --latency 100 --topology tree4' 'latency=0.1 --set jitter=0 --set topology=tree4'
 becomes '--latency 10 --latency-dist exponential' 'exponential is approximated.*latency=0.01 --set jitter=0.01'
 becomes '--nemesis partition --nemesis-interval 3 --availability total' 'availability=1 .*faults=partition .*interval=3'

@@ -12,7 +12,7 @@
 
 #define PERIOD_MS 100
 #define LATE_MS 400
-#define NODES_MAX 16
+#define NODES_MAX 32
 #define ROUNDS_MAX 4096
 
 static json_t *me, *nodes, *values;
