@@ -39,10 +39,11 @@ enum topology { /* the neighbors that node programs are told to use for broadcas
                 TOPOLOGIES
 };
 
-struct message_counts { /* what node programs, their clients and their services have sent, lost messages included */
-    uint64_t clients;   /* from or to a client; 0 for other targets */
-    uint64_t servers;   /* all others */
-    uint64_t peers;     /* those of `servers` from one node to another */
+struct message_counts {  /* what node programs, their clients and their services have sent, lost messages included */
+    uint64_t clients;    /* from or to a client; 0 for other targets */
+    uint64_t servers;    /* all others */
+    uint64_t peers;      /* those of `servers` from one node to another */
+    uint64_t peer_bytes; /* the size of those */
 };
 
 struct hosts_options { /* --hosts, --connect and --links as they were given, or NULL */

@@ -42,6 +42,10 @@ static int apply_setting(struct target *t, const char *setting, struct error *e)
     } else if (is_named(setting, "first_id")) {
         if (strcmp(value, "=0") != 0 && strcmp(value, "=1") != 0) return error_set(e, "%s: expected 0 or 1", setting);
         t->counts_from_0 = value[1] == '0';
+    } else if (is_named(setting, "leader_sends")) {
+        if (!value[1] || strlen(value) > sizeof t->leader_sends)
+            return error_set(e, "%s: expected the type of a message, such as append_entries", setting);
+        strcpy(t->leader_sends, value + 1);
     } else {
         add_word(&t->env, setting, strlen(setting));
     }
@@ -55,6 +59,7 @@ int program_describe(struct target *t, struct error *e) {
     add_word(&t->argv, path, strlen(path));
     add_word(&t->env, no_cache, strlen(no_cache));
     t->compute_limit_ns = COMPUTE_LIMIT_NS;
+    strcpy(t->leader_sends, "append_entries");
     *strrchr(t->folder = path, '/') = 0;
     for (const char *at = t->spec + strlen(t->name); *at++;) {
         char *setting = xformat("%.*s", (int)third_party_name_size(at), at);

@@ -43,6 +43,7 @@ struct target {
     uint64_t compute_limit_ns; /* the processor time for which simulated time may stand still; 0: the default */
     struct third_party_promises promises, default_promises; /* with these settings, and without any */
 
+    char leader_sends[64]; /* of a node program: the type of message by which harrow knows the leader */
     struct third_party_target *file;
     struct target *next;
 };

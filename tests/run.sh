@@ -217,6 +217,7 @@ shell_tests() {
     for script in $(tests_named '*.sh'); do
         case ${script##*/} in
         run.sh | lib.sh | determinism.sh | durability.sh | local.sh | servers.sh | several_hosts.sh | lint.sh) ;;
+        demos.sh) ;;
         cpython.sh | real_bugs.sh | shipped.sh | parallel.sh | many_shards.sh | files.sh | evidence.sh) ;;
         programs.sh) start_program shell programs "$script" "$part" ;;
         operators.sh) start_program shell operators "$script" "$part" ;;
@@ -278,6 +279,7 @@ check-all)
     build O0 build variant-gcc-O0 variant-clang-O0
     real_processes
     start_program long cpython tests/harness/hosts/cpython.sh
+    start_program long demos tests/maelstrom/demos.sh
     start_program long real_bugs tests/docs/real_bugs.sh
     start_program long shipped tests/targets/third_party/shipped.sh
     start_program long hosts_files tests/harness/hosts/remote/files.sh

@@ -147,6 +147,10 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
 static void read_counters(const struct world *w, struct world_counters *out) {
     const struct cluster *c = cluster_of(w);
     c->host->ops->counters(c->host, out);
+    if (c->target->is_program) {
+        out->messages = c->world.messages.peers;
+        out->message_bytes = c->world.messages.peer_bytes;
+    }
     out->fast_commits = c->fast_commits;
     out->slow_commits = c->slow_commits;
 }

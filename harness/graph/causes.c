@@ -93,7 +93,8 @@ static void reach_causes(struct search *s, uint32_t step, uint32_t distance) {
     if (at->input == INPUT_DOWN || at->input == INPUT_BOOT) return;
     reach_state(s, step, distance);
     bool commits = at->state.role != ROLE_FOLLOWER && at->state.commit_index > state_before(g, step).commit_index;
-    if (distance == SAME || commits || step_is_election(g, step)) reach_quorum(s, step, distance);
+    bool decides = distance == SAME && (!g->opaque || at->peer != NODE_NONE);
+    if (decides || commits || step_is_election(g, step)) reach_quorum(s, step, distance);
     EACH_EFFECT(e, g, step) {
         uint32_t request = e->kind == EFFECT_SEND ? g->messages[e->message].request : GRAPH_NONE;
         if (request == GRAPH_NONE) continue;

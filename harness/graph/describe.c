@@ -96,6 +96,7 @@ void describe_effects(const struct graph *g, const struct history *h, uint32_t s
             continue;
         }
         bool named = m && last && last->op == m->op; /* an answer follows the apply of its operation */
+        named |= m && g->opaque && m->request == g->steps[step].message;
         last = e;
         shown += !again;
         if (!again) add_clause(out, m ? "sends \"%s\" to" : "%s", m ? e->text : "");

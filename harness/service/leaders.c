@@ -33,7 +33,9 @@ static bool has_leaders(const struct history *h, struct check_result *out) {
     if (peers)
         service_result(out, VERDICT_VALID, "not checked: this protocol has no leader");
     else
-        service_result(out, VERDICT_UNKNOWN, "no node reported its role; the target file needs `status` or `leader`");
+        service_result(out, VERDICT_UNKNOWN,
+                       "no node reported its role; the target file needs `status` or `leader`, and a node program the "
+                       "setting leader_sends");
     return false;
 }
 

@@ -55,8 +55,10 @@ struct maelstrom {
     struct router *router;
     struct clients *clients;
     struct services *services;
-    uint64_t printed;     /* the messages of all nodes */
-    char notice[200];     /* about a node that is stuck at the end of the run */
+    uint64_t printed; /* the messages of all nodes */
+    char notice[200]; /* about a node that is stuck at the end of the run */
+    uint8_t leader;   /* or NODE_UNKNOWN */
+    double leader_term;
     uint32_t *operations; /* the latest one of each client */
 };
 
@@ -128,6 +130,9 @@ void mistakes_on_message(struct maelstrom *m, const struct message *message); /*
 void mistakes_on_stop(struct maelstrom *m, uint8_t node);
 void mistakes_on_end(struct cluster *c);  /* after the host has added its findings */
 void mistakes_watch(struct maelstrom *m); /* looks for nodes that are stuck, and sets WATCH_TIMER to do so again */
+
+/* nodes.c */
+void leader_on_message(struct maelstrom *m, const struct message *message);
 
 /* trace.c */
 void trace_process(struct maelstrom *m, uint8_t node, bool starts);

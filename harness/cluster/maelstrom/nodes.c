@@ -14,6 +14,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     struct host *h = c->host;
     struct maelstrom *m = c->driver_state = xcalloc(1, sizeof *m);
     m->cluster = c;
+    m->leader = NODE_UNKNOWN;
     m->router = router_new();
     m->operations = xcalloc(c->config.clients, sizeof *m->operations);
     h->reads_below = xformat("%s/", c->target->folder); /* its modules are part of the program */
@@ -76,6 +77,7 @@ static void on_stopped(struct cluster *c, uint8_t node) {
     pipes_close(maelstrom_of(c), node);
     mistakes_on_stop(maelstrom_of(c), node);
     trace_process(maelstrom_of(c), node, false);
+    if (maelstrom_of(c)->leader == node) maelstrom_of(c)->leader = NODE_UNKNOWN;
 }
 
 static struct node_report report_node(const struct cluster *c, uint8_t node) {
@@ -84,8 +86,19 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
     return (struct node_report){{.up = p->open && ready, .leader = NODE_UNKNOWN}, ready};
 }
 
-static uint8_t no_leader(const struct cluster *c) {
-    return NODE_UNKNOWN;
+/* Programs do not say who leads. So the leader is the node that has last sent what only a leader sends, unless the
+ * message has an older `term` than those of the present leader. */
+void leader_on_message(struct maelstrom *m, const struct message *message) {
+    const struct cluster *c = m->cluster;
+    if (message->from >= c->config.nodes || strcmp(message_type(message), c->target->leader_sends) != 0) return;
+    double term = json_number_value(json_object_get(message->body, "term"));
+    if (m->leader != NODE_UNKNOWN && term < m->leader_term) return;
+    m->leader = message->from;
+    m->leader_term = term;
+}
+
+static uint8_t current_leader(const struct cluster *c) {
+    return maelstrom_of(c)->leader;
 }
 
 static uint8_t submit(struct cluster *c, uint32_t client, const struct world_op *op) {
@@ -103,7 +116,7 @@ const struct driver program_driver = {.open = open_nodes,
                                       .start = start_node,
                                       .stopped = on_stopped,
                                       .report = report_node,
-                                      .leader = no_leader,
+                                      .leader = current_leader,
                                       .submit = submit,
                                       .on_timer = on_timer,
                                       .on_calls = pipes_poll,

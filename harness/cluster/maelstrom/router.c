@@ -215,9 +215,12 @@ static void send_message(struct maelstrom *m, struct message message, struct byt
     buffer_append(&message.line, "\n", 1);
     bool of_client = *message.src == 'c' || *message.dest == 'c';
     ++*(of_client ? &c->world.messages.clients : &c->world.messages.servers);
-    c->world.messages.peers +=
-        message.from != message.to && message.from < c->config.nodes && message.to < c->config.nodes;
     mistakes_on_message(m, &message);
+    leader_on_message(m, &message);
+    if (is_between_nodes(c, &message) && message.from != message.to) {
+        c->world.messages.peers++;
+        c->world.messages.peer_bytes += text.size;
+    }
     struct frame_fate fate = {.copies = 1};
     if (!is_setup(&message)) {
         struct link_condition condition = link_condition(c, &message);
