@@ -135,7 +135,7 @@ void cli_source_free(struct source *s);
 struct run_options cli_source_options(struct source *s, const struct cli *c);
 /* Checks that the scenario loads with these options. If `loaded` is not NULL, the caller gets and frees the script. */
 int cli_source_check(const struct run_options *o, struct script **loaded, struct error *e);
-const char *cli_size_warning(const struct scenario *s); /* warns of an unsuitable node count; or returns NULL */
+const char *cli_size_warning(const struct scenario *s, const char *target); /* see run_size_warning */
 /* Loads the target, and enters namespaces if the nodes are processes. That forks, so call it before you open anything
  * that the parent must not share. */
 int cli_prepare_process(const struct run_options *o, struct error *e);

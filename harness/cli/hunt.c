@@ -263,7 +263,7 @@ static int finish_hunt(const struct cli *c, const struct hunt *h) {
 static int check_scenario(const struct cli *c, const struct hunt *h, struct error *e) {
     struct script *script;
     if (cli_source_check(&h->options, &script, e)) return -1;
-    const char *note = cli_size_warning(script_scenario(script));
+    const char *note = cli_size_warning(script_scenario(script), h->options.target);
     if (note) fprintf(cli_out(c), "note     %s\n", note);
     script_free(script);
     return 0;

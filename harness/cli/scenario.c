@@ -148,8 +148,9 @@ int cli_source_check(const struct run_options *o, struct script **loaded, struct
     return s ? 0 : -1;
 }
 
-const char *cli_size_warning(const struct scenario *s) {
-    return s->nemeses && !s->drawn ? run_size_warning(s->world.nodes - s->world.spares) : NULL;
+const char *cli_size_warning(const struct scenario *s, const char *target) {
+    if (!s->nemeses || s->drawn) return NULL;
+    return run_size_warning(target_of(target), s->world.nodes - s->world.spares);
 }
 
 int cli_prepare_process(const struct run_options *o, struct error *e) {

@@ -95,7 +95,7 @@ static int read_scenario(struct compare *k, struct error *e) {
     const char *doc = script_scenario(s)->doc;
     uint64_t time_ns = o->time_ns ? o->time_ns : script_scenario(s)->time_ns;
     k->doc = xstrdup(doc ? doc : "");
-    const char *note = cli_size_warning(script_scenario(s));
+    const char *note = cli_size_warning(script_scenario(s), o->target);
     if (note) fprintf(cli_out(k->c), "note     %s\n", note);
     script_free(s);
     if (o->warmup_ns < time_ns) return 0;

@@ -287,7 +287,8 @@ static void clean_up_run(struct runner *r, bool failed) {
     r->options = NULL;
 }
 
-const char *run_size_warning(uint32_t nodes) {
+const char *run_size_warning(const struct target *target, uint32_t nodes) {
+    if (target->is_program) return NULL; /* most of their protocols need no majority */
     switch (nodes) {
     case 1: return "a cluster of 1 node cannot serve while that node is down; test fault tolerance with 3 or 5 nodes";
     case 2: return "a majority of 2 nodes needs both, so it survives no crash and no partition; use 3 or 5 nodes";
@@ -334,7 +335,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     warn_of_leak(out);
     add_warning(out, r->world->notice);
     add_warning(out, r->world->weak_fault);
-    if (r->history->faults_count) add_warning(out, run_size_warning(out->nodes));
+    if (r->history->faults_count) add_warning(out, run_size_warning(r->target, out->nodes));
     status = 0;
 out:
     if (status) record_failed(r, e->text);

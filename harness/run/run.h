@@ -104,7 +104,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
 /* Loads the scenario as runner_run does. Returns NULL with e set on failure. */
 struct script *run_load_script(const struct run_options *o, struct error *e);
 /* Returns a warning if this number of nodes is a poor choice for a test with faults, or else NULL. */
-const char *run_size_warning(uint32_t nodes);
+const char *run_size_warning(const struct target *target, uint32_t nodes);
 void run_result_free(struct run_result *r);
 double run_per_operation(const struct run_result *r, uint64_t count); /* 0 if there was no operation */
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out); /* run --json */

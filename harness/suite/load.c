@@ -109,7 +109,7 @@ static void add_file(struct suite *s, const char *file, bool is_named) {
         script_free(script);
         return;
     }
-    if (!t->error) t->note = cli_size_warning(script_scenario(script));
+    if (!t->error) t->note = cli_size_warning(script_scenario(script), t->options.target);
     for (size_t i = 0; !t->error && i < script_scenario(script)->expectations_count; i++)
         add_expectation(s, t, &script_scenario(script)->expectations[i]);
     script_free(script);
