@@ -36,7 +36,7 @@ go echo
 c++ echo'
 
 mkdir bin
-python=$(python3 -c 'import sys; print(sys.executable)' 2>/dev/null) &&
+python=$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))' 2>/dev/null) &&
     ln -s "$python" bin/python && ln -s "$python" bin/python3 # raft.py asks for `python`, which Debian lacks
 PATH=$PWD/bin:$PATH
 
