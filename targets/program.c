@@ -42,6 +42,9 @@ static int apply_setting(struct target *t, const char *setting, struct error *e)
     } else if (is_named(setting, "first_id")) {
         if (strcmp(value, "=0") != 0 && strcmp(value, "=1") != 0) return error_set(e, "%s: expected 0 or 1", setting);
         t->counts_from_0 = value[1] == '0';
+    } else if (is_named(setting, "client_latency")) {
+        if (strcmp(value, "=0") != 0) return error_set(e, "%s: expected 0; the scenario sets any other", setting);
+        t->instant_clients = true;
     } else if (is_named(setting, "leader_sends")) {
         if (!value[1] || strlen(value) > sizeof t->leader_sends)
             return error_set(e, "%s: expected the type of a message, such as append_entries", setting);

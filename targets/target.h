@@ -15,10 +15,11 @@ struct target {
     char variant[VARIANT_TEXT_MAX];  /* the protocol's name and settings, without `bin` */
     char bin[1024];                  /* the build of harrow whose `harrow node` runs the protocol; "": this one */
 
-    bool is_program;    /* each node is one process that speaks Maelstrom's protocol; harrow is their network */
-    char **argv, **env; /* of that process: an absolute path and the setting `args`; the other settings */
-    bool counts_from_0; /* the setting first_id=0: in messages, the last node is called n0 */
-    char *folder;       /* where the program is */
+    bool is_program;      /* each node is one process that speaks Maelstrom's protocol; harrow is their network */
+    char **argv, **env;   /* of that process: an absolute path and the setting `args`; the other settings */
+    bool counts_from_0;   /* the setting first_id=0: in messages, the last node is called n0 */
+    bool instant_clients; /* the setting client_latency=0: `latency` and `jitter` spare the messages of clients */
+    char *folder;         /* where the program is */
 
     bool runs_in_process; /* harrow can simulate its nodes without processes, which is cheap and always repeatable */
     bool speaks_wire;     /* its nodes speak harrow's wire protocol; otherwise its file has their clients */

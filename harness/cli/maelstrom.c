@@ -107,6 +107,7 @@ static void add_target(const struct cli *c, struct words *w) {
     struct buffer spec = {0};
     buffer_printf(&spec, "%s%s", strchr(c->given[FLAG_BIN], '/') ? "" : "./", c->given[FLAG_BIN]);
     if (c->given[FLAG_NODE_COUNT]) buffer_printf(&spec, ":first_id=0");
+    if (c->number[FLAG_LATENCY]) buffer_printf(&spec, ":client_latency=0");
     for (size_t i = 1; i < c->arguments_count; i++) {
         buffer_printf(&spec, "%s%s", i == 1 ? ":args=" : " ", c->arguments[i]);
         printf("note     \"%s\" is not a flag, so the program gets it as an argument\n", c->arguments[i]);

@@ -53,15 +53,20 @@ void router_free(struct router *r) {
     free(r);
 }
 
+static bool involves_client(const struct message *message) {
+    return *message->src == 'c' || *message->dest == 'c';
+}
+
 /* In real time, links have no latency unless the scenario sets one. */
-static bool has_latency(const struct cluster *c) {
+static bool has_latency(const struct cluster *c, const struct message *message) {
+    if (c->target->instant_clients && involves_client(message)) return false;
     return !c->host->real_time || c->config.network_given;
 }
 
 static uint64_t latency_ns(const struct cluster *c, const struct message *message) {
     if (c->config.regions.count)
         return regions_one_way_ns(&c->config.regions, c->config.nodes, message->from, message->to);
-    return has_latency(c) ? c->config.latency_ns : 0;
+    return has_latency(c, message) ? c->config.latency_ns : 0;
 }
 
 static bool is_between_nodes(const struct cluster *c, const struct message *message) {
@@ -108,7 +113,7 @@ static struct frame_fate transmit(struct maelstrom *m, const struct message *mes
 }
 
 static struct link_condition link_condition(const struct cluster *c, const struct message *message) {
-    struct link_condition condition = {.jitter_ns = has_latency(c) ? c->config.jitter_ns : 0,
+    struct link_condition condition = {.jitter_ns = has_latency(c, message) ? c->config.jitter_ns : 0,
                                        .rate_bytes_per_s = c->config.bandwidth};
     faults_on_link(&c->faults, message->from, message->to, &condition);
     return condition;
@@ -213,8 +218,7 @@ static void send_message(struct maelstrom *m, struct message message, struct byt
     buffer_printf(&message.line, json_object_get(message.json, "id") ? "{" : "{\"id\":%" PRIu64 ",", message.number);
     buffer_append(&message.line, fields, (size_t)(text.data + text.size - fields));
     buffer_append(&message.line, "\n", 1);
-    bool of_client = *message.src == 'c' || *message.dest == 'c';
-    ++*(of_client ? &c->world.messages.clients : &c->world.messages.servers);
+    ++*(involves_client(&message) ? &c->world.messages.clients : &c->world.messages.servers);
     mistakes_on_message(m, &message);
     leader_on_message(m, &message);
     if (is_between_nodes(c, &message) && message.from != message.to) {

@@ -52,6 +52,8 @@ run replay last --out two --trace trace
 expect "the last node has the id n0" grep -q 'n0 gets from c2' trace
 run maelstrom serve --out two
 expect "serve writes the page that it names" [ -s "${out##* }" ]
+run maelstrom test -w broadcast --bin node --node-count 2 --latency 100 --rate 100 --time-limit 1 --seed 1
+expect_says "--latency delays messages between nodes, but not those of clients" "$out" 'stable-latency .*max 9[0-9]'
 
 [ "${1:-check}" = check-all ] || finish
 
