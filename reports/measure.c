@@ -291,7 +291,7 @@ static void measure_elections(const struct measure_input *in, struct measured *o
         role_of[s->node] = s->role;
     }
     if (!any) return;
-    out->values[MEASURE_ELECTIONS] = elections;
+    if (elections || !leaders) out->values[MEASURE_ELECTIONS] = elections; /* or no node reports its candidacy */
     out->values[MEASURE_LEADERS] = leaders;
 }
 

@@ -277,6 +277,16 @@ static void where_none_leads_there_are_no_elections(void **state) {
     history_free(h);
 }
 
+static void elections_are_unknown_if_only_leaders_are_reported(void **state) {
+    struct history *h = history_new();
+    steady(h, 0, 1000, 50, 10);
+    role(h, 100, ROLE_LEADER);
+    struct measured m = measure(h, 1000);
+    assert_true(isnan(m.values[MEASURE_ELECTIONS]));
+    expect(m.values[MEASURE_LEADERS], 1);
+    history_free(h);
+}
+
 static const struct latency *latency_named(const struct measured *m, const char *operation, const char *region) {
     for (uint32_t i = 0; i < m->latencies_count; i++)
         if (strcmp(m->latencies[i].operation, operation) == 0 && strcmp(m->latencies[i].region, region) == 0)
@@ -610,6 +620,7 @@ int main(void) {
         cmocka_unit_test(without_faultless_time_there_is_no_rate_to_recover_to),
         cmocka_unit_test(a_new_leader_is_looked_for_until_the_next_fault),
         cmocka_unit_test(where_none_leads_there_are_no_elections),
+        cmocka_unit_test(elections_are_unknown_if_only_leaders_are_reported),
         cmocka_unit_test(percentiles_are_nearest_ranks_and_count_from_when_it_was_due),
         cmocka_unit_test(a_process_belongs_to_the_region_of_its_client),
         cmocka_unit_test(a_bucket_holds_what_it_says),
