@@ -148,12 +148,17 @@ function Cluster:without(who)
   return core.without(self.nodes, who)
 end
 
+local function any_node(cluster)
+  print("there was no leader for 5 s; harrow uses a random node instead")
+  return cluster:random_node()
+end
+
 local selectors = {
   random = function(cluster) return { cluster:random_node() } end,
-  leader = function(cluster) return { cluster:await_leader(5) or cluster:random_node() } end,
+  leader = function(cluster) return { cluster:await_leader(5) or any_node(cluster) } end,
   leaders = function(cluster)
     local leaders = cluster:await_leader(5) and cluster:leaders()
-    return leaders or { cluster:random_node() }
+    return leaders or { any_node(cluster) }
   end,
   follower = function(cluster) return { choose(cluster:followers()) } end,
   followers = function(cluster) return cluster:followers() end,
