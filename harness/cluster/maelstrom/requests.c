@@ -206,12 +206,17 @@ static void read_error(const struct rpc_call *call, const json_t *reply, struct 
     }
 }
 
-/* Ids of different types differ, such as 1 and "1", so all but integers are compared as JSON text. */
+/* Ids of different types differ, such as 1 and "1", so they are compared as JSON text. Integers need no such text, nor
+ * do strings that cannot be taken for one, such as "n1-7". */
 static json_t *comparable_id(json_t *id) {
     if (json_is_integer(id)) return id;
     char *text = unquote_big_integers(json_dumps(id, JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS));
-    json_decref(id);
-    id = json_string(text);
+    bool is_plain = *text == '"' && !strpbrk(text, "\\[{") && text[1 + strspn(text + 1, "0123456789+-.e")] != '"' &&
+                    !strstr("\"true\"false\"null\"", text);
+    if (!is_plain) {
+        json_decref(id);
+        id = json_string(text);
+    }
     free(text);
     return id;
 }

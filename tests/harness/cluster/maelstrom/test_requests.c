@@ -66,6 +66,8 @@ static void echo_and_ids(void **state) {
     CHECK("echo", NULL, "'hi'", "{'type':'echo','echo':'hi'}", "{'type':'echo_ok','echo':'ho'}", "ok 'ho'");
     CHECK("generate", NULL, "null", "{'type':'generate'}", "{'type':'generate_ok','id':1}", "ok 1");
     CHECK("generate", NULL, "null", NULL, "{'type':'generate_ok','id':'1'}", "ok '\\'1\\''");
+    CHECK("generate", NULL, "null", NULL, "{'type':'generate_ok','id':'n1-7'}", "ok 'n1-7'");
+    CHECK("generate", NULL, "null", NULL, "{'type':'generate_ok','id':'true'}", "ok '\\'true\\''");
     CHECK("generate", NULL, "null", NULL, "{'type':'generate_ok','id':{'b':1,'a':2}}", "ok '{\\'a\\':2,\\'b\\':1}'");
 }
 
