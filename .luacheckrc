@@ -36,7 +36,8 @@ files["targets/node/dissector.lua"] = {
   ignore = { "211/begin", "211/show_entries", "211/show_command" },
 }
 files["**/wireshark.lua"] = {
-  read_globals = wireshark,
+  new_read_globals = wireshark,
   globals = { "add_fields", "begin", "cursor", "entry_kinds", "f", "kv_command", "messages", "numbers", "show_command",
     "show_entries" },
 }
+files["tests/toy/wireshark.lua"] = files["**/wireshark.lua"] -- or it would get the globals of scenarios
