@@ -183,6 +183,7 @@ bool throttle_if_busy(struct thread *t); /* counts a call; returns true if the t
 #define STATUS_INTERRUPTED (PTRACE_EVENT_STOP << 16 | W_STOPCODE(SIGTRAP)) /* after PTRACE_INTERRUPT */
 struct watchdog *watchdog_new(struct error *e);
 void watchdog_free(struct watchdog *w);
+void watchdog_on_start(struct kernel *k); /* each start of a node has the whole compute_limit, even if many coincide */
 /* Waits for the next stop or the exit of a thread that was resumed, and returns the status from waitpid. Only in the
  * thread's own code (`in_own_code`) may the watchdog interrupt it. */
 int thread_await(struct thread *t, bool in_own_code);

@@ -148,6 +148,7 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
 
 int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
     assert(!k->hosts[host].main[p->number] && !is_caller_host(k, host));
+    watchdog_on_start(k);
     const struct program *started = start_program(k, host, p, e);
     if (started) k->hosts[host].main[p->number] = started->pid;
     return started ? 0 : -1;

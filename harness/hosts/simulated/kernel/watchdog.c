@@ -85,6 +85,10 @@ void watchdog_free(struct watchdog *w) {
     free(w);
 }
 
+void watchdog_on_start(struct kernel *k) {
+    k->watchdog->standstill = (struct standstill){.at_ns = k->now_ns};
+}
+
 static bool is_asleep(const struct thread *t) {
     char text[512];
     proc_read(t->tid, "stat", text, sizeof text);
