@@ -35,7 +35,7 @@ packages[MariaDB]=mariadb-server
 export CHECKPOINT_DISABLE=1 # HashiCorp's programs never check for updates
 
 installed_version() { # of a system; those without a package are asked
-    [ "$1" != PostgreSQL ] || { /opt/postgresql-12.3/bin/postgres --version; return; }
+    [ "$1" != PostgreSQL ] || { /opt/postgresql-12.3/bin/postgres --version 2>/dev/null; return; }
     [ "$1" != etcd ] || { etcd --version; return; }
     [ "$1" != NATS ] || { PATH=$PATH:/usr/sbin nats-server --version; return; }
     if [ -n "${packages[$1]:-}" ]; then dpkg-query -W -f '${Version}' "${packages[$1]}"; else "${1,,}" version; fi

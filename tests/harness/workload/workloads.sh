@@ -24,8 +24,10 @@ expect "there are scenarios of the workloads" [ ${#ordered[@]} -ge 15 ]
 short=(--time 20 --set min_ops=30 -j 1)
 targets=(raft multipaxos paxos)
 [ "${1:-check}" = check ] || mapfile -t targets < <(protocols | grep -vx epaxos)
+length=("${short[@]}")
+[ "${1:-check}" = check ] || length=(-j 1) # a short run may end before each kind of operation has been answered
 for target in "${targets[@]}"; do
-    run test "${ordered[@]}" --target "$target" "${short[@]}"
+    run test "${ordered[@]}" --target "$target" "${length[@]}"
     expect_status "the workloads are valid on $target" 0
 done
 run test "${everywhere[@]}" --target epaxos "${short[@]}"
