@@ -3,6 +3,7 @@
  * every machine. A thread's affinity is only remembered: all threads stay on the real processor that harrow chose.
  */
 #include <errno.h>
+#include <sched.h>
 
 #include "harness/hosts/simulated/kernel/internal.h"
 
@@ -47,6 +48,17 @@ static int64_t set_affinity(struct thread *t) {
 
 void handle_affinity(struct thread *t) {
     syscall_return(t, t->call == CALL_sched_getaffinity ? get_affinity(t) : set_affinity(t));
+}
+
+/* Every thread has the normal policy, whatever harrow's own is: under `chrt --idle`, Linux would refuse to set it. */
+void handle_scheduler(struct thread *t) {
+    int policy = t->call == CALL_sched_setscheduler ? (int)syscall_arg(t, 1) & ~SCHED_RESET_ON_FORK : SCHED_OTHER;
+    if (!find_subject(t))
+        syscall_return(t, -ESRCH);
+    else if (policy == SCHED_OTHER || policy == SCHED_BATCH || policy == SCHED_IDLE)
+        syscall_return(t, SCHED_OTHER); /* 0, which also means success */
+    else
+        syscall_return(t, policy == SCHED_FIFO || policy == SCHED_RR ? -EPERM : -EINVAL);
 }
 
 /* A thread always runs on the first processor that its affinity allows. */

@@ -150,6 +150,13 @@ static void the_affinity_can_be_read_and_narrowed(void) {
     printf("no such thread: %s\n", outcome(sched_getaffinity(INT32_MAX, sizeof set, &set)));
 }
 
+static void the_scheduling_policy_is_always_the_normal_one(void) {
+    const struct sched_param none = {0};
+    printf("%d", sched_setscheduler(0, SCHED_IDLE, &none));
+    printf(" %d", sched_getscheduler(0) == SCHED_OTHER);
+    printf(" %d\n", sched_setscheduler(0, SCHED_OTHER, &none));
+}
+
 static const struct probe probes[] = {
     PROBE(a_loop_with_pause_ends_when_its_flag_is_set, .expected = "on time\n"),
     PROBE(a_loop_of_loads_ends_even_if_all_signals_are_blocked, .expected = "on time, SIGTRAP is blocked: 1\n"),
@@ -162,6 +169,7 @@ static const struct probe probes[] = {
     PROBE(a_loop_that_counts_its_rounds_ends_but_may_not_repeat, .expected = "on time\n",
           .finding = "counts its rounds"),
     PROBE(the_affinity_can_be_read_and_narrowed),
+    PROBE(the_scheduling_policy_is_always_the_normal_one, .expected = "0 1 0\n", .simulated_only = true),
 };
 PROBES_MAIN(probes)
 
