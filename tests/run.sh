@@ -23,7 +23,7 @@ priority=() # a command that lowers the priority of what only computes; these pr
 real_time='kv machine node test_abuse test_filesystem test_ground_truth test_liar'
 real_time+=' test_durability blame inside confinement surroundings network doctor release settings test_node_limits'
 real_time+=' operators test_namespaces test_process test_switch test_syncs test_third_party test_third_party_calls'
-real_time+=' target_members test_link test_tunnel router'
+real_time+=' target_members test_link test_tunnel router test_pool'
 read -ra make <<<"${HARROW_MAKE:-make}"
 logs=$PWD/build/check/$part
 results=$logs/results
