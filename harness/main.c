@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/resources.h"
 #include "harness/hosts/remote/remote.h"
 #include "reports/console.h"
 
@@ -29,6 +30,7 @@ static bool prints_data(const struct command *k) {
 int main(int argc, char **argv) {
     const uint16_t one = 1;
     assert(*(const uint8_t *)&one == 1); /* base.h encodes numbers in little-endian memory order */
+    resources_raise();
     memory_exhausted = exit_out_of_memory;
     json_set_alloc_funcs(xmalloc, free);
     console_open(argc > 1 && prints_data(command_find(argv[1])));

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/resources.h"
 #include "harness/hosts/local/namespaces.h"
 #include "harness/hosts/remote/remote.h"
 #include "targets/node/catalogue.h"
@@ -153,6 +154,14 @@ const char *cli_size_warning(const struct scenario *s, const char *target) {
     return run_size_warning(target_of(target), s->world.nodes - s->world.spares);
 }
 
+static int prepare_for_programs(struct error *e) {
+    struct error why;
+    enum resources_state state = namespaces_inside() ? RESOURCES_ENOUGH : resources_check(&why);
+    if (state == RESOURCES_TOO_LOW) return error_set(e, "%s", why.text);
+    if (state == RESOURCES_LOW) fprintf(stderr, "harrow: %s\n", why.text);
+    return namespaces_enter(e);
+}
+
 int cli_prepare_process(const struct run_options *o, struct error *e) {
     const struct target *target = target_get(o->target, e);
     if (!target) return -1;
@@ -161,10 +170,10 @@ int cli_prepare_process(const struct run_options *o, struct error *e) {
     if (!o->hosts.names && (o->hosts.connect || o->hosts.links))
         return error_set(e, "--connect and --links need --hosts");
     if (o->hosts.names && remote_prepare(&o->hosts, e)) return -1;
-    if (world_is_real_time(o->world)) return namespaces_enter(e);
+    if (world_is_real_time(o->world)) return prepare_for_programs(e);
     if (o->record) return error_set(e, "--record needs real processes: add --world local");
     if (o->keep_disks)
         return error_set(
             e, "--keep-disks needs --world local; `harrow replay` saves the simulated disks of a third-party system");
-    return target->runs_in_process ? 0 : namespaces_enter(e);
+    return target->runs_in_process ? 0 : prepare_for_programs(e);
 }

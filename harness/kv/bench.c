@@ -1,7 +1,6 @@
 /* harrow kv bench: measures a running cluster. */
 #include "harness/kv/kv_internal.h"
 
-#include <sys/resource.h>
 
 static void print_load(const struct kv_options *c, const struct kv_load_options *o, const struct kv_load_result *r) {
     double seconds = (double)r->elapsed_ns / 1e9, rate = (double)r->ok / seconds;
@@ -24,14 +23,6 @@ static void print_load(const struct kv_options *c, const struct kv_load_options 
     printf("the clients used %.2f us of CPU time per operation\n", client_us);
 }
 
-/* Raises the limit on open files, because the default is usually too low for 10,000 connections. */
-static void raise_files_limit(void) {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 int kv_bench(const struct kv_options *c, struct kv_cluster *k) {
     struct kv_load_options o = c->load;
     o.nodes = k->routes.given;
@@ -40,7 +31,6 @@ int kv_bench(const struct kv_options *c, struct kv_cluster *k) {
     if (strcmp(mix, "put") != 0 && strcmp(mix, "get") != 0 && strcmp(mix, "mixed") != 0)
         return kv_usage("--mix cannot be \"%s\"; use put, get or mixed", mix);
     o.mix = strcmp(mix, "put") == 0 ? KV_LOAD_PUT : strcmp(mix, "get") == 0 ? KV_LOAD_GET : KV_LOAD_MIXED;
-    raise_files_limit();
     catch_interrupts();
     struct kv_load_result r;
     struct error e = {{0}};

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/resources.h"
 
 enum { LOCK_TTL_S = 10, POLL_MIN_NS = 50000000, POLL_MAX_NS = 1000000000, EXIT_NOT_STARTED = 127 };
 #define KILL_AFTER_NS (2 * NS_PER_S) /* the delay between SIGTERM and SIGKILL after the lock is lost */
@@ -108,6 +109,7 @@ static pid_t start_command(const struct kv_options *c, const struct lock *l) {
     setenv("HARROW_LOCK_TOKEN", token, 1);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
+    resources_restore();
     execvp(argv[0], argv);
     fprintf(stderr, "harrow kv: cannot run %s: %s\n", argv[0], strerror(errno));
     _exit(EXIT_NOT_STARTED);

@@ -22,6 +22,7 @@
 
 #include "base/clock.h"
 #include "base/program.h"
+#include "base/resources.h"
 
 #define PASS_FD 3
 #define SPARE_FD_MIN 10         /* above the descriptors that the child sets up */
@@ -166,7 +167,7 @@ static enum step exec_program(const struct launch *l) {
     if (process_set_descriptors(o->output, o->streams, o->pass)) return STEP_OUTPUT;
     reset_signals();
     if (is_watched(o) && watch_own_calls(l->channel, o->filesystem != NULL)) return STEP_SYNCS;
-    if (o->confinement && confinement_drop_capabilities()) return STEP_CONFINE;
+    if (o->confinement && (resources_set_for_node(false) || confinement_drop_capabilities())) return STEP_CONFINE;
     execve(l->program, (char *const *)(uintptr_t)o->argv, (char *const *)(uintptr_t)l->environment);
     return STEP_EXEC;
 }

@@ -14,9 +14,7 @@
 #include <sys/personality.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -24,9 +22,7 @@
 #include "nemesis/process/process.h"
 
 #include "base/program.h"
-
-#define STACK_BYTES ((rlim_t)8 << 20)
-#define OPEN_FILES_MAX ((rlim_t)65536)
+#include "base/resources.h"
 
 int namespaces_prepare(struct kernel *k, struct error *e) {
     if (!arch_supported) return error_set(e, "programs in simulated time need an x86-64 processor");
@@ -57,27 +53,16 @@ int host_socket(const struct kernel *k, uint8_t host, int domain, int type, int 
     return fd;
 }
 
-static int set_resource_limit(int what, rlim_t most) {
-    struct rlimit r;
-    if (getrlimit((__rlimit_resource_t)what, &r)) return -1;
-    if (r.rlim_max > most) r.rlim_max = most;
-    r.rlim_cur = r.rlim_max;
-    return setrlimit((__rlimit_resource_t)what, &r);
-}
-
 static const char *exec_program(const struct kernel *k, uint8_t host, const struct kernel_program *p) {
     sigset_t none;
     sigemptyset(&none);
     for (int i = 1; i < NSIG; i++) signal(i, SIG_DFL);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    umask(022);
     if (setns(k->network.endpoint[host], CLONE_NEWNET) || confinement_enter(kernel_confinement(k, host)))
         return "setns";
     if (chdir(p->directory)) return "chdir";
     if (process_set_descriptors(p->output, p->streams, -1)) return "descriptors";
-    if (set_resource_limit(RLIMIT_NOFILE, OPEN_FILES_MAX) || set_resource_limit(RLIMIT_STACK, STACK_BYTES) ||
-        set_resource_limit(RLIMIT_CORE, 0))
-        return "setrlimit";
+    if (resources_set_for_node(true)) return "setrlimit";
     if (personality(ADDR_NO_RANDOMIZE) < 0) return "personality";
     if (confinement_drop_capabilities()) return "dropping capabilities";
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) return "prctl";
