@@ -173,10 +173,13 @@ static const char *header_difference(const struct shard *s, const json_t *found)
 static int continue_record(struct shard *s, const char *path, struct error *e) {
     json_t *found;
     if (!read_line(s->record, &found)) return write_line(s, header_of(s), e);
-    const char *difference = header_difference(s, found);
+    const char *difference = header_difference(s, found), *build = text_at(found, "build");
+    if (*build && strcmp(build, harrow_build) != 0)
+        error_set(e, "%s is the record of harrow %s; resume it with that build, or choose another --out", path, build);
+    else if (difference)
+        error_set(e, "%s is the record of %s; remove its folder, or choose another --out", path, difference);
     json_decref(found);
-    if (difference)
-        return error_set(e, "%s is the record of %s; remove its folder, or choose another --out", path, difference);
+    if (difference) return -1;
     bool cut = fseek(s->record, -1, SEEK_END) == 0 && fgetc(s->record) != '\n';
     if (cut && write(fileno(s->record), "\n", 1) != 1)
         return error_set(e, "cannot write %s: %s", path, strerror(errno));
