@@ -31,7 +31,7 @@ extern "C" {
 typedef struct harrow_history harrow_history;
 typedef struct harrow_result harrow_result;
 
-#define HARROW_CHECK_VERSION "0.2.0"
+#define HARROW_CHECK_VERSION "0.3.0"
 #define HARROW_CHECK_VERSION_NUMBER 200            /* 10,000 times major, 100 times minor, patch */
 HARROW_API const char *harrow_check_version(void); /* of the library loaded at run time */
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # The procedures of operators happen, alone and with a fault in the middle. With the argument check-all, they also run
-# on etcd, and `harrow node` is upgraded from the last release. HARROW_RELEASE may name a build of that release, which
-# is otherwise made from git, and HARROW_ETCD_35 the program of etcd 3.5.
+# on etcd, and `harrow node` is upgraded from earlier releases. HARROW_ETCD_35 may name the program of etcd 3.5.
+# Tier: check real-time
+# Tier: nightly real-time check-all
 # shellcheck source=tests/program.bash
 source_tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
@@ -166,19 +167,16 @@ expect_refused "a mistyped program is an error" 'there is no program /absent' \
 play backup-restore.lua --world local --time 20
 expect_valid "processes are restored"
 
-release=$(tail -n 1 "$source_tree/packaging/releases" | cut -d ' ' -f 1)
-if [ -z "${HARROW_RELEASE:-}" ] && git -C "$source_tree" cat-file -e "$release^{commit}" 2>/dev/null; then
-    mkdir release
-    git -C "$source_tree" archive "$release" | tar -x -C release
-    MAKEFLAGS='' make -s -C release build/harrow >make.txt 2>&1 || not_ok "the release builds" "$(tail make.txt)"
-    HARROW_RELEASE=$PWD/release/build/harrow
-fi
-if [ -x "${HARROW_RELEASE:-}" ]; then
-    play upgrade.lua --world local --target "raft:bin=$HARROW_RELEASE" --time 20
-    expect_valid "the last release is upgraded, and then changes its members"
-else
-    skip "an upgrade from the last release: git does not have it, and HARROW_RELEASE names no build"
-fi
+mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$source_tree/packaging/releases") # docs/releases.md
+for release in "${releases[@]}"; do
+    program=$("$source_tree/packaging/build-release.sh" "$release") # a failed build ends the test
+    if [ -n "$program" ]; then
+        play upgrade.lua --world local --target "raft:bin=$program" --time 20
+        expect_valid "$release is upgraded, and then changes its members"
+    else
+        skip "an upgrade from $release: git's history lacks that release"
+    fi
+done
 
 if ! command -v etcd >/dev/null || ! command -v etcdctl >/dev/null; then
     skip "operators on etcd: etcd or etcdctl is not installed"

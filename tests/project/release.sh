@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Versions and builds (docs/releases.md), the source archive, and files of earlier releases that test_samples.c does not
 # open.
+# Tier: check real-time
 # shellcheck disable=SC2317 source=tests/program.bash
 source_tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$source_tree/tests/program.bash"
@@ -107,14 +108,46 @@ check_changed_program() {
     expect_says "and says why it differs" "$out" 'because the program of the target has changed'
 }
 
-check_baseline() {
-    unpack baseline
+check_baseline() { # sample, its median of latency_p50
+    unpack "$1"
     cp speed/baseline.json before.json
     run test speed --baseline speed/baseline.json --tolerance 50
-    expect_status "an old baseline passes equal figures" 0
+    expect_says "$1: an old baseline passes equal figures" "$status ${out//$'\n'/ }" '^0 .*compared 1 of its 1 test'
     run test speed --baseline speed/baseline.json --tolerance 50 --set latency_ms=10
-    expect_status "and finds a regression" 1
-    expect "it is unchanged" cmp -s speed/baseline.json before.json
+    expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"
+    expect "$1: it is unchanged" cmp -s speed/baseline.json before.json
+}
+
+check_shard_run() { # the shard's folder, run, trace hash, text of its explanation
+    local name=${2%%-20*}
+    run show "$2" --out "$1"
+    expect_says "$name: a shard's run is shown" "$out" "events, trace hash $3$"
+    run convert "$1/$2" --output exported.jsonl
+    expect "$name: it exports its whole history" cmp -s exported.jsonl "$1/$2/history.jsonl"
+    run report "$2" --out "$1"
+    expect "$name: its report has the stored explanation" grep -qF "$4" "$1/$2/report.html"
+    run replay "$1/$2"
+    expect_says "$name: it replays" "$status ${out//$'\n'/ }" '^1 .*linearizable failed .*, and fails again'
+}
+
+check_shard() {
+    local shard=shards/shard-1-of-2 build='harrow 0\.2\.0 \(commit 537e766, sources 7f1ab31cdfea\)'
+    local found=stale-reads-20261226-212954-c6c9 shrunk=shrunk-20261226-212957-25d3
+    unpack shard
+    cp -r shards shards-before
+    expect_refused "another build does not merge a shard" "from $build.*merge them with their own build" merge shards
+    expect_refused "nor resume it" "$build; resume it with that build" hunt stale-reads --seeds 1..8 --time 5 \
+        --set rate=60 --mutant raft/leader-reads-locally --no-invariants --keep-going --shard 1/2 --out shards
+    expect "and the shard is unchanged" diff -r shards shards-before
+
+    run runs --out $shard
+    expect_says "a shard lists its runs" "$(awk 'NR > 1 {print $1, $2, $4, $5, $6}' out.txt | xargs)" \
+        "^$shrunk invalid 9362 3 2 $found invalid 1 54 2$"
+    check_shard_run $shard $found cd3a87c21a82532c 'its answer reflects index 22, but n1 had committed index 25'
+    check_shard_run $shard $shrunk 74d690dfc669ee64 'its answer reflects index 1, but n3 had committed index 4'
+    run index --out $shard
+    expect_says "the index has the result of its hunt" "$(cat $shard/index.html)" \
+        ">invalid<.*$found/report.html.*read by process 168 returned 46.*hunt, 4 seeds"
 }
 
 values() { for key in a1 a2 b gone free; do "$harrow" kv get $key --timeout 60 2>/dev/null || echo -; done | xargs; }
@@ -134,6 +167,35 @@ check_leases() { # protocol
     expect_says "$1: and the other one lives on" "$out" "^$second$"
     kill "$node"
     wait "$node" || true
+}
+
+# A node that has joined can listen only on its stored address. If another copy of this test has that address, the node
+# exits, and the caller tries again.
+start_member() { # protocol, number
+    local address=--listen
+    [ "$2" != 1 ] || address=--peers
+    if ! kill -0 "${members[$2]:-none}"; then
+        "$harrow" node --id "$2" "$address" "127.0.75.$2:7537" --protocol "$1" --data "members/$1/n$2" 2>"$1-$2.log" &
+        members[$2]=$!
+    fi
+    grep -q '"event_type":"role"' "$1-$2.log"
+}
+
+check_members() { # protocol, the incarnation of n2
+    local n members=()
+    local -x HARROW_NODES=127.0.75.1:7538,127.0.75.2:7538
+    kv() { "$harrow" kv "$@" --timeout 60 2>&1 || true; }
+    for n in 1 2 3; do await start_member "$1" $n || not_ok "$1: n$n starts" "$(cat "$1-$n.log")"; done
+    expect_says "$1: a founder and a node that joined have their data" \
+        "$(for key in greeting old counter list; do kv get $key; done | tr -cs '[:alnum:]' ' ')" \
+        "^hello 2 35 $(seq -s ' ' 30) $"
+    expect_says "$1: and their members" "$(kv member list | awk 'NR > 1 {print $1, $2, $3, $5}' | xargs)" \
+        "^n1 voter 127.0.75.1:7537 0 n2 voter 127.0.75.2:7537 $2$"
+    expect_says "$1: a removed node stays removed" "$(kv status --nodes 127.0.75.3:7538)" '^n3 .*removed from'
+    for n in 3 2 1; do
+        kill "${members[n]}" || true
+        wait "${members[n]}" || true
+    done
 }
 
 # The first major version of each action that runs on Node.js 24.
@@ -157,7 +219,12 @@ if command -v sqlite3 >/dev/null; then
 else
     skip "replays of other builds: sqlite3 is not installed"
 fi
-check_baseline
+check_baseline baseline '4\.353'
+check_baseline baseline-3 '4\.262'
+check_shard
+unpack members
+check_members raft 41961543
+check_members multipaxos 2153196022
 unpack leases
 reserve_ports 2
 export HARROW_NODES=127.0.0.1:${ports[1]}

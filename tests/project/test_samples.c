@@ -139,10 +139,15 @@ static void a_store_that_was_opened_for_writing_has_lost_nothing(void **state) {
 static void recordings_of_nodes_replay(void **state) {
     static const struct {
         const char *name;
-        uint64_t inputs;
+        uint64_t inputs, state_hash;
         bool cut;
-    } known[] = {{"recordings/follower", 127, false}, {"recordings/leader", 275, true}};
+    } known[] = {
+        {"recordings/follower", 127, 0xcd2cd9729096ac13},      {"recordings/leader", 275, 0xcd2cd9729096ac13, true},
+        {"recordings/raft-n1", 395, 0xab5fae8fd7ab8c9b},       {"recordings/raft-n2", 231, 0xab5fae8fd7ab8c9b},
+        {"recordings/raft-n3", 31, 0xab5fae8fd7ab8c9b},        {"recordings/multipaxos-n1", 424, 0xab5fae8fd7ab8c9b},
+        {"recordings/multipaxos-n2", 255, 0xab5fae8fd7ab8c9b}, {"recordings/multipaxos-n3", 40, 0xab5fae8fd7ab8c9b}};
     unpack("recordings");
+    unpack("recordings-3");
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct replay_report report;
         struct error e = {0};
@@ -152,7 +157,7 @@ static void recordings_of_nodes_replay(void **state) {
         assert_int_equal(report.cut, known[i].cut);
         if (report.differs) fail_msg("%s differs: %s", known[i].name, report.differs_what);
         assert_null(report.broken);
-        assert_true(report.state_hash == 0xcd2cd9729096ac13);
+        assert_true(report.state_hash == known[i].state_hash);
         buffer_free(&file);
     }
 }
@@ -187,8 +192,9 @@ static void assert_values(struct live_node *l) {
 }
 
 static void nodes_restart_from_their_data(void **state) {
-    static const char *const protocols[] = {"raft", "multipaxos", "paxos", "epaxos"};
+    static const char *const protocols[] = {"raft", "multipaxos", "paxos", "epaxos", "vr", "zab", "chain"};
     unpack("nodes");
+    unpack("nodes-537e766");
     for (size_t i = 0; i < sizeof protocols / sizeof *protocols; i++) {
         struct live_node l;
         live_prepare(&l, 1);

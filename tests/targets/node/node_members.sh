@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # `harrow node` as real processes on loopback that join and leave. HARROW names the program. With the argument
-# check-all, a cluster also grows and shrinks under load, and one is upgraded from the last release, which is built from
-# the repository's history unless HARROW_RELEASE names its program.
+# check-all, a cluster also grows and shrinks under load, and one is upgraded from each release since c98ebd1.
 # shellcheck disable=SC2317
 # shellcheck source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
@@ -196,7 +195,7 @@ check_resizing() {
     soon "and the benchmark writes it again" kv get k0
 }
 
-check_upgrade() { # the program of the last release
+check_upgrade() { # the program of a release with a fixed membership
     local n
     found 1
     for n in 2 3; do program=$1 found $n; done
@@ -239,7 +238,7 @@ check_single_founder() {
 }
 
 # An old node that is down during a change gets no messages afterwards, until it is upgraded.
-check_absent_old_node() { # the program of the last release
+check_absent_old_node() { # the program of a release with a fixed membership
     for n in 1 2; do found $n; done
     newcomer 4 --join "$(peer 1)"
     soon "a node joins while a founder is down" has_members "n1:voter n2:voter n3:voter n4:voter"
@@ -251,7 +250,7 @@ check_absent_old_node() { # the program of the last release
     soon "after its upgrade it catches up" kv transfer 3
 }
 
-check_refusal_in_a_run() { # the program of the last release
+check_refusal_in_a_run() { # the program of a release with a fixed membership
     local status=0
     echo 'return { nodes = 3, time = 30, workload = register { rate = 100 }, nemesis = function(cluster)
       sleep(2)
@@ -265,6 +264,23 @@ check_refusal_in_a_run() { # the program of the last release
     expect_found "in a run, old nodes refuse a change, and upgraded ones accept it" 'expectations +valid +2 held' \
         "$(cat out.txt err.txt)"
     expect_valid "that run is valid"
+}
+
+check_mixed_cluster() { # the program of a release that can change its members
+    found 1
+    for n in 2 3; do program=$1 found $n; done
+    soon "$protocol: two releases serve together" kv put greeting hello
+    soon "the new one leads" kv transfer 1
+    program=$1 newcomer 4 --join "$(peer 1)"
+    soon "and adds an old node" has_members "n1:voter n2:voter n3:voter n4:voter"
+    soon "an old node leads" kv transfer 4
+    newcomer 5 --join "$(peer 4)"
+    soon "and adds a new node" has_members "n1:voter n2:voter n3:voter n4:voter n5:voter"
+    change "a founder is removed" "n1:voter n3:voter n4:voter n5:voter" remove 2
+    end 4
+    newcomer 4
+    soon "the old node that joined is upgraded" kv transfer 4
+    expect_found "an old client still works" '^hello$' "$("$1" kv get greeting --timeout 60 2>&1)"
 }
 
 begin epaxos
@@ -282,21 +298,23 @@ for name in raft multipaxos; do
     begin $name
     check_single_founder
 done
-release=$(awk '!/^#/ {commit = $1} END {print commit}' "$source_tree/packaging/releases")
-if [ -z "${HARROW_RELEASE:-}" ] &&
-    git -C "$source_tree" archive --prefix=release/ -o "$PWD/release.tar" "$release" 2>/dev/null; then
-    tar -xf release.tar
-    MAKEFLAGS='' make -s -C release -j2 build/harrow >/dev/null
-    HARROW_RELEASE=$PWD/release/build/harrow
-fi
-if [ -n "${HARROW_RELEASE:-}" ]; then
-    begin raft
-    check_upgrade "$HARROW_RELEASE"
-    begin raft
-    check_absent_old_node "$HARROW_RELEASE"
-    begin raft
-    check_refusal_in_a_run "$HARROW_RELEASE"
-else
-    skip "an upgrade of harrow node: the repository's history lacks the last release"
-fi
+mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$source_tree/packaging/releases") # docs/releases.md
+for release in "${releases[@]}"; do
+    old=$("$source_tree/packaging/build-release.sh" "$release") # a failed build ends the test
+    if [ -z "$old" ]; then
+        skip "an upgrade from $release: git's history lacks that release"
+    elif [ "$release" = c98ebd1 ]; then
+        begin raft
+        check_upgrade "$old"
+        begin raft
+        check_absent_old_node "$old"
+        begin raft
+        check_refusal_in_a_run "$old"
+    else
+        for name in raft multipaxos; do
+            begin $name
+            check_mixed_cluster "$old"
+        done
+    fi
+done
 finish

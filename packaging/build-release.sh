@@ -1,0 +1,21 @@
+#!/usr/bin/env bash
+# Prints the path of the program of a release in packaging/releases, for the tests of upgrades. The first call builds it
+# from git's history, without optimization. Prints nothing if the history lacks the release.
+#
+#     packaging/build-release.sh COMMIT
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+commit=$1 folder=$PWD/build/releases/$1
+
+mkdir -p "$folder"
+exec 9<"$folder"
+flock 9 # several tests may ask at once
+if [ ! -x "$folder/harrow" ]; then
+    git cat-file -e "$commit^{commit}" 2>/dev/null || exit 0
+    rm -rf "$folder/tree"
+    git archive --prefix=tree/ "$commit" | tar -x -C "$folder"
+    MAKEFLAGS='' make -s -C "$folder/tree" -j"$(nproc)" OPT=-O0 CFLAGS=-g0 WERROR= build/harrow >/dev/null
+    mv "$folder/tree/build/harrow" "$folder"
+    rm -rf "$folder/tree"
+fi
+echo "$folder/harrow"
