@@ -189,13 +189,17 @@ static void a_kill_also_ends_the_children(void **state) {
     close(out[0]);
 }
 
+/* The child executes nothing after it has written. A dying parent closes its seccomp listener just before Linux sends
+ * the signal, and an exec in that moment would fail, so that the shell prints a message. */
 static void a_child_dies_with_its_parent(void **state) {
-    int out[2];
+    int out[2], never[2];
     char byte;
     assert_int_equal(pipe2(out, O_CLOEXEC), 0);
+    assert_int_equal(pipe2(never, O_CLOEXEC), 0);
     pid_t parent = fork();
     if (parent == 0) {
-        struct process_options o = plain(RUN("sh", "-c", "echo; exec sleep 1000"));
+        struct process_options o = plain(RUN("sh", "-c", "echo; read line <&3"));
+        o.pass = never[0];
         o.output = out[1];
         o.patch_clock = process_clock_unavailable() == NULL;
         process_start(&o, NULL);
@@ -209,6 +213,8 @@ static void a_child_dies_with_its_parent(void **state) {
     assert_int_equal(poll(&f, 1, PATIENCE_MS), 1);
     assert_int_equal(read(out[0], &byte, 1), 0);
     close(out[0]);
+    close(never[0]);
+    close(never[1]);
 }
 
 static char state_of(pid_t pid) {
