@@ -6,9 +6,13 @@
 harrow=${HARROW:-$PWD/build/harrow}
 cd "$temporary"
 
-missing=$("$harrow" doctor 2>&1 | grep -A1 -E '^(local|programs|disks?) *missing' || true)
+missing=$("$harrow" doctor 2>&1 | grep -A1 -E '^(local|programs) *missing' || true)
+case $missing in
+local*) missing='user namespaces are not available' ;;
+'') [ -w /dev/fuse ] || missing='this user cannot open /dev/fuse' ;;
+esac
 if [ -n "$missing" ]; then
-    skip "programs in simulated time: $missing"
+    skip "times of files on a faulty disk: $missing"
     finish
 fi
 

@@ -189,6 +189,10 @@ check_disks() { # out
         skip "disks of third-party systems: there is no python3"
         return
     fi
+    if [ ! -w /dev/fuse ]; then
+        skip "disks of third-party systems: this user cannot open /dev/fuse"
+        return
+    fi
     cat >"$temporary/power.lua" <<'LUA'
 return {
   nodes = 1, time = 6, workload = register { rate = 100 }, checks = { linearizable() },
@@ -201,10 +205,6 @@ LUA
     local target=(--target "$temporary/store/store.lua" --world local --seed 1 --out "$1" --no-report)
     store_with ''
     run run "$temporary/power.lua" "${target[@]}" --keep-disks
-    if [ "$status" -eq 254 ] && grep -q 'power faults, which the local world does not support' err.txt; then
-        skip "disks of third-party systems: $(tail -n 1 err.txt)"
-        return
-    fi
     expect_valid "a store that syncs bears a power loss"
     expect_found "its folder is on its disk, and harrow's log of it is not" '^(data )?log$' "$(ls "$1"/power-*/n1/disk)"
     store_with 's/os.fsync(.*/pass/'
@@ -235,11 +235,13 @@ LUA
 
 # What this machine does wrong is not blamed on the system: its disk runs full, a stranger kills a node.
 check_machine() { # out
-    if unshare -m true 2>/dev/null; then
+    local unshare=(unshare -m)
+    [ "$(id -u)" -eq 0 ] || unshare+=(-Ur)
+    if "${unshare[@]}" true 2>/dev/null; then
         mkdir "$temporary/small"
         status=0
         # shellcheck disable=SC2016 # the inner shell expands them
-        unshare -m --propagation private bash -c '
+        "${unshare[@]}" --propagation private bash -c '
             mount -t tmpfs -o size=16m tmpfs "$2/small"
             "$1" run "$3/calm.lua" --world local --time 10 --seed 1 --out "$2/small" --no-report &
             for _ in $(seq 600); do
@@ -251,7 +253,7 @@ check_machine() { # out
         expect_status "a full disk of the machine makes the run unknown" 2
         expect_found "and the reason names it" '^why +machine: .*No space left on device' "$(cat out.txt)"
     else
-        skip "a full disk of the machine: no mount namespace can be made"
+        skip "a full disk of the machine: user namespaces are not available"
     fi
     "${as[@]}" "$harrow" run "$scenarios/calm.lua" --world local --time 20 --seed 1 --out "$1" --no-report \
         >out.txt 2>err.txt </dev/null &
@@ -278,10 +280,10 @@ check_compare() { # out
 check_user() { # name
     local who=$1 out=$temporary/$1
     mkdir -p "$out"
-    [ "$who" = root ] || chown 65534:65534 "$out"
+    [ ${#as[@]} -eq 0 ] || chown 65534:65534 "$out"
     run run "$scenarios/leader-kill.lua" --world local --time 16 --seed 1 --out "$out" --no-report
-    if [ "$status" -eq 254 ] && grep -q 'namespace' err.txt; then
-        skip "local world as $who: $(tail -n 1 err.txt)"
+    if [ "$status" -eq 254 ] && grep -q 'cannot create namespaces' err.txt; then
+        skip "local world as $who: user namespaces are not available"
         return
     fi
     expect_valid "$who: leader-kill is valid on real processes"
