@@ -307,6 +307,7 @@ struct world {
     uint32_t non_members;        /* those of them that are no learners either; clients and checks leave them out */
     uint32_t restores;           /* how often a new cluster was formed from a backup */
     uint32_t capabilities;       /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
+    const char *no_fuse;         /* why this machine lacks FAULT_FUSE, with the cure; or NULL */
     bool partial_order;          /* the target orders only conflicting commands: no ranges, revisions or leases */
     bool several_leaders;        /* `leader` returns only one of them; their status has the role of a leader */
     uint32_t not_serving;        /* mask of the nodes that clients never ask */

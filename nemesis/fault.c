@@ -76,7 +76,7 @@ const char *fault_capability(uint32_t needs) {
         "faults aimed at messages (these need a bundled protocol in the simulator, or a node program)",
         "faults aimed at moments (these need a bundled protocol in the simulator, or logs.moments in the target file)",
         "restarts with another build or other settings (for a bundled protocol, these need --world local)",
-        "restores into a new cluster (these need a bundled protocol with a leader, or `restore` in the target file)"};
+        "restores into a new cluster (these need one machine, and a bundled protocol with a leader or `restore`)"};
     if (__builtin_ctz(needs) == FAULT_PREEMPT)
         return "preempt faults (these need a third-party system in simulated time)";
     return names[__builtin_ctz(needs)];

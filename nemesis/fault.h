@@ -37,6 +37,8 @@ enum fault_kind {
 #define FAULT_NEW_CLUSTER (UINT32_C(32) << FAULT_KINDS)
 /* No capability of a world, but a need of a scenario: it corrupts messages, which a node program cannot notice. */
 #define FAULT_CORRUPTION (UINT32_C(64) << FAULT_KINDS)
+/* The capabilities that real processes lose on a machine without FUSE. */
+#define FAULT_FUSE (UINT32_C(1) << FAULT_POWER | FAULT_WHOLE_DISKS)
 
 /* The C type of a field, for each unit in faults.def. */
 #define FAULT_TYPE_SWITCH bool

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/folder.h"
+#include "nemesis/filesystem/filesystem.h"
 
 static json_int_t integer_at(const json_t *object, const char *key) {
     return json_integer_value(json_object_get(object, key));
@@ -288,24 +289,36 @@ static int hunt_and_print(const struct cli *c, struct hunt *h) {
     return failed ? cli_fail(EXIT_INTERNAL, c, &e) : finish_hunt(c, h);
 }
 
-static bool has_set(const struct run_options *o, const char *key) {
+static const char *set_value(const struct run_options *o, const char *key) {
     for (size_t i = 0; i < o->sets_count; i++)
-        if (strcmp(o->sets[i].key, key) == 0) return true;
-    return false;
+        if (strcmp(o->sets[i].key, key) == 0) return o->sets[i].value;
+    return NULL;
 }
 
 /* Adds the parameter `workload`, which the default scenario needs for a node program. */
 static int choose_node_workload(const struct cli *c, struct source *source, struct run_options *o, struct error *e) {
     if (c->arguments_count || !target_of(o->target)->is_program) return 0;
-    if (!has_set(o, "workload")) {
+    if (!set_value(o, "workload")) {
         const char *found = cli_prepare_process(o, e) ? NULL : hunt_find_workload(o, e);
         if (!found) return -1;
         source->sets[o->sets_count++] = (struct script_set){"workload", found};
         fprintf(cli_out(c), "note     the node serves the workload %s; --set workload=NAME chooses another\n", found);
     }
-    if (!has_set(o, "faults"))
+    if (!set_value(o, "faults"))
         fprintf(cli_out(c), "note     no node is killed; --set faults=any,kill,power adds that\n");
     return 0;
+}
+
+/* Turns off the default scenario's power losses if the nodes are processes and FUSE is missing. As a parameter, this is
+ * part of each command that repeats a run, so a seed means the same scenario on other machines. */
+static void adapt_to_fuse(const struct cli *c, struct source *source, struct run_options *o) {
+    const struct target *t = target_of(o->target);
+    const char *faults = set_value(o, "faults");
+    if (c->arguments_count || o->hosts.names || t->is_program || (t->runs_in_process && !cli_real_time(c))) return;
+    const char *why = set_value(o, "power") || (faults && strstr(faults, "power")) ? NULL : filesystem_unavailable();
+    if (!why) return;
+    source->sets[o->sets_count++] = (struct script_set){"power", "false"};
+    fprintf(cli_out(c), "note     power losses are left out (--set power=false): %s\n", why);
 }
 
 static int hunt_seeds(struct cli *c) {
@@ -332,6 +345,7 @@ static int hunt_seeds(struct cli *c) {
         return cli_fail(EXIT_USAGE, c, &e);
     h.options = cli_source_options(&source, c);
     h.options.seed = h.seeds.first;
+    adapt_to_fuse(c, &source, &h.options);
     int status = EXIT_USAGE, failed = choose_node_workload(c, &source, &h.options, &e);
     if (!failed && !c->quiet) {
         fprintf(cli_out(c), "first seed %lu\n", h.seeds.first);

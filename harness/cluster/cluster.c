@@ -110,9 +110,17 @@ static uint8_t submit_operation(struct world *w, uint32_t client, const struct w
     return cluster_of(w)->driver->submit(cluster_of(w), client, op);
 }
 
+static int refuse_fault(const struct cluster *c, const struct fault_spec *spec, struct error *e) {
+    if (c->world.no_fuse && fault_needs(spec) & FAULT_FUSE)
+        return error_set(e, "this fault needs FUSE: %s", c->world.no_fuse);
+    if (c->target->is_program && spec->kind == FAULT_LINK && (spec->link.corrupt_ppm || spec->link.damage_ppm))
+        return error_set(e, "the messages of a node program have no checksums, so they cannot be corrupted");
+    return c->host->ops->refuse ? c->host->ops->refuse(c->host, spec, e) : 0;
+}
+
 static uint32_t fault_begin(struct world *w, const struct fault_spec *spec, struct error *e) {
     struct cluster *c = cluster_of(w);
-    if (c->host->ops->refuse && c->host->ops->refuse(c->host, spec, e)) return 0;
+    if (refuse_fault(c, spec, e)) return 0;
     inside_read_before_fault(c);
     uint32_t fault = faults_begin(&c->faults, spec, e);
     if (spec->kind == FAULT_POWER) inside_skip(c, spec->nodes);
@@ -226,7 +234,7 @@ static int start_cluster(struct cluster *c, struct error *e) {
     struct host *h = c->host;
     c->world.real_time = h->real_time;
     c->world.capabilities = c->faults.capabilities =
-        h->capabilities | FAULT_SETTINGS | (c->target->restores ? FAULT_NEW_CLUSTER : 0);
+        h->capabilities | FAULT_SETTINGS | (c->target->restores && !c->config.hosts.names ? FAULT_NEW_CLUSTER : 0);
     configure_disks(c);
     if (log_times_open(c, e) || inside_open(c, e) || c->driver->open(c, e) || supervisor_start_all(c, e)) {
         h->ops->check_machine(h);

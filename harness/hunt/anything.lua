@@ -66,6 +66,8 @@ end
 local function template_of(row) return row[random(3, #row)] end
 
 local avoid = param("known_bugs", "find") == "avoid"
+local power = param("power", true) -- real processes need FUSE for it
+local crash = power and "disk.power_loss" or "process.kill"
 
 -- Returns the rows for faults that hit one of several programs of a node, or only nodes of one of several kinds.
 local function rows_for_parts()
@@ -87,17 +89,18 @@ local function rows_for_parts()
   end
   local who = ('{ kind = <%s><|, count = "all"> }'):format(table.concat(kinds, "|"))
   return of_program, { "kind", #kinds > 1 and 6 or 0, stop .. "(" .. who .. ")", stop .. "(" .. who .. ")",
-    "disk.power_loss(" .. who .. ")", "partition.one(" .. who .. ")" }
+    crash .. "(" .. who .. ")", "partition.one(" .. who .. ")" }
 end
 
 local linked = nodes >= 3 and 1 or 0
 local at_moment = { "moment", #all_moments > 0 and 6 * linked or 0, 'process.restart("there", { down = 0.01 })',
-  'process.pause("there")', 'disk.power_loss("there", { keep = 0 })', 'partition.one("there")',
-  'network.clog { nodes = "there" }', 'network.delay { <from|to> = "there", by = { 1T, 5T } }' }
+  'process.pause("there")', power and 'disk.power_loss("there", { keep = 0 })' or 'process.kill("there")',
+  'partition.one("there")', 'network.clog { nodes = "there" }',
+  'network.delay { <from|to> = "there", by = { 1T, 5T } }' }
 local changing = { "members", 1, needs = "membership" }
 local faults = offered({
   { "kill", 4, "process.kill($some)", "process.restart($some, { down = <0.01|0.1> })" },
-  { "power", 2, "disk.power_loss($some, { keep = <0|0.3|0.9>, tear = <0|0.3> })" },
+  { "power", power and 2 or 0, "disk.power_loss($some, { keep = <0|0.3|0.9>, tear = <0|0.3> })" },
   { "destroy", forgets and 0 or linked,
     supports "failover" and "process.destroy($one)" or 'process.destroy("follower")' },
   { "cut", 6 * linked, "partition.one($one)", "partition.isolate($one<|, { clients = true }>)",
@@ -127,13 +130,13 @@ local faults = offered({
         cluster:start(partition.one_way("leader", "follower"))
         sleep(uniform(0.5T, 1.5T))
         cluster:isolate("leader")
-        cluster:during(<process.kill|disk.power_loss>("follower"), 0.01)
+        cluster:during(<process.kill|]] .. crash .. [[>("follower"), 0.01)
         sleep(<1|3>T)
         cluster:heal()
       end]] },
   at_moment,
-  { "damage", linked, "disk.damage(1)", needs = "survives_damage" },
-  { "restore", linked, "disk.restore(1)", needs = "survives_restore" },
+  { "damage", power and linked or 0, "disk.damage(1)", needs = "survives_damage" },
+  { "restore", power and linked or 0, "disk.restore(1)", needs = "survives_restore" },
   changing,
   rows_for_parts(),
 }, "faults")

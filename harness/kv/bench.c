@@ -1,7 +1,6 @@
 /* harrow kv bench: measures a running cluster. */
 #include "harness/kv/kv_internal.h"
 
-
 static void print_load(const struct kv_options *c, const struct kv_load_options *o, const struct kv_load_result *r) {
     double seconds = (double)r->elapsed_ns / 1e9, rate = (double)r->ok / seconds;
     double client_us = r->ok ? (double)r->processor_ns / 1e3 / (double)r->ok : 0;

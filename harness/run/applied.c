@@ -63,7 +63,7 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id,
         if (!s->leader_nodes || r->target->transfers) return NULL;
         if (p) return p->leaderless ? "the protocol has no leader" : "the protocol cannot transfer leadership";
         return "the target file has no transfer";
-    case SETTING_SYNC: return no_fuse;
+    case SETTING_SYNC: return r->world->real_time ? no_fuse : NULL;
     case SETTING_WRITEBACK:
     case SETTING_FOLDER_SYNC: return simulator ? "the simulator of the bundled protocols has its own disks" : no_fuse;
     case SETTING_PROCESSORS: return p || r->world->real_time ? "only for third-party systems in simulated time" : NULL;

@@ -70,6 +70,12 @@ const char *runner_folder(const struct runner *r) {
     return r->folder;
 }
 
+/* Returns what the world must support before the run starts. It refuses any other fault when that starts. */
+static uint32_t certain_needs(const struct runner *r) {
+    uint32_t skipped = r->options->without;
+    return r->scenario->certain_needs & ~skipped & ~(skipped >> FAULT_DISK & 1 ? FAULT_WHOLE_DISKS : 0);
+}
+
 static int prepare_world(struct runner *r, struct error *e) {
     struct world_config c = r->scenario->world;
     const struct run_options *o = r->options;
@@ -100,16 +106,16 @@ static int prepare_world(struct runner *r, struct error *e) {
     }
     if (!r->world) r->world = r->maker->make(&c, loop_caller(r), e);
     if (!r->world) return -1;
-    uint32_t missing = r->scenario->needs & ~r->world->capabilities & ~(1u << FAULT_MEMBERS | FAULT_CORRUPTION);
-    if (missing)
-        return error_set(e, "%s needs %s, which the %s world does not support here; see `harrow doctor`",
-                         o->scenario_name, fault_capability(missing), o->world);
-    return 0;
+    uint32_t missing = certain_needs(r) & ~r->world->capabilities & ~(1u << FAULT_MEMBERS | FAULT_CORRUPTION);
+    if (!missing) return 0;
+    return error_set(e, "%s needs %s, which the %s world does not support here; %s", o->scenario_name,
+                     fault_capability(missing), o->world,
+                     missing & FAULT_FUSE && r->world->no_fuse ? r->world->no_fuse : "see `harrow doctor`");
 }
 
 static int check_membership(const struct runner *r, struct error *e) {
     const struct target *t = r->target;
-    bool changes = r->scenario->needs >> FAULT_MEMBERS & 1;
+    bool changes = certain_needs(r) >> FAULT_MEMBERS & 1;
     if (t->changes_members || (!changes && !r->scenario->world.spares)) return 0;
     return error_set(e, "%s %s, but %s has a fixed membership: %s", r->options->scenario_name,
                      changes ? "changes the members" : "has spare places", t->name,
@@ -125,9 +131,9 @@ static int check_node_program(const struct runner *r, struct error *e) {
                       : o->pcap      ? "its messages are no packets; remove --pcap, and see them with --trace"
                       : o->record    ? "only bundled targets can be recorded; remove --record"
                       : *o->mutant   ? "only bundled targets have mutants; remove --mutant"
-                      : r->scenario->needs & FAULT_LINK_FILTERS
+                      : certain_needs(r) & FAULT_LINK_FILTERS
                           ? "its messages are no packets, so a fault cannot have a `filter`"
-                      : r->scenario->needs & FAULT_CORRUPTION
+                      : certain_needs(r) & FAULT_CORRUPTION
                           ? "its messages have no checksums, so network.corrupt and network.storm cannot be used"
                           : NULL;
     return why ? error_set(e, "%s is a node program: %s", r->target->name, why) : 0;
@@ -233,7 +239,7 @@ static int prepare_run(struct runner *r, struct error *e) {
     if (!r->script) return -1;
     r->scenario = script_scenario(r->script);
     if (check_membership(r, e) || (r->target->is_program && check_node_program(r, e))) return -1;
-    if (r->scenario->needs & FAULT_NEW_CLUSTER && o->hosts.names)
+    if (certain_needs(r) & FAULT_NEW_CLUSTER && o->hosts.names)
         return error_set(
             e, "%s restores one node's backup on all nodes, which harrow cannot do across hosts; remove --hosts",
             o->scenario_name);
@@ -334,6 +340,8 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     record_finish(r, out);
     warn_of_leak(out);
     add_warning(out, r->world->notice);
+    if (r->world->no_fuse && !r->world->real_time)
+        add_warning(out, "FUSE is missing, so the nodes had plain disks; with FUSE, this seed may run differently");
     add_warning(out, r->world->weak_fault);
     if (r->history->faults_count) add_warning(out, run_size_warning(r->target, out->nodes));
     status = 0;

@@ -53,6 +53,12 @@ struct lua_generator {
     uint64_t due_ns;
 };
 
+/* Masks of capabilities (nemesis/fault.h). A fault that the text names is possible. It is certain if it is named in the
+ * table that the scenario returns, and that table has no condition and no index. */
+struct needs {
+    uint32_t possible, certain;
+};
+
 struct script {
     lua_State *L;
     const char *name;       /* the file name in harrow's messages */
@@ -89,7 +95,7 @@ struct script {
     json_t *pending_events; /* a set: the names of the timeline events that have not begun yet */
 
     struct scenario scenario;
-    uint32_t needs; /* collects scenario.needs while the text is compiled and run */
+    struct needs needs; /* collects scenario.needs while the text is compiled and run */
     bool loaded;
     int nemeses_ref; /* registry reference of the list of nemesis functions */
     int checks_ref;  /* registry reference of the list of check functions and models */

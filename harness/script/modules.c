@@ -40,7 +40,7 @@ static const struct module modules_on_demand[] = {
 static struct { /* the scenario that was compiled last */
     char *chunk;
     struct buffer text, code;
-    uint32_t needs;
+    struct needs needs;
 } last_compiled;
 
 static int append_bytecode(lua_State *L, const void *data, size_t size, void *context) {
@@ -85,7 +85,7 @@ static void compile_required(lua_State *L, const char *chunk, struct bytes text)
     struct error e;
     if (source_check(chunk + 1, text, &e)) luaL_error(L, "%s", e.text);
     load_chunk(L, text.data, text.size, chunk, "t");
-    s->needs |= source_needs(text);
+    s->needs.possible |= source_needs(text).possible;
     s->expectations.written |= source_calls(text, "expect") && !source_calls(text, "function expect");
 }
 

@@ -89,7 +89,8 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     uint32_t min_ops;          /* with fewer ok operations, the verdict is unknown; default 500 */
     struct world_config world; /* target, mutant, seed, invariants are filled in by the run */
     uint32_t leader_nodes;     /* mask of the nodes on which the leader should be; 0 means any node */
-    uint32_t needs;            /* mask of the fault kinds (and FAULT_LINK_FILTERS) that the script is known to use */
+    uint32_t needs;            /* mask of the fault kinds (and FAULT_LINK_FILTERS) that the script may use */
+    uint32_t certain_needs;    /* those that refuse a run at its start; the others do so when the fault starts */
     struct scenario_check *checks;
     size_t checks_count;
     struct expectation *expectations;

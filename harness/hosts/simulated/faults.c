@@ -9,6 +9,7 @@ int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct
     bool fails = d->sync_error_ppm || d->write_error_ppm || d->capacity_bytes || d->sync_lie_ppm || d->read_error_ppm ||
                  d->read_rot_ppm;
     if (h->node[0].filesystem || (spec->kind != FAULT_POWER && !fails)) return 0;
+    if (h->user.world->no_fuse) return error_set(e, "this fault needs FUSE: %s", h->user.world->no_fuse);
     return error_set(
         e, "the nodes have plain disks, because the text of the scenario names no disk fault; call one by its "
            "full name, such as disk.power_loss or disk.error");

@@ -41,6 +41,11 @@ static int mount_tmpfs(struct simulated *s, struct error *e) {
 
 int nodes_make(struct simulated *s, struct error *e) {
     struct host *h = &s->host;
+    bool has_disks = s->config->needs & (1u << FAULT_POWER | 1u << FAULT_DISK);
+    if (has_disks && (s->world->no_fuse = filesystem_unavailable())) {
+        has_disks = false;
+        h->capabilities &= ~FAULT_FUSE;
+    }
     if (mount_tmpfs(s, e)) return -1;
     for (uint8_t i = 0; i < s->nodes; i++) {
         struct third_party_node *place = &h->layout.nodes[i];
@@ -50,7 +55,7 @@ int nodes_make(struct simulated *s, struct error *e) {
         if (host_make_folder(place->folder, e) || host_make_folder(place->disk, e) ||
             host_open_log(h, i, s->config->folder ? s->config->folder : SIMULATED_FOLDER "/devices", e))
             return -1;
-        if (!(s->config->needs & (1u << FAULT_POWER | 1u << FAULT_DISK))) place->disk[0] = 0;
+        if (!has_disks) place->disk[0] = 0;
         if (host_make_data_folder(h, i, e)) return -1;
         if (!place->disk[0]) continue;
         h->node[i].filesystem = filesystem_mount(place->folder, place->disk, hash_mix(s->config->seed, i), e);

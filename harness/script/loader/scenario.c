@@ -106,7 +106,10 @@ static void read_nodes(struct fields *f, struct world_config *w) {
 /* Adds the spare places to world.nodes. What is read before this call sees only the first nodes. */
 static void read_spares(struct fields *f, struct world_config *w) {
     uint32_t room = w->nodes < NODES_MAX ? NODES_MAX - w->nodes : 0;
-    if (script_of(f->L)->needs >> FAULT_MEMBERS & 1) w->spares = room < SPARES_DEFAULT ? room : SPARES_DEFAULT;
+    const struct script *s = script_of(f->L);
+    bool can_change = !s->options->supports || s->options->supports(s->options->target, "membership");
+    if (can_change && (s->needs.possible | s->needs.certain) >> FAULT_MEMBERS & 1)
+        w->spares = room < SPARES_DEFAULT ? room : SPARES_DEFAULT;
     if (fields_count(f, "spares", 0, NODES_MAX - 1, &w->spares) && w->spares > room)
         fields_fail(f, "spares", "spares: there are %d places, so %u nodes leave room for at most %u spares", NODES_MAX,
                     w->nodes, room);
@@ -147,6 +150,7 @@ void scenario_read(lua_State *L) {
     refuse_misplaced_fields(&f);
     fields_end(&f);
     params_finish(L);
-    out->needs = s->needs;
+    out->needs = s->needs.possible | s->needs.certain;
+    out->certain_needs = s->needs.certain;
     s->expectations.written |= source_calls(s->text, "expect") && !source_calls(s->text, "function expect");
 }

@@ -69,8 +69,8 @@ static int core_await(lua_State *L) {
 /* need(kind, message, moment): adds a fault kind, and what it is aimed at, to what the world must support. */
 static int core_need(lua_State *L) {
     int kind = fault_kind_find(luaL_optstring(L, 1, ""));
-    script_of(L)->needs |= (kind < 0 ? 0 : 1u << kind) | (lua_toboolean(L, 2) ? FAULT_AIMED : 0);
-    if (lua_toboolean(L, 3)) script_of(L)->needs |= FAULT_MOMENTS;
+    script_of(L)->needs.certain |= (kind < 0 ? 0 : 1u << kind) | (lua_toboolean(L, 2) ? FAULT_AIMED : 0) |
+                                   (lua_toboolean(L, 3) ? FAULT_MOMENTS : 0);
     return 0;
 }
 

@@ -65,7 +65,7 @@ int source_check(const char *name, struct bytes text, struct error *e);
 /* Returns the line of `field =` in the scenario's table, or in its subtable `outer` if given. 0 means not found. */
 uint32_t source_field_line(struct bytes text, const char *outer, const char *field);
 bool source_calls(struct bytes text, const char *function);
-uint32_t source_needs(struct bytes text); /* returns the mask for scenario.needs, from the names in the text */
+struct needs source_needs(struct bytes text); /* from the names in the text */
 
 /* Pushes and returns the value as a string that contains no address. Uses __tostring. */
 const char *text_of(lua_State *L, int at);

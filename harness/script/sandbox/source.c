@@ -175,13 +175,31 @@ static bool is_redefined(struct bytes code, const char *name) {
     return name[size] && (find_word(code, 0, definition) != NOT_FOUND || find_word(code, 0, local) != NOT_FOUND);
 }
 
-uint32_t source_needs(struct bytes text) {
-    struct bytes code = blank_strings_and_comments(text);
+/* Returns the needs of the names in `part` of the code. */
+static uint32_t needs_of(struct bytes code, struct bytes part) {
     uint32_t mask = 0;
     for (const struct fault_functions *n = fault_table; n < fault_table + sizeof fault_table / sizeof *fault_table; n++)
         for (const char *const *name = n->names; *name; name++)
-            if (find_word(code, 0, *name) != NOT_FOUND && !is_redefined(code, *name)) mask |= n->mask;
-    bool filters = mask & 1u << FAULT_LINK && find_field(code, 0, "filter") != NOT_FOUND;
-    free((void *)(uintptr_t)code.data);
+            if (find_word(part, 0, *name) != NOT_FOUND && !is_redefined(code, *name)) mask |= n->mask;
+    bool filters = mask & 1u << FAULT_LINK && find_field(part, 0, "filter") != NOT_FOUND;
     return filters ? mask | FAULT_LINK_FILTERS : mask;
+}
+
+static bool has_branch(struct bytes code) {
+    static const char *const words[] = {"if", "and", "or", "["};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (find_word(code, 0, words[i]) != NOT_FOUND) return true;
+    return false;
+}
+
+struct needs source_needs(struct bytes text) {
+    struct bytes code = blank_strings_and_comments(text);
+    struct needs needs = {.possible = needs_of(code, code)};
+    size_t at = needs.possible ? find_returned_table(code) : NOT_FOUND;
+    if (at != NOT_FOUND) {
+        struct bytes table = bytes_of(code.data + at, code.size - at);
+        if (!has_branch(table)) needs.certain = needs_of(code, table);
+    }
+    free((void *)(uintptr_t)code.data);
+    return needs;
 }
