@@ -79,6 +79,7 @@ static void put_event(struct buffer *out, const struct journal_event *e, uint32_
     }
     if (e->lasts_ns != UINT64_MAX) buffer_seconds(out, ", lasts = ", e->lasts_ns);
     for (size_t i = 0; i < fault_fields_count; i++) put_field(out, &fault_fields[i], &e->spec);
+    if (e->spec.corrupt_regardless) buffer_printf(out, ", corrupt_regardless = true");
     if (e->spec.message[0]) put_string(out, ", message = ", bytes_str(e->spec.message));
     if (e->spec.program[0]) put_string(out, ", program = ", bytes_str(e->spec.program));
     if (e->spec.settings[0]) put_string(out, ", settings = ", bytes_str(e->spec.settings));

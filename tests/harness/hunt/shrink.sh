@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # harrow shrink, and what a hunt does with its shrunk run.
+#
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-# It fails in the same way whatever a hunt draws today.
 cat >stale.lua <<'LUA'
 return {
   nodes = 3, time = 3, min_ops = 1, stable = true,
@@ -44,6 +45,11 @@ run run own.lua --seed 1 --no-report
 run shrink last --runs 6 --no-report
 run shrink last --runs 60 --write twice.lua --no-report
 expect "a file that is shrunk again contains the original only once" [ "$(grep -c '^local scenario' twice.lua)" = 1 ]
+
+sed 's/every.*/timeline { { "link", at = 1, corrupt = 0.5, corrupt_regardless = true } },/' own.lua >bits.lua
+run run bits.lua --seed 1 --no-report
+run shrink last --runs 6 --write kept.lua --no-report
+expect_says "a shrunk fault keeps corrupt_regardless" "$(sed -n '/^local changes/,$p' kept.lua)" regardless
 
 cat >many.lua <<'LUA'
 return {
