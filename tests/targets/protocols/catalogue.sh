@@ -1,31 +1,44 @@
 #!/usr/bin/env bash
-# What holds for every protocol in the catalogue: it is valid in drawn scenarios with each value of its settings, and
-# each planted bug shows in its scenario. hunt.sh draws for the first four protocols, and test_mutants.c has their bugs.
+# What holds for every protocol in the catalogue: it is listed, it refuses unknown settings, and it is valid in drawn
+# scenarios with each value of its settings.
 #
-#     tests/targets/protocols/catalogue.sh [check | check-all]
+# Tier: check
+# Tier: ci hunts
+# Tier: nightly long-hunts
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 tree=$OLDPWD
-seeds=40 unknown_max=8 # few seeds vary much
-[ "${1:-check}" = check ] || seeds=1000 unknown_max=70
 
-run targets
-expect "harrow lists every protocol" \
-    [ "$(protocols | wc -l)" = "$(grep -c ^PROTOCOL "$tree/targets/protocols/protocols.def")" ]
-for target in $(variants | grep -vxFf <(protocols | head -n 4)); do
-    run hunt --target "$target" --seeds "1..$seeds" -j 1 --json
-    expect_says "a hunt without a scenario does not accuse $target" "$status" '^[02]$' # 2: too many unknown runs
-    expect "and few of its runs are unknown" [ "$(field seeds_unknown <out.txt)" -le $unknown_max ]
-done
+hunt_each() { # seeds, the most unknown runs, pattern of the status, targets...
+    local target
+    for target in "${@:4}"; do
+        run hunt --target "$target" --seeds "1..$1" -j 1 --json
+        expect_says "a hunt without a scenario does not accuse $target" "$status" "^$3\$"
+        expect "and at most $2 of its $1 runs are unknown" [ "$(field seeds_unknown <out.txt)" -le "$2" ]
+    done
+}
 
-for protocol in $(protocols); do
-    expect_refused "$protocol has no setting that it does not declare" "$protocol has no setting colour" \
-        run calm --target "$protocol:colour=red"
-    ! grep -q "{\"$protocol/" "$tree/tests/targets/protocols/test_mutants.c" || continue
-    while read -r bug _ scenario _; do
-        [ "$scenario" != anything ] || continue
-        run hunt "$scenario" --mutant "$bug" --seeds 1..200 -j 1 --no-shrink --no-report
-        expect_status "$scenario finds $bug" 1
-    done < <("$harrow" mutants "$protocol" | grep "^$protocol/")
-done
+mapfile -t first < <(protocols | head -n 4)
+mapfile -t others < <(variants | grep -vxFf <(printf '%s\n' "${first[@]}"))
+case ${1:-} in
+hunts)
+    hunt_each 150 10 0 "${first[@]}"
+    hunt_each 40 8 '[02]' "${others[@]}" # in so few runs, an operation may never succeed
+    ;;
+long-hunts) hunt_each 1000 70 '[02]' "${others[@]}" ;;
+*)
+    run targets
+    expect "harrow lists every protocol" \
+        [ "$(protocols | wc -l)" = "$(grep -c ^PROTOCOL "$tree/targets/protocols/protocols.def")" ]
+    for protocol in $(protocols); do
+        expect_refused "$protocol has no setting that it does not declare" "$protocol has no setting colour" \
+            run calm --target "$protocol:colour=red"
+    done
+    for target in $(variants); do
+        run hunt --target "$target" --set size=small --seeds 1..5 -j 1 --json
+        expect "five drawn runs do not accuse $target" \
+            [ "$(field seeds_run <out.txt) $(field seeds_failed <out.txt)" = "5 0" ]
+    done
+    ;;
+esac
 finish

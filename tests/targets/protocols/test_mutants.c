@@ -1,7 +1,9 @@
-/* Each bundled mutant is caught: by the online invariants, and by what clients and nodes show alone where they can show
- * it. The correct code is not accused under the same conditions. */
+/* Planted bugs show without the invariants, in the history or in the final states of the nodes. The correct code is not
+ * accused under the same conditions. planted.sh shows each bug with the invariants.
+ *
+ * Tier: ci
+ */
 #include "harness/world.h"
-#include "targets/node/catalogue.h"
 #include "tests/harness/sim/sim_driver.h"
 #include "tests/support.h"
 
@@ -27,57 +29,30 @@ struct hunt {
     const char *mutant;
     enum read_mode reads;
     uint32_t nodes, faults;
-    uint32_t seeds;       /* how many are enough for the invariants, with room to spare; 0: they do not see it */
-    uint32_t seeds_alone; /* ... for the history and the nodes' states; 0: not visible there, or not with this driver */
+    uint32_t seeds; /* enough to see the bug, with room to spare; 0: only the correct code runs in these conditions */
     enum conditions conditions;
 };
-/* Some bugs need the schedule of a scenario of their own, and are left to it: in the history alone P3 (figure-eight)
- * and R1, which needs that of Figure 8 and a look at the right moment. E1 and E5 take more seeds than a test has.
- * R25 and R26 show as time without success (leader-restart, one-way-cut), which this host does not measure:
- * tests/harness/cli/cli.sh has them hunted. The same goes for R37 to R40, which tests/harness/run/service.sh finds. */
 static const struct hunt hunts[] = {
-    {"raft/commit-old-term", READ_INDEX, 5, ALL_FAULTS, 100, 0, USUAL},
-    {"raft/no-vote-fsync", READ_INDEX, 5, ALL_FAULTS, 5, 0, USUAL},
-    {"raft/forget-vote", READ_INDEX, 5, ALL_FAULTS, 20, 0, USUAL},
-    {"raft/count-duplicate-votes", READ_INDEX, 5, 1u << FAULT_LINK, 200, 0, USUAL},
-    {"raft/truncate-always", READ_INDEX, 5, ALL_FAULTS, 20, 0, USUAL},
-    {"raft/commit-past-match", READ_INDEX, 3, 1u << FAULT_LINK, 300, 400, USUAL},
-    {"raft/vote-without-log-check", READ_INDEX, 5, ALL_FAULTS, 80, 120, USUAL},
-    {"raft/no-append-fsync", READ_INDEX, 3, 1u << FAULT_POWER, 5, 100, USUAL},
-    {"raft/purged-is-conflict", READ_INDEX, 5, 1u << FAULT_LINK | 1u << FAULT_KILL, 40, 0, COMPACTION},
-    {"raft/older-snapshot", READ_INDEX, 5, 1u << FAULT_LINK | 1u << FAULT_KILL, 40, 0, COMPACTION},
-    {"raft/read-before-own-commit", READ_INDEX, 5, ALL_FAULTS, 200, 500, USUAL},
-    {"raft/leader-reads-locally", READ_INDEX, 5, 1u << FAULT_LINK, 80, 100, OPEN_LOOP},
-    {"raft/lease-from-ack", READ_LEASE, 5, 1u << FAULT_PAUSE, 200, 200, LATE_ANSWERS},
-    {"raft/known-leader-refused", READ_INDEX, 5, 1u << FAULT_LINK, 0, 0, USUAL},
-    {"raft/disturbed-by-the-cut-off", READ_INDEX, 5, 1u << FAULT_LINK, 0, 0, USUAL},
-    {"raft/no-writes-after-failover", READ_INDEX, 5, 1u << FAULT_LINK, 0, 0, USUAL},
-    {"raft/one-node-refuses-writes", READ_INDEX, 5, 1u << FAULT_LINK, 0, 0, USUAL},
-    {"raft/follower-never-catches-up", READ_INDEX, 5, 1u << FAULT_LINK, 0, 0, USUAL},
-    {"raft/election-livelock", READ_INDEX, 5, 1u << FAULT_LINK, 0, 0, USUAL},
-    {"multipaxos/no-promise-fsync", READ_INDEX, 5, ALL_FAULTS, 5, 0, USUAL},
-    {"multipaxos/accept-without-promise", READ_INDEX, 5, ALL_FAULTS, 60, 0, USUAL},
-    {"multipaxos/first-reply", READ_INDEX, 3, 1u << FAULT_LINK, 100, 0, USUAL},
-    {"multipaxos/ballot-without-node", READ_INDEX, 5, ALL_FAULTS, 60, 0, USUAL},
-    {"multipaxos/skip-gaps", READ_INDEX, 5, 1u << FAULT_LINK | 1u << FAULT_KILL, 0, 40, RACE},
-    {"multipaxos/read-before-found", READ_INDEX, 5, ALL_FAULTS, 200, 0, USUAL},
-    {"multipaxos/stale-lease", READ_LEASE, 3, 1u << FAULT_LINK, 60, 80, OPEN_LOOP},
-    {"multipaxos/small-quorum", READ_INDEX, 5, ALL_FAULTS, 5, 0, USUAL},
-    {"paxos/no-promise-fsync", READ_INDEX, 5, ALL_FAULTS, 5, 0, USUAL},
-    {"paxos/accept-without-promise", READ_INDEX, 5, ALL_FAULTS, 60, 0, USUAL},
-    {"paxos/first-reply", READ_INDEX, 5, ALL_FAULTS, 60, 0, USUAL},
-    {"paxos/ballot-without-node", READ_INDEX, 5, ALL_FAULTS, 5, 0, USUAL},
-    {"paxos/read-ignores-accepts", READ_INDEX, 5, ALL_FAULTS, 200, 0, USUAL},
-    {"paxos/failed-cas-unordered", READ_INDEX, 5, ALL_FAULTS, 0, 5, USUAL},
-    {"paxos/small-quorum", READ_INDEX, 5, ALL_FAULTS, 5, 0, USUAL},
-    {"epaxos/one-ballot", READ_INDEX, 5, 1u << FAULT_LINK | 1u << FAULT_KILL, 80, 0, RACE},
-    {"epaxos/fast-despite-changes", READ_INDEX, 5, ALL_FAULTS, 5, 5, USUAL},
-    {"epaxos/small-fast-quorum", READ_INDEX, 5, ALL_FAULTS, 5, 40, USUAL},
-    {"epaxos/no-try-preaccept", READ_INDEX, 5, ALL_FAULTS, 40, 0, USUAL},
-    {"epaxos/leader-ignored", READ_INDEX, 5, ALL_FAULTS, 40, 100, USUAL},
-    {"epaxos/no-union", READ_INDEX, 5, ALL_FAULTS, 5, 5, USUAL},
-    {"epaxos/no-tie-break", READ_INDEX, 5, ALL_FAULTS, 5, 5, USUAL},
-    {"epaxos/execute-early", READ_INDEX, 5, ALL_FAULTS, 5, 5, USUAL},
+    {"raft/count-duplicate-votes", READ_INDEX, 5, 1u << FAULT_LINK, 0, USUAL},
+    {"raft/commit-past-match", READ_INDEX, 3, 1u << FAULT_LINK, 400, USUAL},
+    {"raft/vote-without-log-check", READ_INDEX, 5, ALL_FAULTS, 120, USUAL},
+    {"raft/no-append-fsync", READ_INDEX, 3, 1u << FAULT_POWER, 100, USUAL},
+    {"raft/purged-is-conflict", READ_INDEX, 5, 1u << FAULT_LINK | 1u << FAULT_KILL, 0, COMPACTION},
+    {"raft/read-before-own-commit", READ_INDEX, 5, ALL_FAULTS, 500, USUAL},
+    {"raft/leader-reads-locally", READ_INDEX, 5, 1u << FAULT_LINK, 100, OPEN_LOOP},
+    {"raft/lease-from-ack", READ_LEASE, 5, 1u << FAULT_PAUSE, 200, LATE_ANSWERS},
+    {"multipaxos/no-promise-fsync", READ_INDEX, 5, ALL_FAULTS, 0, USUAL},
+    {"multipaxos/first-reply", READ_INDEX, 3, 1u << FAULT_LINK, 0, USUAL},
+    {"multipaxos/skip-gaps", READ_INDEX, 5, 1u << FAULT_LINK | 1u << FAULT_KILL, 40, RACE},
+    {"multipaxos/stale-lease", READ_LEASE, 3, 1u << FAULT_LINK, 80, OPEN_LOOP},
+    {"paxos/failed-cas-unordered", READ_INDEX, 5, ALL_FAULTS, 5, USUAL},
+    {"epaxos/one-ballot", READ_INDEX, 5, 1u << FAULT_LINK | 1u << FAULT_KILL, 0, RACE},
+    {"epaxos/fast-despite-changes", READ_INDEX, 5, ALL_FAULTS, 5, USUAL},
+    {"epaxos/small-fast-quorum", READ_INDEX, 5, ALL_FAULTS, 40, USUAL},
+    {"epaxos/leader-ignored", READ_INDEX, 5, ALL_FAULTS, 100, USUAL},
+    {"epaxos/no-union", READ_INDEX, 5, ALL_FAULTS, 5, USUAL},
+    {"epaxos/no-tie-break", READ_INDEX, 5, ALL_FAULTS, 5, USUAL},
+    {"epaxos/execute-early", READ_INDEX, 5, ALL_FAULTS, 5, USUAL},
 };
 
 /* On all links, until the end. */
@@ -131,30 +106,12 @@ static enum world_end hunt_run(const struct hunt *h, const struct world_config *
     return driver_run(&d, 20, settled);
 }
 
-static void every_mutant_breaks_an_invariant(void **state) {
-    if (getenv("HARROW_TEST_QUICK")) skip();
-    for (size_t i = 0; i < sizeof hunts / sizeof *hunts; i++) {
-        const struct hunt *h = &hunts[i];
-        uint64_t seed = 0, found = 0;
-        while (!found && ++seed <= h->seeds) {
-            struct world_config c = hunt_config(h, h->mutant, seed);
-            bool settled;
-            const char *invariant = "";
-            found = hunt_run(h, &c, &settled) == WORLD_VIOLATION ? seed : 0;
-            if (found) d.world->ops->violation(d.world, &invariant);
-            if (found) print_message("%-28s seed %3ju: %s\n", h->mutant, found, invariant);
-            driver_free(&d);
-        }
-        if (h->seeds && !found) fail_msg("%s is not caught within %u seeds", h->mutant, h->seeds);
-    }
-}
-
 static void mutants_are_seen_in_the_history_or_the_final_states(void **state) {
     if (getenv("HARROW_TEST_QUICK")) skip();
     for (size_t i = 0; i < sizeof hunts / sizeof *hunts; i++) {
         const struct hunt *h = &hunts[i];
         uint64_t seed = 0, found = 0;
-        while (!found && ++seed <= h->seeds_alone) {
+        while (!found && ++seed <= h->seeds) {
             struct world_config c = hunt_config(h, h->mutant, seed);
             c.invariants = false;
             bool settled;
@@ -166,22 +123,7 @@ static void mutants_are_seen_in_the_history_or_the_final_states(void **state) {
             if (found) print_message("%-28s seed %3ju: %s\n", h->mutant, found, why);
             driver_free(&d);
         }
-        if (h->seeds_alone && !found) fail_msg("%s is not seen within %u seeds", h->mutant, h->seeds_alone);
-    }
-}
-
-static void every_bundled_mutant_is_hunted(void **state) {
-    const struct mutant *m;
-    for (size_t k = 0; (m = mutant_at(k)); k++) {
-        /* By tests/harness/workload/workloads.sh, tests/harness/hunt/hunt.sh and membership_mutants.sh. */
-        bool hunted = mutant_is_of(m, "store") || strcmp(m->scenario, "anything") == 0;
-        hunted |= strcmp(m->scenario, "interrupted-change") == 0;
-        bool has_rows = false; /* catalogue.sh hunts the bugs of the other protocols */
-        for (size_t i = 0; i < sizeof hunts / sizeof *hunts; i++) {
-            hunted |= strcmp(hunts[i].mutant, m->id) == 0;
-            has_rows |= protocol_of_mutant(hunts[i].mutant) == protocol_of_mutant(m->id);
-        }
-        if (has_rows && !hunted) fail_msg("no settings for %s", m->id);
+        if (h->seeds && !found) fail_msg("%s is not seen within %u seeds", h->mutant, h->seeds);
     }
 }
 
@@ -213,9 +155,7 @@ static void correct_code_is_not_accused_where_mutants_are_caught(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_mutant_breaks_an_invariant),
         cmocka_unit_test(mutants_are_seen_in_the_history_or_the_final_states),
-        cmocka_unit_test(every_bundled_mutant_is_hunted),
         cmocka_unit_test(correct_code_is_not_accused_where_mutants_are_caught),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,11 @@
+-- epaxos/execute-early fails invariants: dependencies are committed.
+-- harrow: --target epaxos --seed 7609
+return {
+  nodes = 3, clients = 3, time = 0.1, settle = 10, min_ops = 1, stable = true,
+  workload = register { keys = 1 },
+  operations = {
+    { at = 0.03, client = 3, f = "write", key = "k0", value = 1 },
+    { at = 0.03, client = 2, f = "write", key = "k0", value = 2 },
+  },
+  nemesis = {},
+}

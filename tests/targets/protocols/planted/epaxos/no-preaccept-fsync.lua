@@ -1,0 +1,8 @@
+-- epaxos/no-preaccept-fsync fails invariants: fast commits are recoverable.
+-- harrow: --target epaxos --seed 1019
+return {
+  nodes = 3, clients = 1, time = 0.1, settle = 50, min_ops = 1, stable = true,
+  workload = register { keys = 1 },
+  operations = {},
+  nemesis = {},
+}

@@ -1,0 +1,8 @@
+-- epaxos/small-fast-quorum fails invariants: fast commits are recoverable.
+-- harrow: --target epaxos --seed 1
+return {
+  nodes = 3, clients = 1, time = 0.1, settle = 10, min_ops = 1, stable = true,
+  workload = register { keys = 1 },
+  operations = {},
+  nemesis = {},
+}

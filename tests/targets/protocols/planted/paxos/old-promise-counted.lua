@@ -1,0 +1,15 @@
+-- paxos/old-promise-counted fails invariants: later ballots carry what is chosen.
+-- harrow: --target paxos --seed 3704
+return {
+  nodes = 3, clients = 2, time = 1.4, settle = 42, min_ops = 1, stable = true,
+  cluster = { heartbeat = 0.1 },
+  workload = register { keys = 1 },
+  operations = {
+    { at = 0.8, client = 1, f = "write", key = "k0", value = 1 },
+    { at = 0.9, client = 2, f = "write", key = "k0", value = 2 },
+  },
+  nemesis = timeline {
+    { "link", at = 0.7, late = 0.5, late_by = 0.7 },
+    { "link", at = 0.7, delay = 0.3, from = { 1, 2 }, to = { 3 } },
+  },
+}

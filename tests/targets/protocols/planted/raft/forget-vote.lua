@@ -1,0 +1,8 @@
+-- raft/forget-vote fails invariants: one vote a term.
+-- harrow: --target raft --seed 8763
+return {
+  nodes = 3, clients = 1, time = 0.1, settle = 10, min_ops = 1, stable = true,
+  workload = register { keys = 1 },
+  operations = {},
+  nemesis = {},
+}

@@ -1,0 +1,8 @@
+-- raft/vote-cleared-by-leader fails invariants: one vote a term.
+-- harrow: --target raft --seed 100000000
+return {
+  nodes = 3, clients = 1, time = 0.1, settle = 50, min_ops = 1, stable = true,
+  workload = register { keys = 1 },
+  operations = {},
+  nemesis = {},
+}

@@ -1,0 +1,33 @@
+-- store/compacts-too-much fails watch.
+-- harrow: --target raft --seed 1
+return {
+  nodes = 3, clients = 3, time = 0.8, settle = 10, min_ops = 1, stable = true,
+  workload = watch { compact = 0.05, watchers = 5 },
+  checks = { check("watch") },
+  operations = {
+    { at = 0.4, client = 3, f = "put", key = "b3", value = 6 },
+    { at = 0.4, client = 2, f = "put", key = "b2", value = 9 },
+    { at = 0.4, client = 2, f = "put", key = "a1", value = 17 },
+    { at = 0.4, client = 3, f = "put-all", value = { { "a1", 7 }, { "b1", 7 } } },
+    { at = 0.4, client = 2, f = "put", key = "b2", value = 19 },
+    { at = 0.4, client = 3, f = "put", key = "a2", value = 8 },
+    { at = 0.4, client = 3, f = "put-all", value = { { "a1", 11 }, { "b1", 11 } } },
+    { at = 0.4, client = 3, f = "remove", key = "b2" },
+    { at = 0.4, client = 3, f = "put", key = "a8", value = 15 },
+    { at = 0.5, client = 3, f = "put-all", value = { { "a1", 21 }, { "b1", 21 } } },
+    { at = 0.5, client = 2, f = "put", key = "a5", value = 22 },
+    { at = 0.5, client = 3, f = "remove", key = "b1" },
+    { at = 0.5, client = 2, f = "put", key = "b8", value = 24 },
+    { at = 0.5, client = 3, f = "put", key = "a5", value = 29 },
+    { at = 0.5, client = 2, f = "put", key = "b7", value = 25 },
+    { at = 0.5, client = 2, f = "put", key = "b7", value = 27 },
+    { at = 0.5, client = 2, f = "put", key = "b3", value = 31 },
+    { at = 0.5, client = 2, f = "put-all", value = { { "a1", 33 }, { "b1", 33 } } },
+    { at = 0.5, client = 2, f = "put", key = "a2", value = 35 },
+    { at = 0.6, client = 3, f = "put", key = "a8", value = 37 },
+    { at = 0.6, client = 2, f = "remove", key = "b8" },
+    { at = 0.6, client = 3, f = "compact", value = 20 },
+    { at = 0.78, client = 1, f = "watch", key = "", value = 21 },
+  },
+  nemesis = {},
+}

@@ -1,0 +1,8 @@
+-- zab/no-newleader-fsync fails invariants: durable before synchronized.
+-- harrow: --target zab --seed 1
+return {
+  nodes = 3, clients = 1, time = 0.1, settle = 10, min_ops = 1, stable = true,
+  workload = register { keys = 1 },
+  operations = {},
+  nemesis = {},
+}
