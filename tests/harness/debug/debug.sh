@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # harrow replay stops at a moment, and hands a node to gdb, a core file or a shell. gdb never asks a debuginfod server.
+#
+# Tier: check
+# Tier: ci moments
 # shellcheck disable=SC2016 # gdb and the shells under test expand these
 # shellcheck source=tests/program.bash
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
@@ -43,8 +46,13 @@ END
 # shellcheck disable=SC2317 # expect calls it
 nothing_runs_here() { ! find /proc/[0-9]*/exe -maxdepth 0 -lname "$PWD/*" 2>/dev/null | grep .; }
 
+gdb_could_attach() {
+    [[ $err == *'ptrace: Operation not permitted'* ]] || return 0
+    skip "debugging a bundled protocol: gdb may not attach here"
+    return 1
+}
+
 check_bundled_protocol() {
-    local first
     run run calm --seed 1 --time 1 --no-report
     expect_refused "a valid run has no failure to stop at" 'name a moment' replay last --debug n1
     expect_refused "an unknown node is refused" "no node 'n9'" replay last --until 0.1 --debug n9
@@ -54,15 +62,25 @@ check_bundled_protocol() {
     expect_refused "a moment that never comes is an error" 'before the moment' replay last --until 999 --debug n1
     local look=('bt 1' 'print ev->kind' 'print ((struct raft *)state)->role')
     ask_gdb 'log:is leader of term' auto "${look[@]}" 'set $r = (struct raft *)state' finish 'print $r->role'
-    if [[ $err == *'ptrace: Operation not permitted'* ]]; then
-        skip "debugging a bundled protocol: gdb may not attach here"
-        return
-    fi
+    gdb_could_attach || return 0
     expect_says "gdb stops before the step that makes a leader, and can take it" "${out//$'\n'/ }" \
         '#0 +step .*= EVENT_.*= 1 .*= 2 '
     run replay last --until 0.2 --debug n1 --debugger 'ls -d /proc/$HARROW_PROCESS'
     expect_status "another debugger gets the id of a process" 0
     expect "that process ends with the debugger" [ ! -e "${out##*$'\n'}" ]
+}
+
+check_moments_of_protocol() {
+    local first
+    run run packet-storm --mutant raft/truncate-always --seed 1 --no-report
+    run replay last
+    first=$(grep -nE '^ *[0-9.]+  n[0-9]+ (gets|is woken|finishes)' store/*/trace.txt | tail -n 1 | cut -d: -f1)
+    ask_gdb failure auto 'bt 1'
+    gdb_could_attach || return 0
+    expect_says "by default, it stops before the step that breaks an invariant" "${out//$'\n'/ }" \
+        "step of line $first .*#0 +step "
+    rm -r store
+    run run calm --seed 1 --time 1 --no-report
     run replay last --until op:3 --core n2
     expect_says "the core file of a bundled protocol has the step" \
         "$(gdb -nx -batch -iex 'set debuginfod enabled off' -ex bt "$harrow" store/*/n2.core 2>&1)" ' step \('
@@ -70,13 +88,6 @@ check_bundled_protocol() {
     run replay last --until op:3 --core n2
     expect_says "a replay that differs from the stored run says so" "$err" 'this is not the stored run'
     check_ctrl_c "a bundled protocol" --until 0.2 --debug n1
-    rm -r store
-    run run packet-storm --mutant raft/truncate-always --seed 1 --no-report
-    run replay last
-    first=$(grep -nE '^ *[0-9.]+  n[0-9]+ (gets|is woken|finishes)' store/*/trace.txt | tail -n 1 | cut -d: -f1)
-    ask_gdb failure auto 'bt 1'
-    expect_says "by default, it stops before the step that breaks an invariant" "${out//$'\n'/ }" \
-        "step of line $first .*#0 +step "
 }
 
 ticks_at() { # node, time: how many ticks the stored run had logged by then
@@ -101,6 +112,7 @@ check_server() { # user
 }
 
 check_moments_of_server() {
+    run run short.lua --target ./ticker.lua --no-report
     ask_gdb 'log:tick 4.' n2 bt 'print own_ticks'
     expect_says "at a log line, gdb shows the thread that prints it" "${out//$'\n'/ }" 'announce \(tick=4\).*\$1 = 4$'
     run replay last --until op:5 --core auto
@@ -122,7 +134,8 @@ check_moments_of_server() {
 }
 
 mkdir bundled server
-cd bundled && check_bundled_protocol
+cd bundled
+if [ "${1:-}" = moments ]; then check_moments_of_protocol; else check_bundled_protocol; fi
 missing=$("$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' || true)
 if [ -n "$missing" ]; then
     skip "debugging a server: $missing"
@@ -137,7 +150,10 @@ return { doc = "a test", ready = function() return true end, open = function() r
 END
 echo 'return { nodes = 2, time = 1, settle = 1, min_ops = 1,
   workload = counter { clients = 1, rate = 20, mix = { read = 0, add = 1 } } }' >short.lua
-check_server "this user"
+if [ "${1:-}" != moments ]; then
+    check_server "this user"
+    finish
+fi
 check_moments_of_server
 as_nobody=(setpriv --reuid=65534 --regid=65534 --clear-groups)
 if [ "$(id -u)" -eq 0 ] && "${as_nobody[@]}" unshare -Urm true 2>/dev/null; then

@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # The story of a failure has the steps that it depended on, also where no invariant points at them.
+#
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -8,7 +10,19 @@ explain() { # sets `story` to the explanation of the last run, with one line for
     story=$(sed -z 's/\n \{18\}/ | /g' <<<"$out")
 }
 
-run hunt --mutant raft/old-vote-counted --set nodes=5 --set members=false --seeds 1..2000 -j 1 --no-shrink --no-report
+cat >vote.lua <<'LUA'
+return {
+  nodes = 3, clients = 1, time = 0.9, settle = 36, min_ops = 1, stable = true,
+  cluster = { election_timeout = 0.15 },
+  workload = register { keys = 1 },
+  operations = {},
+  nemesis = timeline {
+    { "link", at = 0.3, delay = 0.5, from = { 1, 3 }, to = { 2 } },
+    { "link", at = 0.8, delay = 0.4, from = { 1, 2 }, to = { 3 } },
+  },
+}
+LUA
+run run vote.lua --seed 7485 --mutant raft/old-vote-counted --no-report
 explain
 expect_says "an election has its stale vote" "$story" \
     'gets "vote term=[0-9]+ yes".*sent this in term [0-9]+, and n. is already'

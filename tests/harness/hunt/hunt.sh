@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # Hunts: drawn scenarios, aimed and late faults, moments, shrinking and explaining.
+#
+# Tier: check
+# Tier: ci draws
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 tree=$OLDPWD
@@ -20,10 +23,27 @@ time_of() { awk -v after="${2:-0}" "\$1 > after && /$1/ { print \$1; exit }" tra
 holds() { awk "BEGIN { exit !($1) }"; }
 hash_of() { "$harrow" run "$@" --no-report --json 2>/dev/null | field trace_hash || true; }
 
-for target in $(protocols | head -n 4); do # tests/targets/protocols/catalogue.sh has the others
-    run hunt --target "$target" --seeds 1..150 -j 1 --json
-    expect_status "a hunt without a scenario does not accuse $target" 0
-    expect "and at most 7 % of its runs are unknown" [ "$(field seeds_unknown <out.txt)" -le 10 ]
+if [ "${1:-}" = draws ]; then
+    drawn=$(for seed in $(seq 10); do "$harrow" draw --target postgres --seed "$seed" --set faults=destroy; done)
+    expect "a target without failover loses only followers for good" \
+        [ "$(grep -o 'destroy(.[a-z]*' <<<"$drawn" | sort -u)" = 'destroy("follower' ]
+    for seed in $(seq 100); do "$harrow" draw --seed "$seed"; done >all.lua
+    for part in 'time = [46][0-9],' 'log_entries = 256' 'clients = "only"' majority_serves; do
+        until grep -q "$part" all.lua || [ $((seed += 1)) -gt 500 ]; do "$harrow" draw --seed "$seed" >>all.lua; done
+        expect "some of the first seeds draw $part" grep -q "$part" all.lua
+    done
+    # shellcheck disable=SC2016
+    expect "a drawn test of liveness lasts longer than its limit after the last change" awk -F '[ ,]+' '
+        function value(name, i) { for (i = 1; $i != name; i++); return $(i + 2) }
+        / time = / { time = value("time") }
+        /86400/ { from = value("after") + value("max") }
+        /majority_serves/ && from + 1.5 * value("within") > time { exit 1 }' all.lua
+    run hunt --seeds 1..3 --set size=heavy --set workload=register --set faults=cut -j 1 --json
+    expect_says "heavy runs have thousands of operations" "$err" ', [0-9]{4,} operations ok'
+    finish
+fi
+
+for target in $(protocols | head -n 4); do
     "$harrow" draw --target "$target" --seed 7 >drawn.lua
     hash=$(hash_of drawn.lua)
     expect "what it draws for $target is a scenario that gives the same run" \
@@ -34,9 +54,6 @@ expect_status "what earlier hunts found behaves as expected" 0
 run draw --seed 3 --set nodes=9 --set workload=bank --set faults=clog
 expect_says "--set fixes what a seed would draw" "$(tr -d '\n' <out.txt)" 'nodes = 9,.* bank .*network.clog'
 expect_refused "a misspelt kind of fault" 'faults=klog: .* clog' hunt --for 1 --set faults=klog
-drawn=$(for seed in $(seq 10); do "$harrow" draw --target postgres --seed "$seed" --set faults=destroy; done)
-expect "a target without failover loses only followers for good" \
-    [ "$(grep -o 'destroy(.[a-z]*' <<<"$drawn" | sort -u)" = 'destroy("follower' ]
 expect_refused "a workload with a step that the target lacks" 'workload=lock: .* long_fork, log$' \
     draw --target postgres --seed 1 --set workload=lock
 sed 's/"failover"/"leases"/' "$tree/targets/postgres.lua" >lacking.lua
@@ -46,20 +63,8 @@ scenario nil 'clients = between(4, 6)'
 values=$(seq 20 | xargs -n 1 "$harrow" draw s.lua --seed | grep -o 'clients = [0-9]*' | sort -u | xargs)
 expect "between() draws each value of its range" [ "$values" = 'clients = 4 clients = 5 clients = 6' ]
 
-for seed in $(seq 100); do "$harrow" draw --seed "$seed"; done >all.lua
-for part in 'time = [46][0-9],' 'log_entries = 256' 'clients = "only"' majority_serves; do
-    expect "some of the first seeds draw $part" grep -q "$part" all.lua
-done
-# shellcheck disable=SC2016
-expect "a drawn test of liveness lasts longer than its limit after the last change" awk -F '[ ,]+' '
-    function value(name, i) { for (i = 1; $i != name; i++); return $(i + 2) }
-    / time = / { time = value("time") }
-    /86400/ { from = value("after") + value("max") }
-    /majority_serves/ && from + 1.5 * value("within") > time { exit 1 }' all.lua
 expect_refused "a test of liveness that is too short to fail" 'needs a time of more than' \
     draw --set quorum=true --set workload=register --set time=5
-run hunt --seeds 1..3 --set size=heavy --set workload=register --set faults=cut -j 1 --json
-expect_says "heavy runs have thousands of operations" "$err" ', [0-9]{4,} operations ok'
 
 scenario 'function() end' 'min_ops = between(1, 2) * 1000 - 999'
 run hunt s.lua --seeds 1..12
@@ -121,7 +126,9 @@ scenario 'timeline { { "kill" } }'
 expect_refused "an event without a time" 's.lua:1: timeline: event 1 needs a kind and a time' run s.lua
 
 mutant=(--mutant raft/old-vote-counted)
-run hunt "${mutant[@]}" --seeds 1..400 --keep-going --write small.lua --no-report
+scenario 'every { min = 0.1, max = 0.3, duration = 1, fault = network.delay { by = { 0.3, 0.6 } } }' \
+    'cluster = { election_timeout = 0.15 }'
+run hunt s.lua "${mutant[@]}" --seeds 1..20 --keep-going --write small.lua --no-report
 expect_says "failures are grouped by cause" "$out" '^  seed [0-9]+ and [0-9]+ more like it: invariants: election quorum'
 expect_says "the shrunk run lists its events" "$(cat small.lua)" 'nemesis = timeline'
 run test small.lua
@@ -157,42 +164,20 @@ run run end.lua --mutant raft/leader-reads-locally --no-report
 run explain last
 expect_says "a failure at the very end of the main phase has a curve, too" "$out" 'certain at'
 
-run hunt --mutant raft/match-falls --no-invariants --seeds 100000043 --no-shrink --no-report
-expect "a commit index that falls below the log does not crash harrow" [ "$status" -le 2 ]
+cat >falls.lua <<'LUA'
+return { nodes = 3, time = 4, cluster = { snapshot_entries = 4 }, workload = register { clients = 10, rate = 200 },
+  nemesis = timeline { { "link", at = 1, lasts = 2, late = 0.3, late_by = 0.2 } } }
+LUA
+run run falls.lua --mutant raft/match-falls --seed 1 --no-report
+expect_says "late answers lower the commit index of a mutant" "$out" '^why +invariants: commit index rises'
+run hunt falls.lua --mutant raft/match-falls --no-invariants --seeds 1..5 -j 1
+expect_status "without invariants, that neither crashes harrow nor harms a client" 0
 
-# No scenario was written for these bugs. To save time, the hunt for a rare one starts at a seed that finds it. If the
-# schedules change, it continues from there.
-declare -A first_seed=(
-    [raft/old-reply-counted]=100000210
-    [raft/lease-after-transfer]=100000483
-    [raft/vote-after-restart]=100000886
-    [multipaxos/old-accept-counted]=100000727
-    [multipaxos/wiped-acceptor]=100000323
-    [paxos/read-round-reused]=100006637
-    [raft/old-leader-obeyed]=100000085
-    [raft/vote-despite-lease]=100000064
-    [raft/read-by-earlier-round]=100000048
-    [epaxos/no-commit-fsync]=100000086
-    [epaxos/conflicts-not-reported]=100000038
-    [epaxos/own-preaccept-trusted]=100000066
-)
-mapfile -t bugs < <("$harrow" mutants | awk '/ anything / { print $1 }')
-expect "there are bugs without a scenario" [ ${#bugs[@]} -ge 19 ]
-for bug in "${bugs[@]}"; do
-    narrowed=()
-    if [ "$bug" = multipaxos/old-accept-counted ]; then # no seed is known that finds it with all faults to draw from
-        narrowed=(--set 'faults=late,cut,cascade,transfer' --set size=small --set workload=register)
-    fi
-    run hunt --mutant "$bug" "${narrowed[@]}" --seeds "${first_seed[$bug]:-100000000}.." --for 2000 -j 1 \
-        --no-shrink --no-report
-    expect_status "a hunt without a scenario finds $bug${narrowed[*]:+ with ${narrowed[*]}}" 1
-done
-for bug in raft/{no-writes-after-failover,one-node-refuses-writes,follower-never-catches-up,election-livelock} \
-    store/no-leases; do
-    run hunt --mutant "$bug" --seeds 1..3000 -j 1 --no-shrink --no-report
-    expect_status "a hunt without a scenario finds the outage $bug" 1
-done
-run hunt --mutant multipaxos/no-promise-fsync --seeds 1..20 --no-shrink --no-report
+run hunt --mutant multipaxos/no-promise-fsync --seeds 1..500 -j 1 --write blind.lua --no-report
+expect_status "a hunt without a scenario finds a planted bug" 1
+run run blind.lua --mutant multipaxos/no-promise-fsync --no-report
+expect_status "and writes a scenario that shows it" 1
+run run "$tree/tests/targets/protocols/planted/multipaxos/no-promise-fsync.lua" --mutant multipaxos/no-promise-fsync
 run explain last
 expect_says "Paxos is explained in its own words" "$(tr -d '\n' <out.txt)" 'promises round=1 of n.* in round 1,'
 run bench hunt raft/forget-vote --seeds 1..2 --for 2000

@@ -1,26 +1,40 @@
 #!/usr/bin/env bash
 # Hunts draw changes of the members, and shrinking and explaining understand them.
+#
+# Tier: check
+# Tier: ci draws
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-draws() { for seed in $(seq 30); do "$harrow" draw --seed "$seed" "$@"; done; }
-churning() { draws "$@" | grep -c '^    churn {' || true; }
-some=$(churning)
-expect "some of the drawn runs change their members, but not most" [ $((some > 0 && some < 15)) = 1 ]
-expect "none does for a protocol with fixed members" [ "$(churning --target epaxos)" = 0 ]
-expect "or with --set members=false" [ "$(churning --set members=false)" = 0 ]
-drawn=$(draws --set members=true)
-expect "all do with --set members=true" [ "$(grep -c '^    churn {' <<<"$drawn")" = 30 ]
-for part in 'keep_running = 1' 'at_once = 3' 'concurrent = 2' 'via = leader, force' 'when = "[^"]*configuration' \
-    process.kill; do
-    expect_says "and some of them have $part" "$drawn" "$part"
-done
-expect "--set faults=members draws nothing else" [ "$(draws --set faults=members | grep -c 'every {')" = 0 ]
+if [ "${1:-}" = draws ]; then
+    draws() { for seed in $(seq "${count:-30}"); do "$harrow" draw --seed "$seed" "$@"; done; }
+    churning() { draws "$@" | grep -c '^    churn {' || true; }
+    some=$(count=80 churning)
+    expect "some of the drawn runs change their members, but not most" [ $((some > 0 && some < 40)) = 1 ]
+    expect "none does for a protocol with fixed members" [ "$(churning --target epaxos)" = 0 ]
+    expect "or with --set members=false" [ "$(churning --set members=false)" = 0 ]
+    drawn=$(draws --set members=true)
+    expect "all do with --set members=true" [ "$(grep -c '^    churn {' <<<"$drawn")" = 30 ]
+    seed=30
+    for part in 'keep_running = 1' 'at_once = 3' 'concurrent = 2' 'via = leader, force' 'when = "[^"]*configuration' \
+        process.kill; do
+        until grep -Eq "$part" <<<"$drawn" || [ $((seed += 1)) -gt 300 ]; do
+            drawn+=$("$harrow" draw --seed $seed --set members=true)
+        done
+        expect_says "and some of them have $part" "$drawn" "$part"
+    done
+    expect "--set faults=members draws nothing else" [ "$(draws --set faults=members | grep -c 'every {')" = 0 ]
+    for target in raft multipaxos; do
+        run hunt --target $target --set members=true --set size=small --set workload=register --seeds 1..20 -j 1
+        expect_status "a hunt with changes does not accuse $target" 0
+    done
+    finish
+fi
+
 expect_refused "changes of fixed members" 'membership is fixed' draw --target epaxos --seed 1 --set members=true
-for target in raft multipaxos; do
-    run hunt --target $target --set members=true --set size=small --set workload=register --seeds 1..20 -j 1
-    expect_status "a hunt with changes does not accuse $target" 0
-done
+run hunt --set members=true --set size=small --set workload=register --seeds 1..10 -j 1 --json
+expect_status "a hunt with --set members=true is valid" 0
+expect_says "and changes the members" "$out" '"a leader committed a configuration": [1-9]'
 
 # The bug needs one change that replaces several voters. The first change and most of the places are not needed.
 cat >joint.lua <<'LUA'

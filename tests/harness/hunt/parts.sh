@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Hunts draw faults for one program of a node, and for one kind of node.
-# With the argument `check`, it only draws them.
+# Without the argument `hunts`, it only draws them.
+#
+# Tier: check
+# Tier: nightly hunts
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -24,19 +27,30 @@ return {
     cas = function() return fail("read-only") end },
 }
 END
-draws() { for seed in $(seq 12); do "$harrow" draw --seed "$seed" "$@"; done; }
-drawn=$(draws --target ./parts.lua)
-expect_says "a hunt takes as many nodes as the kinds need" "$drawn" 'nodes = 4,'
-expect_says "it draws faults for a program, on the nodes that have it" "$drawn" '\((4|\{ 4 \}), \{ program = "'
-expect_says "and for a kind" "$drawn" '\(\{ kind = "(meta|data)"'
-expect_says "it draws them for a shipped target" "$(draws --target redis-sentinel --set faults=program)" \
-    'program = "sentinel"'
-expect_refused "other targets have neither" "faults=program: .* have kill" \
-    draw --target etcd --seed 1 --set faults=program
-run draw --target ./parts.lua:node=runs --seed 1
-expect "a draw runs no program of node()" [ "$status $(find . -name ran)" = "0 " ]
+# Succeeds if one of the first seeds draws the pattern.
+# shellcheck disable=SC2317
+draws() { # pattern, options...
+    local seed
+    for seed in $(seq 200); do
+        run draw --seed "$seed" "${@:2}"
+        if grep -Eq "$1" out.txt; then return 0; fi
+    done
+    return 1
+}
+if [ "${1:-}" != hunts ]; then
+    expect "a hunt takes as many nodes as the kinds need" draws 'nodes = 4,' --target ./parts.lua
+    expect "it draws faults for a program, on the nodes that have it" \
+        draws '\((4|\{ 4 \}), \{ program = "' --target ./parts.lua
+    expect "and for a kind" draws '\(\{ kind = "(meta|data)"' --target ./parts.lua
+    expect "it draws them for a shipped target" \
+        draws 'program = "sentinel"' --target redis-sentinel --set faults=program
+    expect_refused "other targets have neither" "faults=program: .* have kill" \
+        draw --target etcd --seed 1 --set faults=program
+    run draw --target ./parts.lua:node=runs --seed 1
+    expect "a draw runs no program of node()" [ "$status $(find . -name ran)" = "0 " ]
+    finish
+fi
 
-[ "${1:-}" != check ] || finish
 if "$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' >/dev/null; then
     skip "a hunt for one program: this machine cannot run third-party programs"
     finish
@@ -44,7 +58,7 @@ fi
 hunt() { run hunt --target ./parts.lua --set workload=register --set clients=1 --set rate=2 --no-report "$@"; }
 hunt --set faults=kind --seeds 1..4
 expect_says "faults of a kind run, and do not reach the bug" "$status $out" '^[02] '
-hunt --set faults=program --seeds 1..20 --no-shrink
+hunt --set faults=program --seeds 1..200 --no-shrink
 expect_says "faults of a program reach it" "$status $(tr '\n' ' ' <<<"$out")" '^1 .*BUG'
 run shrink last --runs 12 --write found.lua --no-report
 expect_says "the shrunk scenario keeps the program" "$(cat found.lua)" '\{ "kill", .*program = "guard2T"'

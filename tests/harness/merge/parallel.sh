@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # The recipe of docs/shards.md for GNU parallel over ssh: four shards on four hosts, of which one is killed and started
 # again, merge to the failures of one hunt.
+#
+# Tier: nightly
 # shellcheck source=tests/testbed.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../testbed.bash"
 
