@@ -28,11 +28,15 @@ char *program_find_in(const char *folders, const char *name) {
     return NULL;
 }
 
+const char *program_path(void) {
+    const char *path = getenv("PATH");
+    return path ? path : "/usr/local/bin:/usr/bin:/bin";
+}
+
 char *program_find(const char *name) {
     if (strchr(name, '/')) return is_program(name) ? xstrdup(name) : NULL;
-    const char *path = getenv("PATH");
-    char *found = program_find_in(path ? path : "/usr/local/bin:/usr/bin:/bin", name);
-    return found ? found : program_find_in("/usr/local/sbin:/usr/sbin:/sbin", name);
+    char *found = program_find_in(program_path(), name);
+    return found ? found : program_find_in(SBIN_FOLDERS, name);
 }
 
 const char *program_exec_failure(const char *path, int error) {

@@ -3,6 +3,10 @@
 
 #include <stdbool.h>
 
+#define SBIN_FOLDERS "/usr/local/sbin:/usr/sbin:/sbin"
+
+/* Returns the value of PATH, or the usual one if it is not set. */
+const char *program_path(void);
 /* Returns the path of the executable, which the caller frees, or NULL. A name with a slash is a path. Other names are
  * looked up in PATH and then in the sbin folders, which hold servers but are not in an ordinary user's PATH. */
 char *program_find(const char *name);

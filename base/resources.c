@@ -9,7 +9,6 @@
 #define KIB ((rlim_t)1024)
 #define STACK_BYTES (8192 * KIB)
 #define OWN_FILES_MAX (1024 * KIB) /* some containers allow a billion, and some programs close each one */
-#define NODE_UMASK 022
 
 /* A process cannot raise a hard limit, so the values for nodes are ones that nearly every machine allows. */
 static const struct resource {
@@ -20,11 +19,11 @@ static const struct resource {
     rlim_t node;                /* the soft and hard limit of a node */
     rlim_t least;               /* with a lower hard limit, no node starts */
     rlim_t own;                 /* harrow raises its own soft limit to this */
-    bool per_user;              /* Linux counts the nodes of all workers together */
+    bool per_user;              /* see NODE_PER_USER_MAX */
 } resources[] = {
     {RLIMIT_NOFILE, "open files", "nofile", 'n', 1, 16384, 4096, OWN_FILES_MAX},
-    {RLIMIT_NPROC, "processes", "nproc", 'u', 1, 8192, 1024, RLIM_INFINITY, true},
-    {RLIMIT_SIGPENDING, "pending signals", "sigpending", 'i', 1, 8192, 1024, RLIM_INFINITY, true},
+    {RLIMIT_NPROC, "processes", "nproc", 'u', 1, NODE_PER_USER_MAX, 1024, RLIM_INFINITY, true},
+    {RLIMIT_SIGPENDING, "pending signals", "sigpending", 'i', 1, NODE_PER_USER_MAX, 1024, RLIM_INFINITY, true},
     {RLIMIT_STACK, "the stack", "stack", 's', KIB, STACK_BYTES, 1024 * KIB, STACK_BYTES},
     {RLIMIT_MEMLOCK, "locked memory", "memlock", 'l', KIB, 64 * KIB},
     {RLIMIT_MSGQUEUE, "message queues", "msgqueue", 'q', 1, 800 * KIB},
@@ -97,6 +96,12 @@ enum resources_state resources_check(struct error *why) {
         describe_shortage(r, hard, why);
     }
     return worst;
+}
+
+bool resource_is_per_user(uint64_t id) {
+    for (const struct resource *r = resources; r < resources + RESOURCES; r++)
+        if ((uint64_t)r->id == id) return r->per_user;
+    return false;
 }
 
 int resources_set_for_node(bool simulated) {

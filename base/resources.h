@@ -18,5 +18,11 @@ enum resources_state {
 /* Compares the hard limits with what programs get. Unless they are enough, `why` names the worst one and the cure. */
 enum resources_state resources_check(struct error *why);
 
+#define NODE_UMASK 022
+/* The limit of a node on processes and on pending signals. Linux counts these for all workers together, so a simulated
+ * node is only told this number, and really has the hard limit. */
+#define NODE_PER_USER_MAX 8192u
+
 /* Gives the calling process the limits and the umask of a node. Safe between fork and exec. */
 int resources_set_for_node(bool simulated);
+bool resource_is_per_user(uint64_t id); /* takes RLIMIT_NPROC and the like */

@@ -102,6 +102,7 @@ end
 
 local function take_places(what, cluster, count, region)
   local places = vacancies(cluster, region)
+  if core.fixed() then core.fail(what .. ": this target has a fixed membership") end
   if #places < count then
     core.fail(what .. ": " .. (#places == 0 and "no place is" or "only " .. #places .. " of " .. count .. " places are")
       .. " vacant" .. (region and " in the region " .. region or "") .. "; "
@@ -204,6 +205,7 @@ function methods.resize(cluster, size, options)
   options = options_of("cluster:resize", options, { at_once = false })
   check_count("cluster:resize: the size", size)
   local places = #lib.everyone(cluster)
+  if core.fixed() then core.fail("cluster:resize: this target has a fixed membership") end
   if size > places then
     core.fail("cluster:resize: " .. (size > 15 and "a cluster has at most 15 nodes"
       or "the scenario has only " .. places .. " places; raise `spares` by " .. size - places))

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/embedded.h"
+#include "base/resources.h"
 #include "harness/hosts/local/namespaces.h"
 #include "harness/hosts/remote/connect.h"
 #include "harness/hosts/simulated/kernel/kernel.h"
@@ -169,6 +170,17 @@ static void check_targets(struct doctor *d) {
     }
 }
 
+/* Returns whether the limits let nodes run. */
+static bool check_limits(struct doctor *d) {
+    static const char *const states[] = {
+        [RESOURCES_ENOUGH] = "ok", [RESOURCES_LOW] = "low", [RESOURCES_TOO_LOW] = "missing"};
+    struct error why;
+    enum resources_state state = resources_check(&why);
+    report_feature(d, "limits", states[state], "hard limits on open files, processes and memory that nodes need",
+                   state == RESOURCES_ENOUGH ? NULL : why.text);
+    return state != RESOURCES_TOO_LOW;
+}
+
 /* Returns whether the features that every local run needs are available. */
 static bool check_local_world(struct doctor *d) {
     const char *why = namespaces_unavailable();
@@ -260,7 +272,7 @@ static bool is_among(const char *word, const char *const *words) {
 
 /* Repeats what the host's own doctor says. Returns whether nodes can run there. */
 static bool check_host(struct doctor *d, const struct host_list *hosts, uint32_t host) {
-    static const char *const needed[] = {"local", "confine", "network", "libpcap", NULL};
+    static const char *const needed[] = {"limits", "local", "confine", "network", "libpcap", NULL};
     static const char *const unused[] = {"harrow",   "lua", "sqlite",   "gnuplot", "store",
                                          "terminal", "sim", "programs", NULL};
     struct error e;
@@ -278,7 +290,7 @@ static bool check_host(struct doctor *d, const struct host_list *hosts, uint32_t
             is_among(what, unused))
             continue;
         report_feature(d, what, state, detail, json_string_value(fix));
-        if (is_among(what, needed) && strcmp(state, "ok") != 0) enough = false;
+        if (is_among(what, needed) && strcmp(state, "missing") == 0) enough = false;
     }
     json_decref(rows);
     return enough;
@@ -308,7 +320,8 @@ int command_doctor(struct cli *c) {
                    NULL);
     report_feature(&d, "sim", "ok",
                    "simulated world; supports these faults: link, kill, pause, slow, clock, power, disk", NULL);
-    bool local = check_local_world(&d);
+    bool local = check_limits(&d);
+    local &= check_local_world(&d);
     for (uint32_t i = 0; hosts && i < hosts->count; i++) local &= check_host(&d, hosts, i);
     host_list_free(hosts);
     cli_print_json(c, d.array);

@@ -3,8 +3,10 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/resources.h"
 #include "harness/cluster/prepare.h"
 
 #define TIMER_ID_BITS 32
@@ -196,6 +198,7 @@ static void free_world(struct world *w) {
     if (c->host) c->host->ops->free(c->host);
     inside_close(c);
     heap_free(&c->wakes);
+    umask(c->users_umask);
     free(c);
 }
 
@@ -261,6 +264,8 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->world.non_voters = c->world.non_members = c->world.vacant;
     c->target = target;
     c->driver = driver;
+    /* Nodes see the modes of the files that harrow makes for them. The run's folder already has the user's mode. */
+    c->users_umask = umask(NODE_UMASK);
     faults_reset(&c->faults, &cluster_fault_ops, c);
     c->faults.vacant = &c->world.vacant;
     c->faults.nodes = config->nodes;

@@ -107,6 +107,7 @@ struct cluster {
     struct host *host;
     const struct driver *driver;
     void *driver_state;
+    mode_t users_umask;
     struct inside *inside;       /* NULL if the target has no file */
     struct log_times *log_times; /* NULL if nobody wants the lines */
     uint64_t start_ns;           /* time 0 on the host's clock; 0 until all nodes are up */

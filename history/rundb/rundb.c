@@ -256,6 +256,7 @@ void rundb_close(struct rundb *s) {
 int rundb_run_folder(const struct rundb *s, const char *run, char *path, size_t path_size, struct error *e) {
     int length = s->of_one_run ? snprintf(path, path_size, "%s%s", s->dir, run + strcspn(run, "/"))
                                : snprintf(path, path_size, "%s/%s", s->dir, run);
-    if (length < 0 || (size_t)length >= path_size) return error_set(e, "the path %s/%s is too long", s->dir, run);
+    if (length < 0 || (size_t)length >= path_size)
+        return error_set(e, "the path %s/%s is too long; choose a shorter one with --out", s->dir, run);
     return make_folders(path, e);
 }

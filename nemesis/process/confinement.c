@@ -79,13 +79,19 @@ static void await_guard(const struct confinement *c) {
     while (recv(c->channel, &byte, 1, 0) < 0 && errno == EINTR) continue;
 }
 
+const char *confinement_advice(int error) {
+    return error == ENOSPC ? "increase the sysctls user.max_user_namespaces and the other user.max_*_namespaces"
+                           : "run harrow as root, and in a container with --privileged";
+}
+
 static int boot(struct confinement *c, struct error *e) {
     struct setup_result r = {0};
     c->channel = -1;
     for (int i = 0; i < HANDLES; i++) c->handles[i] = -1;
     if (start_guard(c, &r) || open_namespaces(c, &r)) {
-        const char *advice = r.error == EPERM ? "; run harrow as root, and in a container with --privileged" : "";
-        return error_set(e, "cannot confine the nodes: cannot set up %s: %s%s", r.subject, strerror(r.error), advice);
+        bool has_cure = r.error == EPERM || r.error == ENOSPC;
+        return error_set(e, "cannot confine the nodes: cannot set up %s: %s%s%s", r.subject, strerror(r.error),
+                         has_cure ? "; " : "", has_cure ? confinement_advice(r.error) : "");
     }
     for (size_t i = 0; i < c->shown_count; i++) send_request(c, &c->shown[i]);
     if (c->shown_count) await_guard(c);

@@ -61,6 +61,7 @@ void mount_hidden_entry(int hidden, const char *folder, const char *name);
 /* Forks into the PID namespace. The child then calls the next two functions, which do not allocate memory, and which
  * return 0, or -1 with errno set. */
 pid_t confinement_fork(const struct confinement *c);
+const char *confinement_advice(int error); /* the cure if a confinement cannot be created or entered */
 /* Enters the mount, host name and IPC namespaces. */
 int confinement_enter(const struct confinement *c);
 /* Drops all but the harmless capabilities; no exec restores them. Call it as the last privileged step before exec. */

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/program.h"
 
 #define STATUS_POLL_NS (50 * NS_PER_MS)
 
@@ -145,6 +146,7 @@ static void free_host(struct host *h) {
     if (l->timer_fd >= 0) close(l->timer_fd);
     heap_free(&l->timers);
     map64_free(&l->waited_ns);
+    free(l->path);
     free(l);
 }
 
@@ -238,6 +240,7 @@ struct host *local_host_new(const struct host_user *user, struct error *e) {
     l->world = user->world;
     l->nodes = user->config->nodes;
     l->timer_fd = -1;
+    l->path = xformat("PATH=%s:" SBIN_FOLDERS, program_path());
     find_capabilities(l);
     int failed = make_event_loop(l, e) || make_network(l, e) || make_confinements(l, e);
     for (uint8_t node = 0; node < l->nodes && !failed; node++) failed = local_prepare_node(l, node, e);

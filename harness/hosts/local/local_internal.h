@@ -35,6 +35,7 @@ struct local {
     struct host host;
     const struct world_config *config;
     struct world *world;
+    char *path; /* the variable PATH of the programs */
     uint32_t nodes;
     uint64_t start_ns, switch_start_ns; /* when the run (0 until then) and the switch began, in monotonic time */
     uv_loop_t loop;

@@ -13,7 +13,7 @@ int local_prepare_node(struct local *l, uint8_t node, struct error *e) {
     l->node[node] = (struct local_node){.local = l, .id = node};
     memcpy(place->address, l->network.address[node], sizeof l->network.address[node]);
     if ((size_t)snprintf(place->folder, sizeof place->folder, "%s/n%u/data", folder, node + 1u) >= sizeof place->folder)
-        return error_set(e, "the path %s is too long", folder);
+        return error_set(e, "the path %s is too long; choose a shorter one with --out", folder);
     if (host_open_log(h, node, folder, e)) return -1;
     if (!host_has(h, node)) return 0;
     if (host_make_folder(place->folder, e)) return -1;
@@ -67,9 +67,10 @@ static int watch_exit(struct local_node *n, struct local_program *p, struct erro
     return error_set(e, "cannot watch the process of n%u: %s", n->id + 1u, uv_strerror(rc));
 }
 
-/* Returns what to add to the user's environment, whose TMPDIR may be hidden. The caller frees the array. */
-static const char **add_to_environment(const char *const *more) {
-    return environment_join((const char *const[]){getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL}, more);
+/* Returns what to add to the user's environment, whose TMPDIR may be hidden, and whose PATH may lack the folders of
+ * servers. The caller frees the array. */
+static const char **add_to_environment(const struct local *l, const char *const *more) {
+    return environment_join((const char *const[]){l->path, getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL}, more);
 }
 
 static void record_program(void *programs, pid_t pid) {
@@ -78,7 +79,7 @@ static void record_program(void *programs, pid_t pid) {
 
 int local_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
     struct local *l = local_of(h);
-    const char **env = add_to_environment(p->env);
+    const char **env = add_to_environment(l, p->env);
     host_show_command(h->confinement[node], p->argv, p->env);
     struct process_options o = {.argv = p->argv,
                                 .env = env,
@@ -102,7 +103,7 @@ int local_spawn(struct host *h, uint8_t node, const struct host_program *p, stru
 
 int local_spawn_command(void *local, char *const *argv, const int streams[3], struct error *e) {
     struct local *l = local;
-    const char **env = add_to_environment(NULL);
+    const char **env = add_to_environment(l, NULL);
     struct process_options o = {.argv = (const char *const *)argv,
                                 .env = env,
                                 .streams = streams,

@@ -5,9 +5,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/resources.h"
 
 #define OUTPUT_POLL_NS (2 * NS_PER_MS) /* how exact the times of log lines are */
 #define POLLS_PER_REPORT 25
@@ -255,6 +257,9 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
         !message_struct(&m, &config, sizeof config))
         return error_set(e, "the controller did not start a run");
     uint32_t self = (uint32_t)message_number(&m, "self"), agents = (uint32_t)message_number(&m, "agents");
+    struct error shortage = {""};
+    if (resources_check(&shortage) == RESOURCES_TOO_LOW) return error_set(e, "%s", shortage.text);
+    umask(NODE_UMASK); /* only this user can enter the run's folder */
     take_config(a, &config, folder);
     a->target.has_data_folder = message_flag(&m, "has_data_folder");
     a->world = (struct world){.ops = &ops, .caller = {a, history_new(), .on_no_effect = on_no_effect}};
@@ -268,7 +273,8 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     o.socket = udp;
     o.link[0] = a->link;
     a->tunnel = tunnel_new(&o);
-    agent_send(a, FROM_AGENT_READY, json_pack("{s:I}", "capabilities", (json_int_t)a->host->capabilities),
+    agent_send(a, FROM_AGENT_READY,
+               json_pack("{s:I, s:s}", "capabilities", (json_int_t)a->host->capabilities, "shortage", shortage.text),
                bytes_str(folder));
     return 0;
 }

@@ -82,6 +82,8 @@ static void on_ready(struct peer *p, const struct link_message *m) {
     free(p->folder);
     p->folder = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
     h->capabilities &= (uint32_t)message_number(m, "capabilities");
+    const char *shortage = json_string_value(json_object_get(m->json, "shortage"));
+    if (shortage && *shortage) fprintf(stderr, "harrow: host %s: %s\n", p->name, shortage);
 }
 
 /* The agent counts from the same time 0 as the controller. */

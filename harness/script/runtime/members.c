@@ -57,7 +57,15 @@ static int core_members(lua_State *L) {
     return 1;
 }
 
+/* fixed(): returns whether the target cannot change its members. */
+static int core_fixed(lua_State *L) {
+    const struct script *s = script_of(L);
+    lua_pushboolean(L, s->world && !s->world->membership);
+    return 1;
+}
+
 void members_open_core(lua_State *L) {
-    static const luaL_Reg functions[] = {{"change", core_change}, {"members", core_members}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {
+        {"change", core_change}, {"members", core_members}, {"fixed", core_fixed}, {NULL, NULL}};
     luaL_setfuncs(L, functions, 0);
 }

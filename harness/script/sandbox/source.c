@@ -186,9 +186,11 @@ static uint32_t needs_of(struct bytes code, struct bytes part) {
 }
 
 static bool has_branch(struct bytes code) {
-    static const char *const words[] = {"if", "and", "or", "["};
+    static const char *const words[] = {"if", "and", "or"};
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         if (find_word(code, 0, words[i]) != NOT_FOUND) return true;
+    for (size_t at = 1; (at = find_word(code, at, "[")) != NOT_FOUND; at++)
+        if (!strchr("{,; \n", code.data[at - 1])) return true; /* an index, and not the key of a field */
     return false;
 }
 

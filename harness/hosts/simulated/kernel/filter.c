@@ -17,6 +17,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/resources.h"
 #include "harness/hosts/simulated/kernel/internal.h"
 #include "nemesis/process/process.h"
 
@@ -55,7 +56,6 @@ static const struct exception {
     {CALL_ioctl, {1, SCMP_CMP_GT, SIOCGSTAMPNS}},
     {CALL_openat, {2, SCMP_CMP_MASKED_EQ, O_TMPFILE, O_DIRECTORY}},
     {CALL_setrlimit, {0, SCMP_CMP_NE, RLIMIT_CPU}},
-    {CALL_prlimit64, {1, SCMP_CMP_NE, RLIMIT_CPU}},
     {CALL_pipe2, {1, SCMP_CMP_MASKED_EQ, O_NONBLOCK, O_NONBLOCK}},
     {CALL_socketpair, {1, SCMP_CMP_MASKED_EQ, SOCK_NONBLOCK, SOCK_NONBLOCK}},
 };
@@ -73,6 +73,11 @@ static int add_base_rules(scmp_filter_ctx filter) {
         if (watched_calls[i] != CALL_write) failed |= seccomp_rule_add(filter, SCMP_ACT_ALLOW, watched_calls[i], 0);
     for (size_t i = 0; i < COUNT(exceptions); i++)
         failed |= seccomp_rule_add_array(filter, SCMP_ACT_ALLOW, (int)exceptions[i].call, 1, &exceptions[i].condition);
+    for (uint64_t id = 0; id < RLIM_NLIMITS; id++) {
+        if (id == RLIMIT_CPU || resource_is_per_user(id)) continue;
+        failed |= seccomp_rule_add(filter, SCMP_ACT_ALLOW, CALL_getrlimit, 1, SCMP_A0(SCMP_CMP_EQ, id));
+        failed |= seccomp_rule_add(filter, SCMP_ACT_ALLOW, CALL_prlimit64, 1, SCMP_A1(SCMP_CMP_EQ, id));
+    }
     return failed;
 }
 

@@ -53,7 +53,11 @@ struct inodes {
 struct inodes *inodes_new(struct error *e) {
     int watcher = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
     if (watcher < 0) {
-        error_set(e, "cannot watch files: %s; raise fs.inotify.max_user_instances", strerror(errno));
+        error_set(e,
+                  "cannot watch files: %s; each worker needs one instance of inotify, so use fewer --jobs, or raise "
+                  "the sysctl "
+                  "fs.inotify.max_user_instances",
+                  strerror(errno));
         return NULL;
     }
     struct inodes *s = xcalloc(1, sizeof *s);

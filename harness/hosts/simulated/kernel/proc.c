@@ -28,6 +28,7 @@ static const struct row {
     {"PID/stat", proc_process_stat},
     {"PID/statm", proc_statm},
     {"PID/status", proc_status},
+    {"PID/limits", proc_limits},
     {"PID/schedstat", proc_schedstat},
     {"PID/@(maps|smaps|smaps_rollup)", proc_maps},
     {"PID/@(io|oom_score|wchan|net/dev|net/snmp|net/snmp6|net/netstat|net/sockstat|net/sockstat6)", proc_zero_numbers},

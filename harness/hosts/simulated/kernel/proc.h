@@ -25,6 +25,7 @@ void proc_uuid(struct proc_file *f);
 void proc_boot_id(struct proc_file *f);
 void proc_process_stat(struct proc_file *f);
 void proc_statm(struct proc_file *f);
+void proc_limits(struct proc_file *f);
 void proc_status(struct proc_file *f);
 void proc_schedstat(struct proc_file *f);
 void proc_maps(struct proc_file *f);

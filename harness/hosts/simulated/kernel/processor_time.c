@@ -120,11 +120,3 @@ bool signal_complete_info(struct thread *t, siginfo_t *info) {
     info->si_stime = 0;
     return true;
 }
-
-/* Linux applies a limit on processor time to the real one. */
-void handle_processor_limit(struct thread *t) {
-    struct rlimit limit;
-    if (memory_read(t, syscall_arg(t, t->call == CALL_setrlimit ? 1 : 2), &limit, sizeof limit) &&
-        limit.rlim_cur != RLIM_INFINITY)
-        report_finding(t, FINDING_NOT_REPEATABLE, "it limits its processor time (RLIMIT_CPU)");
-}

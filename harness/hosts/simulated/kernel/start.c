@@ -24,6 +24,8 @@
 #include "base/program.h"
 #include "base/resources.h"
 
+#define CONFINE_STEP "confinement"
+
 int namespaces_prepare(struct kernel *k, struct error *e) {
     if (!arch_supported) return error_set(e, "programs in simulated time need an x86-64 processor");
     if (filters_prepare(e)) return -1;
@@ -59,7 +61,7 @@ static const char *exec_program(const struct kernel *k, uint8_t host, const stru
     for (int i = 1; i < NSIG; i++) signal(i, SIG_DFL);
     sigprocmask(SIG_SETMASK, &none, NULL);
     if (setns(k->network.endpoint[host], CLONE_NEWNET) || confinement_enter(kernel_confinement(k, host)))
-        return "setns";
+        return CONFINE_STEP;
     if (chdir(p->directory)) return "chdir";
     if (process_set_descriptors(p->output, p->streams, -1)) return "descriptors";
     if (resources_set_for_node(true)) return "setrlimit";
@@ -121,7 +123,9 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
         const char *why = !failed                             ? ""
                           : strcmp(failure.step, "exec") == 0 ? program_exec_failure(p->path, failure.error)
                                                               : strerror(failure.error);
-        error_set(e, "cannot start %s: %s: %s", p->path, failed ? failure.step : "it died", why);
+        bool has_cure = failed && strcmp(failure.step, CONFINE_STEP) == 0;
+        error_set(e, "cannot start %s: %s: %s%s%s", p->path, failed ? failure.step : "it died", why,
+                  has_cure ? "; " : "", has_cure ? confinement_advice(failure.error) : "");
         errno = failed ? failure.error : ESRCH;
         return NULL;
     }
