@@ -78,7 +78,7 @@ check_hard_limits() {
     expect_run "a hard limit that is too low is refused" 254 'limit on open files is 1024 .*too low.*16384.*nofile'
     run_node 'ulimit -n 4096' idle.lua
     expect_run "Linux's own hard limit works, with a warning" 0 'limit on open files is 4096 .*may behave differently'
-    in_shell 'ulimit -n 64 -s 512' run calm --time 5 --no-report
+    in_shell 'ulimit -n 64 -s 512' run calm --seed 1 --no-report
     expect_run "the simulator of the bundled protocols needs no high limits" 0
 }
 
@@ -107,7 +107,7 @@ check_local() {
         run_node "$high" idle.lua --world $world
         expect_usual "$world: a node runs with long paths that have spaces"
     done
-    in_shell "$low" run calm --world local --time 2 --set nodes=3 --set min_ops=1 --out "$store"
+    in_shell "$low" run idle.lua --world local --seed 1 --out "$store"
     expect_valid "so do the bundled nodes, and the report"
     export TMPDIR=$temporary
     store=$long/${long##*/}/${long##*/}
