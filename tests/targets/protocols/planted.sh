@@ -14,30 +14,29 @@ folder=$OLDPWD/tests/targets/protocols/planted
 
 list_bugs() { "$harrow" mutants "$@" | awk 'NR > 1 { print $1, $3 }'; } # each with its own scenario
 
-# Prints the first line for the file of a bug. The cause of a failure is its check, and the name of the invariant.
-heading() { # bug, file
+# Runs a file with a bug. If it fails, sets `heading` to its first line, which names the check and the invariant.
+show() { # bug, file
+    local pattern=$'\nwhy +(invariants: [^:]*|[^:]*)'
+    heading=
     run run "$2" --mutant "$1" --no-report
-    [ "$status" != 1 ] || sed -nE "s|^why +(invariants: [^:]*\|[^:]*).*|-- $1 fails \1.|p" out.txt
-}
-
-is_valid() { # file
-    run run "$1" --no-report
-    [ "$status" = 0 ]
+    if [[ $status = 1 && $out =~ $pattern ]]; then heading="-- $1 fails ${BASH_REMATCH[1]}."; fi
 }
 
 check_all() {
-    local bug file
+    local bug file expected
     list_bugs >bugs.txt
     while read -r bug _; do
         file=$folder/$bug.lua
         if [ ! -f "$file" ]; then
             not_ok "$bug has a stored scenario" "to write it: tests/targets/protocols/planted.sh write $bug"
-        elif heading "$bug" "$file" >heading.txt && ! head -n 1 "$file" | cmp -s - heading.txt; then
-            not_ok "its stored scenario shows $bug" "expected: $(head -n 1 "$file")"$'\n'"$(evidence)"
-        else
-            expect "its stored scenario shows $bug, and is valid without it" is_valid "$file"
+            continue
         fi
+        read -r expected <"$file"
+        show "$bug" "$file"
+        expect "${expected#-- }" [ "$heading" = "$expected" ]
     done <bugs.txt
+    run test "$folder"
+    expect_status "each stored scenario is valid without its bug" 0
     expect_none "each stored scenario belongs to a planted bug" \
         "$(find "$folder" -type f -printf '%P\n' | grep -vxFf <(sed 's/ .*/.lua/' bugs.txt))"
 }
@@ -64,10 +63,12 @@ write_from() { # bug, scenario, options of the hunt...
     fi
     [ "$status" = 0 ] || return 1
     sed -n '/^-- harrow: /,$p' shrunk.lua | fold_lines >new.lua
-    heading "$1" new.lua >heading.txt
-    [ -s heading.txt ] && is_valid new.lua || return 1
+    show "$1" new.lua
+    [ -n "$heading" ] || return 1
+    run test new.lua
+    [ "$status" = 0 ] || return 1
     mkdir -p "$folder/${1%/*}"
-    cat heading.txt new.lua >"$folder/$1.lua"
+    cat - new.lua <<<"$heading" >"$folder/$1.lua"
 }
 
 # Another seed of the stored scenario usually shows a rare bug soonest. A short run is the cheapest to shrink.

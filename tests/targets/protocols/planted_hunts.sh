@@ -7,24 +7,28 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-# Each of these takes hundreds or thousands of seeds.
-rare=(raft/{old-reply-counted,lease-after-transfer,vote-after-restart} paxos/read-round-reused
-    multipaxos/{old-accept-counted,wiped-acceptor})
+# A hunt that draws everything needs thousands of seeds for each of these bugs. So it gets these --set options.
+declare -A narrowed=(
+    [raft/old-reply-counted]='faults=lag,delay nodes=3'
+    [raft/lease-after-transfer]='reads=lease faults=transfer,lag,delay,cut'
+    [raft/vote-after-restart]='reads=lease faults=cascade'
+    [multipaxos/wiped-acceptor]='members=true'
+    [multipaxos/old-accept-counted]='faults=late nodes=4'
+    [paxos/read-round-reused]='faults=kill,late nodes=3 reads=index keys=1'
+)
+rare='^(multipaxos/old-accept-counted|paxos/read-round-reused) ' # even so
 
 finds() { # scenario, bug
-    local options=()
-    if [ "$2" = multipaxos/old-accept-counted ]; then # no seed is known that finds it with all faults to draw from
-        options=(--set 'faults=late,cut,cascade,transfer' --set size=small --set workload=register)
-    fi
+    local options=() setting
+    for setting in ${narrowed[$2]:+size=small workload=register ${narrowed[$2]}}; do options+=(--set "$setting"); done
     run hunt "$1" --mutant "$2" "${options[@]}" --seeds "1..$seeds" -j 1 --no-shrink --no-report
-    expect_status "$1 finds $2${options[*]:+ with ${options[*]}}" 1
+    expect_status "$1 finds $2${options[*]:+ with ${narrowed[$2]}}" 1
 }
 
 "$harrow" mutants | awk 'NR > 1 && ($1 !~ /^store\// || $3 == "anything") { print $1, $3 }' >bugs.txt
-printf '%s \n' "${rare[@]}" >rare.txt
 if [ "${1:-}" = rare ]; then
-    seeds=50000
-    while read -r bug scenario; do finds "$scenario" "$bug"; done < <(grep -Ff rare.txt bugs.txt)
+    seeds=30000
+    while read -r bug scenario; do finds "$scenario" "$bug"; done < <(grep -E "$rare" bugs.txt)
     finish
 fi
 
@@ -35,7 +39,7 @@ while read -r bug scenario; do
     [ "$scenario" != interrupted-change ] || seeds=300
     [ "$scenario" != anything ] || seeds=3000
     finds "$scenario" "$bug"
-done < <(grep -vFf rare.txt bugs.txt)
+done < <(grep -vE "$rare" bugs.txt)
 
 seeds=3000
 for outage in raft/{no-writes-after-failover,one-node-refuses-writes,follower-never-catches-up,election-livelock} \

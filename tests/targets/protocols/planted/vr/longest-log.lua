@@ -1,5 +1,5 @@
 -- vr/longest-log fails invariants: leader completeness.
--- harrow: --target vr --seed 33
+-- harrow: --target vr --seed 3673
 return {
   nodes = 5, clients = 20, time = 2.2, settle = 10, min_ops = 1,
   cluster = { election_timeout = 0.15, heartbeat = 0.03 },
@@ -19,7 +19,6 @@ return {
     { at = 0.09, client = 15, f = "write", key = "k0", value = 11 },
     { at = 0.1, client = 5, f = "write", key = "k0", value = 12 },
     { at = 0.1, client = 6, f = "write", key = "k0", value = 13 },
-    { at = 0.1, client = 9, f = "read", key = "k0" },
     { at = 0.1, client = 14, f = "read", key = "k0" },
     { at = 0.1, client = 16, f = "read", key = "k0" },
     { at = 0.13, client = 17, f = "write", key = "k0", value = 14 },
@@ -30,9 +29,9 @@ return {
     { at = 0.3, client = 19, f = "read", key = "k0" },
     { at = 0.3, client = 20, f = "write", key = "k0", value = 18 },
     { at = 0.318, client = 2, f = "write", key = "k0", value = 19 },
-    { at = 0.31888, client = 3, f = "write", key = "k0", value = 20 },
+    { at = 0.32, client = 3, f = "write", key = "k0", value = 20 },
     { at = 0.32, client = 1, f = "write", key = "k0", value = 21 },
-    { at = 0.32117, client = 4, f = "write", key = "k0", value = 22 },
+    { at = 0.321, client = 4, f = "write", key = "k0", value = 22 },
     { at = 0.34, client = 5, f = "write", key = "k0", value = 23 },
     { at = 0.36, client = 6, f = "read", key = "k0" },
     { at = 0.37, client = 7, f = "write", key = "k0", value = 24 },
@@ -51,11 +50,9 @@ return {
     { at = 0.5, client = 8, f = "write", key = "k0", value = 34 },
   },
   nemesis = timeline {
-    { "kill", at = 0.389, lasts = 0.475, nodes = { 1 } },
+    { "kill", at = 0.39, lasts = 0.48, nodes = { 1 } },
     { "link", at = 0.4, lasts = 0.4, cut = true, between = { { 1 }, { 2, 3, 4, 5 } } },
     { "link", at = 0.82, loss = 0.43217 },
-    { "link", at = 1.323, lasts = 0.416, cut = true, between = { { 1, 3, 4, 5 }, { 2 } } },
-    { "kill", at = 1.34994098, lasts = 0.280770614, nodes = { 1 } },
-    { "kill", at = 2.1, nodes = { 1 } },
+    { "link", at = 1.32, lasts = 0.42, cut = true, between = { { 1, 3, 4, 5 }, { 2 } } },
   },
 }
