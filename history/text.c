@@ -27,8 +27,9 @@ int text_more(struct text *t, struct error *e) {
 }
 
 int text_start(struct text *t, struct error *e) {
-    for (;;) { /* a packed file may be encoded, too */
-        if (t->at == t->end && text_more(t, e) < 0) return -1;
+    for (;;) {                                                          /* a packed file may be encoded, too */
+        while (!t->whole && (size_t)(t->end - t->at) < TEXT_LOOK_BYTES) /* a pipe may deliver less at a time */
+            if (text_more(t, e) < 0) return -1;
         struct bytes begin = bytes_of(t->at, (size_t)(t->end - t->at));
         struct source *decoded = NULL;
         int rc = source_decode(t->source, begin, t->name, &decoded, e);
