@@ -109,10 +109,12 @@ say = @printf '  %-5s %s\n' $(1) $@
 
 .DELETE_ON_ERROR:
 .SECONDARY:
-.PHONY: all libraries deps demo check check-all test bench install uninstall format lint fuzz fuzz-smoke valgrind \
-	dist deb clean help unit-tests fuzzers variants FORCE
+.PHONY: all program libraries deps demo check check-ci check-all test bench install uninstall format lint fuzz \
+	fuzz-smoke valgrind dist deb clean help unit-tests fuzzers variants FORCE
 
 all: $(program) $(check_library) $(check_shared) $(dissector) ## build program and libraries (the default)
+
+program: $(program)
 
 unit-tests: $(unit_tests)
 
@@ -230,10 +232,13 @@ demo: ## build harrow, run a scenario that holds and one that does not, leave th
 	+@$(MAKE) --no-print-directory -j$(JOBS) all
 	@$(program) demo --out $(BUILD)/demo
 
-check: deps ## what to run before each commit: takes some minutes
+check: deps ## the tests for each commit, in five minutes; tests/run.sh PATH runs one test or folder
 	$(call run_tests,) check
 
-check-all: deps ## the same and all that takes long: valgrind, other compilers, more seeds
+check-ci: deps ## what CI runs after `make check`: the longer tests, sanitizers and fuzzers
+	$(call run_tests,) check-ci
+
+check-all: deps ## all tests, for each night: also valgrind, other compilers, more seeds
 	@.ci/deps all || echo "check-all: tests of the missing programs are skipped" >&2
 	$(call run_tests,60) check-all
 
@@ -246,7 +251,7 @@ valgrind: ## the unit tests under valgrind
 fuzz: ## every fuzzer for FUZZ_SECONDS=300
 	$(call run_tests,$(FUZZ_SECONDS)) fuzz
 
-fuzz-smoke: ## every fuzzer with the inputs that `make check` tries
+fuzz-smoke: ## every fuzzer with the inputs that CI tries
 	$(call run_tests,) fuzz
 
 bench: all ## measure; BENCH=NAME for one of them

@@ -1,9 +1,10 @@
 # What the shell tests share: their way to report, a folder for temporary files, and the list of the tree's files.
 # A test reports each behaviour in one line, "ok ...", "not ok ..." or "skip ...", and leaves with status 0 or 1.
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2034
 set -euo pipefail
 export LC_ALL=C.UTF-8
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+tree=$PWD
 
 failures=0
 temporary=$(mktemp -d)
@@ -37,19 +38,8 @@ await() {
     done
 }
 
-# expect_valid WHAT: of a run in real time, with its `status` and out.txt. Where harrow or the nodes were late, it does
-# not judge what depends on time; all else is valid even then.
-expect_valid() {
-    local undecided late='harrow itself was late|nodes waited for a processor'
-    undecided=$(grep -E '^  [a-z-]+ +unknown ' out.txt || true)
-    if [ "${status:-255}" -eq 0 ]; then
-        ok "$1"
-    elif [ "$status" -eq 2 ] && [ -n "$undecided" ] && ! grep -Eqv "$late" <<<"$undecided"; then
-        ok "$1 (its times apart: the machine stood still)"
-    else
-        not_ok "$1" "status $status: $(tail -n 30 out.txt err.txt)"
-    fi
-}
+# field NAME < JSON: a value of the outermost object, without quotes. Prints nothing if there is none.
+field() { jq -r --arg name "$1" 'select(has($name))[$name]'; }
 
 # The files of the tree that are or may become part of a commit, one a line; in a tree without git, all but build/.
 tree_files() {
@@ -64,7 +54,7 @@ tree_files() {
 
 # reserve_ports COUNT: sets the array `ports` to ports on loopback that belong to this test until it ends. A process
 # binds port 0 and keeps the sockets without listening; a node can still bind them with SO_REUSEADDR (socket(7)).
-# shellcheck disable=SC2016,SC2034
+# shellcheck disable=SC2016
 reserve_ports() {
     read -ra ports < <(exec perl -MSocket -e '
         my ($count, $test) = @ARGV;

@@ -1,4 +1,4 @@
-# What the tests of the program share: running it in a folder of its own, and saying what came of it.
+# What the tests of the program share: running it in a folder of its own, and checking the result.
 # shellcheck shell=bash source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -6,44 +6,87 @@ harrow=${HARROW:-$PWD/build/harrow}
 [ -x "$harrow" ] || { not_ok "there is a program to test" "$harrow is not there; run make"; finish; }
 cd "${temporary:?}"
 
-# Runs harrow; its status is in $status, its standard output in $out, its standard error in $err.
-run() {
+as=() # a command that changes the user for `run`
+
+# Runs a command; its status is in $status, its standard output in $out and out.txt, its standard error in $err and
+# err.txt.
+capture() {
     status=0
-    "$harrow" "$@" >out.txt 2>err.txt </dev/null || status=$?
-    out=$(cat out.txt) err=$(cat err.txt)
+    "$@" >out.txt 2>err.txt </dev/null || status=$?
+    out=$(<out.txt) err=$(<err.txt)
 }
-evidence() { printf 'status %s\n%s\n%s\n' "$status" "$out" "$err"; }
-# expect_status WHAT STATUS: of the last run.
-expect_status() {
-    if [ "$status" -eq "$2" ]; then ok "$1"; else not_ok "$1" "$(evidence)"; fi
-}
+run() { capture "${as[@]}" "$harrow" "$@"; }
+evidence() { printf 'status %s\n' "$status" && tail -n 60 out.txt err.txt; }
+
 # expect WHAT CONDITION...: a condition is a command, such as: [ "$a" = "$b" ]
 expect() {
-    local what=$1
-    shift
-    if "$@"; then ok "$what"; else not_ok "$what" "$(evidence)"; fi
+    if "${@:2}"; then ok "$1"; else not_ok "$1" "$(evidence)"; fi
 }
+# expect_status WHAT STATUS: of the last run.
+expect_status() { expect "$1" [ "$status" -eq "$2" ]; }
 # expect_says WHAT TEXT PATTERN
 expect_says() {
-    if grep -Eq -- "$3" <<<"$2"; then ok "$1"; else not_ok "$1" "no '$3' in: $2"; fi
+    if says "$2" "$3"; then ok "$1"; else not_ok "$1" "no '$3' in: $2"; fi
 }
+# expect_said WHAT STATUS PATTERN...: the last run had this status, and each pattern matches a line of its output.
+expect_said() {
+    local pattern good=$((status == $2))
+    for pattern in "${@:3}"; do grep -Eq -- "$pattern" out.txt err.txt || good=0; done
+    expect "$1" [ $good -eq 1 ]
+}
+# expect_run WHAT STATUS PATTERN: the same for one pattern, which may span lines. Names the $world, if that is set.
+expect_run() { expect_says "${world:+$world: }$1" "$status ${out//$'\n'/ } ${err//$'\n'/ }" "^$2 .*$3"; }
 # expect_refused WHAT PATTERN ARGUMENTS...: status 254 and the pattern on standard error.
 expect_refused() {
-    local what=$1 pattern=$2
-    shift 2
-    run "$@"
-    if [ "$status" -eq 254 ] && grep -Eq -- "$pattern" <<<"$err"; then ok "$what"; else not_ok "$what" "$(evidence)"; fi
+    run "${@:3}"
+    if [ "$status" -eq 254 ] && says "$err" "$2"; then ok "$1"; else not_ok "$1" "$(evidence)"; fi
 }
-# shellcheck disable=SC2317
-is_json() { # of standard input
-    if command -v python3 >/dev/null; then
-        python3 -m json.tool >/dev/null
-    elif command -v jq >/dev/null; then
-        jq . >/dev/null
+# expect_valid WHAT: of the last run, in real time. If harrow or the nodes were late, the checks that depend on time are
+# unknown, and the case counts as skipped. All other checks must be valid even then.
+expect_valid() {
+    local undecided late='harrow itself was late|nodes waited for a processor'
+    undecided=$(grep -E '^  [a-z-]+ +unknown ' out.txt || true)
+    if [ "$status" -eq 2 ] && [ -n "$undecided" ] && ! grep -Eqv "$late" <<<"$undecided"; then
+        skip "$1: the machine stood still"
     else
-        grep -q '^[[{]'
+        expect_status "$1" 0
     fi
 }
-field() { # NAME < JSON: a plain value of the outermost object
-    sed -nE "s/^  \"$1\": \"?([^\",]*)\"?,?$/\1/p" | head -n 1
+
+says() { grep -Eq -- "$2" <<<"$1"; }                                                                  # TEXT PATTERN
+between() { awk -v x="$1" -v low="$2" -v high="$3" 'BEGIN {exit !(x != "" && x >= low && x <= high)}'; } # X LOW HIGH
+is_json() { jq -es 'length == 1' >/dev/null; }                                                         # of its input
+
+# lacks PATTERN: succeeds if `harrow doctor` misses a feature whose name matches, and prints the reason. tests/run.sh
+# asks the doctor once for all tests.
+lacks() {
+    local report=${HARROW_DOCTOR:-$temporary/doctor.txt}
+    [ -s "$report" ] || "${as[@]}" "$harrow" doctor >"$report" 2>&1 || true
+    awk -v wanted="^($1)$" '
+        found { sub(/^ *-> /, ""); print found ": " $0; exit }
+        $1 ~ wanted && $2 == "missing" { found = $1 }
+        END { exit !found }' "$report"
+}
+# can WHAT PATTERN: succeeds if this machine has these features. Otherwise, it reports WHAT as skipped.
+can() {
+    local reason
+    reason=$(lacks "$2") || return 0
+    skip "$1: $reason"
+    return 1
+}
+
+# From now on, `run` and "${as[@]}" run commands as an ordinary user with the usual limit on open files. For root, that
+# is the user nobody, who gets this folder and a copy of the program in it. Otherwise, WHAT is skipped.
+as_ordinary_user() { # WHAT
+    ulimit -Sn 1024
+    [ "$(id -u)" -eq 0 ] || return 0
+    as=(setpriv --reuid=65534 --regid=65534 --clear-groups)
+    mkdir -p "$temporary/bin"
+    cp "$harrow" "$temporary/bin/harrow"
+    harrow=$temporary/bin/harrow
+    unset HARROW_DOCTOR
+    if ! chown -R 65534:65534 "$temporary" || ! "${as[@]}" test -x "$harrow"; then
+        skip "$1: the user nobody cannot use $temporary"
+        return 1
+    fi
 }

@@ -16,6 +16,11 @@
 
 enum { PATIENCE_MS = 60000, CLOSE_RANGE_NUMBER = 436 /* on every architecture */ };
 
+void print_skip_reason(const char *reason) {
+    printf("# skipped: %s\n", reason);
+    fflush(stdout);
+}
+
 void read_line(int fd, char *line, size_t size) {
     struct pollfd f = {.fd = fd, .events = POLLIN};
     size_t length = 0;

@@ -6,6 +6,10 @@
 
 #include "base/folder.h"
 
+/* Skips the running test. tests/run.sh sums up the skips by their reasons. */
+#define skip_because(reason) (print_skip_reason(reason), skip())
+void print_skip_reason(const char *reason);
+
 /* Reads one line, without its newline, into line[size]; fails the test if it does not come in time. */
 void read_line(int fd, char *line, size_t size);
 /* How often a test goes round: `full` times with HARROW_TEST_FULL (make check-all), else half as often; a twentieth

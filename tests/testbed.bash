@@ -11,7 +11,6 @@
 # programs, but not the tree, the test's files or another host's files.
 # shellcheck shell=bash disable=SC2034
 testbed_test=$(realpath "$0")
-tree=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/program.bash"
 

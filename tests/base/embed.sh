@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Embedded files come out byte for byte as they went in, whatever is in them.
+# Tier: check
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 top=$PWD

@@ -1,4 +1,5 @@
 /* The layer base: known answers where there are some, plain models where there are none. */
+/* Tier: check */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
 /* Properties of configurations and their changes, on random clusters, against definitions by brute force. */
+/* Tier: check */
 #include "base/members.h"
 
 #include <setjmp.h>

@@ -1,6 +1,7 @@
 /* Each row of base/operations.def: its effect has the properties that the row claims, and the search for a
  * linearization, whose pruning rules rely on them, agrees with the brute-force oracle. A new row is tried without
  * further ado, once the oracle knows what it does. */
+/* Tier: check */
 #include "checkers/checkers.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/support.h"

@@ -1,4 +1,5 @@
 /* With the work clock, a check that reaches its time limit gets equally far, however slow the machine is. */
+/* Tier: check */
 #include "checkers/checkers.h"
 #include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"

@@ -6,6 +6,7 @@
  * count, but for what they make slower. So a check that is late is measured again, and held against a fixed piece of
  * work: what is its own doing comes every time. Memory is what malloc handed out, but for a block that is freed right
  * after another was allocated: realloc does so here, and not in earnest. */
+/* Runs in CI: 30, since each takes 0.2 s. */
 #include <sanitizer/allocator_interface.h>
 #include <signal.h>
 #include <stdio.h>

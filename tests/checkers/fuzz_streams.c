@@ -1,5 +1,6 @@
 /* Watches and logs that no system would produce: the histories of the benchmark, of which some bytes choose the shape,
  * with values replaced at random. Whatever they are, the checks must come to a verdict within their limits. */
+/* Runs in CI: 200, since the histories are large. */
 #include <sanitizer/allocator_interface.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # What `harrow models NAME` shows is true for every model, and a scenario's options reach its check.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

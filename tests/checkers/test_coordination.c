@@ -1,5 +1,6 @@
 /* The checks of locks with owners, leases and tasks: against simulated services, against oracles, and by hand.
  * HARROW_TEST_LONG=1 tries a million histories and more. */
+/* Tier: check */
 #include "checkers/coordination/coordination.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* The checks revisions, old-reads and kept-alive, and the rules of watch about leases, on histories by hand. */
+/* Tier: check */
 #include "tests/checkers/check_results.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
 /* Counters, sets and broadcasts that are only eventually consistent: small random histories against the definitions
  * taken literally, and what each has to reject. */
+/* Tier: check */
 #include "checkers/collections/collections.h"
 
 #include <setjmp.h>

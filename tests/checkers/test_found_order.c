@@ -1,5 +1,6 @@
 /* The order that `harrow check --order` shows proves a valid verdict: it keeps real time, misses nothing that happened,
  * and registers that are gone through in it give every result. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /* The library of checkers through its public header: histories recorded by hand and imported, checks by name and by
  * guess, and an error for whatever makes no sense. */
+/* Tier: check */
 #include "checkers/harrow-check.h"
 
 #include <setjmp.h>

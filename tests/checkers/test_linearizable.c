@@ -1,5 +1,7 @@
 /* check_linearizable against a brute-force oracle on small random histories, against histories that are valid by
  * construction, against the classic violations by hand, and against its budget. */
+/* Tier: check HARROW_TEST_QUICK=1 */
+/* Tier: ci */
 #include "base/clock.h"
 #include "checkers/checkers.h"
 #include "tests/checkers/check_histories.h"

@@ -1,5 +1,6 @@
 /* Registers that transactions read and write together: against an oracle that tries all orders, where values repeat,
  * and what they hold at first. Also Jepsen's bank, whose operations are no transactions. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* Elle's models between read committed and serializable: against examples, against the oracles of a weaker and a
  * stronger model, and for atomic reads of registers against all orders of commits. */
+/* Tier: check */
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/checkers/transaction_internal.h"

@@ -1,5 +1,6 @@
 /* Patterns that show a weak isolation: small random histories against the definitions taken literally, and what each
  * check has to reject, to accept and to leave open. */
+/* Tier: check */
 #include "checkers/transactions/patterns.h"
 
 #include <setjmp.h>

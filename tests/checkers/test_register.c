@@ -1,5 +1,6 @@
 /* The decider for registers against a brute-force oracle: verdicts, the shortest prefix, and counterexamples that are
  * proofs of which nothing can be left out. HARROW_TEST_LONG=1 tries a million histories. */
+/* Tier: check */
 #include "checkers/linearizability/search_internal.h"
 #include "harness/bench/histories.h"
 #include "tests/checkers/check_histories.h"

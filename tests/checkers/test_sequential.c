@@ -1,5 +1,6 @@
 /* Sequential consistency of registers whose values repeat: against an oracle that tries all orders, and on histories of
  * the size that Maelstrom writes. */
+/* Tier: check */
 #include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"

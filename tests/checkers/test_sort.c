@@ -1,4 +1,5 @@
 /* Sorting within a budget: the same order as that of qsort, and an early end once the time is spent. */
+/* Tier: check */
 #include "checkers/internal.h"
 #include "tests/support.h"
 

@@ -1,4 +1,5 @@
 /* The checks of watches and logs: against oracles on small random histories, and by hand. */
+/* Tier: check */
 #include "checkers/streams/streams.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* Snapshot isolation of lists whose last appends nobody read: by hand, and on histories of a store with snapshots. */
+/* Tier: check */
 #include "checkers/transactions/transactions.h"
 #include "tests/checkers/check_results.h"
 #include "tests/support.h"

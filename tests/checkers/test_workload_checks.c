@@ -1,5 +1,7 @@
 /* The checks without a search: append and counter against the oracle, against valid histories and against one planted
  * violation of each kind; and the checks about the run as such, by hand. */
+/* Tier: check HARROW_TEST_QUICK=1 */
+/* Tier: ci */
 #include "checkers/collections/collections.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"

@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
 # Checks the manual: its examples print what it shows, and its links and paths lead somewhere.
 #
-# A block marked "console" is run: each line "$ COMMAND", in a folder that the blocks of one page share. The lines below
-# a command are its output, in which "..." stands for any lines. "console etcd 3.4.23" needs that version of that
-# program. A block such as "lua NAME" is saved as the file NAME first. Other blocks are not run.
+# An ordinary user runs each block marked "console": each line "$ COMMAND", in a folder that the blocks of one page
+# share. The lines below a command are its output, in which "..." stands for any lines. "console etcd 3.4.23" needs that
+# version of that program. A block such as "lua NAME" is saved as the file NAME first. Other blocks are not run.
 #
 #     examples.sh [check-all]    check-all adds the examples of first-node.md, which take long
-tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+# Tier: check
+# Tier: nightly check-all
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
-mkdir bin
-ln -s "$harrow" bin/harrow
-PATH=$temporary/bin:$PATH
+cp -r "$tree/docs" .
+as_ordinary_user "the examples" || finish
+export PATH=${harrow%/*}:/usr/local/bin:/usr/bin:/bin HOME=$temporary TMPDIR=$temporary
 
 # Hides what differs between two runs with one seed: real time and the id of the run.
 normalized() { sed -E 's/seconds in [0-9.]+ s/seconds in T s/; s/-[0-9]{8}-[0-9]{6}-[0-9a-f]{4}/-ID/; s/ +$//'; }
@@ -23,12 +24,12 @@ matches() { # expected, actual
 }
 
 can_simulate() { # program, version
-    [[ $("$1" --version 2>&1) == *"$2"* ]] && grep -q '^programs  *ok' <<<"$(harrow doctor 2>&1)"
+    [[ $("$1" --version 2>&1) == *"$2"* ]] && ! lacks programs >/dev/null
 }
 
 check_command() { # page, command, expected output
     local actual
-    actual=$(bash -c "$2" 2>&1 </dev/null) || true
+    actual=$("${as[@]}" bash -c "$2" 2>&1 </dev/null) || true
     expect_none "$1: $2" "$(matches "$3" "$actual" || printf 'expected:\n%s\ngot:\n%s\n' "$3" "$actual")"
 }
 
@@ -47,8 +48,8 @@ check_block() { # page, lines
 
 check_examples() { # page
     local line language='' name='' version lines=()
-    cd "$(mktemp -d -p "$temporary")"
-    ln -s "$tree/docs" docs
+    cd "$("${as[@]}" mktemp -d)"
+    ln -s ../docs docs
     while IFS= read -r line; do
         if [[ $line != '```'* ]]; then
             lines+=("$line")
@@ -57,7 +58,7 @@ check_examples() { # page
             lines=()
         else
             if [ "$language" != console ]; then
-                [ -z "$name" ] || printf '%s\n' "${lines[@]}" >"$name"
+                [ -z "$name" ] || printf '%s\n' "${lines[@]}" | "${as[@]}" tee "$name" >/dev/null
             elif [ -z "$name" ] || can_simulate "$name" "$version"; then
                 check_block "$1" "${lines[@]}"
             else

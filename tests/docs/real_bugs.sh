@@ -3,6 +3,7 @@
 # skipped if another version of its system is installed. This takes minutes, so `make check` leaves it out.
 #
 #     real_bugs.sh [PATTERN]    only the rows that match the pattern
+# Tier: nightly
 # shellcheck source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 

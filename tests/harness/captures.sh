@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Captures and traces in simulated time: tshark reads the same packets, at the same times, as the trace shows.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
@@ -24,10 +25,7 @@ expect "the dissector decodes each message of n1" test "$(grep -c MESSAGE <<<"$d
     "$(grep -cE 'n1 (sends|gets from) n' raft/*/trace.txt)"
 expect_none "and none is malformed" "$(grep -im 3 malformed <<<"$decoded" || true)"
 
-if ! command -v etcd >/dev/null || "$harrow" doctor 2>&1 | grep -E '^(programs|confine) *missing' >/dev/null; then
-    skip "captures: etcd cannot run in simulated time here"
-    finish
-fi
+can "captures of etcd" 'etcd|programs|confine' || finish
 run run s.lua --target etcd --seed 1 --no-report --out etcd
 run replay last --pcap --out etcd
 expect_says "a capture does not change a run of etcd" "$out" 'the same as in the stored run'

@@ -2,6 +2,7 @@
 # Files as people bring them: each row of tests/inputs/*.tsv names a file of that folder, the exit status that its user
 # expects, a pattern for what harrow says, and the command ({} stands for the file; without a command: check {}).
 # HARROW names the program.
+# Tier: check
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 harrow=${HARROW:-$PWD/build/harrow}

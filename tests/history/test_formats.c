@@ -1,5 +1,6 @@
 /* Histories of any format: what each says as operations, how a format is guessed, what is refused and where, and that
  * neither the quick reader of lines nor the pieces that a file comes in make a difference. */
+/* Tier: check */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,6 @@
 /* Lists that grow, in the run database and as JSON lines: each read adds to the file what it adds to the list, and
  * comes back whole. */
+/* Tier: check */
 #include <setjmp.h>
 #include <sqlite3.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
 /* The in-memory history: interning, values, recording, clearing, latency quantiles. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* What Jepsen leaves beside its history.edn, and means by it: its history.txt, the workloads that call transactions
  * reads and writes; and that no way through the formats changes a history. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,5 @@
 /* JSON lines in and out: what an exported file carries, and what an import refuses, with its message and line. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* The run database returns what was written, also with concurrent writers, killed writers and a full disk. A damaged
  * file, or one of another program, is refused with a clear message. */
+/* Tier: check */
 #include <errno.h>
 #include <sched.h>
 #include <setjmp.h>
@@ -334,7 +335,7 @@ static void a_writer_in_another_pid_namespace_is_detected_by_its_lock(void **sta
         kill(parent, SIGKILL);
         waitpid(parent, NULL, 0);
         close(ready[0]);
-        skip();
+        skip_because("this user cannot create a PID namespace");
     }
     struct rundb *s = opened(true);
     assert_state(s, "inside", "running");
@@ -478,7 +479,8 @@ static void no_space_left_is_named_as_such(void **state) {
     }
     int status;
     assert_int_equal(waitpid(pid, &status, 0), pid);
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 77) skip();
+    if (WIFEXITED(status) && WEXITSTATUS(status) == 77)
+        skip_because("this user cannot mount a file system in a namespace");
     assert_int_equal(status, 0);
 }
 

@@ -1,4 +1,5 @@
 /* A run database that is moved, deleted or made read-only while it is in use. */
+/* Tier: check */
 #include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -64,7 +65,8 @@ static void a_read_only_file_system_is_named_as_such(void **state) {
     pid_t pid = fork();
     if (pid == 0) _exit(open_on_a_read_only_file_system());
     assert_int_equal(waitpid(pid, &status, 0), pid);
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 77) skip();
+    if (WIFEXITED(status) && WEXITSTATUS(status) == 77)
+        skip_because("this user cannot mount a file system in a namespace");
     assert_int_equal(status, 0);
 }
 

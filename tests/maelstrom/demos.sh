@@ -3,6 +3,7 @@
 # the verdict under partitions that follows from its code. This takes minutes, so `make check` leaves it out.
 #
 #     HARROW_MAELSTROM_DEMOS=maelstrom/demo demos.sh [PATTERN]    only the demos that match the pattern, or the hunt
+# Tier: nightly
 # shellcheck source=tests/program.bash
 demos=${HARROW_MAELSTROM_DEMOS:+$(realpath -m "$HARROW_MAELSTROM_DEMOS")}
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"

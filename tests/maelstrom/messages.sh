@@ -1,15 +1,14 @@
 #!/usr/bin/env bash
 # What harrow shows of a node program: its messages in the trace, the page and the explanation; its moments, assertions
 # and leader.
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
-cp "$OLDPWD/tests/maelstrom/servers/observed.py" node.py
+cp "$tree/tests/maelstrom/servers/observed.py" node.py
 printf '%s\n' 'MARKUP = "</script><img src=x>\x1b[2J"' >observed_words.py
 
-if [ ! -x /usr/bin/python3 ] || ! grep -q '^programs *ok' <<<"$("$harrow" doctor 2>&1)"; then
-    skip "the messages of node programs need /usr/bin/python3 and the simulated kernel"
-    finish
-fi
+[ -x /usr/bin/python3 ] || { skip "the messages of node programs: python3 is not installed"; finish; }
+can "the messages of node programs" 'local|programs' || finish
 
 try() { # the nemesis, settings, options...
     echo "return { nodes = 2, time = 2, min_ops = 1, client = { pinned = true, timeout = 0.5 },

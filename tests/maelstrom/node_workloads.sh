@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # The scenarios of Maelstrom's workloads accept the correct node.py, and each of their checks rejects a planted bug.
 #     node_workloads.sh [check-all]    check-all adds faults for the correct node, and hunts that find and shrink bugs
+# Tier: check
+# Tier: nightly check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
-tree=$OLDPWD
 node=$tree/tests/maelstrom/node.py
 workloads=(echo unique-ids broadcast g-set g-counter pn-counter lin-kv txn-list-append txn-rw-register kafka)
 

@@ -1,13 +1,12 @@
 #!/usr/bin/env bash
 # Whole runs of a node program: which replies the clients accept, the services, topologies, and the counts of messages.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
-node=$OLDPWD/tests/maelstrom/servers/replies.py
+node=$tree/tests/maelstrom/servers/replies.py
 
-if [ ! -x /usr/bin/python3 ] || ! grep -q '^programs *ok' <<<"$("$harrow" doctor 2>&1)"; then
-    skip "the protocol of node programs needs /usr/bin/python3 and the simulated kernel"
-    finish
-fi
+[ -x /usr/bin/python3 ] || { skip "the protocol of node programs: python3 is not installed"; finish; }
+can "the protocol of node programs" 'local|programs' || finish
 
 try() { # mode, fields of the scenario, options...: sets $result to the status and the output, on one line
     echo "return { nodes = 1, time = 10, min_ops = 1, client = { timeout = 0.5, pinned = true }, $2 }" >s.lua

@@ -1,16 +1,13 @@
 #!/usr/bin/env bash
 # harrow as the network of node programs: a node in C sees each fault, a seed gives one hash, and awkward programs do
 # not hang harrow. With the argument check-all, each fault is also tested in real time.
+# Tier: check real-time
+# Tier: nightly real-time check-all
 # shellcheck source=tests/program.bash
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
-doctor=$("$harrow" doctor 2>&1 || true)
-lacks() { grep -E -m 1 "^($1) +missing" <<<"$doctor"; }
-if missing=$(lacks 'local|programs'); then
-    skip "node programs: $missing"
-    finish
-fi
+can "node programs" 'local|programs' || finish
 cc -O1 -o node "$servers/node.c" -ljansson
 
 run_node() { # scenario, target, options...
@@ -27,8 +24,8 @@ write_scenario() { # a fault
 # In simulated time, the nodes must see nothing else. Real time may add stalls and late messages.
 check_fault() { # world, fault, what the nodes see
     local what="$1: $2" missing
-    if [[ $2 == disk.* ]] && missing=$(lacks fuse); then skip "$what: $missing" && return; fi
-    if [[ $1$2 == localclock.* ]] && missing=$(lacks clocks); then skip "$what: $missing" && return; fi
+    if [[ $2 == disk.* ]] && ! can "$what" fuse; then return; fi
+    if [[ $1$2 == localclock.* ]] && ! can "$what" clocks; then return; fi
     write_scenario "$2"
     run_node fault.lua ./node --world "$1"
     expect_says "$what has evidence" "${out//$'\n'/}" '"faults", *"verdict": "valid", *"detail": "[^"]*took effect'

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The Lua functions that change the members, on simulated Raft: what they do, what they refuse, and what is reported.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

@@ -42,10 +42,7 @@ static inline void mount_place(struct place *p, uint64_t seed) {
 }
 
 static inline void setup(struct place *p) {
-    if (unavailable) {
-        print_message("skipped: %s\n", unavailable);
-        skip();
-    }
+    if (unavailable) skip_because(unavailable);
     strcpy(p->root, "/tmp/harrow-test-XXXXXX");
     assert_non_null(mkdtemp(p->root));
     snprintf(p->top, sizeof p->top, "%s/top", p->root);

@@ -4,7 +4,6 @@
 # Tier: check real-time
 # Tier: nightly real-time check-all
 # shellcheck source=tests/program.bash
-source_tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
 play() {
@@ -18,7 +17,7 @@ with_check() { # name, code
     cat >"$1.lua" <<END
 local disturbed = param("fault", false)
 local scenario = (function()
-$(cat "$source_tree/scenarios/$1.lua")
+$(cat "$tree/scenarios/$1.lua")
 end)()
 table.insert(scenario.checks, check("happened", function(history)
   local function faults(name)
@@ -81,7 +80,7 @@ run convert last --format jsonl
 expect_says "and it has crashed" "$out" 'the operator crashes during a change of n'
 play slow-region.lua --set leader=any --set region=va
 expect_status "another slow region is left" 0
-sed 's/by = 0.3/by = 0.05/; /expect(/d' "$source_tree/scenarios/slow-region.lua" >mild.lua
+sed 's/by = 0.3/by = 0.05/; /expect(/d' "$tree/scenarios/slow-region.lua" >mild.lua
 play mild.lua
 expect_says "a region below the limit is not left" "$status ${out//$'\n'/ }" '^0 .* 1 fault of 1 kind'
 play careful-restart --time 6
@@ -136,11 +135,7 @@ expect_refused "and another build" 'cannot run inside the simulator' run calm --
 expect_refused "bin is the only setting" 'its only setting is bin' run calm --target raft:bim=x
 expect_refused "a protocol without a leader is not restored" 'restores into a new' run backup-restore --target epaxos
 
-missing=$("$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' || true)
-if [ -n "$missing" ]; then
-    skip "operators on processes: $missing"
-    finish
-fi
+can "operators on processes" 'local|programs' || finish
 
 # The old version is a script that notes its start, and runs this build.
 printf '#!/bin/sh\necho old version\nexec "%s" "$@"\n' "$PWD/harrow" >old
@@ -167,9 +162,9 @@ expect_refused "a mistyped program is an error" 'there is no program /absent' \
 play backup-restore.lua --world local --time 20
 expect_valid "processes are restored"
 
-mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$source_tree/packaging/releases") # docs/releases.md
+mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$tree/packaging/releases") # docs/releases.md
 for release in "${releases[@]}"; do
-    program=$("$source_tree/packaging/build-release.sh" "$release") # a failed build ends the test
+    program=$("$tree/packaging/build-release.sh" "$release") # a failed build ends the test
     if [ -n "$program" ]; then
         play upgrade.lua --world local --target "raft:bin=$program" --time 20
         expect_valid "$release is upgraded, and then changes its members"

@@ -1,4 +1,5 @@
 /* Tests the table of faults and the list of active faults, with a fake world that only records its calls. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

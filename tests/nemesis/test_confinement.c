@@ -3,6 +3,7 @@
  * faults reach all of them.
  * tests/harness/hosts/confinement.sh tests what nodes can reach.
  */
+/* Tier: check no-valgrind */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -152,10 +153,7 @@ static void slowness_and_the_exit_of_its_parent_reach_a_daemon(void **state) {
 }
 
 static void a_clock_fault_reaches_a_daemon(void **state) {
-    if (process_clock_unavailable()) {
-        printf("# skipped: %s\n", process_clock_unavailable());
-        skip();
-    }
+    if (process_clock_unavailable()) skip_because(process_clock_unavailable());
     struct daemon d = start_daemon();
     char line[32];
     for (int64_t offset_s = 86400; offset_s >= -86400; offset_s -= 86400) {

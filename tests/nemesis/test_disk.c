@@ -1,4 +1,5 @@
 /* Tests the simulated disk: what a crash may lose, what it must keep, and that each fault really happens. */
+/* Tier: check */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,7 @@
 /* Tests what the syncs and the writeback of the FUSE file system make durable, and its list of lost files. */
+/* Tier: check real-time no-valgrind */
 #include "tests/nemesis/mounted.h"
+#include "tests/support.h"
 
 /* Returns the files that the last power loss changed, as "name:KIND:lost:torn " for each. */
 static const char *losses(const struct place *p) {
@@ -205,8 +207,7 @@ static void a_file_without_a_name_can_be_locked_and_linked(void **state) {
     assert_int_equal(sscanf(system.release, "%d.%d", &major, &minor), 2);
     if (fd < 0 && errno == EOPNOTSUPP && major * 100 + minor < 601) {
         teardown(&p);
-        print_message("skipped: FUSE has O_TMPFILE since Linux 6.1\n");
-        skip();
+        skip_because("FUSE has O_TMPFILE since Linux 6.1");
     }
     assert_int_equal(write(fd, "kept", 4), 4);
     assert_int_equal(fsync(fd) || flock(fd, LOCK_EX), 0);

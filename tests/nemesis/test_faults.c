@@ -1,4 +1,5 @@
 /* Tests the fault library's messages for beginners' mistakes: each names the mistake, its line and the right form. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -2,7 +2,9 @@
  * Tests the FUSE file system from both sides: programs use the mount, and the test reads the backing folder. Also
  * compares it with the simulator's disk. Runs in its own mount namespace, so that nothing stays mounted.
  */
+/* Tier: check real-time no-valgrind */
 #include "tests/nemesis/mounted.h"
+#include "tests/support.h"
 
 struct world { /* a sequence of random operations, applied to the mount or to a plain folder */
     struct prng prng;
@@ -526,8 +528,9 @@ static void needs_program(const char *name) {
     int status = system(line);
     free(line);
     if (status == 0) return;
-    print_message("skipped: %s is not installed\n", name);
-    skip();
+    char reason[64];
+    snprintf(reason, sizeof reason, "%s is not installed", name);
+    skip_because(reason);
 }
 
 static void sqlite_keeps_what_it_committed(void **state) {

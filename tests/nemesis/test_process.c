@@ -2,6 +2,7 @@
  * Tests faults of real processes by their visible effects: output, states in /proc, exit statuses, and the times that
  * third-party programs print.
  */
+/* Tier: check real-time no-valgrind */
 #include "nemesis/process/process.h"
 
 #include <errno.h>
@@ -323,8 +324,7 @@ static void a_slowed_process_gets_its_share(void **state) {
 static void require_clock(void) {
     const char *why = process_clock_unavailable();
     if (!why) return;
-    printf("# skipped: %s\n", why);
-    skip();
+    skip_because(why);
 }
 
 /* Runs in a child (this program, executed again): prints its clocks for every byte on descriptor 3. */
@@ -524,10 +524,7 @@ static void the_clock_stays_changed_after_an_exec(void **state) {
 
 static void etcd_logs_the_changed_clock(void **state) {
     require_clock();
-    if (system("command -v etcd >/dev/null 2>&1") != 0) {
-        printf("# skipped: etcd is not installed\n");
-        skip();
-    }
+    if (system("command -v etcd >/dev/null 2>&1") != 0) skip_because("etcd is not installed");
     int out[2];
     char folder[] = "/tmp/harrow-process-XXXXXX", line[4096], day[32], *clean;
     assert_non_null(mkdtemp(folder));

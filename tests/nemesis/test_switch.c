@@ -2,6 +2,7 @@
  * Tests the switch from outside, with sockets in the endpoints' namespaces, their kernel counters, and the files that
  * the switch writes. Each test builds a network of three endpoints.
  */
+/* Tier: check real-time no-valgrind */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -62,10 +63,7 @@ static int socket_at(struct stage *t, uint32_t endpoint, int type, uint16_t port
 }
 
 static void stage_open(struct stage *t, const struct switch_options *more) {
-    if (unavailable) {
-        print_message("skip: %s\n", unavailable);
-        skip();
-    }
+    if (unavailable) skip_because(unavailable);
     *t = (struct stage){0};
     const struct network_options no = {.endpoints = ENDPOINTS};
     if (network_make(&t->network, &no, &t->e)) fail_msg("%s", t->e.text);
@@ -707,7 +705,7 @@ static void log_and_captures_record_what_happened(void **state) {
 }
 
 static void a_missing_interface_is_named(void **state) {
-    if (unavailable) skip();
+    if (unavailable) skip_because(unavailable);
     struct error e = {{0}};
     struct switch_options o = {.endpoints = 1, .ports = {{.interface = "harrow-none"}}};
     assert_null(switch_new(&o, &e));

@@ -3,6 +3,7 @@
  * reached the kernel: Linux refuses to sync a FIFO, so such a sync succeeds only if it was faked; and a FUSE mount
  * counts the syncs that it gets.
  */
+/* Tier: check real-time no-valgrind */
 #include "nemesis/process/process.h"
 
 #include <errno.h>
@@ -41,10 +42,7 @@ struct place {
 };
 
 static void make_place(struct place *p) {
-    if (unavailable) {
-        printf("# skipped: %s\n", unavailable);
-        skip();
-    }
+    if (unavailable) skip_because(unavailable);
     *p = (struct place){.ask = -1, .hear = -1};
     strcpy(p->folder, "/tmp/harrow-syncs-XXXXXX");
     assert_non_null(mkdtemp(p->folder));
@@ -194,8 +192,7 @@ static void etcd_does_not_outlive_a_failed_sync(void **state) {
     make_place(&p);
     if (system("command -v etcd >/dev/null 2>&1") != 0) {
         rmdir(p.folder);
-        printf("# skipped: etcd is not installed\n");
-        skip();
+        skip_because("etcd is not installed");
     }
     /* The filter survives exec. The program waits for our signal, so that some of its syncs come after the fault. */
     start_program(&p, RUN("bash", "-c",
@@ -298,8 +295,7 @@ static void a_power_loss_loses_what_a_lying_sync_acknowledged(void **state) {
     make_place(&p);
     if (no_mounts) {
         remove_place(&p);
-        printf("# skipped: %s\n", no_mounts);
-        skip();
+        skip_because(no_mounts);
     }
     char *top = xformat("%s/top", p.folder), *back = xformat("%s/back", p.folder), line[64];
     assert_int_equal(mkdir(top, 0755) | mkdir(back, 0755), 0);

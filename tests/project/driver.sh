@@ -1,68 +1,108 @@
 #!/usr/bin/env bash
-# The test driver itself: it counts what passed, failed and was skipped, and no kind of failure goes unnoticed.
+# The test driver itself: it runs the tests of a tier, counts what passed, failed and was skipped, and notices every
+# kind of failure.
+# Tier: check real-time
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-mkdir -p "$temporary/tests" "$temporary/build/tests"
-cp tests/run.sh "$temporary/tests/"
-cd "$temporary"
-unset HARROW_ALLOWED_SKIPS GITHUB_STEP_SUMMARY
+mkdir -p "$temporary/a tree/tests"
+cp tests/{run.sh,report.bash,skip-reasons.txt} "$temporary/a tree/tests/"
+cd "$temporary/a tree"
+unset HARROW_ALLOWED_SKIPS GITHUB_STEP_SUMMARY FUZZ_SECONDS HARROW_TEST_FULL
 
-program() { # name, shell text: what stands in for a unit test
-    : >"tests/test_$1.c"
-    printf '#!/bin/sh\n%s\n' "$2" >"build/tests/test_$1"
-    chmod +x "build/tests/test_$1"
+executable() { # path, shell text
+    mkdir -p "${1%/*}"
+    printf '#!/bin/sh\n%s\n' "$2" >"$1"
+    chmod +x "$1"
 }
-# Runs the driver over the programs, with a build that does nothing (or fails), and demands its last line and status.
-driver() { # what it shows, closing line, status, stand-in for make, seconds for each program
-    local status=0 output
-    output=$(HARROW_MAKE=$4 HARROW_JOBS=2 HARROW_TEST_TIMEOUT=${5:-60} tests/run.sh "${part:-unit}" 2>&1) || status=$?
-    if [ "$(tail -n 1 <<<"$output")" = "$2" ] && [ "$status" -eq "$3" ]; then
+unit_test() { # name, shell text that stands in for its program, its tier
+    mkdir -p tests/a
+    echo "/* Tier: ${3:-check} */" >"tests/a/test_$1.c"
+    executable "build/tests/a/test_$1" "$2"
+}
+# Runs the driver with a build that does nothing, and demands its last line and status. Its output is in $output.
+driver() { # what it shows, last line, status, arguments...
+    local status=0
+    output=$(HARROW_MAKE=${make:-true} HARROW_JOBS=2 tests/run.sh "${@:4}" 2>&1) || status=$?
+    if [[ $(tail -n 1 <<<"$output") == *"$2" && $status -eq $3 ]]; then
         ok "driver: $1"
     else
         not_ok "driver: $1" "wanted '$2' and status $3, got status $status after: $output"
     fi
-    rm -f tests/test_* build/tests/test_*
+    [ -n "${keep:-}" ] || rm -rf tests/*/ build
 }
 
 # The build counts as one case.
-program good 'echo 1..2; echo ok 1 - a; echo ok 2 - b'
-program plain 'exit 0'
-program skips 'echo ok 1 - a; echo "not ok 2 # SKIP later"; echo "skip that, for want of this"'
-driver "counts cases" "5 passed, 0 failed, 2 skipped" 0 true
+unit_test good 'echo 1..2; echo ok 1 - a; echo ok 2 - b'
+unit_test plain 'exit 0'
+unit_test skips 'echo ok 1 - a; echo "# skipped: cannot open /dev/fuse"; echo "not ok 2 # SKIP later"
+    echo "skip disks: there is no /dev/fuse"; echo "skip that, for want of this"'
+driver "counts cases" "5 passed, 0 failed, 3 skipped" 0
+expect_found "driver: sums up the skips by reason, with the cure" \
+    '  2  This user cannot open /dev/fuse.* chmod 666 .*  1  test_skips: that, for want of this' "${output//[$'\n`']/ }"
 
-printf '%s\n' '# a comment' '' 'unit gcc-O2 test_skips: later' 'unit [^ ]+ test_skips: that, .*' >allowed
-program skips 'echo "not ok 1 # SKIP later"; echo "skip that, for want of this"'
-HARROW_ALLOWED_SKIPS=$PWD/allowed driver "accepts the skips of the list" "1 passed, 0 failed, 2 skipped" 0 true
+printf '%s\n' '# a comment' '' 'check gcc-O2 test_skips: later' 'check [^ ]+ test_skips: that, .*' >allowed
+unit_test skips 'echo "not ok 1 # SKIP later"; echo "skip that, for want of this"'
+HARROW_ALLOWED_SKIPS=$PWD/allowed driver "accepts the skips of the list" "1 passed, 0 failed, 2 skipped" 0
 
-program skips 'echo "not ok 1 # SKIP later on"; echo "ok 2 - b # SKIP no reason"'
-program other 'echo "skip that, for want of this"'
-HARROW_ALLOWED_SKIPS=$PWD/allowed driver "fails any other skip" "1 passed, 3 failed, 3 skipped" 1 true
+unit_test skips 'echo "not ok 1 # SKIP later on"; echo "ok 2 - b # SKIP no reason"'
+unit_test other 'echo "skip that, for want of this"'
+HARROW_ALLOWED_SKIPS=$PWD/allowed driver "fails any other skip" "1 passed, 3 failed, 3 skipped" 1
 
-program skips 'echo "skip that, for want of this"'
-HARROW_ALLOWED_SKIPS=$PWD/absent driver "refuses a list that is not there" "run.sh: cannot read $PWD/absent" 254 true
+HARROW_ALLOWED_SKIPS=$PWD/absent driver "refuses a list that is not there" "cannot read $PWD/absent" 254
 
-program bad 'echo ok 1 - a; echo not ok 2 - b; exit 1'
-driver "sees a failed case" "2 passed, 1 failed, 0 skipped" 1 true
+unit_test bad 'echo ok 1 - a; echo not ok 2 - b; exit 1'
+driver "sees a failed case" "2 passed, 1 failed, 0 skipped" 1
 
-program liar 'echo not ok 1 - a; exit 0'
-driver "sees a failed case behind a good status" "1 passed, 1 failed, 0 skipped" 1 true
+unit_test liar 'echo not ok 1 - a; exit 0'
+driver "sees a failed case behind a good status" "1 passed, 1 failed, 0 skipped" 1
 
-program crash 'echo ok 1 - a; kill -SEGV $$'
-driver "sees a crash after passed cases" "2 passed, 1 failed, 0 skipped" 1 true
+unit_test crash 'echo ok 1 - a; kill -SEGV $$' 'check real-time'
+driver "sees a crash after passed cases" "2 passed, 1 failed, 0 skipped" 1
 
-program slow 'sleep 1000'
-driver "stops a program that does not end" "1 passed, 1 failed, 0 skipped" 1 true 5 # for the build, too
+unit_test slow 'sleep 1000'
+HARROW_TEST_TIMEOUT=5 driver "stops a program that does not end" "1 passed, 1 failed, 0 skipped" 1
 
-: >tests/test_absent.c
-driver "sees a program that was not built" "1 passed, 1 failed, 0 skipped" 1 true
+unit_test absent '' && rm build/tests/a/test_absent
+driver "sees a program that was not built" "1 passed, 1 failed, 0 skipped" 1
 
-program good 'echo ok 1 - a'
-driver "runs nothing after a failed build" "0 passed, 1 failed, 0 skipped" 1 false
+unit_test good 'echo ok 1 - a'
+make=false driver "runs nothing after a failed build" "0 passed, 1 failed, 0 skipped" 1
 
-for script in local servers several_hosts durability harness/sim/determinism project/lint; do
-    mkdir -p "$(dirname tests/$script)"
-    printf '#!/bin/sh\necho "ok %s $*"\n' $script >tests/$script.sh
-    chmod +x tests/$script.sh
-done
-part=check driver "runs the tests on real processes, too" "13 passed, 0 failed, 0 skipped" 0 true
+unit_test good 'echo ok 1 - a'
+executable build/make 'echo "  CC    a.o"; until grep -q "1 files compiled" build/output; do sleep 0.1; done'
+HARROW_MAKE=build/make HARROW_PROGRESS_SECONDS=0.1 HARROW_TEST_TIMEOUT=60 tests/run.sh >build/output || true
+expect_found "driver: shows the progress of a build" \
+    'building gcc-O2: 1 files compiled; now at CC a.o' "$(<build/output)"
+rm -rf tests/a
+
+executable tests/a/untiered.sh 'echo ok'
+driver "refuses a test without a tier" "is missing or wrong in tests/a/untiered.sh" 254
+unit_test misspelt 'echo ok' nihgtly
+driver "refuses an unknown tier" "is missing or wrong in tests/a/test_misspelt.c" 254
+
+# Each run of a test leaves a line in the file `ran`.
+# shellcheck disable=SC2016
+{
+    executable tests/b/parts.sh \
+        $'# Tier: check\n# Tier: ci real-time two words\n# Tier: nightly X=1\necho parts $* $X >>ran'
+    executable tests/b/late.sh $'# Tier: nightly\necho late >>ran'
+    unit_test unit 'echo unit >>ran' 'check no-valgrind'
+    for variant in sanitize clang-O2; do executable "build/$variant/tests/a/test_unit" "echo $variant >>ran"; done
+}
+keep=yes
+expect_runs() { # the sorted lines of `ran`, arguments...
+    : >ran
+    driver "${*:2} passes" "0 failed, 0 skipped" 0 "${@:2}"
+    expect_found "driver: ${*:2} runs $1" "^$1\$" "$(sort ran | paste -sd ,)"
+}
+executable bin/valgrind 'echo valgrind >>ran'
+PATH=$PWD/bin:$PATH
+expect_runs 'parts,unit' check
+expect_runs 'parts two words,sanitize' check-ci
+expect_runs 'clang-O2,late,parts,parts 1,parts two words,sanitize,unit' check-all
+expect_runs 'parts,parts two words' tests/b
+expect_runs 'unit' tests/a/test_unit.c
+expect_runs 'late' tests/b/late.sh
+driver "refuses a path that is not there" "unit, valgrind, fuzz, lint" 254 tests/c
+driver "refuses a path without tests" "no test of this part is in tests/report.bash" 254 tests/report.bash
 finish

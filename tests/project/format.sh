@@ -1,7 +1,11 @@
 #!/usr/bin/env bash
-# The C code is formatted as .clang-format says. `tests/project/format.sh fix` formats it in place.
+# The C code is formatted as .clang-format says. It checks the files of the current work (see changes.bash), or with the
+# argument `others` or `all`, those. `tests/project/format.sh fix` formats all files in place.
 # Releases of clang-format differ in details, so only the one the tree is formatted with may judge.
+# Tier: check
+# Tier: ci others
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+. tests/project/changes.bash
 
 wanted=14
 if ! command -v clang-format >/dev/null; then
@@ -9,7 +13,17 @@ if ! command -v clang-format >/dev/null; then
     finish
 fi
 found=$(clang-format --version | sed -E 's/.*version ([0-9]+).*/\1/')
-mapfile -t files < <(tree_files | grep -E '\.[ch]$' | sort)
+mapfile -t files < <(
+    case ${1:-} in
+    "") current_files ;;
+    others) tree_files | without_current_files ;;
+    *) tree_files ;;
+    esac | grep -E '\.[ch]$' | sort
+)
+
+unformatted() {
+    clang-format --dry-run -Werror "$@" 2>&1 </dev/null | grep -E 'error:' | cut -d: -f1 | uniq -c || true
+}
 
 if [ "${1:-}" = fix ]; then
     [ "$found" = "$wanted" ] || echo "note: this is clang-format $found; the tree is checked with $wanted" >&2
@@ -17,7 +31,9 @@ if [ "${1:-}" = fix ]; then
 elif [ "$found" != "$wanted" ]; then
     skip "format: the tree is checked with clang-format $wanted, this is $found"
 else
-    expect_none "format: ${#files[@]} C files are formatted ('make format' mends it)" \
-        "$(clang-format --dry-run -Werror "${files[@]}" 2>&1 | grep -E 'error:' | cut -d: -f1 | uniq -c || true)"
+    echo 'int  planted ;' >"$temporary/planted.c"
+    expect_found "format: a file that is not formatted is found" planted.c \
+        "$(unformatted --style=file:.clang-format "$temporary/planted.c")"
+    expect_none "format: ${#files[@]} C files are formatted ('make format' does that)" "$(unformatted "${files[@]}")"
 fi
 finish

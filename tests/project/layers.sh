@@ -2,6 +2,7 @@
 # Checks the layers of docs/architecture.md: includes point to lower layers only and never in circles, private headers
 # stay in their directory, and protocol code sees nothing but base/ and its own interface. The last part plants each
 # violation in a temporary tree and checks that it is found.
+# Tier: check
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 # Each directory, and those that it may include.

@@ -1,13 +1,18 @@
 #!/usr/bin/env bash
 # Runs cppcheck, shellcheck, luacheck and eslint, and checks that each finds a planted mistake.
 #
-#     tests/project/lint.sh            all scripts, and the C files that changed since the last release
+#     tests/project/lint.sh            the files of the current work (see changes.bash)
+#     tests/project/lint.sh others     all other scripts, and the other C files that changed since the last release
 #     tests/project/lint.sh all        the whole tree; cppcheck takes a minute and a half for it
 #     tests/project/lint.sh FILE...    these files
 #
 # Each release of a linter has other findings, so only the one that the tree is checked with may judge.
+# Tier: check
+# Tier: ci others
+# Tier: nightly all
 # shellcheck disable=SC2317
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+. tests/project/changes.bash
 
 # Cppcheck 2.10 does not understand compound literals, loops that fill arrays, functions that never return, the types
 # of enums, the bounds of a section, and a limit that is a variable. The compilers, valgrind and the sanitizers look for
@@ -53,21 +58,14 @@ lint() { # linter, its version, pattern of its files, name and text of a file wi
         expect_none "lint: $linter accepts the files (${#chosen[@]})" "$(findings "$linter" "${chosen[@]}")"
 }
 
-# Without the history of git, every file counts as new.
-new_files() {
-    local release
-    release=$(tail -n 1 packaging/releases | cut -d ' ' -f 1)
-    if git cat-file -e "$release^{commit}" 2>/dev/null; then
-        tree_files | grep -v '\.c$'
-        git diff --relative --name-only --diff-filter=d "$release" -- '*.c'
-        git ls-files --others --exclude-standard -- '*.c'
-    else
-        tree_files
-    fi
+unreleased_files() {
+    tree_files | grep -v '\.c$'
+    changed_files "$(tail -n 1 packaging/releases | cut -d ' ' -f 1)" | grep '\.c$' || true
 }
 
 case ${1:-} in
-"") mapfile -t files < <(new_files) ;;
+"") mapfile -t files < <(current_files) ;;
+others) mapfile -t files < <(unreleased_files | without_current_files) ;;
 all) mapfile -t files < <(tree_files) ;;
 *) files=("$@") ;;
 esac

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The product knows a protocol only through `struct protocol` and its line in protocols.def: no code outside the
 # protocol's directory refers to it. The first four protocols are exempt, as the default and as examples in messages.
+# Tier: check
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 # A name such as "chain" is also a plain word, so only its uses as a name count.

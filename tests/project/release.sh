@@ -90,10 +90,7 @@ check_replays() {
 }
 
 check_changed_program() {
-    if ! "$harrow" doctor | grep -E '^programs +ok' >/dev/null; then
-        skip "the replay of a changed program: programs cannot run in simulated time here"
-        return
-    fi
+    can "the replay of a changed program" programs || return 0
     printf '#!/bin/sh\nexec sleep 1000\n' >server
     chmod +x server
     echo 'return { doc = "sleeps", node = function(cluster) return { argv = { "'"$PWD"'/server" } } end,

@@ -2,6 +2,7 @@
 # Style rules that clang-format does not know: lengths of lines and files, stray characters, code in comments, vague
 # types, and paths of the machine on which a file was written. The last part plants one violation of each rule and
 # checks that it is found.
+# Tier: check
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 line_length_max=120

@@ -1,5 +1,6 @@
 /* Files that earlier releases wrote (tests/samples/README.md) open whole today: stores, recordings of nodes, and data
  * folders of nodes. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

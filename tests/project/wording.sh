@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Keeps unclear words, banners and a few bad habits out of the code and the docs. Each rule is also tried on planted
 # violations, and on lines that it must accept. With arguments, only files whose paths start with one of them are read.
+# Tier: check
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 # Words that the project does not use, as patterns, each with what to write instead. They are also found inside names.

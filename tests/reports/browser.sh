@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # The pages of runs in Chromium, which runs in a network namespace of its own and so can call nobody.
 #     browser.sh [check-all]
+# Tier: check
+# Tier: nightly check-all
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash
 . "$here/../program.bash"

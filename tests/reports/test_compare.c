@@ -1,5 +1,6 @@
 /* Comparisons: what a run comes to, against histories made by hand; medians and their spread; the texts and the page;
  * and that the simulator's counters add up. */
+/* Tier: check */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>

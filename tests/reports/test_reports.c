@@ -1,8 +1,10 @@
 /* Reports: the page of a run (complete, well-formed, harmless, bounded), its plots with gnuplot present, missing,
  * failing and hanging, JUnit XML, and the plot for a terminal. */
+/* Tier: check */
 #include <poll.h>
 
 #include "tests/reports/fixture.h"
+#include "tests/support.h"
 
 static bool have_gnuplot(void) {
     return system("gnuplot --version >/dev/null 2>&1") == 0;
@@ -11,7 +13,7 @@ static bool have_gnuplot(void) {
 static bool is_void(const char *name, size_t size) {
     static const char *const voids[] = {"meta", "input", "br", "link", "img", "hr"};
     for (size_t i = 0; i < sizeof voids / sizeof *voids; i++)
-        if (strlen(voids[i]) == size && strncmp(voids[i], name, size) == 0) return true;
+        if (strlen(voids[i]) == size && memcmp(voids[i], name, size) == 0) return true;
     return false;
 }
 
@@ -31,14 +33,11 @@ static const char *tag_end(const char *at) {
 /* Every tag is closed in order, no stray < or >, every & begins an entity. Good for HTML without optional end tags, and
  * for XML. */
 static void assert_balanced(const char *text, bool html) {
-    struct {
-        const char *name;
-        size_t size;
-    } open[64];
+    struct bytes open[64];
     size_t depth = 0;
     for (const char *at = text; *at; at++) {
-        bool raw = html && depth &&
-                   (strncmp(open[depth - 1].name, "script", 6) == 0 || strncmp(open[depth - 1].name, "style", 5) == 0);
+        struct bytes inside = depth ? open[depth - 1] : bytes_of("", 0);
+        bool raw = html && (bytes_equal(inside, bytes_of("script", 6)) || bytes_equal(inside, bytes_of("style", 5)));
         if (raw && !(at = strstr(at, "</"))) break;
         if (*at == '&' && at[1 + strspn(at + 1, "#abcdefghijklmnopqrstuvwxyz0123456789")] != ';')
             fail_msg("stray &: %.60s", at);
@@ -52,17 +51,16 @@ static void assert_balanced(const char *text, bool html) {
         size_t size = strcspn(name, " \t\n/>");
         if (!end || size == 0) fail_msg("stray <: %.60s", at);
         if (at[1] == '/') {
-            if (depth == 0 || open[depth - 1].size != size || strncmp(open[depth - 1].name, name, size) != 0)
+            if (depth == 0 || !bytes_equal(inside, bytes_of(name, size)))
                 fail_msg("closes what is not open: %.60s", at);
             depth--;
         } else if (end[-1] != '/' && !(html && is_void(name, size))) {
             assert_true(depth < 64);
-            open[depth].name = name;
-            open[depth++].size = size;
+            open[depth++] = bytes_of(name, size);
         }
         at = end;
     }
-    if (depth) fail_msg("never closed: %.40s", open[depth - 1].name);
+    if (depth) fail_msg("never closed: %.40s", (const char *)open[depth - 1].data);
 }
 
 static void assert_clean_utf8(const char *text) {
@@ -336,7 +334,7 @@ static void lanes_keep_the_order_of_starts_and_ends(void **state) {
 
 static void gnuplot_draws_all_three_plots(void **state) {
     struct fixture *f = *state;
-    if (!have_gnuplot()) skip();
+    if (!have_gnuplot()) skip_because("gnuplot is not installed");
     ordinary_run(f, 3000);
     report(f);
     assert_string_equal(f->warning.text, "");
@@ -357,7 +355,7 @@ static void gnuplot_draws_all_three_plots(void **state) {
 /* An outage leaves bins without latencies; written as empty lines they shifted every later block of the data. */
 static void an_outage_does_not_shift_the_blocks_of_the_data(void **state) {
     struct fixture *f = *state;
-    if (!have_gnuplot()) skip();
+    if (!have_gnuplot()) skip_because("gnuplot is not installed");
     ordinary_run(f, 1000);
     for (uint32_t i = 0; i < 3; i++) {
         uint64_t now = (70 + 50 * (uint64_t)i) * NS_PER_S;

@@ -1,5 +1,6 @@
 /* The report of a run in real time: it says when harrow itself was late and what passed each link, also when the
  * samples that say so come twice, out of order, damaged or hostile. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -111,8 +112,8 @@ static void the_lag_is_the_distance_to_the_highest_index(void **state) {
     char path[600], data[256] = "";
     history_add_applied(f->h, NS_PER_S, (uint64_t[]){7, APPLIED_UNKNOWN, APPLIED_UNKNOWN}, 3);
     report(f);
-    assert_false(has(f, "<h3>Lag"));               /* there is nothing to compare with */
-    if (!has(f, "aria-label=\"latency\"")) skip(); /* without gnuplot */
+    assert_false(has(f, "<h3>Lag")); /* there is nothing to compare with */
+    if (!has(f, "aria-label=\"latency\"")) skip_because("gnuplot is not installed");
     history_add_applied(f->h, 2 * NS_PER_S, (uint64_t[]){10, 250, APPLIED_UNKNOWN}, 3);
     history_add_applied(f->h, 3 * NS_PER_S + NS_PER_MS, (uint64_t[]){300, 290, 299}, 3);
     history_add_applied(f->h, 3 * NS_PER_S + 2 * NS_PER_MS, (uint64_t[]){300, 300, 295}, 3); /* in the same row */

@@ -1,4 +1,5 @@
 /* The statistics of a sweep: confidence intervals, and the latency of operations that were never sent. */
+/* Tier: check */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
 /* The data of the timeline: what it holds, and its limits. */
+/* Tier: check */
 #include "tests/reports/fixture.h"
 
 static void the_timeline_has_a_row_for_each_fault_with_its_links(void **state) {

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Users' text stays text: it controls no terminal, commands no CI server, and is no formula in a spreadsheet.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

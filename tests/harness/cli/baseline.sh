@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A baseline never passes by comparing nothing. suite.sh tests what counts as a regression.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

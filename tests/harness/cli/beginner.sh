@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # What beginners type into a scenario gets a message with the correction, and never the verdict "invalid".
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

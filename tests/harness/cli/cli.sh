@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The program end to end, as a person or a CI job uses it: exit statuses, the lines that scripts depend on, stored runs
 # after kill -9, hunting, replaying, and the message for each kind of mistake. HARROW names the program.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -382,7 +383,7 @@ expect_status "the written scenario fails with the mutant" 1
 expect_says "test names the seed and how to replay it" "$out" '^ +harrow run found.lua .*--seed'
 run test found.lua
 expect_says "and runs one seed with correct code" "$out" '^found.lua +1 seed '
-expect "which does not fail" [ "$status" -ne 1 ]
+expect_status "which is valid" 0
 
 run test calm.lua starved.lua --seeds 1..3 -j 2 --junit junit.xml
 expect_status "a suite with an unknown scenario is unknown" 2

@@ -1,32 +1,9 @@
 #!/usr/bin/env bash
 # harrow compare end to end: the same figures run by run and for any number of workers, sums that add up between table,
 # CSV and JSON, a warning for runs that are not valid, and the message for each mistake. HARROW names the program.
-# shellcheck source=tests/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
-
-harrow=${HARROW:-$PWD/build/harrow}
-[ -x "$harrow" ] || { not_ok "there is a program to test" "$harrow is not there; run make"; finish; }
-cd "${temporary:?}"
-
-run() { # status in $status, standard output in $out, standard error in $err
-    status=0
-    "$harrow" "$@" >out.txt 2>err.txt </dev/null || status=$?
-    out=$(cat out.txt) err=$(cat err.txt)
-}
-evidence() { printf 'status %s\n%s\n%s\n' "$status" "$out" "$err" | head -n 60; }
-expect() { # WHAT CONDITION...: a condition is a command
-    local what=$1
-    shift
-    if "$@"; then ok "$what"; else not_ok "$what" "$(evidence)"; fi
-}
-says() { grep -Eq -- "$2" <<<"$1"; }
-# expect_refused WHAT STATUS PATTERN ARGUMENTS...
-expect_refused() {
-    local what=$1 wanted=$2 pattern=$3
-    shift 3
-    run "$@"
-    if [ "$status" -eq "$wanted" ] && says "$err" "$pattern"; then ok "$what"; else not_ok "$what" "$(evidence)"; fi
-}
+# Tier: check
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 cat >cut.lua <<'LUA'
 return {
@@ -66,7 +43,7 @@ expect "--csv has nothing else on standard output" [ "$(head -n 1 out.txt | cut 
 run compare "${two[@]}" --warmup 3.5 --csv
 expect "a warm-up is mentioned" says "$err" 'excluding the first 3\.5 s$'
 expect "and changes the figures, but not the runs" [ "$(grep -c ',failover_median,' out.txt)" -eq 0 ]
-expect_refused "a warm-up as long as the run is refused" 254 'nothing to measure, .* lasts only 6 s' \
+expect_refused "a warm-up as long as the run is refused" 'nothing to measure, .* lasts only 6 s' \
     compare "${two[@]}" --warmup 6
 
 if command -v python3 >/dev/null; then
@@ -114,16 +91,14 @@ def steady(root):
     return root
 sys.exit(steady(json.load(open("out.txt"))) != steady(json.load(open("one/compare.json"))))'
 else
-    echo "skip JSON and CSV add up: there is no python3"
+    skip "JSON and CSV add up: there is no python3"
 fi
 
 if command -v gnuplot >/dev/null; then
     expect "the page has its plots" [ "$(grep -c '<svg class="plot' one/compare.html)" -eq 4 ]
 fi
 mkdir nothing
-status=0
-PATH=$temporary/nothing "$harrow" compare "${two[@]}" --out three >out.txt 2>err.txt </dev/null || status=$?
-out=$(cat out.txt) err=$(cat err.txt)
+PATH=$temporary/nothing run compare "${two[@]}" --out three
 expect "without gnuplot a comparison is as valid" [ "$status" -eq 0 ]
 expect "there is a page without plots" grep -q 'This plot could not be drawn' three/compare.html
 expect "and a note says what is missing" says "$out" '^note .*gnuplot is not installed'
@@ -139,40 +114,35 @@ run compare cut.lua --seeds 3
 expect "without targets it compares the bundled protocols" says "$out" '^ +raft +multipaxos +paxos +epaxos'
 run compare cut.lua --target raft,epaxos --seeds 3..4
 expect "--target says the same as --targets" [ "$first" = "$(grep -v '^CPU time\|^page' out.txt)" ]
-expect_refused "a single target is refused" 254 'at least two targets' compare cut.lua --targets raft
-expect_refused "a target twice is refused" 254 'raft twice' compare cut.lua --targets raft,raft
-expect_refused "an empty name is refused" 254 'empty name' compare cut.lua --targets raft,
-expect_refused "an unknown target is refused, with a suggestion" 254 'no target.*mean epaxos' \
+expect_refused "a single target is refused" 'at least two targets' compare cut.lua --targets raft
+expect_refused "a target twice is refused" 'raft twice' compare cut.lua --targets raft,raft
+expect_refused "an empty name is refused" 'empty name' compare cut.lua --targets raft,
+expect_refused "an unknown target is refused, with a suggestion" 'no target.*mean epaxos' \
     compare cut.lua --targets raft,epaxo
-expect_refused "an unknown mutant is refused" 254 'no target or mutant "raft/nothing"' \
+expect_refused "an unknown mutant is refused" 'no target or mutant "raft/nothing"' \
     compare cut.lua --targets raft,raft/nothing
-expect_refused "a bad scenario is refused" 254 'no-such' compare no-such --targets raft,epaxos
-expect_refused "a bad setting is refused" 254 'nothing' compare cut.lua --targets raft,epaxos --set nothing=1
+expect_refused "a bad scenario is refused" 'no-such' compare no-such --targets raft,epaxos
+expect_refused "a bad setting is refused" 'nothing' compare cut.lua --targets raft,epaxos --set nothing=1
 run compare leader-kill --targets raft,raft:reads=lease,epaxos --seeds 1..4 --time 12
 expect "settings are compared like targets" says "$out" '^raft:reads=lease has the lowest median latency without'
 expect "the answer comes in sentences" says "$out" '^epaxos has the shortest failover'
 expect "the client's timeout does not dominate failover" says "$out" '^failover, median, ms +[345][0-9][0-9] '
 run compare cut.lua --targets raft,raft:message_bytes=16000 --seeds 1..4
 expect "noise is called noise" says "$out" '^These runs show no clear winner in median latency, '
-expect_refused "too many runs are refused" 254 'at most' compare cut.lua --targets raft,epaxos --seeds 1..1000000
-expect_refused "JSON and CSV at once are refused" 254 'one of them' compare "${two[@]}" --json --csv
+expect_refused "too many runs are refused" 'at most' compare cut.lua --targets raft,epaxos --seeds 1..1000000
+expect_refused "JSON and CSV at once are refused" 'one of them' compare "${two[@]}" --json --csv
 touch file
-expect_refused "a folder that cannot be created is refused before the runs" 254 'cannot create the folder file/x' \
+expect_refused "a folder that cannot be created is refused before the runs" 'cannot create the folder file/x' \
     compare "${two[@]}" --out file/x
-expect_refused "a file as --out is refused" 254 'cannot write file' compare "${two[@]}" --out file
+expect_refused "a file as --out is refused" 'cannot write file' compare "${two[@]}" --out file
 mkdir full
-full_disk() { # a folder of one page, in a namespace of its own
-    unshare --user --map-root-user --mount sh -c '
-        mount -t tmpfs -o size=8k none full && exec "$@"' sh "$harrow" "$@" >out.txt 2>err.txt </dev/null
-}
 if unshare --user --map-root-user --mount true 2>/dev/null; then
-    status=0
-    full_disk compare "${two[@]}" --out full || status=$?
-    out=$(cat out.txt) err=$(cat err.txt)
+    capture unshare --user --map-root-user --mount sh -c 'mount -t tmpfs -o size=8k none full && exec "$@"' sh \
+        "$harrow" compare "${two[@]}" --out full
     expect "a full disk is reported after the figures" says "$out" '^committed, ops/s'
     expect "with the file and the reason" says "$err" 'cannot write full/compare\.[a-z]+: No space left'
     expect "and ends with 255" [ "$status" -eq 255 ]
 else
-    echo "skip a full disk: no namespaces here"
+    skip "a full disk: no namespaces here"
 fi
 finish

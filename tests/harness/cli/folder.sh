@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The folder of a failure from CI is enough to replay, explain, shrink and report it, without its store and scenario.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -3,14 +3,13 @@
 # their replay, one of them killed, and the dissector on what went over the wire. HARROW names the program.
 #
 #     tests/harness/cli/kv.sh [check | check-all]
+# Tier: check real-time
+# Tier: nightly real-time check-all
 # shellcheck disable=SC2317
-# shellcheck source=tests/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-harrow=${HARROW:-$PWD/build/harrow}
 dissector=$(dirname "$(realpath "$harrow")")/wireshark.lua
-[ -x "$harrow" ] || { not_ok "there is a program to test" "$harrow is not there; run make"; finish; }
-cd "${temporary:?}"
 
 pids=()
 stop_all() {
@@ -19,26 +18,14 @@ stop_all() {
     for pid in "${pids[@]}"; do wait "$pid" 2>/dev/null || true; done
     pids=()
 }
-capture=
-trap 'stop_all; [ -z "$capture" ] || kill "$capture" 2>/dev/null; rm -rf "$temporary"' EXIT
+capturing=
+trap 'stop_all; [ -z "$capturing" ] || kill "$capturing" 2>/dev/null; rm -rf "$temporary"' EXIT
 
-run() { # kv's arguments: status, out and err are those of this run
-    status=0
-    "$harrow" "$@" >out.txt 2>err.txt </dev/null || status=$?
-    out=$(cat out.txt) err=$(cat err.txt)
-}
-expect() { # WHAT STATUS OUTPUT-PATTERN, of the last run
-    if [ "$status" -eq "$2" ] && grep -Eq -- "$3" <<<"$out$err"; then
-        ok "$1"
-    else
-        not_ok "$1" "$(printf 'status %s, wanted %s and "%s"\n%s\n%s' "$status" "$2" "$3" "$out" "$err")"
-    fi
-}
 kv() { run kv --timeout 60 "$@"; } # of several times the last one counts
 serves() { kv put first 1 --timeout 2 && [ "$status" -eq 0 ]; }
 leads() { kv status && [ "$status" -eq 0 ] && grep ' leader ' <<<"$out"; }
 
-settled() { grep 'listening on' tcpdump.log || ! kill -0 "$capture"; } # it captures, or may not
+settled() { grep 'listening on' tcpdump.log || ! kill -0 "$capturing"; } # it captures, or may not
 # Three nodes of protocol $1 on their own ports, with their traffic captured in wire-$1.pcap.
 cluster() {
     local peers id
@@ -46,14 +33,14 @@ cluster() {
     peers=$(addresses "${ports[@]:0:3}")
     HARROW_NODES=$(addresses "${ports[@]:3:3}")
     export HARROW_NODES
-    capture=
+    capturing=
     rm -f tcpdump.log # of the cluster before, which would count as settled
     if command -v tcpdump >/dev/null && command -v tshark >/dev/null; then
         tcpdump --immediate-mode -B 65536 -i lo -U -w "wire-$1.pcap" \
             "tcp port ${ports[0]}$(printf ' or %s' "${ports[@]:1:5}")" 2>tcpdump.log &
-        capture=$!
+        capturing=$!
         await settled || true
-        grep -q 'listening on' tcpdump.log || { kill "$capture" 2>/dev/null || true; capture=; }
+        grep -q 'listening on' tcpdump.log || { kill "$capturing" 2>/dev/null || true; capturing=; }
     fi
     for id in 1 2 3; do
         "$harrow" node --id $id --peers "$peers" --clients "$HARROW_NODES" --protocol "$1" --data "$1-$id" \
@@ -62,13 +49,13 @@ cluster() {
     done
 }
 dissected() { # PROTOCOL PATTERN...: each is found in what the dissector says, and nothing is malformed
-    if [ -z "$capture" ]; then
+    if [ -z "$capturing" ]; then
         skip "dissector: $1: tshark or tcpdump is not installed, or may not capture"
         return
     fi
-    kill "$capture"
-    wait "$capture" 2>/dev/null || true
-    capture=
+    kill "$capturing"
+    wait "$capturing" 2>/dev/null || true
+    capturing=
     local protocol=$1 pattern
     tshark -r "wire-$1.pcap" -X lua_script:"$dissector" -Y harrow -T fields -e _ws.col.Info >frames.txt \
         2>tshark.log || true
@@ -87,38 +74,38 @@ if ! await serves; then
 fi
 
 kv put greeting hello
-expect "kv put: says nothing when it is done" 0 '^$'
+expect_said "kv put: says nothing when it is done" 0 '^$'
 kv get greeting
-expect "kv get: prints the value" 0 '^hello$'
+expect_said "kv get: prints the value" 0 '^hello$'
 kv get nothing
-expect "kv get: an absent key is status 1" 1 'no key "nothing"'
+expect_said "kv get: an absent key is status 1" 1 'no key "nothing"'
 kv cas greeting hello goodbye
-expect "kv cas: of the right value" 0 ''
+expect_said "kv cas: of the right value" 0 ''
 kv cas greeting hello again
-expect "kv cas: of a wrong value is status 1 and shows it" 1 'mismatch'
+expect_said "kv cas: of a wrong value is status 1 and shows it" 1 'mismatch'
 kv add n -5
-expect "kv add: a negative number is not an option" 0 '^-5$'
+expect_said "kv add: a negative number is not an option" 0 '^-5$'
 for i in 1 2 3; do kv append list $i; done
 kv get list --json
-expect "kv get --json: a list" 0 '1,'
+expect_said "kv get --json: a list" 0 '1,'
 kv del greeting
-expect "kv del: of a key that is there" 0 ''
+expect_said "kv del: of a key that is there" 0 ''
 kv del greeting
-expect "kv del: of an absent key is status 1" 1 'no key'
+expect_said "kv del: of an absent key is status 1" 1 'no key'
 kv add greeting x
-expect "kv: a bad number is refused" 254 'not a 64-bit integer'
+expect_said "kv: a bad number is refused" 254 'not a 64-bit integer'
 kv get greeting --nodes nonsense
-expect "kv: a bad address is refused" 254 'HOST:PORT'
+expect_said "kv: a bad address is refused" 254 'HOST:PORT'
 kv put x y --nodes "127.0.0.1:${ports[6]}" --timeout 0.3
-expect "kv: what was never sent did not happen" 2 'did not happen'
+expect_said "kv: what was never sent did not happen" 2 'did not happen'
 await leads || true
-expect "kv status: a line per node, one leads" 0 ' leader '
+expect_said "kv status: a line per node, one leads" 0 ' leader '
 to=$(awk '$3 == "leader" {leads = substr($1, 2)} END {print leads % 3 + 1}' <<<"$out")
 kv transfer "$to"
-expect "kv transfer: the leadership moves to the named node" 0 "n$to is the leader"
+expect_said "kv transfer: the leadership moves to the named node" 0 "n$to is the leader"
 measures() { kv bench --clients 8 --seconds 1 --mix mixed --json && [ "$status" -eq 0 ]; }
 await measures || true
-expect "kv bench: measures" 0 '"ok": [1-9]'
+expect_said "kv bench: measures" 0 '"ok": [1-9]'
 
 dissected raft 'HELLO from n[123] to n[123], raft' 'REQUEST cas greeting' 'APPEND_REQUEST term [0-9]+ index'
 
@@ -139,7 +126,7 @@ kv put raw $'::\e[31m\xff'
 kv get raw
 expect_none "kv get: a file gets the exact bytes" "$(cmp out.txt <<<$'::\e[31m\xff' 2>&1)"
 kv range r/ --limit x
-expect "kv range: a bad limit is refused" 254 'limit cannot be "x"'
+expect_said "kv range: a bad limit is refused" 254 'limit cannot be "x"'
 
 txn() { # its lines
     status=0
@@ -153,20 +140,20 @@ txn 'value("r/a") = "1"' 'version("r/c") = "0"' '' 'put r/a 3' '' 'get r/a'
 expect_none "kv txn: one does not, so nothing of the first branch happens" \
     "$(diff out.txt <(printf '%s\n' FAILURE '' r/a 1))"
 txn 'value("r/a") = "1"' 'size("r/a") = "1"' '' 'get r/a'
-expect "kv txn: a bad comparison is refused with its line" 254 'line 2: expected value, version'
+expect_said "kv txn: a bad comparison is refused with its line" 254 'line 2: expected value, version'
 txn '' 'get r/a' 'put r/a' ''
-expect "kv txn: a bad operation is refused with its line" 254 'line 3: .*put KEY VALUE'
+expect_said "kv txn: a bad operation is refused with its line" 254 'line 3: .*put KEY VALUE'
 txn '' 'put r/a "x' ''
-expect "kv txn: a missing quote is refused with its line" 254 'line 2: expected a closing "'
+expect_said "kv txn: a missing quote is refused with its line" 254 'line 2: expected a closing "'
 
 kv lease grant 600
-expect "kv lease grant: prints the ID" 0 '^lease [0-9a-f]{12} granted with TTL\(600s\)$'
+expect_said "kv lease grant: prints the ID" 0 '^lease [0-9a-f]{12} granted with TTL\(600s\)$'
 lease=$(awk '{print $2}' out.txt)
 kv put r/leased x --lease "$lease"
 kv range r/leased --json
-expect "kv range --json: the lease of a key" 0 "\"lease\": \"$lease\""
+expect_said "kv range --json: the lease of a key" 0 "\"lease\": \"$lease\""
 kv lease list
-expect "kv lease list: the ID" 0 "^$lease\$"
+expect_said "kv lease list: the ID" 0 "^$lease\$"
 interrupted() { # PID: ends a command in the background, with its status
     kill -INT "$1" || true
     status=0
@@ -176,25 +163,25 @@ interrupted() { # PID: ends a command in the background, with its status
 "$harrow" kv lease keep-alive "$lease" >out.txt 2>err.txt &
 await grep keepalived out.txt || true
 interrupted $!
-expect "kv lease keep-alive: until it is interrupted" 0 "^lease $lease keepalived with TTL\(600\)\$"
+expect_said "kv lease keep-alive: until it is interrupted" 0 "^lease $lease keepalived with TTL\(600\)\$"
 kv lease revoke "$lease"
 kv get r/leased
-expect "kv lease revoke: deletes the keys" 1 'no key'
+expect_said "kv lease revoke: deletes the keys" 1 'no key'
 kv lease keep-alive "$lease"
-expect "kv lease keep-alive: of a revoked lease is status 1" 1 'expired or was revoked'
+expect_said "kv lease keep-alive: of a revoked lease is status 1" 1 'expired or was revoked'
 kv put r/leased x --lease "$lease"
-expect "kv put: with a revoked lease is status 1" 1 'no such lease'
+expect_said "kv put: with a revoked lease is status 1" 1 'no such lease'
 kv lease grant 1
 kv put r/leased x --lease "$(awk '{print $2}' out.txt)"
 vanished() { kv get r/leased && [ "$status" -eq 1 ]; }
 await vanished || true
-expect "kv lease: the keys vanish when it expires" 1 'no key'
+expect_said "kv lease: the keys vanish when it expires" 1 'no key'
 
 # shellcheck disable=SC2016
 kv lock one -- sh -c 'echo "$HARROW_LOCK_KEY $HARROW_LOCK_TOKEN"; exit 7'
-expect "kv lock: the status is that of the command" 7 '^one/[0-9a-f]{12} [0-9]+$'
+expect_said "kv lock: the status is that of the command" 7 '^one/[0-9a-f]{12} [0-9]+$'
 kv lock one -- nothing-of-this-name
-expect "kv lock: a command that does not exist" 127 'cannot run nothing-of-this-name'
+expect_said "kv lock: a command that does not exist" 127 'cannot run nothing-of-this-name'
 queued() { kv range queue/ && [ "$(grep -c queue/ out.txt)" -eq "$1" ]; }
 "$harrow" kv lock queue >first.txt 2>first.err &
 first=$! waiters=()
@@ -206,7 +193,7 @@ for i in 2 3 4; do
 done
 expect_none "kv lock: nobody else has it while it is held" "$(cat order.txt)"
 interrupted $first
-expect "kv lock: without a command, until it is interrupted" 0 ''
+expect_said "kv lock: without a command, until it is interrupted" 0 ''
 for pid in "${waiters[@]}"; do wait "$pid" || true; done
 expect_none "kv lock: the others get it in the order in which they came" "$(diff order.txt <(printf '%s\n' 2 3 4))"
 kv range queue/
@@ -217,10 +204,10 @@ await grep lost/ out.txt || true
 status=0
 wait $! || status=$?
 out=$(cat out.txt) err=$(cat err.txt)
-expect "kv lock: a command ends when the lock is lost" 143 'lost the lock'
+expect_said "kv lock: a command ends when the lock is lost" 143 'lost the lock'
 
 kv watch w/ --rev 1
-expect "kv watch: changes that were compacted" 1 'up to revision [0-9]+ were compacted'
+expect_said "kv watch: changes that were compacted" 1 'up to revision [0-9]+ were compacted'
 kv transfer 3
 kv range w/ --json
 revision=$(sed -n 's/.*"revision": \([0-9]*\).*/\1/p' out.txt)
@@ -234,7 +221,7 @@ for i in 4 5; do kv put w/$i $i; done
 kv del w/1
 await grep DELETE watch.txt || true
 interrupted $watch
-expect "kv watch: until it is interrupted" 0 ''
+expect_said "kv watch: until it is interrupted" 0 ''
 expect_none "kv watch: every change once, though the leader was killed" "$(
     diff watch.txt <(for i in 1 2 3 4 5; do printf '%s\n' PUT w/$i $i; done; printf '%s\n' DELETE w/1 '')
 )"
@@ -242,17 +229,17 @@ expect_none "kv watch: every change once, though the leader was killed" "$(
 stop_all
 for id in 1 2; do
     run replay --node raft-$id.rec --trace "trace$id"
-    expect "replay --node: n$id is the same again" 0 'same as in the recording'
+    expect_said "replay --node: n$id is the same again" 0 'same as in the recording'
     expect_found "replay --node: the trace of n$id shows messages" 'message from n|sends to n' \
         "$(head -n 2000 "trace$id")"
 done
 run replay --node raft-3.rec
-expect "replay --node: a node that was killed is replayed up to its end, with a note" 0 'cut '
+expect_said "replay --node: a node that was killed is replayed up to its end, with a note" 0 'cut '
 printf 'X' | dd of=raft-1.rec bs=1 seek=2000 conv=notrunc 2>/dev/null
 run replay --node raft-1.rec
-expect "replay --node: a damaged recording is refused with the offset" 254 'damaged at offset'
+expect_said "replay --node: a damaged recording is refused with the offset" 254 'damaged at offset'
 run replay --node log1
-expect "replay --node: a file of another kind is refused" 254 'not a recording'
+expect_said "replay --node: a file of another kind is refused" 254 'not a recording'
 
 other() { # PROTOCOL TRANSFER-STATUS TRANSFER-OUTPUT PATTERN...
     local protocol=$1 transfer_status=$2 transfer_says=$3 to
@@ -264,11 +251,11 @@ other() { # PROTOCOL TRANSFER-STATUS TRANSFER-OUTPUT PATTERN...
     fi
     for to in 1 2 3 4 5; do kv put second $to; done
     kv get second
-    expect "kv get: $protocol" 0 '^5$'
+    expect_said "kv get: $protocol" 0 '^5$'
     if [ "$transfer_status" -eq 0 ]; then await leads || true; fi
     to=$(awk '$3 == "leader" {leads = substr($1, 2)} END {print leads % 3 + 1}' <<<"$out")
     kv transfer "$to"
-    expect "kv transfer: $protocol" "$transfer_status" "$transfer_says"
+    expect_said "kv transfer: $protocol" "$transfer_status" "$transfer_says"
     stop_all
     dissected "$protocol" "$@"
 }
@@ -287,14 +274,14 @@ for variant in $(variants | grep -Evx 'raft|multipaxos|paxos|epaxos'); do
     cluster "$variant"
     await serves || not_ok "kv: $variant: a cluster of three serves" "$(cat log1 log2 log3)"
     await has_first || true # a local read of a new client may be stale
-    expect "kv get: $variant" 0 '^1$'
+    expect_said "kv get: $variant" 0 '^1$'
     if [ "${1:-check}" = check-all ]; then
         await settles || status=1
-        expect "kv bench: $variant: clients stay with the nodes that serve their reads and writes" 0 '"refused"'
+        expect_said "kv bench: $variant: clients stay with the nodes that serve their reads and writes" 0 '"refused"'
     fi
     stop_all
     dissected "$variant" "HELLO .*$variant" 'MESSAGE .'
     run replay --node "$variant-1.rec"
-    expect "replay --node: $variant" 0 "$variant"
+    expect_said "replay --node: $variant" 0 "$variant"
 done
 finish

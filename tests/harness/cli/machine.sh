@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # When the machine fails: disks that are full or cannot be written, damaged stores, too little memory, signals. A
 # verdict and a failing seed reach the terminal and --json all the same. HARROW names the program.
+# Tier: ci real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -69,12 +70,10 @@ return {
 LUA
     echo 'return { nodes = 1, time = 4, min_ops = 1, settle = 3, workload = register { mix = { read = 1 } } }' \
         >reads.lua
-    if "$harrow" doctor | grep -E '^programs +ok' >/dev/null; then
+    if can "a full disk under a system in simulated time" programs; then
         on_small_disk 600k run ../reads.lua --target ../logs.lua --seed 1 --no-report
         expect_status "a full disk of the machine is not blamed on a system in simulated time: status 2" 2
         expect_says "the reason names it" "$out" '^why +machine: .*No space left on device'
-    else
-        skip "a full disk under a system in simulated time: programs cannot run in it here"
     fi
 
     # shellcheck disable=SC2016
@@ -237,8 +236,7 @@ exec 9>&-
 # Any leftover of a local run has the run's folder in its name.
 # shellcheck disable=SC2317
 nothing_left() { ! pgrep -f "$PWD/store" && ! grep -F "$PWD/store" /proc/self/mountinfo; }
-run doctor
-if grep -Eq '^local +ok' <<<"$out"; then
+if can "signals in the local world" local; then
     for command in run "test --junit results.xml --seeds 1..9" "hunt --seeds 1..9"; do
         rm -rf store
         # shellcheck disable=SC2086
@@ -271,8 +269,6 @@ LUA
     expect_status "a second signal ends the wait for a cluster that does not recover: status 2" 2
     expect_says "with a verdict" "$out" '^why +complete: interrupted at'
     expect "and without a report" [ -z "$(find once -name report.html)" ]
-else
-    skip "signals in the local world: it does not work here, see harrow doctor"
 fi
 
 finish

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # harrow maelstrom: what Maelstrom's flags become, and the notes about those that do not fit.
 #     maelstrom_flags.sh [check-all]    check-all adds the command lines of the Gossip Glomers, with a shorter time
+# Tier: check
+# Tier: nightly check-all
 program=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../maelstrom" && pwd)/node.py
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
@@ -34,8 +36,7 @@ expect_refused "a bad concurrency" 'concurrency cannot be' maelstrom test --bin 
 expect_refused "an argument with a blank" 'from a script' maelstrom test --bin x 'a b'
 expect_refused "another command" 'test and serve' maelstrom demo
 
-doctor=$("$harrow" doctor 2>&1) || true
-grep -Eq '^programs +ok' <<<"$doctor" || { skip "this machine cannot run node programs"; finish; }
+can "node programs" programs || finish
 
 cp "$program" . # the nodes may not see the tree
 program=$PWD/node.py

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Stored runs: listing and pruning them, the index, spans and latency reports.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

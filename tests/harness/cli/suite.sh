@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # harrow test as a CI job uses it.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -1,28 +1,13 @@
 #!/usr/bin/env bash
 # harrow compare --sweep end to end: the values of ranges, the knee of a node whose capacity is known, the verdicts that
 # a sweep excuses and those that it does not, the files, and the message for each mistake. HARROW names the program.
-# shellcheck source=tests/lib.sh disable=SC2317
-. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
+# Tier: check
+# shellcheck source=tests/program.bash disable=SC2317
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-harrow=${HARROW:-$PWD/build/harrow}
-[ -x "$harrow" ] || { not_ok "there is a program to test" "$harrow is not there; run make"; finish; }
-cd "${temporary:?}"
-
-sweep() { # status in $status, standard output in $out, standard error in $err
-    status=0
-    "$harrow" compare "$@" >out.txt 2>err.txt </dev/null || status=$?
-    out=$(cat out.txt) err=$(cat err.txt)
-}
-evidence() { printf 'status %s\n%s\n%s\n' "$status" "$err" "$out" | head -n 40; }
-holds() { # WHAT CONDITION...
-    local what=$1
-    shift
-    if "$@"; then ok "$what"; else not_ok "$what" "$(evidence)"; fi
-}
-says() { grep -Eq -- "$2" <<<"$1"; }
+sweep() { run compare "$@"; }
 # median FILE VALUE METRIC: from the CSV of a sweep of one parameter on one target
 median() { awk -F, -v v="$2" -v m="$3" '$3 == v && $5 == m && !$6 {print $9}' "$1"; }
-between() { awk -v x="$1" -v low="$2" -v high="$3" 'BEGIN {exit !(x != "" && x >= low && x <= high)}'; }
 
 cat >tiny.lua <<'LUA'
 param("x", 0)
@@ -32,7 +17,7 @@ LUA
 quick=(tiny.lua --targets raft --seeds 1 --time 1.5)
 while read -r range values; do
     sweep "${quick[@]}" --sweep "x=$range" --csv
-    holds "$range has the values $values" \
+    expect "$range has the values $values" \
         [ "$(awk -F, '$5 == "throughput" {print $3}' out.txt | paste -sd ' ')" = "$values" ]
 done <<'TABLE'
 100..10000 100 200 500 1000 2000 5000 10000
@@ -55,46 +40,46 @@ return {
 }
 LUA
 sweep queue.lua --targets raft --seeds 1..2 --sweep rate=100,500,2000,4000 --set clients=50 --time 4 --out queue
-holds "overload is no unfair comparison" [ "$status" -eq 0 ]
-holds "the runs that missed the limit are counted" says "$out" '^note +4 runs missed'
-holds "the knee is the last point below the capacity" says "$out" '^raft: knee at (4[5-9]|5[0-4])[0-9] ops/s.* ops/s$'
-holds "the table marks overload" says "$out" '^ +4000 +[0-9]+\*$'
-holds "and nothing else" says "$out" '^ +500 +[0-9]+$'
-holds "the throughput under overload is the capacity" between "$(median queue/compare.csv 4000 throughput)" 950 1010
+expect "overload is no unfair comparison" [ "$status" -eq 0 ]
+expect "the runs that missed the limit are counted" says "$out" '^note +4 runs missed'
+expect "the knee is the last point below the capacity" says "$out" '^raft: knee at (4[5-9]|5[0-4])[0-9] ops/s.* ops/s$'
+expect "the table marks overload" says "$out" '^ +4000 +[0-9]+\*$'
+expect "and nothing else" says "$out" '^ +500 +[0-9]+$'
+expect "the throughput under overload is the capacity" between "$(median queue/compare.csv 4000 throughput)" 950 1010
 # The operation that is due t seconds after the start waits 3t; the measured ones are due at 0.3 to 2.8 s.
-holds "the latency includes operations that were never sent" \
+expect "the latency includes operations that were never sent" \
     between "$(median queue/compare.csv 4000 latency_p99)" 7500 9200
-holds "the scenario's own costs stay" [ -z "$(grep -F costs=measured out.txt)" ]
-holds "the page repeats the command" grep -q -- "--set clients=50 --sweep '\?rate=100,500,2000,4000" queue/compare.html
-holds "JSON has the knee" grep -q '"highest_throughput"' queue/compare.json
+expect "the scenario's own costs stay" [ -z "$(grep -F costs=measured out.txt)" ]
+expect "the page repeats the command" grep -q -- "--set clients=50 --sweep '\?rate=100,500,2000,4000" queue/compare.html
+expect "JSON has the knee" grep -q '"highest_throughput"' queue/compare.json
 if command -v gnuplot >/dev/null; then
-    holds "no plot is missing" [ -z "$(grep 'class=missing' queue/compare.html)" ]
-    holds "one point is the knee" [ "$(grep -c ' 0 1$' queue/sweep_latency_p50_throughput.dat)" -eq 1 ]
+    expect "no plot is missing" [ -z "$(grep 'class=missing' queue/compare.html)" ]
+    expect "one point is the knee" [ "$(grep -c ' 0 1$' queue/sweep_latency_p50_throughput.dat)" -eq 1 ]
     rm queue/sweep_latency_p99.svg
     (cd queue && gnuplot sweep_latency_p99.gp)
-    holds "the script draws its plot again" grep -q '</svg>' queue/sweep_latency_p99.svg
+    expect "the script draws its plot again" grep -q '</svg>' queue/sweep_latency_p99.svg
     sweep "${quick[@]}" --sweep $'word=a,<b>"`touch hit`' --sweep nodes=1,3 --out two
-    holds "a second sweep has a plot for each value" [ -s two/sweep_latency_p50_2.svg ]
-    holds "values stay text" [ -z "$(grep -F '<b>"' two/compare.html)$(find . -name hit)" ]
+    expect "a second sweep has a plot for each value" [ -s two/sweep_latency_p50_2.svg ]
+    expect "values stay text" [ -z "$(grep -F '<b>"' two/compare.html)$(find . -name hit)" ]
 else
-    echo "skip the plots of a sweep: gnuplot is not installed"
+    skip "the plots of a sweep: gnuplot is not installed"
 fi
 
 sweep calm --targets raft --seeds 1 --set nodes=3 --set clients=2 --set costs=none --time 4 --sweep rate=300,5000
-holds "too few clients are not blamed on the target" says "$out" '^raft: .*the limit of the clients'
+expect "too few clients are not blamed on the target" says "$out" '^raft: .*the limit of the clients'
 sweep calm --targets raft --seeds 1 --set nodes=3 --sweep rate=2000,100000
-holds "a sweep of the rate adds the preset, and says so" says "$out" 'the preset costs=measured'
-holds "with it, the highest rate is too much" says "$out" '^ +100000 +[0-9]+\*$'
+expect "a sweep of the rate adds the preset, and says so" says "$out" 'the preset costs=measured'
+expect "with it, the highest rate is too much" says "$out" '^ +100000 +[0-9]+\*$'
 
 sweep calm --targets raft --seeds 1 --set nodes=1 --time 3 --sweep clients=1,4 --csv
-holds "a sweep of the clients closes the loop" between "$(median out.txt 4 throughput)" 1000 10000
+expect "a sweep of the clients closes the loop" between "$(median out.txt 4 throughput)" 1000 10000
 
 sweep calm --targets raft --seeds 1 --time 10 --sweep read_share=0,1 --csv
-holds "read_share=0 has only updates, and 1 only reads" \
+expect "read_share=0 has only updates, and 1 only reads" \
     [ "$(awk -F, '$5 == "latency_p50" && $6 {print $3, $6}' out.txt | paste -sd ,)" = '0 cas,0 write,1 read' ]
 sweep calm --targets epaxos --seeds 1 --time 6 --sweep conflict=0,1 --csv
-holds "without conflicts, commands take the fast path" between "$(median out.txt 0 fast_path)" 97 100
-holds "with conflicts, many do not" between "$(median out.txt 1 fast_path)" 0 90
+expect "without conflicts, commands take the fast path" between "$(median out.txt 0 fast_path)" 97 100
+expect "with conflicts, many do not" between "$(median out.txt 1 fast_path)" 0 90
 
 cat >wrong.lua <<'LUA'
 return {
@@ -104,15 +89,15 @@ return {
 }
 LUA
 sweep wrong.lua --targets raft --seeds 1 --time 1.5 --sweep rate=20,40
-holds "a failed check that is no limit on speed makes a sweep unfair" says "$out" '^NOT A FAIR COMPARISON: 2 of 2'
-holds "and ends it with 1" [ "$status" -eq 1 ]
+expect "a failed check that is no limit on speed makes a sweep unfair" says "$out" '^NOT A FAIR COMPARISON: 2 of 2'
+expect "and ends it with 1" [ "$status" -eq 1 ]
 sweep calm --targets raft --seeds 1 --time 3 --sweep rate=20,40
-holds "so do too few operations without overload" says "$out" '^NOT A FAIR COMPARISON: 2 of 2'
+expect "so do too few operations without overload" says "$out" '^NOT A FAIR COMPARISON: 2 of 2'
 
 while IFS='|' read -r pattern words; do
     read -ra arguments <<<"$words"
     sweep calm "${arguments[@]}"
-    holds "$words is refused" says "$status $err" "^254 .*$pattern"
+    expect "$words is refused" says "$status $err" "^254 .*$pattern"
 done <<'TABLE'
 NAME=VALUES|--sweep rate
 a value is empty|--sweep rate=1,,2

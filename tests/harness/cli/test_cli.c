@@ -1,4 +1,5 @@
 /* Tests options, suggestions for misspelt names, and pragmas. cli.sh tests the commands end to end. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

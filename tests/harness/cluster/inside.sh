@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # What harrow sees inside third-party nodes: log lines, assertions, terms and digests.
 #     inside.sh [check-all]
+# Tier: check real-time
+# Tier: nightly real-time check-all
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-expect_run() { expect_says "$world: $1" "$status ${out//$'\n'/ } ${err//$'\n'/ }" "^$2 .*$3"; } # what, status, pattern
 
 # The store lives in the Lua state of its only client. Its nodes run the shell commands, and then sleep.
 prepare() { # commands, more fields of the target, more fields of the scenario
@@ -179,23 +180,15 @@ END
     expect_run "200 seeds of power losses at random times do not" 0 '"it replaces its log": [1-9][0-9]{2}'
 }
 
-doctor=$("$harrow" doctor 2>&1 || true)
-lacks() { grep -E -m 1 "^($1) +missing" <<<"$doctor"; }
-if missing=$(lacks 'local|programs'); then
-    skip "third-party programs in simulated time: $missing"
-    finish
-fi
+can "third-party programs in simulated time" 'local|programs' || finish
 world=sim
 check_failures
 check_moments
 check_assertions
 check_terms
 check_digests
-if missing=$(lacks fuse); then skip "a window of 1 ms: $missing"; else check_window "${1:-check}"; fi
-if missing=$(lacks 'network|libpcap'); then
-    skip "the local world: $missing"
-    finish
-fi
+if can "a window of 1 ms" fuse; then check_window "${1:-check}"; fi
+can "the local world" 'network|libpcap' || finish
 world=local
 try 'echo "panic: a"'
 expect_run "a panic is invalid" 1 'why +logs: panic: a'

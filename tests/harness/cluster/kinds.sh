@@ -1,12 +1,10 @@
 #!/usr/bin/env bash
 # Nodes of different kinds, and several leaders: the order of start, which nodes clients ask, and which faults hit.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-if "$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' >/dev/null; then
-    skip "kinds of nodes: this machine cannot run third-party programs"
-    finish
-fi
+can "kinds of nodes" 'local|programs' || finish
 
 # A node is ready once it has listened for a while. A data node exits if it finds no meta node that listens.
 cat >node.py <<'END'

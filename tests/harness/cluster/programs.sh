@@ -1,13 +1,12 @@
 #!/usr/bin/env bash
 # Nodes with several programs, in both worlds: their order of start, logs, restarts and faults.
 # With the argument `check`, it only kills a program in each world.
+# Tier: check
+# Tier: nightly check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-if "$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' >/dev/null; then
-    skip "several programs: this machine cannot run third-party programs"
-    finish
-fi
+can "several programs" 'local|programs' || finish
 
 # An orphan in a session of its own holds the port, so a program can start again only if its orphan was killed.
 cat >program.py <<'END'
@@ -81,7 +80,7 @@ starts() { echo "$status: $(lines first ^start) and $(lines second '^start, firs
 for world in sim local; do
     run_pair kill.lua --target ./pair.lua --world $world
     expect_says "$world: a kill restarts only its program" "$(starts) $out $err" '^0: 2 and 1 '
-    [ "${1:-}" != check ] || continue
+    [ "${1:-}" = check-all ] || continue
     run_pair faults.lua --target ./pair.lua --world $world
     expect_says "$world: terminate restarts only its program" "$(starts) $out $err" '^0: 1 and 2 '
     expect "$world: only that program gets SIGTERM" [ "$(lines first terminated) $(lines second terminated)" = "0 1" ]
@@ -94,10 +93,8 @@ for world in sim local; do
     expect_says "$world: and the verdict names it" "$(tr -s ' \n' ' ' <<<"$out")" \
         'second exited by itself.*n1/second.log: .*giving up'
 done
-[ "${1:-}" != check ] || finish
-if "$harrow" doctor 2>&1 | grep -E '^fuse *missing' >/dev/null; then
-    skip "a power loss of several programs: this machine has no FUSE"
-else
+[ "${1:-}" = check-all ] || finish
+if can "a power loss of several programs" fuse; then
     run_pair power.lua --target ./pair.lua
     expect_says "a power loss hits all programs" "$(starts) $out $err" ': 2 and 2 '
 fi

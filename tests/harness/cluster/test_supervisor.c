@@ -1,4 +1,5 @@
 /* The supervisor, on a host without processes: starts, restarts, faults, and how exits are described and judged. */
+/* Tier: check */
 #include <errno.h>
 #include <setjmp.h>
 #include <signal.h>

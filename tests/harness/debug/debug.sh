@@ -136,11 +136,7 @@ check_moments_of_server() {
 mkdir bundled server
 cd bundled
 if [ "${1:-}" = moments ]; then check_moments_of_protocol; else check_bundled_protocol; fi
-missing=$("$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' || true)
-if [ -n "$missing" ]; then
-    skip "debugging a server: $missing"
-    finish
-fi
+can "debugging a server" 'local|programs' || finish
 cd ../server
 cc -g -O0 -pthread -o ticker "$servers/ticker.c"
 cat >ticker.lua <<'END'

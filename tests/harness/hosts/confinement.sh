@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Nodes, and the commands that target files run, cannot change the machine: in both worlds, as root and as an ordinary
 # user. The probe only reads capabilities and mount flags and asks for access, so it changes nothing even if it could.
+# Tier: ci real-time
 # shellcheck disable=SC2317 source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Durability as Linux promises it, and no better, in simulated and in real time (docs/disks.md). durability/store.py
 # syncs in every way. With the argument check-all, each way also has to serve clients through power losses.
+# Tier: check real-time
+# Tier: nightly real-time check-all
 store=$(realpath "$(dirname "${BASH_SOURCE[0]}")/durability/store.lua")
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
@@ -110,15 +112,10 @@ check_repeats() {
     expect "a seed loses the same data again" [ "$first" = "$(grep -E '"(file|what|trace_hash)"' <<<"$out") $log" ]
 }
 
-doctor=$("$harrow" doctor 2>&1 || true)
+[ -x /usr/bin/python3 ] || { skip "durability: python3 is not installed"; finish; }
 for world in sim local; do
     [ "$world" = sim ] && needs=programs || needs='syncs|network'
-    missing=$(grep -E "^(local|fuse|$needs) +missing" <<<"$doctor" || true)
-    [ -x /usr/bin/python3 ] || missing="python3 is not installed"
-    if [ -n "$missing" ]; then
-        skip "durability in the world $world: ${missing%%$'\n'*}"
-        continue
-    fi
+    can "durability in the world $world" "local|fuse|$needs" || continue
     check_survey
     check_writeback
     check_faults

@@ -1,20 +1,10 @@
 #!/usr/bin/env bash
 # What stat says in simulated time about a node's faulty disk and its log, before and after a power loss.
-# shellcheck source=tests/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
+# Tier: check
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-harrow=${HARROW:-$PWD/build/harrow}
-cd "$temporary"
-
-missing=$("$harrow" doctor 2>&1 | grep -A1 -E '^(local|programs) *missing' || true)
-case $missing in
-local*) missing='user namespaces are not available' ;;
-'') [ -w /dev/fuse ] || missing='this user cannot open /dev/fuse' ;;
-esac
-if [ -n "$missing" ]; then
-    skip "times of files on a faulty disk: $missing"
-    finish
-fi
+can "times of files on a faulty disk" 'local|programs|fuse' || finish
 
 cat >outage.lua <<'END'
 return { nodes = 1, time = 5, min_ops = 0, workload = register { clients = 1, rate = 1, mix = { read = 1 } },

@@ -7,17 +7,20 @@
 #
 # `self` and `nobody` are users; `nobody` is for root, who can become an ordinary user. HARROW_TEST_LONG=1 runs more as
 # each of them.
+# Tier: check real-time ends
+# Tier: ci real-time self
+# Tier: ci real-time nobody
+# Tier: ci real-time machine
+# Tier: ci real-time disks
+# Tier: ci real-time compare
 # shellcheck disable=SC2317
-# shellcheck source=tests/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-harrow=${HARROW:-$PWD/build/harrow}
-[ -x "$harrow" ] || { not_ok "there is a program to test" "$harrow is not there; run make"; finish; }
-cp -r "$harrow" scenarios docs/third-party.md "$temporary" # an ordinary user may not be able to read the clone
+cp -r "$harrow" "$tree"/{scenarios,docs/third-party.md} . # an ordinary user may not be able to read the clone
 harrow=$temporary/harrow
 scenarios=$temporary/scenarios
 document=$temporary/third-party.md
-cd "$temporary"
 chmod 755 "$temporary"
 
 # Processes of our copy of the program, and mounts below our folder, in whatever namespace that we can see. One that the
@@ -37,16 +40,6 @@ expect_nothing_left() { # what
     local found=''
     await gone || true # the kernel takes a moment to take namespaces down
     expect_none "$1" "$found"
-}
-
-as=() # how to become the user under test
-run() {
-    status=0
-    "${as[@]}" "$harrow" "$@" >out.txt 2>err.txt </dev/null || status=$?
-}
-evidence() { printf 'status %s\n' "$status"; tail -n 30 out.txt err.txt; }
-expect_status() {
-    if [ "$status" -eq "$2" ]; then ok "$1"; else not_ok "$1" "$(evidence)"; fi
 }
 
 # How many frames of a capture a filter matches, as another program reads it.
@@ -189,10 +182,7 @@ check_disks() { # out
         skip "disks of third-party systems: there is no python3"
         return
     fi
-    if [ ! -w /dev/fuse ]; then
-        skip "disks of third-party systems: this user cannot open /dev/fuse"
-        return
-    fi
+    can "disks of third-party systems" fuse || return 0
     cat >"$temporary/power.lua" <<'LUA'
 return {
   nodes = 1, time = 6, workload = register { rate = 100 }, checks = { linearizable() },
@@ -311,6 +301,7 @@ check_user() { # name
         not_ok "$who: it is called interrupted" "$(cat out.txt)"
 }
 
+can "the local world" 'local|network|libpcap' || finish
 ends=$temporary/ends
 mkdir -p "$ends"
 for part in ${1:-self ends disks machine compare nobody}; do

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Faults reach programs: datagrams are lost, duplicated and reordered, and a node without power is silent.
 # Each node accepts connections, and n1 sends numbered datagrams to n2, which prints what is odd about them.
+# Tier: check real-time
 # shellcheck disable=SC2317 source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

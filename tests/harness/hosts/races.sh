@@ -1,16 +1,14 @@
 #!/usr/bin/env bash
 # Preemption finds a race in a small server, and the watchdog ends runs in which simulated time stands still. With the
 # argument check-all, the server in Go is tested, too.
+# Tier: check
+# Tier: nightly check-all
 # shellcheck disable=SC2016 # the nodes expand these
 # shellcheck source=tests/program.bash
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-missing=$("$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' || true)
-if [ -n "$missing" ]; then
-    skip "races in simulated time: $missing"
-    finish
-fi
+can "races in simulated time" 'local|programs' || finish
 cp "$servers/cas.lua" .
 
 races() { # the target's settings, seed, options...

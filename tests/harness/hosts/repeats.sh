@@ -1,31 +1,17 @@
 #!/usr/bin/env bash
 # What harrow says about programs that the simulated kernel does not fully control: the calls that it does not support,
 # and the first event in which two runs of one seed differ. HARROW names the program.
-# With the argument `check`, it interrupts fewer commands.
-# shellcheck source=tests/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
+# With the argument check-all, it interrupts more commands.
+# Tier: ci
+# Tier: nightly check-all
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-part=${1:-}
-harrow=${HARROW:-$PWD/build/harrow}
-[ -x "$harrow" ] || { not_ok "there is a program to test" "$harrow is not there; run make"; finish; }
-cd "$temporary"
+part=${1:-check}
 
-missing=$("$harrow" doctor 2>&1 | grep -A1 -E '^(local|programs) *missing' || true)
-if [ -n "$missing" ]; then
-    skip "runs that differ: $missing"
-    finish
-fi
+can "runs that differ" 'local|programs' || finish
 
-call() { # arguments of harrow...
-    status=0
-    timeout -k 5 600 "$harrow" "$@" --out store >out.txt 2>&1 </dev/null || status=$?
-}
-expect_said() { # what, status, patterns...
-    local what=$1 good=$((status == $2)) pattern
-    shift 2
-    for pattern; do grep -Eq -- "$pattern" out.txt || good=0; done
-    if [ $good -eq 1 ]; then ok "$what"; else not_ok "$what" "status $status: $(tail -n 60 out.txt)"; fi
-}
+call() { capture timeout -k 5 600 "$harrow" "$@" --out store; }
 
 echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { clients = 1, rate = 5, mix = { read = 1 } },
   checks = { linearizable() } }' >short.lua

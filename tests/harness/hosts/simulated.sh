@@ -1,33 +1,16 @@
 #!/usr/bin/env bash
 # Third-party programs in simulated time: etcd is judged, and the same seed gives the same run wherever it happens;
 # programs that crash, hang or print without end get a clear verdict; nothing is left behind. HARROW names the program.
-# shellcheck source=tests/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-harrow=${HARROW:-$PWD/build/harrow}
-[ -x "$harrow" ] || { not_ok "there is a program to test" "$harrow is not there; run make"; finish; }
-scenarios=$PWD/scenarios
-cd "$temporary"
+scenarios=$tree/scenarios
 
-missing=$("$harrow" doctor 2>&1 | grep -A1 -E '^(local|programs) *missing' || true)
-if [ -n "$missing" ]; then
-    skip "third-party programs in simulated time: $missing"
-    finish
-fi
+can "third-party programs in simulated time" 'local|programs' || finish
 
-run() { # arguments of harrow run...
-    status=0
-    timeout 100 "$harrow" run "$@" --seed 7 --out store --no-report >out.txt 2>err.txt </dev/null || status=$?
-}
-evidence() { printf 'status %s\n' "$status"; tail -n 30 out.txt err.txt; }
-expect_said() { # what, status, pattern: on whichever output
-    if [ "$status" -eq "$2" ] && cat out.txt err.txt | grep -E -- "$3" >/dev/null; then
-        ok "$1"
-    else
-        not_ok "$1" "$(evidence)"
-    fi
-}
-hash_of() { sed -n 's/.*"trace_hash": *"\([0-9a-f]*\)".*/\1/p' out.txt; }
+simulate() { capture timeout 100 "$harrow" run "$@" --seed 7 --out store --no-report; }
+hash_of() { field trace_hash <out.txt; }
 
 check_etcd() {
     if ! command -v etcd >/dev/null; then
@@ -44,7 +27,7 @@ return {
   checks = { linearizable() },
 }
 END
-    run kill.lua --target etcd --json
+    simulate kill.lua --target etcd --json
     local first busy
     first=$(hash_of)
     expect_said "etcd survives the end of its leader" 0 '"verdict": *"valid"'
@@ -60,21 +43,19 @@ END
     else
         not_ok "the same seed gives the same run" "$first and $(hash_of)"
     fi
-    status=0
-    "$harrow" replay last --out store >out.txt 2>err.txt || status=$?
+    run replay last --out store
     expect_said "a stored run can be replayed" 0 'the same as in the stored run'
     expect_none "a replay keeps the nodes' disks" "$([ -d "$(echo store/kill-*/n1/disk/data/member)" ] || find store)"
     expect_none "etcd's connection to itself is joined directly, and sends no data in packets" \
         "$(grep -m 3 -E ' (n[0-9]):[0-9]+ sends to \1:[0-9]+: [0-9]+ bytes' store/kill-*/trace.txt 2>&1)"
-    status=0
-    "$harrow" compare kill.lua --targets raft,etcd --seeds 7 --out compared >out.txt 2>err.txt || status=$?
+    run compare kill.lua --targets raft,etcd --seeds 7 --out compared
     expect_said "etcd can be compared with a bundled protocol" 0 '^runs +1 valid +1 valid'
     cat >brief.lua <<'END'
 return { nodes = 1, time = 1, min_ops = 1, workload = jobs { visible_after = 0.1 }, operations = {
   { at = 0.5, client = 1, f = "enqueue", key = "queue", value = 1 },
   { at = 0.9, client = 1, f = "dequeue", key = "queue", value = 100 } } }
 END
-    run brief.lua --target etcd
+    simulate brief.lua --target etcd
     expect_said "a task is not lost just because etcd prolongs a short lease" 0 'tasks +valid'
 }
 
@@ -106,13 +87,13 @@ END
 return { nodes = 1, time = 2, min_ops = 5, checks = {},
   workload = register { clients = 3, rate = 10, mix = { read = 1, write = 1 } } }
 END
-    run tools-run.lua --target ./tools.lua
+    simulate tools-run.lua --target ./tools.lua
     local first
     first=$(grep -E "operations ok, 0 failed, 0 unknown" out.txt err.txt || true)
-    run tools-run.lua --target ./tools.lua --json
+    simulate tools-run.lua --target ./tools.lua --json
     local hash
     hash=$(hash_of)
-    run tools-run.lua --target ./tools.lua --json
+    simulate tools-run.lua --target ./tools.lua --json
     if [ -n "$first" ] && [ -n "$hash" ] && [ "$hash" = "$(hash_of)" ]; then
         ok "clients run programs in simulated time"
     else
@@ -121,15 +102,12 @@ END
 }
 
 check_repeats() { # target
-    if ! "$harrow" doctor 2>&1 | grep "^${1%%:*} *ok" >/dev/null; then
-        skip "$1 in simulated time: it is not installed"
-        return
-    fi
+    can "$1 in simulated time" "${1%%:*}" || return 0
     local first
-    run "$scenarios/calm.lua" --target "$1" --set nodes=3 --time 6 --json
+    simulate "$scenarios/calm.lua" --target "$1" --set nodes=3 --time 6 --json
     first=$(hash_of)
     expect_said "$1 serves in simulated time" 0 '"verdict": *"valid"'
-    run "$scenarios/calm.lua" --target "$1" --set nodes=3 --time 6 --json
+    simulate "$scenarios/calm.lua" --target "$1" --set nodes=3 --time 6 --json
     if [ -n "$first" ] && [ "$first" = "$(hash_of)" ]; then
         ok "$1: the same seed gives the same run"
     else
@@ -163,24 +141,24 @@ return {
 }
 END
     target crash 'sleep 1; echo last words; exit 3'
-    run short.lua --target ./crash.lua
+    simulate short.lua --target ./crash.lua
     expect_said "a program that ends by itself is named, with its status and last words" 1 \
         'n1 is down: exited by itself with status 3.*last words'
     target flood 'while :; do echo more; done'
-    run short.lua --target ./flood.lua
+    simulate short.lua --target ./flood.lua
     expect_said "a program that prints without end does not stop the run" 1 'ran for [3-9][.0-9]* simulated seconds'
     target compute 'while :; do :; done'
-    run short.lua --target ./compute.lua
+    simulate short.lua --target ./compute.lua
     expect_said "nor does one that computes without end" 1 'ran for [3-9][.0-9]* simulated seconds'
     sed 's/rate = 10/think = 0/' short.lua >closed.lua
     target idle 'sleep 100000'
-    run closed.lua --target ./idle.lua
+    simulate closed.lua --target ./idle.lua
     expect_said "nor do clients without any pause whose calls ask nobody" 1 'ran for [3-9][.0-9]* simulated seconds'
     sed -i 's/operations = {/& txn = function() return fail("no") end,/' idle.lua
     local workload
     for workload in 'registry { clients = 2, watchers = 1 }' 'log { clients = 2 }'; do
         echo "return { nodes = 1, time = 1, workload = $workload }" >final.lua
-        run final.lua --target ./idle.lua
+        simulate final.lua --target ./idle.lua
         expect_said "${workload%% *}: clients that read to the end pause after a failure" 2 \
             '^0 operations ok, [0-9]{4} failed'
     done
@@ -188,25 +166,20 @@ END
 
 # Ctrl-C and `timeout` signal the whole process group.
 check_interrupt() {
-    status=0
-    timeout 2 "$harrow" run short.lua --target ./compute.lua --time 1000000 --seed 7 --out store --no-report \
-        >out.txt 2>err.txt </dev/null || status=$?
+    capture timeout 2 "$harrow" run short.lua --target ./compute.lua --time 1000000 --seed 7 --out store --no-report
     expect_said "an interrupted run is judged" 124 'complete +unknown +interrupted'
     expect_none "and its nodes did not get the signal" "$(grep -h 'died of signal' out.txt err.txt)"
 }
 
 check_refusals() {
-    run short.lua --target ./crash.lua --mutant raft/no-vote-fsync
+    simulate short.lua --target ./crash.lua --mutant raft/no-vote-fsync
     expect_said "no bug can be planted into a third-party system" 254 'crash.lua has no mutants'
-    run short.lua --target ./crash.lua --record
+    simulate short.lua --target ./crash.lua --record
     expect_said "nor can its nodes be recorded" 254 'needs real processes'
 }
 
 check_disks() {
-    if ! "$harrow" doctor 2>&1 | grep '^fuse *ok' >/dev/null; then
-        skip "disks in simulated time: they need FUSE"
-        return
-    fi
+    can "disks in simulated time" fuse || return 0
     cat >disk.lua <<'END'
 return {
   nodes = 1,
@@ -219,18 +192,18 @@ return {
 }
 END
     target writer 'while :; do echo more >file; sync file; done'
-    run disk.lua --target ./writer.lua
+    simulate disk.lua --target ./writer.lua
     expect_said "a slow disk delays syncs" 1 'faults +valid +1 fault of 1 kind; every kind took effect'
 
     # It shows no more than a kill does. The file that harrow writes for the node is none of its own.
     sed 's/disk.slow(.*})/disk.power_loss(1)/' disk.lua >power.lua
-    target elsewhere "while :; do echo more >$temporary/file; sync $temporary/file; done"
+    target elsewhere "while :; do echo more >'$temporary/file'; sync '$temporary/file'; done"
     sed -i 's/return { argv/return { files = { conf = "a=1" }, argv/' elsewhere.lua
-    run power.lua --target ./elsewhere.lua
+    simulate power.lua --target ./elsewhere.lua
     expect_said "a power loss of a node that keeps its files elsewhere has no effect" 1 \
         'faults +unknown .*power loss.*n1: the node has not written any file to node.folder'
     sed -i "s|$temporary/||g" elsewhere.lua
-    run power.lua --target ./elsewhere.lua
+    simulate power.lua --target ./elsewhere.lua
     expect_said "and one of a node that keeps them in its folder has" 1 'faults +valid'
 }
 
@@ -263,9 +236,9 @@ return {
   checks = { append() },
 }
 END
-    run conflicts.lua --target nats
+    simulate conflicts.lua --target nats
     expect_said "a known bug of NATS is found" 1 'append +invalid .*was acknowledged, but is missing'
-    run conflicts.lua --target nats:reads=direct
+    simulate conflicts.lua --target nats:reads=direct
     expect_none "any replica of NATS can answer reads" "$(grep -h 'mistake in' out.txt err.txt)"
 }
 

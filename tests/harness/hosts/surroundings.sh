@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A node is a small machine, the same in both worlds, as root and as an ordinary user. The node is a script that prints
 # what it finds at each start.
+# Tier: check real-time
 # shellcheck disable=SC2317 source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -95,7 +96,7 @@ run_node() { # scenario, settings of the target, options...; sets `folder` to th
     out=$(cat out.txt) err=$(cat err.txt) folder=$(dirname "$(find runs -name n1 -print -quit)")
 }
 said() { sed -n "s/^$2: //p" "$folder/$1/log"; } # node, subject
-expect_said() {                                   # what, node, subject, text at the first start
+expect_logged() {                                   # what, node, subject, text at the first start
     local found
     found=$(said "$2" "$3" | head -n 1)
     if [ "$found" = "$4" ]; then ok "$1"; else not_ok "$1" "'$found', not '$4'; $(evidence)"; fi
@@ -112,12 +113,12 @@ check_machine() { # who, world
         run_node kill.lua "" --world "$2"
         skip "$in: a power loss: this user cannot open /dev/fuse"
     fi
-    expect_said "$in: the folder holds data, with mode 700" n1 folder "data 700"
-    expect_said "$in: a node has its own name, and knows all" n2 names "n2 10.77.0.1 n1 10.77.0.2 n2 "
-    expect_said "$in: a node has an interface with a route" n2 network $'eth0 lo up eth0\t00004D0A'
-    expect_said "$in: env replaces, in a fixed order" n1 environment "Asia/Tokyo /home/node 1 V1V2V3V4"
-    expect_said "$in: a script finds the user's program, and that its files" n1 path "from share"
-    expect_said "$in: the rest of /tmp is hidden" n1 unrelated hidden
+    expect_logged "$in: the folder holds data, with mode 700" n1 folder "data 700"
+    expect_logged "$in: a node has its own name, and knows all" n2 names "n2 10.77.0.1 n1 10.77.0.2 n2 "
+    expect_logged "$in: a node has an interface with a route" n2 network $'eth0 lo up eth0\t00004D0A'
+    expect_logged "$in: env replaces, in a fixed order" n1 environment "Asia/Tokyo /home/node 1 V1V2V3V4"
+    expect_logged "$in: a script finds the user's program, and that its files" n1 path "from share"
+    expect_logged "$in: the rest of /tmp is hidden" n1 unrelated hidden
     expect "$in: a kill keeps /tmp and shared memory" [ "$(said n2 start)" = $'fresh, process 2\nused' ]
     expect "$in: nothing stays on the machine" \
         [ ! -e /tmp/harrow.pid -a ! -e /dev/shm/harrow.pid -a "$(wc -l </proc/sysvipc/shm)" = "$segments" ]

@@ -2,6 +2,7 @@
  * Compares the switch's account of cuts and delays with independent observers: libpcap captures on the endpoints' own
  * interfaces, and a third-party program (a shell) that plays ping-pong over TCP and times it with its own clock.
  */
+/* Tier: check real-time no-valgrind */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <net/if.h>
@@ -44,10 +45,7 @@ static void enter(int namespace) {
 }
 
 static void stage_open(struct stage *t, const char *pcap_folder) {
-    if (unavailable) {
-        printf("# skipped: %s\n", unavailable);
-        skip();
-    }
+    if (unavailable) skip_because(unavailable);
     struct error e = {{0}};
     *t = (struct stage){0};
     if (network_make(&t->network, &(struct network_options){.endpoints = ENDPOINTS}, &e)) fail_msg("%s", e.text);

@@ -3,7 +3,9 @@
  * processes, that nothing outlives any of them, and the frames of their networks. Every test runs as the current user
  * and, if that is root, also as an ordinary user.
  */
+/* Tier: check real-time no-valgrind */
 #include "harness/hosts/local/namespaces.h"
+#include "tests/support.h"
 
 #include <arpa/inet.h>
 #include <dirent.h>
@@ -61,8 +63,7 @@ static void require_namespaces(void) {
     if (pid == 0) {
         become_ordinary();
         const char *why = namespaces_unavailable();
-        if (why) printf("# skipped: %s\n", why);
-        fflush(stdout);
+        if (why) print_skip_reason(why);
         _exit(why ? 1 : 0);
     }
     int status;
@@ -220,7 +221,7 @@ static void lose_rights(void) {
 }
 
 static void root_in_a_container_is_not_advised_to_become_root(void **state) {
-    if (geteuid() != 0 || ordinary) skip();
+    if (geteuid() != 0) skip_because("it needs root");
     expect_refusal(lose_rights, "docker run --privileged");
 }
 
@@ -637,7 +638,6 @@ int main(void) {
         cmocka_unit_test(orphans_are_reaped),
         cmocka_unit_test(without_namespaces_it_says_why),
         cmocka_unit_test(a_chroot_is_not_reported_as_missing_privileges),
-        cmocka_unit_test(root_in_a_container_is_not_advised_to_become_root),
         cmocka_unit_test(a_signal_to_outer_reaches_inside),
         cmocka_unit_test(ctrl_c_reaches_inside_once_and_outer_outlives_it),
         cmocka_unit_test(a_hang_up_ends_it),
@@ -649,7 +649,9 @@ int main(void) {
         cmocka_unit_test(worlds_stand_side_by_side),
         cmocka_unit_test(a_failed_network_is_cleaned_up),
     };
+    const struct CMUnitTest of_root[] = {cmocka_unit_test(root_in_a_container_is_not_advised_to_become_root)};
     int failed = cmocka_run_group_tests_name("namespaces", tests, NULL, NULL);
+    failed += cmocka_run_group_tests_name("namespaces of root", of_root, NULL, NULL);
     if (geteuid() != 0) return failed;
     ordinary = true;
     return failed + cmocka_run_group_tests_name("namespaces of an ordinary user", tests, NULL, NULL);

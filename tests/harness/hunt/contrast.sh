@@ -6,11 +6,7 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-missing=$("$harrow" doctor 2>&1 | grep -A1 -E '^(local|programs) *missing' || true)
-if [ -n "$missing" ]; then
-    skip "explaining a third-party system: $missing"
-    finish
-fi
+can "explaining a third-party system" 'local|programs' || finish
 
 # The node breaks at a long pause, if there was a medium one before.
 cat >node.sh <<'END'

@@ -5,7 +5,6 @@
 # Tier: ci draws
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
-tree=$OLDPWD
 
 scenario() { # NEMESIS [FIELDS]: writes s.lua
     echo "return { nodes = 3, time = 6, min_ops = 1, workload = register { rate = 20 }, nemesis = $1, ${2:-} }" >s.lua

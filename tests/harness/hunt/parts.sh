@@ -51,10 +51,7 @@ if [ "${1:-}" != hunts ]; then
     finish
 fi
 
-if "$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' >/dev/null; then
-    skip "a hunt for one program: this machine cannot run third-party programs"
-    finish
-fi
+can "a hunt for one program" 'local|programs' || finish
 hunt() { run hunt --target ./parts.lua --set workload=register --set clients=1 --set rate=2 --no-report "$@"; }
 hunt --set faults=kind --seeds 1..4
 expect_says "faults of a kind run, and do not reach the bug" "$status $out" '^[02] '

@@ -1,4 +1,5 @@
 /* Tests the pool of workers: order, failures, crashes, hangs and interrupts. */
+/* Tier: check real-time */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Changes of the members in whole runs of simulated Raft: the evidence, the guard, and the checks that use the members.
+# Tier: check
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 # try NEMESIS [FIELDS [ARGUMENT...]]: runs a small scenario with this body of a nemesis.
@@ -8,14 +9,14 @@ try() {
         nemesis = function(cluster) sleep(1) $1 end, ${2:-} }" >s.lua
     run run s.lua --seed 1 --no-report "${@:3}"
 }
-says() { expect_says "$1" "$out$err" "^  $2 +$3 +.*${4:-}"; }
+expect_check() { expect_says "$1" "$out$err" "^  $2 +$3 +.*${4:-}"; }
 
 for target in raft multipaxos; do
     try 'for node = 1, 3 do assert(cluster:replace(node) == "done") sleep(1) end' \
         'checks = { linearizable(), available { within = 2, during = true }, lag { entries = 40 },
             catches_up { within = 1 } }' --target "$target"
     expect_status "$target: the service stays available while one node at a time is replaced" 0
-    says "$target: all nodes were replaced" members valid '6 changes: 6 done'
+    expect_check "$target: all nodes were replaced" members valid '6 changes: 6 done'
 done
 
 try 'cluster:remove("leader", { keep_running = true }) sleep(3) cluster:add()' \
@@ -23,30 +24,30 @@ try 'cluster:remove("leader", { keep_running = true }) sleep(3) cluster:add()' \
 expect_status "a removed leader that keeps running spoils no check" 0
 
 try 'cluster:inject { kind = "members", name = "change", remove = { 5 } }' 'spares = 2'
-says "a change without effect is not a fault" faults unknown 'without any measurable effect: change'
+expect_check "a change without effect is not a fault" faults unknown 'without any measurable effect: change'
 expect_says "the text has the outcome and its reason" "$out" 'remove n5.*: refused: n5 is not a member'
 try 'cluster:inject { kind = "members", name = "change", remove = { 5 } }' 'spares = 2' --json
 expect_says "the JSON has the outcome and its reason" "${out//$'\n'/}" '"outcome": "refused", *"reason": "n5 is not'
 expect "the JSON has the size at the start" [ "$(field nodes <<<"$out") $(field spares <<<"$out")" = "3 2" ]
 
 try 'cluster:inject { kind = "members", name = "change", add = { 4 } } cluster:heal()' 'spares = 1'
-says "a change goes on after its fault is lifted" members valid '1 done; the members are n1 n2 n3 n4'
+expect_check "a change goes on after its fault is lifted" members valid '1 done; the members are n1 n2 n3 n4'
 try 'sleep(10.999) cluster:add()'
-says "a change goes on after the run is healed" members valid '1 done; the members are n1 n2 n3 n4'
+expect_check "a change goes on after the run is healed" members valid '1 done; the members are n1 n2 n3 n4'
 try 'cluster:add() cluster:kill(1)' '' --without members
 expect_status "--without skips changes" 0
 
 destroy() { echo "cluster:inject { kind = 'kill', name = 'destroy $1', nodes = { $1 }, forever = true }"; }
 try "cluster:remove(3) $(destroy 1)"
-says "the dead nodes stay a minority of the current voters" faults unknown 'only a minority of the voters'
-says "and the cluster recovers" recovers valid
+expect_check "the dead nodes stay a minority of the current voters" faults unknown 'only a minority of the voters'
+expect_check "and the cluster recovers" recovers valid
 try "$(destroy 1) cluster:remove(1) cluster:change { add = { 1 } } $(destroy 2)" 'spares = 0'
-says "the place of a destroyed node is used again" members valid '2 done; the members are n1 n2 n3'
+expect_check "the place of a destroyed node is used again" members valid '2 done; the members are n1 n2 n3'
 expect_status "and another node can then be destroyed" 0
 try "$(destroy 1) sleep(2) cluster:remove(2)"
-says "harrow does not ask for what would lose the quorum" members valid '1 refused'
+expect_check "harrow does not ask for what would lose the quorum" members valid '1 refused'
 try "$(destroy 1) sleep(2) cluster:remove(2, { force = true })"
-says "a quorum that is lost by force is not the fault of the target" settings unknown 'force = true'
+expect_check "a quorum that is lost by force is not the fault of the target" settings unknown 'force = true'
 expect_status "and the run is unknown" 2
 
 try 'cluster:add()' '' --target epaxos

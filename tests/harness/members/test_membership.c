@@ -1,4 +1,5 @@
 /* Tests changes of the members against a fake world, whose answers and views each test sets. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

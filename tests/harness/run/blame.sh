@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # What a run blames on the system: exits of nodes, results that a target does not promise, and delays that come from too
 # few clients or processors. Also that values and corrupted data pass whole to and from a third-party system.
+# Tier: check real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 go() { run run "$@" --seed 1 --no-report; }
-expect_run() { expect_says "$1" "$status ${out//$'\n'/ } $err" "^$2 .*$3"; } # what, status, pattern
 
 check_clients() {
     go calm --set rate=10000 --time 4
@@ -191,20 +191,12 @@ check_starvation() {
 
 check_clients
 check_sizes
-doctor=$("$harrow" doctor 2>&1 || true)
-lacks() { grep -E -m 1 "^($1) +missing" <<<"$doctor"; }
-if missing=$(lacks 'local|programs'); then
-    skip "third-party programs in simulated time: $missing"
-    finish
-fi
+can "third-party programs in simulated time" 'local|programs' || finish
 check_exits sim
 check_promises
 check_values
-if missing=$(lacks redis); then skip "corrupted data: $missing"; else check_corruption; fi
-if missing=$(lacks 'network|libpcap'); then
-    skip "the local world: $missing"
-    finish
-fi
+if can "corrupted data" redis; then check_corruption; fi
+can "the local world" 'network|libpcap' || finish
 check_exits local
 if [ -r /proc/self/schedstat ]; then check_starvation; else skip "starving nodes: the kernel has no schedstat"; fi
 finish

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Every setting of a scenario, in both worlds and on both kinds of target: it has an effect, or the run says that it was
 # not applied. A new setting fails this test until it has a row below.
+# Tier: ci real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -135,7 +136,7 @@ check_place() { # its number
     [ "$world" = local ] || { try '' && plain=$out; }
     while IFS='|' read -r name value words pattern fields; do
         read -ra words <<<"$words"
-        if [[ "$name $world" =~ (sync|writeback)\ local ]] && ! grep -q '^fuse *ok' <<<"$doctor"; then words[$1]=-; fi
+        if [[ "$name $world" =~ (sync|writeback)\ local ]] && lacks fuse >/dev/null; then words[$1]=-; fi
         case ${words[$1]} in
         -) check_not_applied "$name" "$value" ;;
         above) ;;
@@ -186,17 +187,13 @@ END
     expect "snapshot_entries above 2048 is not cut" [ "$(field trace_hash <<<"$out")" != "$cut" ]
 }
 
-doctor=$("$harrow" doctor 2>&1 || true)
 jobs=()
 for place in "${!places[@]}"; do
     needs='sim'
     [[ ${places[place]} != *local ]] || needs+='|local|network|libpcap'
     [[ ${places[place]} != redis* ]] || needs+='|local|redis'
     [[ ${places[place]} != redis*sim ]] || needs+='|programs'
-    missing=$(grep -E "^($needs) +missing" <<<"$doctor" || true)
-    if [ -n "$missing" ]; then
-        skip "settings of ${places[place]}: ${missing%%$'\n'*}"
-    else
+    if can "settings of ${places[place]}" "$needs"; then
         (check_place "$place") >"$place.log" &
         jobs+=("$!")
     fi

@@ -1,4 +1,5 @@
 /* ^C and SIGTERM: what counts as one signal, and what is left of a run after the first and the second. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

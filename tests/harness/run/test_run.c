@@ -1,5 +1,6 @@
 /* The run loop against a fake world: what is invoked when, which process does it, what each phase does, and how checks
  * become one verdict. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /* The checks of service on records made by hand: the cases that whole runs
  * (tests/harness/run/service.sh) seldom reach. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* What a run blames on the system under test, and what on the machine that harrow runs on. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # `require` in scenarios and target files: what it loads, what it refuses, and that stored runs keep their copies.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -49,10 +50,7 @@ refused "an undeclared global" "own/part.lua:3: undeclared global 'typo'" 'requi
 echo 'return 2 ^ 3' >own/part.lua
 expect_refused "the rules of a scenario apply to its files" "own/part.lua:1: '\^' cannot" run own/main.lua
 
-if "$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' >/dev/null; then
-    skip "require in a target: this machine cannot run programs in simulated time"
-    finish
-fi
+can "require in a target" 'local|programs' || finish
 echo 'return function() return ok(nil) end' >own/part.lua
 cat >own/main.lua <<'END'
 return {

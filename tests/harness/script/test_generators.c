@@ -1,5 +1,6 @@
 /* Generators on a fake clock: the workloads in C (rates, mixes, keys, values), every combinator of the Lua library, and
  * the interface between C and Lua. */
+/* Tier: check */
 #include "tests/harness/script/script_support.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* Checks in Lua: the view of the history that they get, and how their results become a verdict. */
+/* Tier: check */
 #include "tests/harness/script/script_support.h"
 
 #include <setjmp.h>

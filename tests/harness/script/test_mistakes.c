@@ -1,5 +1,6 @@
 /* Common mistakes in scenarios: each message names the mistake, the line and the correct form. Mistakes in the options
  * of faults are in tests/inputs/faults.tsv. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* The links of the library's faults in a cluster of five nodes and four vacant places. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

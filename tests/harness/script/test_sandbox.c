@@ -1,5 +1,6 @@
 /* The sandbox: scripts behave the same in every run and on every machine, and cannot hang harrow or exhaust its memory.
  * There is one test per property. */
+/* Tier: check */
 #include "tests/harness/script/script_support.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* Scenarios: their fields, --set, messages for mistakes, and nemeses in a fake world. */
+/* Tier: check */
 #include "tests/harness/script/script_support.h"
 
 #include "base/embedded.h"

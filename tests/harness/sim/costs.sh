@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # Processors and bandwidth in the simulator: the times that they cause, and how faults, replay and shrinking treat them.
+# Tier: check
+# Tier: nightly check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -55,11 +57,10 @@ throughput() {
     "$harrow" run load.lua --seed 1 --no-report "$@" | sed -n 's/^\([0-9]*\) operations ok.*/\1/p'
 }
 # shellcheck disable=SC2317 # expect calls it
-between() { [ "$2" -ge "$1" ] && [ "$2" -le "$3" ]; }
 ratio() { echo $((100 * $(throughput --set "$1=$2") / $(throughput --set "$1=$3"))); }
-expect "twice the byte_cost halves the throughput" between 180 "$(ratio byte_cost 1e-5 2e-5)" 230
-expect "twice the apply_cost halves the throughput" between 180 "$(ratio apply_cost 0.002 0.004)" 230
-expect "half the bandwidth halves the throughput" between 180 "$(ratio bandwidth 100000 50000)" 230
+expect "twice the byte_cost halves the throughput" between "$(ratio byte_cost 1e-5 2e-5)" 180 230
+expect "twice the apply_cost halves the throughput" between "$(ratio apply_cost 0.002 0.004)" 180 230
+expect "half the bandwidth halves the throughput" between "$(ratio bandwidth 100000 50000)" 180 230
 
 flood=(--seed 1 --no-report --time 1.5 --set nodes=1 --set clients=1000 --set rate=0 --set try_timeout=0.005
     --set timeout=0.5 --set settle=0.5)

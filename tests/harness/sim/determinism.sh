@@ -3,6 +3,8 @@
 # and under the sanitizers; another seed gives another hash. So does a run from another folder with another environment.
 #
 #     tests/harness/sim/determinism.sh [VARIANT...]    # of the Makefile; without any, all of them and more seeds
+# Tier: ci sanitize
+# Tier: nightly
 . "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
 
 scenarios='swarm power-loss packet-storm'
@@ -18,10 +20,6 @@ read -ra make <<<"${HARROW_MAKE:-make}"
     finish
 }
 
-field() { # name, file: the value of a field of flat JSON, without quotes
-    tr -d '\n' <"$2" | sed -nE "s/.*\"$1\"[[:space:]]*:[[:space:]]*\"?([^\",}]*)\"?.*/\1/p"
-}
-
 # Prints "trace_hash events" of a run, or why there is none.
 fingerprint() { # program, scenario, seed, target if it is not the default
     local out=$temporary/run status=0
@@ -32,7 +30,7 @@ fingerprint() { # program, scenario, seed, target if it is not the default
         echo "status $status: $(tail -n 1 "$temporary/stderr")"
         return
     fi
-    echo "$(field trace_hash "$temporary/json") $(field events "$temporary/json")"
+    echo "$(field trace_hash <"$temporary/json") $(field events <"$temporary/json")"
 }
 
 # Sets `wanted` to the fingerprint of build/harrow and demands it of all variants.

@@ -1,5 +1,6 @@
 /* The client's state machine, without a world: what it sends whereto, and how its operations end. The test plays the
  * cluster; where a store is needed, it is the real one. */
+/* Tier: check */
 #include "harness/client/client.h"
 
 #include <setjmp.h>

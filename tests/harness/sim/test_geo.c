@@ -1,5 +1,6 @@
 /* What a command costs over far regions, held against what the protocols' messages imply: geo-5 with links that do not
  * jitter and disks and processors that take no time. The expectation is derived here from the distances alone. */
+/* Tier: check */
 #include "harness/run/run.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* The simulator's mechanisms of membership, used directly: vacant places, new nodes, and requests for changes. */
+/* Tier: check */
 #include "harness/world.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
 /* The simulated world: correct code survives every fault in every read mode, a run is a function of its seed and
  * nothing else, and every fault did what it says (with proof beside the world's own evidence). */
+/* Tier: check */
 #include "harness/sim/sim_internal.h"
 #include "tests/harness/sim/sim_driver.h"
 #include "tests/support.h"

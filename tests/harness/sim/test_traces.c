@@ -2,6 +2,8 @@
  * should not change behaviour did not. A line is a scenario, a protocol and the trace hashes of the seeds 1, 2, ...; by
  * default seed 1 is run, and only the first protocol runs every scenario. HARROW_TEST_LONG=1 runs everything, and
  * HARROW_TEST_QUICK=1 only a few scenarios. */
+/* Tier: check */
+/* Tier: nightly HARROW_TEST_LONG=1 */
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,6 +2,8 @@
 # harrow replay --perfetto and --otlp, and the setting traceparent. With the argument check-all, OpenTelemetry's
 # protobuf definitions and the importer of Chrome's DevTools read the files, if NODE_PATH has them:
 #     npm install @opentelemetry/otlp-transformer@0.208.0 @paulirish/trace_engine@0.0.65
+# Tier: check
+# Tier: nightly check-all
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 # shellcheck source=tests/program.bash
 . "$here/../../program.bash"
@@ -57,7 +59,7 @@ return {
 END
 echo 'return { nodes = 1, time = 1, settle = 1, workload = register { keys = 1, clients = 1, rate = 10 } }' >few.lua
 run run few.lua --target ./echo.lua --seed 1 --set traceparent=true --no-report --out http
-expect "a run sends traceparent" [ "$status" -le 2 ]
+expect_status "a run that sends traceparent is valid" 0
 run replay last --out http --otlp http.json
 grep -rh 'traceparent 00' http >headers.txt || true # probes are no operations, and have no header
 expect "each try sends the ids of its span" python3 "$here/spans.py" traceparent http.json headers.txt

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # harrow target new and check: the template works, and each planted mistake fails at its own step.
 # With the argument "check", it plants only the first mistakes.
+# Tier: check
+# Tier: nightly check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
-manual=$OLDPWD/docs/third-party.md
+manual=$tree/docs/third-party.md
 
 run target new my-store
 expect_says "new writes a file with the name in it" "$status $(grep 'doc =' my-store.lua)" '^0 .*"my-store"'
@@ -25,10 +27,7 @@ fails_at() { # STEP PATTERN ARGUMENTS...
 fails_at loads 'needs the command my-store' my-store.lua
 fails_at loads 'taken.lua:' taken.lua
 
-if "$harrow" doctor 2>&1 | grep -E '^(local|programs) *missing' >/dev/null; then
-    skip "target check: this machine cannot run programs"
-    finish
-fi
+can "target check" 'local|programs' || finish
 
 # The template, edited for the store of the manual.
 awk '/^```/ {inside = $0 == "```python" && !seen++; next} inside' "$manual" >store.py
@@ -72,7 +71,7 @@ t.install = { pakage = "x" }
 t.node = function() return { argv = { "sleep", "1000" }, file = {} } end'
 expect_says "a misspelt field of install is named" "$(cat err.txt)" "planted.lua:14: warning: .*'pakage' of install"
 expect "and one of a node, once" [ "$(grep -c "planted.lua:15: warning: .*'file' of the result of node" err.txt)" = 1 ]
-[ "${1:-check-all}" = check-all ] || finish
+[ "${1:-}" = check-all ] || finish
 
 planted cas 'linearizable' 't.operations.cas = function(_, key, _, new) values[key] = new; return ok() end'
 planted delete 'never' 't.operations.delete = function() return fail("no") end'

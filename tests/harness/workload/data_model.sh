@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Sessions under faults, progress, the end of a run, and the data model: on Raft, and on etcd in simulated time.
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -75,11 +76,7 @@ verdict_of "but not during a fault" progress valid stuck.lua --set kill=5
 verdict_of "nor if another process makes progress" progress valid stuck.lua --set stuck=1
 verdict_of "unless each one must" progress invalid stuck.lua --set stuck=1 --set each=true
 
-missing=$("$harrow" doctor 2>&1 | grep -A1 -E '^(local|programs) *missing' || true)
-if [ -n "$missing" ] || ! command -v etcd >/dev/null; then
-    skip "the data model of etcd in simulated time: ${missing:-etcd is not installed}"
-    finish
-fi
+can "the data model of etcd in simulated time" 'local|programs|etcd' || finish
 check_sessions etcd
 verdict_of "etcd follows the data model" revisions valid revisions --target etcd --set nodes=3 --time 6
 verdict_of "etcd is not blamed for a lock that the end of the run leaves held" owned-mutex valid \

@@ -1,4 +1,5 @@
 /* The workload `transactions`: how often it appends to a key, and its final reads. */
+/* Tier: check */
 #include "harness/workload/generator.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* A workload that needs an operation which the target lacks is refused, with a message that names both. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

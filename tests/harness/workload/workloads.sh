@@ -3,9 +3,10 @@
 # bugs that can be planted in the store. tests/harness/workload/data_model.sh runs some of them on etcd.
 #
 #     tests/harness/workload/workloads.sh [check | check-all]
+# Tier: ci
+# Tier: nightly check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
-tree=$OLDPWD
 
 # Scenarios that come with harrow, and one for each workload that has none there. Those for EPaxos need no order of all
 # changes.

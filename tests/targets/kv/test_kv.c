@@ -1,4 +1,5 @@
 /* The store against a naive model, its sessions, its limits, and its snapshots. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

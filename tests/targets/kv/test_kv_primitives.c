@@ -1,5 +1,6 @@
 /* The store's data model of etcd: comparisons and branches, ranges, changes for watches, leases, and snapshots with all
  * of it; also what a store of an earlier release becomes. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,13 +1,10 @@
 #!/usr/bin/env bash
 # `harrow node` as real processes on loopback: it elects, serves, survives kill -9 of one and of all, waits for room on
 # a full disk, refuses a second process on its folder, and garbage on its ports. HARROW names the program.
+# Tier: check real-time
 # shellcheck disable=SC2317
-# shellcheck source=tests/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
-
-harrow=${HARROW:-$PWD/build/harrow}
-[ -x "$harrow" ] || { not_ok "there is a program to test" "$harrow is not there; run make"; finish; }
-cd "${temporary:?}"
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 declare -A pids=()
 end_all() {

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # `harrow node` as real processes on loopback that join and leave. HARROW names the program. With the argument
 # check-all, a cluster also grows and shrinks under load, and one is upgraded from each release since c98ebd1.
+# Tier: check real-time
+# Tier: nightly real-time check-all
 # shellcheck disable=SC2317
-# shellcheck source=tests/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-part=${1:-check} source_tree=$PWD harrow=${HARROW:-$PWD/build/harrow}
-cd "${temporary:?}"
+part=${1:-check}
 
 declare -A pids=()
 end() { # names of processes
@@ -298,9 +299,9 @@ for name in raft multipaxos; do
     begin $name
     check_single_founder
 done
-mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$source_tree/packaging/releases") # docs/releases.md
+mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$tree/packaging/releases") # docs/releases.md
 for release in "${releases[@]}"; do
-    old=$("$source_tree/packaging/build-release.sh" "$release") # a failed build ends the test
+    old=$("$tree/packaging/build-release.sh" "$release") # a failed build ends the test
     if [ -z "$old" ]; then
         skip "an upgrade from $release: git's history lacks that release"
     elif [ "$release" = c98ebd1 ]; then

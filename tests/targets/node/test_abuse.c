@@ -1,6 +1,7 @@
 /* Live nodes under abuse: strangers that send rubbish to each port, clients that send bent requests, resets, silence,
  * crumbs, and thousands of connections, while an honest client must be served. FUZZ_SECONDS=600 makes it long, the
  * name of a test runs that one alone. */
+/* Tier: ci real-time no-valgrind */
 #include "tests/targets/node/live_node.h"
 
 #include <errno.h>
@@ -14,6 +15,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
+#include "tests/support.h"
 
 enum { HELD_MAX = 64, CONNECTIONS = 10000, DAWDLERS = 500, RSS_KB_MAX = 1 << 20, VALUE_BYTES = 60000 };
 
@@ -291,10 +293,7 @@ static void beyond_the_limit_connections_are_refused_aloud(void **state) {
     enum { FILES = 1000, MANY = 900 };
     struct live_node l;
     struct figures f = {0};
-    if (raise_files() < MANY + 100) {
-        print_message("skip connections beyond the limit: too few open files here\n");
-        skip();
-    }
+    if (raise_files() < MANY + 100) skip_because("too few open files are allowed");
     live_prepare(&l, 1);
     l.files_max = FILES;
     live_start(&l);

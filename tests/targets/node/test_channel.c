@@ -1,4 +1,5 @@
 /* Channels on socket pairs and on loopback: order, batching, bounds, garbage, and closing wherever one likes. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

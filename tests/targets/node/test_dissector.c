@@ -1,5 +1,6 @@
 /* What Wireshark shows of the store's commands and results: every operation and every status by its name. The capture
  * is made here, without a network. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,6 +12,7 @@
 #include "targets/kv/kv.h"
 #include "targets/node/wire.h"
 #include "targets/protocols/raft/raft.h"
+#include "tests/support.h"
 
 #define LINK_RAW_IP 101u
 #define PORT 7401u
@@ -170,7 +172,7 @@ static void wireshark_shows_operations_and_results_by_name(void **state) {
     if (there) assert_string_equal(out, "3\n");
     buffer_free(&expected);
     unlink(path);
-    if (!there) skip(); /* tshark is not installed, or the dissector was not built */
+    if (!there) skip_because("tshark is not installed");
 }
 
 int main(void) {

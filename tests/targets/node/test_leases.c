@@ -1,5 +1,6 @@
 /* Leases of the store: the leader measures their time and ends them through the log. A cluster of replicas with disks
  * and messages that take no time, for each protocol that orders all commands; the test plays the clocks. */
+/* Tier: check */
 #include "nemesis/disk.h"
 #include "targets/node/catalogue.h"
 #include "targets/node/replica.h"

@@ -1,8 +1,10 @@
 /* A node among liars: its peers say the right HELLO and then well-formed messages that are not true, of terms, entries,
  * votes and snapshots. What Raft promises is lost then; the node must run on, answer, and start again from its disk.
  * FUZZ_SECONDS=600 makes it long, the name of a test runs that one alone. */
+/* Tier: ci real-time no-valgrind */
 #include "base/clock.h"
 #include "targets/protocols/raft/raft.h"
+#include "tests/support.h"
 #include "tests/targets/node/live_node.h"
 
 #include <errno.h>
@@ -307,10 +309,7 @@ static void a_snapshot_that_does_not_restore_is_not_kept(void **state) {
 /* More than 1 GiB of one snapshot, as fast as it goes. */
 static void a_snapshot_without_end_does_not_take_all_memory(void **state) {
     static uint8_t chunk[1 << 20];
-    if (getenv("HARROW_TEST_QUICK")) {
-        print_message("skip a snapshot without end: it takes 2 GiB\n");
-        skip();
-    }
+    if (getenv("HARROW_TEST_QUICK")) skip_because("2 GiB are too much in a slow variant");
     struct liars x;
     begin(&x, 1);
     look(&x);

@@ -1,4 +1,5 @@
 /* A node process at its limits: a log that fills up, and more keys than one answer holds. */
+/* Tier: check real-time */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

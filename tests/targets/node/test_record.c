@@ -1,5 +1,6 @@
 /* Recordings of replicas: a small cluster with crashes, bad disks and snapshots is recorded node by node, and each
  * recording must give the same node again; what is cut, damaged or tampered with must be told. */
+/* Tier: check */
 #include "nemesis/disk.h"
 #include "targets/node/catalogue.h"
 #include "targets/node/record_internal.h"

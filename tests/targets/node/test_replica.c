@@ -1,5 +1,6 @@
 /* The driver of one replica over a simulated disk: what it withholds, how it batches, what it finds again after a
  * crash, and how it stops. The test plays the network, the clock and the clients. */
+/* Tier: check */
 #include "nemesis/disk.h"
 #include "targets/node/catalogue.h"
 #include "targets/node/replica.h"

@@ -1,4 +1,5 @@
 /* Nodes of the simulated world that are told to end, and starts of them that fail. */
+/* Tier: check */
 #include "tests/harness/sim/sim_driver.h"
 
 #include <setjmp.h>

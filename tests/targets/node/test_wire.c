@@ -1,4 +1,5 @@
 /* The wire: frames survive any split, and nothing that is not a frame is taken for one. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

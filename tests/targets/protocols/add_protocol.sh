@@ -1,29 +1,33 @@
 #!/usr/bin/env bash
 # A new protocol is one folder and one line in a list. This adds the toy of docs/add-a-protocol.md to a copy of the tree
 # in that way, builds it, and runs it: harrow must find it correct where nothing goes wrong, and catch it losing data.
+# Tier: ci
 . "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
 
-tree=$temporary/tree
-mkdir -p "$tree/build"
-cp -a Makefile base checkers harness history nemesis reports scenarios targets "$tree"
+copy=$temporary/tree
+built=build/sanitize # it relinks in seconds, since it is not optimized as a whole
+mkdir -p "$copy/$built"
+cp -a Makefile base checkers harness history nemesis reports scenarios targets "$copy"
 for part in obj gen flags files; do # what is built already need not be built again
-    [ ! -e "build/$part" ] || cp -a "build/$part" "$tree/build"
+    [ ! -e "$built/$part" ] || cp -a "$built/$part" "$copy/$built"
 done
-cp -r tests/toy "$tree/targets/protocols/toy"
-echo 'PROTOCOL(toy)' >>"$tree/targets/protocols/protocols.def"
+cp -r tests/toy "$copy/targets/protocols/toy"
+echo 'PROTOCOL(toy)' >>"$copy/targets/protocols/protocols.def"
 
 read -ra make <<<"${HARROW_MAKE:-make}"
-if ! "${make[@]}" -C "$tree" --no-print-directory build/harrow build/wireshark.lua >"$temporary/log" 2>&1; then
+if ! "${make[@]}" -C "$copy" --no-print-directory variant-sanitize GOALS="program $built/wireshark.lua" \
+    >"$temporary/log" 2>&1; then
     not_ok "add protocol: a folder and a line are enough to build it" "$(tail -n 20 "$temporary/log")"
     finish
 fi
 ok "add protocol: a folder and a line are enough to build it"
 
 cd "$temporary"
-harrow() { tree/build/harrow "$@" 2>&1 || true; }
+harrow() { "$copy/$built/harrow" "$@" 2>&1 || true; }
 expect_found "add protocol: it is listed" '^toy +primary and backups' "$(harrow targets)"
 expect_found "add protocol: so are its planted bugs" '^toy/no-view-fsync' "$(harrow mutants toy)"
-expect_found "add protocol: Wireshark learns its messages" '^function messages.toy' "$(cat tree/build/wireshark.lua)"
+expect_found "add protocol: Wireshark learns its messages" '^function messages.toy' \
+    "$(cat "$copy/$built/wireshark.lua")"
 expect_found "add protocol: it is valid while nothing goes wrong" '^verdict +valid' \
     "$(harrow test calm --target toy --seeds 1..5 --time 30)"
 
@@ -45,6 +49,6 @@ expect_none "add protocol: the page shows the code that runs" "$(
         /^```$/ && inside {if (!index(code, block)) print "not in tests/toy:\n" block; inside = 0}
         inside {block = block $0 "\n"}
         END {if (blocks < 5) print "the page has only " blocks + 0 " blocks"}
-    ' page="$OLDPWD/docs/add-a-protocol.md" "$OLDPWD"/tests/toy/*.[ch] "$OLDPWD/docs/add-a-protocol.md"
+    ' page="$tree/docs/add-a-protocol.md" "$tree"/tests/toy/*.[ch] "$tree/docs/add-a-protocol.md"
 )"
 finish

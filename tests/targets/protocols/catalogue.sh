@@ -7,7 +7,6 @@
 # Tier: nightly long-hunts
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
-tree=$OLDPWD
 
 hunt_each() { # seeds, the most unknown runs, pattern of the status, targets...
     local target

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # With the costs that the paper simulates, a chain of three is as fast as its busiest node allows: the head needs 50 ms
 # for an update, and the tail 20 ms for an update and 5 ms for a query.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # What harrow does for a setting of a protocol: nodes that forget their state, and reads in the order of a session.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -1,6 +1,7 @@
 /* What is to hold of every protocol under load: a snapshot of many chunks reaches a replica that comes back, although
  * those who send it take newer ones all the time, and although several could send one; what was lost is sent again
  * where a link is longer than a heartbeat; and no number of large commands fills the memory for good. */
+/* Tier: check */
 #include "targets/node/catalogue.h"
 #include "tests/support.h"
 #include "tests/targets/protocols/step_cluster.h"

@@ -1,4 +1,5 @@
 /* Chain replication, one situation at a time, and whole clusters under random disturbance. */
+/* Tier: check */
 #include "targets/protocols/chain/chain.h"
 #include "targets/protocols/invariants.h"
 #include "tests/targets/protocols/step_cluster.h"

@@ -1,5 +1,6 @@
 /* Each invariant of Multi-Paxos' changes of members fails on a short story that breaks it, and holds on its correct
  * twin. The founders are n1, n2 and n3. */
+/* Tier: check */
 #include "targets/protocols/invariants.h"
 #include "targets/protocols/multipaxos/multipaxos.h"
 #include "targets/protocols/slots.h"

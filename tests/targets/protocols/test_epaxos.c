@@ -1,6 +1,7 @@
 /* EPaxos in a cluster in memory: random schedules with lost, repeated and reordered messages, replicas that lose what
  * is not on disk, and replicas that are away until what they miss is forgotten. What the replicas did is judged from
  * outside, by brute force over all pairs. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,7 @@
 /* EPaxos' recovery as dialogues: which message reaches whom is chosen one by one, and what is not chosen is lost. The
  * correct rules and the mutants go through the same ones. And its liveness: as many replicas as are tolerated die for
  * good under load, and the rest goes on. */
+/* Tier: check */
 #include "targets/node/catalogue.h"
 #include "targets/protocols/epaxos/epaxos.h"
 #include "targets/protocols/quorum.h"

@@ -1,5 +1,6 @@
 /* Multi-Paxos' rules, one situation at a time, and whole clusters under random disturbance. Rounds and ballots are
  * written as round.node. */
+/* Tier: check */
 #include "targets/protocols/multipaxos/multipaxos.h"
 #include "tests/targets/protocols/step_cluster.h"
 

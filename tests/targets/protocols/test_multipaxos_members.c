@@ -1,4 +1,5 @@
 /* Changes of the members of Multi-Paxos, one situation at a time. n1 is the first leader in each. */
+/* Tier: check */
 #include "targets/protocols/multipaxos/multipaxos.h"
 #include "targets/protocols/quorum.h"
 #include "tests/targets/protocols/step_cluster.h"

@@ -1,5 +1,6 @@
 /* Basic Paxos' rules, one situation at a time, and whole clusters under random disturbance; and the slots and their
  * log, which Multi-Paxos has, too. */
+/* Tier: check */
 #include "targets/protocols/paxos/paxos.h"
 #include "targets/protocols/slots.h"
 #include "tests/targets/protocols/step_cluster.h"

@@ -1,6 +1,7 @@
 /* Raft, one step at a time, without a driver: elections, replication and commitment, reads, leases and transfers. Most
  * tests read like a dialogue: what a replica hears or does, and what it answers (step_cluster.h has the notation).
  * Messages on the wire, the log's memory, restarts and snapshots are in test_raft_storage.c. */
+/* Tier: check */
 #include "targets/node/catalogue.h"
 #include "tests/targets/protocols/raft_steps.h"
 

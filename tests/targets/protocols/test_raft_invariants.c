@@ -1,4 +1,5 @@
 /* Each invariant of Raft's membership can fail. The tests play the replicas, and show the observer what they do. */
+/* Tier: check */
 #include "targets/protocols/invariants.h"
 #include "tests/targets/protocols/raft_steps.h"
 

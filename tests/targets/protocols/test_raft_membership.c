@@ -1,4 +1,5 @@
 /* Raft's changes of members, one step at a time. Each planted bug has a story, which ends well only without it. */
+/* Tier: check */
 #include "tests/targets/protocols/raft_steps.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
 /* Raft's messages on the wire, the log in memory beside a naive model, limits, restarts, and snapshots: taken, sent in
  * chunks, installed. Elections, replication and reads are in test_raft.c. */
+/* Tier: check */
 #include "targets/protocols/raft/raft_internal.h"
 #include "tests/support.h"
 #include "tests/targets/protocols/raft_steps.h"

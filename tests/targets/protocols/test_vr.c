@@ -1,4 +1,5 @@
 /* Viewstamped Replication, one situation at a time, and whole clusters under random disturbance. */
+/* Tier: check */
 #include "targets/protocols/vr/vr.h"
 #include "tests/targets/protocols/step_cluster.h"
 

@@ -1,4 +1,5 @@
 /* Zab's phases, one situation at a time, and whole clusters under random disturbance. */
+/* Tier: check */
 #include "targets/protocols/zab/zab.h"
 #include "tests/targets/protocols/step_cluster.h"
 

@@ -1,4 +1,5 @@
 /* The write-ahead log against its model: random crashes, broken disks, and every byte of a durable log flipped. */
+/* Tier: check */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Each mistake of a beginner's node program gets a message that names it, and never a valid run.
 #     node_mistakes.sh [check-all]    check-all adds real time, and the mistakes that take seconds to show
+# Tier: check
+# Tier: nightly check-all
 # shellcheck source=tests/program.bash disable=SC2016
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
 part=${1:-check} seconds=30
-expect_run() { expect_says "$world: $1" "$status ${out//$'\n'/ } ${err//$'\n'/ }" "^$2 .*$3"; } # what, status, pattern
 go() { run run echo --target "${1:-./node}" --world "$world" --seed 1 --set nodes=1 --time "$seconds" --no-report; }
 
 # Writes a node that logs a line, reads init, and runs the commands. They can use `answer` and $init_ok.
@@ -91,13 +92,9 @@ END
     try "an endless loop" 2 'endless loop' 'answer; read -r line; while :; do i=$((i + 1)); done'
 }
 
-doctor=$("$harrow" doctor 2>&1) || true
 for world in sim local; do
     [ $world = sim ] || [ "$part" = check-all ] || continue
-    if ! grep -Eq '^programs +ok' <<<"$doctor"; then
-        skip "$world: this machine cannot run node programs"
-        continue
-    fi
+    can "$world: node programs" programs || continue
     files
     lines
     silences

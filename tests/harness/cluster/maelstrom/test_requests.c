@@ -1,4 +1,5 @@
 /* Operations become Maelstrom's requests, and its replies become outcomes. JSON is written with ' in place of ". */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* Each service keeps the promise of its name, and is no stronger. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

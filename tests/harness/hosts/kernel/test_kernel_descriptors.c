@@ -1,4 +1,5 @@
 /* Waiting for descriptors, and reads and writes that block, on the real and on the simulated kernel. */
+/* Tier: check no-valgrind */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>

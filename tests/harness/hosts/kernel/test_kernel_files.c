@@ -1,4 +1,5 @@
 /* Opening files, and what stat and statfs say about them. */
+/* Tier: check no-valgrind */
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* The files of /proc and /sys, and sysinfo. */
+/* Tier: check no-valgrind */
 #include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* Threads and processes that wait for each other, on the real and on the simulated kernel. */
+/* Tier: check no-valgrind */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/futex.h>

@@ -1,4 +1,5 @@
 /* Random numbers on the simulated kernel. */
+/* Tier: check no-valgrind */
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* Signals between threads and processes, on the real and on the simulated kernel. */
+/* Tier: check no-valgrind */
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>

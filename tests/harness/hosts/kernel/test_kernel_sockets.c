@@ -1,4 +1,5 @@
 /* TCP on the real and on the simulated kernel. */
+/* Tier: check no-valgrind */
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/resource.h>

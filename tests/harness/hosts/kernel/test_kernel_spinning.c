@@ -1,4 +1,5 @@
 /* Threads that wait without a system call or compute for long, and the processors that they see. */
+/* Tier: check no-valgrind */
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>

@@ -1,4 +1,5 @@
 /* Syncs, fallocate and libaio on plain folders. durability.sh tests them on disks that can lose data. */
+/* Tier: check no-valgrind */
 #include <fcntl.h>
 #include <linux/aio_abi.h>
 #include <signal.h>

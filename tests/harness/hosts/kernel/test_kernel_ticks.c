@@ -1,4 +1,5 @@
 /* The time stamp counter. This position-independent program passes for a Go program by the name of a section. */
+/* Tier: check no-valgrind */
 #include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>

@@ -1,4 +1,5 @@
 /* Clocks and processor time on the simulated kernel. */
+/* Tier: check no-valgrind */
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>

@@ -1,4 +1,5 @@
 /* Timers on the simulated kernel. */
+/* Tier: check no-valgrind */
 #include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>

@@ -1,4 +1,5 @@
 /* UDP on the real and on the simulated kernel. Faults of links are tested in tests/harness/hosts/network.sh. */
+/* Tier: check no-valgrind */
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
 

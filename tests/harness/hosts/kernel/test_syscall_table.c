@@ -1,5 +1,6 @@
 /* The table of system calls is complete, and its page in the docs is current. With HARROW_UPDATE=1, rewrites the page.
  * Run it in the root of the tree. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -8,6 +9,7 @@
 #include <cmocka.h>
 
 #include "harness/hosts/simulated/kernel/kernel.h"
+#include "tests/support.h"
 
 #define PAGE "docs/system-calls.md"
 #define FIRST_HEADING "## Emulated\n" /* the text before it is written by hand */
@@ -17,7 +19,7 @@
 static void every_call_of_linux_is_in_the_table(void **state) {
     FILE *in = fopen("/usr/include/x86_64-linux-gnu/asm/unistd_64.h", "r");
     if (!in) in = fopen("/usr/include/asm/unistd_64.h", "r");
-    if (!in) skip();
+    if (!in) skip_because("the headers of Linux for x86-64 are not installed");
     char line[200], name[100];
     uint32_t number, found = 0;
     while (fgets(line, sizeof line, in)) {

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # How harrow gets onto a host, and what it says if it cannot. Each host is a shell of this machine, with other programs
 # in its PATH.
+# Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # What a run on several hosts records: the evidence of each kind of fault, and the verdict if a host is late or lost.
+# Tier: nightly real-time
 # shellcheck source=tests/testbed.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../testbed.bash"
 

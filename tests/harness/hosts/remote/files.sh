@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A target file's programs, files, logs and assertions work on hosts that share no file system with the controller.
+# Tier: nightly real-time
 # shellcheck source=tests/testbed.bash disable=SC2016 # the nodes' shells expand the variables
 . "$(dirname "${BASH_SOURCE[0]}")/../../../testbed.bash"
 make_hosts 2
@@ -28,7 +29,6 @@ END
         "${@:4}"
     folder=$(echo runs/s-*)
 }
-expect_run() { expect_says "$1" "$status ${out//$'\n'/ } ${err//$'\n'/ }" "^$2 .*$3"; } # what, status, pattern
 after() { echo "function(c) c:await('$1') $2 end"; }                                    # moment, statements
 up='logs = { moments = { up = "n2 is up" } },'
 connect='enter {}'

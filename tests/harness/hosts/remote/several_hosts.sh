@@ -9,6 +9,12 @@
 #     ends        nothing is left when the controller or a connection dies
 #     commands    a plain command instead of ssh; host keys
 #     latency     prints the figures of docs/hosts.md
+# Tier: check real-time check
+# Tier: nightly real-time commands
+# Tier: nightly real-time raft
+# Tier: nightly real-time etcd
+# Tier: nightly real-time ends
+# Tier: nightly real-time nobody raft etcd ends
 # shellcheck source=tests/testbed.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../testbed.bash"
 

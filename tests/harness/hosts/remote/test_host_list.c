@@ -1,4 +1,5 @@
 /* Tests the parsing of --hosts and --connect. */
+/* Tier: check */
 #include "harness/hosts/remote/connect.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* Tests the connection to an agent, and that an agent ends with it. */
+/* Tier: check real-time no-valgrind */
 #include "harness/hosts/remote/connect.h"
 
 #include <poll.h>
@@ -119,7 +120,7 @@ static _Noreturn void be_stuck_agent(const char *home, int stream, int errors) {
 }
 
 static void agent_ends_its_nodes_and_removes_its_folder(void **state) {
-    if (namespaces_unavailable()) skip();
+    if (namespaces_unavailable()) skip_because(namespaces_unavailable());
     enum { CLOSED, KILLED, SILENT, ENDINGS };
     char home[] = "/tmp/harrow-agent-XXXXXX", text[512], why[512];
     assert_non_null(mkdtemp(home));

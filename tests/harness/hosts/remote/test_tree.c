@@ -1,4 +1,5 @@
 /* Tests that a folder arrives whole, and that no piece changes anything outside the receiver's folder. */
+/* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

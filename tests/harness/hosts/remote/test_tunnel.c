@@ -2,6 +2,7 @@
  * Tests the tunnel with a controller and two agents in one process, each with a switch and one endpoint. The network
  * between the hosts has a switch too, so the tests can make it misbehave. Its fourth endpoint is a stranger.
  */
+/* Tier: check real-time no-valgrind */
 #include <errno.h>
 #include <pcap/pcap.h>
 #include <poll.h>
@@ -53,10 +54,7 @@ static int outer_socket(uint32_t endpoint) {
 }
 
 static void make_hosts(void) {
-    if (unavailable) {
-        print_message("skip: %s\n", unavailable);
-        skip();
-    }
+    if (unavailable) skip_because(unavailable);
     assert_non_null(mkdtemp(strcpy(folder, "/tmp/harrow-tunnel-XXXXXX")));
     assert_int_equal(network_make(&outer, &(struct network_options){.endpoints = HOSTS + 1}, &e), 0);
     assert_non_null(outer_switch = network_switch(&outer, &(struct switch_options){.seed = 1}, &e));

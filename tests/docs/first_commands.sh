@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# The indented commands of the README and the tutorial work for an ordinary user in an ordinary shell, in a copy of the
+# built tree whose path has a space. examples.sh runs the commands that are shown with their output.
+# Tier: ci real-time
+. "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
+
+mkdir -p "my harrow/build" home
+(cd "$tree" && tree_files | tar --create --format=posix --files-from - build/{flags,files,hot-files,gen,obj} \
+    --exclude 'build/obj/tests') | tar --extract --directory "my harrow"
+cp "$tree/tests/maelstrom/node.py" home
+awk '/^```/ {inside = $0 == "```lua guest-book.lua"; next} inside' "$tree/docs/tutorial.md" >home/guest-book.lua
+as_ordinary_user "the first commands" || finish
+can "the first commands" 'local|programs' || finish
+home=$temporary/home
+
+commands_of() { # page, pattern
+    awk '/^```/ {code = !code} !code && sub(/^    /, "") {sub(/ +#.*/, ""); print}' "$tree/$1" | grep -E "$2"
+}
+run_in() { # folder, command
+    capture "${as[@]}" env -i -C "$1" HOME="$home" TMPDIR="$temporary" \
+        PATH="$home/.local/bin:/usr/bin:/bin" bash -c "$2"
+}
+
+commands_of README.md '^make ' | grep -v '^make check' >make.txt
+expect "the README builds and installs harrow" [ "$(wc -l <make.txt)" -ge 2 ]
+while read -r command; do
+    run_in "my harrow" "$command"
+    expect_status "$command" 0
+done <make.txt
+
+# Only the length of the runs differs from the text.
+{ commands_of README.md '^harrow ' && commands_of docs/tutorial.md '^harrow '; } |
+    sed -E 's/--for [0-9]+/--seeds 1..20/; s/--time-limit [0-9]+/--time-limit 10 --seed 1/' |
+    sed '/^harrow run /s/$/ --seed 1/' >harrow.txt
+expect "the README and the tutorial run harrow" [ "$(wc -l <harrow.txt)" -ge 5 ]
+while read -r command; do
+    run_in home "$command"
+    case $command in
+    *guest-book*) expect_said "$command finds the bug of the tutorial" 1 'harrow replay' ;;
+    *) expect_status "$command" 0 ;;
+    esac
+done <harrow.txt
+finish
