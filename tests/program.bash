@@ -31,7 +31,7 @@ expect_says() {
 # expect_said WHAT STATUS PATTERN...: the last run had this status, and each pattern matches a line of its output.
 expect_said() {
     local pattern good=$((status == $2))
-    for pattern in "${@:3}"; do grep -Eq -- "$pattern" out.txt err.txt || good=0; done
+    for pattern in "${@:3}"; do says "$out${err:+$'\n'$err}" "$pattern" || good=0; done
     expect "$1" [ $good -eq 1 ]
 }
 # expect_run WHAT STATUS PATTERN: the same for one pattern, which may span lines. Names the $world, if that is set.

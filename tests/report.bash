@@ -77,7 +77,7 @@ report() { # variant, name, status, microseconds, log
         printf '%-4s %4d.%02d s %7s s CPU  %-9s %-28s %s\n' \
             "$word" $((us / 1000000)) $((us % 1000000 / 10000)) "$cpu" "$variant" "$name" "$note"
         skips_in "$log" | sed "s/^/$name: /" >>"$skips"
-        skips_in "$log" | sed 's/^/                skipped: /'
+        skips_in "$log" | sed -n '1,3s/^/                skipped: /p; 4s/.*/                and more/p'
         if [ "$failed" -gt 0 ]; then
             evidence "$name" "$log" | sed 's/^/    | /' || true
             echo "    the whole log is in $log"

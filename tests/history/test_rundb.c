@@ -479,8 +479,7 @@ static void no_space_left_is_named_as_such(void **state) {
     }
     int status;
     assert_int_equal(waitpid(pid, &status, 0), pid);
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 77)
-        skip_because("this user cannot mount a file system in a namespace");
+    if (WIFEXITED(status) && WEXITSTATUS(status) == 77) skip_because("mounting needs root");
     assert_int_equal(status, 0);
 }
 

@@ -65,8 +65,7 @@ static void a_read_only_file_system_is_named_as_such(void **state) {
     pid_t pid = fork();
     if (pid == 0) _exit(open_on_a_read_only_file_system());
     assert_int_equal(waitpid(pid, &status, 0), pid);
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 77)
-        skip_because("this user cannot mount a file system in a namespace");
+    if (WIFEXITED(status) && WEXITSTATUS(status) == 77) skip_because("mounting needs root");
     assert_int_equal(status, 0);
 }
 

@@ -23,7 +23,7 @@ write_scenario() { # a fault
 
 # In simulated time, the nodes must see nothing else. Real time may add stalls and late messages.
 check_fault() { # world, fault, what the nodes see
-    local what="$1: $2" missing
+    local what="$1: $2"
     if [[ $2 == disk.* ]] && ! can "$what" fuse; then return; fi
     if [[ $1$2 == localclock.* ]] && ! can "$what" clocks; then return; fi
     write_scenario "$2"

@@ -6,7 +6,7 @@
 read -ra make <<<"${HARROW_MAKE:-make}"
 stage=$temporary/stage
 in_stage() { # goal
-    "${make[@]}" --no-print-directory "$1" PREFIX=/opt/harrow DESTDIR="$stage" >"$temporary/log" 2>&1
+    "${make[@]}" -C "$tree" --no-print-directory "$1" PREFIX=/opt/harrow DESTDIR="$stage" >"$temporary/log" 2>&1
 }
 
 if ! in_stage install; then
@@ -56,7 +56,8 @@ else
     skip "install: the man pages are without errors: groff is not installed"
 fi
 
-export PKG_CONFIG_PATH=$top/lib/pkgconfig PKG_CONFIG_SYSROOT_DIR=$stage
+cd "$temporary" # pkg-config cannot print a path with spaces, so it gets relative ones
+export PKG_CONFIG_PATH=stage/opt/harrow/lib/pkgconfig PKG_CONFIG_SYSROOT_DIR=stage
 mapfile -t cflags < <(pkg-config --cflags harrow-check | tr ' ' '\n' | grep -v '^$')
 mapfile -t libs < <(pkg-config --libs harrow-check | tr ' ' '\n' | grep -v '^$')
 example=$top/share/harrow/examples/check.c
@@ -120,7 +121,7 @@ elif g++ -Wall -Wextra -Werror "${cflags[@]}" "$temporary/user.cc" -o "$temporar
 else
     not_ok "install: the header serves C++" "$(cat "$temporary/log")"
 fi
-declared=$(sed -n 's/^HARROW_API.*[ *]\(harrow_[a-z_]*\)(.*/\1/p' checkers/harrow-check.h | sort)
+declared=$(sed -n 's/^HARROW_API.*[ *]\(harrow_[a-z_]*\)(.*/\1/p' "$tree/checkers/harrow-check.h" | sort)
 exported=$(nm -D --defined-only "$top/lib/libharrow-check.so" | sed -n 's/.* T \([^@]*\).*/\1/p' | sort)
 expect_none "install: the shared library exports what the header declares, and nothing else" \
     "$(diff <(echo "$declared") <(echo "$exported") || true)"

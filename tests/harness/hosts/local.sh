@@ -99,8 +99,8 @@ under_way() { # store
         "${as[@]}" "$harrow" show last --out "$1" --json | grep '"operations": [1-9]'
 }
 
-check_ends() { # out
-    local out=$1
+check_ends() { # store
+    local store=$1
     cat >"$temporary/stops.lua" <<'LUA'
 return {
   nodes = 3, time = 18, min_ops = 100, workload = register { rate = 50 },
@@ -113,20 +113,20 @@ return {
   end,
 }
 LUA
-    run run "$temporary/stops.lua" --world local --seed 1 --out "$out" --no-report
+    run run "$temporary/stops.lua" --world local --seed 1 --out "$store" --no-report
     expect_valid "a node that is told to end, one that fails to start, and connections that are reset"
-    run show last --out "$out"
+    run show last --out "$store"
     expect_found "the one ended, and was seen to" ' terminate +1/1 ' "$(cat out.txt)"
     expect_found "the other was killed and failed twice" ' start failure +3/3 ' "$(cat out.txt)"
     expect_found "connections were reset" ' connection reset +[1-9][0-9]*/' "$(cat out.txt)"
     local log
-    for log in "$out"/stops-*/n?/log; do ! grep -q '"event_type":"stop"' "$log" || break; done
+    for log in "$store"/stops-*/n?/log; do ! grep -q '"event_type":"stop"' "$log" || break; done
     expect_found "the log of the first says that it was told" '"event_type":"stop"' "$(cat "$log")"
 
-    "${as[@]}" "$harrow" run "$scenarios/calm.lua" --world local --time 20 --seed 1 --out "$out" --no-report \
+    "${as[@]}" "$harrow" run "$scenarios/calm.lua" --world local --time 20 --seed 1 --out "$store" --no-report \
         >out.txt 2>err.txt </dev/null &
     local pid=$!
-    await under_way "$out" || true
+    await under_way "$store" || true
     kill -SEGV "$(node_pid 2)" || true
     status=0
     wait "$pid" || status=$?
@@ -140,7 +140,7 @@ return { doc = "ends at once", ready = function() return false end, open = funct
   node = function() return { argv = { "sh", "-c", "echo there is no such flag; exit 7" } } end,
   operations = { read = function() return ok(1) end } }
 LUA
-    run run "$scenarios/calm.lua" --world local --target "$temporary/dies.lua" --time 5 --seed 1 --out "$out" \
+    run run "$scenarios/calm.lua" --world local --target "$temporary/dies.lua" --time 5 --seed 1 --out "$store" \
         --no-report
     if [ "$status" -eq 0 ]; then not_ok "a cluster that does not start is no run" "$(evidence)"; else
         expect_found "a cluster that does not start says why" \
@@ -149,20 +149,21 @@ LUA
     fi
 
     sed 's/echo there.*7/sleep 100 \&/' "$temporary/dies.lua" >"$temporary/daemon.lua"
-    run run "$scenarios/calm.lua" --world local --target "$temporary/daemon.lua" --out "$out" --no-report
+    run run "$scenarios/calm.lua" --world local --target "$temporary/daemon.lua" --out "$store" --no-report
     expect_found "a daemon is told to stay in the foreground" 'status 0.*stay in the foreground' "$(cat err.txt)"
 
     sed 's/echo there.*7/echo never ready; sleep 1000/' "$temporary/dies.lua" >"$temporary/silent.lua"
-    "$harrow" run "$scenarios/calm.lua" --world local --target "$temporary/silent.lua" --out "$out" >out.txt 2>err.txt &
+    "$harrow" run "$scenarios/calm.lua" --world local --target "$temporary/silent.lua" --out "$store" \
+        >out.txt 2>err.txt &
     pid=$!
-    await grep -rqs --include=log 'never ready' "$out" || true
+    await grep -rqs --include=log 'never ready' "$store" || true
     kill -TERM "$pid"
     wait "$pid" || true
     expect_found "SIGTERM ends the wait for nodes that do not serve" 'interrupted before n1 answered' "$(cat err.txt)"
 
     printf '%s\n' 'return { time = 5, workload = register {},' \
         ' nemesis = function(c) c:start(partition.halves { filter = "tcp prot 1" }) end }' >"$temporary/filter.lua"
-    run run "$temporary/filter.lua" --world local --seed 1 --out "$out" --no-report
+    run run "$temporary/filter.lua" --world local --seed 1 --out "$store" --no-report
     expect_status "a filter that is none is a mistake in the scenario" 254
     expect_found "and it is named, with its line" 'filter.lua:2: .*"tcp prot 1" is not a tcpdump expression' \
         "$(cat out.txt err.txt)"
@@ -177,7 +178,7 @@ store_with() { # edit
     block lua | sed '/^}$/q' | sed "$1" >"$temporary/store/store.lua"
 }
 
-check_disks() { # out
+check_disks() { # store
     if ! command -v python3 >/dev/null; then
         skip "disks of third-party systems: there is no python3"
         return
@@ -224,7 +225,7 @@ LUA
 }
 
 # What this machine does wrong is not blamed on the system: its disk runs full, a stranger kills a node.
-check_machine() { # out
+check_machine() { # store
     local unshare=(unshare -m)
     [ "$(id -u)" -eq 0 ] || unshare+=(-Ur)
     if "${unshare[@]}" true 2>/dev/null; then
@@ -256,7 +257,7 @@ check_machine() { # out
     expect_nothing_left "nothing is left of these runs"
 }
 
-check_compare() { # out
+check_compare() { # store
     echo 'return { time = 6, min_ops = 20, workload = register { rate = 100 }, checks = { linearizable() } }' \
         >"$temporary/untimed.lua" # calm promises latencies, which a machine that stands still does not keep
     run compare "$temporary/untimed.lua" --world local --targets 'raft,epaxos' --seeds 1..1 --out "$1" --csv
@@ -268,34 +269,34 @@ check_compare() { # out
 }
 
 check_user() { # name
-    local who=$1 out=$temporary/$1
-    mkdir -p "$out"
-    [ ${#as[@]} -eq 0 ] || chown 65534:65534 "$out"
-    run run "$scenarios/leader-kill.lua" --world local --time 16 --seed 1 --out "$out" --no-report
+    local who=$1 store=$temporary/$1
+    mkdir -p "$store"
+    [ ${#as[@]} -eq 0 ] || chown 65534:65534 "$store"
+    run run "$scenarios/leader-kill.lua" --world local --time 16 --seed 1 --out "$store" --no-report
     if [ "$status" -eq 254 ] && grep -q 'cannot create namespaces' err.txt; then
         skip "local world as $who: user namespaces are not available"
         return
     fi
     expect_valid "$who: leader-kill is valid on real processes"
     expect_nothing_left "$who: nothing is left of it"
-    run run "$scenarios/leader-isolation.lua" --world local --time 16 --seed 1 --out "$out" --pcap --record
+    run run "$scenarios/leader-isolation.lua" --world local --time 16 --seed 1 --out "$store" --pcap --record
     expect_valid "$who: leader-isolation is valid on real processes"
-    grep -hq '"rule_add"' "$out"/leader-isolation-*/switch.jsonl && ok "$who: the switch logged the cut" ||
-        not_ok "$who: the switch logged the cut" "$(ls "$out"/*)"
-    check_artifacts "$who" "$(ls -d "$out"/leader-isolation-*)" "$out"
+    grep -hq '"rule_add"' "$store"/leader-isolation-*/switch.jsonl && ok "$who: the switch logged the cut" ||
+        not_ok "$who: the switch logged the cut" "$(ls "$store"/*)"
+    check_artifacts "$who" "$(ls -d "$store"/leader-isolation-*)" "$store"
     run run "$scenarios/stale-reads.lua" --world local --mutant raft/leader-reads-locally --no-invariants --seed 1 \
-        --set rate=1000 --time 30 --out "$out" --no-report
+        --set rate=1000 --time 30 --out "$store" --no-report
     expect_status "$who: stale reads of a planted bug are found in the history" 1
 
     # kill -9 in the middle: the outermost process, as an impatient user does.
-    "${as[@]}" "$harrow" run "$scenarios/leader-kill.lua" --world local --time 30 --seed 2 --out "$out" --no-report \
+    "${as[@]}" "$harrow" run "$scenarios/leader-kill.lua" --world local --time 30 --seed 2 --out "$store" --no-report \
         >killed.txt 2>&1 </dev/null &
     local pid=$!
-    await under_way "$out" || true
+    await under_way "$store" || true
     kill -9 "$pid"
     wait "$pid" 2>/dev/null || true
     expect_nothing_left "$who: nothing is left after kill -9"
-    run show last --out "$out"
+    run show last --out "$store"
     expect_status "$who: the killed run can be shown" 0
     grep -q interrupted out.txt && ok "$who: it is called interrupted" ||
         not_ok "$who: it is called interrupted" "$(cat out.txt)"

@@ -10,7 +10,7 @@
 # shellcheck disable=SC2317 # expect calls the functions
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
-folder=$OLDPWD/tests/targets/protocols/planted
+folder=$tree/tests/targets/protocols/planted
 
 list_bugs() { "$harrow" mutants "$@" | awk 'NR > 1 { print $1, $3 }'; } # each with its own scenario
 
