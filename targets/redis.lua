@@ -139,6 +139,7 @@ end
 return {
   doc = "Redis 7 (package redis-server): one primary (node 1) and replicas, without failover",
   install = { package = "redis-server", command = "redis-server" },
+  lacks = { "failover" },
   ports = { client = port },
   settings = { reads = { "primary", "any" }, appendfsync = { "everysec", "always", "no" } },
   promises = function(settings) return { reads = settings.reads == "any" and "stale" or "linearizable" } end,

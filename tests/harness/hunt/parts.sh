@@ -48,6 +48,9 @@ if [ "${1:-}" != hunts ]; then
         draw --target etcd --seed 1 --set faults=program
     run draw --target ./parts.lua:node=runs --seed 1
     expect "a draw runs no program of node()" [ "$status $(find . -name ran)" = "0 " ]
+    drawn=$(for seed in {1..10}; do "$harrow" draw --target redis --seed "$seed" --set faults=destroy; done)
+    expect_says "a hunt destroys only followers of Redis, which has no failover" \
+        "$(grep -o 'process.destroy([^)]*)' <<<"$drawn" | sort -u | xargs)" '^process.destroy\(follower\)$'
     finish
 fi
 
