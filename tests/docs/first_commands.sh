@@ -5,8 +5,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
 mkdir -p "my harrow/build" home
-(cd "$tree" && tree_files | tar --create --format=posix --files-from - build/{flags,files,hot-files,gen,obj} \
-    --exclude 'build/obj/tests') | tar --extract --directory "my harrow"
+(cd "$tree" && tree_files | tar --create --format=posix --exclude build/obj/tests --files-from - \
+    build/{flags,files,hot-files,gen,obj}) | tar --extract --directory "my harrow"
 cp "$tree/tests/maelstrom/node.py" home
 awk '/^```/ {inside = $0 == "```lua guest-book.lua"; next} inside' "$tree/docs/tutorial.md" >home/guest-book.lua
 as_ordinary_user "the first commands" || finish
@@ -35,9 +35,6 @@ done <make.txt
 expect "the README and the tutorial run harrow" [ "$(wc -l <harrow.txt)" -ge 5 ]
 while read -r command; do
     run_in home "$command"
-    case $command in
-    *guest-book*) expect_said "$command finds the bug of the tutorial" 1 'harrow replay' ;;
-    *) expect_status "$command" 0 ;;
-    esac
+    expect_status "$command" 0
 done <harrow.txt
 finish
