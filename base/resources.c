@@ -20,6 +20,7 @@ static const struct resource {
     rlim_t least;               /* with a lower hard limit, no node starts */
     rlim_t own;                 /* harrow raises its own soft limit to this */
     bool per_user;              /* see NODE_PER_USER_MAX */
+    bool fatal;                 /* a correct program that reaches it dies, and so does harrow */
 } resources[] = {
     {RLIMIT_NOFILE, "open files", "nofile", 'n', 1, 16384, 4096, OWN_FILES_MAX},
     {RLIMIT_NPROC, "processes", "nproc", 'u', 1, NODE_PER_USER_MAX, 1024, RLIM_INFINITY, true},
@@ -27,12 +28,12 @@ static const struct resource {
     {RLIMIT_STACK, "the stack", "stack", 's', KIB, STACK_BYTES, 1024 * KIB, STACK_BYTES},
     {RLIMIT_MEMLOCK, "locked memory", "memlock", 'l', KIB, 64 * KIB},
     {RLIMIT_MSGQUEUE, "message queues", "msgqueue", 'q', 1, 800 * KIB},
-    {RLIMIT_AS, "virtual memory", "as", 'v', KIB, RLIM_INFINITY},
-    {RLIMIT_DATA, "data", "data", 'd', KIB, RLIM_INFINITY},
-    {RLIMIT_RSS, "resident memory", "rss", 'm', KIB, RLIM_INFINITY},
-    {RLIMIT_FSIZE, "the size of files", "fsize", 'f', KIB, RLIM_INFINITY},
-    {RLIMIT_CPU, "processor time", "cpu", 't', 1, RLIM_INFINITY},
-    {RLIMIT_LOCKS, "file locks", "locks", 'x', 1, RLIM_INFINITY},
+    {RLIMIT_AS, "virtual memory", "as", 'v', KIB, RLIM_INFINITY, .own = RLIM_INFINITY, .fatal = true},
+    {RLIMIT_DATA, "data", "data", 'd', KIB, RLIM_INFINITY, .own = RLIM_INFINITY, .fatal = true},
+    {RLIMIT_RSS, "resident memory", "rss", 'm', KIB, RLIM_INFINITY, .own = RLIM_INFINITY},
+    {RLIMIT_FSIZE, "the size of files", "fsize", 'f', KIB, RLIM_INFINITY, .own = RLIM_INFINITY, .fatal = true},
+    {RLIMIT_CPU, "processor time", "cpu", 't', 1, RLIM_INFINITY, .own = RLIM_INFINITY, .fatal = true},
+    {RLIMIT_LOCKS, "file locks", "locks", 'x', 1, RLIM_INFINITY, .own = RLIM_INFINITY},
     {RLIMIT_CORE, .node = 0},
     {RLIMIT_NICE, .node = 0},
     {RLIMIT_RTPRIO, .node = 0},
@@ -76,12 +77,13 @@ void resources_restore(void) {
 static void describe_shortage(const struct resource *r, rlim_t hard, struct error *why) {
     char wanted[24] = "unlimited";
     if (r->node != RLIM_INFINITY) snprintf(wanted, sizeof wanted, "%lu", r->node / r->unit);
+    const char *effect = hard < r->least ? "too low to run nodes"
+                         : r->fatal      ? "which ends harrow or a node that reaches it"
+                                         : "so nodes get less than elsewhere, and may behave differently";
     error_set(why,
               "the hard limit on %s is %lu (ulimit -H%c), %s; raise it to %s: with `%s` in /etc/security/limits.conf "
               "and a new login, or with `docker run --ulimit`",
-              r->what, hard / r->unit, r->flag,
-              hard < r->least ? "too low to run nodes" : "so nodes get less than elsewhere, and may behave differently",
-              wanted, r->setting);
+              r->what, hard / r->unit, r->flag, effect, wanted, r->setting);
 }
 
 enum resources_state resources_check(struct error *why) {
@@ -96,6 +98,16 @@ enum resources_state resources_check(struct error *why) {
         describe_shortage(r, hard, why);
     }
     return worst;
+}
+
+bool resources_may_be_fatal(struct error *why) {
+    for (const struct resource *r = resources; r < resources + RESOURCES; r++) {
+        rlim_t hard = limit_of(r).rlim_max;
+        if (!r->fatal || hard == RLIM_INFINITY) continue;
+        describe_shortage(r, hard, why);
+        return true;
+    }
+    return false;
 }
 
 bool resource_is_per_user(uint64_t id) {

@@ -17,6 +17,8 @@ enum resources_state {
 };
 /* Compares the hard limits with what programs get. Unless they are enough, `why` names the worst one and the cure. */
 enum resources_state resources_check(struct error *why);
+/* Returns whether there is a hard limit on memory, the size of files or processor time, and names it in `why`. */
+bool resources_may_be_fatal(struct error *why);
 
 #define NODE_UMASK 022
 /* The limit of a node on processes and on pending signals. Linux counts these for all workers together, so a simulated

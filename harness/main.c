@@ -1,6 +1,7 @@
 /* Parses the command line and runs the command. */
 #include "harness/cli/cli.h"
 
+#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -18,7 +19,9 @@ static int flush_output(int status) {
 
 /* Exits after a failed allocation. Flushes standard output first, because it may already hold a verdict. */
 static void exit_out_of_memory(void) {
+    struct error limit;
     fflush(stdout);
+    if (resources_may_be_fatal(&limit)) fprintf(stderr, "harrow: %s\n", limit.text);
     _exit(EXIT_INTERNAL);
 }
 
@@ -31,6 +34,7 @@ int main(int argc, char **argv) {
     const uint16_t one = 1;
     assert(*(const uint8_t *)&one == 1); /* base.h encodes numbers in little-endian memory order */
     resources_raise();
+    signal(SIGCHLD, SIG_DFL); /* if the parent ignored it, harrow could not wait for its children */
     memory_exhausted = exit_out_of_memory;
     json_set_alloc_funcs(xmalloc, free);
     console_open(argc > 1 && prints_data(command_find(argv[1])));

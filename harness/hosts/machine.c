@@ -12,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/resources.h"
+
 #define PROBE_BYTES 4096
 
 static void record_machine_fault(struct machine *m, char *text) {
@@ -61,6 +63,9 @@ void machine_check(struct machine *m, const char *folder, int error) {
 }
 
 void machine_on_exit(struct machine *m, uint8_t node, int status) {
+    struct error limit;
+    if (status != 0 && resources_may_be_fatal(&limit))
+        record_machine_fault(m, xformat("n%u exited, perhaps because %s", node + 1u, limit.text));
     if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGKILL) return;
     bool memory = read_oom_kills() > m->oom_kills;
     record_machine_fault(m, xformat(memory ? "the kernel killed n%u because this machine ran out of memory"

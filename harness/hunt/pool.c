@@ -111,7 +111,8 @@ static int start_worker(struct pool_state *r, uint32_t worker, struct error *e) 
     r->hung[worker] = false;
     fflush(NULL);
     pid_t pid = fork();
-    if (pid < 0) return error_set(e, "cannot start a worker process: %s", strerror(errno));
+    if (pid < 0)
+        return error_set(e, "cannot start a worker process: %s; use fewer --jobs, or raise ulimit -u", strerror(errno));
     if (pid == 0) run_worker(r, worker);
     r->pids[worker] = pid;
     r->alive++;

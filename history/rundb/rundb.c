@@ -5,6 +5,7 @@
  * An fsync every second would disturb the disks of the nodes under test, to save data that such a crash makes doubtful
  * anyway. */
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -17,6 +18,12 @@
 #define BUSY_RETRY_US 20000
 
 static const char opening_action[] = "opening the run database";
+
+/* SQLite takes absolute paths of 512 bytes, of which it needs 8 for the name of the journal. */
+static bool is_too_long(const char *path) {
+    char absolute[PATH_MAX];
+    return strlen(realpath(path, absolute) ? absolute : path) + 8 > 512;
+}
 
 int rundb_fail(const struct rundb *s, struct error *e, const char *action) {
     const char *sqlite_message = sqlite3_errmsg(s->db), *path = s->path;
@@ -44,6 +51,8 @@ int rundb_fail(const struct rundb *s, struct error *e, const char *action) {
         return error_set(e, "%s: another process has locked %s for more than %d s; wait for it or stop it", action,
                          path, BUSY_TIMEOUT_MS / 1000);
     case SQLITE_CANTOPEN:
+        if (is_too_long(path))
+            return error_set(e, "%s: the path %s is too long; choose a shorter one with --out", action, path);
         return error_set(e, "%s: cannot open %s: %s; check its permissions, or choose another folder (--out)", action,
                          path, system_errno ? strerror(system_errno) : sqlite_message);
     case SQLITE_IOERR:

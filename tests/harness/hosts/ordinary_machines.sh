@@ -39,11 +39,8 @@ end or nil'
 
 # in_shell COMMANDS ARGUMENTS...: runs harrow after these commands of a shell, below the command in the array `within`.
 within=(env)
-in_shell() {
-    status=0
-    "${within[@]}" bash -ec "$1"$'\n''exec "$0" "$@"' "$harrow" "${@:2}" >out.txt 2>err.txt </dev/null || status=$?
-    out=$(cat out.txt) err=$(cat err.txt)
-}
+in_shell() { capture "${within[@]}" bash -ec "$1"$'
+''exec "$0" "$@"' "$harrow" "${@:2}"; }
 store=runs
 run_node() { # COMMANDS SCENARIO OPTIONS...
     rm -rf "$store"
@@ -58,7 +55,8 @@ proc: Max processes 8192 8192 processes Max pending signals 8192 8192 signals
 modes: 0022 755 755 644
 sbin: 1"
 expect_usual() { expect_none "$1" "$(diff <(echo "$usual") <(cat "$store"/*/n1/log) || cat err.txt)"; }
-low='ulimit -Sn 256 -Si 100 -Ss 256 -Sl 0 -Sq 0 -St 500; umask 077; export LC_ALL=POSIX PATH=/usr/bin:/bin HOME=/none'
+low='ulimit -Sn 256 -Si 100 -Ss 256 -Sl 0 -Sq 0 -St 1 -Sf 20 -Sv 400000 -Sd 400000; trap "" CHLD; umask 077
+export LC_ALL=POSIX PATH=/usr/bin:/bin HOME=/none'
 high='ulimit -n 16385 -u 8193 -i 8193 -Ss hard -Sc hard; umask 000; export LANG=de_DE.UTF-8 LC_ALL='
 
 check_simulated() {
@@ -78,6 +76,12 @@ check_hard_limits() {
     expect_run "a hard limit that is too low is refused" 254 'limit on open files is 1024 .*too low.*16384.*nofile'
     run_node 'ulimit -n 4096' idle.lua
     expect_run "Linux's own hard limit works, with a warning" 0 'limit on open files is 4096 .*may behave differently'
+    sed 's/^exec sleep 1000/sleep 0.5; exec head -c 30M \/dev\/zero >big/' node.lua >writer.lua
+    in_shell 'ulimit -f 20000' run idle.lua --target ./writer.lua --seed 1 --no-report
+    expect_run "a node that a hard limit ends is not blamed" 2 \
+        'why +machine: n1 exited, perhaps .*size of files is 20000'
+    in_shell 'ulimit -v 400000' run calm --seed 1 --no-report
+    expect_run "a lack of memory names the limit" 255 'out of memory.*ulimit -Hv'
     in_shell 'ulimit -n 64 -s 512' run calm --seed 1 --no-report
     expect_run "the simulator of the bundled protocols needs no high limits" 0
 }
@@ -110,9 +114,11 @@ check_local() {
     in_shell "$low" run idle.lua --world local --seed 1 --out "$store"
     expect_valid "so do the bundled nodes, and the report"
     export TMPDIR=$temporary
-    store=$long/${long##*/}/${long##*/}
-    run_node : idle.lua --world local
-    expect_run "a path that is too long is refused" 254 'too long; .*--out'
+    for length in 480 600; do # too long for a node's folder, and for the database
+        store=$long/$(printf 'y/%.0s' $(seq $(((length - ${#long}) / 2))))z
+        run_node : idle.lua --world local
+        expect_run "a path of $length bytes is refused" 254 'too long; .*--out'
+    done
 }
 
 check_namespaces() {
@@ -170,7 +176,7 @@ check_hosts() {
 if ! unshare -Urm true 2>/dev/null; then
     skip "ordinary machines: user namespaces are not available"
 elif ! (ulimit -Sn 16385 -Su 8193 -Si 8193) 2>/dev/null; then
-    skip "ordinary machines: the hard limits are too low"
+    skip "ordinary machines: too few open files or processes are allowed"
 elif [ "$(uname -m)" != x86_64 ]; then
     skip "ordinary machines: simulated time needs an x86-64 processor"
 elif [ "${1:-}" = hosts ]; then

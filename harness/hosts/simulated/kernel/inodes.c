@@ -55,8 +55,7 @@ struct inodes *inodes_new(struct error *e) {
     if (watcher < 0) {
         error_set(e,
                   "cannot watch files: %s; each worker needs one instance of inotify, so use fewer --jobs, or raise "
-                  "the sysctl "
-                  "fs.inotify.max_user_instances",
+                  "the sysctl fs.inotify.max_user_instances",
                   strerror(errno));
         return NULL;
     }
