@@ -48,7 +48,8 @@ static void assert_balanced(const char *text, bool html) {
             continue;
         }
         const char *name = at + 1 + (at[1] == '/'), *end = tag_end(at + 1);
-        size_t size = strcspn(name, " \t\n/>");
+        size_t size = 0; /* not strcspn, for which the sanitizer reads the whole page each time */
+        while (name[size] > ' ' && name[size] != '/' && name[size] != '>') size++;
         if (!end || size == 0) fail_msg("stray <: %.60s", at);
         if (at[1] == '/') {
             if (depth == 0 || !bytes_equal(inside, bytes_of(name, size)))

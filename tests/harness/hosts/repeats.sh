@@ -109,6 +109,7 @@ interrupt() { # starts so far, arguments of harrow...
     kill "$pid"
     status=0
     wait "$pid" || status=$?
+    out=$(<out.txt) err=''
 }
 
 # The node computes without end in its second run, in which a command repeats the failure.

@@ -5,29 +5,26 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
 
 copy=$temporary/tree
-built=build/sanitize # it relinks in seconds, since it is not optimized as a whole
-mkdir -p "$copy/$built"
+mkdir -p "$copy/build"
 cp -a Makefile base checkers harness history nemesis reports scenarios targets "$copy"
 for part in obj gen flags files; do # what is built already need not be built again
-    [ ! -e "$built/$part" ] || cp -a "$built/$part" "$copy/$built"
+    [ ! -e "build/$part" ] || cp -a "build/$part" "$copy/build"
 done
 cp -r tests/toy "$copy/targets/protocols/toy"
 echo 'PROTOCOL(toy)' >>"$copy/targets/protocols/protocols.def"
 
 read -ra make <<<"${HARROW_MAKE:-make}"
-if ! "${make[@]}" -C "$copy" --no-print-directory variant-sanitize GOALS="program $built/wireshark.lua" \
-    >"$temporary/log" 2>&1; then
+if ! "${make[@]}" -C "$copy" --no-print-directory build/harrow build/wireshark.lua >"$temporary/log" 2>&1; then
     not_ok "add protocol: a folder and a line are enough to build it" "$(tail -n 20 "$temporary/log")"
     finish
 fi
 ok "add protocol: a folder and a line are enough to build it"
 
 cd "$temporary"
-harrow() { "$copy/$built/harrow" "$@" 2>&1 || true; }
+harrow() { tree/build/harrow "$@" 2>&1 || true; }
 expect_found "add protocol: it is listed" '^toy +primary and backups' "$(harrow targets)"
 expect_found "add protocol: so are its planted bugs" '^toy/no-view-fsync' "$(harrow mutants toy)"
-expect_found "add protocol: Wireshark learns its messages" '^function messages.toy' \
-    "$(cat "$copy/$built/wireshark.lua")"
+expect_found "add protocol: Wireshark learns its messages" '^function messages.toy' "$(cat tree/build/wireshark.lua)"
 expect_found "add protocol: it is valid while nothing goes wrong" '^verdict +valid' \
     "$(harrow test calm --target toy --seeds 1..5 --time 30)"
 

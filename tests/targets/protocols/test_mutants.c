@@ -106,7 +106,7 @@ static enum world_end hunt_run(const struct hunt *h, const struct world_config *
 }
 
 static void mutants_are_seen_in_the_history_or_the_final_states(void **state) {
-    if (getenv("HARROW_TEST_QUICK")) skip();
+    if (getenv("HARROW_TEST_QUICK")) skip_because("it takes too long in a slow variant");
     for (size_t i = 0; i < sizeof hunts / sizeof *hunts; i++) {
         const struct hunt *h = &hunts[i];
         uint64_t seed = 0, found = 0;
