@@ -60,6 +60,10 @@ expect_status "a suite that can record nothing is unknown" 2
 sed 's/min_ops = 1/min_ops = 9999/' speed/b.lua >speed/a.lua
 suite speed/a.lua --baseline figures/new.json --max-unknown 100
 expect_status "and so is one without a valid run" 2
+sed "s/min_ops = 1,/& checks = { check('parity', function(h) return #h % 2 == 0 end) },/" speed/b.lua >mixed.lua
+suite mixed.lua --baseline figures/mixed.json --junit junit.xml
+expect "a test with valid and invalid runs is not recorded" \
+    between "$([ -e figures/mixed.json ] || grep -c '<failure' junit.xml)" 1 7
 expect "none of this changes a file" diff -r figures before
 
 scenario speed/a.lua 1

@@ -75,6 +75,9 @@ expect_says "they are skipped, with their reason" "$(case_of 'starved.lua seed 2
 run test starved.lua chaos/a/fine[1-3].lua --junit junit.xml --max-unknown 24%
 expect_status "above it, they fail the suite" 2
 expect_says "in JUnit, too" "$(case_of 'the suite')" '<error .*3 of 12 runs'
+count() { grep -c "<$1 " junit.xml || true; }
+expect_says "JUnit's totals count its cases" "$(grep '<testsuite ' junit.xml)" \
+    "tests=\"$(count testcase)\" failures=\"$(count failure)\" errors=\"$(count error)\".*skipped=\"$(count skipped)\""
 
 fails='checks = { check("never", function() return false end) }'
 scenario known.lua "$fails, expect = { { target = 'paxos' }, { target = 'epaxos', check = 'linearizable' } }"

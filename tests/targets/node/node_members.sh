@@ -103,6 +103,8 @@ check_joining() {
     expect_found "a bad body is explained" '400 .*must be JSON' "$(http 1 POST /join '{"address": "nowhere"}')"
     expect_found "GET changes nothing" '405 ' "$(http 1 GET /leave)"
     expect_found "nor does a web page" '403 ' "$(http 1 POST /leave '' 'Origin: null')"
+    expect_found "a body in chunks is refused" '400 .*needs the header Content-Length' \
+        "$(http 1 POST /join '' 'Transfer-Encoding: chunked')"
     soon "POST /leave removes the leader" prints '200 OK|409 .*not a member' http 5 POST /leave
     soon "which says so in its log" grep '"event_type":"removed"' log5
     soon "and in its status" prints '^n5 .*removed from the cluster' kv status --nodes "$(client 5)"
