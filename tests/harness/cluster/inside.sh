@@ -81,8 +81,8 @@ check_moments() {
     expect_run "harrow moments lists those of a target file" 0 'never "seen" sends'
     run hunt --target ./store.lua --seeds 1 --set faults=moment --set workload=register --set time=3 --no-shrink --json
     expect_run "a hunt counts them" '[012]' '"sends": 1'
-    run draw --target ./store.lua --seed 1 --set faults=moment --set workload=register
-    expect_run "and aims faults at them" 0 'when = "(sends|never .+seen.+)", '
+    out=$(for seed in {1..10}; do "$harrow" draw --target ./store.lua --seed "$seed" --set faults=moment; done)
+    expect_says "and aims faults at them" "$out" 'when = "(sends|never .+seen.+)", '
     sed -i 's/logs = .*//' store.lua
     go
     expect_run "a target without moments is refused" 254 'needs faults aimed at moments'

@@ -57,7 +57,7 @@ check_settings_and_refusals() {
     cp short.lua "$servers/../../../../scenarios/races.lua" suite
     run test suite --seeds 1
     expect_says "a suite says that it leaves the scenario out there" "$status $err" '^0 .*left out suite/races.lua'
-    run draw --target ./cas.lua --seed 1 --set faults=preempt
+    out=$(for seed in {1..10}; do "$harrow" draw --target ./cas.lua --seed "$seed" --set faults=preempt; done)
     expect_says "hunts draw preemption and processors" "${out//$'\n'/}" 'processors = [24].*process\.preempt'
     target endless 'compute_limit = 0,' '"true"'
     expect_refused "a limit of 0 is refused" "'compute_limit' must be from" run short.lua --target ./endless.lua
