@@ -90,3 +90,6 @@ as_ordinary_user() { # WHAT
         return 1
     fi
 }
+
+# Whether the user of `run` can open /dev/fuse. A container may deny that although the file is writable.
+can_open_fuse() { "${as[@]}" sh -c 'test -w /dev/fuse && true </dev/fuse' 2>/dev/null; }

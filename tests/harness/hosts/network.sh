@@ -87,7 +87,7 @@ expect "a datagram is duplicated" oddities duplicate 'network.duplicate { p = 0.
 expect "datagrams overtake each other" oddities reorder 'network.reorder { p = 0.3, jitter = 0.05 }' 'gap late'
 expect "a duplicate that reaches no program is no evidence" has_no_effect_on_tcp
 expect "a killed node refuses connections" refuses_after_a_kill
-if [ -w /dev/fuse ]; then
+if can_open_fuse; then
     expect "a node without power is silent in simulated time" times_out power_loss sim
     expect "a node without power is silent in real time" times_out power_loss local
 else

@@ -105,7 +105,7 @@ expect_logged() {                                   # what, node, subject, text 
 check_machine() { # who, world
     local in="$1, $2 world" segments
     segments=$(wc -l </proc/sysvipc/shm)
-    if "${as[@]}" test -w /dev/fuse; then
+    if can_open_fuse; then
         run_node restarts.lua "" --world "$2"
         expect "$in: a power loss empties /tmp and shared memory" \
             [ "$(said n1 start)" = $'fresh, process 2\nfresh, process 2' ]
