@@ -14,7 +14,7 @@ local function add_names(text, pattern)
   for name in text:gmatch(pattern) do scenario[#scenario + 1] = name end
 end
 for exports in text_of("harness/script/modules.c"):gmatch('%.lua",%s*(%b{})') do add_names(exports, '"([%w_]+)"') end
-add_names(text_of("harness/service/service.c"), '%] = {"([%w_]+)"')
+add_names(text_of("harness/run/judge/service/service.c"), '%] = {"([%w_]+)"')
 
 local target = { "base64", "fail", "http", "info", "json", "ok", "process", "redis", "retry", "sometimes", "tcp",
   "with_update", os = { fields = { "sleep" } } }
@@ -25,9 +25,9 @@ for _, folder in ipairs { "docs", "harness", "nemesis", "scenarios", "tests" } d
   files[folder] = { read_globals = scenario }
 end
 files["targets/*.lua"] = { read_globals = target }
-files["targets/third_party"] = { read_globals = target }
-files["tests/harness/hosts/servers"] = { read_globals = target }
-files["tests/harness/cluster/servers"] = { read_globals = target }
+files["targets/runtime"] = { read_globals = target }
+files["tests/harness/worlds/hosts/servers"] = { read_globals = target }
+files["tests/harness/worlds/cluster/servers"] = { read_globals = target }
 
 -- The build joins the table `operations`, the dissector and the parts of the protocols into one file.
 files["targets/node/dissector.lua"] = {

@@ -65,9 +65,8 @@ sources := $(sort $(shell find base history checkers nemesis targets reports har
 check_library_sources := $(filter-out history/rundb/% base/folder.c base/embedded% base/program.c base/proc.c \
 	base/lua_bundle.c history/members.c history/logs.c,$(filter base/% history/% checkers/%,$(sources)))
 # Text files that become part of the program.
-embedded_files := $(sort $(wildcard nemesis/*.lua targets/*.lua targets/third_party/*.lua harness/lua/*.lua \
-	harness/lua/workloads/*.lua harness/bench/*.lua harness/hunt/*.lua scenarios/*.lua reports/*.css reports/*.js \
-	harness/target/*.lua harness/demo.sh harness/hosts/remote/start.sh))
+embedded_files := $(sort $(shell find harness -name '*.lua' -o -name '*.sh') \
+	$(wildcard nemesis/*.lua targets/*.lua targets/runtime/*.lua scenarios/*.lua reports/*.css reports/*.js))
 tests_named = $(sort $(shell find tests -name '$(1)' ! -path 'tests/toy/*' ! -path '*/servers/*' 2>/dev/null))
 test_sources := $(call tests_named,test_*.c)
 fuzz_sources := $(call tests_named,fuzz_*.c)
@@ -75,13 +74,13 @@ test_support_sources := $(filter-out $(test_sources) $(fuzz_sources),$(call test
 
 object_of = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 embedded := $(BUILD)/gen/embedded.c
-main_object := $(call object_of,harness/main.c)
+main_object := $(call object_of,harness/cli/main.c)
 # The code that runs for each simulated event, and for each line of a history file. gcc optimizes it as one unit. It
 # includes every protocol, so that `harrow compare` measures them alike.
 ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
-hot_sources := $(filter harness/sim/% harness/client/% targets/node/replica.c targets/kv/% targets/wal/% \
+hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% targets/node/replica.c targets/kv/% targets/wal/% \
 	targets/protocols/% base/operations.c base/members.c \
-	harness/regions.c harness/run/loop.c harness/workload/workload.c \
+	harness/worlds/regions.c harness/run/loop.c harness/script/workloads/workload.c \
 	$(addprefix history/,events.c history.c jsonl.c jsonl_fast_path.c line.c) \
 	nemesis/disk.c nemesis/active.c nemesis/link.c base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
 hot_object := $(BUILD)/obj/hot.o
@@ -133,7 +132,8 @@ archive = $(Q)mkdir -p $(@D) && rm -f $@ && $(AR) rcsD $@ $(filter %.o,$^)
 
 $(call object_of,$(check_library_sources)): private object_flags = $(library_flags)
 # Optimizing the test cases takes longer than running them. With sanitizers, that is true of all cold code.
-cold_sources := $(filter-out harness/sim/%,$(filter harness/% reports/% nemesis/% targets/third_party/%,$(sources)))
+cold_sources := $(filter-out harness/worlds/sim/%, \
+	$(filter harness/% reports/% nemesis/% targets/runtime/%,$(sources)))
 $(call object_of,$(cold_sources)): private object_flags = $(if $(findstring fuzzer,$(SANITIZE)),-O0)
 $(call object_of,$(test_sources)): private object_flags = \
 	-O0 $(if $(findstring fuzzer,$(SANITIZE)),-fno-sanitize=fuzzer-no-link)

@@ -100,7 +100,7 @@ struct fault_spec {
     struct disk_crash crash; /* POWER */
     uint32_t slow_percent;   /* SLOW: 1..99 */
     struct preempt_condition preempt;
-    struct change_condition change; /* MEMBERS: carried out by harness/members/, not by a world */
+    struct change_condition change; /* MEMBERS: carried out by harness/worlds/members/, not by a world */
 };
 
 /* The next two structs hold a FAULT_KIND row and a field row of faults.def. */

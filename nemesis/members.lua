@@ -1,5 +1,5 @@
 -- The methods of the cluster object that change the members. Each chooses nodes, starts faults of the kind "members",
--- and waits for their outcome. harness/members/ carries a change out, and refuses one that would lose a quorum.
+-- and waits for their outcome. harness/worlds/members/ carries a change out, and refuses one that would lose a quorum.
 local core = ...
 local lib = core.import("nemesis/cluster.lua")
 local names, contains, without, none = lib.names, lib.contains, core.without, lib.none

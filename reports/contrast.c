@@ -1,5 +1,5 @@
 /* How the failing run of a third-party system differs from its neighbours: the faults that it needs, and the log lines
- * that the passing ones lack. harness/hunt/contrast.c computes both. */
+ * that the passing ones lack. harness/search/explain/contrast.c computes both. */
 #include "reports/internal.h"
 
 enum { FINDINGS_MAX = 3, LINKS_MAX = 4, LINE_BYTES_MAX = 400 };

@@ -11,7 +11,7 @@
 #include "base/lua_bundle.h"
 #include "targets/node/catalogue.h"
 #include "targets/program.h"
-#include "targets/third_party/logs.h"
+#include "targets/runtime/logs.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "targets/node/variant.h"
-#include "targets/third_party/third_party.h"
+#include "targets/runtime/third_party.h"
 
 struct target {
     char *spec;        /* as the user named it: "raft", "etcd:reads=serializable", "./store.lua" */

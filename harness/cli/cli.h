@@ -7,9 +7,9 @@
 
 #include <stdio.h>
 
-#include "harness/hunt/hunt.h"
-#include "harness/hunt/repeat.h"
-#include "harness/hunt/shard.h"
+#include "harness/replay/repeat.h"
+#include "harness/search/search.h"
+#include "harness/search/shard.h"
 #include "history/adapt.h"
 #include "history/import.h"
 #include "reports/reports.h"

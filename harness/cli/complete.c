@@ -5,7 +5,7 @@
 
 #include "base/embedded.h"
 #include "checkers/transactions/transactions.h"
-#include "harness/kv/kv.h"
+#include "harness/cli/kv/kv.h"
 #include "targets/node/catalogue.h"
 
 PRINTF_LIKE(2, 3) static void offer_word(const char *typed, const char *format, ...) {

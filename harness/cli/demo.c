@@ -1,4 +1,4 @@
-/* harrow demo: runs the embedded script harness/demo.sh. */
+/* harrow demo: runs the embedded script harness/cli/demo.sh. */
 #include "harness/cli/cli.h"
 
 #include <errno.h>
@@ -9,6 +9,6 @@
 int command_demo(struct cli *c) {
     char self[4096];
     if (realpath("/proc/self/exe", self))
-        execlp("bash", "bash", "-c", embedded_find("harness/demo.sh")->text, "demo", self, cli_rundb_path(c), NULL);
+        execlp("bash", "bash", "-c", embedded_find("harness/cli/demo.sh")->text, "demo", self, cli_rundb_path(c), NULL);
     return cli_usage(c, "cannot start bash: %s", strerror(errno));
 }

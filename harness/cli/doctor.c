@@ -18,13 +18,13 @@
 
 #include "base/embedded.h"
 #include "base/resources.h"
-#include "harness/hosts/local/namespaces.h"
-#include "harness/hosts/remote/connect.h"
-#include "harness/hosts/simulated/kernel/kernel.h"
+#include "harness/kernel/kernel.h"
+#include "harness/worlds/hosts/local/namespaces.h"
+#include "harness/worlds/hosts/remote/connect.h"
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
 #include "nemesis/switch/switch.h"
-#include "targets/third_party/third_party.h"
+#include "targets/runtime/third_party.h"
 
 #define LOW_DISK_SPACE_BYTES (UINT64_C(100) << 20)
 #define PROBE_PORT 7400

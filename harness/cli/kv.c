@@ -1,9 +1,9 @@
-/* harrow kv: passes the options to harness/kv/. */
+/* harrow kv: passes the options to harness/cli/kv/. */
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
 
-#include "harness/kv/kv.h"
+#include "harness/cli/kv/kv.h"
 
 int command_kv(struct cli *c) {
     const char *nodes = cli_text(c, OPTION_NODES, getenv("HARROW_NODES"));

@@ -6,8 +6,8 @@
 #include "base/embedded.h"
 #include "checkers/transactions/transactions.h"
 #include "targets/node/catalogue.h"
+#include "targets/runtime/logs.h"
 #include "targets/target.h"
-#include "targets/third_party/logs.h"
 
 static void list_scenario(struct cli *c, const struct embedded_file *file, json_t *array) {
     struct error e = {{0}};

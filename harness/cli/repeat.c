@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "harness/hosts/programs.h"
-#include "harness/hosts/simulated/simulated.h"
+#include "harness/worlds/hosts/programs.h"
+#include "harness/worlds/hosts/simulated/simulated.h"
 
 /* Uses the target file that was stored with the run. The program itself is not stored, and may have changed. */
 static void restore_target(const struct run_options *o, const char *folder) {

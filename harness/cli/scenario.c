@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "base/resources.h"
-#include "harness/hosts/local/namespaces.h"
-#include "harness/hosts/remote/remote.h"
+#include "harness/worlds/hosts/local/namespaces.h"
+#include "harness/worlds/hosts/remote/remote.h"
 #include "targets/node/catalogue.h"
 
 #define WORDS_MAX 64 /* the limit on the words in all pragma lines of a scenario */

@@ -8,10 +8,10 @@
 #include "base/clock.h"
 #include "base/folder.h"
 #include "checkers/transactions/transactions.h"
-#include "harness/cluster/cluster.h"
-#include "harness/hosts/remote/remote.h"
+#include "harness/worlds/cluster/cluster.h"
+#include "harness/worlds/hosts/remote/remote.h"
 #include "targets/node/catalogue.h"
-#include "targets/third_party/logs.h"
+#include "targets/runtime/logs.h"
 
 #define STATUS_BAD_SCENARIO 254
 #define STATUS_INTERNAL_ERROR 255

@@ -1,8 +1,8 @@
 /* Private to harness/run: the state of a runner, and the functions that the files of this directory share. */
 #pragma once
 
-#include "harness/members/membership.h"
 #include "harness/run/run.h"
+#include "harness/worlds/members/membership.h"
 
 #define CLIENTS_MAX 4096u
 

@@ -15,7 +15,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "harness/members/membership.h"
+#include "harness/worlds/members/membership.h"
 
 #define NEMESES_MAX 256u /* limit on nemeses that run at once, including those from spawn() */
 #define EARLY_PRINTS_MAX 100u

@@ -37,6 +37,11 @@ bool script_run_file(lua_State *L) {
     return count > 0;
 }
 
+/* Stored runs and baselines know the default scenario by a name that is not the path of its file. */
+static const struct embedded_file *find_shipped(const char *name) {
+    return embedded_find(strcmp(name, "harness/hunt/anything.lua") == 0 ? "harness/search/hunt/anything.lua" : name);
+}
+
 static int load_scenario_protected(lua_State *L) {
     if (!script_run_file(L)) script_fail_at(L, 0, "a scenario must return a table: return { workload = ... }");
     scenario_read(L);
@@ -69,7 +74,7 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
     s->name = arena_copy(&s->arena, name, strlen(name) + 1);
     s->scenario.name = s->name;
     s->text = text;
-    const struct embedded_file *own = embedded_find(name);
+    const struct embedded_file *own = find_shipped(name);
     s->shipped = own && bytes_equal(text, bytes_of(own->text, own->size)) && s->options->sets_count == 0;
     s->params = json_object();
     s->sets_used = xcalloc(s->options->sets_count + 1, sizeof *s->sets_used);
@@ -145,11 +150,11 @@ static int find_embedded(const char *argument, char **name, struct bytes *text) 
         char path[256];
         int size = snprintf(path, sizeof path, "%s%s%s", forms[i].before, argument, forms[i].after);
         if (size < 0 || (size_t)size >= sizeof path) continue;
-        const struct embedded_file *file = embedded_find(path);
+        const struct embedded_file *file = find_shipped(path);
         if (!file) continue;
         void *copy = xmalloc(file->size + 1);
         memcpy(copy, file->text, file->size + 1);
-        *name = xstrdup(file->name);
+        *name = xstrdup(path);
         *text = bytes_of(copy, file->size);
         return 0;
     }

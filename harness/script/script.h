@@ -6,10 +6,10 @@
 #pragma once
 
 #include "checkers/checkers.h"
+#include "harness/run/judge/service/service.h"
 #include "harness/script/settings.h"
-#include "harness/service/service.h"
-#include "harness/workload/generator.h"
-#include "harness/world.h"
+#include "harness/script/workloads/generator.h"
+#include "harness/worlds/world.h"
 
 struct membership;
 struct script;

@@ -1,7 +1,7 @@
 /* The settings of a scenario: the rows of settings.def. */
 #pragma once
 
-#include "harness/world.h"
+#include "harness/worlds/world.h"
 
 enum setting_id {
 #define SETTING(constant, ...) SETTING_##constant,

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "checkers/streams/streams.h"
-#include "harness/bench/histories.h"
+#include "harness/cli/bench/histories.h"
 
 /* Beside the deadline. Sanitizers make all of it slower, and a deadline that is near leaves 25 ms to explain. */
 #define LATE_NS_MAX (300 * NS_PER_MS)

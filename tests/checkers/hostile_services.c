@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "harness/bench/histories.h"
+#include "harness/cli/bench/histories.h"
 #include "tests/checkers/hostile.h"
 
 #define OPS_MIN 100u      /* in fewer, some services only write, or only read */

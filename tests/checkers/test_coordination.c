@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "harness/bench/histories.h"
+#include "harness/cli/bench/histories.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/checkers/coordination_histories.h"

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "harness/bench/histories.h"
+#include "harness/cli/bench/histories.h"
 #include "history/import.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"

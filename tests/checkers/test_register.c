@@ -2,7 +2,7 @@
  * proofs of which nothing can be left out. HARROW_TEST_LONG=1 tries a million histories. */
 /* Tier: check */
 #include "checkers/linearizability/search_internal.h"
-#include "harness/bench/histories.h"
+#include "harness/cli/bench/histories.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/support.h"
 

@@ -2,7 +2,7 @@
  * HARROW_TEST_LONG=1 tries a million of these. */
 /* Tier: check HARROW_TEST_QUICK=1 */
 /* Tier: ci */
-#include "harness/bench/histories.h"
+#include "harness/cli/bench/histories.h"
 #include "history/import.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"

@@ -1,7 +1,7 @@
 /*
  * Tests a confinement on a kernel without mount_setattr, that it kills its programs when it ends, and that
  * faults reach all of them.
- * tests/harness/hosts/confinement.sh tests what nodes can reach.
+ * tests/harness/worlds/hosts/confinement.sh tests what nodes can reach.
  */
 /* Tier: check no-valgrind */
 #include <errno.h>
@@ -21,7 +21,7 @@
 
 #include <cmocka.h>
 
-#include "harness/hosts/local/namespaces.h"
+#include "harness/worlds/hosts/local/namespaces.h"
 #include "nemesis/process/process.h"
 #include "tests/support.h"
 

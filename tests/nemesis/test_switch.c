@@ -20,7 +20,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "harness/hosts/local/namespaces.h"
+#include "harness/worlds/hosts/local/namespaces.h"
 #include "nemesis/switch/internal.h"
 #include "tests/support.h"
 #include <jansson.h>

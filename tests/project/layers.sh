@@ -113,7 +113,7 @@ protocol_reach() {
 # Code that runs in the simulator takes the time from the simulator only.
 simulated_clocks() {
     awk '
-        $3 == "base/clock.h" && $1 ~ /^(base\/|harness\/sim\/|nemesis\/[^\/]*$|targets\/(kv|wal|protocols)\/)/ &&
+        $3 == "base/clock.h" && $1 ~ /^(base\/|harness\/worlds\/sim\/|nemesis\/[^\/]*$|targets\/(kv|wal|protocols)\/)/ &&
             $1 != "base/clock.c" {print $1 ":" $2 ": runs in the simulator and may not include " $3}'
 }
 

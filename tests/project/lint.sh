@@ -21,7 +21,7 @@ misjudged=(internalAstError uninitvar legacyUninitvar ctuuninitvar autoVariables
     invalidFunctionArgBool arrayIndexThenCheck nullPointerRedundantCheck ctunullpointer invalidPrintfArgType_uint
     missingIncludeSystem unknownMacro comparePointers:targets/node/catalogue.c
     leakNoVarFunctionCall:tests/history/test_jsonl.c
-    shiftTooManyBits:harness/client/client.c)
+    shiftTooManyBits:harness/worlds/client/client.c)
 
 export NODE_PATH=/usr/share/nodejs # lets Debian's eslint run on a Node.js from elsewhere
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/json_numbers.h"
-#include "targets/third_party/third_party.h"
+#include "targets/runtime/third_party.h"
 
 static const char *take_set_option(struct script *s, const char *name) {
     const char *value = NULL;

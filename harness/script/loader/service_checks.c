@@ -1,4 +1,4 @@
-/* The constructors of the checks in harness/service, such as new_leader { within = 2 }. */
+/* The constructors of the checks in harness/run/judge/service, such as new_leader { within = 2 }. */
 #include "harness/script/loader/loader.h"
 
 static const char *const examples[SERVICE_KINDS] = {

@@ -178,7 +178,7 @@ static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_State *L = f->L;
     struct script *s = script_of(L);
     int value = lua_gettop(L);
-    modules_push(L, "harness/lua/generator.lua");
+    modules_push(L, "harness/script/generators/generator.lua");
     lua_getfield(L, -1, "prepare");
     lua_pushvalue(L, value);
     lua_pushinteger(L, clients);

@@ -1,10 +1,10 @@
-/* Implements struct generator for generators in Lua, by calling the driver of harness/lua/generator_run.lua. Clients
+/* Implements struct generator for generators in Lua, by calling the driver of harness/script/generators/generator_run.lua. Clients
  * are numbered from 1 in Lua and from 0 in C. */
 #include "harness/script/runtime/runtime.h"
 
 #include <stdlib.h>
 
-static const char generator_module[] = "harness/lua/generator.lua";
+static const char generator_module[] = "harness/script/generators/generator.lua";
 
 struct generator_call { /* arguments and results of one protected call */
     struct lua_generator *g;

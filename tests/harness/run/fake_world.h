@@ -2,7 +2,7 @@
  * sets. Nothing is replicated; nothing is random. */
 #pragma once
 
-#include "harness/world.h"
+#include "harness/worlds/world.h"
 
 struct fake_answer {
     enum op_status status;

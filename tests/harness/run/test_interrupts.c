@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "harness/command.h"
+#include "harness/run/command.h"
 #include "harness/run/run.h"
 
 static void signals_less_than_a_second_apart_are_one(void **state) {

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "harness/service/internal.h"
+#include "harness/run/judge/service/internal.h"
 #include "history/members.h"
 #include "tests/harness/run/run_bench.h"
 

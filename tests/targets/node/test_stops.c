@@ -1,6 +1,6 @@
 /* Nodes of the simulated world that are told to end, and starts of them that fail. */
 /* Tier: check */
-#include "tests/harness/sim/sim_driver.h"
+#include "tests/harness/worlds/sim/sim_driver.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,8 +2,8 @@
  * accused under the same conditions. planted.sh shows each bug with the invariants.
  * */
 /* Tier: ci */
-#include "harness/world.h"
-#include "tests/harness/sim/sim_driver.h"
+#include "harness/worlds/world.h"
+#include "tests/harness/worlds/sim/sim_driver.h"
 #include "tests/support.h"
 
 #include <setjmp.h>

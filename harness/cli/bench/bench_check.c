@@ -1,0 +1,322 @@
+/* harrow bench check: measures the checkers on generated histories. One process generates a history, and another reads
+ * and checks it, as `harrow check` would. The benchmark reports the median CPU times of reading and of checking, and
+ * the peak memory. Each row of the table has its own goal. */
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "checkers/collections/collections.h"
+#include "checkers/coordination/coordination.h"
+#include "checkers/streams/streams.h"
+#include "checkers/transactions/patterns.h"
+#include "checkers/transactions/transactions.h"
+#include "harness/cli/bench/bench_internal.h"
+#include "harness/cli/bench/histories.h"
+
+#define HISTORY_SEED 1u
+#define DEADLINE_MS 10000u
+#define REPETITIONS 5u       /* how often each history is read and checked */
+#define TOTAL_MS_MAX 10000.0 /* repetitions stop after this total time */
+#define PARSE_MS_GOAL 200.0  /* the time allowed for parsing a million operations */
+#define MEMORY_MIB_GOAL 256.0
+
+struct row {
+    const char *name;
+    void (*check)(const struct history *h, const struct check_options *o, struct check_result *out);
+    struct bench_shape shape;
+    struct history *(*make)(const struct bench_shape *shape, uint64_t seed); /* NULL selects bench_history */
+    double check_ms_goal;                                                    /* the CPU time allowed */
+    double parse_ms_goal, memory_mib_goal;                                   /* 0: no goal */
+    bool with_stale; /* adds the row NAME-stale, whose history is invalid */
+    bool in_memory;  /* the history is too large for a file, so one process generates and checks it */
+};
+
+static void check_register(const struct history *h, const struct check_options *o, struct check_result *out) {
+    check_linearizable(h, model_find("register"), o, out);
+}
+
+static void check_cas_register(const struct history *h, const struct check_options *o, struct check_result *out) {
+    check_linearizable(h, model_find("cas-register"), o, out);
+}
+
+static void check_list_append(const struct history *h, const struct check_options *o, struct check_result *out) {
+    check_transactions(h, TRANSACTIONS_LIST_APPEND, "strict-serializable", o, out);
+}
+
+static void check_rw_register(const struct history *h, const struct check_options *o, struct check_result *out) {
+    check_transactions(h, TRANSACTIONS_RW_REGISTER, "strict-serializable", o, out);
+}
+
+static struct history *generate_history(const struct row *row, bool stale) {
+    struct bench_shape shape = row->shape;
+    shape.stale = stale;
+    return (row->make ? row->make : bench_history)(&shape, HISTORY_SEED);
+}
+
+#define MILLION 1000000
+#define ROW(name, checker, goal_ms, kind, operations, client_count, key_count)                                         \
+    name, .check = checker, .check_ms_goal = goal_ms, .shape.object = kind, .shape.ops = operations,                   \
+          .shape.clients = client_count, .shape.keys = key_count
+/* Defines a row in which each value is written only once, which is the fastest case for the checker. */
+#define UNIQUE_ROW(name, clients, keys, info)                                                                          \
+    ROW(name, check_register, 50, BENCH_REGISTER, MILLION, clients, keys),                                             \
+        .shape.info_ppm = info, .parse_ms_goal = PARSE_MS_GOAL, .memory_mib_goal = MEMORY_MIB_GOAL, .with_stale = true
+/* Defines a row that has its own generator of histories. */
+#define GENERATED(name, checker, generator, keys)                                                                      \
+    ROW(name, checker, 1000, BENCH_REGISTER, MILLION, 10, keys), .make = generator, .memory_mib_goal = 1024,           \
+                                                                 .with_stale = true
+
+static const struct row rows[] = {
+    {UNIQUE_ROW("register-10", 10, 1, 0)},
+    {UNIQUE_ROW("register-10-info-1", 10, 1, 10000)},
+    {UNIQUE_ROW("register-10-info-5", 10, 1, 50000)},
+    {UNIQUE_ROW("register-50", 50, 1, 0)},
+    {UNIQUE_ROW("register-50-info-1", 50, 1, 10000)},
+    {UNIQUE_ROW("register-50-info-5", 50, 1, 50000)},
+    {UNIQUE_ROW("register-100", 100, 1, 0)},
+    {UNIQUE_ROW("register-100-info-1", 100, 1, 10000)},
+    {UNIQUE_ROW("register-100-info-5", 100, 1, 50000)},
+    {ROW("register-large", check_register, 1000, BENCH_REGISTER, 10 * MILLION, 10, 1), .with_stale = true,
+     .in_memory = true},
+    {UNIQUE_ROW("keys-1000", 50, 1000, 0)},
+    {ROW("cas-chains", check_cas_register, 200, BENCH_CAS_REGISTER, MILLION, 10, 1), .with_stale = true},
+    {ROW("five-values-10", check_register, 2000, BENCH_REGISTER, MILLION, 10, 1), .shape.values = 5},
+    {ROW("five-values-50", check_register, 10000, BENCH_REGISTER, MILLION / 10, 50, 1), .shape.values = 5,
+     .with_stale = true},
+    {ROW("list-append", check_list_append, 1000, BENCH_LIST_TRANSACTIONS, MILLION, 10, 10), .memory_mib_goal = 1024,
+     .with_stale = true},
+    {ROW("rw-register", check_rw_register, 200, BENCH_REGISTER_TRANSACTIONS, MILLION / 10, 10, 10), .with_stale = true},
+    {ROW("fifo", check_fifo, 1000, BENCH_QUEUE, MILLION, 10, 1), .with_stale = true},
+    {ROW("fifo-info-1", check_fifo, 1000, BENCH_QUEUE, MILLION, 50, 1), .shape.info_ppm = 10000, .with_stale = true},
+    {ROW("queue", check_bag, 1000, BENCH_QUEUE, MILLION, 10, 1)},
+    {ROW("total-queue", check_total_queue, 1000, BENCH_QUEUE, MILLION, 10, 1)},
+    {ROW("stack", check_stack, 1000, BENCH_STACK, MILLION, 10, 1), .with_stale = true},
+    {ROW("priority-queue", check_priority_queue, 1000, BENCH_PRIORITY_QUEUE, MILLION, 10, 1), .with_stale = true},
+    {ROW("linearizable-set", check_linearizable_set, 1000, BENCH_SET, MILLION, 10, 1), .with_stale = true},
+    {ROW("set-full", check_set_full, 1000, BENCH_SET, MILLION, 10, 1), .shape.info_ppm = 10000},
+    {GENERATED("owned-mutex", check_owned_mutex, bench_mutexes, 10)},
+    {GENERATED("reentrant-mutex", check_reentrant_mutex, bench_reentrant_mutexes, 10)},
+    {GENERATED("semaphore", check_owned_semaphore, bench_semaphores, 5)},
+    {GENERATED("fenced-mutex", check_fenced_mutex, bench_mutexes, 10)},
+    {GENERATED("reentrant-fenced-mutex", check_reentrant_fenced_mutex, bench_reentrant_mutexes, 10)},
+    {GENERATED("fencing", check_fencing, bench_fencing, 10)},
+    {GENERATED("leases", check_leases, bench_leases, 40000)},
+    {GENERATED("tasks", check_tasks, bench_tasks, 10)},
+    {GENERATED("write-skew", check_write_skew, bench_write_skew, 0)},
+    {GENERATED("monotonic", check_monotonic, bench_monotonic, 1)},
+    {GENERATED("sequential-writes", check_sequential_writes, bench_sequential_writes, 0)},
+    {GENERATED("causal-reverse", check_causal_reverse, bench_causal_reverse, 5000)},
+    {GENERATED("log", check_log, bench_logs, 10), .shape.info_ppm = 10000},
+    {GENERATED("watch", check_watch, bench_watches, 10), .shape.info_ppm = 10000},
+};
+
+struct row_figures { /* a child process sends this struct to its parent through a pipe */
+    bool measured;
+    uint32_t operations;
+    enum verdict verdict;
+    uint32_t parses, checks; /* how often the history was parsed, and how often checked */
+    double parse_ms, first_check_ms, check_ms;
+    uint64_t memory_bytes; /* peak memory use; 0 if it was not measured */
+    char detail[200];
+};
+
+static double cpu_ms(void) {
+    return (double)clock_ns(CLOCK_PROCESS_CPUTIME_ID) / 1e6;
+}
+
+static uint64_t peak_memory_bytes(void) {
+    struct rusage used;
+    getrusage(RUSAGE_SELF, &used);
+    return (uint64_t)used.ru_maxrss * 1024;
+}
+
+static void measure_check(const struct row *row, const struct history *h, struct row_figures *f) {
+    const struct check_options o = {.deadline_ms = DEADLINE_MS};
+    double times_ms[REPETITIONS], all = 0;
+    uint32_t checks = 0;
+    while (checks < REPETITIONS && all < TOTAL_MS_MAX) {
+        struct check_result r = {0};
+        double begin = cpu_ms();
+        row->check(h, &o, &r);
+        all += times_ms[checks++] = cpu_ms() - begin;
+        f->verdict = r.verdict;
+        snprintf(f->detail, sizeof f->detail, "%s", r.detail);
+        check_result_free(&r);
+    }
+    f->checks = checks;
+    f->first_check_ms = times_ms[0];
+    f->check_ms = spread_of(times_ms, checks).median;
+    f->operations = h->count;
+    f->measured = true;
+}
+
+/* Returns the history, or NULL with the error in f->detail. */
+static struct history *measure_read(const char *path, struct row_figures *f) {
+    double times_ms[REPETITIONS], all = 0;
+    struct history *h = NULL;
+    while (f->parses < REPETITIONS && all < TOTAL_MS_MAX) {
+        struct error e = {{0}};
+        history_free(h);
+        h = history_new();
+        double begin = cpu_ms();
+        if (history_import_file(path, FORMAT_JSONL, h, NULL, &e)) {
+            snprintf(f->detail, sizeof f->detail, "%.190s", e.text);
+            history_free(h);
+            return NULL;
+        }
+        all += times_ms[f->parses++] = cpu_ms() - begin;
+    }
+    f->parse_ms = spread_of(times_ms, f->parses).median;
+    return h;
+}
+
+static void measure_file(const struct row *row, bool stale, const char *path, struct row_figures *f) {
+    struct history *h = measure_read(path, f);
+    if (!h) return;
+    measure_check(row, h, f);
+    f->memory_bytes = peak_memory_bytes();
+    history_free(h);
+}
+
+static void measure_in_memory(const struct row *row, bool stale, const char *path, struct row_figures *f) {
+    struct history *h = generate_history(row, stale);
+    measure_check(row, h, f);
+    history_free(h);
+}
+
+static void write_history_file(const struct row *row, bool stale, const char *path, struct row_figures *f) {
+    struct error e = {{0}};
+    struct history *h = generate_history(row, stale);
+    FILE *out = fopen(path, "w");
+    f->measured = out && history_export(h, FORMAT_JSONL, out, &e) == 0;
+    if (out && fclose(out)) f->measured = false;
+    if (!f->measured) snprintf(f->detail, sizeof f->detail, "cannot write the history to %.100s", path);
+    history_free(h);
+}
+
+/* Calls `run` in a child process, so that each peak of memory is measured separately. Returns false on failure. */
+static bool run_in_child(void (*run)(const struct row *, bool, const char *, struct row_figures *),
+                         const struct row *row, bool stale, const char *path, struct row_figures *f) {
+    int ends[2], status = 0;
+    *f = (struct row_figures){0};
+    if (pipe(ends)) return false;
+    fflush(NULL);
+    pid_t child = fork();
+    if (child == 0) {
+        run(row, stale, path, f);
+        _exit(write(ends[1], f, sizeof *f) == (ssize_t)sizeof *f ? 0 : 1);
+    }
+    close(ends[1]);
+    bool done = child > 0 && read(ends[0], f, sizeof *f) == (ssize_t)sizeof *f;
+    close(ends[0]);
+    if (child > 0) waitpid(child, &status, 0);
+    return done && f->measured;
+}
+
+static bool measure_row(const struct row *row, bool stale, struct row_figures *f) {
+    if (row->in_memory) return run_in_child(measure_in_memory, row, stale, NULL, f);
+    const char *folder = getenv("TMPDIR");
+    char *path = xformat("%s/harrow-bench-XXXXXX", folder ? folder : "/tmp");
+    int file = mkstemp(path);
+    bool done = file >= 0 && run_in_child(write_history_file, row, stale, path, f) &&
+                run_in_child(measure_file, row, stale, path, f);
+    if (file >= 0) {
+        close(file);
+        unlink(path);
+    }
+    free(path);
+    return done;
+}
+
+static enum verdict expected_verdict(bool stale) {
+    return stale ? VERDICT_INVALID : VERDICT_VALID;
+}
+
+static double memory_mib(const struct row_figures *f) {
+    return (double)f->memory_bytes / (1 << 20);
+}
+
+static bool meets_goal(const struct row *row, bool stale, const struct row_figures *f) {
+    return f->measured && f->verdict == expected_verdict(stale) && f->check_ms <= row->check_ms_goal &&
+           (row->parse_ms_goal == 0 || f->parse_ms <= row->parse_ms_goal) &&
+           (row->memory_mib_goal == 0 || memory_mib(f) <= row->memory_mib_goal);
+}
+
+static void print_row(FILE *out, const struct row *row, const char *name, bool stale, const struct row_figures *f) {
+    if (!f->measured) {
+        fprintf(out, "%-26s not measured: %s\n", name, f->detail[0] ? f->detail : "the process that measured it died");
+        return;
+    }
+    bool correct = f->verdict == expected_verdict(stale);
+    fprintf(out, "%-26s %8u  check %7.1f of %5.0f ms", name, f->operations, f->check_ms, row->check_ms_goal);
+    if (f->memory_bytes) fprintf(out, "  parse %6.1f ms  memory %4.0f MiB", f->parse_ms, memory_mib(f));
+    fprintf(out, "  %s%s%s, goal %s\n", verdict_name(f->verdict),
+            correct ? "" : ", but another verdict was expected: ", correct ? "" : f->detail,
+            meets_goal(row, stale, f) ? "met" : "missed");
+    fflush(out);
+}
+
+static void add_goal_to_json(json_t *out, const char *name, double goal) {
+    if (goal > 0) json_object_set_new(out, name, json_real(goal));
+}
+
+static json_t *row_json(const struct row *row, bool stale, const struct row_figures *f) {
+    if (!f->measured) return json_pack("{s:s, s:b}", "not_measured", f->detail, "goal_met", 0);
+    json_t *out = json_pack("{s:I, s:s, s:s, s:f, s:f, s:i}", "operations", (json_int_t)f->operations, "verdict",
+                            verdict_name(f->verdict), "expected", verdict_name(expected_verdict(stale)), "check_ms",
+                            f->check_ms, "first_check_ms", f->first_check_ms, "checks", (int)f->checks);
+    if (f->memory_bytes) {
+        json_object_set_new(out, "parse_ms", json_real(f->parse_ms));
+        json_object_set_new(out, "parses", json_integer(f->parses));
+        json_object_set_new(out, "memory_mib", json_real(memory_mib(f)));
+    }
+    add_goal_to_json(out, "check_ms_goal", row->check_ms_goal);
+    add_goal_to_json(out, "parse_ms_goal", row->parse_ms_goal);
+    add_goal_to_json(out, "memory_mib_goal", row->memory_mib_goal);
+    json_object_set_new(out, "goal_met", json_boolean(meets_goal(row, stale, f)));
+    return out;
+}
+
+struct row_counts {
+    uint32_t measured, correct, met;
+};
+
+/* Returns true if `name` begins with `wanted`. If `wanted` is the full name of a row, only that row matches. */
+static bool is_row_selected(const char *name, const char *wanted) {
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        if (strcmp(rows[i].name, wanted) == 0) return strcmp(name, wanted) == 0;
+    return strncmp(name, wanted, strlen(wanted)) == 0;
+}
+
+static void bench_row(struct cli *c, const struct row *row, bool stale, json_t *figures, struct row_counts *t) {
+    char *name = xformat("%s%s", row->name, stale ? "-stale" : "");
+    struct row_figures f;
+    if (is_row_selected(name, c->arguments_count > 1 ? c->arguments[1] : "") && !interrupt_count) {
+        measure_row(row, stale, &f);
+        print_row(cli_out(c), row, name, stale, &f);
+        json_object_set_new(figures, name, row_json(row, stale, &f));
+        t->measured++;
+        t->correct += f.measured && f.verdict == expected_verdict(stale);
+        t->met += meets_goal(row, stale, &f);
+    }
+    free(name);
+}
+
+int bench_check(struct cli *c) {
+    json_t *figures = json_object();
+    struct row_counts t = {0};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        bench_row(c, &rows[i], false, figures, &t);
+        if (rows[i].with_stale) bench_row(c, &rows[i], true, figures, &t);
+    }
+    if (t.measured == 0 && !interrupt_count) {
+        json_decref(figures);
+        return cli_usage(c, "no row of this benchmark begins with \"%s\"; `harrow bench check` prints all rows",
+                         c->arguments[1]);
+    }
+    if (t.measured > 1) fprintf(cli_out(c), "%u of %u rows meet their goals\n", t.met, t.measured);
+    bench_print_figures(c, "check", figures);
+    return t.correct == t.measured ? EXIT_VALID : EXIT_UNKNOWN;
+}

@@ -1,0 +1,100 @@
+/* harrow bench hunt: measures how fast the default hunt finds each planted bug, and how far the failure shrinks. */
+#include "harness/cli/bench/bench_internal.h"
+
+#include <stdlib.h>
+
+#include "targets/node/catalogue.h"
+
+#define SEED_SPACING UINT64_C(100000000) /* the first seed of repetition N is N * SEED_SPACING */
+#define REPETITIONS_MAX 1000u
+
+/* Returns the median of one field over the objects that have it, or 0 if none has it. */
+static double median_of_field(const json_t *objects, const char *field) {
+    size_t count = 0;
+    double *values = xcalloc(json_array_size(objects) + 1, sizeof *values);
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        const json_t *value = json_object_get(json_array_get(objects, i), field);
+        if (value) values[count++] = json_number_value(value);
+    }
+    qsort(values, count, sizeof *values, order_double);
+    double middle = values[count / 2];
+    free(values);
+    return middle;
+}
+
+static const char *const figures[] = {"seeds", "seconds", "faults", "operations", "shrink_seconds"};
+
+/* Prints the medians and adds them to `summary`. Returns `summary`. */
+static json_t *add_medians(const struct cli *c, json_t *summary, const json_t *objects) {
+    for (size_t i = 0; i < sizeof figures / sizeof *figures; i++) {
+        bool known = i < 2 || median_of_field(objects, "shrink_seconds") > 0;
+        double value = median_of_field(objects, figures[i]);
+        if (known) json_object_set_new(summary, figures[i], json_real(value));
+        if (known) fprintf(cli_out(c), " %10.*f", strstr(figures[i], "seconds") ? 2 : 0, value);
+    }
+    fputc('\n', cli_out(c));
+    fflush(cli_out(c));
+    return summary;
+}
+
+/* Returns 1 if the bug was found, 0 if not, or -1 on an error. */
+static int find_and_shrink_bug(const struct cli *c, struct run_options o, json_t *repetitions, struct error *e) {
+    struct found f;
+    struct shrunk small;
+    if (cli_find_failure(c, &o, cli_number(c, OPTION_FOR, 300 * NS_PER_S), &f, e)) return -1;
+    json_t *r = json_pack("{s:b, s:I, s:I, s:f, s:o}", "found", f.caught, "first_seed", (json_int_t)o.seed, "seeds",
+                          (json_int_t)(f.caught ? f.first.index + 1 : f.seeds_run), "seconds", f.wall_seconds, "by",
+                          json_text_or_null(f.by));
+    json_array_append_new(repetitions, r);
+    if (!f.caught || c->given[OPTION_NO_SHRINK]) return f.caught;
+    o.seed += f.first.index;
+    if (shrink(&o, &(struct shrink_options){.jobs = cli_jobs(c)}, &small, e)) return -1;
+    json_object_set_new(r, "faults", json_integer((json_int_t)small.faults));
+    json_object_set_new(r, "operations", json_integer((json_int_t)small.ops));
+    json_object_set_new(r, "shrink_seconds", json_real(small.wall_seconds));
+    json_object_set_new(r, "shrink_runs", json_integer((json_int_t)small.runs));
+    json_object_set_new(r, "stopped_early", json_boolean(small.stopped_early));
+    json_object_set_new(r, "undecided", json_text_or_null(small.undecided));
+    json_object_set_new(r, "scenario", json_text((char *)small.text.data));
+    buffer_free(&small.text);
+    return 1;
+}
+
+static int hunt_mutant(const struct cli *c, struct run_options o, struct seed_range range, json_t *rows,
+                       struct error *e) {
+    json_t *repetitions = json_array();
+    int found = 0, last = 0;
+    for (uint64_t n = range.first; n <= range.last && last >= 0 && !interrupt_count; n++) {
+        o.seed = n * SEED_SPACING;
+        last = find_and_shrink_bug(c, o, repetitions, e);
+        found += last > 0;
+    }
+    fprintf(cli_out(c), "%-34s %2d of %2zu", o.mutant, found, json_array_size(repetitions));
+    json_array_append_new(
+        rows, add_medians(c, json_pack("{s:s, s:i, s:o}", "id", o.mutant, "found", found, "repetitions", repetitions),
+                          repetitions));
+    return last < 0 ? -1 : 0;
+}
+
+int bench_hunt(struct cli *c) {
+    struct error e = {{0}};
+    struct source source;
+    struct seed_range range = c->given[OPTION_SEEDS] ? c->seeds : (struct seed_range){1, 20};
+    if (range.last > REPETITIONS_MAX)
+        return cli_usage(c, "--seeds selects the repetitions of this benchmark, as in 1..20; the limit is %u",
+                         REPETITIONS_MAX);
+    if (cli_check_mutants(c, 1, &e) || cli_source_load(&source, "anything", &e)) return cli_fail(EXIT_USAGE, c, &e);
+    json_t *rows = json_array();
+    int failed = 0;
+    fprintf(cli_out(c), "%-34s %8s %10s %10s %10s %10s %10s\n", "medians", "found", "seeds", "seconds", "faults",
+            "operations", "shrunk in");
+    for (size_t i = 0; mutant_at(i) && !failed && !interrupt_count; i++) {
+        c->given[OPTION_MUTANT] = mutant_at(i)->id;
+        if (cli_names_mutant(c, 1, mutant_at(i)))
+            failed = hunt_mutant(c, cli_source_options(&source, c), range, rows, &e);
+    }
+    fprintf(cli_out(c), "%-43s", "all");
+    bench_print_figures(c, "hunt", add_medians(c, json_pack("{s:o}", "mutants", rows), rows));
+    cli_source_free(&source);
+    return failed ? cli_fail(EXIT_INTERNAL, c, &e) : interrupt_count ? EXIT_UNKNOWN : EXIT_VALID;
+}

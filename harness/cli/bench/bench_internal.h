@@ -1,0 +1,15 @@
+/* Declares the benchmarks. Each benchmark returns an exit status. */
+#pragma once
+
+#include "harness/cli/bench/bench.h"
+
+int bench_check(struct cli *c);
+int bench_costs(struct cli *c);
+int bench_hunt(struct cli *c);
+int bench_local(struct cli *c);
+int bench_sim(struct cli *c);
+int bench_switch(struct cli *c);
+int bench_third_party(struct cli *c);
+
+/* With --json, prints the figures and a description of the machine. Always frees `figures`. */
+void bench_print_figures(const struct cli *c, const char *name, json_t *figures);

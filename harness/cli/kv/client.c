@@ -1,0 +1,213 @@
+/* The client sends one request at a time on its own event loop, and retries on other nodes. */
+#include "harness/cli/kv/kv_internal.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "targets/node/replica.h"
+
+enum { TRY_TIMEOUT_NS = 1000000000, RETRY_PAUSE_NS = 50000000, SEND_QUEUE_BYTES_MAX = 4 << 20 };
+
+int kv_cluster_parse(struct kv_cluster *k, const char *text, struct error *e) {
+    memset(k, 0, sizeof *k);
+    int count = kv_addresses("nodes", text, k->routes.given, e);
+    uv_loop_init(&k->loop);
+    channel_hub_init(&k->hub, &k->loop);
+    uv_timer_init(&k->loop, &k->timer);
+    k->timer.data = k;
+    for (uint32_t route = 0; route < KV_ROUTES_MAX; route++) k->nodes[route].cluster = k;
+    for (; (int)k->routes.given_count < count; k->routes.given_count++) {
+        struct kv_node *n = &k->nodes[k->routes.given_count];
+        size_t size = strcspn(text, ",");
+        snprintf(n->name, sizeof n->name, "%.*s", (int)size, text);
+        text += size + 1;
+    }
+    return count < 0 ? -1 : 0;
+}
+
+void kv_cluster_close(struct kv_cluster *k) {
+    for (uint32_t i = 0; i < KV_ROUTES_MAX; i++)
+        if (k->nodes[i].channel) channel_close(k->nodes[i].channel);
+    uv_close((uv_handle_t *)&k->timer, NULL);
+    while (k->hub.open) uv_run(&k->loop, UV_RUN_ONCE);
+    channel_hub_close(&k->hub);
+    uv_run(&k->loop, UV_RUN_DEFAULT);
+    uv_loop_close(&k->loop);
+    buffer_free(&k->reply);
+}
+
+static void on_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
+    struct kv_cluster *k = ((struct kv_node *)ctx)->cluster;
+    if (type == WIRE_HELLO) kv_routes_learn(&k->routes, payload);
+    if (type != k->wanted) return;
+    if (type == WIRE_REPLY && (payload.size < sizeof k->token || memcmp(payload.data, &k->token, sizeof k->token) != 0))
+        return;
+    k->answer->size = 0;
+    buffer_append(k->answer, payload.data, payload.size);
+    k->answered = true;
+}
+
+static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
+    struct kv_node *n = ctx;
+    n->channel = NULL;
+    if (n != n->cluster->asked) return;
+    n->cluster->sent = sent_all;
+    snprintf(n->cluster->why, sizeof n->cluster->why, "%s: %s", n->name, why);
+}
+
+static void on_timeout(uv_timer_t *timer) {
+    ((struct kv_cluster *)timer->data)->timed_out = true;
+}
+
+static struct channel *ensure_connected(struct kv_node *n, struct error *e) {
+    static const struct channel_events events = {.on_frame = on_frame, .on_close = on_close};
+    const uint8_t hello[10] = {[8] = WIRE_CLIENT, [9] = NODE_NONE}; /* cluster id 0 matches any cluster */
+    if (n->channel) return n->channel;
+    n->channel = channel_connect(&n->cluster->hub, &n->address, SEND_QUEUE_BYTES_MAX, &events, n, e);
+    if (n->channel) channel_send(n->channel, WIRE_HELLO, &(struct bytes){hello, sizeof hello}, 1);
+    return n->channel;
+}
+
+/* A member's route leads to another address after the member was replaced. */
+static struct kv_node *node_on_route(struct kv_cluster *k, uint32_t route) {
+    struct kv_node *n = &k->nodes[route];
+    struct sockaddr_in address = kv_route_address(&k->routes, route);
+    if (memcmp(&address, &n->address, sizeof address) == 0) return n;
+    if (n->channel) channel_close(n->channel);
+    n->channel = NULL;
+    n->address = address;
+    if (route >= NODES_MAX) address_text(&address, n->name);
+    return n;
+}
+
+/* Returns true if the answer has arrived, or if the request expects no answer and has been sent. */
+static bool request_done(const struct kv_cluster *k, const struct kv_node *n) {
+    return k->answered ||
+           (k->wanted == WIRE_TYPES && channel_connected(n->channel) && !channel_queued_bytes(n->channel));
+}
+
+int kv_ask(struct kv_cluster *k, uint32_t node, enum wire_type type, struct bytes frame, enum wire_type want,
+           uint64_t try_ns, struct buffer *answer) {
+    struct kv_node *n = k->asked = node_on_route(k, node);
+    uint64_t now = monotonic_ns(), left_ns = k->deadline_ns > now ? k->deadline_ns - now : 0;
+    struct error e;
+    k->wanted = want;
+    k->answer = answer;
+    k->answered = k->timed_out = k->sent = false;
+    if (!ensure_connected(n, &e)) {
+        snprintf(k->why, sizeof k->why, "%s: %.200s", n->name, e.text);
+        return -1;
+    }
+    channel_send(n->channel, type, &frame, 1);
+    uv_update_time(&k->loop);
+    uv_timer_start(&k->timer, on_timeout, (left_ns < try_ns ? left_ns : try_ns) / NS_PER_MS + 1, 0);
+    while (n->channel && !k->timed_out && !request_done(k, n)) uv_run(&k->loop, UV_RUN_ONCE);
+    if (!n->channel) return -1;
+    if (request_done(k, n)) return 0;
+    k->sent = channel_connected(n->channel);
+    snprintf(k->why, sizeof k->why, "%s: no answer in time", n->name);
+    channel_close(n->channel);
+    n->channel = NULL;
+    return -1;
+}
+
+/* Returns the signals that end kv_pause. With SIGCHLD, `harrow kv lock` notices when its command exits. */
+static sigset_t awaited_signals(void) {
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGINT);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGCHLD);
+    return set;
+}
+
+void kv_block_signals(void) {
+    sigset_t set = awaited_signals();
+    sigprocmask(SIG_BLOCK, &set, NULL);
+}
+
+/* Signals less than a second apart count as one, as in harness/run/command.c. */
+bool kv_pause(struct kv_cluster *k, uint64_t until_ns) {
+    uint64_t now = monotonic_ns(), ns = until_ns > now && !k->interrupt.si_signo ? until_ns - now : 0;
+    sigset_t set = awaited_signals();
+    siginfo_t info;
+    struct timespec time = {.tv_sec = (time_t)(ns / NS_PER_S), .tv_nsec = (long)(ns % NS_PER_S)};
+    int signal_number = sigtimedwait(&set, &info, &time);
+    now = monotonic_ns();
+    if (signal_number == SIGINT || signal_number == SIGTERM) {
+        if (now - k->interrupted_ns > NS_PER_S) k->interrupt = info;
+        k->interrupted_ns = now;
+    }
+    return k->interrupt.si_signo != 0;
+}
+
+static void back_off(struct kv_cluster *k) {
+    uint64_t until = monotonic_ns() + RETRY_PAUSE_NS;
+    kv_pause(k, until < k->deadline_ns ? until : k->deadline_ns);
+}
+
+static void choose_next_node(struct kv_cluster *k, uint8_t leader, uint32_t tries) {
+    uint32_t hint = kv_route_to(&k->routes, leader);
+    bool hinted = hint != KV_NO_ROUTE && hint != k->node;
+    k->node = hinted ? hint : kv_route_after(&k->routes, k->node, &k->turn);
+    if (!hinted || tries > k->routes.given_count) back_off(k); /* pause, since outdated leader hints can form a cycle */
+}
+
+/* Sends the request to k->node once. Returns 1 if there is a result, or 0 if the caller must retry. */
+static int send_request_once(struct kv_cluster *k, struct bytes frame, struct buffer *memory, struct kv_result *result,
+                             uint8_t *leader) {
+    *leader = NODE_NONE;
+    if (kv_ask(k, k->node, WIRE_REQUEST, frame, WIRE_REPLY, TRY_TIMEOUT_NS, memory)) {
+        k->ambiguous |= k->sent;
+        for (size_t i = 0; i < 2; i++)
+            if (k->served[i] == k->node + 1) k->served[i] = 0;
+        return 0;
+    }
+    struct wire_reply r;
+    const char *name = k->nodes[k->node].name;
+    if (!wire_reply_decode(bytes_of(memory->data, memory->size), &r)) {
+        snprintf(k->why, sizeof k->why, "%s: cannot decode the node's answer", name);
+        k->ambiguous = true;
+        return 0;
+    }
+    uint8_t status = r.status;
+    *leader = r.leader;
+    if (status == STATUS_OK && r.index != NO_INDEX && r.index > k->seen_index) k->seen_index = r.index;
+    if (status == STATUS_OK && kv_result_decode(r.result, result)) return 1;
+    k->ambiguous |= status == STATUS_UNKNOWN || status == STATUS_OK;
+    snprintf(k->why, sizeof k->why, "%s: %s", name,
+             status == STATUS_NOT_LEADER ? "this node is not the leader"
+             : status == STATUS_BUSY     ? "this node is busy"
+                                         : "the node removed the command from its log before it was committed");
+    if (status == STATUS_BUSY) *leader = NODE_NONE;
+    return 0;
+}
+
+int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *memory, struct kv_result *result) {
+    struct buffer frame = {0};
+    struct kv_command sent = *c;
+    bool reads = kv_command_reads_only(c);
+    if (reads && !c->session) sent.sequence = k->seen_index;
+    if (k->served[reads]) k->node = k->served[reads] - 1;
+    k->token++;
+    k->ambiguous = false;
+    buffer_append(&frame, &k->token, sizeof k->token);
+    size_t room = 64;
+    for (uint8_t i = 0; i < c->ops_count; i++)
+        room += 64 + c->ops[i].key.size + c->ops[i].value.bytes.size + c->ops[i].expected.bytes.size;
+    buffer_reserve(&frame, room);
+    size_t size = kv_command_encode(&sent, frame.data + frame.size, frame.capacity - frame.size);
+    assert(size > 0);
+    frame.size += size;
+    int found = 0;
+    for (uint32_t tries = 1; !found && !kv_pause(k, 0) && monotonic_ns() < k->deadline_ns; tries++) {
+        uint8_t leader;
+        found = send_request_once(k, bytes_of(frame.data, frame.size), memory, result, &leader);
+        if (!found) choose_next_node(k, leader, tries);
+    }
+    if (found) k->turn = 0;
+    k->served[reads] = found ? k->node + 1 : 0;
+    buffer_free(&frame);
+    return found ? 0 : -1;
+}

@@ -1,0 +1,141 @@
+/* Emulates futexes completely, because Linux's choice of the thread to wake is not deterministic. A waiting thread has
+ * the futex's address in `key`, and the value that it saw in `progress`. */
+#include <errno.h>
+#include <linux/futex.h>
+
+#include "harness/kernel/internal.h"
+
+static int command_of(const struct thread *t) {
+    return (int)syscall_arg(t, 1) & FUTEX_CMD_MASK;
+}
+
+static uint32_t bits_of(const struct thread *t) {
+    bool has_bits = command_of(t) == FUTEX_WAIT_BITSET || command_of(t) == FUTEX_WAKE_BITSET;
+    return has_bits ? (uint32_t)syscall_arg(t, 5) : FUTEX_BITSET_MATCH_ANY;
+}
+
+static bool is_private(const struct thread *t) {
+    return syscall_arg(t, 1) & FUTEX_PRIVATE_FLAG;
+}
+
+/* Finds out whether two addresses are the same memory, by changing one word for a moment. */
+static bool is_same_memory(const struct thread *a, uint64_t at_a, const struct thread *b, uint64_t at_b) {
+    uint32_t value, seen;
+    if (!memory_read(a, at_a, &value, sizeof value) || !memory_read(b, at_b, &seen, sizeof seen) || seen != value)
+        return false;
+    if (!memory_write(a, at_a, &(uint32_t){~value}, sizeof value)) return at_a == at_b;
+    memory_read(b, at_b, &seen, sizeof seen);
+    memory_write(a, at_a, &value, sizeof value);
+    return seen != value;
+}
+
+static bool waits_on_futex(const struct thread *t, const struct thread *by, uint64_t address) {
+    if (t->state != THREAD_WAITING || t->wait != WAIT_FUTEX || !(bits_of(t) & bits_of(by))) return false;
+    if (t->program == by->program && t->key == address) return true;
+    return !is_private(t) && !is_private(by) && t->program->host == by->program->host &&
+           t->key % PAGE_BYTES == address % PAGE_BYTES && is_same_memory(by, address, t, t->key);
+}
+
+/* Returns the thread that has waited longest on a futex, or NULL. */
+static struct thread *first_waiter(const struct thread *by, uint64_t address) {
+    const struct kernel *k = by->k;
+    struct thread *first = NULL;
+    for (size_t i = 0; i < k->threads_count; i++) {
+        struct thread *t = k->threads[i];
+        if ((!first || t->wait_order < first->wait_order) && waits_on_futex(t, by, address)) first = t;
+    }
+    return first;
+}
+
+static int64_t wake_waiters(const struct thread *by, uint64_t address, uint64_t count) {
+    int64_t woken = 0;
+    for (struct thread *t; woken < (int32_t)count && (t = first_waiter(by, address)); woken++)
+        thread_wake(t, WAKE_EVENT);
+    return woken;
+}
+
+/* Answers the call with an error unless the futex has the expected value. */
+static bool has_value(struct thread *t, uint32_t expected) {
+    uint32_t value = 0;
+    bool is_mapped = memory_read(t, syscall_arg(t, 0), &value, sizeof value);
+    if (!is_mapped || value != expected) syscall_return(t, is_mapped ? -EAGAIN : -EFAULT);
+    return !t->answered;
+}
+
+static void futex_wait(struct thread *t) {
+    if (!t->wake) {
+        enum time_base base = syscall_arg(t, 1) & FUTEX_CLOCK_REALTIME ? TIME_WALL : TIME_MONOTONIC;
+        uint64_t timeout_at = syscall_arg(t, 3);
+        if (command_of(t) == FUTEX_WAIT ? !deadline_read_relative(t, timeout_at, 1, &t->deadline)
+                                        : !deadline_read_absolute(t, timeout_at, base, &t->deadline))
+            return;
+        if (deadline_has_passed(t)) throttle_count_fruitless(t);
+    }
+    t->key = syscall_arg(t, 0);
+    t->progress = (uint32_t)syscall_arg(t, 2);
+    if (t->wake == WAKE_EVENT || t->wake == WAKE_DEADLINE)
+        syscall_return(t, t->wake == WAKE_EVENT ? 0 : -ETIMEDOUT);
+    else if (has_value(t, (uint32_t)t->progress))
+        syscall_block(t, WAIT_FUTEX, -ETIMEDOUT);
+}
+
+/* A waiter in another process may have the second futex at another address. It is woken instead, which programs must
+ * tolerate. */
+static void futex_requeue(struct thread *t) {
+    uint64_t from = syscall_arg(t, 0), to = syscall_arg(t, 4);
+    uint32_t value = 0;
+    if (command_of(t) == FUTEX_CMP_REQUEUE && !has_value(t, (uint32_t)syscall_arg(t, 5))) return;
+    int64_t woken = wake_waiters(t, from, syscall_arg(t, 2)), moved = 0;
+    memory_read(t, to, &value, sizeof value);
+    for (struct thread *waiter; moved < (int32_t)syscall_arg(t, 3) && (waiter = first_waiter(t, from)); moved++) {
+        waiter->key = to;
+        waiter->progress = value;
+        if (waiter->program != t->program || to == from) thread_wake(waiter, WAKE_EVENT);
+    }
+    syscall_return(t, woken + moved);
+}
+
+/* Emulates FUTEX_WAKE_OP, which also changes a second futex and wakes its waiters if the old value passes a test. */
+static void futex_wake_op(struct thread *t) {
+    uint64_t second = syscall_arg(t, 4);
+    uint32_t code = (uint32_t)syscall_arg(t, 5), old = 0;
+    uint32_t operand = code >> 12 & 0xfff, compared = code & 0xfff;
+    if (code >> 28 & FUTEX_OP_OPARG_SHIFT) operand = 1u << (operand & 31);
+    if (!memory_read(t, second, &old, sizeof old)) {
+        syscall_return(t, -EFAULT);
+        return;
+    }
+    const uint32_t results[] = {operand, old + operand, old | operand, old & ~operand, old ^ operand};
+    uint32_t changed = results[(code >> 28 & 7) % 5];
+    memory_write(t, second, &changed, sizeof changed);
+    int32_t a = (int32_t)old, b = (int32_t)compared;
+    const bool holds[] = {a == b, a != b, (a < b), a <= b, (a > b), a >= b};
+    int64_t woken = wake_waiters(t, syscall_arg(t, 0), syscall_arg(t, 2));
+    if (holds[(code >> 24 & 15) % 6]) woken += wake_waiters(t, second, syscall_arg(t, 3));
+    syscall_return(t, woken);
+}
+
+void handle_futex(struct thread *t) {
+    uint64_t count = (int32_t)syscall_arg(t, 2) > 0 ? syscall_arg(t, 2) : 1; /* Linux wakes at least one */
+    if (syscall_arg(t, 0) % sizeof(uint32_t) || !bits_of(t)) return;         /* Linux returns EINVAL */
+    switch (command_of(t)) {
+    case FUTEX_WAIT:
+    case FUTEX_WAIT_BITSET: futex_wait(t); break;
+    case FUTEX_WAKE:
+    case FUTEX_WAKE_BITSET: syscall_return(t, wake_waiters(t, syscall_arg(t, 0), count)); break;
+    case FUTEX_REQUEUE:
+    case FUTEX_CMP_REQUEUE: futex_requeue(t); break;
+    case FUTEX_WAKE_OP: futex_wake_op(t); break;
+    default: report_finding(t, FINDING_UNSUPPORTED, "futex with priority inheritance"); syscall_return(t, -ENOSYS);
+    }
+}
+
+/* Linux wakes the joiners of a thread and the waiters of its robust mutexes, all through shared futexes. */
+void futex_recheck(struct kernel *k, uint8_t host) {
+    for (size_t i = 0; i < k->threads_count; i++) {
+        struct thread *t = k->threads[i];
+        uint32_t value;
+        if (t->state != THREAD_WAITING || t->wait != WAIT_FUTEX || t->program->host != host || is_private(t)) continue;
+        if (memory_read(t, t->key, &value, sizeof value) && value != t->progress) thread_wake(t, WAKE_EVENT);
+    }
+}

@@ -1,0 +1,236 @@
+/*
+ * Simulated times and numbers of files. Linux stamps files with real time, so we keep times of our own, and inotify
+ * tells us which files a thread has changed in its turn. That costs no stop at a write, a rename or the like.
+ *
+ * A file of the machine that the run has not written keeps its times, because caches of compiled code depend on them.
+ * Any other file that we meet for the first time, such as a pipe, gets the current time.
+ */
+#include "harness/kernel/inodes.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/inotify.h>
+#include <sys/statfs.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#define FIRST_NUMBER 2000000000u /* above the inode numbers of most disks, and small enough for an int */
+#define FIRST_DEVICE 1000u       /* the minor number of the first place */
+#define MQUEUE_MAGIC 0x19800202
+#define NAME_EVENTS (IN_CREATE | IN_DELETE | IN_MOVE)
+#define STATUS_EVENTS (IN_ATTRIB | IN_MOVE_SELF)
+
+/* The file systems whose device numbers depend on what else is mounted on the machine. */
+static const struct place {
+    const char *path; /* below /proc/PID; NULL stands for the folder of kernel_options */
+    long type;
+    bool is_own; /* only the run creates files there, so their inode numbers repeat */
+} places[] = {
+    {"cwd", FUSE_SUPER_MAGIC, true},   {"cwd", TMPFS_MAGIC, true},
+    {"root/tmp", TMPFS_MAGIC, true},   {"root/dev/shm", TMPFS_MAGIC, true},
+    {NULL, TMPFS_MAGIC, true},         {"root/run", TMPFS_MAGIC},
+    {"root/dev", TMPFS_MAGIC},         {"root/dev/pts", DEVPTS_SUPER_MAGIC},
+    {"root/dev/mqueue", MQUEUE_MAGIC}, {"root/proc", PROC_SUPER_MAGIC},
+    {"root/sys", SYSFS_MAGIC},
+};
+#define PLACES (sizeof places / sizeof *places)
+
+struct inodes {
+    int watcher;         /* an inotify descriptor */
+    bool has_overflowed; /* it has lost events */
+    struct inode *all;
+    size_t count, capacity;
+    struct map64 by_identity, by_watch; /* indexes into `all` */
+    uint64_t numbers_used;
+    dev_t devices[KERNEL_HOSTS_MAX][PLACES]; /* the real ones, or 0 */
+    uint64_t stamped_ns[KERNEL_HOSTS_MAX];
+};
+
+struct inodes *inodes_new(struct error *e) {
+    int watcher = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+    if (watcher < 0) {
+        error_set(e,
+                  "cannot watch files: %s; each worker needs one instance of inotify, so use fewer --jobs, or raise "
+                  "the sysctl fs.inotify.max_user_instances",
+                  strerror(errno));
+        return NULL;
+    }
+    struct inodes *s = xcalloc(1, sizeof *s);
+    s->watcher = watcher;
+    return s;
+}
+
+void inodes_free(struct inodes *s) {
+    if (!s) return;
+    close(s->watcher);
+    map64_free(&s->by_identity);
+    map64_free(&s->by_watch);
+    free(s->all);
+    free(s);
+}
+
+struct descriptor_path descriptor_path(int fd) {
+    struct descriptor_path path;
+    snprintf(path.text, sizeof path.text, "/proc/self/fd/%d", fd);
+    return path;
+}
+
+/* Two changes in one instant still get different times. */
+struct statx_timestamp inode_time_now(struct kernel *k, uint8_t host) {
+    uint64_t ns = host_time_ns(k, host, TIME_WALL), *last_ns = &k->inodes->stamped_ns[host];
+    *last_ns = ns = ns <= *last_ns && *last_ns - ns < NS_PER_MS ? *last_ns + 1 : ns;
+    return (struct statx_timestamp){.tv_sec = (int64_t)(ns / NS_PER_S), .tv_nsec = (uint32_t)(ns % NS_PER_S)};
+}
+
+static dev_t device_of(const struct statx *st) {
+    return makedev(st->stx_dev_major, st->stx_dev_minor);
+}
+
+static const struct place *place_of(const struct inodes *s, uint8_t host, const struct statx *real) {
+    for (size_t i = 0; i < PLACES; i++)
+        if (s->devices[host][i] == device_of(real)) return &places[i];
+    return NULL;
+}
+
+/* A file keeps its identity when its disk is mounted again after a power loss. */
+static uint64_t identity_of(const struct inodes *s, uint8_t host, const struct statx *real) {
+    const struct place *place = place_of(s, host, real);
+    uint64_t device = place ? hash_mix(host + 1u, (uint64_t)(place - places)) : hash_u64(device_of(real));
+    return hash_mix(device, real->stx_ino);
+}
+
+static bool is_machine_file(const struct inodes *s, uint8_t host, const struct statx *real) {
+    return !place_of(s, host, real) && real->stx_nlink &&
+           (S_ISREG(real->stx_mode) || S_ISDIR(real->stx_mode) || S_ISLNK(real->stx_mode));
+}
+
+static void renew(struct kernel *k, uint8_t host, struct inode *inode, const struct statx *real, bool keeps_number) {
+    const struct place *place = place_of(k->inodes, host, real);
+    struct statx_timestamp now = inode_time_now(k, host);
+    keeps_number |= place && place->is_own;
+    *inode =
+        (struct inode){keeps_number ? real->stx_ino : FIRST_NUMBER + k->inodes->numbers_used++, now, now, now, now};
+}
+
+struct inode *inode_get(struct kernel *k, uint8_t host, const struct statx *real) {
+    struct inodes *s = k->inodes;
+    bool is_new;
+    uint64_t *index = map64_put(&s->by_identity, identity_of(s, host, real), &is_new);
+    if (is_new) {
+        ARRAY_ROOM(s->all, s->count, s->capacity);
+        *index = s->count++;
+        renew(k, host, &s->all[*index], real, is_machine_file(s, host, real));
+    }
+    return &s->all[*index];
+}
+
+uint64_t file_number(struct kernel *k, uint8_t host, int fd) {
+    struct statx st;
+    if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st)) return 0;
+    return inode_get(k, host, &st)->number;
+}
+
+void inode_watch(const struct thread *t, const char *path, const struct statx *real, bool may_be_new) {
+    struct inodes *s = t->k->inodes;
+    int watch =
+        inotify_add_watch(s->watcher, path, STATUS_EVENTS | (S_ISDIR(real->stx_mode) ? NAME_EVENTS : IN_MODIFY));
+    struct inode *inode = inode_get(t->k, t->program->host, real);
+    bool is_new = true; /* Linux reuses inode numbers, but not watches */
+    if (watch >= 0)
+        *map64_put(&s->by_watch, (uint64_t)watch, &is_new) = (uint64_t)(inode - s->all);
+    else if (errno == ENOSPC)
+        report_finding(t, FINDING_NOT_REPEATABLE, "times of files stand still; raise fs.inotify.max_user_watches");
+    if (is_new && may_be_new) renew(t->k, t->program->host, inode, real, false);
+}
+
+void inodes_update(struct kernel *k, uint8_t host) {
+    struct inodes *s = k->inodes;
+    struct statx_timestamp now = {0};
+    _Alignas(struct inotify_event) char events[4096];
+    for (ssize_t size; (size = read(s->watcher, events, sizeof events)) > 0;) {
+        for (const char *at = events; at < events + size;) {
+            const struct inotify_event *event = (const void *)at;
+            const uint64_t *index = map64_get(&s->by_watch, (uint64_t)event->wd);
+            bool modified = event->mask & (IN_MODIFY | NAME_EVENTS);
+            at += sizeof *event + event->len;
+            if (event->mask & IN_Q_OVERFLOW) s->has_overflowed = true;
+            if (!index || !(modified || (event->mask & STATUS_EVENTS && !event->len))) continue;
+            if (!now.tv_sec) now = inode_time_now(k, host);
+            s->all[*index].changed = now;
+            if (modified) s->all[*index].modified = now;
+        }
+    }
+}
+
+void inodes_update_for(const struct thread *t) {
+    inodes_update(t->k, t->program->host);
+    if (t->k->inodes->has_overflowed)
+        report_finding(t, FINDING_NOT_REPEATABLE, "times of files may be old; raise fs.inotify.max_queued_events");
+}
+
+static void watch_path(const struct thread *t, const char *path, bool may_be_new) {
+    struct statx st;
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st)) return;
+    if (S_ISREG(st.stx_mode) || S_ISDIR(st.stx_mode)) inode_watch(t, path, &st, may_be_new);
+}
+
+static void watch_tree(const struct thread *t, char *top, dev_t device) {
+    FTS *walk = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_XDEV, NULL);
+    for (FTSENT *entry; walk && (entry = fts_read(walk));)
+        if ((entry->fts_info == FTS_D || entry->fts_info == FTS_F) && entry->fts_statp->st_dev == device)
+            watch_path(t, entry->fts_path, false);
+    if (walk) fts_close(walk);
+}
+
+void inodes_on_start(const struct thread *t) {
+    uint8_t host = t->program->host;
+    dev_t *devices = t->k->inodes->devices[host];
+    char path[64];
+    memset(devices, 0, PLACES * sizeof *devices);
+    for (size_t i = 0; i < PLACES; i++) {
+        struct stat st;
+        struct statfs system;
+        snprintf(path, sizeof path, "/proc/%d/%s", t->tid, places[i].path ? places[i].path : "");
+        const char *top = places[i].path ? path : t->k->options.folder;
+        if (stat(top, &st) || statfs(top, &system) || system.f_type != places[i].type) continue;
+        devices[i] = st.st_dev;
+        if (places[i].is_own && places[i].path && !is_caller_host(t->k, host)) watch_tree(t, path, st.st_dev);
+    }
+    snprintf(path, sizeof path, "/proc/%d/fd/%d", t->tid, STDOUT_FILENO);
+    watch_path(t, path, true);
+}
+
+/* Other users of the machine change its folders, such as /run and the one that holds all runs. */
+static void disguise_machine_file(struct statx *st) {
+    if (S_ISDIR(st->stx_mode))
+        st->stx_mtime = st->stx_ctime = st->stx_btime =
+            (struct statx_timestamp){.tv_sec = (int64_t)(KERNEL_WALL_START_NS / NS_PER_S)};
+    st->stx_atime = st->stx_mtime;
+}
+
+void inode_disguise(struct kernel *k, uint8_t host, struct statx *st) {
+    const struct place *place = place_of(k->inodes, host, st);
+    bool is_own = place && place->is_own;
+    if (is_machine_file(k->inodes, host, st) && !map64_get(&k->inodes->by_identity, identity_of(k->inodes, host, st))) {
+        disguise_machine_file(st);
+    } else {
+        const struct inode *inode = inode_get(k, host, st);
+        st->stx_ino = inode->number;
+        st->stx_atime = inode->accessed;
+        st->stx_btime = inode->born;
+        st->stx_ctime = inode->changed;
+        st->stx_mtime = inode->modified;
+        if (!place) st->stx_blocks = (st->stx_size + 511) / 512; /* a real disk allocates blocks when it likes */
+    }
+    if (S_ISDIR(st->stx_mode) && !is_own) {
+        st->stx_nlink = 1; /* as on file systems that do not count subfolders */
+        st->stx_size = st->stx_blocks = 0;
+    }
+    if (!place) return;
+    st->stx_dev_major = 0;
+    st->stx_dev_minor = FIRST_DEVICE + (uint32_t)(place - places);
+}

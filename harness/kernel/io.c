@@ -1,0 +1,247 @@
+/*
+ * Reads and writes. Linux executes those that cannot block. For the others we switch the descriptor to O_NONBLOCK for a
+ * moment, which no other thread can notice, and repeat the call until it has transferred as much as it would on Linux.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "harness/kernel/internal.h"
+
+#define TRACED_OUTPUT_BYTES_MAX 1000 /* the most bytes of one buffer that the trace shows */
+#define UNCHECKED_CALLS_MAX 20u      /* after so many calls at one time, we check whether a read finds anything */
+
+enum layout { BUFFER, VECTOR, MESSAGE, MESSAGES };
+
+struct io_call {
+    bool writes;
+    enum layout layout;                               /* of argument 1 */
+    enum { ON_ANYTHING, ON_FILES, ON_SOCKETS } works; /* elsewhere it fails at once */
+    uint64_t flags;                                   /* MSG_* */
+    bool drops_address; /* TCP ignores the address of a sendto, which a UNIX socket would refuse */
+};
+
+static struct io_call describe(const struct thread *t) {
+    bool at_position = (int64_t)syscall_arg(t, 3) != -1;
+    uint64_t no_wait = syscall_arg(t, 5) & RWF_NOWAIT ? MSG_DONTWAIT : 0;
+    switch (t->call) {
+    case CALL_read:
+    case CALL_write: return (struct io_call){t->call == CALL_write, BUFFER};
+    case CALL_readv:
+    case CALL_writev: return (struct io_call){t->call == CALL_writev, VECTOR};
+    case CALL_pread64:
+    case CALL_pwrite64: return (struct io_call){t->call == CALL_pwrite64, BUFFER, ON_FILES};
+    case CALL_preadv:
+    case CALL_pwritev: return (struct io_call){t->call == CALL_pwritev, VECTOR, ON_FILES};
+    case CALL_preadv2:
+    case CALL_pwritev2:
+        return (struct io_call){t->call == CALL_pwritev2, VECTOR, at_position ? ON_FILES : ON_ANYTHING, no_wait};
+    case CALL_recvfrom:
+    case CALL_sendto: return (struct io_call){t->call == CALL_sendto, BUFFER, ON_SOCKETS, syscall_arg(t, 3)};
+    case CALL_recvmsg:
+    case CALL_sendmsg: return (struct io_call){t->call == CALL_sendmsg, MESSAGE, ON_SOCKETS, syscall_arg(t, 2)};
+    default: return (struct io_call){t->call == CALL_sendmmsg, MESSAGES, ON_SOCKETS, syscall_arg(t, 3)};
+    }
+}
+
+void io_each_buffer(struct thread *t, bool (*visit)(struct thread *t, uint64_t at, uint64_t size, void *ctx),
+                    void *ctx) {
+    enum layout layout = describe(t).layout;
+    uint64_t at = syscall_arg(t, 1), count = syscall_arg(t, 2);
+    struct msghdr message;
+    struct iovec buffers[IOV_MAX];
+    if (layout == BUFFER) visit(t, at, count, ctx);
+    if (layout == BUFFER || layout == MESSAGES) return;
+    if (layout == MESSAGE) {
+        if (!memory_read(t, at, &message, sizeof message)) return;
+        at = (uintptr_t)message.msg_iov;
+        count = message.msg_iovlen;
+    }
+    if (count > IOV_MAX || !memory_read(t, at, buffers, count * sizeof *buffers)) return;
+    for (size_t i = 0; i < count && visit(t, (uintptr_t)buffers[i].iov_base, buffers[i].iov_len, ctx); i++) continue;
+}
+
+static bool trace_output(struct thread *t, uint64_t at, uint64_t size, void *ctx) {
+    char text[TRACED_OUTPUT_BYTES_MAX];
+    if (size > sizeof text) size = sizeof text;
+    if (!memory_read(t, at, text, size)) return false;
+    while (size && text[size - 1] == '\n') size--;
+    if (size) trace(t->k, "%s prints: %.*s", host_name(t->k, t->program->host).text, (int)size, text);
+    return true;
+}
+
+struct rest { /* the first piece of a call's buffers that has not been transferred */
+    uint64_t skip, at, size;
+};
+
+static bool find_rest(struct thread *t, uint64_t at, uint64_t size, void *ctx) {
+    struct rest *rest = ctx;
+    if (size > rest->skip)
+        *rest = (struct rest){.at = at + rest->skip, .size = size - rest->skip};
+    else
+        rest->skip -= size;
+    return !rest->size;
+}
+
+static struct rest rest_of(struct thread *t) {
+    struct rest rest = {.skip = t->progress};
+    io_each_buffer(t, find_rest, &rest);
+    return rest;
+}
+
+static int socket_option(int fd, int option) { /* 0 if it is no socket */
+    int value = 0;
+    getsockopt(fd, SOL_SOCKET, option, &value, &(socklen_t){sizeof value});
+    return value;
+}
+
+struct deadline socket_deadline(const struct thread *t, int copy, int option) {
+    struct timeval timeout = {0};
+    getsockopt(copy, SOL_SOCKET, option, &timeout, &(socklen_t){sizeof timeout});
+    if ((!timeout.tv_sec && !timeout.tv_usec) || timeout.tv_sec > INT32_MAX) return (struct deadline){TIME_NEVER};
+    return deadline_after(t, (uint64_t)timeout.tv_sec * NS_PER_S + (uint64_t)timeout.tv_usec * NS_PER_US);
+}
+
+/* Blocks until the descriptor is ready. A call that has transferred something returns that instead of an error. */
+static void block_on(struct thread *t, int copy, short events) {
+    if (!t->wake) t->deadline = socket_deadline(t, copy, events == POLLIN ? SO_RCVTIMEO : SO_SNDTIMEO);
+    wait_add_descriptor(t, copy, events);
+    if (t->progress && (signal_interrupts(t) || deadline_has_passed(t)))
+        syscall_return(t, (int64_t)t->progress);
+    else
+        syscall_block(t, WAIT_DESCRIPTORS, -EAGAIN);
+}
+
+static bool is_ready(int copy, short events) {
+    return descriptors_ready(&(struct pollfd){.fd = copy, .events = events}, 1);
+}
+
+static void count_if_fruitless(struct thread *t, int copy, short events) {
+    if (t->throttle.calls > UNCHECKED_CALLS_MAX && !is_ready(copy, events)) throttle_count_fruitless(t);
+}
+
+bool descriptor_await_input(struct thread *t, int copy) {
+    if (fcntl(copy, F_GETFL) & O_NONBLOCK) {
+        count_if_fruitless(t, copy, POLLIN);
+        return true;
+    }
+    if (is_ready(copy, POLLIN)) return true;
+    block_on(t, copy, POLLIN);
+    return false;
+}
+
+static int64_t transfer_rest(struct thread *t, struct io_call call, struct rest rest, bool is_socket) {
+    enum syscall_number socket_call = call.writes ? CALL_sendto : CALL_recvfrom;
+    const uint64_t args[6] = {syscall_arg(t, 0), rest.at, rest.size, call.flags};
+    return syscall_execute_as(t, is_socket ? socket_call : CALL_write, args);
+}
+
+/* Executes a call on a descriptor in blocking mode. With `whole`, it goes on until all its buffers are transferred. */
+static void transfer(struct thread *t, struct io_call call, int copy, int mode, bool is_socket, bool whole) {
+    int64_t result;
+    fcntl(copy, F_SETFL, mode | O_NONBLOCK);
+    for (struct rest rest = rest_of(t);;) {
+        result = t->progress || call.drops_address ? transfer_rest(t, call, rest, is_socket) : syscall_execute(t);
+        if (result <= 0 || !whole) break;
+        t->progress += (uint64_t)result;
+        if (!(rest = rest_of(t)).size) break;
+    }
+    fcntl(copy, F_SETFL, mode);
+    if (result == -EAGAIN)
+        block_on(t, copy, call.writes ? POLLOUT : POLLIN);
+    else if (t->progress)
+        syscall_return(t, (int64_t)t->progress);
+}
+
+/* A short write to a pipe with room cannot block. Linux executes it without us, which saves a stop. */
+static bool fits_into_pipe(struct thread *t, struct io_call call, int copy, mode_t type) {
+    struct pollfd pipe = {.fd = copy, .events = POLLOUT};
+    return S_ISFIFO(type) && call.writes && call.layout == BUFFER && syscall_arg(t, 2) <= PIPE_BUF && !t->wake &&
+           !t->preemption.steps && descriptors_ready(&pipe, 1) && pipe.revents == POLLOUT;
+}
+
+/* Handles a call on a pipe, socket, terminal or other descriptor that can block. */
+static void handle_stream(struct thread *t, struct io_call call, int copy, mode_t type) {
+    if (fits_into_pipe(t, call, copy, type)) return;
+    bool is_socket = S_ISSOCK(type);
+    int mode = fcntl(copy, F_GETFL);
+    if (mode & O_NONBLOCK || call.flags & (MSG_DONTWAIT | MSG_ERRQUEUE)) {
+        count_if_fruitless(t, copy, call.writes ? POLLOUT : POLLIN);
+        if (call.drops_address) transfer_rest(t, call, rest_of(t), true);
+        return;
+    }
+    bool wants_all =
+        (call.flags & (MSG_WAITALL | MSG_PEEK)) == MSG_WAITALL && socket_option(copy, SO_TYPE) == SOCK_STREAM;
+    bool whole = call.layout != MESSAGES && (call.writes || wants_all);
+    /* An ordinary read blocks exactly while its descriptor is not ready, so we need not try it. */
+    bool is_ordinary_read = !call.writes && !whole && call.layout != MESSAGES && !(call.flags & MSG_OOB) &&
+                            (mode & O_ACCMODE) != O_WRONLY && rest_of(t).size &&
+
+                            (is_socket ? !socket_option(copy, SO_ACCEPTCONN) : S_ISFIFO(type));
+    if (!is_ordinary_read)
+        transfer(t, call, copy, mode, is_socket, whole);
+    else if (!is_ready(copy, POLLIN))
+        block_on(t, copy, POLLIN);
+}
+
+static struct statx file_status(int copy) {
+    struct statx status = {0};
+    statx(copy, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &status);
+    return status;
+}
+
+static bool is_on_disk(mode_t type) {
+    return S_ISREG(type) || S_ISDIR(type) || S_ISBLK(type);
+}
+
+void handle_io(struct thread *t) {
+    struct io_call call = describe(t);
+    uint32_t fd = (uint32_t)syscall_arg(t, 0);
+    if (call.writes && (fd == STDOUT_FILENO || fd == STDERR_FILENO) && t->k->line && !t->wake)
+        io_each_buffer(t, trace_output, NULL);
+    int copy = descriptor_copy(t, fd);
+    if (copy < 0) return; /* Linux returns the error */
+    struct statx status = file_status(copy);
+    mode_t type = status.stx_mode;
+    bool is_for_any = call.works == ON_ANYTHING;
+    if (S_ISFIFO(type) && is_for_any && timerfd_answer_io(t, copy, call.writes)) return;
+    if (S_ISSOCK(type) && call.works != ON_FILES && socket_answers_io(t, copy, status.stx_ino, call.writes, call.flags))
+        return;
+    call.drops_address = t->call == CALL_sendto && syscall_arg(t, 4) && is_tcp_socket(t->k, status.stx_ino);
+    if (S_ISREG(type) && call.writes)
+        file_on_write(t, copy);
+    else if (is_random_device(&status) && !call.writes && call.works != ON_SOCKETS)
+        random_device_read(t, copy);
+    else if (!is_on_disk(type) && (is_for_any || (call.works == ON_SOCKETS && S_ISSOCK(type))))
+        handle_stream(t, call, copy, type);
+}
+
+/* Handles sendfile, splice and tee, which move data between two descriptors. Like Linux, they may move only a part. */
+void handle_splice(struct thread *t) {
+    static const short events[2] = {POLLIN, POLLOUT};
+    int in = t->call == CALL_sendfile ? 1 : 0, out = t->call == CALL_sendfile ? 0 : t->call == CALL_splice ? 2 : 1;
+    int copies[2] = {descriptor_copy(t, syscall_arg(t, in)), descriptor_copy(t, syscall_arg(t, out))}, modes[2];
+    uint64_t flags = t->call == CALL_sendfile ? 0 : syscall_arg(t, t->call == CALL_splice ? 5 : 3);
+    if (copies[0] < 0 || copies[1] < 0) return;
+    struct statx source = file_status(copies[0]);
+    if (is_random_device(&source)) { /* as in some versions of Linux; programs then use read */
+        syscall_return(t, -EINVAL);
+        return;
+    }
+    for (int i = 0; i < 2; i++) modes[i] = fcntl(copies[i], F_GETFL);
+    for (int i = 0; i < 2; i++) fcntl(copies[i], F_SETFL, modes[i] | O_NONBLOCK);
+    bool to_file = S_ISREG(file_status(copies[1]).stx_mode);
+    int64_t result = to_file ? file_execute_write(t, copies[1]) : syscall_execute(t);
+    for (int i = 0; i < 2; i++) fcntl(copies[i], F_SETFL, modes[i]);
+    if (result != -EAGAIN) return;
+    int side = is_ready(copies[0], POLLIN); /* the one that stopped the call */
+    bool is_pipe = S_ISFIFO(file_status(copies[side]).stx_mode);
+    if (modes[side] & O_NONBLOCK || (is_pipe && flags & SPLICE_F_NONBLOCK))
+        throttle_count_fruitless(t);
+    else
+        block_on(t, copies[side], events[side]);
+}

@@ -1,0 +1,164 @@
+/*
+ * The simulated kernel runs unmodified programs in simulated time. Their processes run under ptrace, one thread at a
+ * time, always in the same order. It emulates what could differ between runs: clocks, sleeps, timeouts, random numbers,
+ * waits for descriptors, and the network. All other system calls go to Linux. The same seed gives the same run.
+ *
+ * Programs run on simulated hosts, each with a clock and an address. The caller may have hosts of its own, from which
+ * it connects to the others and runs tools.
+ *
+ * Time advances only in kernel_run, when every thread of every program waits. Call all functions from one thread, which
+ * becomes the parent of the programs.
+ */
+#pragma once
+
+#include <sys/types.h>
+
+#include "history/history.h"
+#include <signal.h>
+
+#include "nemesis/fault.h"
+
+#define KERNEL_HOSTS_MAX ENDPOINTS_MAX
+#define KERNEL_PROCESSORS_MAX 64u
+#define KERNEL_WALL_START_NS (UINT64_C(1767225600) * NS_PER_S) /* the wall clock at time 0: 2026-01-01 */
+
+struct confinement;
+struct kernel;
+struct sockaddr_un;
+
+struct kernel_events { /* callbacks; only kernel_run calls them */
+    void *ctx;
+    void (*on_time)(void *ctx, uint64_t payload); /* a time requested with kernel_set_timer has come */
+    /* Called when all programs wait, after data has arrived at the caller's hosts or on_time has run. It may use the
+     * caller's connections. If it did, it returns true and is called again. */
+    bool (*on_idle)(void *ctx);
+    void (*on_step)(void *ctx, uint8_t host); /* it has run, all programs wait, and time will pass; may be NULL */
+    void (*on_thread_stop)(void *ctx);        /* the running thread has stopped at a system call; may be NULL */
+    /* A main process has exited; status as from waitpid. */
+    void (*on_exit)(void *ctx, uint8_t host, uint8_t number, int status);
+    /* A program has opened a regular file for writing; `fd` is a borrowed copy. May be NULL. */
+    void (*on_open)(void *ctx, uint8_t host, int fd);
+    void (*on_read)(void *ctx, int fd);                     /* the same for reading, except in /proc and /sys */
+    uint64_t (*on_sync)(void *ctx, uint8_t host);           /* a program syncs a file; returns the duration in ns */
+    struct filesystem *(*disk_of)(void *ctx, uint8_t host); /* NULL for a plain folder; may itself be NULL */
+    void (*on_exec)(void *ctx, pid_t pid);                  /* a process is stopped after an exec; may be NULL */
+    /* Called when a packet is sent. Returns false if it is lost, and otherwise sets *delay_ns. */
+    bool (*on_packet)(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns);
+    /* The same for a datagram. Returns how many copies arrive, at most two, and sets the delay of each. */
+    uint32_t (*on_datagram)(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]);
+    /* May change the data of the packet or datagram that has just passed. May be NULL. */
+    void (*on_data)(void *ctx, uint8_t *data, size_t size);
+    /* Called when a packet is about to arrive. Returns false if it is lost instead. */
+    bool (*on_arrival)(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns);
+    /* Appends the faults of a link to a line of the trace. May be NULL. */
+    void (*describe_link)(void *ctx, uint8_t from, uint8_t to, struct buffer *line);
+};
+
+struct kernel_options {
+    uint64_t seed;
+    uint32_t callers;                   /* how many of the hosts belong to the caller; they are the last ones */
+    uint32_t hosts;                     /* host i has the address kernel_address(i) */
+    uint32_t processors;                /* how many each host seems to have; 0 selects 1 */
+    const char *folder;                 /* an empty folder, for the files that replace /etc/hosts and the like */
+    const struct kernel_events *events; /* not copied; must outlive the kernel */
+    uint64_t compute_limit_ns;          /* the processor time after which a standstill ends the run; 0 selects 30 s */
+    bool polls_wait; /* a loop that polls without a timeout stays responsive, for more processor time */
+    /* Counts the user's interrupts; may be NULL. The kernel halts two seconds after the first, or at the second. */
+    const volatile sig_atomic_t *interrupts;
+    struct capture *capture; /* gets all packets; may be NULL */
+};
+
+/* Creates a simulated kernel. Returns NULL and sets e if this machine cannot run one. */
+struct kernel *kernel_new(const struct kernel_options *o, struct error *e);
+void kernel_free(struct kernel *k); /* kills all programs */
+/* Returns where the host's programs run. The caller may reboot it while the host has no programs. */
+struct confinement *kernel_confinement(const struct kernel *k, uint8_t host);
+void kernel_address(uint8_t host, char out[16]);
+uint8_t kernel_find_host(const struct kernel *k, uint32_t address); /* takes an s_addr; UINT8_MAX if unknown */
+
+uint64_t kernel_now(const struct kernel *k);                                 /* ns since kernel_new */
+void kernel_set_timer(struct kernel *k, uint64_t time_ns, uint64_t payload); /* payload < 2^56 */
+/* Handles events in order of time, until `until_ns` or until *stop is true. */
+void kernel_run(struct kernel *k, uint64_t until_ns, const bool *stop);
+
+struct kernel_program {
+    const char *path;
+    const char *const *argv; /* NULL-terminated, like `environment`; no variables are inherited */
+    const char *const *environment;
+    const char *directory; /* working directory */
+    int output;            /* stdout and stderr; the caller still owns the descriptor */
+    const int *streams;    /* stdin, stdout and stderr; NULL selects /dev/null and `output` */
+    uint8_t number; /* below PROGRAMS_MAX; if it is not 0, the descendants are killed when the main process exits */
+};
+/* Starts a main process of a host, under a number that is free. On failure, returns -1 and sets e and errno. */
+int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e);
+/* Starts a program on one of the caller's hosts, which may run several. When it exits, its status (an int, as from
+ * waitpid) can be read from the descriptor *status. Returns its process id, or -1. */
+int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_program *p, int *status, struct error *e);
+void kernel_kill_tool(struct kernel *k, int pid); /* kills the tool and its descendants */
+
+struct stopped_thread { /* a thread that the caller traces, and that is stopped */
+    pid_t pid, tid;
+    pid_t inner_pid, inner_tid; /* as its node sees them */
+    const char *program;
+    bool is_running;       /* it had the processor */
+    const void *registers; /* its general registers at the entry of its system call; NULL: ask ptrace */
+};
+/* Returns the threads of a host, which are stopped during all callbacks. The caller frees the array. */
+struct stopped_thread *kernel_threads(const struct kernel *k, uint8_t host, size_t *count);
+bool kernel_is_running(const struct kernel *k, uint8_t host);
+void kernel_kill(struct kernel *k, uint8_t host); /* kills the host, without calling on_exit */
+/* The same for the main processes whose numbers are in the mask, and their descendants. */
+void kernel_kill_programs(struct kernel *k, uint8_t host, uint32_t numbers);
+void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal); /* signals a main process */
+/* A host without power forgets its connections, and neither sends nor answers. Switch it off before you kill it. */
+void kernel_set_power(struct kernel *k, uint8_t host, bool on);
+void kernel_wake(struct kernel *k, uint8_t host); /* the caller has read or written a pipe of the host */
+void kernel_pause(struct kernel *k, uint8_t host, bool paused);
+void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers); /* and resumes the others */
+void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c);
+void kernel_preempt(struct kernel *k, uint8_t host, struct preempt_condition c);
+struct fault_evidence kernel_preemptions(const struct kernel *k, uint8_t host); /* holds, and chances for one */
+bool kernel_has_debug_registers(void); /* without them, preemption must have `calls_only` */
+
+/*
+ * Connects the caller's host `from` to a port. Returns a descriptor, or -1 if none is left. It becomes writable when
+ * the attempt succeeds or fails; kernel_connect_error then returns 0 or an errno value. Closing it ends the connection.
+ */
+int kernel_connect(struct kernel *k, uint8_t from, uint8_t to, uint16_t port, uint32_t *connection);
+int kernel_connect_error(const struct kernel *k, uint32_t connection);
+/* Sets *out to a UNIX address, for libraries that must call connect themselves. The socket that connects to it takes
+ * over the connection from the descriptor of kernel_connect. Returns 0 or an errno value. */
+int kernel_unix_address(struct kernel *k, uint32_t connection, struct sockaddr_un *out, uint32_t *size);
+/* Resets the established connections between two hosts, at both ends. Returns how many there were. */
+uint32_t kernel_reset_connections(struct kernel *k, uint8_t a, uint8_t b);
+
+/* Returns the trace hash, which covers every delivered packet (time, connection and bytes), program start and sync. */
+uint64_t kernel_hash(const struct kernel *k);
+uint64_t kernel_events_count(const struct kernel *k);
+uint64_t kernel_cpu_ns(const struct kernel *k);        /* processor time of all programs; use only differences */
+void kernel_hash_add(struct kernel *k, uint64_t word); /* adds an event of the caller to the trace hash */
+void kernel_trace(struct kernel *k, void (*line)(void *ctx, const char *text), void *ctx); /* NULL stops tracing */
+
+struct kernel_finding { /* something that the simulation could not do */
+    enum finding_kind kind;
+    uint8_t host; /* where and when it first happened */
+    uint64_t time_ns;
+    uint64_t count;
+    char program[32], what[160];
+};
+const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count);
+bool kernel_has_halted(
+    const struct kernel *k); /* after a standstill or an interrupt; kernel_run then returns at once */
+
+struct kernel_syscall { /* a row of syscalls.def */
+    const char *name;
+    enum { SYSCALL_EMULATED, SYSCALL_NATIVE, SYSCALL_UNSUPPORTED } kind;
+    const char *reason; /* why Linux may execute a native call */
+    int error;          /* the errno value of an unsupported call */
+};
+const struct kernel_syscall *kernel_syscall(uint32_t number); /* NULL if x86-64 Linux has no such call */
+
+/* Returns NULL if the simulated kernel works on this machine, and otherwise one line with the reason and the remedy.
+ * Call it inside harrow's namespaces. */
+const char *kernel_unavailable(void);

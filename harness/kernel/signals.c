@@ -1,0 +1,173 @@
+/*
+ * Signals. Linux queues and delivers them, but a stopped thread takes one only when it continues. So we note when a
+ * signal may have been sent, read from /proc what is pending, and wake the thread that Linux would interrupt.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "harness/kernel/internal.h"
+
+#define BIT(signal_number) (UINT64_C(1) << ((signal_number)-1))
+#define IGNORED_BY_DEFAULT (BIT(SIGCHLD) | BIT(SIGCONT) | BIT(SIGURG) | BIT(SIGWINCH))
+#define STATUS_BYTES 4096
+
+struct signal_state {
+    uint64_t own, shared;  /* pending for the thread, and for its process */
+    uint64_t interrupting; /* neither blocked nor ignored */
+};
+
+static struct signal_state read_state(struct thread *t) {
+    char text[STATUS_BYTES];
+    unsigned long own = 0, shared = 0, blocked = 0, ignored = 0, caught = 0;
+    proc_read(t->tid, "status", text, sizeof text);
+    const char *at = strstr(text, "\nSigPnd:");
+    if (at)
+        sscanf(at, " SigPnd: %lx ShdPnd: %lx SigBlk: %lx SigIgn: %lx SigCgt: %lx", &own, &shared, &blocked, &ignored,
+               &caught);
+    struct signal_state s = {own, shared, ~blocked & ~ignored & (caught | ~IGNORED_BY_DEFAULT)};
+    t->may_have_signal = (own | shared) & (s.interrupting | blocked);
+    return s;
+}
+
+bool signal_is_deliverable(struct thread *t) {
+    struct signal_state s = read_state(t);
+    return (s.own | s.shared) & s.interrupting;
+}
+
+bool signal_interrupts(struct thread *t) {
+    return t->may_have_signal && signal_is_deliverable(t);
+}
+
+/* A signalfd is ready only for the process that has the signal. If we polled it, we would see nothing, and would even
+ * take it off the ready list of an epoll. */
+bool signalfd_may_be_ready(struct thread *t) {
+    if (!t->may_have_signal || !t->program->signalfd_signals) return false;
+    struct signal_state s = read_state(t);
+    return (s.own | s.shared) & t->program->signalfd_signals;
+}
+
+void program_note_signal(struct program *p) {
+    struct kernel *k = p->k;
+    for (size_t i = 0; i < k->threads_count; i++)
+        if (k->threads[i]->program == p) k->threads[i]->has_new_signal = k->threads[i]->may_have_signal = true;
+    host_request_poll(k, p->host);
+}
+
+void host_note_signal(struct kernel *k, uint8_t host) {
+    for (size_t i = 0; i < k->programs_count; i++)
+        if (k->programs[i]->host == host) program_note_signal(k->programs[i]);
+    host_request_poll(k, host);
+}
+
+static void continue_program(struct program *p) {
+    p->stopped = false;
+    threads_undefer(p->k, p->host);
+    threads_wake(p->k, p->host, WAIT_CHILD, 0);
+}
+
+/* `taken` has the signals of the process that another thread will handle. The woken thread runs next, or else a thread
+ * that is ready already would take the signal. */
+static void check_thread(struct thread *t, uint64_t *taken) {
+    bool is_interruptible = t->state == THREAD_WAITING && t->wait < WAIT_DISK;
+    t->has_new_signal = false;
+    if (!is_interruptible && !t->program->stopped) return;
+    struct signal_state s = read_state(t);
+    if (t->program->stopped && (s.own | s.shared) & BIT(SIGCONT)) continue_program(t->program);
+    if (t->state != THREAD_WAITING || !is_interruptible) return;
+    uint64_t signalfd_signals = t->wait == WAIT_DESCRIPTORS ? t->program->signalfd_signals : 0;
+    uint64_t handled = (s.own | (s.shared & ~*taken)) & (s.interrupting | t->awaited_signals);
+    if (!handled && !((s.own | s.shared) & signalfd_signals)) return;
+    *taken |= handled & s.shared;
+    thread_wake(t, WAKE_SIGNAL);
+    if (handled) thread_move_to_front(t);
+}
+
+/* Like Linux, offers a signal for the process to its main thread first. */
+static void check_program(struct program *p) {
+    struct kernel *k = p->k;
+    uint64_t taken = 0;
+    for (int others = 0; others < 2; others++)
+        for (size_t i = 0; i < k->threads_count; i++) {
+            struct thread *t = k->threads[i];
+            if (t->program == p && (t->tid != p->pid) == others) check_thread(t, &taken);
+        }
+}
+
+void signals_check(struct kernel *k, uint8_t host) {
+    for (size_t i = 0; i < k->threads_count; i++)
+        if (k->threads[i]->has_new_signal && k->threads[i]->program->host == host)
+            check_program(k->threads[i]->program);
+}
+
+void program_signal(struct program *p, int signal_number) {
+    kill(p->pid, signal_number);
+    program_note_signal(p);
+    if (signal_number == SIGKILL) programs_collect_killed(p->k, p->host);
+}
+
+void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal_number) {
+    for (size_t i = 0; i < k->programs_count; i++) {
+        if (k->programs[i]->pid != k->hosts[host].main[number]) continue;
+        program_signal(k->programs[i], signal_number);
+        return;
+    }
+}
+
+/* Returns the one program that the call sends its signal to, or NULL if that is not known. */
+static struct program *find_receiver(const struct thread *t) {
+    pid_t pid = (pid_t)syscall_arg(t, 0);
+    if (t->call == CALL_tkill || t->call == CALL_pidfd_send_signal || pid <= 0) return NULL;
+    return program_with_pid(t->k, t->program->host, pid);
+}
+
+void handle_kill(struct thread *t) {
+    struct kernel *k = t->k;
+    uint8_t host = t->program->host;
+    bool to_thread = t->call == CALL_tgkill || t->call == CALL_rt_tgsigqueueinfo;
+    int signal_number = (int)syscall_arg(t, to_thread ? 2 : 1);
+    if (signal_number == 0) {
+        throttle_count_fruitless(t);
+        return;
+    }
+    struct program *receiver = find_receiver(t);
+    if (receiver)
+        program_note_signal(receiver);
+    else
+        host_note_signal(k, host);
+    bool may_take_it = !to_thread && t->program->threads > 1 && (!receiver || receiver == t->program);
+    if (signal_number != SIGKILL && !may_take_it) return;
+    syscall_execute(t);
+    if (signal_number == SIGKILL) {
+        programs_collect_killed(k, host);
+    } else if (t->tid != t->program->pid && !t->unhandled) { /* lets the main thread take it */
+        thread_make_ready(t);
+        signals_check(k, host);
+    }
+}
+
+void handle_signal_wait(struct thread *t) {
+    uint64_t args[6];
+    syscall_args(t, args);
+    if (t->call == CALL_rt_sigtimedwait) {
+        if (!t->wake && !deadline_read_relative(t, args[2], 1, &t->deadline)) return;
+        memory_read(t, args[0], &t->awaited_signals, sizeof t->awaited_signals);
+        args[2] = 0;
+    }
+    if (syscall_try(t, args)) {
+        siginfo_t info;
+        if (syscall_result(t) > 0 && memory_read(t, args[1], &info, sizeof info) && signal_complete_info(t, &info))
+            memory_write(t, args[1], &info, sizeof info);
+        return;
+    }
+    if (!t->wake && deadline_has_passed(t)) throttle_count_fruitless(t);
+    syscall_block(t, WAIT_TIME, -EAGAIN);
+}
+
+void handle_signalfd(struct thread *t) {
+    uint64_t signals = 0;
+    memory_read(t, syscall_arg(t, 1), &signals, sizeof signals);
+    t->program->signalfd_signals |= signals;
+    program_note_signal(t->program);
+    program_watch_io(t);
+}

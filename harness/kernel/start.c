@@ -1,0 +1,159 @@
+/*
+ * Starts a program so that it sees the same surroundings in each run: environment, limits, process ids, host name
+ * and memory addresses.
+ *
+ * Each host has a network namespace, whose interfaces are there only to be listed: no frame leaves them. Each has its
+ * own confinement, too, except that the caller's hosts share one.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/personality.h>
+#include <sys/prctl.h>
+#include <sys/ptrace.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "harness/kernel/internal.h"
+#include "nemesis/process/process.h"
+
+#include "base/program.h"
+#include "base/resources.h"
+
+#define CONFINE_STEP "confinement"
+
+int namespaces_prepare(struct kernel *k, struct error *e) {
+    if (!arch_supported) return error_set(e, "programs in simulated time need an x86-64 processor");
+    if (filters_prepare(e)) return -1;
+    if (network_make(&k->network, &(struct network_options){.endpoints = k->options.hosts}, e) ||
+        network_enter(k->network.fabric, e))
+        return -1;
+    uint32_t nodes = k->options.hosts - k->options.callers;
+    for (uint32_t i = 0; i < k->options.hosts && i <= nodes; i++)
+        if (!(k->confinements[i] = network_confine(&k->network, nodes, i, e))) return -1;
+    return 0;
+}
+
+void namespaces_free(struct kernel *k) {
+    for (uint32_t i = 0; i < k->options.hosts; i++) confinement_free(k->confinements[i]);
+    network_free(&k->network);
+}
+
+struct confinement *kernel_confinement(const struct kernel *k, uint8_t host) {
+    return k->confinements[is_caller_host(k, host) ? k->options.hosts - k->options.callers : host];
+}
+
+int host_socket(const struct kernel *k, uint8_t host, int domain, int type, int protocol) {
+    if (setns(k->network.endpoint[host], CLONE_NEWNET)) return -1;
+    int fd = socket(domain, type, protocol), error = errno;
+    setns(k->network.fabric, CLONE_NEWNET);
+    errno = error;
+    return fd;
+}
+
+static const char *exec_program(const struct kernel *k, uint8_t host, const struct kernel_program *p) {
+    sigset_t none;
+    sigemptyset(&none);
+    for (int i = 1; i < NSIG; i++) signal(i, SIG_DFL);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    if (setns(k->network.endpoint[host], CLONE_NEWNET) || confinement_enter(kernel_confinement(k, host)))
+        return CONFINE_STEP;
+    if (chdir(p->directory)) return "chdir";
+    if (process_set_descriptors(p->output, p->streams, -1)) return "descriptors";
+    if (resources_set_for_node(true)) return "setrlimit";
+    if (personality(ADDR_NO_RANDOMIZE) < 0) return "personality";
+    if (confinement_drop_capabilities()) return "dropping capabilities";
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) return "prctl";
+    if (filter_install()) return "seccomp";
+    execve(p->path, (char *const *)(uintptr_t)p->argv, (char *const *)(uintptr_t)p->environment);
+    return "exec";
+}
+
+/* A child that cannot start sends this to its parent. */
+struct start_failure {
+    int error;
+    char step[32];
+};
+
+/* Forks into the host's PID namespace. The child waits until it is traced. */
+static pid_t fork_child(struct kernel *k, uint8_t host, const struct kernel_program *p, int channel[2]) {
+    pid_t pid = confinement_fork(kernel_confinement(k, host));
+    if (pid == 0) {
+        char byte;
+        struct start_failure failure = {0};
+        setpgid(0, 0); /* leaves harrow's process group, which Ctrl-C and `timeout` signal as a whole */
+        if (recv(channel[1], &byte, 1, 0) != 1) _exit(1);
+        const char *step = exec_program(k, host, p);
+        failure.error = errno;
+        snprintf(failure.step, sizeof failure.step, "%s", step);
+        _exit(send(channel[1], &failure, sizeof failure, MSG_NOSIGNAL) < 0 ? 2 : 1);
+    }
+    return pid;
+}
+
+/* Starts a program under ptrace and returns it. On failure, returns NULL and sets e. */
+static struct program *start_program(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
+    int channel[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel)) {
+        error_set(e, "%s: socketpair: %s", p->path, strerror(errno));
+        return NULL;
+    }
+    confinement_show(kernel_confinement(k, host), p->path);
+    pid_t pid = fork_child(k, host, p, channel);
+    if (pid < 0 || ptrace(PTRACE_SEIZE, pid, NULL, TRACE_OPTIONS)) {
+        error_set(e, "%s: cannot trace it: %s; allow ptrace (CAP_SYS_PTRACE)", p->path, strerror(errno));
+        if (pid > 0) kill(pid, SIGKILL), waitpid(pid, NULL, __WALL);
+        close(channel[0]);
+        close(channel[1]);
+        return NULL;
+    }
+    struct program *started = program_add(k, pid, host);
+    started->number = p->number;
+    send(channel[0], "", 1, MSG_NOSIGNAL);
+    close(channel[1]);
+    bool executed = program_await_exec(thread_add(started, pid));
+    struct start_failure failure;
+    bool failed = recv(channel[0], &failure, sizeof failure, MSG_DONTWAIT) == (ssize_t)sizeof failure;
+    close(channel[0]);
+    if (!executed) {
+        const char *why = !failed                             ? ""
+                          : strcmp(failure.step, "exec") == 0 ? program_exec_failure(p->path, failure.error)
+                                                              : strerror(failure.error);
+        bool has_cure = failed && strcmp(failure.step, CONFINE_STEP) == 0;
+        error_set(e, "cannot start %s: %s: %s%s%s", p->path, failed ? failure.step : "it died", why,
+                  has_cure ? "; " : "", has_cure ? confinement_advice(failure.error) : "");
+        errno = failed ? failure.error : ESRCH;
+        return NULL;
+    }
+    host_request_poll(k, host);
+    kernel_hash_add(k, hash_mix(k->now_ns, host));
+    trace(k, "%s started: %s", host_name(k, host).text, p->path);
+    return started;
+}
+
+int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
+    assert(!k->hosts[host].main[p->number] && !is_caller_host(k, host));
+    watchdog_on_start(k);
+    const struct program *started = start_program(k, host, p, e);
+    if (started) k->hosts[host].main[p->number] = started->pid;
+    return started ? 0 : -1;
+}
+
+int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_program *p, int *status, struct error *e) {
+    int pair[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+        return error_set(e, "%s: socketpair: %s", p->path, strerror(errno));
+    struct program *started = start_program(k, host, p, e);
+    if (!started) {
+        close(pair[0]);
+        close(pair[1]);
+        return -1;
+    }
+    *status = pair[0];
+    started->status_fd = pair[1];
+    return started->pid;
+}

@@ -1,0 +1,132 @@
+/* Writes spans as OTLP/JSON, or posts them to a collector. Each node is a service, and so are the clients. */
+#include "harness/replay/spans/spans.h"
+
+#include <curl/curl.h>
+#include <stdlib.h>
+
+#include "history/span_ids.h"
+
+enum { BATCH_SPANS = 2000, SEND_TIMEOUT_S = 30, ANSWER_BYTES_MAX = 1 << 20 };
+enum { OTLP_INTERNAL = 1, OTLP_CLIENT = 3, OTLP_STATUS_ERROR = 2 };
+
+/* Converts an object to a list of keys and values, and releases it. */
+static json_t *attribute_list(json_t *object) {
+    json_t *list = json_array(), *value;
+    const char *key;
+    json_object_foreach(object, key, value) {
+        json_t *typed = json_is_string(value)
+                            ? json_pack("{s:O}", "stringValue", value)
+                            : json_pack("{s:o}", "intValue", json_sprintf("%lld", json_integer_value(value)));
+        json_array_append_new(list, json_pack("{s:s, s:o}", "key", key, "value", typed));
+    }
+    json_decref(object);
+    return list;
+}
+
+static json_t *span_json(const struct spans *s, const struct run_span *span) {
+    struct trace_id trace = span->op == GRAPH_NONE
+                                ? (struct trace_id){hash_mix(s->seed, s->epoch_ns), (uint64_t)(span - s->items) + 1}
+                                : trace_id_of(s->history, s->seed, span->op);
+    json_t *o = json_pack(
+        "{s:o, s:o, s:o, s:i, s:o, s:o, s:o}", "traceId", json_sprintf(TRACE_ID_FORMAT, trace.high, trace.low),
+        "spanId", json_sprintf(SPAN_ID_FORMAT, span_id_of(trace, span->number)), "name", json_text(span->name), "kind",
+        span->kind == SPAN_TRY ? OTLP_CLIENT : OTLP_INTERNAL, "startTimeUnixNano",
+        json_sprintf("%lu", s->epoch_ns + span->start_ns), "endTimeUnixNano",
+        json_sprintf("%lu", s->epoch_ns + span->end_ns), "attributes", attribute_list(span_attributes(s, span)));
+    if (span->parent != NO_SPAN)
+        json_object_set_new(o, "parentSpanId",
+                            json_sprintf(SPAN_ID_FORMAT, span_id_of(trace, s->items[span->parent].number)));
+    if (span->error)
+        json_object_set_new(o, "status",
+                            json_pack("{s:i, s:o}", "code", OTLP_STATUS_ERROR, "message", json_text(span->error)));
+    return o;
+}
+
+/* Returns the resourceSpans of the batch that begins at `first`. */
+static json_t *batch_json(const struct spans *s, uint32_t first) {
+    json_t *resources = json_array(), *lists[RUN_NODES_MAX + 1] = {NULL};
+    for (uint32_t i = first; i < s->count && i - first < BATCH_SPANS; i++) {
+        uint32_t service = s->items[i].node == NODE_NONE ? 0 : s->items[i].node + 1u;
+        if (!lists[service]) {
+            lists[service] = json_array();
+            json_t *resource = json_pack("{s:o, s:o, s:o}", "service.name",
+                                         service ? json_sprintf("n%u", service) : json_string("harrow"), "harrow.run",
+                                         json_text(s->run), "harrow.target", json_text(s->target));
+            json_array_append_new(resources, json_pack("{s:{s:o}, s:[{s:{s:s}, s:o}]}", "resource", "attributes",
+                                                       attribute_list(resource), "scopeSpans", "scope", "name",
+                                                       "harrow", "spans", lists[service]));
+        }
+        json_array_append_new(lists[service], span_json(s, &s->items[i]));
+    }
+    return resources;
+}
+
+void otlp_write(const struct spans *s, FILE *out) {
+    fputs("{\"resourceSpans\":[", out);
+    for (uint32_t first = 0; first < s->count; first += BATCH_SPANS) {
+        json_t *batch = batch_json(s, first);
+        if (first) fputc(',', out);
+        json_dumpf(batch, out, JSON_COMPACT | JSON_EMBED);
+        json_decref(batch);
+    }
+    fputs("]}\n", out);
+}
+
+static size_t keep_answer(char *data, size_t size, size_t count, void *ctx) {
+    struct buffer *answer = ctx;
+    if (answer->size > ANSWER_BYTES_MAX) return 0;
+    buffer_append(answer, data, size * count);
+    return size * count;
+}
+
+/* A collector that drops spans still answers 200, and counts them in the body. */
+static bool some_were_rejected(const struct buffer *answer) {
+    json_t *o = answer->size ? json_loadb((const char *)answer->data, answer->size, 0, NULL) : NULL;
+    const json_t *count = json_object_get(json_object_get(o, "partialSuccess"), "rejectedSpans");
+    bool rejected = json_is_string(count) ? strcmp(json_string_value(count), "0") != 0 : json_number_value(count) > 0;
+    json_decref(o);
+    return rejected;
+}
+
+static int post_batch(CURL *curl, const struct spans *s, uint32_t first, struct error *e) {
+    json_t *request = json_pack("{s:o}", "resourceSpans", batch_json(s, first));
+    char *body = json_dumps(request, JSON_COMPACT);
+    struct buffer answer = {0};
+    long status = 0;
+    curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
+    curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer);
+    CURLcode code = curl_easy_perform(curl);
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    int failed = code                          ? error_set(e, "%s", curl_easy_strerror(code))
+                 : status / 100 != 2           ? error_set(e, "it answers with HTTP status %ld", status)
+                 : some_were_rejected(&answer) ? error_set(e, "it rejects some spans")
+                                               : 0;
+    buffer_free(&answer);
+    free(body);
+    json_decref(request);
+    return failed;
+}
+
+int otlp_send(const struct spans *s, const char *url, struct error *e) {
+    CURL *curl = curl_easy_init();
+    if (!curl) return error_set(e, "out of memory in libcurl");
+    const char *path = strchr(strstr(url, "://") + 3, '/');
+    char *endpoint = xformat("%s%s", url, !path ? "/v1/traces" : !path[1] ? "v1/traces" : "");
+    struct curl_slist *headers =
+        curl_slist_append(curl_slist_append(NULL, "Content-Type: application/json"), "Expect:");
+    curl_easy_setopt(curl, CURLOPT_URL, endpoint);
+    curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+    curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)SEND_TIMEOUT_S);
+    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, keep_answer);
+    struct error why = {""};
+    uint32_t sent = 0;
+    while (sent < s->count && post_batch(curl, s, sent, &why) == 0) sent += BATCH_SPANS;
+    if (*why.text)
+        error_set(e, "the collector at %s failed after %u of %u spans: %s; --otlp needs its address for OTLP/HTTP",
+                  endpoint, sent, s->count, why.text);
+    curl_easy_cleanup(curl);
+    curl_slist_free_all(headers);
+    free(endpoint);
+    return *why.text ? -1 : 0;
+}

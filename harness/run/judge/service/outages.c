@@ -1,0 +1,184 @@
+/* Checks which nodes served requests: majority_serves, minority_refuses, and the part of `available` that treats reads
+ * and writes separately. */
+#include "base/bisect.h"
+#include "harness/run/judge/service/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A gap in service counts as an outage only if clients sent this many requests during it. A broken connection can
+ * lose one or two requests, and if their class is rare, no later request shows that the system was available. */
+#define OUTAGE_ATTEMPTS_MIN 3u
+#define ANY_CLASS REQUEST_OTHER /* in a search, this matches reads and writes too */
+
+static const char *const class_names[] = {[REQUEST_READ] = "read", [REQUEST_WRITE] = "write", [ANY_CLASS] = "request"};
+
+struct outage_search { /* a search for outages of one class of requests */
+    uint64_t within_ns;
+    uint8_t class;
+    uint32_t asked, serving; /* only requests to `asked` nodes and answers from `serving` nodes count */
+    bool first_only;         /* only the wait for the first answer is limited */
+    uint32_t allowed;        /* this many outages are tolerated */
+
+    uint32_t outages, served;
+    uint64_t from_ns, to_ns; /* the start and end of the first outage that is not tolerated */
+    uint32_t op;             /* the operation of the first request in that outage */
+};
+
+/* Returns the index of the first request that was sent at time_ns or later. */
+static size_t first_request_from(const struct service_record *s, uint64_t time_ns) {
+    BISECT(size_t, at, 0, s->requests_count, s->requests[at].sent_ns < time_ns);
+    return at;
+}
+
+static bool matches_class(const struct outage_search *w, const struct request *r) {
+    return w->class == ANY_CLASS || r->class == w->class;
+}
+
+/* Returns the sorted times before to_ns at which the requests [first, last) were served, followed by to_ns. */
+static uint64_t *service_times(const struct service_record *s, const struct outage_search *w, size_t first, size_t last,
+                               uint64_t to_ns, size_t *count) {
+    uint64_t *times = xmalloc((last - first + 1) * sizeof *times);
+    *count = 0;
+    for (const struct request *r = s->requests + first; r < s->requests + last; r++)
+        if (matches_class(w, r) && r->served && r->ended_ns < to_ns && has_node(w->serving, r->last_node))
+            times[(*count)++] = r->ended_ns;
+    qsort(times, *count, sizeof *times, order_u64);
+    times[*count] = to_ns;
+    return times;
+}
+
+/* Counts outages. Each lasts from the first attempt after an answer to the next answer or the last attempt's end. */
+static void search_period(const struct service_record *s, struct outage_search *w, uint64_t from_ns, uint64_t to_ns) {
+    size_t next = first_request_from(s, from_ns), last = first_request_from(s, to_ns), count;
+    uint64_t *times = service_times(s, w, next, last, to_ns, &count);
+    w->served += count > 0;
+    for (size_t i = 0; i <= (w->first_only ? 0 : count); i++) {
+        const struct request *first = NULL;
+        uint64_t until_ns = 0;
+        uint32_t attempts = 0;
+        for (; next < last && s->requests[next].sent_ns < times[i]; next++) {
+            const struct request *r = &s->requests[next];
+            if (!matches_class(w, r) || !has_node(w->asked, r->first_node)) continue;
+            if (attempts++ == 0) first = r;
+            if (r->served && r->sent_ns - first->sent_ns > w->within_ns) continue; /* a late success proves no outage */
+            if (r->ended_ns > until_ns) until_ns = r->ended_ns < times[i] ? r->ended_ns : times[i];
+        }
+        if (attempts < OUTAGE_ATTEMPTS_MIN || until_ns - first->sent_ns <= w->within_ns || w->outages++ != w->allowed)
+            continue;
+        w->from_ns = first->sent_ns;
+        w->to_ns = until_ns;
+        w->op = first->op;
+    }
+    free(times);
+}
+
+static void report_outage(const struct outage_search *w, const char *who, struct check_result *out) {
+    service_result(out, VERDICT_INVALID,
+                   "%s served no %s from %.3f s to %.3f s, although clients tried; the limit is %.14g s", who,
+                   class_names[w->class], in_seconds(w->from_ns), in_seconds(w->to_ns), in_seconds(w->within_ns));
+    service_name_operation(out, w->op);
+}
+
+void service_judge_reads_and_writes(const struct service_record *s, uint64_t within_ns, bool during, uint32_t misses,
+                                    struct check_result *available) {
+    size_t count;
+    struct period *periods = periods_of(s, s->end_ns, &count);
+    for (uint8_t class = REQUEST_READ; class <= REQUEST_WRITE && available->verdict != VERDICT_INVALID; class ++) {
+        struct outage_search w = {within_ns, class, UINT32_MAX, UINT32_MAX, .first_only = !during, .allowed = misses};
+        if (during) search_period(s, &w, 0, s->end_ns);
+        for (size_t i = 0; i < count && !during; i++)
+            if (!periods[i].faulty) search_period(s, &w, periods[i].from_ns, periods[i].to_ns);
+        if (w.outages > misses) report_outage(&w, during ? "the cluster" : "without any fault, the cluster", available);
+    }
+    free(periods);
+}
+
+struct node_names { /* a set of nodes as text, such as "n1 n2 n5" */
+    char text[4 * RUN_NODES_MAX + 1];
+};
+static struct node_names node_list(uint32_t set) {
+    struct node_names names = {""};
+    size_t size = 0;
+    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
+        if (has_node(set, node))
+            size += (size_t)snprintf(names.text + size, sizeof names.text - size, "%sn%u", size ? " " : "", node + 1u);
+    return names;
+}
+
+static bool has_request_of_class(const struct service_record *s, uint8_t class) {
+    for (size_t i = 0; i < s->requests_count; i++)
+        if (s->requests[i].class == class) return true;
+    return false;
+}
+
+void judge_majority_serves(const struct service_record *s, const struct service_check *k, struct check_result *out) {
+    static const uint8_t classes[] = {ANY_CLASS, REQUEST_WRITE, REQUEST_READ};
+    size_t count;
+    struct period *periods = periods_of(s, s->end_ns, &count);
+    uint8_t required_class =
+        has_request_of_class(s, REQUEST_WRITE) ? REQUEST_WRITE : ANY_CLASS; /* reads may need no quorum */
+    uint32_t eligible_periods = 0, served = 0;
+    for (const struct period *p = periods; p < periods + count && out->verdict != VERDICT_INVALID; p++) {
+        if (!p->faulty || !p->healthy) continue;
+        eligible_periods++;
+        for (size_t i = 0; i < sizeof classes && out->verdict != VERDICT_INVALID; i++) {
+            struct outage_search w = {k->limit_ns, classes[i], p->healthy, p->sides[__builtin_ctz(p->healthy)]};
+            search_period(s, &w, p->from_ns, p->to_ns);
+            served += w.served && w.class == required_class;
+            if (!w.outages) continue;
+            char *who = xformat("the healthy majority (%s)", node_list(p->healthy).text);
+            report_outage(&w, who, out);
+            free(who);
+        }
+    }
+    free(periods);
+    if (out->verdict == VERDICT_INVALID) return;
+    if (eligible_periods == 0) {
+        service_result(out, VERDICT_UNKNOWN, "no fault left a healthy majority; use more nodes, or faults on fewer");
+    } else if (served == 0) {
+        service_result(out, VERDICT_UNKNOWN,
+                       "the majority served no %s during a fault, but got too few or had less than %.14g s; use longer "
+                       "faults, or client = { pinned = \"side\" }",
+                       class_names[required_class], in_seconds(k->limit_ns));
+    } else {
+        service_result(
+            out, VERDICT_VALID, "the majority served %ss in %u of %u period%s, and no outage exceeded %.14g s",
+            class_names[required_class], served, eligible_periods, plural(eligible_periods), in_seconds(k->limit_ns));
+    }
+}
+
+/* Returns whether the node stays on the same minority side from period p until until_ns. If the sides change, a write
+ * can legally reach a majority, one node at a time. */
+static bool stays_in_minority(const struct period *p, const struct period *end, uint8_t node, uint64_t until_ns) {
+    if (!has_node(p->members, node)) return false;
+    for (uint32_t side = p->sides[node]; p < end && p->sides[node] == side && !may_be_majority(p, side); p++)
+        if (until_ns < p->to_ns) return true;
+    return false;
+}
+
+void judge_minority_refuses(const struct service_record *s, const struct service_check *k, struct check_result *out) {
+    size_t count, asked = 0;
+    struct period *periods = periods_of(s, s->end_ns, &count);
+    const struct period *p = periods, *end = periods + count;
+    for (const struct request *r = s->requests; r < s->requests + s->requests_count && r->sent_ns < s->end_ns; r++) {
+        if (r->class != REQUEST_WRITE) continue;
+        while (p->to_ns <= r->sent_ns) p++;
+        asked += stays_in_minority(p, end, r->first_node, r->sent_ns);
+        if (!r->ok || !stays_in_minority(p, end, r->last_node, r->ended_ns)) continue;
+        service_result(out, VERDICT_INVALID, "n%u acknowledged a write at %.3f s, while its side (%s) was a minority",
+                       r->last_node + 1u, in_seconds(r->ended_ns), node_list(p->sides[r->last_node]).text);
+        service_name_operation(out, r->op);
+        break;
+    }
+    free(periods);
+    if (out->verdict == VERDICT_INVALID) return;
+    if (asked == 0) {
+        service_result(out, VERDICT_UNKNOWN,
+                       "no write was sent to a minority; cut some nodes off, and keep clients there with client = { "
+                       "pinned = \"side\" }");
+    } else {
+        service_result(out, VERDICT_VALID, "a minority was asked for %zu write%s and acknowledged none", asked,
+                       plural(asked));
+    }
+}

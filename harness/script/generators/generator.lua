@@ -1,0 +1,575 @@
+-- Generators decide what the clients do next. They are values that can be combined, as in Jepsen. A generator is pure:
+-- asked for an operation, it returns the operation and its own successor, and does not change. So the client loop can
+-- ask, wait, see a completion, and ask again. (Some generators cache their answer.)
+--
+-- A generator is one of
+--   nil                       no more operations
+--   { f = "read", key = "x" } one operation
+--   function(ctx)             called whenever a new generator is needed, until it returns nil
+--   { g1, g2, ... }           one after the other
+--   an object from the functions below, with the methods ask(self, ctx) and update(self, ctx, event)
+--
+-- ask returns nil if the generator is exhausted, or an operation and the next generator, or PENDING, the next generator
+-- and an optional time in nanoseconds. PENDING means: ask again after a completion or at that time. update returns the
+-- generator as it is after an event. A context has now (nanoseconds), time (seconds), clients (all client numbers),
+-- free (those without an operation in progress), and the tables is_free and process, which are indexed by client.
+local core = ...
+local gen = {}
+local PENDING = setmetatable({}, { __name = "pending" })
+local EMPTY_STEPS_MAX = 10000 -- consecutive tries without an operation, before that is an error
+local type, rawget, getmetatable, setmetatable = type, rawget, getmetatable, setmetatable
+local classes = {} -- the set of all generator classes
+local ask, update
+
+-- Catches the common mistake of passing the generator first.
+local function check_argument_order(n, what)
+  if type(n) == "table" or type(n) == "function" then
+    core.fail(what .. ": the number is the first argument, as in " .. what .. "(5, generator)")
+  end
+end
+
+local function nanoseconds(seconds, what)
+  check_argument_order(seconds, what)
+  return core.nanoseconds(seconds, what)
+end
+
+local function count_arg(n, what)
+  check_argument_order(n, what)
+  if math.type(n) ~= "integer" or n < 0 then core.fail(what .. ": expected a whole number, not " .. tostring(n)) end
+  return n
+end
+
+local function copy_list(list)
+  return table.move(list, 1, #list, 1, {})
+end
+
+local function copy_op(op)
+  return { f = op.f, key = op.key, value = op.value, client = op.client, time = op.time, log = op.log }
+end
+
+-- Returns the operation, or a copy with the time `due` if that is later.
+local function not_before(op, due)
+  if op.time >= due then return op end
+  op = copy_op(op)
+  op.time = due
+  return op
+end
+
+local function function_arg(f, what)
+  if type(f) ~= "function" then core.fail(what .. ": expected a function, not a " .. type(f)) end
+  return f
+end
+
+local function earlier(a, b)
+  if a and b then return math.min(a, b) end
+  return a or b
+end
+
+-- Creates an object that wraps the generator g. `config` is constant, and `state` differs between its successors.
+local function wrap(class, g, config, state)
+  return setmetatable({ g = g, config = config, state = state }, class)
+end
+
+-- Returns a copy of the object that wraps g instead.
+local function with_inner(self, g)
+  return wrap(getmetatable(self), g, self.config, self.state)
+end
+
+local function pass(self, op, rest)
+  return op, with_inner(self, rest)
+end
+
+local function ask_inner(self, ctx)
+  local op, rest, wake = ask(self.g, ctx)
+  if op == nil then return nil end
+  if op == PENDING then return PENDING, with_inner(self, rest), wake end
+  return self:pass(op, rest, ctx)
+end
+
+local function update_inner(self, ctx, event)
+  local g = update(self.g, ctx, event)
+  return g == self.g and self or with_inner(self, g)
+end
+
+-- Creates a class whose objects behave like the generator that they wrap. A class may override ask, update, or only
+-- pass, which gets each operation of g with g's successor, and returns an operation and the next generator.
+local function class()
+  local methods = { __name = "generator", ask = ask_inner, pass = pass, update = update_inner }
+  methods.__index = methods
+  classes[methods] = true
+  return methods
+end
+
+local function is_object(g)
+  return classes[getmetatable(g)]
+end
+
+local function is_operation(g)
+  return type(g) == "table" and rawget(g, "f") ~= nil
+end
+
+-- The rest of a list: the generator `first`, and then the elements from index `at`.
+local Sequence = class()
+
+local function sequence(first, list, at)
+  if first == nil and at > #list then return nil end
+  return wrap(Sequence, first, list, at)
+end
+
+function Sequence:ask(ctx)
+  local head, at, list = self.g, self.state, self.config
+  while true do
+    if head ~= nil then
+      local op, rest, wake = ask(head, ctx)
+      if op then return op, sequence(rest, list, at), wake end
+    end
+    if at > #list then return nil end
+    head, at = list[at], at + 1
+  end
+end
+
+function Sequence:update(ctx, event)
+  local first = update(self.g, ctx, event)
+  return first == self.g and self or sequence(first, self.config, self.state)
+end
+
+-- A generator function, preceded by the rest of the generator that it returned last.
+local FunctionCalls = class()
+
+local function ask_function(f, head, ctx)
+  for _ = 1, EMPTY_STEPS_MAX do
+    if head == nil then
+      head = f(ctx)
+      if head == nil then return nil end
+    end
+    local op, rest, wake = ask(head, ctx)
+    if op then return op, rest == nil and f or wrap(FunctionCalls, rest, f), wake end
+    head = nil
+  end
+  core.fail("a generator function keeps returning generators that have no operations")
+end
+
+function FunctionCalls:ask(ctx)
+  return ask_function(self.config, self.g, ctx)
+end
+
+function ask(g, ctx)
+  if g == nil then return nil end
+  if classes[getmetatable(g)] then return g:ask(ctx) end
+  local kind = type(g)
+  if kind == "function" then return ask_function(g, nil, ctx) end
+  if kind == "table" then
+    if rawget(g, "f") ~= nil then
+      local op = core.operation(g, ctx.free, ctx.is_free, ctx.now)
+      if op then return op, nil end
+      return PENDING, g
+    end
+    if getmetatable(g) == nil and (#g > 0 or next(g) == nil) then return wrap(Sequence, nil, g, 1):ask(ctx) end
+  end
+  local descriptions = { table = "a table without f", userdata = "a workload" }
+  core.fail("a generator must be an operation such as { f = \"read\", key = \"x\" }, a function that returns one, "
+    .. "a list, or the result of a gen function, not " .. (descriptions[kind] or "a " .. kind))
+end
+
+-- Returns the generator as it is after an event. An event has type ("invoke", "ok", "fail" or "info"), client, process,
+-- f, key, now, time and value. The value is the result of an ok read, and otherwise the operation's argument.
+function update(g, ctx, event)
+  if g and classes[getmetatable(g)] then return g:update(ctx, event) end
+  return g
+end
+
+-- Runs the generators one after the other, like a plain list.
+function gen.sequence(...)
+  return sequence(nil, { ... }, 1)
+end
+
+-- Waits until all clients are free, and then runs g. g sees no earlier events.
+local Synchronize = class()
+
+function gen.synchronize(g)
+  return wrap(Synchronize, nil, g)
+end
+
+function Synchronize:ask(ctx)
+  if #ctx.free < #ctx.clients then return PENDING, self end
+  return ask(self.config, ctx)
+end
+
+-- Runs the generators in order. Each starts when all operations of the previous one have completed.
+function gen.phases(...)
+  local parts = {}
+  for i, g in ipairs { ... } do parts[i] = gen.synchronize(g) end
+  return sequence(nil, parts, 1)
+end
+
+-- Alternates between a and b until one of them is exhausted.
+local FlipFlop = class()
+
+function gen.flip_flop(a, b)
+  return setmetatable({ a = a, b = b }, FlipFlop)
+end
+
+function FlipFlop:ask(ctx)
+  local op, rest, wake = ask(self.a, ctx)
+  if op == nil then return nil end
+  if op == PENDING then return PENDING, gen.flip_flop(rest, self.b), wake end
+  return op, gen.flip_flop(self.b, rest)
+end
+
+function FlipFlop:update(ctx, event)
+  local a, b = update(self.a, ctx, event), update(self.b, ctx, event)
+  return a == self.a and b == self.b and self or gen.flip_flop(a, b)
+end
+
+-- Restarts g whenever it is exhausted: forever with cycle(g), or a number of times with cycle(times, g).
+local Cycle = class()
+
+function gen.cycle(times, g)
+  if g == nil then times, g = nil, times end
+  if times then count_arg(times, "gen.cycle") end
+  return wrap(Cycle, g, g, times)
+end
+
+function Cycle:ask(ctx)
+  local head, left = self.g, self.state
+  for _ = 1, EMPTY_STEPS_MAX do
+    if left == 0 then return nil end
+    local op, rest, wake = ask(head, ctx)
+    if op then return op, wrap(Cycle, rest, self.config, left), wake end
+    head, left = self.config, left and left - 1
+  end
+  core.fail("gen.cycle: the generator has no operations")
+end
+
+-- At most n operations.
+local Limit = class()
+
+function gen.limit(n, g)
+  return wrap(Limit, g, nil, count_arg(n, "gen.limit"))
+end
+
+function Limit:ask(ctx)
+  if self.state == 0 then return nil end
+  return ask_inner(self, ctx)
+end
+
+function Limit:pass(op, rest)
+  return op, wrap(Limit, rest, nil, self.state - 1)
+end
+
+-- The first operation only.
+function gen.once(g)
+  return gen.limit(1, g)
+end
+
+-- Repeats the first operation of g: repeated(g) or repeated(times, g). g itself never advances.
+local Repeated = class()
+Repeated.ask = Limit.ask
+
+function gen.repeated(times, g)
+  if g == nil then times, g = nil, times end
+  if times then count_arg(times, "gen.repeated") end
+  return wrap(Repeated, g, nil, times)
+end
+
+function Repeated:pass(op)
+  return op, wrap(Repeated, self.g, nil, self.state and self.state - 1)
+end
+
+-- Runs g for this many seconds, counted from when it is first asked.
+local TimeLimit = class()
+
+function gen.time_limit(seconds, g)
+  return wrap(TimeLimit, g, nanoseconds(seconds, "gen.time_limit"))
+end
+
+function TimeLimit:ask(ctx)
+  local deadline = self.state or ctx.now + self.config
+  if ctx.now >= deadline then return nil end
+  local op, rest, wake = ask(self.g, ctx)
+  if op == nil then return nil end
+  local successor = wrap(TimeLimit, rest, self.config, deadline)
+  if op == PENDING then return PENDING, successor, earlier(wake, deadline) end
+  if op.time >= deadline then return nil end
+  return op, successor
+end
+
+-- Runs g on at most n different processes. A client gets a new process after an operation with an unknown outcome.
+local ProcessLimit = class()
+
+function gen.process_limit(n, g)
+  return wrap(ProcessLimit, g, count_arg(n, "gen.process_limit"), {})
+end
+
+function ProcessLimit:pass(op, rest, ctx)
+  local process, seen = ctx.process[op.client], self.state
+  for _, other in ipairs(seen) do
+    if other == process then return op, with_inner(self, rest) end
+  end
+  if #seen == self.config then return nil end
+  seen = copy_list(seen)
+  seen[#seen + 1] = process
+  return op, wrap(ProcessLimit, rest, self.config, seen)
+end
+
+-- Runs g until one of its operations is ok. The state lists the processes that are executing an operation of g.
+local UntilOk = class()
+
+function gen.until_ok(g)
+  return wrap(UntilOk, g, nil, {})
+end
+
+function UntilOk:pass(op, rest, ctx)
+  local open = copy_list(self.state)
+  open[#open + 1] = ctx.process[op.client]
+  return op, wrap(UntilOk, rest, nil, open)
+end
+
+function UntilOk:update(ctx, event)
+  if event.type == "invoke" then return update_inner(self, ctx, event) end
+  local rest, open, mine = update(self.g, ctx, event), {}, false
+  for _, process in ipairs(self.state) do
+    if process == event.process then mine = true else open[#open + 1] = process end
+  end
+  if mine and event.type == "ok" then return nil end
+  return wrap(UntilOk, rest, nil, open)
+end
+
+-- Spaces the operations of all clients by exponentially distributed intervals with this mean.
+local Stagger = class()
+
+function gen.stagger(seconds, g)
+  return wrap(Stagger, g, nanoseconds(seconds, "gen.stagger"))
+end
+
+function Stagger:ask(ctx)
+  local op, rest, wake = ask(self.g, ctx)
+  if op == nil then return nil end
+  local due = self.state or ctx.now + core.exponential_ns(self.config)
+  if op == PENDING then return PENDING, wrap(Stagger, rest, self.config, due), wake end
+  op = not_before(op, due)
+  return op, wrap(Stagger, rest, self.config, op.time + core.exponential_ns(self.config))
+end
+
+-- Spaces operations by at least this many seconds. The intervals are equal as long as clients are free.
+local Delay = class()
+
+function gen.delay(seconds, g)
+  return wrap(Delay, g, nanoseconds(seconds, "gen.delay"))
+end
+
+function Delay:pass(op, rest)
+  op = not_before(op, self.state or op.time)
+  return op, wrap(Delay, rest, self.config, op.time + self.config)
+end
+
+-- Waits this many seconds from when it is first asked, and generates nothing.
+local Sleep = class()
+
+function gen.sleep(seconds)
+  return wrap(Sleep, nil, nanoseconds(seconds, "gen.sleep"))
+end
+
+function Sleep:ask(ctx)
+  local deadline = self.state or ctx.now + self.config
+  if ctx.now >= deadline then return nil end
+  return PENDING, wrap(Sleep, nil, self.config, deadline), deadline
+end
+
+-- Prints the text to the history when it is reached. This needs no time and no client.
+local Log = class()
+
+function gen.log(text)
+  return setmetatable({ text = tostring(text) }, Log)
+end
+
+function Log:ask(ctx)
+  return { log = self.text, time = ctx.now }, nil
+end
+
+-- Takes each operation from a random generator of the list, until all are exhausted.
+function gen.mix(list)
+  if type(list) ~= "table" or #list == 0 then
+    core.fail("gen.mix: expected a list of generators, as in gen.mix { g1, g2 }")
+  end
+  local weighted = {}
+  for i, g in ipairs(list) do weighted[i] = { 1, g } end
+  return gen.weighted(weighted)
+end
+
+-- Like mix, with weights: weighted { {3, reads}, {1, writes} }.
+local Weighted = class()
+
+local function weighted(entries, chosen)
+  if #entries == 0 then return nil end
+  return setmetatable({ entries = entries, chosen = chosen }, Weighted)
+end
+
+function gen.weighted(list)
+  if type(list) ~= "table" or #list == 0 then core.fail("gen.weighted: expected a list of { weight, generator }") end
+  for _, entry in ipairs(list) do
+    if type(entry) ~= "table" or #entry ~= 2 or math.type(entry[1]) ~= "integer" or entry[1] < 1 then
+      core.fail("gen.weighted: each element must be { weight, generator }, with a whole number above 0 as its weight")
+    end
+  end
+  return weighted(list, nil)
+end
+
+local function draw_entry(entries)
+  local sum, i = 0, 1
+  for _, entry in ipairs(entries) do sum = sum + entry[1] end
+  local at = random(sum)
+  while at > entries[i][1] do
+    at = at - entries[i][1]
+    i = i + 1
+  end
+  return i
+end
+
+local function with_entry(entries, i, g)
+  if g == entries[i][2] then return entries end
+  local out = copy_list(entries)
+  if g == nil then table.remove(out, i) else out[i] = { entries[i][1], g } end
+  return out
+end
+
+function Weighted:ask(ctx)
+  local entries = self.entries
+  local i = self.chosen or draw_entry(entries)
+  while true do
+    local op, rest, wake = ask(entries[i][2], ctx)
+    if op == PENDING then return PENDING, weighted(with_entry(entries, i, rest), i), wake end
+    if op then return op, weighted(with_entry(entries, i, rest), nil) end
+    entries = with_entry(entries, i, nil)
+    if #entries == 0 then return nil end
+    i = draw_entry(entries)
+  end
+end
+
+function Weighted:update(ctx, event)
+  local entries = self.entries
+  for i, entry in ipairs(self.entries) do
+    -- An exhausted entry is kept as an empty list, so that the index `chosen` stays valid.
+    local rest = update(entry[2], ctx, event)
+    if rest ~= entry[2] then entries = with_entry(entries, i, rest == nil and {} or rest) end
+  end
+  return entries == self.entries and self or weighted(entries, self.chosen)
+end
+
+-- Takes the earliest operation of several generators, and breaks ties at random.
+local Any = class()
+
+local function any(list, count)
+  return setmetatable({ list = list, count = count }, Any)
+end
+
+function gen.any(...)
+  local list = table.pack(...)
+  return any(list, list.n)
+end
+
+function Any:ask(ctx)
+  local list, best, best_op, best_rest, ties, wake, exhausted = {}, nil, nil, nil, 0, nil, true
+  for i = 1, self.count do
+    local op, rest, part_wake = ask(self.list[i], ctx)
+    list[i] = self.list[i]
+    exhausted = exhausted and op == nil
+    if op == PENDING then
+      list[i], wake = rest, earlier(wake, part_wake)
+    elseif op then
+      ties = best and op.time == best_op.time and ties + 1 or 1
+      if not best or op.time < best_op.time or (op.time == best_op.time and random(ties) == 1) then
+        best, best_op, best_rest = i, op, rest
+      end
+    end
+  end
+  if exhausted then return nil end
+  if not best then return PENDING, any(list, self.count), wake end
+  list[best] = best_rest
+  return best_op, any(list, self.count)
+end
+
+function Any:update(ctx, event)
+  local list, changed = {}, false
+  for i = 1, self.count do
+    list[i] = update(self.list[i], ctx, event)
+    changed = changed or list[i] ~= self.list[i]
+  end
+  return changed and any(list, self.count) or self
+end
+
+-- Replaces each operation by f(op, ctx).
+local Map = class()
+
+function gen.map(f, g)
+  return wrap(Map, g, function_arg(f, "gen.map"))
+end
+
+function Map:pass(op, rest, ctx)
+  if not op.log then
+    local time, client = op.time, op.client
+    op = self.config(copy_op(op), ctx)
+    if not is_operation(op) then core.fail("gen.map: the function must return an operation, not a " .. type(op)) end
+    op.time, op.client = op.time or time, op.client or client
+  end
+  return op, with_inner(self, rest)
+end
+
+-- Only the operations for which f(op, ctx) is true.
+local Filter = class()
+
+function gen.filter(f, g)
+  return wrap(Filter, g, function_arg(f, "gen.filter"))
+end
+
+function Filter:ask(ctx)
+  local current = self.g
+  for _ = 1, EMPTY_STEPS_MAX do
+    local op, rest, wake = ask(current, ctx)
+    if op == nil then return nil end
+    if op == PENDING or op.log or self.config(op, ctx) then return op, with_inner(self, rest), wake end
+    current = rest
+  end
+  core.fail("gen.filter: the function rejected " .. EMPTY_STEPS_MAX .. " operations in a row")
+end
+
+-- At each event, replaces g by f(g, ctx, event). f can call gen.update(g, ctx, event) for the normal update.
+local OnUpdate = class()
+
+function gen.on_update(f, g)
+  return wrap(OnUpdate, g, function_arg(f, "gen.on_update"))
+end
+
+function OnUpdate:update(ctx, event)
+  local g = self.config(self.g, ctx, event)
+  return g == self.g and self or with_inner(self, g)
+end
+
+-- Gets each operation from f(event, ctx). event is the last completion, or nil at first.
+local React = class()
+
+function gen.react(f)
+  return wrap(React, nil, function_arg(f, "gen.react"))
+end
+
+function React:ask(ctx)
+  if #ctx.free == 0 then return PENDING, self end
+  local op, _, wake = ask(self.config(self.state, ctx), ctx)
+  return op, op and self, wake
+end
+
+function React:update(_, event)
+  return event.type == "invoke" and self or wrap(React, nil, self.config, event)
+end
+
+gen.update = update
+
+local internal = {
+  PENDING = PENDING, EMPTY_STEPS_MAX = EMPTY_STEPS_MAX, ask = ask, update = update, class = class, wrap = wrap,
+  with_inner = with_inner, is_object = is_object, is_operation = is_operation, nanoseconds = nanoseconds,
+  count_arg = count_arg, function_arg = function_arg, copy_list = copy_list,
+}
+core.import("harness/script/generators/generator_clients.lua").add(gen, internal)
+local run = core.import("harness/script/generators/generator_run.lua").add(gen, internal)
+
+return { gen = gen, generator = run.generator, driver = run.driver, prepare = run.prepare }

@@ -1,0 +1,116 @@
+-- Helpers for the workloads: options, leases, retries.
+local core = ...
+local run = core.import("harness/script/generators/generator.lua")
+local common = { gen = run.gen, generator = run.generator }
+
+local COUNT_MAX = 1000000
+local SECONDS_MAX = 100000000 -- small multiples of it still fit in 64 bits of nanoseconds
+
+-- The minimum and maximum of each option that may be fractional. A TTL is sent in milliseconds.
+local limits = {
+  rate = { 0.001, COUNT_MAX }, compact = { 0, 1 }, converge = { 0, 100 }, -- the final phase lasts at most 120 s
+  ttl = { 0.001, SECONDS_MAX }, visible_after = { 0.001, SECONDS_MAX },
+  hold = { 0, SECONDS_MAX }, pause = { 0, SECONDS_MAX }, reign = { 0, SECONDS_MAX }, within = { 0, SECONDS_MAX },
+}
+
+-- Validates an option. For an integer option, `default` is { default, minimum, maximum }.
+local function check_value(workload, field, value, default)
+  local what = workload .. ": " .. field
+  if type(default) == "table" then
+    local min, max = default[2], default[3] or COUNT_MAX
+    if math.type(value) == "integer" and value >= min and value <= max then return end
+    core.fail(("%s must be a whole number from %d to %d, not %s"):format(what, min, max, tostring(value)))
+  end
+  if type(value) ~= type(default) then
+    core.fail(what .. " must be a " .. type(default) .. ", not a " .. type(value))
+  end
+  if type(value) ~= "number" then return end
+  local min, max = table.unpack(limits[field])
+  if value >= min and value <= max then return end
+  core.fail(("%s must be a number from %g to %d, not %s"):format(what, min, max, tostring(value)))
+end
+
+-- Validates the table `given`, and returns it with defaults filled in. `example` shows a correct call.
+function common.fields(name, defaults, given, example)
+  given = given or {}
+  if type(given) ~= "table" or given[1] ~= nil then
+    core.fail(name .. " expects a table with named fields, as in " .. example)
+  end
+  local options, known = {}, {}
+  for field, default in pairs(defaults) do
+    options[field] = type(default) == "table" and default[1] or default
+    known[#known + 1] = field
+  end
+  for field, value in pairs(given) do
+    if defaults[field] == nil then
+      local nearest = core.nearest(tostring(field), known)
+      table.sort(known)
+      core.fail(name .. ": unknown field '" .. tostring(field) .. "'; "
+        .. (nearest and "did you mean '" .. nearest .. "'?" or "the fields are " .. table.concat(known, ", ")))
+    end
+    check_value(name, field, value, defaults[field])
+    options[field] = value
+  end
+  return options
+end
+
+-- Like common.fields, for a workload, which always has the option `clients`.
+function common.options(name, defaults, given)
+  defaults.clients = defaults.clients or { 10, 1, 4096 }
+  local options = common.fields(name, defaults, given, name .. " { clients = 3 }")
+  if options.watchers and options.watchers >= options.clients then
+    core.fail(("%s: of %d clients, at most %d can watch, not %d"):format(name, options.clients, options.clients - 1,
+      options.watchers))
+  end
+  return options
+end
+
+-- Wraps the workloads of a file to record how they are called, so that a hunt can write the call into a scenario.
+function common.library(workloads, prefix)
+  local out = {}
+  for name, make in pairs(workloads) do
+    out[name] = function(given)
+      local workload, fields = make(given), {}
+      for field, value in pairs(given or {}) do fields[#fields + 1] = " " .. field .. " = " .. tostring(value) end
+      local options = " {" .. table.concat(fields, ",") .. (#fields > 0 and " }" or "}")
+      core.sources[workload.body] = (prefix or "") .. name .. options
+      return workload
+    end
+  end
+  return out
+end
+
+common.TRIES = 10 -- attempts of an operation that keeps conflicting with others
+
+-- Grants a lease with a unique name, and returns the name.
+function common.grant_lease(store, prefix, ms)
+  local memory = store.memory
+  memory.leases = (memory.leases or 0) + 1
+  local lease = prefix .. store.process .. "-" .. memory.leases
+  store:txn { { "grant", lease, ms } }
+  return lease
+end
+
+-- Tries the operation until it succeeds, at most five times.
+function common.until_ok(op)
+  return common.gen.until_ok(common.gen.repeated(5, common.gen.synchronize(op)))
+end
+
+function common.compact(store, op)
+  store:txn { { "compact", "", op.value } }
+end
+
+function common.milliseconds(seconds)
+  return math.floor(seconds * 1000 + 0.5)
+end
+
+function common.later(ctx, seconds)
+  return ctx.now + core.nanoseconds(seconds, "a pause")
+end
+
+-- `--set known_bugs=avoid` leaves out what triggers the bugs of docs/real-bugs.md, so that others can be found.
+function common.avoids_known_bugs()
+  return param("known_bugs", "find") == "avoid"
+end
+
+return common

@@ -1,0 +1,57 @@
+-- Logs of events, which readers poll. docs/workloads.md describes the options.
+local core = ...
+local common = core.import("harness/script/workloads/common.lua")
+local gen, generator = common.gen, common.generator
+local workloads = {}
+
+local POLL_ENTRIES = 10 -- entries at a time
+
+-- Entry N of a log is the key LOG/N, and LOG/next holds the number of entries.
+local function send(store, op)
+  local _, log, value = table.unpack(op.value[1])
+  for _ = 1, common.TRIES do
+    local offset = store:txn { { "read", log .. "/next" } }[1]
+    local following = { "cas", log .. "/next", { offset, (offset or 0) + 1 } }
+    if store:txn { following, { "write", log .. "/" .. (offset or 0), value } } then
+      return { { "send", log, { offset or 0, value } } }
+    end
+  end
+  store:fail("others were faster")
+end
+
+-- Reads the entries after the last one that this process has seen.
+local function poll(store, op)
+  local log, steps, entries = op.key, {}, {}
+  local next = store.memory[log] or 0
+  for i = 1, POLL_ENTRIES do steps[i] = { "read", log .. "/" .. (next + i - 1) } end
+  for i, value in pairs(store:txn(steps)) do entries[i] = { next + i - 1, value } end
+  store.memory[log] = next + #entries
+  return { { "poll", { { log, entries } } } }
+end
+
+function workloads.log(given)
+  local o = common.options("log", { logs = { 2, 1 }, rate = 100 }, given)
+  local count = 0
+  local function append()
+    count = count + 1
+    return { f = "send", value = { { "send", "log" .. random(o.logs), count } } }
+  end
+  local function read_from(log, time) return { f = "poll", key = log, value = { { "poll" } }, time = time } end
+  local function read() return read_from("log" .. random(o.logs)) end
+  local read_to_end = gen.react(function(event, ctx) -- reads each log in turn
+    local log = event and event.key or "log1"
+    local polled = event and event.type == "ok" and event.value[1][2][1][2]
+    if polled and #polled == 0 then log = "log" .. math.tointeger(log:sub(4)) + 1 end
+    local time = event and not polled and common.later(ctx, 0.1) or nil
+    if math.tointeger(log:sub(4)) <= o.logs then return read_from(log, time) end
+  end)
+  return generator {
+    clients = o.clients,
+    recipes = { send = send, poll = poll },
+    checks = { "log" },
+    final = gen.each_client(read_to_end),
+    gen.reserve((o.clients + 1) // 2, gen.stagger(2 / o.rate, append), gen.stagger(2 / o.rate, read)),
+  }
+end
+
+return common.library(workloads)

@@ -1,0 +1,154 @@
+-- The workloads of Maelstrom, for node programs. Its lin-kv is `register`. docs/workloads.md describes the options.
+local core = ...
+local common = core.import("harness/script/workloads/common.lua")
+local gen = common.gen
+local workloads = {}
+
+local DRAIN_S = 10 -- the time that each client has to poll the logs to their ends
+local CONVERGE_S = 10
+
+local function options(name, defaults, given)
+  defaults.rate, defaults.nodes = 20, { 1, 1 }
+  return common.options("maelstrom." .. name, defaults, given)
+end
+
+-- Every client runs `final` after the nodes have had time to converge. A node without a client gets one for that.
+local function workload(o, check, operations, final, recipes)
+  local body, clients = gen.stagger(1 / o.rate, operations), o.clients
+  if final and clients < o.nodes then body, clients = gen.reserve(clients, body), o.nodes end
+  return common.generator { body, clients = clients, checks = { check }, recipes = recipes,
+    final = final and gen.phases(gen.sleep(o.converge), gen.each_client(final)) }
+end
+
+local function counting()
+  local count = 0
+  return function()
+    count = count + 1
+    return count
+  end
+end
+
+function workloads.echo(given)
+  local number = counting()
+  return workload(options("echo", {}, given), "echo", function() return { f = "echo", value = "echo " .. number() } end)
+end
+
+function workloads.unique_ids(given)
+  return workload(options("unique_ids", {}, given), "unique-ids", gen.repeated { f = "generate" })
+end
+
+local function adds_and_reads(name, f, make_values)
+  workloads[name] = function(given)
+    local value, read = make_values(), { f = "read" }
+    local function add() return { f = f, value = value() } end
+    local o = options(name, { converge = CONVERGE_S }, given)
+    return workload(o, (name:gsub("_", "-")), gen.mix { add, gen.repeated(read) }, read)
+  end
+end
+adds_and_reads("broadcast", "set-add", counting)
+adds_and_reads("g_set", "set-add", counting)
+adds_and_reads("g_counter", "add", function() return function() return random(0, 4) end end)
+adds_and_reads("pn_counter", "add", function() return function() return random(-5, 4) end end)
+
+-- Returns a list of the keys in use, and a function that returns one of them with a value that is new for it. A new key
+-- replaces one that has had all its writes.
+local function key_pool(o)
+  local keys, writes, number = {}, {}, counting()
+  for i = 1, o.keys do keys[i] = "k" .. number() end
+  return keys, function()
+    local i = random(o.keys)
+    if writes[i] == o.writes_per_key then keys[i], writes[i] = "k" .. number(), 0 end
+    writes[i] = (writes[i] or 0) + 1
+    return keys[i], writes[i]
+  end
+end
+
+local function transactions(name, write, check)
+  workloads[name] = function(given)
+    local o = options(name, { keys = { 4, 1 }, txn_length = { 4, 1, 16 }, writes_per_key = { 16, 1 } }, given)
+    local keys, next_write = key_pool(o)
+    return workload(o, check, function()
+      local steps = {}
+      for i = 1, random(o.txn_length) do
+        steps[i] = chance(0.5) and { write, next_write() } or { n = 3, "r", choose(keys) }
+      end
+      return { f = "txn", value = steps }
+    end)
+  end
+end
+transactions("txn_list_append", "append", "list-append")
+transactions("txn_rw_register", "w", "rw-register")
+
+local function call(store, ...)
+  return store:txn { { ... } }[1]
+end
+
+local function as_pairs(map)
+  local list = {}
+  for key, value in pairs(map) do list[#list + 1] = { key, value } end
+  return list
+end
+
+-- The memory of a process is the offset that it polls next, for each of its keys.
+local function poll(store)
+  local offsets, polled = store.memory, {}
+  local logs = call(store, "poll", "", as_pairs(offsets))
+  for _, log in ipairs(logs) do
+    for _, entry in ipairs(log[2]) do polled[log[1]] = math.max(entry[1], polled[log[1]] or entry[1]) end
+  end
+  if next(polled) then call(store, "commit_offsets", "", as_pairs(polled)) end
+  for key, offset in pairs(polled) do offsets[key] = offsets[key] and offset + 1 end
+  return { { "poll", logs } }
+end
+
+-- A process keeps its place in the keys that it has already, and starts the others at their committed offsets.
+local function assign(store, keys, rewind)
+  local offsets, wanted = store.memory, {}
+  for _, key in ipairs(keys) do wanted[key] = 0 end
+  for _, committed in ipairs(rewind and {} or call(store, "list_committed_offsets", "", keys)) do
+    local key = committed[1]
+    wanted[key] = wanted[key] and committed[2]
+  end
+  for key, offset in pairs(offsets) do
+    wanted[key], offsets[key] = wanted[key] and (rewind and 0 or offset), nil
+  end
+  for key, offset in pairs(wanted) do offsets[key] = offset end
+  return keys
+end
+
+local function found_nothing(event)
+  for _, log in ipairs(event.result[1][2]) do
+    if #log[2] > 0 then return false end
+  end
+  return true
+end
+
+function workloads.kafka(given)
+  local o = options("kafka", { keys = { 4, 1 }, writes_per_key = { 16, 1 }, converge = CONVERGE_S }, given)
+  local keys, next_write = key_pool(o)
+  local all_keys, draining = {}, false
+  local recipes = { poll = poll, assign = function(store, op) return assign(store, op.value, draining) end }
+  function recipes.send(store, op)
+    local _, key, message = table.unpack(op.value[1])
+    if not all_keys[key] then all_keys[key], all_keys[#all_keys + 1] = true, key end
+    return { { "send", key, { call(store, "send", key, message), message } } }
+  end
+  local drain = gen.react(function(event, ctx)
+    local time = common.later(ctx, 0.01)
+    draining = true
+    if not event or event.type ~= "ok" then
+      return { f = "assign", value = table.move(all_keys, 1, #all_keys, 1, {}), time = time }
+    end
+    if event.f == "poll" and found_nothing(event) then return nil end
+    return { f = "poll", value = { { "poll" } }, time = time }
+  end)
+  local function some_keys() return { f = "assign", value = subset(keys) } end
+  local operations = gen.weighted {
+    { 4, function() return { f = "send", value = { { "send", next_write() } } } end },
+    { 3, gen.repeated { f = "poll", value = { { "poll" } } } },
+    { 1, some_keys },
+  }
+  return workload(o, "log", operations, gen.time_limit(DRAIN_S, drain), recipes)
+end
+
+return common.library(workloads, "maelstrom.")

@@ -1,0 +1,191 @@
+-- The global `maelstrom`: the workloads for node programs, and what their scenarios and hunts have in common.
+local core = ...
+local workloads, maelstrom = core.import("harness/script/workloads/maelstrom.lua"), {}
+for name, make in pairs(workloads) do maelstrom[name] = make end
+
+local function one_or_some() return choose { "random", "random", "some" } end
+
+local function some_partition(cluster)
+  return choose { partition.one, partition.halves, cluster.size > 2 and partition.ring or nil }()
+end
+
+-- Each kind has what the world must support, and a function(cluster) that draws a fault.
+local kinds = {
+  partition = { "link", some_partition },
+  loss = { "link", function() return network.loss { p = { 0.1, 0.6 } } end },
+  delay = { "link", function() return network.delay { by = { 0.05, 1 }, nodes = one_or_some() } end },
+  duplicate = { "link", function() return network.duplicate { p = { 0.2, 0.6 } } end },
+  late = { "link", function() return network.late { p = { 0.1, 0.5 } } end },
+  pause = { "pause", function() return process.pause("random") end },
+  clock = { "clock", function() return clock.skew(one_or_some()) end },
+  preempt = { "preempt", function() return process.preempt("all") end },
+  kill = { "kill", function() return process.kill(one_or_some()) end },
+  power = { "power", function() return disk.power_loss(one_or_some()) end },
+}
+-- What a hunt draws from. Nodes written for Maelstrom do not expect to be restarted.
+local ANY = "partition,partition,partition,partition,loss,delay,duplicate,late,pause,clock"
+
+local function kind_named(name)
+  if kinds[name] then return kinds[name] end
+  local names = {}
+  for known in pairs(kinds) do names[#names + 1] = known end
+  core.fail(("there is no fault '%s'; the faults are %s"):format(name, table.concat(names, ", ")))
+end
+
+local function kinds_asked(default)
+  local names, any = {}, ANY .. (supports "preempt" and ",preempt" or "")
+  for word in param("faults", default):gmatch("[^,]+") do
+    for name in (word == "any" and any or word == "none" and "" or word):gmatch("[^,]+") do
+      names[#names + 1] = kind_named(name) and name
+    end
+  end
+  return names
+end
+
+-- Returns a function that draws a fault of this kind, for `every`.
+function maelstrom.fault(name)
+  local kind = kind_named(name)
+  core.need(kind[1])
+  return kind[2]
+end
+
+-- Declares the parameters of a workload, with these further defaults, and returns their values.
+function maelstrom.params(defaults)
+  local o = { nodes = param("nodes", 5), rate = param("rate", 20) }
+  for name, default in pairs(defaults or {}) do o[name] = param(name, default) end
+  o.clients, o.rate = o.clients or param("clients", o.nodes), o.rate ~= 0 and o.rate or nil
+  return o
+end
+
+-- Returns a check for each of the consistency models in the parameter.
+function maelstrom.consistency(name)
+  local checks = {}
+  for model in param("consistency", "strict-serializable"):gmatch("[^, ]+") do
+    checks[#checks + 1] = check(name, { consistency = model })
+  end
+  return checks
+end
+
+function maelstrom.stable_latency()
+  local function limit(name)
+    local seconds = param(name, 0)
+    return seconds ~= 0 and math.ceil(seconds * 1000 - 0.5) or nil
+  end
+  return check("stable-latency", { median_ms = limit("stable_median"), max_ms = limit("stable_max") })
+end
+
+local function availability(share)
+  if share < 0 or share > 1 then core.fail("--set availability=" .. share .. ": expected a share from 0 to 1") end
+  return check("availability", function(history)
+    if #history == 0 then return nil, "there were no operations" end
+    local ok = 0
+    for _ in history:ops { status = "ok" } do ok = ok + 1 end
+    return ok / #history >= share, ("%d of %d operations succeeded; %g %% must"):format(ok, #history, 100 * share)
+  end)
+end
+
+-- The first fault begins early, so that a short run has one, too.
+local function nemesis(name, interval)
+  local fault = maelstrom.fault(name)
+  return function(cluster)
+    sleep(uniform(0.5, 1) * math.min(interval, 3))
+    while true do
+      cluster:during(fault(cluster), uniform(0.5, 1.5) * interval)
+      sleep(uniform(0.5, 1.5) * interval)
+    end
+  end
+end
+
+-- Completes a scenario: declares the parameters that all have, and adds the nemeses and checks that they ask for.
+function maelstrom.scenario(s)
+  local interval, share, per_op = param("interval", 10), param("availability", 0), param("messages_per_op", 0)
+  if interval <= 0 then core.fail("--set interval=" .. interval .. ": expected more than 0 seconds") end
+  s.nodes, s.time, s.min_ops = param("nodes", 5), s.time or 20, s.min_ops or 1
+  s.client = s.client or {}
+  if s.client.pinned == nil then s.client.pinned = supports "maelstrom" end
+  if param("rate", 20) == 0 then s.operations = {} end
+  s.nemesis = type(s.nemesis) == "table" and s.nemesis[1] and s.nemesis or { s.nemesis }
+  local seen = {}
+  for _, name in ipairs(kinds_asked("none")) do
+    if not seen[name] then seen[name], s.nemesis[#s.nemesis + 1] = true, nemesis(name, interval) end
+  end
+  if not s.checks then core.fail("maelstrom.scenario: the field checks is missing") end
+  if share ~= 0 then table.insert(s.checks, availability(share)) end
+  if per_op ~= 0 then table.insert(s.checks, messages { per_op = per_op }) end
+  return s
+end
+
+-- Returns the fields of a scenario for this workload, as text. `o` has the options that all workloads take.
+local function workload_text(name, o)
+  local load = ("clients = %s, rate = %s"):format(o.clients, o.rate)
+  if name == "lin-kv" then
+    return ("workload = register { %s, keys = %s },"):format(load, param("keys", choose { 1, 2, 4 }))
+  end
+  local function_name = name:gsub("-", "_")
+  if not workloads[function_name] then
+    error("harrow must know which workload the node serves: --set workload=NAME, with echo, unique-ids, broadcast, "
+      .. "g-set, g-counter, pn-counter, lin-kv, txn-list-append, txn-rw-register or kafka", 0)
+  end
+  local more = name == "broadcast" and ("\n  cluster = { topology = %q },"):format(param("topology", "grid")) or ""
+  if name:find("^txn") then
+    local checks = {}
+    for model in param("consistency", "strict-serializable"):gmatch("[^, ]+") do
+      checks[#checks + 1] = ("check(%q, { consistency = %q })"):format(name:sub(5), model)
+    end
+    more = ("\n  checks = { %s },"):format(table.concat(checks, ", "))
+  elseif name ~= "echo" and name ~= "unique-ids" then
+    load = ("%s, nodes = %s, converge = %s"):format(load, o.nodes, o.converge or param("converge", 10))
+  end
+  return ("workload = maelstrom.%s { %s },%s"):format(function_name, load, more)
+end
+
+-- Draws the text of a scenario for a hunt. Some runs have long faults, which outlast the nodes' timeouts.
+function maelstrom.draw()
+  local nodes, pace = param("nodes", choose { 3, 3, 5, 5, 5 }), choose { 1, 1, 3, 3, 8, 20 }
+  local o = { nodes = nodes, clients = param("clients", nodes * random(2)), rate = param("rate", choose { 5, 10, 20 }) }
+  local workload, names, nemeses = workload_text(param("workload", ""), o), {}, {}
+  for _, name in ipairs(kinds_asked("any")) do
+    if nodes > 1 or kinds[name][1] ~= "link" then names[#names + 1] = name end
+  end
+  for i = 1, #names > 0 and choose { 1, 1, 2, 3 } or 0 do
+    nemeses[i] = ("    every { fault = maelstrom.fault %q, after = 2, min = %g, max = %g, duration = { %g, %g } },\n")
+      :format(choose(names), pace / 4, pace / 2, pace, 1.5 * pace)
+  end
+  local latency = param("latency", choose { 0.0005, 0.005, 0.02 })
+  local timeout = param("timeout", math.max(choose { 1, 1, 5 }, 10 * latency))
+  return ([[
+return {
+  nodes = %s, time = %g, min_ops = 1,
+  client = { pinned = true, timeout = %g },
+  network = { latency = %g, jitter = %g },
+  %s
+  nemesis = {
+%s  },
+}
+]]):format(nodes, param("time", 8 + 3 * pace), timeout, latency, latency / 2, workload, table.concat(nemeses))
+end
+
+-- A node may acknowledge a request that it has misunderstood. So a read must return a write, with the right type.
+local function proves_service(op, wanted_type)
+  local function is_data(v) return type(v) == wanted_type and v ~= 0 and (type(v) ~= "table" or #v > 0) end
+  for _, step in ipairs(op.f == "txn" and op.result or {}) do
+    if step[1] == "r" and is_data(step[3]) then return true end
+  end
+  return op.f == "read" and is_data(op.result) or op.f == "echo" or op.f == "generate" or op.f == "send"
+end
+
+-- Returns a short scenario whose check `serves` is valid if the node serves the workload. It allows for an election.
+function maelstrom.trial(name)
+  local s = drawn(("return { nodes = 3, time = 8, settle = 0.1, client = { pinned = true, timeout = 1 }, %s }")
+    :format(workload_text(name, { nodes = 3, clients = 3, rate = 10, converge = 0 })))
+  local has_lists = name == "broadcast" or name == "g-set" or name == "txn-list-append"
+  s.checks = { check("serves", function(history)
+    for op in history:ops { status = "ok" } do
+      if proves_service(op, has_lists and "table" or "number") then return true end
+    end
+    return nil, "no reply fits the workload"
+  end) }
+  return s
+end
+
+return { maelstrom = maelstrom }

@@ -1,0 +1,48 @@
+-- The check `progress`: a service that answers must also make progress. docs/workloads.md describes the options.
+local core = ...
+local common = core.import("harness/script/workloads/common.lua")
+
+local ANSWER_S_MAX = 1 -- the most that one answer adds to a wait, so that a stalled machine is not blamed
+
+-- Returns a function that says whether a fault may have affected an operation. Call it in order of invocation.
+local function fault_tracker(faults)
+  local started, last_end = 0, -1
+  return function(op)
+    while faults[started + 1] and faults[started + 1].started <= op.completed do
+      started = started + 1
+      last_end = math.max(last_end, faults[started].ended or math.huge)
+    end
+    return op.invoked <= last_end
+  end
+end
+
+local function judge(history, o)
+  local is_affected, waits, count, longest = fault_tracker(history:faults()), {}, 0, 0
+  for op in history:ops { f = o.f, final = false } do
+    local who = o.each_process and op.process or "all"
+    local wait = waits[who] or { seconds = 0, since = op, last = op }
+    if op.status == "ok" and o.when(op) then
+      count, wait = count + 1, { seconds = 0, since = op }
+    elseif (op.status == "ok" or op.status == "fail") and not is_affected(op) then
+      wait.seconds = wait.seconds + math.min(op.invoked - wait.last.invoked, ANSWER_S_MAX)
+    end
+    if wait.seconds > o.within then
+      local what = o.each_process and o.f .. " of process " .. who or o.f
+      local why = "%s made no progress after %.1f s, although it was answered for more than %g s without faults"
+      return false, why:format(what, wait.since.invoked, o.within), { wait.since.index, op.index }
+    end
+    waits[who], wait.last, longest = wait, op, math.max(longest, wait.seconds)
+  end
+  if count == 0 then return nil, "no " .. o.f .. " made progress, but the run is too short to tell" end
+  return true, ("%s made progress %d time%s; the longest wait without faults was %.1f s"):format(o.f, count,
+    count == 1 and "" or "s", longest)
+end
+
+local function progress(given)
+  local defaults = { f = "", within = 20, when = function() return true end, each_process = false }
+  local o = common.fields("progress", defaults, given, 'progress { f = "acquire" }')
+  if o.f == "" then core.fail('progress: the operation is missing; write progress { f = "acquire" }') end
+  return check("progress", function(history) return judge(history, o) end)
+end
+
+return { progress = progress }

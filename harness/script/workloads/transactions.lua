@@ -1,0 +1,112 @@
+-- Transactions on several keys. docs/workloads.md describes the options.
+local core = ...
+local common = core.import("harness/script/workloads/common.lua")
+local gen, generator = common.gen, common.generator
+local workloads = {}
+
+local STEPS_MAX = 16 -- in one transaction
+
+local function read_accounts(store, op)
+  local steps, balances = {}, {}
+  for i = 1, op.value do steps[i] = { "read", "account" .. i } end
+  local found = store:txn(steps)
+  for i = 1, op.value do balances[i] = { i, found[i] or 100 } end
+  return balances
+end
+
+local function transfer(store, op)
+  local from, to, amount = table.unpack(op.value)
+  local found = store:txn { { "read", "account" .. from }, { "read", "account" .. to } }
+  if (found[1] or 100) < amount then store:fail("not enough") end
+  local steps = {
+    { "cas", "account" .. from, { found[1], (found[1] or 100) - amount } },
+    { "cas", "account" .. to, { found[2], (found[2] or 100) + amount } },
+  }
+  if not store:txn(steps) then store:fail("somebody else changed an account") end
+  return op.value
+end
+
+-- Transfers money between accounts that start with 100 each.
+function workloads.bank(given)
+  local o = common.options("bank", { accounts = { 8, 2, STEPS_MAX }, rate = 100 }, given)
+  local function move()
+    local from = random(o.accounts)
+    return { f = "transfer", value = { from, from % o.accounts + 1, random(5) } }
+  end
+  return generator {
+    clients = o.clients,
+    recipes = { read = read_accounts, transfer = transfer },
+    checks = { "bank" },
+    gen.stagger(1 / o.rate, gen.mix { move, gen.repeated { f = "read", value = o.accounts } }),
+  }
+end
+
+-- A configuration is several keys that change together. No read may see a partial change.
+function workloads.config(given)
+  local o = common.options("config", { keys = { 3, 1, STEPS_MAX }, rate = 100 }, given)
+  local version = 0
+  local function steps(f, value)
+    local list = {}
+    for i = 1, o.keys do list[i] = { n = 3, f, "config" .. i, value } end
+    return { f = "txn", value = list }
+  end
+  local function change()
+    version = version + 1
+    return steps("w", version)
+  end
+  return generator {
+    clients = o.clients,
+    checks = { "rw-register" },
+    gen.stagger(1 / o.rate, gen.weighted { { 1, change }, { 3, function() return steps("r") end } }),
+  }
+end
+
+-- Each key is written once. All reads of a group of keys must agree on the order of the writes.
+function workloads.long_fork(given)
+  local o = common.options("long_fork", { group = { 3, 1, STEPS_MAX }, rate = 100 }, given)
+  local written = 0
+  local function write()
+    written = written + 1
+    return { f = "txn", value = { { "w", "k" .. written, 1 } } }
+  end
+  local function read()
+    local first, steps = written // o.group * o.group, {}
+    for i = 1, o.group do steps[i] = { n = 3, "r", "k" .. (first + i) } end
+    return { f = "txn", value = steps }
+  end
+  return generator {
+    clients = o.clients,
+    checks = { "long-fork" },
+    gen.stagger(1 / o.rate, gen.weighted { { 1, write }, { 3, read } }),
+  }
+end
+
+-- At most one of two tables may have a row for a key. Each insert first reads both.
+local function insert(store, op)
+  local a, b = "a/" .. op.key, "b/" .. op.key
+  local found = store:txn { { "read", a }, { "read", b } }
+  if found[1] or found[2] then store:fail("there is a row") end
+  local guard, row = { "compare", a, { 0, "version =" } }, { "compare", b, { 0, "version =" } }
+  if not store:txn { guard, row, { "write", op.value[1] and a or b, op.value[1] or op.value[2] } } then
+    store:fail("somebody else was faster")
+  end
+  return op.value
+end
+
+function workloads.write_skew(given)
+  local o = common.options("write_skew", { rate = 100 }, given)
+  local count = 0
+  local function try()
+    count = count + 1
+    local row = count % 2 == 1 and { n = 2, count } or { nil, count }
+    return { f = "insert", key = "k" .. (count + 1) // 2, value = row }
+  end
+  return generator {
+    clients = o.clients,
+    recipes = { insert = insert },
+    checks = { "write-skew" },
+    gen.stagger(1 / o.rate, try),
+  }
+end
+
+return common.library(workloads)

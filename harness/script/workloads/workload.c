@@ -1,0 +1,359 @@
+/* The workloads that run in C, and the reads of their final phase. In an open loop, operations arrive whether or not a
+ * client is free; latency counts from the intended start, so that stalls are not omitted. In a closed loop, each client
+ * pauses between its operations. */
+#include "harness/script/workloads/generator.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BIT(f) (1u << (f))
+const struct workload_kind workload_kinds[] = {
+    [WORKLOAD_REGISTER] = {.name = "register",
+                           .check = "linearizable",
+                           .keys = 8,
+                           .functions = BIT(OP_READ) | BIT(OP_WRITE) | BIT(OP_CAS) | BIT(OP_DELETE),
+                           .weights = {[OP_READ] = 50, [OP_WRITE] = 35, [OP_CAS] = 15}},
+    [WORKLOAD_APPEND] = {.name = "append",
+                         .check = "append",
+                         .keys = 4,
+                         .functions = BIT(OP_READ) | BIT(OP_APPEND),
+                         .weights = {[OP_READ] = 40, [OP_APPEND] = 60}},
+    [WORKLOAD_COUNTER] = {.name = "counter",
+                          .check = "counter",
+                          .keys = 1,
+                          .functions = BIT(OP_READ) | BIT(OP_ADD),
+                          .weights = {[OP_READ] = 40, [OP_ADD] = 60}},
+    [WORKLOAD_TRANSACTIONS] = {.name = "transactions",
+                               .check = "list-append",
+                               .keys = 4,
+                               .functions = BIT(OP_TXN),
+                               .weights = {[OP_TXN] = 1}},
+    {.name = "set",
+     .check = "linearizable-set",
+     .keys = 4,
+     .functions = BIT(OP_READ) | BIT(OP_SET_ADD),
+     .weights = {[OP_READ] = 40, [OP_SET_ADD] = 60}},
+};
+const size_t workload_kinds_count = sizeof workload_kinds / sizeof *workload_kinds;
+
+enum workload_stream { STREAM_ARRIVALS = 0x5a00000000, STREAM_KEYS, STREAM_VALUES };
+
+struct client {        /* a client, and its current or last operation */
+    uint64_t ready_ns; /* closed loop: when its pause ends */
+    uint32_t key;
+    uint16_t f;
+    struct value written; /* the key's value if the operation succeeds; NIL for a read */
+};
+
+struct workload {
+    struct generator base; /* must be first */
+    struct workload_config config;
+    struct prng arrivals, keys, values;
+    struct zipf zipf;
+    bool started;
+    uint64_t interval_ns, due_ns; /* open loop: the mean interval, and the next arrival */
+    uint32_t last_client;
+    int64_t next_value;
+    uint32_t weights_sum;
+    struct client *clients;
+    struct value *recent; /* per key: a recent value, so that a cas is likely to succeed */
+    uint32_t *key_ids;    /* intern ids; NO_STRING until first used */
+    uint64_t *writes;     /* transactions, per key: the number of writes, including those to replaced keys */
+};
+
+static uint32_t key_id(struct history *h, uint32_t *ids, uint32_t key) {
+    if (ids[key] == NO_STRING) {
+        char name[16];
+        snprintf(name, sizeof name, "k%u", key);
+        ids[key] = history_intern(h, name);
+    }
+    return ids[key];
+}
+
+static uint32_t *new_key_ids(uint32_t keys) {
+    uint32_t *ids = xmalloc(keys * sizeof *ids);
+    for (uint32_t i = 0; i < keys; i++) ids[i] = NO_STRING;
+    return ids;
+}
+
+/* Returns the next free client in round-robin order, so that every client's preferred node gets requests. */
+static uint32_t next_free_client(const struct gen_context *c, uint32_t last) {
+    for (uint32_t i = 1; i <= c->clients; i++) {
+        uint32_t client = (last + i) % c->clients;
+        if (!c->busy[client]) return client;
+    }
+    assert(false && "a free client was promised");
+    return 0;
+}
+
+static void schedule_first_arrivals(struct workload *w, const struct gen_context *c) {
+    uint64_t from_ns = c->now_ns > w->config.start_ns ? c->now_ns : w->config.start_ns;
+    w->started = true;
+    if (w->interval_ns) {
+        w->due_ns = from_ns + (w->config.steady ? w->interval_ns : prng_exponential(&w->arrivals, w->interval_ns));
+        return;
+    }
+    for (uint32_t i = 0; i < w->config.clients; i++) {
+        w->clients[i].ready_ns = from_ns + prng_exponential(&w->arrivals, w->config.think_ns);
+    }
+}
+
+/* Returns the free client whose pause ends first. memchr quickly skips busy clients, the majority under load. */
+static uint32_t first_ready_client(const struct workload *w, const struct gen_context *c) {
+    uint32_t best = UINT32_MAX;
+    for (uint32_t i = 0; i < c->clients; i++) {
+        if (c->busy[i]) {
+            const uint8_t *free_one = memchr(c->busy + i, false, c->clients - i);
+            if (!free_one) break;
+            i = (uint32_t)(free_one - c->busy);
+        }
+        if (best == UINT32_MAX || w->clients[i].ready_ns < w->clients[best].ready_ns) best = i;
+    }
+    return best;
+}
+
+static enum gen_state workload_peek(struct generator *g, const struct gen_context *c, uint64_t *due_ns,
+                                    struct error *e) {
+    struct workload *w = (struct workload *)g;
+    assert(c->clients == w->config.clients);
+    if (!w->started) schedule_first_arrivals(w, c);
+    if (c->free_clients == 0) return GEN_PENDING;
+    *due_ns = w->interval_ns ? w->due_ns : w->clients[first_ready_client(w, c)].ready_ns;
+    return GEN_READY;
+}
+
+static uint32_t total_keys(const struct workload_config *c) {
+    return c->own_keys ? 1 + c->clients * c->keys : c->keys;
+}
+
+static uint32_t draw_key(struct workload *w, uint32_t client) {
+    if (w->config.own_keys) {
+        bool shared = prng_below(&w->keys, 1000000) < w->config.conflict_ppm;
+        uint32_t own = (uint32_t)prng_below(&w->keys, w->config.keys);
+        return shared ? 0 : 1 + client * w->config.keys + own;
+    }
+    if (w->config.zipf_permille) return zipf_draw(&w->zipf, &w->keys);
+    return (uint32_t)prng_below(&w->keys, w->config.keys);
+}
+
+static uint16_t draw_function(struct workload *w) {
+    uint64_t at = prng_below(&w->keys, w->weights_sum);
+    uint16_t f = 0;
+    while (at >= w->config.weights[f]) at -= w->config.weights[f++];
+    return f;
+}
+
+static struct value draw_value(struct workload *w) {
+    if (w->config.values) return VALUE_OF_INT((int64_t)prng_below(&w->values, w->config.values));
+    return VALUE_OF_INT(++w->next_value);
+}
+
+/* Draws the operation's argument, and records the value that the key would hold after it, if known. */
+static void draw_argument(struct workload *w, struct history *h, struct gen_op *op, struct client *client) {
+    const struct operation *o = &known_operations[op->f];
+    struct value recent = w->recent[client->key];
+    op->argument = client->written = VALUE_OF_NIL;
+    if (o->argument == ARGUMENT_INTEGER) {
+        bool amount = o->effect & EFFECT_ON_NUMBER;
+        op->argument = VALUE_OF_INT(amount ? (int64_t)prng_between(&w->values, 1, 5) : ++w->next_value);
+    } else if (o->argument != ARGUMENT_NONE) {
+        op->argument = client->written = draw_value(w);
+        if (o->argument == ARGUMENT_PAIR && recent.kind != VALUE_NIL)
+            op->argument = history_pair(h, recent, client->written);
+        else
+            op->f = OP_WRITE; /* a cas becomes a write until a value of the key is known */
+    }
+}
+
+#define WRITES_PER_ROUND 100 /* by default, all keys are replaced after this many writes, to keep lists short */
+#define STEPS_MAX 16u
+
+static uint32_t draw_transaction_key(struct workload *w, struct history *h, bool writes) {
+    char name[24];
+    uint32_t key = draw_key(w, 0), per_key = w->config.appends_per_key;
+    uint64_t round = per_key ? w->writes[key] / per_key : (uint64_t)w->next_value / WRITES_PER_ROUND;
+    w->writes[key] += writes;
+    snprintf(name, sizeof name, "k%ju", (uintmax_t)(round * (per_key ? total_keys(&w->config) : w->config.keys) + key));
+    return history_intern(h, name);
+}
+
+static struct value make_step(struct history *h, uint32_t f, uint32_t key, struct value argument) {
+    const struct value step[] = {{.kind = VALUE_STRING, .string = f}, {.kind = VALUE_STRING, .string = key}, argument};
+    return history_list(h, step, 3);
+}
+
+/* Each step is a read or a write, with equal probability. */
+static struct value draw_transaction(struct workload *w, struct history *h) {
+    struct value steps[STEPS_MAX];
+    uint32_t count = 1 + (uint32_t)prng_below(&w->values, w->config.steps);
+    for (uint32_t i = 0; i < count; i++) {
+        bool read = prng_below(&w->values, 2);
+        uint32_t f = history_intern(h, read ? "r" : w->config.registers ? "w" : "append");
+        uint32_t key = draw_transaction_key(w, h, !read);
+        steps[i] = make_step(h, f, key, read ? VALUE_OF_NIL : VALUE_OF_INT(++w->next_value));
+    }
+    return history_list(h, steps, count);
+}
+
+static int workload_take(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e) {
+    struct workload *w = (struct workload *)g;
+    assert(w->started && c->free_clients > 0);
+    if (w->interval_ns) {
+        op->client = next_free_client(c, w->last_client);
+        op->intended_ns = w->due_ns;
+        w->due_ns += w->config.steady ? w->interval_ns : prng_exponential(&w->arrivals, w->interval_ns);
+    } else {
+        op->client = first_ready_client(w, c);
+        op->intended_ns = w->clients[op->client].ready_ns;
+    }
+    w->last_client = op->client;
+    struct client *client = &w->clients[op->client];
+    if (w->config.kind == WORKLOAD_TRANSACTIONS) {
+        op->f = client->f = OP_TXN;
+        op->argument = draw_transaction(w, c->history);
+        return 0;
+    }
+    client->key = draw_key(w, op->client);
+    op->f = draw_function(w);
+    op->key = key_id(c->history, w->key_ids, client->key);
+    draw_argument(w, c->history, op, client);
+    client->f = op->f;
+    return 0;
+}
+
+static int workload_update(struct generator *g, const struct gen_context *c, const struct gen_event *ev,
+                           struct error *e) {
+    struct workload *w = (struct workload *)g;
+    if (!ev->completion) return 0;
+    struct client *client = &w->clients[ev->client];
+    client->ready_ns = c->now_ns + prng_exponential(&w->arrivals, w->config.think_ns);
+    if (ev->status != OP_OK) return 0;
+    if (client->f == OP_READ && ev->value.kind == VALUE_INT) w->recent[client->key] = ev->value;
+    if (client->written.kind != VALUE_NIL) w->recent[client->key] = client->written;
+    return 0;
+}
+
+static void workload_free(struct generator *g) {
+    struct workload *w = (struct workload *)g;
+    if (w->config.zipf_permille) zipf_free(&w->zipf);
+    free(w->clients);
+    free(w->recent);
+    free(w->key_ids);
+    free(w->writes);
+    free(w);
+}
+
+static uint32_t workload_functions(const struct generator *g) {
+    const struct workload *w = (const struct workload *)g;
+    uint32_t mask = 0;
+    for (uint32_t f = 0; f < OP_CUSTOM; f++) mask |= (uint32_t)(w->config.weights[f] > 0) << f;
+    return mask;
+}
+
+static uint32_t sum_of_weights(const struct workload_config *c) {
+    uint32_t sum = 0;
+    for (size_t f = 0; f < OP_CUSTOM; f++) sum += c->weights[f];
+    return sum;
+}
+
+void workload_reseed(struct generator *workload, uint64_t seed) {
+    struct workload *w = (struct workload *)workload;
+    prng_seed(&w->arrivals, seed, STREAM_ARRIVALS);
+    prng_seed(&w->keys, seed, STREAM_KEYS);
+    prng_seed(&w->values, seed, STREAM_VALUES);
+}
+
+struct generator *workload_new(const struct workload_config *c, uint64_t seed) {
+    static const struct generator_ops ops = {.peek = workload_peek,
+                                             .take = workload_take,
+                                             .update = workload_update,
+                                             .free = workload_free,
+                                             .functions = workload_functions};
+    assert(c->keys > 0 && c->clients > 0);
+    struct workload *w = xcalloc(1, sizeof *w);
+    w->base.ops = &ops;
+    w->config = *c;
+    if (sum_of_weights(c) == 0) memcpy(w->config.weights, workload_kinds[c->kind].weights, sizeof c->weights);
+    w->weights_sum = sum_of_weights(&w->config);
+    if (c->rate_hz_milli) w->interval_ns = 1000 * NS_PER_S / c->rate_hz_milli;
+    workload_reseed(&w->base, seed);
+    if (c->zipf_permille) zipf_init(&w->zipf, c->keys, c->zipf_permille);
+    w->last_client = c->clients - 1;
+    w->clients = xcalloc(c->clients, sizeof *w->clients);
+    w->recent = xcalloc(total_keys(c), sizeof *w->recent); /* kind 0 is VALUE_NIL */
+    w->key_ids = new_key_ids(total_keys(c));
+    if (c->kind == WORKLOAD_TRANSACTIONS) w->writes = xcalloc(total_keys(c), sizeof *w->writes);
+    return &w->base;
+}
+
+struct final_reads {       /* reads each key once; the run retries failed reads */
+    struct generator base; /* must be first */
+    uint32_t keys, next, last_client;
+    uint32_t *key_ids; /* for transactions, NULL until the first peek finds the keys in the history */
+    bool transactions;
+};
+
+/* Collects the keys that transactions wrote into r->key_ids, the newest first. */
+static void find_written_keys(struct final_reads *r, const struct history *h) {
+    bool *seen = xcalloc((size_t)h->strings.count + 1, sizeof *seen);
+    r->key_ids = xmalloc(((size_t)h->strings.count + 1) * sizeof *r->key_ids);
+    for (uint32_t op = h->count; op-- > 0;) {
+        struct value steps = h->argument[op];
+        for (uint32_t i = 0; h->f[op] == OP_TXN && steps.kind == VALUE_LIST && i < steps.size; i++) {
+            struct value step = h->pool[steps.first + i];
+            if (step.kind != VALUE_LIST || step.size != 3 || h->pool[step.first + 2].kind == VALUE_NIL) continue;
+            struct value key = h->pool[step.first + 1];
+            if (key.kind != VALUE_STRING || seen[key.string]) continue;
+            seen[key.string] = true;
+            r->key_ids[r->keys++] = key.string;
+        }
+    }
+    free(seen);
+}
+
+static enum gen_state final_peek(struct generator *g, const struct gen_context *c, uint64_t *due_ns, struct error *e) {
+    struct final_reads *r = (struct final_reads *)g;
+    if (!r->key_ids) find_written_keys(r, c->history);
+    if (r->next == r->keys) return c->free_clients == c->clients ? GEN_DONE : GEN_PENDING;
+    *due_ns = c->now_ns;
+    return c->free_clients ? GEN_READY : GEN_PENDING;
+}
+
+static int final_take(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e) {
+    struct final_reads *r = (struct final_reads *)g;
+    assert(r->next < r->keys);
+    r->last_client = next_free_client(c, r->last_client);
+    *op = (struct gen_op){.client = r->last_client,
+                          .f = OP_READ,
+                          .key = key_id(c->history, r->key_ids, r->next++),
+                          .argument = VALUE_OF_NIL,
+                          .intended_ns = c->now_ns};
+    if (!r->transactions) return 0;
+    struct value step = make_step(c->history, history_intern(c->history, "r"), op->key, VALUE_OF_NIL);
+    op->f = OP_TXN;
+    op->key = NO_STRING;
+    op->argument = history_list(c->history, &step, 1);
+    return 0;
+}
+
+static void final_free(struct generator *g) {
+    free(((struct final_reads *)g)->key_ids);
+    free(g);
+}
+
+static uint32_t final_functions(const struct generator *g) {
+    return BIT(((const struct final_reads *)g)->transactions ? OP_TXN : OP_READ);
+}
+
+struct generator *workload_final_reads(const struct workload_config *c) {
+    static const struct generator_ops ops = {
+        .peek = final_peek, .take = final_take, .free = final_free, .functions = final_functions};
+    struct final_reads *r = xmalloc(sizeof *r);
+    *r = (struct final_reads){{&ops}, .last_client = c->clients - 1, .transactions = c->kind == WORKLOAD_TRANSACTIONS};
+    if (!r->transactions) {
+        r->keys = total_keys(c);
+        r->key_ids = new_key_ids(r->keys);
+    }
+    return &r->base;
+}

@@ -1,0 +1,262 @@
+/* Finds the faults that a failure needs. An experiment leaves a fault out. If the run still fails, that settles it.
+ * If it passes, the reason may be mere chance, because any change shifts the timing of all that follows. So harrow
+ * repeats it with other timings, does the same with the fault in place, and compares the counts. See docs/hunt.md. */
+#include "harness/search/explain/contrast.h"
+
+#include <stdlib.h>
+#include <sys/mman.h>
+
+#include "reports/reports.h"
+
+enum {
+    FAULTS_TESTED = 10, /* of more faults, the earliest share one experiment */
+    TIMINGS = 6,        /* the most runs with a fault, and without it */
+};
+#define CHANCE_NEEDED 0.02
+#define CHANCE_PROBABLY_NEEDED 0.2
+#define RUN_ON_NS (3 * NS_PER_S) /* a neighbour may fail this much later */
+#define LINES_AFTER_NS NS_PER_S  /* a node may log the cause only after a client has seen the effect */
+_Static_assert((FAULTS_TESTED + 1) * 2 * TIMINGS <= NEIGHBOURS_MAX, "all experiments fit");
+
+struct experiment {
+    uint32_t left_out;   /* its own bit; the last experiment may have the bits of several others */
+    uint32_t first, end; /* its faults in the history */
+    uint64_t start_ns;
+    uint64_t control_ns; /* the branch of the neighbours with all faults that it is compared with; UINT64_MAX: none */
+};
+
+struct contrast {
+    struct run_options options;
+    const struct run_result *failure;
+    const struct history *h;
+    struct pool pool;
+    struct experiment experiments[FAULTS_TESTED + 1];
+    uint32_t experiments_count;
+    struct neighbour *neighbours; /* shared with the workers */
+    uint32_t count, started;
+    bool stopped_early;
+    struct log_contrast lines;
+};
+
+struct tally {
+    uint32_t runs, failed;
+};
+
+static bool is_left_out(const void *ctx, uint32_t fault) {
+    const struct contrast *c = ctx;
+    for (uint32_t i = 0; i < c->experiments_count; i++)
+        if (fault >= c->experiments[i].first && fault < c->experiments[i].end)
+            return c->neighbours[c->lines.neighbour].left_out >> i & 1;
+    return false;
+}
+
+/* A nemesis that reacts to the cluster may go another way, and a transfer is recorded only after it has happened. */
+static bool lacks_its_faults(const struct contrast *c, const struct history *h) {
+    for (uint32_t i = 0; i < c->h->faults_count && i < h->faults_count; i++) {
+        if (!is_left_out(c, i)) continue;
+        if (h->faults[i].affected ||
+            strcmp(history_text(h, h->faults[i].name), history_text(c->h, c->h->faults[i].name)) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* Only the check that failed counts. Others may be unknown just because a fault is missing or the run is short. */
+static enum neighbour_outcome outcome_of(const struct run_result *r, const struct run_result *failure) {
+    const char *name = run_deciding_check(failure)->name;
+    if (r->verdict == VERDICT_INVALID) return strcmp(r->cause, failure->cause) == 0 ? FAILS : NOT_COUNTED;
+    for (const struct check_result *k = r->checks; k < r->checks + r->checks_count; k++)
+        if (strcmp(k->name, name) == 0 && k->verdict != VERDICT_VALID) return NOT_COUNTED;
+    return PASSES;
+}
+
+static void run_neighbour(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted,
+                          struct pool_report *out) {
+    struct contrast *c = ctx;
+    struct neighbour *n = &c->neighbours[c->lines.neighbour = c->started + (uint32_t)index];
+    struct run_options o = c->options;
+    struct run_result result;
+    o.branch_ns = n->branch_ns;
+    o.branch_seed = n->timing ? hash_mix(hash_mix(o.seed, n->branch_ns), n->timing) | 1 : 0;
+    const struct history *h = worker_run(NULL, &o, o.seed, interrupted, out, &result);
+    if (!h) return;
+    n->trace_hash = result.trace_hash;
+    if (!*interrupted && lacks_its_faults(c, h)) n->outcome = outcome_of(&result, c->failure);
+    run_result_free(&result);
+}
+
+static void count_report(void *ctx, const struct pool_report *r) {
+    ((struct contrast *)ctx)->pool.count--;
+}
+
+static void add_neighbour(struct contrast *c, uint64_t branch_ns, uint32_t left_out, uint32_t timing) {
+    assert(c->count < NEIGHBOURS_MAX);
+    if (!c->stopped_early) c->neighbours[c->count++] = (struct neighbour){branch_ns, left_out, timing};
+}
+
+/* A network without jitter may give the same run for each timing. Such copies are no evidence. */
+static void run_new_neighbours(struct contrast *c) {
+    c->pool.count = c->count - c->started;
+    struct pool pool = c->pool;
+    if (pool.count && !interrupt_count) pool_run(&pool, NULL);
+    c->stopped_early |= c->pool.count > 0 || interrupt_count;
+    for (; c->started < c->count; c->started++) {
+        struct neighbour *n = &c->neighbours[c->started];
+        for (const struct neighbour *old = c->neighbours; old < n; old++)
+            if (old->trace_hash == n->trace_hash && old->left_out == n->left_out && old->branch_ns == n->branch_ns)
+                n->outcome = NOT_COUNTED;
+    }
+}
+
+static struct tally tally(const struct contrast *c, uint32_t left_out, uint64_t branch_ns) {
+    struct tally t = {0};
+    for (const struct neighbour *n = c->neighbours; n < c->neighbours + c->count; n++) {
+        if (n->left_out != left_out || n->branch_ns != branch_ns) continue;
+        t.runs += n->outcome != NOT_COUNTED;
+        t.failed += n->outcome == FAILS;
+    }
+    return t;
+}
+
+static struct tally tally_without(const struct contrast *c, const struct experiment *x) {
+    return tally(c, x->left_out, x->start_ns);
+}
+
+/* Fisher's exact test: if the fault made no difference, how likely is it that only runs with the fault fail? */
+static double chance_of_coincidence(struct tally with, uint32_t runs_without) {
+    double chance = 1;
+    for (uint32_t i = 0; i < with.failed; i++) chance *= (double)(with.runs - i) / (with.runs + runs_without - i);
+    return chance;
+}
+
+/* Runs with all faults. Once nearly all of them fail, later branches would hardly fail more often, so these serve. */
+static uint64_t run_controls(struct contrast *c, uint64_t start_ns) {
+    uint64_t branch_ns = UINT64_MAX;
+    for (const struct neighbour *n = c->neighbours; n < c->neighbours + c->count; n++) {
+        bool serves =
+            n->branch_ns < start_ns ? tally(c, 0, n->branch_ns).failed >= TIMINGS - 1 : n->branch_ns == start_ns;
+        if (!n->left_out && serves) branch_ns = n->branch_ns;
+    }
+    if (branch_ns != UINT64_MAX) return branch_ns;
+    for (uint32_t timing = 1; timing <= TIMINGS; timing++) add_neighbour(c, start_ns, 0, timing);
+    run_new_neighbours(c);
+    return start_ns;
+}
+
+/* Runs the experiments from `first` on, each until a run fails or more runs would tell little. */
+static void run_experiments(struct contrast *c, struct experiment *first) {
+    const struct experiment *end = c->experiments + c->experiments_count;
+    for (const struct experiment *x = first; x < end; x++) add_neighbour(c, x->start_ns, x->left_out, 0);
+    run_new_neighbours(c);
+    for (struct experiment *x = first; x < end; x++) {
+        struct tally without = tally_without(c, x);
+        if (!without.failed) x->control_ns = run_controls(c, x->start_ns);
+    }
+    for (uint32_t timing = 1; timing < TIMINGS; timing++) {
+        for (const struct experiment *x = first; x < end; x++) {
+            struct tally with = tally(c, 0, x->control_ns), without = tally_without(c, x);
+            if (with.failed && !without.failed && without.runs + 1 >= timing &&
+                chance_of_coincidence(with, without.runs) > CHANCE_NEEDED)
+                add_neighbour(c, x->start_ns, x->left_out, timing);
+        }
+        run_new_neighbours(c);
+    }
+}
+
+static void plan_experiments(struct contrast *c, uint32_t faults) {
+    for (uint32_t first = 0, end; first < faults; first = end) {
+        end = first == 0 && faults > FAULTS_TESTED ? faults - FAULTS_TESTED + 1 : first + 1;
+        c->experiments[c->experiments_count] =
+            (struct experiment){1u << c->experiments_count, first, end, c->h->faults[first].start_ns, UINT64_MAX};
+        c->experiments_count++;
+    }
+}
+
+/* Faults can stand in for each other: the run may fail without each of them, and yet pass without all of them. */
+static void leave_out_together(struct contrast *c) {
+    struct experiment together = {.control_ns = UINT64_MAX};
+    for (uint32_t i = c->experiments_count; i-- > 0;) {
+        if (!tally_without(c, &c->experiments[i]).failed) continue;
+        together.left_out |= 1u << i;
+        together.start_ns = c->experiments[i].start_ns;
+    }
+    if (__builtin_popcount(together.left_out) < 2) return;
+    c->experiments[c->experiments_count++] = together;
+    run_experiments(c, &c->experiments[c->experiments_count - 1]);
+}
+
+static json_t *tally_json(struct tally t) {
+    return json_pack("{s:i, s:i}", "runs", (int)t.runs, "failed", (int)t.failed);
+}
+
+static json_t *experiment_json(const struct contrast *c, const struct experiment *x) {
+    struct tally with = tally(c, 0, x->control_ns), without = tally_without(c, x);
+    double chance = chance_of_coincidence(with, without.runs);
+    const char *needed = without.failed                     ? "no"
+                         : chance <= CHANCE_NEEDED          ? "yes"
+                         : chance <= CHANCE_PROBABLY_NEEDED ? "probably"
+                                                            : "unknown";
+    json_t *o = json_pack("{s:s, s:o, s:o, s:o}", "needed", needed, "without", tally_json(without), "with",
+                          tally_json(with), "chance", without.failed ? json_null() : json_real(chance));
+    if (x->first == x->end) return o;
+    const struct fault_record *f = &c->h->faults[x->first];
+    uint64_t end_ns = c->h->faults[x->end - 1].end_ns;
+    const char *detail = history_text(c->h, f->detail);
+    char *text = x->end - x->first > 1 ? xformat("the first %u faults", x->end - x->first)
+                                       : xformat("%s%s%s%s%s", history_text(c->h, f->name), *detail ? ", " : "", detail,
+                                                 *f->parameters ? "; " : "", f->parameters);
+    json_object_update_new(o, json_pack("{s:f, s:o, s:o}", "time", (double)x->start_ns / 1e9, "end",
+                                        end_ns == UINT64_MAX ? json_null() : json_real((double)end_ns / 1e9), "text",
+                                        json_text(text)));
+    free(text);
+    return o;
+}
+
+static json_t *contrast_json(const struct contrast *c, uint32_t later_faults) {
+    json_t *faults = json_array(), *together = json_null();
+    int outcomes[NEIGHBOUR_OUTCOMES] = {0};
+    for (const struct experiment *x = c->experiments; x < c->experiments + c->experiments_count; x++) {
+        if (x->first < x->end) json_array_append_new(faults, experiment_json(c, x));
+        if (x->first == x->end) together = experiment_json(c, x);
+    }
+    for (uint32_t i = 0; i < c->count; i++) outcomes[c->neighbours[i].outcome]++;
+    return json_pack("{s:o, s:o, s:i, s:i, s:i, s:i, s:f, s:b}", "faults", faults, "together", together, "later_faults",
+                     (int)later_faults, "failing", outcomes[FAILS], "passing", outcomes[PASSES], "not_counted",
+                     outcomes[NOT_COUNTED], "until", (double)c->options.time_ns / 1e9, "stopped_early",
+                     c->stopped_early);
+}
+
+void contrast_write(const struct run_options *o, const struct run_result *r, const struct history *h,
+                    const struct observations *seen, struct pool pool, json_t *explanation) {
+    uint64_t failure_ns = story_failure_ns(r, h);
+    uint32_t faults = 0;
+    while (faults < h->faults_count && h->faults[faults].start_ns <= failure_ns) faults++;
+    bool is_early = failure_ns < r->main_ns; /* otherwise the failure may have shown only in the final phases */
+    struct contrast c = {.options = *o, .failure = r, .h = h, .pool = pool};
+    c.lines = (struct log_contrast){.logs = &seen->logs,
+                                    .from_ns = faults ? h->faults[0].start_ns : 0,
+                                    .until_ns = is_early ? failure_ns + LINES_AFTER_NS : UINT64_MAX,
+                                    .neighbours_until_ns = is_early ? failure_ns + RUN_ON_NS : UINT64_MAX};
+    c.neighbours = shared_calloc(NEIGHBOURS_MAX * sizeof *c.neighbours);
+    c.options.time_ns = failure_ns + RUN_ON_NS < r->time_ns ? failure_ns + RUN_ON_NS : r->time_ns;
+    c.options.report = false;
+    c.options.branch_keeps_script = true;
+    c.options.leave_out = (struct fault_choice){is_left_out, &c};
+    c.options.on_log_line = log_contrast_add;
+    c.options.log_ctx = &c.lines;
+    c.pool.work = run_neighbour;
+    c.pool.on_report = count_report;
+    c.pool.ctx = &c;
+    log_contrast_open(&c.lines);
+    plan_experiments(&c, faults);
+    run_experiments(&c, c.experiments);
+    leave_out_together(&c);
+    if (!c.experiments_count || c.experiments[c.experiments_count - 1].left_out == (1u << c.experiments_count) - 1)
+        run_controls(&c, c.lines.from_ns); /* if no fault matters, only another timing can give a passing run */
+    json_object_set_new(explanation, "contrast", contrast_json(&c, h->faults_count - faults));
+    log_contrast_write(&c.lines, c.neighbours, c.count, explanation);
+    json_object_set_new(explanation, "late_packets", late_packets_json(seen, r, h));
+    report_contrast_findings(explanation);
+    log_contrast_close(&c.lines);
+    munmap(c.neighbours, NEIGHBOURS_MAX * sizeof *c.neighbours);
+}

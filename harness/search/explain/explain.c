@@ -1,0 +1,135 @@
+/* Finds when a simulated run went wrong. It repeats the run up to some time, continues it with other seeds, and counts
+ * how many continuations fail for the same cause. It samples more times where that count changes most. */
+#include "harness/search/internal.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "harness/search/explain/contrast.h"
+#include "reports/reports.h"
+
+enum { INITIAL_POINTS = 5, POINTS_MAX = 28, SEEDS_MIN = 6, SEEDS_MAX = 40 };
+#define POINT_GAP_MIN_NS (200 * NS_PER_US)
+#define REPORT_EVENTS_MAX 2000000u /* a report repeats no run that has more events */
+#define COMMAND_EVENTS_MAX 60000000u
+
+struct failure_curve {
+    struct run_options options;
+    const char *cause;
+    uint32_t seeds, count;
+    struct point {
+        uint64_t time_ns;
+        uint32_t failed, tried;
+    } points[POINTS_MAX]; /* sorted by time; points[count] is being measured */
+};
+
+static void run_continuation(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted,
+                             struct pool_report *out) {
+    const struct failure_curve *c = ctx;
+    struct run_options o = c->options;
+    o.branch_ns = c->points[c->count].time_ns;
+    o.branch_seed = hash_mix(o.seed, index) | 1;
+    worker_run(NULL, &o, o.seed, interrupted, out, NULL);
+}
+
+static void on_report(void *ctx, const struct pool_report *r) {
+    struct failure_curve *c = ctx;
+    c->points[c->count].tried++;
+    c->points[c->count].failed += r->verdict == VERDICT_INVALID && strcmp(r->cause, c->cause) == 0;
+}
+
+/* Chooses the next time to sample. Returns false if the curve is flat or precise enough. */
+static bool choose_sample_time(const struct failure_curve *c, uint64_t failure_ns, uint64_t *time_ns) {
+    static const uint64_t quarters[INITIAL_POINTS] = {4, 0, 2, 3, 1};
+    int steepest = 0;
+    if (c->count < INITIAL_POINTS) *time_ns = failure_ns * quarters[c->count] / 4;
+    for (const struct point *p = c->points + 1; c->count >= INITIAL_POINTS && p < c->points + c->count; p++) {
+        int rise = (int)p->failed - (int)p[-1].failed;
+        if (rise > 0 && p->failed == c->seeds) rise += (int)c->seeds / 4; /* prefer the rise to certain failure */
+        if (rise <= steepest || p->time_ns - p[-1].time_ns < POINT_GAP_MIN_NS) continue;
+        steepest = rise;
+        *time_ns = (p[-1].time_ns + p->time_ns) / 2;
+    }
+    return c->count < INITIAL_POINTS || steepest > 0;
+}
+
+static void measure_curve(struct failure_curve *c, uint64_t failure_ns, uint32_t points, struct pool pool) {
+    pool.count = c->seeds;
+    pool.work = run_continuation;
+    pool.on_report = on_report;
+    pool.ctx = c;
+    while (c->count < points && !interrupt_count && choose_sample_time(c, failure_ns, &c->points[c->count].time_ns)) {
+        if (pool_run(&pool, NULL) || c->points[c->count].tried < c->seeds) return;
+        qsort(c->points, ++c->count, sizeof *c->points, order_u64);
+    }
+}
+
+/* Returns the earliest point such that it and all later points have at least `failed` failures, or NULL. */
+static const struct point *first_point_failing(const struct failure_curve *c, uint32_t failed) {
+    uint32_t i = c->count;
+    while (i > 0 && c->points[i - 1].failed >= failed) i--;
+    return i < c->count && c->count >= INITIAL_POINTS ? &c->points[i] : NULL;
+}
+
+static json_t *time_json(const struct point *p) {
+    return p ? json_real((double)p->time_ns / 1e9) : json_null();
+}
+
+/* Returns the explanation as JSON. Measuring the failure curve may take up to `runs` runs. */
+static json_t *build_explanation(const struct run_options *o, const struct run_result *r, const struct history *h,
+                                 uint64_t runs, struct pool pool) {
+    struct failure_curve c = {.options = *o,
+                              .cause = r->cause,
+                              .seeds = runs / POINTS_MAX > SEEDS_MAX ? SEEDS_MAX : (uint32_t)(runs / POINTS_MAX)};
+    uint64_t failure_ns = story_failure_ns(r, h);
+    c.options.rundb = NULL;
+    c.options.report = false;
+    c.options.progress = NULL;
+    struct run_options repeated = c.options;
+    if (c.seeds < SEEDS_MIN) c.seeds = SEEDS_MIN;
+    /* End the continuations soon after the failure. Otherwise they would mostly show how often the bug occurs again
+     * later. */
+    if (failure_ns >= r->main_ns && failure_ns - r->main_ns <= 1 && failure_ns + NS_PER_S / 10 < r->time_ns &&
+        *r->invariant)
+        c.options.time_ns = failure_ns + NS_PER_S / 10;
+    if (runs / c.seeds >= 2 * INITIAL_POINTS)
+        measure_curve(&c, failure_ns, runs / c.seeds < POINTS_MAX ? (uint32_t)(runs / c.seeds) : POINTS_MAX, pool);
+    json_t *points = json_array();
+    for (const struct point *p = c.points; p < c.points + c.count; p++)
+        json_array_append_new(points, json_pack("{s:o, s:i}", "time", time_json(p), "failed", (int)p->failed));
+    const struct point *certain = first_point_failing(&c, c.seeds);
+    json_t *x = json_pack("{s:s, s:o, s:i, s:f, s:o, s:o, s:i, s:o}", "version", HARROW_VERSION, "why",
+                          json_text(r->why), "nodes", (int)(r->nodes + r->spares), "visible", (double)failure_ns / 1e9,
+                          "likely", time_json(first_point_failing(&c, (c.seeds + 1) / 2)), "certain",
+                          time_json(certain), "seeds", (int)c.seeds, "curve", points);
+    story_write(&repeated, r, h, certain ? certain->time_ns : failure_ns, x);
+    return x;
+}
+
+int explanation_save(json_t *explanation, const char *folder, struct error *e) {
+    char *path = xformat("%s/" EXPLANATION_FILE, folder);
+    int failed = result_write_json(path, explanation, e);
+    free(path);
+    return failed;
+}
+
+void explain_for_report(const struct run_options *o, const struct run_result *r, const struct history *h,
+                        const char *folder) {
+    if (!target_of(o->target)->runs_in_process || world_is_real_time(o->world) || r->events > REPORT_EVENTS_MAX ||
+        interrupt_count)
+        return;
+    json_t *x = build_explanation(o, r, h, 0, (struct pool){0}); /* a curve takes hundreds of runs */
+    explanation_save(x, folder, NULL); /* if this fails, the report says that it has no explanation */
+    json_decref(x);
+}
+
+json_t *explain_failure(const struct run_options *o, const struct run_result *r, const struct history *h,
+                        const struct observations *seen, uint32_t jobs, uint64_t for_ns) {
+    struct pool pool = {.jobs = jobs, .deadline_wall_ns = monotonic_ns() + for_ns};
+    uint64_t runs = COMMAND_EVENTS_MAX / (r->events + 1), runs_min = 3 * INITIAL_POINTS * SEEDS_MIN;
+    if (target_of(o->target)->runs_in_process)
+        return build_explanation(o, r, h, runs < runs_min ? runs_min : runs, pool);
+    json_t *x = build_explanation(o, r, h, 0, pool); /* real processes are too slow for a curve */
+    contrast_write(o, r, h, seen, pool, x);
+    return x;
+}

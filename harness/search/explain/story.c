@@ -1,0 +1,163 @@
+/* Writes the story of a failure as JSON: the steps that it depended on (harness/replay/graph/causes.h), the last faults, and
+ * the end of the trace. */
+#include "harness/search/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "harness/replay/graph/causes.h"
+
+#define LOOK_BACK_NS (15 * NS_PER_S) /* in a run with too many events to record them all */
+enum { WHOLE_RUN_EVENTS_MAX = 300000, TRACE_LINES = 60, FAULTS_SHOWN = 6, FINDINGS_MAX = 6 };
+
+struct story {
+    struct graph *graph;
+    const struct history *history;
+    uint32_t failure; /* the step in which it showed */
+    char trace[TRACE_LINES][200];
+};
+
+static void on_note(void *ctx, const struct trace_note *n) {
+    graph_on_note(((struct story *)ctx)->graph, n);
+}
+
+static void on_line(void *ctx, const char *line) {
+    struct story *s = ctx;
+    uint64_t number = s->graph->lines;
+    graph_on_line(s->graph, line);
+    if (s->graph->lines > number) snprintf(s->trace[number % TRACE_LINES], sizeof *s->trace, "%s", line);
+}
+
+static double to_seconds(uint64_t ns) {
+    return (double)ns / 1e9;
+}
+
+static json_t *description(const struct story *s, uint32_t step,
+                           void (*describe)(const struct graph *, const struct history *, uint32_t, struct buffer *)) {
+    struct buffer text = {0};
+    describe(s->graph, s->history, step, &text);
+    json_t *o = json_text(text.size ? (char *)text.data : "");
+    buffer_free(&text);
+    return o;
+}
+
+static json_t *step_json(const struct story *s, uint32_t i) {
+    const struct graph_step *step = &s->graph->steps[i];
+    const struct graph_state *after = &step->state;
+    json_t *o =
+        json_pack("{s:f, s:i, s:I, s:o, s:o, s:o, s:b, s:b}", "time", to_seconds(step->time_ns), "node", step->node + 1,
+                  "line", (json_int_t)step->line, "text", description(s, i, describe_input), "effects",
+                  description(s, i, describe_effects), "remarks", description(s, i, describe_remarks), "down",
+                  step->input == INPUT_DOWN, "offending", i == s->failure);
+    if (step->peer != NODE_NONE) json_object_set_new(o, "from", json_integer(step->peer + 1));
+    if (step->input == INPUT_MESSAGE && step->cause != GRAPH_NONE)
+        json_object_set_new(o, "sent_line", json_integer((json_int_t)s->graph->steps[step->cause].line));
+    if (after->known)
+        json_object_set_new(o, "state",
+                            json_pack("{s:s, s:s, s:I, s:I, s:I, s:I}", "role", history_role_names[after->role],
+                                      "term_name", s->graph->term_name, "term", (json_int_t)after->term, "last",
+                                      (json_int_t)after->last_index, "durable", (json_int_t)after->durable_index,
+                                      "commit", (json_int_t)after->commit_index));
+    return o;
+}
+
+/* Sums the story up with the step in which the failure showed, and the closest causes that have remarks. */
+static void add_finding(json_t *findings, const json_t *step) {
+    const char *effects = json_string_value(json_object_get(step, "effects"));
+    const char *remarks = json_string_value(json_object_get(step, "remarks"));
+    bool showed = json_is_true(json_object_get(step, "offending"));
+    if (json_array_size(findings) == FINDINGS_MAX || (!showed && !*remarks)) return;
+    if (json_is_true(json_object_get(step, "down"))) return; /* the steps that wrote have the same remark */
+    char *text =
+        xformat("%s%s%s%s%s%s.", showed ? "Where it showed: " : "", json_string_value(json_object_get(step, "text")),
+                *effects ? " \u2192 " : "", effects, *remarks ? ". Note: " : "", remarks);
+    size_t at = 0;
+    while (at < json_array_size(findings) && json_real_value(json_object_get(json_array_get(findings, at), "time")) <
+                                                 json_real_value(json_object_get(step, "time")))
+        at++;
+    json_array_insert_new(findings, at,
+                          json_pack("{s:o, s:O, s:O}", "text", json_text(text), "time", json_object_get(step, "time"),
+                                    "node", json_object_get(step, "node")));
+    free(text);
+}
+
+static void add_causes(const struct story *s, const struct causes *c, json_t *steps, json_t *explanation) {
+    if (!c->count) return;
+    json_t *findings = json_array();
+    for (uint32_t i = 0; i < c->count; i++) {
+        json_t *step = step_json(s, c->steps[i]);
+        size_t at = 0;
+        for (uint32_t k = 0; k < i; k++) at += c->steps[k] < c->steps[i];
+        add_finding(findings, step);
+        json_array_insert_new(steps, at, step);
+    }
+    json_object_set_new(explanation, "findings", findings);
+    json_object_set_new(explanation, "recorded_from", json_real(to_seconds(s->graph->from_ns)));
+}
+
+static void insert_fault(json_t *steps, const struct history *h, const struct fault_record *f, uint64_t time_ns,
+                         const char *verb) {
+    size_t at = 0;
+    while (at < json_array_size(steps) &&
+           json_real_value(json_object_get(json_array_get(steps, at), "time")) < to_seconds(time_ns))
+        at++;
+    const char *detail = history_text(h, f->detail);
+    char *text = xformat("fault %s: %s%s%s", verb, history_text(h, f->name), *detail ? ", " : "", detail);
+    json_array_insert_new(steps, at, json_pack("{s:f, s:o}", "time", to_seconds(time_ns), "text", json_text(text)));
+    free(text);
+}
+
+/* Adds the last faults before the failure became certain, and those that were still active. */
+static void insert_faults(json_t *steps, const struct history *h, uint64_t certain_ns, uint64_t failure_ns) {
+    for (uint32_t i = h->faults_count, shown = 0; i-- > 0 && shown < FAULTS_SHOWN;) {
+        const struct fault_record *f = &h->faults[i];
+        if (f->start_ns > failure_ns || f->start_ns > certain_ns + NS_PER_S ||
+            (shown >= FAULTS_SHOWN / 2 + 1 && f->end_ns < certain_ns))
+            continue;
+        if (f->end_ns + NS_PER_US < failure_ns) insert_fault(steps, h, f, f->end_ns, "ends");
+        insert_fault(steps, h, f, f->start_ns, "begins");
+        shown++;
+    }
+}
+
+uint64_t story_failure_ns(const struct run_result *r, const struct history *h) {
+    const struct check_result *c = run_deciding_check(r);
+    uint32_t op = graph_last_op(c, h);
+    return op != GRAPH_NONE                     ? h->complete_ns[op]
+           : strcmp(c->name, "invariants") == 0 ? (uint64_t)(r->virtual_seconds * 1e9) + 1
+                                                : r->main_ns;
+}
+
+static void record_steps(struct story *s, struct run_options o) {
+    struct run_result result;
+    o.trace_line = on_line;
+    o.trace_note = on_note;
+    o.trace_ctx = s;
+    run_once(&o, &result, &(struct error){""});
+    run_result_free(&result);
+}
+
+void story_write(const struct run_options *o, const struct run_result *failure, const struct history *h,
+                 uint64_t certain_ns, json_t *explanation) {
+    const struct check_result *check = run_deciding_check(failure);
+    uint64_t failure_ns = story_failure_ns(failure, h);
+    const struct target *target = target_of(o->target);
+    bool whole = failure->events <= WHOLE_RUN_EVENTS_MAX || certain_ns < LOOK_BACK_NS || target->is_program;
+    struct story s = {.graph = graph_new(whole ? 0 : certain_ns - LOOK_BACK_NS, failure_ns), .history = h};
+    s.graph->opaque = target->is_program;
+    if (target->runs_in_process || target->is_program) record_steps(&s, *o);
+    s.failure = graph_failure_step(s.graph, check, h);
+    struct causes causes =
+        causes_find(s.graph, s.failure, check,
+                    certain_ns > 0 && certain_ns + NS_PER_S < failure_ns ? certain_ns + NS_PER_S : failure_ns);
+    json_t *steps = json_array(), *trace = json_array();
+    add_causes(&s, &causes, steps, explanation);
+    insert_faults(steps, h, certain_ns ? certain_ns : failure_ns, failure_ns);
+    uint64_t lines = s.graph->lines, first = lines > TRACE_LINES ? lines - TRACE_LINES : 0;
+    for (uint64_t line = first; line < lines; line++)
+        json_array_append_new(trace, json_text(s.trace[line % TRACE_LINES]));
+    json_object_set_new(explanation, "steps", steps);
+    json_object_set_new(explanation, "trace",
+                        json_pack("{s:I, s:o}", "first_line", (json_int_t)first + 1, "lines", trace));
+    graph_free(s.graph);
+}

@@ -1,0 +1,101 @@
+/* Declares what the files of hunt/ share: coverage, plans, edits, and the selection of steps that explain a failure. */
+#pragma once
+
+#include "harness/search/search.h"
+
+#define ALSO_FAILS_BIT (UINT64_C(1) << 63) /* in unknown_checks: the run also fails without the planted bug */
+
+/* This run_options.progress callback tells the pool that the worker is alive. It does nothing outside a worker. */
+void pool_heartbeat(void *ctx, double fraction, const struct history *h);
+/* Forgets the runner and the run database that a new worker inherited; they belong to its parent. */
+void worker_reset(void);
+
+/* Holds the coverage counters, in memory that is shared with processes that are forked later. */
+struct coverage;
+struct coverage *coverage_new(const struct run_options *o);
+void coverage_free(struct coverage *c);
+/* Counts a run. Unless `log` is NULL, also appends what it counted to that array, for coverage_add_log. */
+void coverage_add(struct coverage *c, const struct history *h, const char *workload, enum verdict verdict, json_t *log);
+void coverage_add_log(struct coverage *c, const json_t *log);
+json_t *coverage_json(const struct coverage *c); /* maps each moment to the number of runs that reached it */
+/* Returns one sentence for each operation that never succeeded, and for each workload that was always unknown. */
+json_t *coverage_untested(const struct coverage *c);
+
+#define PLAN_OPS_MAX 12000u /* with more operations, the scenario file would exceed its size limit */
+
+struct plan_op {
+    uint64_t at_ns;
+    uint32_t client, key;
+    uint32_t op; /* the operation's index in the history of the original run */
+};
+
+struct plan_origin { /* the failing run from which all plans are derived */
+    struct run_options options;
+    struct runner *runner;
+    struct script *script;
+    const struct scenario *scenario;
+    const struct history *history;
+    char *text;              /* the scenario, with its random values filled in */
+    struct script_set *sets; /* the --set options that `text` still needs */
+    size_t sets_count;
+    bool has_known_bugs; /* sets[0] is known_bugs, which the workloads read */
+    char *check, *why;   /* the check that failed, and its message */
+    char cause[128];
+    uint64_t events;
+    bool liveness;        /* the failure is one of liveness, which a change of settings alone could cause */
+    bool broke_invariant; /* an invariant failed, which ends a run at once */
+};
+
+struct plan {
+    const struct plan_origin *origin;
+    uint64_t seed, time_ns;
+    uint64_t end_ns; /* the time at which the last run of this plan ended */
+    struct world_config world;
+    bool has_timeline, has_ops; /* if false, the original run's nemeses or workload are used unchanged */
+    bool renumbered;            /* the values of the operations are 1, 2, 3, ... */
+    struct journal_event *events;
+    struct plan_op *ops;
+    uint32_t events_count, ops_count;
+};
+
+/* Repeats the failing run and lists its faults and operations. `origin` must outlive all plans. Returns -1 on an error,
+ * or if the run does not fail. */
+#define PLAN_RUN_PASSES (-2)  /* from plan_record, if the run is no longer invalid; -1 for other errors */
+#define PLAN_INTERRUPTED (-3) /* the same, without a message */
+int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out, struct error *e);
+void plan_origin_free(struct plan_origin *origin);
+struct plan plan_copy(const struct plan *p);
+void plan_free(struct plan *p);
+void plan_sort(struct plan *p);
+/* Replaces the faults that affect random messages with one fault for each affected message. Returns false if there are
+ * no such faults, or too many messages. */
+bool plan_split_message_faults(struct plan *p);
+
+/* Returns true if the plan can be written without the original scenario. Only then can an edit change the cluster. */
+bool plan_is_standalone(const struct plan *p);
+/* Writes the plan as a scenario, and returns the options to run it with. */
+struct run_options plan_write(const struct plan *p, struct buffer *text);
+
+struct edit { /* a numbered list of possible changes to a plan, the largest change first */
+    uint32_t (*count)(const struct plan *p);
+    bool (*apply)(struct plan *p, uint32_t n); /* returns false if change n would have no effect */
+};
+extern const struct edit edits_that_remove[], edits_that_simplify[]; /* each array ends with a row of NULLs */
+extern const struct edit edits_that_add[]; /* these add time or operations for unknown checks */
+
+/* In places.c. */
+uint32_t plan_founders(const struct plan *p);        /* the number of nodes at the start */
+uint32_t event_nodes(const struct journal_event *e); /* the mask of the nodes that a fault hits or a change names */
+void event_drop_nodes(struct journal_event *e, uint32_t mask);
+uint32_t count_founder_pairs(const struct plan *p);
+bool remove_founders(struct plan *p, uint32_t n);
+uint32_t count_spare_edits(const struct plan *p);
+bool remove_spares(struct plan *p, uint32_t n);
+bool found_with_spare(struct plan *p, uint32_t n);
+
+/* Repeats the failed run, and adds "steps" and "trace" to the explanation. `certain_ns` is when the failure became
+ * certain; if that time is unknown, it is when the failure became visible. */
+void story_write(const struct run_options *o, const struct run_result *failure, const struct history *h,
+                 uint64_t certain_ns, json_t *explanation);
+
+void findings_pack(const json_t *findings, struct pool_report *out); /* for findings_collect */

@@ -1,0 +1,163 @@
+/* hunt: runs many seeds in parallel until one fails, shrinks the failing run, and explains it. Nothing here reads the
+ * command line.
+ *
+ *   pool.c        manages the worker processes, also for suites and comparisons
+ *   worker.c      runs one scenario in a worker, and measures its figures
+ *   shard.c       records the runs of one part of the work, and replays them; it has its own header
+ *   hunt.c        runs the seeds and groups the results
+ *   junit.c       writes the result of a merged hunt as JUnit XML
+ *   findings.c    collects what the simulated kernel could not do
+ *   repeat.c      finds the first event in which two runs of one seed differ; it has its own header
+ *   anything.lua  the default scenario, in which the seed chooses all settings at random
+ *   node_workload.c finds the workload that a node program serves
+ *   coverage.c    counts the moments (named events) that the runs reached, and the operations that succeeded
+ *   shrink.c      searches for a smaller failing run, by applying edits (edits.c) to a plan
+ *   plan.c        lists a run's faults and operations as a plan; plan_text.c writes a plan as a scenario
+ *   contrast.c    finds the faults that a third-party system's failure needs
+ *   log_contrast.c and late_packets.c find the log lines and the packets that set it apart
+ *   explain.c     finds when a failure became likely; story.c selects the steps that led to it */
+#pragma once
+
+#include "harness/run/command.h"
+#include "harness/run/run.h"
+#include "history/logs.h"
+#include "reports/compare.h"
+
+#define SEED_MAX ((uint64_t)INT64_MAX) /* the largest integer that jansson and SQLite store exactly */
+#define JOBS_MAX 256u
+#define SETS_MAX 64u        /* --set options on one command line */
+#define PRAGMA "-- harrow:" /* begins a scenario's line that sets command-line options */
+
+struct seed_range {
+    uint64_t first, last; /* inclusive */
+};
+
+/* Holds a worker's result for one index. The struct must fit into one atomic write to a pipe. */
+struct pool_report {
+    uint64_t index;
+    enum verdict verdict;
+    bool interrupted, refused, crashed; /* `refused` means a bad scenario; `crashed` means that the worker died */
+    bool only_speed;                    /* as in run_result */
+    uint64_t ops, ops_ok, events, trace_hash, end_ns;
+    double wall_seconds;
+    char workload[32], check[64], invariant[64], cause[128], why[900];
+    uint64_t unknown_checks; /* one bit for each check with the verdict unknown, chosen by the hash of its name */
+    char undecided[128];     /* the first check with the verdict unknown and its reason, or "" */
+    char run[128];           /* the id of the run, if it was stored */
+    bool measured;           /* `figures` is set */
+    double figures[KEY_FIGURES];
+    char findings[2048]; /* for findings_collect */
+};
+#define POOL_NO_INDEX UINT64_MAX
+struct pool {
+    uint32_t jobs;
+    uint64_t count;               /* workers take the indices 0 to count - 1, in order */
+    uint64_t deadline_wall_ns;    /* no work starts after this time; 0: no deadline */
+    uint64_t hang_ns;             /* a run without progress for this long is killed; 0: 10 minutes */
+    bool stop_at_failure;         /* cancel all indices above the lowest one that fails */
+    uint64_t (*claim)(void *ctx); /* optional: chooses a worker's next index, or returns POOL_NO_INDEX */
+    void (*work)(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out);
+    void (*on_report)(void *ctx, const struct pool_report *report); /* optional; not called for interrupted runs */
+    void (*on_tick)(void *ctx);                                     /* optional; called about ten times a second */
+    struct shard *shard;                                            /* optional; see shard.h */
+    /* With a shard: called before on_report for a recorded report. Returns false if it does not fit this work. */
+    bool (*restore)(void *ctx, const struct pool_report *report, const json_t *detail);
+    void *ctx;
+};
+int pool_run(const struct pool *p, struct error *e);
+void *shared_calloc(size_t size);              /* returns zeroed memory that forked processes share; munmap frees it */
+bool pool_failed(const struct pool_report *r); /* returns true if the run is invalid, was refused, or crashed */
+
+/* Runs a scenario and fills in the report. Runs in real time and runs with options->report are stored in `rundb_path`.
+ * `result` may be NULL; otherwise the caller frees it. Returns the history, which is valid until the next run in this
+ * process, or NULL if the run was refused or had an internal error. */
+const struct history *worker_run(const char *rundb_path, const struct run_options *options, uint64_t seed,
+                                 const volatile sig_atomic_t *interrupted, struct pool_report *out,
+                                 struct run_result *result);
+/* Like worker_run, but also computes the run's figures. For `first_edition`, see struct measure_input. */
+void worker_measure(const char *rundb_path, const struct run_options *o, bool first_edition,
+                    const volatile sig_atomic_t *interrupted, struct pool_report *out, struct measured *m);
+
+/* Adds the findings of a run to the array *all, which it creates if needed: kind, program, what, seed and seeds. */
+void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed);
+
+/* Returns the value of run_options.interrupted for a run that repeats a failure. A bundled target's run is quick, so it
+ * is finished; that of a third-party system may take minutes. */
+const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o);
+/* Calls runner_run with a temporary runner. */
+int run_once(const struct run_options *o, struct run_result *out, struct error *e);
+
+struct hunt {
+    struct run_options options;
+    struct seed_range seeds;
+    const char *rundb_path;
+    uint32_t jobs;
+    uint64_t for_ns; /* 0: no time limit */
+    bool keep_going, with_coverage;
+    bool tolerates_unknown;                            /* up to half of the runs may be unknown */
+    void (*progress)(void *ctx, const struct hunt *h); /* optional */
+    void *progress_ctx;
+    struct shard *shard; /* optional */
+
+    /* hunt_run sets the remaining members. */
+    struct pool_report *failures; /* sorted by seed; at most 1,000 */
+    size_t failures_count;
+    uint64_t runs, failed, unknown, events, ops_ok;
+    json_t *causes, *reasons; /* failed runs by cause, unknown runs by reason; each is {lowest seed, why, count} */
+    json_t *findings;         /* as findings_collect sets it */
+    struct coverage *coverage;
+    json_t *moments;  /* if with_coverage is set: the number of runs in which each moment happened */
+    json_t *untested; /* if with_coverage is set: a sentence for each operation or workload that was never tested */
+    double wall_seconds;
+    uint64_t first_hash; /* the trace hash of the first seed; 0 if that run did not finish */
+};
+int hunt_run(struct hunt *h, struct error *e);
+void hunt_free(struct hunt *h);
+enum verdict hunt_verdict(const struct hunt *h);
+const char *hunt_why_unknown(const struct hunt *h); /* returns why a hunt without failures is unknown, or "" */
+int hunt_write_junit(const struct hunt *h, const char *path, struct error *e);
+
+struct shrink_options {
+    uint32_t jobs;
+    uint64_t runs_max;                                                         /* 0: the default */
+    void (*progress)(void *ctx, uint64_t runs, uint32_t faults, uint64_t ops); /* optional */
+    void *progress_ctx;
+};
+struct shrunk {
+    struct buffer text;         /* the scenario; the caller frees it */
+    struct run_options options; /* the scenario's options; they point into this struct and the original options */
+    struct script_set sets[2 * SETS_MAX];
+    uint64_t nodes, faults, ops; /* ops includes the final reads */
+    uint64_t runs;               /* the number of runs that the search needed */
+    bool stopped_early;
+    bool passes_now;     /* shrink has failed because the run is no longer invalid */
+    bool interrupted;    /* or because it was interrupted before it had a plan; there is no message then */
+    char undecided[128]; /* why the scenario may not pass once the bug is fixed, or "" */
+    double wall_seconds;
+};
+/* Finds a small scenario that fails for the same cause as the run with these options. */
+int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out, struct error *e);
+
+/* Returns the name of a workload that the target, a node program, serves; or NULL. */
+const char *hunt_find_workload(const struct run_options *o, struct error *e);
+
+/* Writes the scenario with the random values that the seed chooses. Returns false if it has no random values. */
+bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e);
+
+struct observations { /* what the nodes of a third-party system did in a run, besides the history; zero-initialise */
+    struct logs logs;
+    struct late_packet *late;
+    size_t late_count, late_capacity;
+};
+void observations_attach(struct observations *seen, struct run_options *o); /* a run with `o` then fills `seen` */
+void observations_free(struct observations *seen);
+
+/* Returns when and how an invalid simulated run went wrong. Spends at most `for_ns` on repeating the run. */
+json_t *explain_failure(const struct run_options *o, const struct run_result *r, const struct history *h,
+                        const struct observations *seen, uint32_t jobs, uint64_t for_ns);
+int explanation_save(json_t *explanation, const char *folder, struct error *e);
+/* Saves an explanation that takes about a second to compute. This is the callback for run_options.explain. */
+void explain_for_report(const struct run_options *o, const struct run_result *r, const struct history *h,
+                        const char *folder);
+/* Returns the time at which the failure became visible. */
+uint64_t story_failure_ns(const struct run_result *r, const struct history *h);

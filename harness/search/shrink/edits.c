@@ -1,0 +1,277 @@
+/* Defines the edits of a plan. Every removal or simplification makes progress, so that shrinking terminates. */
+#include "harness/search/internal.h"
+
+#include <stdlib.h>
+
+#define DECISECOND_NS (NS_PER_S / 10)
+#define PARTS_MAX 64u /* a long list is split into at most this many parts */
+
+/* Returns the number of parts to try removing from a list: the whole list, its halves, its quarters, and so on down to
+ * single items (delta debugging: Zeller and Hildebrandt, IEEE TSE 2002). */
+static uint32_t count_list_parts(uint32_t count) {
+    uint32_t parts = 1;
+    while (parts < count && parts < PARTS_MAX) parts *= 2;
+    return count ? 2 * parts - 1 : 0;
+}
+
+static bool remove_part(void *items, uint32_t *count, size_t size, uint32_t n) {
+    uint32_t parts = 1u << (31 - __builtin_clz(n + 1)), part = n + 1 - parts;
+    uint32_t from = part * *count / parts, to = (part + 1) * *count / parts;
+    memmove((char *)items + from * size, (char *)items + to * size, (*count - to) * size);
+    *count -= to - from;
+    return from < to;
+}
+
+static uint32_t count_event_parts(const struct plan *p) {
+    return count_list_parts(p->events_count);
+}
+
+static bool remove_events(struct plan *p, uint32_t n) {
+    return remove_part(p->events, &p->events_count, sizeof *p->events, n);
+}
+
+static uint32_t count_op_parts(const struct plan *p) {
+    return count_list_parts(p->ops_count);
+}
+
+static bool remove_ops(struct plan *p, uint32_t n) {
+    return remove_part(p->ops, &p->ops_count, sizeof *p->ops, n);
+}
+
+static uint32_t eight_changes(const struct plan *p) {
+    return 8;
+}
+
+/* Removes every second operation, all reads, all non-reads, or the operations of half of the keys or clients. */
+static bool remove_op_class(struct plan *p, uint32_t n) {
+    uint32_t count = p->ops_count;
+    p->ops_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct plan_op *op = &p->ops[i];
+        const uint32_t traits[] = {i, p->origin->history->f[op->op] == OP_READ, op->key, op->client % plan_founders(p)};
+        if (traits[n / 2] % 2 == n % 2) p->ops[p->ops_count++] = *op;
+    }
+    return p->ops_count < count;
+}
+
+/* Shortens the run to the time at which its last execution ended (n = 0), or to n eighths of its length. */
+static bool shorten_run(struct plan *p, uint32_t n) {
+    uint64_t time_ns = ((n == 0 ? p->end_ns : p->time_ns / 8 * n) / DECISECOND_NS + 1) * DECISECOND_NS;
+    if (time_ns >= p->time_ns) return false;
+    p->time_ns = time_ns;
+    while (p->ops_count && p->ops[p->ops_count - 1].at_ns >= time_ns) p->ops_count--;
+    while (p->events_count && p->events[p->events_count - 1].at_ns >= time_ns) p->events_count--;
+    return true;
+}
+
+static uint64_t time_after_cut(uint64_t ns, uint64_t from_ns, uint64_t size_ns) {
+    return ns <= from_ns ? ns : ns < from_ns + size_ns ? from_ns : ns - size_ns;
+}
+
+/* Removes a half, a quarter or an eighth of the run's time, with its faults and operations. The first two election
+ * timeouts are kept, so that a leader can be elected. */
+static bool cut_time_span(struct plan *p, uint32_t n) {
+    uint64_t first_ns = 2 * p->world.election_timeout_ns;
+    if (p->time_ns <= first_ns || !p->has_timeline) return false;
+    uint32_t parts = 1u << (31 - __builtin_clz(n + 2)), ops = p->ops_count, events = p->events_count;
+    uint64_t size_ns = (p->time_ns - first_ns) / parts / DECISECOND_NS * DECISECOND_NS,
+             from_ns = first_ns + (n + 2 - parts) * size_ns;
+    p->ops_count = p->events_count = 0;
+    for (uint32_t i = 0; i < ops; i++) {
+        struct plan_op op = p->ops[i];
+        op.at_ns = time_after_cut(op.at_ns, from_ns, size_ns);
+        if (op.at_ns != from_ns || ops <= 8) p->ops[p->ops_count++] = op;
+    }
+    for (uint32_t i = 0; i < events; i++) {
+        struct journal_event e = p->events[i];
+        uint64_t at_ns = time_after_cut(e.at_ns, from_ns, size_ns);
+        if (e.lasts_ns != UINT64_MAX && !e.moment[0])
+            e.lasts_ns = time_after_cut(e.at_ns + e.lasts_ns, from_ns, size_ns) - at_ns;
+        e.at_ns = at_ns;
+        if (e.lasts_ns) p->events[p->events_count++] = e;
+    }
+    p->time_ns -= size_ns;
+    return size_ns >= 2 * DECISECOND_NS;
+}
+
+static uint32_t count_spans(const struct plan *p) {
+    return 2 + 4 + 8;
+}
+
+static bool use_stable_random(struct plan *p, uint32_t n) {
+    if (n > 0 || p->world.stable || !target_of(p->origin->options.target)->runs_in_process) return false;
+    return p->world.stable = true;
+}
+
+static bool remove_regions(struct plan *p, uint32_t n) {
+    if (n > 1 || !p->world.regions.count || p->origin->liveness) return false;
+    p->world.regions.count = 0;
+    if (n == 1) p->world.latency_ns = p->world.election_timeout_ns / 20;
+    return plan_is_standalone(p);
+}
+
+static uint32_t count_event_pairs(const struct plan *p) {
+    return p->events_count <= 12 ? p->events_count * p->events_count : 0;
+}
+
+/* Extends one fault to the end of a later fault of the same kind, and removes the later one. */
+static bool merge_events(struct plan *p, uint32_t n) {
+    struct journal_event *first = &p->events[n / p->events_count], *later = &p->events[n % p->events_count];
+    if (later <= first || first->spec.kind != later->spec.kind || first->lasts_ns == UINT64_MAX) return false;
+    first->lasts_ns = later->lasts_ns == UINT64_MAX ? UINT64_MAX : later->at_ns + later->lasts_ns - first->at_ns;
+    memmove(later, later + 1, (size_t)(p->events + --p->events_count - later) * sizeof *later);
+    return true;
+}
+
+const struct edit edits_that_remove[] = {
+    {eight_changes, shorten_run},       {eight_changes, use_stable_random},    {eight_changes, remove_regions},
+    {count_event_parts, remove_events}, {eight_changes, remove_op_class},      {count_op_parts, remove_ops},
+    {count_spare_edits, remove_spares}, {count_spare_edits, found_with_spare}, {count_founder_pairs, remove_founders},
+    {count_spans, cut_time_span},       {count_event_pairs, merge_events},     {NULL, NULL}};
+
+#define FIELD_RANGE(first, last)                                                                                       \
+    {                                                                                                                  \
+        offsetof(struct world_config, first),                                                                          \
+            offsetof(struct world_config, last) + sizeof((struct world_config *)0)->last                               \
+    }
+static const struct {
+    size_t from, to;
+} settings[] = {FIELD_RANGE(reads, reads),
+                FIELD_RANGE(clients_pinned, clients_pinned),
+                FIELD_RANGE(clients_stay_on_side, clients_stay_on_side),
+                FIELD_RANGE(op_timeout_ns, traceparent),
+                FIELD_RANGE(election_timeout_ns, timeouts_given),
+                FIELD_RANGE(snapshot_entries, snapshot_entries),
+                FIELD_RANGE(message_bytes, message_bytes),
+                FIELD_RANGE(log_entries, log_entries),
+                FIELD_RANGE(latency_ns, jitter_ns),
+                FIELD_RANGE(sync_min_ns, sync_max_ns),
+                FIELD_RANGE(writeback_ns, writeback_ns),
+                FIELD_RANGE(folder_sync, folder_sync),
+                FIELD_RANGE(costs_ps, costs_ps),
+                FIELD_RANGE(bandwidth, bandwidth),
+                FIELD_RANGE(processors, processors)};
+
+static uint32_t count_settings(const struct plan *p) {
+    return plan_is_standalone(p) && !p->origin->liveness ? sizeof settings / sizeof *settings : 0;
+}
+
+static bool reset_setting(struct plan *p, uint32_t n) {
+    char *own = (char *)&p->world + settings[n].from;
+    const char *standard = (const char *)script_default_world() + settings[n].from;
+    size_t size = settings[n].to - settings[n].from;
+    return memcmp(own, standard, size) != 0 && memcpy(own, standard, size);
+}
+
+/* Uses a single client (n = 0), one client for each node (1), or the lowest numbers that keep each client on its node
+ * (2). */
+static bool renumber_clients(struct plan *p, uint32_t n) {
+    if (n > 2 || !plan_is_standalone(p) || !p->has_ops || p->world.regions.count) return false;
+    uint32_t before = p->world.clients, nodes = plan_founders(p), used[RUN_NODES_MAX] = {0};
+    uint32_t *numbers = xcalloc(before, sizeof *numbers);
+    p->world.clients = 1;
+    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++) {
+        uint32_t home = n == 0 ? 0 : op->client % nodes, *number = &numbers[op->client];
+        if (*number == 0) *number = 1 + home + (n == 2 ? nodes * used[home]++ : 0);
+        if (*number > p->world.clients) p->world.clients = *number;
+        op->client = *number - 1;
+    }
+    free(numbers);
+    return p->world.clients < before && (n == 2 || p->origin->scenario->workload_config);
+}
+
+/* Renumbers the values from 1 (n = 0), or uses the key k0 for all operations (1). */
+static bool simplify_values(struct plan *p, uint32_t n) {
+    const struct history *h = p->origin->history;
+    if (n > 1 || !p->origin->scenario->workload_config || !p->ops_count) return false;
+    if (n == 0) return !p->renumbered && (p->renumbered = true);
+    uint32_t first = 0, changed = 0;
+    while (first < h->count && strcmp(history_text(h, h->key[first]), "k0") != 0) first++;
+    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count && first < h->count; op++) {
+        changed += op->key != h->key[first];
+        op->key = h->key[first];
+    }
+    return changed;
+}
+
+enum { NON_FIELD_EDITS = RUN_NODES_MAX + 1 };
+
+static uint32_t count_event_edits(const struct plan *p) {
+    return p->events_count * (NON_FIELD_EDITS + (uint32_t)fault_fields_count);
+}
+
+/* Lets a fault last to the end, removes one of its nodes, or clears one of its fields. */
+static bool simplify_event(struct plan *p, uint32_t number) {
+    struct journal_event *e = &p->events[number % p->events_count], before = *e;
+    uint32_t n = number / p->events_count;
+    if (n == 0 && !p->origin->liveness) e->lasts_ns = UINT64_MAX;
+    if (n > 0 && n < NON_FIELD_EDITS && event_nodes(e) != 1u << (n - 1)) event_drop_nodes(e, 1u << (n - 1));
+    if (n < NON_FIELD_EDITS) return e->lasts_ns != before.lasts_ns || event_nodes(e) != event_nodes(&before);
+    const struct fault_field *row = &fault_fields[n - NON_FIELD_EDITS];
+    fault_field_set(row, &e->spec, 0);
+    return row->kind == e->spec.kind && row->unit != FAULT_NODES && fault_field_get(row, &before.spec) != 0;
+}
+
+static bool round_time(uint64_t *ns, uint64_t precision_ns) {
+    if (*ns == UINT64_MAX || *ns % precision_ns == 0 || *ns < precision_ns / 2) return false;
+    *ns = (*ns + precision_ns / 2) / precision_ns * precision_ns;
+    return true;
+}
+
+enum { PRECISION_COUNT = 4 };
+
+static uint32_t count_roundings(const struct plan *p) {
+    uint32_t items = p->events_count + p->ops_count;
+    return PRECISION_COUNT * (1 + (items <= PARTS_MAX ? items : 0));
+}
+
+/* Rounds all times at once, and then the times of each event and operation. */
+static bool round_times(struct plan *p, uint32_t n) {
+    static const uint64_t precisions_ns[PRECISION_COUNT] = {DECISECOND_NS, 10 * NS_PER_MS, NS_PER_MS, 10 * NS_PER_US};
+    uint64_t precision_ns = precisions_ns[n % PRECISION_COUNT];
+    uint32_t only = n / PRECISION_COUNT, item = 0;
+    bool changed = false;
+    for (struct journal_event *e = p->events; e < p->events + p->events_count; e++) {
+        uint64_t *times[] = {&e->at_ns, &e->lasts_ns, &e->spec.link.delay_ns, &e->spec.link.late_ns};
+        item++;
+        for (size_t i = 0; i < 4 && (!only || only == item); i++) changed |= round_time(times[i], precision_ns);
+    }
+    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++)
+        if (only == ++item || !only) changed |= round_time(&op->at_ns, precision_ns);
+    plan_sort(p);
+    return changed;
+}
+
+const struct edit edits_that_simplify[] = {{count_settings, reset_setting},  {eight_changes, renumber_clients},
+                                           {eight_changes, simplify_values}, {count_event_edits, simplify_event},
+                                           {count_roundings, round_times},   {NULL, NULL}};
+
+static bool lengthen_run(struct plan *p, uint32_t n) {
+    p->time_ns += DECISECOND_NS << n;
+    return true;
+}
+
+enum { OPS_ADDED_MAX = 32 };
+
+static uint32_t count_added_ops(const struct plan *p) {
+    uint32_t ops = p->origin->history->count;
+    return !p->has_ops ? 0 : ops < OPS_ADDED_MAX ? ops : OPS_ADDED_MAX;
+}
+
+/* Appends the first n + 1 operations of the original run, one after another, except those that the plan already has. */
+static bool add_ops(struct plan *p, uint32_t n) {
+    const struct history *h = p->origin->history;
+    uint32_t before = p->ops_count;
+    p->ops = xrealloc(p->ops, (before + n + 1) * sizeof *p->ops);
+    p->time_ns += 2 * p->world.election_timeout_ns;
+    for (uint32_t op = 0; op <= n; op++) {
+        bool listed = h->final_phase[op];
+        for (uint32_t i = 0; i < before; i++) listed |= p->ops[i].op == op;
+        if (listed) continue;
+        p->ops[p->ops_count++] = (struct plan_op){p->time_ns, h->process[op] % p->world.clients, h->key[op], op};
+        p->time_ns += DECISECOND_NS;
+    }
+    return p->ops_count > before;
+}
+
+const struct edit edits_that_add[] = {{eight_changes, lengthen_run}, {count_added_ops, add_ops}, {NULL, NULL}};

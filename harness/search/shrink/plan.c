@@ -1,0 +1,200 @@
+/* Records a plan: the faults and operations of a run, as lists that can be edited and run again. */
+#include "harness/search/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define MESSAGES_MAX 200u /* each message becomes a fault, and at most FAULTS_MAX faults can be active */
+
+/* Returns true if this check of the scenario may depend on when operations ran, and not only on their results. */
+static bool depends_on_timing(const struct scenario *k, const char *check) {
+    for (const struct scenario_check *c = k->checks; c < k->checks + k->checks_count; c++)
+        if (strcmp(c->name, check) == 0)
+            return c->kind != CHECK_LINEARIZABLE && c->kind != CHECK_MODEL && c->kind != CHECK_NAMED;
+    return false;
+}
+
+/* Returns true if the plan may list the operations, so that edits can remove them. Removal could make a correct system
+ * look wrong if a check relies on the clients to keep trying, or to release a lock before its lease ends. */
+static bool can_list_ops(const struct plan_origin *origin) {
+    const struct scenario *k = origin->scenario;
+    return !k->own_recipes && origin->history->count <= PLAN_OPS_MAX && !strstr(origin->check, "mutex") &&
+           !depends_on_timing(k, origin->check);
+}
+
+static void list_ops(struct plan *p) {
+    const struct history *h = p->origin->history;
+    p->ops = xcalloc(h->count + 1, sizeof *p->ops);
+    for (uint32_t op = 0; op < h->count && p->has_ops; op++)
+        if (!h->final_phase[op])
+            p->ops[p->ops_count++] =
+                (struct plan_op){h->invoke_ns[op], h->process[op] % p->world.clients, h->key[op], op};
+}
+
+static void copy_needed_sets(struct plan_origin *origin) {
+    const struct run_options *o = &origin->options;
+    origin->sets = xcalloc(o->sets_count + 1, sizeof *o->sets);
+    for (size_t i = 0; i < o->sets_count; i++) {
+        if (script_uses_up(origin->script, o->sets[i].key)) continue;
+        size_t at = strcmp(o->sets[i].key, "known_bugs") == 0 ? 0 : origin->sets_count;
+        origin->has_known_bugs |= strcmp(o->sets[i].key, "known_bugs") == 0;
+        origin->sets[origin->sets_count++] = origin->sets[at];
+        origin->sets[at] = o->sets[i];
+    }
+}
+
+int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out, struct error *e) {
+    struct journal journal = {0};
+    struct run_result result;
+    *origin = (struct plan_origin){.options = *o, .runner = runner_new(), .script = run_load_script(o, e)};
+    origin->options.rundb = NULL;
+    struct run_options recorded = origin->options;
+    recorded.journal = &journal;
+    recorded.interrupted = repetition_interrupts(o);
+    int failed = !origin->script || runner_run(origin->runner, &recorded, &result, e);
+    *out = (struct plan){origin, o->seed, .has_timeline = true, .events = journal.events,
+                         .events_count = (uint32_t)journal.count};
+    if (recorded.interrupted && interrupt_count) {
+        if (!failed) run_result_free(&result);
+        return PLAN_INTERRUPTED;
+    }
+    if (failed) return -1;
+    if (result.verdict != VERDICT_INVALID) {
+        error_set(e, "the run does not fail again, perhaps because harrow or the target has changed; it is now %s: %s",
+                  verdict_name(result.verdict), result.why);
+        run_result_free(&result);
+        return PLAN_RUN_PASSES;
+    }
+    const char *check = run_deciding_check(&result)->name;
+    origin->scenario = script_scenario(origin->script);
+    origin->history = runner_history(origin->runner);
+    origin->text = script_drawn_text(origin->script, o->scenario_text);
+    if (!origin->text) origin->text = xformat("%.*s", (int)o->scenario_text.size, o->scenario_text.data);
+    origin->broke_invariant = strcmp(check, "invariants") == 0;
+    origin->liveness = strcmp(check, "recovers") == 0 || depends_on_timing(origin->scenario, check);
+    origin->check = xstrdup(check);
+    origin->why = xstrdup(result.why);
+    origin->events = result.events;
+    snprintf(origin->cause, sizeof origin->cause, "%s", result.cause);
+    out->has_ops = can_list_ops(origin);
+    out->time_ns = o->time_ns ? o->time_ns : origin->scenario->time_ns;
+    out->end_ns = result.main_ns;
+    out->world = origin->scenario->world;
+    for (uint32_t i = 0; i < out->events_count; i++)
+        if (out->events[i].spec.kind == FAULT_MEMBERS)
+            out->events[i].lasts_ns = UINT64_MAX; /* a change ends by itself */
+    copy_needed_sets(origin);
+    list_ops(out);
+    plan_sort(out);
+    run_result_free(&result);
+    return 0;
+}
+
+void plan_origin_free(struct plan_origin *origin) {
+    script_free(origin->script);
+    runner_free(origin->runner);
+    free(origin->text);
+    free(origin->check);
+    free(origin->why);
+    free(origin->sets);
+}
+
+struct plan plan_copy(const struct plan *p) {
+    struct plan copy = *p;
+    copy.events = xcalloc(p->events_count + 1, sizeof *p->events);
+    copy.ops = xcalloc(p->ops_count + 1, sizeof *p->ops);
+    if (p->events_count) memcpy(copy.events, p->events, p->events_count * sizeof *p->events);
+    if (p->ops_count) memcpy(copy.ops, p->ops, p->ops_count * sizeof *p->ops);
+    return copy;
+}
+
+void plan_free(struct plan *p) {
+    free(p->events);
+    free(p->ops);
+}
+
+static int compare_op_times(const void *a, const void *b) {
+    const struct plan_op *x = a, *y = b;
+    return x->at_ns != y->at_ns ? order_u64(&x->at_ns, &y->at_ns) : order_u32(&x->op, &y->op);
+}
+
+void plan_sort(struct plan *p) {
+    qsort(p->ops, p->ops_count, sizeof *p->ops, compare_op_times);
+    for (uint32_t i = 1; i < p->events_count; i++) { /* insertion sort keeps the order of equal times */
+        for (struct journal_event *e = &p->events[i]; e > p->events && e[-1].at_ns > e->at_ns; e--) {
+            struct journal_event later = e[-1];
+            e[-1] = *e;
+            *e = later;
+        }
+    }
+}
+
+struct message_search {
+    const struct plan *plan;
+    struct map64 seen; /* counts the messages of each fault, link and message name */
+    struct journal named;
+};
+
+static bool hits_random_messages(const struct journal_event *e) {
+    const struct link_condition *c = &e->spec.link;
+    return e->spec.kind == FAULT_LINK && !e->spec.nth && !e->moment[0] &&
+           (c->loss_ppm || c->duplicate_ppm || c->late_ppm || c->reorder_ppm);
+}
+
+static struct link_condition condition_for_fate(const struct frame_fate *fate, uint64_t latency_ns) {
+    if (!fate->copies || fate->corrupted || fate->damaged) return (struct link_condition){.loss_ppm = PPM};
+    uint64_t late_ns = fate->reordered && fate->delay_ns[0] > latency_ns ? fate->delay_ns[0] - latency_ns : 0;
+    return (struct link_condition){
+        .duplicate_ppm = fate->copies == 2 ? PPM : 0, .late_ppm = late_ns ? PPM : 0, .late_ns = late_ns};
+}
+
+static void add_message_fault(void *ctx, const struct trace_note *n) {
+    struct message_search *x = ctx;
+    bool hit = n->fate.copies != 1 || n->fate.reordered || n->fate.corrupted || n->fate.damaged;
+    for (uint32_t i = 0; i < x->plan->events_count && n->kind == NOTE_SEND; i++) {
+        const struct journal_event *e = &x->plan->events[i];
+        if (!hits_random_messages(e) || n->time_ns < e->at_ns || n->time_ns - e->at_ns >= e->lasts_ns ||
+            !(e->spec.links[n->node] >> n->peer & 1))
+            continue;
+        struct bytes name = bytes_of(n->text, strcspn(n->text, " "));
+        uint64_t nth = ++*map64_put(&x->seen, hash_bytes(name, i << 16 | (uint32_t)n->node << 8 | n->peer), NULL);
+        if (!hit || !frame_affected(&e->spec.link, &n->fate, false) || x->named.count > MESSAGES_MAX) continue;
+        hit = false;
+        struct journal_event one = {
+            {.kind = FAULT_LINK, .nth = (uint32_t)nth}, .at_ns = e->at_ns, .lasts_ns = UINT64_MAX};
+        one.spec.link = condition_for_fate(&n->fate, x->plan->world.latency_ns);
+        one.spec.links[n->node] = UINT32_C(1) << n->peer;
+        snprintf(one.spec.message, sizeof one.spec.message, "%.*s", (int)name.size, n->text);
+        ARRAY_ROOM(x->named.events, x->named.count, x->named.capacity);
+        x->named.events[x->named.count++] = one;
+    }
+}
+
+static void ignore_line(void *ctx, const char *line) {
+}
+
+bool plan_split_message_faults(struct plan *p) {
+    if (!target_of(p->origin->options.target)->runs_in_process) return false;
+    struct message_search x = {.plan = p};
+    struct buffer text = {0};
+    struct run_result result;
+    struct run_options o = plan_write(p, &text);
+    o.trace_line = ignore_line;
+    o.trace_note = add_message_fault;
+    o.trace_ctx = &x;
+    bool named = run_once(&o, &result, &(struct error){""}) == 0 && x.named.count && x.named.count <= MESSAGES_MAX;
+    for (uint32_t i = 0; i < p->events_count; i++) {
+        ARRAY_ROOM(x.named.events, x.named.count, x.named.capacity);
+        if (!hits_random_messages(&p->events[i])) x.named.events[x.named.count++] = p->events[i];
+    }
+    free(named ? p->events : x.named.events);
+    if (named) {
+        p->events = x.named.events;
+        p->events_count = (uint32_t)x.named.count;
+        plan_sort(p);
+    }
+    run_result_free(&result);
+    buffer_free(&text);
+    map64_free(&x.seen);
+    return named;
+}

@@ -1,0 +1,333 @@
+/* Writes a plan as a scenario file. If the plan needs Lua code of the original scenario, the file contains that
+ * scenario and replaces some of its fields. */
+#include "harness/search/internal.h"
+
+#include <stdlib.h>
+
+#include "base/lua_source.h"
+
+#define ORIGINAL_BEGIN "local scenario = (function()\n"
+#define ORIGINAL_END "end)()\n\n"
+#define CHANGES_BEGIN "local changes = {"
+#define OPERATIONS_BEGIN "  operations = {"
+
+static void put_string(struct buffer *out, const char *before, struct bytes text) {
+    buffer_printf(out, "%s\"", before);
+    for (const uint8_t *c = text.data; c < text.data + text.size; c++) {
+        if (*c < ' ' || *c > '~' || *c == '"' || *c == '\\')
+            buffer_printf(out, "\\%03u", *c);
+        else
+            buffer_append(out, c, 1);
+    }
+    buffer_append(out, "\"", 1);
+}
+
+static void put_nodes(struct buffer *out, const char *before, uint32_t mask) {
+    buffer_printf(out, "%s{", before);
+    for (; mask; mask &= mask - 1) buffer_printf(out, " %d%s", __builtin_ctz(mask) + 1, mask & (mask - 1) ? "," : " ");
+    buffer_printf(out, "}");
+}
+
+static bool links_match(const uint32_t *links, uint32_t from, uint32_t to, bool both_ways) {
+    for (uint32_t i = 0; i < ENDPOINTS_MAX; i++)
+        if (links[i] != (((from >> i & 1 ? to : 0) | (both_ways && to >> i & 1 ? from : 0)) & ~(1u << i))) return false;
+    return true;
+}
+
+static void put_links(struct buffer *out, const uint32_t *links, uint32_t nodes) {
+    uint32_t from = 0, to = 0, all = (1u << nodes) - 1;
+    for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) {
+        from |= (uint32_t)(links[i] != 0) << i;
+        to |= links[i];
+    }
+    uint32_t side = from ? links[__builtin_ctz(from)] : 0;
+    if (links_match(links, all, all, false)) return;
+    if (links_match(links, from & ~side, side, true)) {
+        put_nodes(out, ", between = { ", from & ~side);
+        put_nodes(out, ", ", side);
+        buffer_printf(out, " }");
+    } else if (links_match(links, from, to, false)) {
+        put_nodes(out, ", from = ", from);
+        put_nodes(out, ", to = ", to);
+    } else {
+        for (uint32_t i = 0; from >> i; i++) put_nodes(out, i ? ", " : ", links = { ", links[i]);
+        buffer_printf(out, " }");
+    }
+}
+
+static void put_field(struct buffer *out, const struct fault_field *row, const struct fault_spec *spec) {
+    int64_t value = fault_field_get(row, spec);
+    if (row->kind != spec->kind || value == 0) return;
+    buffer_printf(out, ", %s = ", row->name);
+    switch (row->unit) {
+    case FAULT_SWITCH:
+    case FAULT_MOMENT: buffer_printf(out, "true"); break;
+    case FAULT_SHARE: buffer_seconds(out, "", (uint64_t)value * (NS_PER_S / PPM)); break;
+    case FAULT_SECONDS:
+    case FAULT_OFFSET: buffer_seconds(out, value < 0 ? "-" : "", (uint64_t)labs(value)); break;
+    case FAULT_NODES: put_nodes(out, "", (uint32_t)value); break;
+    default: buffer_printf(out, "%ld", value);
+    }
+}
+
+static void put_event(struct buffer *out, const struct journal_event *e, uint32_t nodes) {
+    buffer_printf(out, "    { \"%s\"", e->transfer ? "transfer" : fault_kinds[e->spec.kind].name);
+    buffer_seconds(out, ", at = ", e->at_ns);
+    if (e->moment[0]) {
+        put_string(out, ", when = ", bytes_str(e->moment));
+        buffer_printf(out, ", on = %u", e->moment_node + 1u);
+    }
+    if (e->lasts_ns != UINT64_MAX) buffer_seconds(out, ", lasts = ", e->lasts_ns);
+    for (size_t i = 0; i < fault_fields_count; i++) put_field(out, &fault_fields[i], &e->spec);
+    if (e->spec.corrupt_regardless) buffer_printf(out, ", corrupt_regardless = true");
+    if (e->spec.message[0]) put_string(out, ", message = ", bytes_str(e->spec.message));
+    if (e->spec.program[0]) put_string(out, ", program = ", bytes_str(e->spec.program));
+    if (e->spec.settings[0]) put_string(out, ", settings = ", bytes_str(e->spec.settings));
+    if (e->spec.nth) buffer_printf(out, ", nth = %u", e->spec.nth);
+    if (e->transfer)
+        buffer_printf(out, ", to = %d", __builtin_ctz(e->spec.nodes) + 1);
+    else if (e->spec.kind == FAULT_LINK)
+        put_links(out, e->spec.links, nodes);
+    else if (e->spec.kind != FAULT_MEMBERS)
+        put_nodes(out, ", nodes = ", e->spec.nodes);
+    buffer_printf(out, " },\n");
+}
+
+/* If `numbers` is not NULL, the integers are renumbered 1, 2, 3, ... in the order in which they first appear. */
+static void put_value(struct buffer *out, const char *before, const struct history *h, struct value v,
+                      struct map64 *numbers) {
+    if (v.kind == VALUE_INT && numbers) {
+        uint64_t *number = map64_put(numbers, (uint64_t)v.integer, NULL);
+        if (*number == 0) *number = numbers->count;
+        v.integer = (int64_t)*number;
+    }
+    if (v.kind == VALUE_NIL) buffer_printf(out, "%snil", before);
+    if (v.kind == VALUE_INT) buffer_printf(out, "%s%ld", before, v.integer);
+    if (v.kind == VALUE_STRING) put_string(out, before, history_text_bytes(h, v.string));
+    if (v.kind != VALUE_LIST) return;
+    buffer_printf(out, "%s{", before);
+    for (uint32_t i = 0; i < v.size; i++) put_value(out, i ? ", " : " ", h, h->pool[v.first + i], numbers);
+    if (v.size && h->pool[v.first + v.size - 1].kind == VALUE_NIL) buffer_printf(out, ", n = %u", v.size);
+    buffer_printf(out, " }");
+}
+
+/* Returns the name of an operation in a scenario, which may differ from the name that the history records. */
+static const char *operation_name(const struct plan *p, uint32_t op) {
+    uint16_t recorded = p->origin->history->f[op];
+    for (uint16_t f = 0; f < OP_CUSTOM; f++)
+        if (known_operations[f].recorded == recorded && runner_has_sent(p->origin->runner, f))
+            return known_operations[f].name;
+    return history_function_name(p->origin->history, recorded);
+}
+
+static void put_ops(struct buffer *out, const struct plan *p) {
+    const struct history *h = p->origin->history;
+    struct map64 numbers = {0};
+    buffer_printf(out, OPERATIONS_BEGIN "%s", p->ops_count ? "\n" : "");
+    for (const struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++) {
+        buffer_seconds(out, "    { at = ", op->at_ns);
+        buffer_printf(out, ", client = %u", op->client + 1);
+        put_string(out, ", f = ", bytes_str(operation_name(p, op->op)));
+        if (op->key != NO_STRING) put_string(out, ", key = ", history_text_bytes(h, op->key));
+        if (h->argument[op->op].kind != VALUE_NIL)
+            put_value(out, ", value = ", h, h->argument[op->op], p->renumbered ? &numbers : NULL);
+        buffer_printf(out, " },\n");
+    }
+    buffer_printf(out, "%s},\n", p->ops_count ? "  " : "");
+    map64_free(&numbers);
+}
+
+/* Writes the workload, with only as many keys as the operations use, because the final reads read every key. */
+static void put_workload(struct buffer *out, const struct plan *p) {
+    const struct scenario *k = p->origin->scenario;
+    const struct workload_config *c = k->workload_config;
+    unsigned long keys = 1;
+    for (const struct plan_op *op = p->ops; c && op < p->ops + p->ops_count; op++) {
+        unsigned long key = op->key == NO_STRING ? 0 : strtoul(history_text(p->origin->history, op->key) + 1, NULL, 10);
+        if (key >= keys) keys = key + 1;
+    }
+    if (p->has_ops && p->ops_count == 0 && !target_of(p->origin->options.target)->is_program)
+        buffer_printf(out, "  workload = register { keys = 1 },\n");
+    else if (c)
+        buffer_printf(out, "  workload = %s { keys = %lu%s },\n", workload_kinds[c->kind].name, keys,
+                      c->registers ? ", lists = false" : "");
+    else
+        buffer_printf(out, "  workload = %s,\n", k->workload_source);
+}
+
+/* Returns the check that failed if the scenario lists it explicitly, or else NULL. */
+static const struct scenario_check *failed_scenario_check(const struct plan_origin *origin) {
+    const struct scenario *k = origin->scenario;
+    for (size_t i = 0; i < k->checks_count && k->own_checks; i++)
+        if (strcmp(k->checks[i].name, origin->check) == 0) return &k->checks[i];
+    return NULL;
+}
+
+static void put_check(struct buffer *out, const struct scenario_check *c) {
+    buffer_printf(out, "  checks = { %s(", c->kind == CHECK_NAMED ? "check" : "linearizable");
+    if (*c->model) put_string(out, "", bytes_str(c->model));
+    if (c->consistency) buffer_printf(out, ", { consistency = \"%s\" }", c->consistency);
+    buffer_printf(out, ") },\n");
+}
+
+/* Writes the fields as a table, and empties the buffer. Each field begins with a comma. */
+static void put_table(struct buffer *out, const char *name, struct buffer *fields) {
+    if (fields->size) buffer_printf(out, "  %s = {%.*s },\n", name, (int)fields->size - 1, fields->data + 1);
+    fields->size = 0;
+}
+
+static void put_regions(struct buffer *out, const struct world_config *w) {
+    const struct regions *r = &w->regions;
+    for (uint32_t i = 0; i < r->count; i++)
+        put_string(out, i ? ", " : ", regions = { names = { ", bytes_str(r->name[i]));
+    for (uint32_t i = 0; i < w->nodes; i++)
+        buffer_printf(out, "%s%u", i ? ", " : " }, placement = { ", r->of_node[i] + 1u);
+    for (uint32_t i = 0; i < r->count; i++) {
+        put_string(out, i ? ", [" : " },\n    clients = { [", bytes_str(r->name[i]));
+        buffer_printf(out, "] = %u", r->clients[i]);
+    }
+    for (uint32_t from = 0; from < r->count; from++)
+        for (uint32_t to = 0; to < r->count; to++)
+            buffer_seconds(out, to ? ", " : from ? " }, { " : " }, rtt = { { ", 2 * r->one_way_ns[from][to]);
+    buffer_printf(out, " } } }");
+}
+
+static void put_settings(struct buffer *out, const struct world_config *w) {
+    const struct world_config *defaults = script_default_world();
+    struct buffer f = {0};
+    if (w->reads != defaults->reads) buffer_printf(&f, ", reads = \"%s\"", read_mode_names[w->reads]);
+    /* A third-party system gets even the default timeouts only if the scenario names one. */
+    if (w->election_timeout_ns != defaults->election_timeout_ns ||
+        (w->timeouts_given && w->heartbeat_ns == defaults->heartbeat_ns))
+        buffer_seconds(&f, ", election_timeout = ", w->election_timeout_ns);
+    if (w->heartbeat_ns != defaults->heartbeat_ns) buffer_seconds(&f, ", heartbeat = ", w->heartbeat_ns);
+    if (w->clock_drift_ppm_max != defaults->clock_drift_ppm_max)
+        buffer_printf(&f, ", clock_drift_ppm = %u", w->clock_drift_ppm_max);
+    if (w->snapshot_entries != defaults->snapshot_entries)
+        buffer_printf(&f, ", snapshot_entries = %u", w->snapshot_entries);
+    if (w->message_bytes != defaults->message_bytes) buffer_printf(&f, ", message_bytes = %u", w->message_bytes);
+    if (w->log_entries != defaults->log_entries) buffer_printf(&f, ", log_entries = %u", w->log_entries);
+    if (w->sync_min_ns != defaults->sync_min_ns || w->sync_max_ns != defaults->sync_max_ns) {
+        buffer_seconds(&f, ", sync = { ", w->sync_min_ns);
+        buffer_seconds(&f, ", ", w->sync_max_ns);
+        buffer_printf(&f, " }");
+    }
+    if (w->writeback_ns) buffer_seconds(&f, ", writeback = ", w->writeback_ns);
+    if (w->folder_sync) buffer_printf(&f, ", folder_sync = true");
+    if (w->processors) buffer_printf(&f, ", processors = %u", w->processors);
+    if (w->topology) buffer_printf(&f, ", topology = \"%s\"", topology_names[w->topology]);
+    for (size_t i = 0; i < COSTS; i++)
+        if (w->costs_ps[i])
+            buffer_printf(&f, ", %s = %.15g", script_settings[SETTING_MESSAGE_COST + i].name,
+                          (double)w->costs_ps[i] / 1e12);
+    put_table(out, "cluster", &f);
+    if (w->op_timeout_ns != defaults->op_timeout_ns) buffer_seconds(&f, ", timeout = ", w->op_timeout_ns);
+    if (w->try_timeout_ns != defaults->try_timeout_ns) buffer_seconds(&f, ", try_timeout = ", w->try_timeout_ns);
+    if (w->traceparent) buffer_printf(&f, ", traceparent = true");
+    if (w->clients_pinned || w->clients_stay_on_side)
+        buffer_printf(&f, ", pinned = %s", w->clients_stay_on_side ? "\"side\"" : "true");
+    put_table(out, "client", &f);
+    if (w->latency_ns != defaults->latency_ns || w->jitter_ns != defaults->jitter_ns) {
+        buffer_seconds(&f, ", latency = ", w->latency_ns);
+        buffer_seconds(&f, ", jitter = ", w->jitter_ns);
+    }
+    if (w->bandwidth) buffer_printf(&f, ", bandwidth = %lu", w->bandwidth);
+    if (w->regions.count) put_regions(&f, w);
+    put_table(out, "network", &f);
+    buffer_free(&f);
+}
+
+bool plan_is_standalone(const struct plan *p) {
+    const struct scenario *k = p->origin->scenario;
+    const struct scenario_check *c = failed_scenario_check(p->origin);
+    return p->has_timeline && (k->workload_source || (k->workload_config && p->has_ops)) &&
+           (!c || c->kind == CHECK_NAMED || c->kind == CHECK_LINEARIZABLE);
+}
+
+/* Returns the scenario to embed. If the original file is itself the output of plan_write, and this plan replaces all
+ * its changes, returns only the scenario embedded in that file. So a file does not grow each time it is shrunk. */
+static struct bytes scenario_to_embed(const struct plan *p) {
+    const char *text = p->origin->text, *begin = strstr(text, ORIGINAL_BEGIN), *end = NULL;
+    for (const char *at = begin; at && (at = strstr(at + 1, ORIGINAL_END CHANGES_BEGIN));) end = at;
+    if (!end || !p->has_timeline || (!p->has_ops && strstr(end, OPERATIONS_BEGIN))) return bytes_str(text);
+    begin += strlen(ORIGINAL_BEGIN);
+    return bytes_of(begin, (size_t)(end - begin));
+}
+
+/* Embeds the scenario without its pragma lines. */
+static void embed_scenario(struct buffer *out, struct bytes text) {
+    lua_source(&text, NULL);
+    buffer_printf(out, ORIGINAL_BEGIN);
+    for (const char *line = (const char *)text.data, *end = line + text.size; line < end;) {
+        size_t size = strcspn(line, "\n");
+        if (strncmp(line, PRAGMA, strlen(PRAGMA)) != 0) buffer_printf(out, "%.*s\n", (int)size, line);
+        line += size + (line + size < end);
+    }
+    buffer_printf(out, ORIGINAL_END);
+}
+
+/* Writes the pragma line with these options, except for the mutant and the parameters that are already filled in. */
+static void pragma_write(const struct run_options *o, const struct script *drawn, struct buffer *text) {
+    buffer_printf(text, PRAGMA " --target %s --seed %lu", o->target, o->seed);
+    if (o->time_ns) buffer_seconds(text, " --time ", o->time_ns);
+    for (const struct script_set *s = o->sets; s < o->sets + o->sets_count; s++)
+        if (!script_uses_up(drawn, s->key)) buffer_printf(text, " --set %s=%s", s->key, s->value);
+    for (int k = 0; k < FAULT_KINDS; k++)
+        if (o->without >> k & 1) buffer_printf(text, " --without %s", fault_kinds[k].name);
+    buffer_printf(text, "\n");
+}
+
+bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e) {
+    struct script *s = run_load_script(o, e);
+    if (!s) return false;
+    char *text = script_drawn_text(s, o->scenario_text);
+    if (text) {
+        pragma_write(o, s, out);
+        buffer_printf(out, "%s", text);
+    } else {
+        error_set(e, "%s has no between() that a single value could replace", o->scenario_name);
+    }
+    free(text);
+    script_free(s);
+    return out->size > 0;
+}
+
+static struct run_options run_options_for(const struct plan *p, bool standalone) {
+    struct run_options o = p->origin->options;
+    o.seed = p->seed;
+    o.time_ns = standalone ? 0 : p->time_ns;
+    o.sets = p->origin->sets;
+    o.sets_count = standalone ? p->origin->has_known_bugs : p->origin->sets_count;
+    if (p->has_timeline) o.without = 0;
+    return o;
+}
+
+struct run_options plan_write(const struct plan *p, struct buffer *out) {
+    bool standalone = plan_is_standalone(p);
+    struct run_options o = run_options_for(p, standalone);
+    pragma_write(&o, p->origin->script, out);
+    if (standalone) {
+        buffer_printf(out, "return {\n  nodes = %u", plan_founders(p));
+        if (p->world.spares) buffer_printf(out, ", spares = %u", p->world.spares);
+        buffer_printf(out, ", clients = %u", p->world.clients);
+        buffer_seconds(out, ", time = ", p->time_ns);
+        buffer_seconds(out, ", settle = ", p->origin->scenario->settle_ns);
+    } else {
+        embed_scenario(out, scenario_to_embed(p));
+    }
+    buffer_printf(out, "%s min_ops = 1%s,\n", standalone ? "," : CHANGES_BEGIN "\n ",
+                  p->world.stable ? ", stable = true" : "");
+    if (standalone) {
+        put_settings(out, &p->world);
+        put_workload(out, p);
+        if (failed_scenario_check(p->origin)) put_check(out, failed_scenario_check(p->origin));
+    }
+    if (p->has_ops) put_ops(out, p);
+    if (p->has_timeline) buffer_printf(out, "  nemesis = %s", p->events_count ? "timeline {\n" : "{},\n");
+    for (uint32_t i = 0; i < p->events_count; i++) put_event(out, &p->events[i], p->world.nodes);
+    buffer_printf(out, "%s}\n", p->events_count ? "  },\n" : "");
+    if (!standalone)
+        buffer_printf(out, "for field, value in pairs(changes) do scenario[field] = value end\nreturn scenario\n");
+    o.scenario_text = bytes_of(out->data, out->size);
+    return o;
+}

@@ -1,0 +1,281 @@
+/* Makes a failing run smaller. It applies the edits of edits.c to the run's plan, and keeps an edit if the run still
+ * fails for the same cause. An edit also changes the timing, so later rounds try each edit with more seeds.
+ *
+ * The result does not depend on the number of workers or on the machine: the failing attempt with the lowest index
+ * wins, effort is counted in runs, and the checks count work instead of time. */
+#include "harness/search/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "checkers/work_clock.h"
+
+/* These are the default limits. Long runs reach the event limit first. Runs of real processes cost 1,000 times more. */
+#define RUNS_DEFAULT 60000u
+#define RUNS_DEFAULT_EXPENSIVE 150u
+#define EVENTS_DEFAULT 90000000u
+
+struct search_cost {
+    uint64_t runs, events;
+};
+
+struct search {
+    const char *cause;
+    const struct shrink_options *how;
+    struct search_cost spent, limit;
+    uint32_t budget_sixths; /* how much of the limit may be spent by the end of the current stage */
+    bool stopped_early;
+    struct plan best;
+    struct pool_report result; /* the best plan's result; unknown_checks is estimated for a run without the bug */
+    bool deciding;             /* if true, an edit is kept only if it gives an unknown check a verdict */
+    /* A round tries the changes of `edit` listed in `numbers`: first with the best plan's seed, then with others. */
+    const struct edit *edit;
+    uint32_t *numbers, count;
+    struct pool_report lowest;
+};
+
+static struct plan candidate_plan(const struct search *s, uint64_t index) {
+    struct plan p = plan_copy(&s->best);
+    s->edit->apply(&p, s->numbers[index % s->count]);
+    if (index >= s->count) p.seed = 1 + hash_mix(hash_mix(s->spent.runs, p.seed), index) % 9999;
+    return p;
+}
+
+/* Finds the checks that would not pass once the bug is fixed. For a planted bug, it repeats the run without the bug.
+ * For other bugs, the failing run is the best estimate; if an invariant ended it early, it is repeated without
+ * invariants. */
+static void find_unknown_checks(const struct plan *p, struct run_options o, const volatile sig_atomic_t *interrupted,
+                                struct pool_report *out) {
+    bool planted = *o.mutant;
+    if (!planted && !p->origin->broke_invariant) return;
+    struct pool_report fixed = {0};
+    o.mutant = "";
+    o.invariants &= planted;
+    worker_run(NULL, &o, o.seed, interrupted, &fixed, NULL);
+    bool fails = planted && pool_failed(&fixed);
+    out->unknown_checks = fixed.unknown_checks | (fails ? ALSO_FAILS_BIT : 0);
+    snprintf(out->undecided, sizeof out->undecided, "%s", fails ? fixed.cause : fixed.undecided);
+}
+
+static void run_attempt(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    const struct search *s = ctx;
+    struct buffer text = {0};
+    struct plan p = candidate_plan(s, index);
+    struct run_options o = plan_write(&p, &text);
+    worker_run(NULL, &o, o.seed, interrupted, out, NULL);
+    bool same = out->verdict == VERDICT_INVALID && strcmp(out->cause, s->cause) == 0;
+    if (same) find_unknown_checks(&p, o, interrupted, out);
+    if (!same || *interrupted || out->unknown_checks & ~s->result.unknown_checks ||
+        (s->deciding && out->unknown_checks == s->result.unknown_checks))
+        *out = (struct pool_report){.index = index};
+    buffer_free(&text);
+    plan_free(&p);
+}
+
+/* Records the failing attempt with the lowest index. An attempt that crashes harrow counts as failing. */
+static void on_report(void *ctx, const struct pool_report *r) {
+    struct search *s = ctx;
+    if (pool_failed(r) && r->index < s->lowest.index) s->lowest = *r;
+}
+
+static void on_tick(void *ctx) {
+    const struct search *s = ctx;
+    if (s->how->progress) s->how->progress(s->how->progress_ctx, s->spent.runs, s->best.events_count, s->result.ops);
+}
+
+static uint64_t budget_left(uint64_t limit, uint32_t budget_sixths, uint64_t spent) {
+    uint64_t allowed = limit / 6 * budget_sixths + limit % 6;
+    return allowed > spent ? allowed - spent : 0;
+}
+
+static uint64_t affordable_runs(const struct search *s) {
+    uint64_t runs = budget_left(s->limit.runs, s->budget_sixths, s->spent.runs),
+             events = budget_left(s->limit.events, s->budget_sixths, s->spent.events) / (s->result.events + 1);
+    return interrupt_count ? 0 : runs < events ? runs : events;
+}
+
+/* Tries the changes of one edit, starting with number *next. Returns true if it kept a change. */
+static bool try_edit(struct search *s, const struct edit *edit, uint32_t *next, uint32_t seeds) {
+    uint32_t all = edit->count(&s->best);
+    uint64_t affordable = affordable_runs(s);
+    s->edit = edit;
+    s->numbers = xrealloc(s->numbers, (all + 1) * sizeof *s->numbers);
+    s->count = 0;
+    for (uint32_t n = *next; n < all && s->count <= affordable; n++) {
+        struct plan p = plan_copy(&s->best);
+        if (edit->apply(&p, n)) s->numbers[s->count++] = n;
+        plan_free(&p);
+    }
+    uint64_t wanted = (uint64_t)s->count * seeds;
+    struct pool pool = {.jobs = s->how->jobs,
+                        .count = wanted < affordable ? wanted : affordable,
+                        .stop_at_failure = true,
+                        .work = run_attempt,
+                        .on_report = on_report,
+                        .on_tick = on_tick,
+                        .ctx = s};
+    s->lowest = (struct pool_report){.index = pool.count};
+    bool broken = pool.count && pool_run(&pool, NULL), kept = !broken && s->lowest.verdict == VERDICT_INVALID;
+    uint64_t runs = s->lowest.index < pool.count ? s->lowest.index + 1 : pool.count;
+    s->stopped_early |= broken || interrupt_count || (!kept && pool.count < wanted);
+    s->spent.events += runs * s->result.events;
+    if (kept) {
+        struct plan p = candidate_plan(s, s->lowest.index);
+        plan_free(&s->best);
+        s->best = p;
+        s->best.end_ns = s->lowest.end_ns;
+        s->result = s->lowest;
+        *next = s->numbers[s->lowest.index % s->count];
+    }
+    s->spent.runs += runs;
+    return kept;
+}
+
+static bool try_edit_list(struct search *s, const struct edit *edits, uint32_t seeds) {
+    bool progress = false;
+    for (const struct edit *edit = edits; edit->count; edit++)
+        for (uint32_t next = 0; try_edit(s, edit, &next, seeds);) progress = true;
+    return progress;
+}
+
+static void apply_removals(struct search *s, uint32_t seeds) {
+    while (try_edit_list(s, edits_that_remove, seeds)) {
+    }
+}
+
+static uint32_t one_change(const struct plan *p) {
+    return 1;
+}
+
+static bool change_nothing(struct plan *p, uint32_t n) {
+    return true;
+}
+
+/* Runs the best plan unchanged, and returns true if it fails for the same cause. Unknown checks are allowed here. */
+static bool best_plan_fails(struct search *s, uint32_t seeds) {
+    uint64_t unknown_checks = s->result.unknown_checks;
+    s->result.unknown_checks = UINT64_MAX;
+    if (try_edit(s, &(struct edit){one_change, change_nothing}, &(uint32_t){0}, seeds)) return true;
+    s->result.unknown_checks = unknown_checks;
+    return false;
+}
+
+/* Runs the recorded plan. If it does not fail, falls back to the original workload, and then to the original nemeses. A
+ * plan cannot express everything, such as a nemesis that steers a generator. */
+static void find_failing_plan(struct search *s, uint32_t seeds) {
+    if (best_plan_fails(s, seeds)) return;
+    s->best.has_ops = false;
+    s->best.ops_count = 0;
+    if (best_plan_fails(s, seeds)) return;
+    s->best.has_timeline = false;
+    s->best.events_count = 0;
+    best_plan_fails(s, 1);
+}
+
+static void resolve_unknown_checks(struct search *s, uint32_t seeds) {
+    s->deciding = true;
+    for (const struct edit *edit = edits_that_add; edit->count; edit++)
+        for (uint32_t next = 0; s->result.unknown_checks && try_edit(s, edit, &next, seeds);) next = 0;
+    s->deciding = false;
+}
+
+/* Tries to replace random message faults with faults of single messages. "The second vote from n3 is lost" survives a
+ * change of the protocol, but "a fifth of all messages are lost" depends on the seed. */
+static void use_per_message_faults(struct search *s) {
+    struct plan before = plan_copy(&s->best);
+    struct pool_report result = s->result;
+    bool named = plan_split_message_faults(&s->best) && best_plan_fails(s, 16);
+    if (named) apply_removals(s, 1);
+    if (named && !(s->result.unknown_checks & ~result.unknown_checks) &&
+        s->best.events_count <= (before.events_count < 4 ? 4 : before.events_count)) {
+        plan_free(&before);
+        return;
+    }
+    plan_free(&s->best);
+    s->best = before;
+    s->result = result;
+}
+
+static void run_search_stages(struct search *s, bool expensive, bool shorten_only) {
+    s->budget_sixths = shorten_only ? 2 : 4;
+    find_failing_plan(s, expensive ? 2 : 16);
+    for (uint32_t seeds = 1; seeds <= (expensive || shorten_only ? 1 : 64); seeds *= 4) apply_removals(s, seeds);
+    if (shorten_only) return;
+    s->budget_sixths = 5;
+    resolve_unknown_checks(s, expensive ? 1 : 16);
+    use_per_message_faults(s);
+    s->budget_sixths = 6;
+    for (uint32_t seeds = 1; seeds <= (expensive ? 1 : 16); seeds *= 16) {
+        try_edit_list(s, edits_that_simplify, seeds);
+        apply_removals(s, 1);
+    }
+}
+
+static void fill_shrink_result(const struct search *s, const struct run_options *o, struct shrunk *out) {
+    const struct plan *p = &s->best;
+    out->nodes = plan_founders(p);
+    out->ops = s->result.ops;
+    out->faults = p->has_timeline ? p->events_count : p->origin->history->faults_count;
+    out->runs = s->spent.runs;
+    out->stopped_early = s->stopped_early;
+    snprintf(out->undecided, sizeof out->undecided, "%s", s->result.unknown_checks ? s->result.undecided : "");
+    buffer_printf(&out->text, "-- Found by harrow%s%s:\n-- %.*s\n", *o->mutant ? " with the mutant " : "", o->mutant,
+                  (int)strcspn(s->result.why, "\r\n"), s->result.why);
+    if (s->stopped_early) buffer_printf(&out->text, "-- Shrinking stopped early, so a smaller run may fail, too.\n");
+    out->options = plan_write(p, &out->text);
+    memcpy(out->sets, out->options.sets, out->options.sets_count * sizeof *out->sets);
+    out->options.sets = out->sets;
+}
+
+/* Runs one search. *again stays true only if the run had too many operations to list, so that it was only shortened. */
+static int record_and_search(struct search *s, const struct run_options *o, bool *again, struct shrunk *out,
+                             struct error *e) {
+    struct plan_origin origin;
+    int failed = plan_record(o, &origin, &s->best, e);
+    if (!failed) {
+        s->cause = origin.cause;
+        s->result = (struct pool_report){.ops = origin.history->count, .events = origin.events};
+        snprintf(s->result.why, sizeof s->result.why, "%s", origin.why);
+        *again = *again && origin.history->count > PLAN_OPS_MAX;
+        run_search_stages(s, !target_of(o->target)->runs_in_process, *again);
+        fill_shrink_result(s, o, out);
+    }
+    plan_free(&s->best);
+    plan_origin_free(&origin);
+    return failed;
+}
+
+int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out, struct error *e) {
+    struct search s = {.how = how, .limit = {how->runs_max, UINT64_MAX}};
+    uint64_t start_ns = monotonic_ns();
+    bool again = true;
+    *out = (struct shrunk){0};
+    if (o->sets_count > sizeof out->sets / sizeof *out->sets) return error_set(e, "the run has too many --set options");
+    if (!how->runs_max && !target_of(o->target)->runs_in_process) s.limit.runs = RUNS_DEFAULT_EXPENSIVE;
+    if (!how->runs_max && target_of(o->target)->runs_in_process)
+        s.limit = (struct search_cost){RUNS_DEFAULT, EVENTS_DEFAULT};
+    checks_use_work_clock(true);
+    int failed = record_and_search(&s, o, &again, out, e);
+    if (!failed && again) {
+        struct shrunk shorter = *out;
+        shorter.options.sets = shorter.sets;
+        *out = (struct shrunk){0};
+        again = s.stopped_early = false;
+        failed = record_and_search(&s, &shorter.options, &again, out, e);
+        if (failed == PLAN_INTERRUPTED) { /* keep what the first search has found */
+            *out = shorter;
+            out->options.sets = out->sets;
+            out->stopped_early = true;
+            failed = 0;
+        } else {
+            buffer_free(&shorter.text);
+        }
+    }
+    out->interrupted = failed == PLAN_INTERRUPTED;
+    out->passes_now = failed == PLAN_RUN_PASSES;
+    checks_use_work_clock(false);
+    out->wall_seconds = (double)(monotonic_ns() - start_ns) / 1e9;
+    free(s.numbers);
+    return failed;
+}

@@ -1,0 +1,214 @@
+/* A baseline is a file with the figures of each test's runs. A figure has regressed if its median is worse by more than
+ * the tolerance, and the difference is statistically significant. */
+#include "harness/search/suite/suite_internal.h"
+
+#include <errno.h>
+#include <math.h>
+#include <stdlib.h>
+
+#define FILE_FORMAT 3 /* the version of the baseline file; files of version 1 have no "format" key */
+#define EDITION 2     /* of the definitions of the figures; tests of edition 1 have no "edition" key */
+#define FIGURE_VALUES_MAX 200u
+#define TOLERANCE_DEFAULT_PERCENT 5u
+#define SIGNIFICANCE_MIN 3.1 /* in standard deviations; noise exceeds this once in a thousand comparisons */
+
+int baseline_load(struct suite *s, struct error *e) {
+    const char *path = s->c->given[OPTION_BASELINE];
+    bool updating = s->c->given[OPTION_UPDATE_BASELINE];
+    json_error_t where;
+    if (!path)
+        return updating || s->c->given[OPTION_TOLERANCE]
+                   ? error_set(e, "--tolerance and --update-baseline need --baseline FILE")
+                   : 0;
+    FILE *in = fopen(path, "r");
+    if (!in && errno != ENOENT) return error_set(e, "cannot read %s: %s", path, strerror(errno));
+    if (!in) {
+        s->baseline = json_pack("{s:s, s:i, s:{}}", "version", HARROW_VERSION, "format", FILE_FORMAT, "tests");
+        return cli_check_writable(path, e);
+    }
+    bool empty = fscanf(in, "\xef\xbb\xbf") == EOF; /* skips a byte order mark */
+    s->baseline = json_loadf(in, 0, &where);
+    fclose(in);
+    if (json_integer_value(json_object_get(s->baseline, "format")) > FILE_FORMAT)
+        return error_set(e, "%s was written by a newer release of harrow; use that, or name a new file", path);
+    if (json_is_object(json_object_get(s->baseline, "tests"))) return updating ? cli_check_writable(path, e) : 0;
+    return error_set(e,
+                     "%s:%d: this is not a baseline file (%s); use one that harrow wrote (JSON in UTF-8), or name a "
+                     "new file to record one",
+                     path, s->baseline ? 1 : where.line,
+                     empty         ? "it is empty"
+                     : s->baseline ? "it has no tests"
+                                   : where.text);
+}
+
+bool baseline_is_first_edition(const struct suite *s, const struct test *t) {
+    if (!s->baseline || !t->file || s->c->given[OPTION_UPDATE_BASELINE]) return false;
+    char *folder = baseline_folder(s->c->given[OPTION_BASELINE], s->baseline);
+    char *key = baseline_key(folder, s->baseline, t);
+    const json_t *known = json_object_get(json_object_get(s->baseline, "tests"), key);
+    free(key);
+    free(folder);
+    return known && !json_object_get(known, "edition");
+}
+
+/* Rounds to the precision of the file, so that equal figures still compare equal after one of them was stored. */
+static double round_as_stored(double figure) {
+    char text[32];
+    snprintf(text, sizeof text, "%.9g", figure);
+    return strtod(text, NULL);
+}
+
+void baseline_add_run(struct test *t, const struct pool_report *r) {
+    for (size_t i = 0; i < KEY_FIGURES && (uint32_t)r->index < FIGURE_VALUES_MAX; i++) {
+        if (isnan(r->figures[i])) continue;
+        const char *name = compare_key_figure(i).metric;
+        if (!json_object_get(t->figures, name)) json_object_set_new(t->figures, name, json_array());
+        json_t *values = json_object_get(t->figures, name);
+        double figure = round_as_stored(r->figures[i]);
+        size_t at = 0; /* keep the values sorted, so that the file does not depend on which worker was faster */
+        while (at < json_array_size(values) && json_real_value(json_array_get(values, at)) < figure) at++;
+        json_array_insert_new(values, at, json_real(figure));
+    }
+}
+
+struct figure_values {
+    double items[FIGURE_VALUES_MAX], median;
+    uint32_t count;
+};
+
+static struct figure_values figure_values_of(const json_t *figures, const char *name) {
+    struct figure_values v = {0};
+    const json_t *array = json_object_get(figures, name);
+    for (; v.count < FIGURE_VALUES_MAX && json_is_number(json_array_get(array, v.count)); v.count++)
+        v.items[v.count] = json_number_value(json_array_get(array, v.count));
+    v.median = spread_of(v.items, v.count).median;
+    return v;
+}
+
+json_t *baseline_medians(const struct test *t) {
+    json_t *medians = json_object();
+    for (size_t i = 0; i < KEY_FIGURES; i++) {
+        struct figure_values v = figure_values_of(t->figures, compare_key_figure(i).metric);
+        if (v.count) json_object_set_new(medians, compare_key_figure(i).metric, json_real(v.median));
+    }
+    return medians;
+}
+
+/* Adds a line to t->compared if the figure is worse by more than the tolerance. */
+static enum verdict compare_figure(struct compare_row row, const json_t *known, struct test *t, uint64_t tolerance) {
+    struct figure_values before = figure_values_of(known, row.metric), now = figure_values_of(t->figures, row.metric);
+    double sign = row.more_is_better ? -1 : 1, percent = 100 * sign * (now.median - before.median) / before.median;
+    if (before.count >= RANK_VALUES_MIN && now.count == 0) {
+        buffer_printf(&t->compared, "%s is in the baseline, but no run has measured it\n", row.metric);
+        return VERDICT_UNKNOWN;
+    }
+    if (!before.count || !now.count || !(percent > (double)tolerance + 1e-6)) return VERDICT_VALID;
+    bool significant = sign * rank_distance(now.items, now.count, before.items, before.count) >= SIGNIFICANCE_MIN;
+    bool too_few = !significant && (now.count < RANK_VALUES_MIN || before.count < RANK_VALUES_MIN);
+    buffer_printf(&t->compared, "%s went from %.4g to %.4g %s, %.1f %% worse: ", row.metric, before.median, now.median,
+                  row.unit, percent);
+    if (significant)
+        buffer_printf(&t->compared, "a regression (--tolerance is %lu %%; --update-baseline accepts it)\n", tolerance);
+    else if (too_few)
+        buffer_printf(&t->compared, "this may be noise; the baseline and this test each need at least %u runs\n",
+                      RANK_VALUES_MIN);
+    else
+        buffer_printf(&t->compared, "noise can explain this\n");
+    return significant ? VERDICT_INVALID : too_few ? VERDICT_UNKNOWN : VERDICT_VALID;
+}
+
+static bool shares_a_figure(const json_t *known, const struct test *t) {
+    for (size_t i = 0; i < KEY_FIGURES; i++) {
+        const char *name = compare_key_figure(i).metric;
+        if (figure_values_of(known, name).count && figure_values_of(t->figures, name).count) return true;
+    }
+    return false;
+}
+
+static void compare_test(struct suite *s, struct test *t, const json_t *known) {
+    uint64_t tolerance = cli_number(s->c, OPTION_TOLERANCE, TOLERANCE_DEFAULT_PERCENT);
+    if (!shares_a_figure(known, t)) {
+        t->baseline = VERDICT_UNKNOWN;
+        buffer_printf(&t->compared, "nothing was compared: the file has none of the figures of this test; "
+                                    "--update-baseline records them\n");
+        return;
+    }
+    s->compared++;
+    for (size_t i = 0; i < KEY_FIGURES; i++)
+        t->baseline = verdict_merge(t->baseline, compare_figure(compare_key_figure(i), known, t, tolerance));
+    if (!t->compared.size) buffer_printf(&t->compared, "no figure is more than %lu %% worse\n", tolerance);
+    if (!json_object_get(known, "edition"))
+        buffer_printf(&t->compared, "these figures include the start, as in the release that recorded them; "
+                                    "--update-baseline records them as they are defined now\n");
+}
+
+static bool can_have_baseline(const struct test *t) {
+    return !t->error && !t->expected && !t->source.pinned.given[OPTION_SEED];
+}
+
+static void compare_or_record_test(struct suite *s, struct test *t, const char *key) {
+    json_t *tests = json_object_get(s->baseline, "tests");
+    const json_t *known = s->c->given[OPTION_UPDATE_BASELINE] ? NULL : json_object_get(tests, key);
+    uint64_t valid = t->counts[OUTCOME_VALID];
+    if (known && valid) {
+        compare_test(s, t, known);
+    } else if (!valid || !json_object_size(t->figures)) {
+        t->uncompared = true;
+        buffer_printf(&t->compared, "nothing was compared: no valid run has measured a figure\n");
+    } else if (!s->baseline_unrelated) {
+        t->uncompared = true;
+        s->recorded++;
+        json_object_set_new(tests, key, json_copy(t->figures));
+        json_object_set_new(json_object_get(tests, key), "edition", json_integer(EDITION));
+        buffer_printf(&t->compared, "recorded from %lu run%s; nothing was compared\n", valid, plural(valid));
+    } else {
+        t->baseline = VERDICT_UNKNOWN;
+        buffer_printf(&t->compared, "nothing was compared: the file has no test \"%s\"\n", key);
+    }
+}
+
+/* Returns whether new tests may be added to the baseline. A file with only other suites' tests is probably the wrong
+ * file, so adding to it needs --update-baseline. */
+static bool may_record(const struct suite *s, const char *folder) {
+    const json_t *tests = json_object_get(s->baseline, "tests");
+    bool may = s->c->given[OPTION_UPDATE_BASELINE] || json_object_size(tests) == 0;
+    for (size_t i = 0; i < s->count && !may; i++) {
+        char *key = can_have_baseline(s->tests[i]) ? baseline_key(folder, s->baseline, s->tests[i]) : NULL;
+        may = key && json_object_get(tests, key);
+        free(key);
+    }
+    return may;
+}
+
+int baseline_compare(struct suite *s, struct error *e) {
+    const char *path = s->c->given[OPTION_BASELINE];
+    char *folder = baseline_folder(path, s->baseline);
+    s->baseline_unrelated = !may_record(s, folder);
+    for (size_t i = 0; i < s->count; i++) {
+        struct test *t = s->tests[i];
+        if (!can_have_baseline(t) || !test_is_complete(s, t) || t->counts[OUTCOME_INVALID]) continue;
+        char *key = baseline_key(folder, s->baseline, t);
+        compare_or_record_test(s, t, key);
+        free(key);
+    }
+    free(folder);
+    s->baseline_unused = !s->compared && !s->recorded;
+    return s->recorded ? result_write_json(path, s->baseline, e) : 0;
+}
+
+void baseline_describe(const struct suite *s, struct buffer *out) {
+    size_t known = json_object_size(json_object_get(s->baseline, "tests"));
+    buffer_printf(out, "baseline %s: ", s->c->given[OPTION_BASELINE]);
+    if (s->compared)
+        buffer_printf(out, "compared %lu of its %zu test%s", s->compared, known, plural(known));
+    else
+        buffer_printf(out, "nothing was compared");
+    if (s->recorded) buffer_printf(out, "; recorded %lu test%s", s->recorded, plural(s->recorded));
+    if (s->baseline_unrelated)
+        buffer_printf(out, "; it has %zu test%s, such as \"%s\"; to record this suite in it, add --update-baseline",
+                      known, plural(known),
+                      json_object_iter_key(json_object_iter(json_object_get(s->baseline, "tests"))));
+    else if (s->baseline_unused)
+        buffer_printf(out, " or recorded; that needs a test that ends with valid runs and does not pin its seed");
+    buffer_printf(out, "\n");
+}

@@ -1,0 +1,151 @@
+/* Runs a scenario in a worker, fills in its report, and measures its figures for comparisons and baselines. */
+#include "harness/search/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A worker reuses the runner and the run database for all its runs. */
+static struct runner *runner;
+static struct rundb *rundb;
+
+void worker_reset(void) {
+    runner = NULL;
+    rundb = NULL;
+}
+
+const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o) {
+    return target_of(o->target)->runs_in_process ? NULL : &interrupt_count;
+}
+
+int run_once(const struct run_options *o, struct run_result *out, struct error *e) {
+    struct runner *r = runner_new();
+    int status = runner_run(r, o, out, e);
+    runner_free(r);
+    return status;
+}
+
+static void record_unknown_checks(const struct run_result *r, struct pool_report *out) {
+    for (const struct check_result *c = r->checks; c < r->checks + r->checks_count; c++) {
+        if (c->verdict != VERDICT_UNKNOWN) continue;
+        if (!out->unknown_checks)
+            snprintf(out->undecided, sizeof out->undecided, "%s%s%s", c->name, c->reason ? ": " : "",
+                     c->reason ? c->reason : "");
+        out->unknown_checks |= UINT64_C(1) << hash_bytes(bytes_str(c->name), 0) % 63;
+    }
+}
+
+const struct history *worker_run(const char *rundb_path, const struct run_options *options, uint64_t seed,
+                                 const volatile sig_atomic_t *interrupted, struct pool_report *out,
+                                 struct run_result *result) {
+    struct error e = {{0}};
+    struct run_result own;
+    struct run_options o = *options;
+    o.seed = seed;
+    bool stored = o.report || world_is_real_time(o.world);
+    o.skip_hash = !result && target_of(o.target)->runs_in_process && !stored;
+    o.interrupted = interrupted;
+    if (!runner) runner = runner_new();
+    if (!rundb && stored) rundb = rundb_open(rundb_path, false, &e); /* if this fails, the runner reports it */
+    o.rundb = stored ? rundb : NULL;
+    o.progress = pool_heartbeat;
+    struct run_result *r = result ? result : &own;
+    int status = runner_run(runner, &o, r, &e);
+    if (status) {
+        out->refused = status == EXIT_USAGE;
+        out->crashed = !out->refused;
+        out->verdict = VERDICT_UNKNOWN;
+        snprintf(out->check, sizeof out->check, "%s", out->refused ? "scenario" : "internal-error");
+        snprintf(out->why, sizeof out->why, "%.*s", (int)sizeof out->why - 1, e.text);
+        return NULL;
+    }
+    const struct check_result *deciding = run_deciding_check(r);
+    out->verdict = r->verdict;
+    out->interrupted = o.interrupted && *o.interrupted && r->verdict == VERDICT_UNKNOWN;
+    out->only_speed = r->only_speed;
+    out->ops_ok = r->ops_ok;
+    out->ops = r->ops_ok + r->ops_fail + r->ops_info;
+    snprintf(out->cause, sizeof out->cause, "%s", r->cause);
+    snprintf(out->invariant, sizeof out->invariant, "%s", r->invariant);
+    record_unknown_checks(r, out);
+    if (json_array_size(r->findings)) findings_pack(r->findings, out);
+    out->events = r->events;
+    out->trace_hash = r->trace_hash;
+    out->end_ns = (uint64_t)(r->virtual_seconds * 1e9);
+    out->wall_seconds = r->wall_seconds;
+    snprintf(out->check, sizeof out->check, "%s", deciding ? deciding->name : "");
+    snprintf(out->why, sizeof out->why, "%s", r->why);
+    snprintf(out->workload, sizeof out->workload, "%s", r->workload);
+    snprintf(out->run, sizeof out->run, "%s", r->run_id);
+    if (!result) run_result_free(&own);
+    return runner_history(runner);
+}
+
+static void get_figures(const struct run_result *r, bool first_edition, const struct history *h, struct measured *out) {
+    const char *names[REGIONS_MAX];
+    uint8_t *region_of_client = xmalloc(r->clients);
+    for (uint32_t i = 0; i < r->regions.count; i++) names[i] = r->regions.name[i];
+    for (uint32_t i = 0; i < r->clients; i++) region_of_client[i] = (uint8_t)regions_of_process(&r->regions, i);
+    struct node_counters most = {0};
+    for (uint32_t i = 0; i < RUN_NODES_MAX; i++) {
+        if (r->counters.node[i].busy_ns > most.busy_ns) most.busy_ns = r->counters.node[i].busy_ns;
+        if (r->counters.node[i].messages > most.messages) most.messages = r->counters.node[i].messages;
+    }
+    measure_run(&(struct measure_input){.history = h,
+                                        .first_edition = first_edition,
+                                        .warmup_ns = first_edition ? 0 : r->warmup_ns,
+                                        .busiest_ns = most.busy_ns,
+                                        .busiest_messages = most.messages,
+                                        .main_ns = r->main_ns,
+                                        .clients = r->clients,
+                                        .region_of_client = r->regions.count ? region_of_client : NULL,
+                                        .region_names = names,
+                                        .regions_count = r->regions.count,
+                                        .messages = r->counters.messages,
+                                        .message_bytes = r->counters.message_bytes,
+                                        .syncs = r->counters.syncs,
+                                        .fast_commits = r->counters.fast_commits,
+                                        .slow_commits = r->counters.slow_commits,
+                                        .cpu_ns = r->counters.cpu_ns},
+                out);
+    free(region_of_client);
+}
+
+static void set_seconds(struct measured *m, enum compared_setting which, double seconds) {
+    snprintf(m->settings[which], MEASURE_NAME_BYTES, seconds > 0 ? "%g s" : "its own", seconds);
+}
+
+/* The settings that the target ran with. A third-party system may ignore those of the scenario. */
+static void get_settings(const struct run_result *r, const struct target *t, struct measured *m) {
+    const struct world_config *w = &r->world;
+    uint64_t given = t->protocol || (t->takes_timeouts && w->timeouts_given);
+    double timeouts[2] = {(double)(given * w->election_timeout_ns) / 1e9, (double)(given * w->heartbeat_ns) / 1e9};
+    struct error e;
+    if (t->file &&
+        third_party_timeouts(t->file, t->spec, given * w->election_timeout_ns, given * w->heartbeat_ns, timeouts, &e))
+        fprintf(stderr, "warning: %s\n", e.text);
+    set_seconds(m, COMPARED_ELECTION_TIMEOUT, timeouts[0]);
+    set_seconds(m, COMPARED_HEARTBEAT, timeouts[1]);
+    set_seconds(m, COMPARED_CLIENT_TIMEOUT, (double)(t->retries ? w->try_timeout_ns : w->op_timeout_ns) / 1e9);
+    snprintf(m->settings[COMPARED_NODES], MEASURE_NAME_BYTES, "%u", r->nodes);
+    if (t->protocol) /* a protocol that lacks the mode reads through its log */
+        snprintf(m->settings[COMPARED_READS], MEASURE_NAME_BYTES, "%s",
+                 read_mode_names[t->protocol->reads_known >> w->reads & 1 ? w->reads : READ_LOG]);
+    m->third_party = !t->protocol;
+}
+
+void worker_measure(const char *rundb_path, const struct run_options *options, bool first_edition,
+                    const volatile sig_atomic_t *interrupted, struct pool_report *out, struct measured *m) {
+    struct run_result result;
+    struct run_options o = *options;
+    o.measured = true;
+    const struct history *h = worker_run(rundb_path, &o, o.seed, interrupted, out, &result);
+    if (!h) return;
+    get_figures(&result, first_edition, h, m);
+    get_settings(&result, target_of(o.target), m);
+    out->measured = true;
+    for (size_t i = 0; i < KEY_FIGURES; i++) {
+        struct compare_row row = compare_key_figure(i);
+        out->figures[i] = compare_value(&row, m);
+    }
+    run_result_free(&result);
+}

@@ -1,0 +1,248 @@
+/* The client's state machine: opens a session, sends the command, follows the leader and retries. */
+#include "harness/worlds/client/client.h"
+
+#include "targets/node/catalogue.h"
+#include "targets/target.h"
+
+#define BACKOFF_NS (20 * NS_PER_MS)
+#define RETURN_HOME_NS (5 * NS_PER_S)
+
+struct client_rules client_rules_of(const struct world_config *c, const struct world *w) {
+    const struct mutant *m = c->mutant && *c->mutant ? mutant_find(c->mutant) : NULL;
+    const struct target *t = target_of(target_for_mutant(c->target ? c->target : "", c->mutant));
+    return (struct client_rules){.nodes = c->nodes,
+                                 .two_hints =
+                                     t->promises.session_order || (t->protocol && t->protocol->reads_elsewhere),
+                                 .session_reads = t->promises.session_order,
+                                 .timeout_fails = m && m->kv_rules && m->kv_rules->timeout_fails,
+                                 .pinned = c->clients_pinned,
+                                 .world = w,
+                                 .other_sides = c->clients_stay_on_side ? w->other_sides : NULL,
+                                 .backoff_ns = BACKOFF_NS,
+                                 .home_ns = c->regions.count ? RETURN_HOME_NS : 0};
+}
+
+void client_reset(struct client *c, const uint8_t *nearest, uint32_t nodes) {
+    struct buffer command = c->command;
+    command.size = 0;
+    *c = (struct client){.node = nearest[0], .other.node = nearest[0], .command = command};
+    memcpy(c->nearest, nearest, nodes);
+}
+
+void client_free(struct client *c) {
+    buffer_free(&c->command);
+}
+
+static struct client_action send_after(uint64_t delay_ns) {
+    return (struct client_action){.verb = CLIENT_SEND, .delay_ns = delay_ns};
+}
+
+static struct client_action end_op(struct client *c, struct history *h, enum op_status status, struct value result,
+                                   const char *error) {
+    c->state = CLIENT_IDLE;
+    if (status == OP_INFO && c->outcome == TRY_ANSWERED) c->outcome = TRY_UNKNOWN;
+    if (status == OP_INFO) c->session = c->sequence = 0; /* the client continues as a new process */
+    return (struct client_action){.verb = CLIENT_DONE,
+                                  .completion = {.op = c->op,
+                                                 .node = c->node,
+                                                 .status = status,
+                                                 .result = result,
+                                                 .error = error ? history_intern(h, error) : NO_STRING}};
+}
+
+static struct client_action fail_op(struct client *c, struct history *h, enum error_kind kind, const char *error) {
+    struct client_action a = end_op(c, h, OP_FAIL, VALUE_OF_NIL, error);
+    a.completion.error_kind = kind;
+    return a;
+}
+
+/* Encodes and sends the command, or first a request for a session if one is needed. Retries send the same bytes. */
+static struct client_action encode_and_send(struct client *c, const struct client_rules *rules, struct history *h) {
+    const char *why = NULL;
+    struct kv_command command;
+    command.session = command.sequence = 0;
+    if (!kv_from_op(h, &c->pending, &command, &why))
+        return fail_op(c, h, c->pending.f == OP_TXN && command.ops_count ? ERROR_WRONG_STEP : ERROR_OTHER, why);
+    c->reads_only = kv_command_reads_only(&command);
+    if (!c->reads_only && c->session == 0) { /* open a session first */
+        command.ops_count = 0;
+        c->state = CLIENT_OPENING;
+    } else {
+        if (!c->reads_only) {
+            command.session = c->session;
+            command.sequence = ++c->sequence;
+        } else if (rules->session_reads) {
+            command.sequence = c->seen_index;
+        }
+        c->state = CLIENT_BUSY;
+    }
+    buffer_reserve(&c->command, 256);
+    size_t size;
+    c->command.size = 0;
+    while ((size = kv_command_encode(&command, c->command.data, c->command.capacity)) == 0) {
+        if (c->command.capacity > (1u << 21))
+            return fail_op(c, h, ERROR_OTHER, "the operation is too large for the store");
+        buffer_reserve(&c->command, 2 * c->command.capacity);
+    }
+    c->command.size = size;
+    return send_after(0);
+}
+
+/* A client asks a node that is no member only after a hint, or for as long as that node serves it. */
+static bool may_ask_node(const struct client *c, const struct client_rules *rules, uint8_t node) {
+    if (rules->world && rules->world->vacant >> node & 1) return false;
+    return !rules->other_sides || !(rules->other_sides[c->nearest[0]] >> node & 1);
+}
+
+static bool is_member(const struct client_rules *rules, uint8_t node) {
+    return !rules->world || !((rules->world->non_members | rules->world->vacant) >> node & 1);
+}
+
+/* If the client's own node has been removed, the nearest voter becomes its own. */
+static void follow_members(struct client *c, const struct client_rules *rules) {
+    if (is_member(rules, c->nearest[0])) return;
+    for (uint32_t at = 1; at < rules->nodes; at++) {
+        uint8_t node = c->nearest[at];
+        if (!is_member(rules, node) || rules->world->non_voters >> node & 1) continue;
+        memmove(c->nearest + 1, c->nearest, at);
+        c->nearest[0] = node;
+        if (c->pinned) c->node = node;
+        return;
+    }
+}
+
+/* Makes the hint for this kind of operation the current one. */
+static void choose_hint(struct client *c, const struct history *h, const struct world_op *op) {
+    const char *why;
+    struct kv_command command;
+    if (!kv_from_op(h, op, &command, &why) || kv_command_reads_only(&command) == c->other.for_writes) return;
+    struct client_hint next = c->other;
+    c->other = (struct client_hint){c->node, c->hinted, !next.for_writes, c->left_home_ns};
+    c->node = next.node;
+    c->hinted = next.hinted;
+    c->left_home_ns = next.left_home_ns;
+}
+
+struct client_action client_begin(struct client *c, const struct client_rules *rules, struct history *h,
+                                  const struct world_op *op, uint64_t now_ns) {
+    assert(c->state == CLIENT_IDLE);
+    c->pending = *op;
+    c->op = op->op;
+    c->tries = 0;
+    c->ambiguous = false;
+    c->started_ns = now_ns;
+    c->pinned = rules->pinned && !op->anywhere && !op->through;
+    c->through = op->anywhere ? 0 : op->through;
+    if (rules->two_hints) choose_hint(c, h, op);
+    follow_members(c, rules);
+    bool stays = c->node == c->nearest[0] || c->hinted;
+    if (c->pinned || (!stays && rules->home_ns && now_ns >= c->left_home_ns + rules->home_ns)) c->node = c->nearest[0];
+    if (!may_ask_node(c, rules, c->node)) c->node = c->nearest[0];
+    if (op->through) c->node = (uint8_t)(op->through - 1);
+    return encode_and_send(c, rules, h);
+}
+
+/* Chooses the next node in c->nearest that the client may ask. */
+static void move_to_next_node(struct client *c, const struct client_rules *rules) {
+    uint32_t at = 0;
+    while (c->nearest[at] != c->node) at++;
+    /* With regions, a client that loses its leader starts again at its own node. */
+    bool home = c->hinted && at > 0 && rules->home_ns;
+    do at = (at + 1) % rules->nodes;
+    while (at && !(is_member(rules, c->nearest[at]) && may_ask_node(c, rules, c->nearest[at])));
+    c->node = c->through ? (uint8_t)(c->through - 1) : c->nearest[home ? 0 : at];
+    c->hinted = false;
+    c->left_home_ns = c->started_ns;
+}
+
+static struct client_action retry_on_next_node(struct client *c, const struct client_rules *rules, uint8_t leader,
+                                               struct prng *p) {
+    bool hinted = !c->pinned && leader < rules->nodes && leader != c->node && may_ask_node(c, rules, leader);
+    c->tries++;
+    follow_members(c, rules);
+    if (hinted) {
+        c->node = leader;
+        c->hinted = true;
+    } else if (!c->pinned) {
+        move_to_next_node(c, rules);
+    }
+    bool at_once = hinted && c->tries <= rules->nodes; /* outdated leader hints may form a cycle */
+    return send_after(at_once ? 0 : prng_between(p, rules->backoff_ns / 2, rules->backoff_ns * 3 / 2));
+}
+
+static struct client_action on_result(struct client *c, const struct client_rules *rules, struct history *h,
+                                      struct bytes result) {
+    struct kv_result r;
+    c->outcome = c->state == CLIENT_OPENING ? TRY_SESSION : TRY_ANSWERED;
+    if (!kv_result_decode(result, &r)) return end_op(c, h, OP_INFO, VALUE_OF_NIL, "undecodable result");
+    if (c->state == CLIENT_OPENING) {
+        if (r.status != KV_OK) return fail_op(c, h, ERROR_NO_SESSION, "no session");
+        c->session = r.session;
+        c->sequence = 0;
+        c->ambiguous = false; /* a second session does no harm */
+        return encode_and_send(c, rules, h);
+    }
+    switch ((enum kv_status)r.status) {
+    case KV_OK: return end_op(c, h, OP_OK, kv_to_value(h, &c->pending, &r), NULL);
+    case KV_CAS_MISMATCH: {
+        struct client_action a = end_op(c, h, OP_FAIL, kv_to_value(h, &c->pending, &r), "cas mismatch");
+        a.completion.error_kind = ERROR_MISMATCH;
+        return a;
+    }
+    case KV_WRONG_TYPE: return fail_op(c, h, ERROR_OTHER, "wrong type");
+    case KV_TOO_LARGE: return fail_op(c, h, ERROR_OTHER, "too large");
+    case KV_BAD_COMMAND: return fail_op(c, h, ERROR_OTHER, "bad command");
+    case KV_NO_LEASE: return fail_op(c, h, ERROR_OTHER, "no such lease");
+    case KV_LEASE_EXISTS: return fail_op(c, h, ERROR_OTHER, "the lease exists already");
+    case KV_COMPACTED: return fail_op(c, h, ERROR_OTHER, "compacted");
+    case KV_UNSUPPORTED: return fail_op(c, h, ERROR_OTHER, "not supported by this protocol");
+    case KV_NO_SESSION:
+    case KV_STALE: break;
+    }
+    return end_op(c, h, OP_INFO, VALUE_OF_NIL, "session expired");
+}
+
+void client_saw(struct client *c, enum status status, uint64_t index) {
+    if (status == STATUS_OK && index != NO_INDEX && index > c->seen_index) c->seen_index = index;
+}
+
+struct client_action client_on_reply(struct client *c, const struct client_rules *rules, struct history *h,
+                                     struct prng *p, enum status status, uint8_t leader, struct bytes result) {
+    assert(c->state != CLIENT_IDLE);
+    c->outcome = status == STATUS_UNKNOWN ? TRY_UNKNOWN : TRY_REFUSED;
+    switch (status) {
+    case STATUS_OK: return on_result(c, rules, h, result);
+    case STATUS_UNKNOWN: /* the command left the node's log; its sequence number makes a retry safe */
+        c->ambiguous = true;
+        break;
+    case STATUS_NOT_LEADER:
+        /* Opening a session and reading change no data, so they can fail even after an ambiguous try. */
+        if (c->pinned && (!c->ambiguous || c->reads_only || c->state == CLIENT_OPENING))
+            return fail_op(c, h, ERROR_OTHER, "not the leader");
+        break;
+    case STATUS_REFUSED: /* these two answer only changes of the members */
+    case STATUS_GIVEN_UP:
+    case STATUS_BUSY: leader = NODE_NONE; break;
+    }
+    return retry_on_next_node(c, rules, leader, p);
+}
+
+struct client_action client_on_try_timeout(struct client *c, const struct client_rules *rules) {
+    c->ambiguous = true;
+    c->tries++;
+    follow_members(c, rules);
+    bool both = c->other.node == c->node; /* one timeout is enough to leave a silent node */
+    if (!c->pinned) move_to_next_node(c, rules);
+    if (both) c->other = (struct client_hint){c->node, c->hinted, c->other.for_writes, c->left_home_ns};
+    return send_after(0);
+}
+
+struct client_action client_on_connection_lost(struct client *c, const struct client_rules *rules, struct prng *p) {
+    c->ambiguous = true;
+    c->outcome = TRY_UNKNOWN;
+    return retry_on_next_node(c, rules, NODE_NONE, p);
+}
+
+struct client_action client_on_op_timeout(struct client *c, struct history *h) {
+    return end_op(c, h, OP_INFO, VALUE_OF_NIL, c->state == CLIENT_OPENING ? "timeout (opening a session)" : "timeout");
+}

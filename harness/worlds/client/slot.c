@@ -1,0 +1,121 @@
+/* Each slot has one timer, and checks its deadlines when the timer fires. Most operations end long before their
+ * deadline, so they do not have to set or cancel a timer. */
+#include "harness/worlds/client/slot.h"
+
+static uint64_t now_ns(const struct client_slot *c) {
+    return world_now_ns(c->all->world);
+}
+
+void slot_reset(struct client_slot *c, const struct client_slots *all, uint32_t number) {
+    uint8_t nearest[RUN_NODES_MAX];
+    struct client client = c->client;
+    const struct world_config *config = all->config;
+    regions_nearest(&config->regions, config->nodes, number, nearest);
+    if (config->spares) { /* the founders share the clients as they would without spares */
+        uint8_t founders[RUN_NODES_MAX];
+        regions_nearest(&config->regions, config->nodes - config->spares, number, founders);
+        memmove(nearest + 1, nearest, (size_t)((uint8_t *)memchr(nearest, founders[0], config->nodes) - nearest));
+        nearest[0] = founders[0];
+    }
+    client_reset(&client, nearest, config->nodes);
+    *c = (struct client_slot){.all = all, .number = number, .client = client, .timer_ns = UINT64_MAX};
+}
+
+static void set_timer(struct client_slot *c) {
+    uint64_t due = c->try_deadline_ns < c->op_deadline_ns ? c->try_deadline_ns : c->op_deadline_ns, now = now_ns(c);
+    if (due < now) due = now;
+    if (c->timer_ns <= due) return;
+    c->timer_ns = due;
+    c->all->schedule(c->all->world, due, false, c->number);
+}
+
+static void send_now(struct client_slot *c) {
+    uint32_t nodes = c->all->config->nodes, gone = c->all->world->dead | c->all->world->vacant;
+    for (uint32_t i = 0; c->client.pending.anywhere && gone >> c->client.node & 1 && i < nodes; i++)
+        c->client.node = (uint8_t)((c->client.node + 1u) % nodes);
+    c->token = ((uint64_t)c->number + 1) << 32 | ((c->token + 1) & UINT32_MAX);
+    c->send_sequence = 0;
+    c->try = (struct try_record){now_ns(c), UINT64_MAX, c->client.op, c->client.node};
+    c->client.outcome = TRY_TIMEOUT; /* unless the node answers */
+    c->try_deadline_ns = c->try.start_ns + c->all->config->try_timeout_ns;
+    set_timer(c);
+    c->waiting = c->all->send(c);
+}
+
+/* A cluster that was restored from a backup assigns the later session numbers again, so its clients must be new. */
+static bool drop_session_of_old_cluster(struct client_slot *c) {
+    if (c->restores == c->all->world->restores) return false;
+    c->restores = c->all->world->restores;
+    c->client.session = c->client.sequence = c->client.seen_index = 0;
+    return true;
+}
+
+static void record_try(struct client_slot *c, struct history *h) {
+    if (!h->keeps_tries || c->try.end_ns != UINT64_MAX) return;
+    c->try.end_ns = now_ns(c);
+    c->try.outcome = c->client.outcome;
+    history_add_try(h, c->try);
+}
+
+void slot_execute(struct client_slot *c, struct client_action a) {
+    struct world *w = c->all->world;
+    c->waiting = false;
+    record_try(c, w->caller.history);
+    if (a.verb != CLIENT_DONE && drop_session_of_old_cluster(c))
+        a = client_on_op_timeout(&c->client, w->caller.history);
+    if (a.verb == CLIENT_DONE) {
+        c->try_deadline_ns = c->op_deadline_ns = UINT64_MAX;
+        c->send_sequence = 0;
+        a.completion.client = c->number;
+        if (c->all->ended) c->all->ended(w, &a.completion);
+        w->caller.on_complete(w->caller.ctx, &a.completion);
+    } else if (a.delay_ns == 0) {
+        send_now(c);
+    } else {
+        c->try_deadline_ns = UINT64_MAX;
+        c->send_sequence = c->all->schedule(w, now_ns(c) + a.delay_ns, true, c->number);
+    }
+}
+
+uint8_t slot_submit(struct client_slot *c, const struct world_op *op) {
+    const struct client_slots *all = c->all;
+    uint64_t now = now_ns(c);
+    c->op_deadline_ns = now + all->config->op_timeout_ns;
+    c->try_deadline_ns = UINT64_MAX;
+    drop_session_of_old_cluster(c);
+    struct client_action a = client_begin(&c->client, &all->rules, all->world->caller.history, op, now);
+    uint8_t node = c->client.node;
+    if (a.verb == CLIENT_DONE) { /* on_complete must not be called from inside submit */
+        c->refusal = a;
+        c->op_deadline_ns = now;
+        set_timer(c);
+    } else {
+        slot_execute(c, a);
+    }
+    return node;
+}
+
+void slot_on_timer(struct client_slot *c) {
+    uint64_t now = now_ns(c);
+    if (c->timer_ns > now) return; /* an earlier timer has replaced this timer */
+    c->timer_ns = UINT64_MAX;
+    if (c->refusal.verb == CLIENT_DONE) {
+        struct client_action refusal = c->refusal;
+        c->refusal.verb = CLIENT_SEND;
+        slot_execute(c, refusal);
+    } else if (c->client.state == CLIENT_IDLE) {
+        return;
+    } else if (now >= c->op_deadline_ns) {
+        struct client_action end = client_on_op_timeout(&c->client, c->all->world->caller.history);
+        if (c->all->rules.timeout_fails) end.completion.status = OP_FAIL;
+        slot_execute(c, end);
+    } else if (now >= c->try_deadline_ns) {
+        slot_execute(c, client_on_try_timeout(&c->client, &c->all->rules));
+    } else {
+        set_timer(c);
+    }
+}
+
+void slot_on_send(struct client_slot *c, uint64_t sequence) {
+    if (c->client.state != CLIENT_IDLE && c->send_sequence == sequence) send_now(c);
+}

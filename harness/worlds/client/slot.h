@@ -1,0 +1,35 @@
+/* A slot adds deadlines and timers to the client of client.h. Every world uses it for the bundled store. */
+#pragma once
+
+#include "harness/worlds/client/client.h"
+
+struct client_slot {
+    const struct client_slots *all;
+    uint32_t number;
+    struct client client;
+    uint64_t token;        /* identifies the current try */
+    struct try_record try; /* the current try; its end is UINT64_MAX while it is open */
+    uint64_t try_deadline_ns, op_deadline_ns;
+    uint64_t timer_ns;            /* when the one outstanding timer fires; UINT64_MAX: none */
+    uint64_t send_sequence;       /* identifies the pending delayed send; 0: none */
+    uint32_t restores;            /* world.restores when the client last dropped its session */
+    bool waiting;                 /* the try was sent, and its answer is awaited */
+    struct client_action refusal; /* CLIENT_DONE if the store cannot express the operation; the timer delivers it */
+};
+struct client_slots { /* what all slots share; the world fills it in */
+    struct world *world;
+    const struct world_config *config;
+    struct client_rules rules;
+    /* Sends the command to the client's node. If it returns false, the try times out. */
+    bool (*send)(struct client_slot *c);
+    /* Schedules slot_on_send if `send` is set, else slot_on_timer. Returns the `sequence` for slot_on_send. */
+    uint64_t (*schedule)(struct world *w, uint64_t time_ns, bool send, uint32_t slot);
+    void (*ended)(struct world *w, const struct completion *c); /* called before on_complete; may be NULL */
+};
+
+/* Prepares a slot for a run. `c` must be zeroed or be a slot from an earlier run. */
+void slot_reset(struct client_slot *c, const struct client_slots *all, uint32_t number);
+uint8_t slot_submit(struct client_slot *c, const struct world_op *op); /* implements world_ops.submit */
+void slot_on_timer(struct client_slot *c);
+void slot_on_send(struct client_slot *c, uint64_t sequence);
+void slot_execute(struct client_slot *c, struct client_action a); /* executes an action that the client returned */

@@ -1,0 +1,286 @@
+/* Implements struct world_ops for a cluster, by calling the host, the driver or the supervisor. */
+#include "harness/worlds/cluster/inside.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/resources.h"
+#include "harness/worlds/cluster/prepare.h"
+
+#define TIMER_ID_BITS 32
+
+static struct cluster *cluster_of(const struct world *w) {
+    return (struct cluster *)(uintptr_t)w;
+}
+
+static uint64_t now_ns(const struct world *w) {
+    const struct cluster *c = cluster_of(w);
+    return c->start_ns ? host_now_ns(c) - c->start_ns : 0;
+}
+
+void cluster_set_timer(struct cluster *c, uint64_t host_ns, enum cluster_timer kind, uint32_t id) {
+    c->host->ops->set_timer(c->host, host_ns, (uint64_t)kind << TIMER_ID_BITS | id);
+}
+
+/* Sets a timer for the caller. Its tag is too large for a timer of the host, so it is kept in c->wakes. */
+static void wake_at(struct world *w, uint64_t time_ns, uint64_t tag) {
+    struct cluster *c = cluster_of(w);
+    uint64_t now = now_ns(w);
+    if (time_ns < now) time_ns = now;
+    heap_push(&c->wakes, (struct heap_item){time_ns, ++c->sequence, tag});
+    cluster_set_timer(c, c->start_ns + time_ns, TIMER_WAKE, 0);
+}
+
+static void ask_all_disks(struct cluster *c, struct disk_request request) {
+    for (uint8_t node = 0; node < c->config.nodes; node++) host_disk(c->host, node, request, NULL);
+}
+
+static void write_back(struct cluster *c) {
+    ask_all_disks(c, (struct disk_request){DISK_WRITE_BACK});
+    cluster_set_timer(c, host_now_ns(c) + c->config.writeback_ns / WRITEBACK_TICKS + 1, TIMER_WRITEBACK, 0);
+}
+
+static void configure_disks(struct cluster *c) {
+    if (!c->host->node[0].filesystem && !c->host->files) return;
+    struct filesystem_settings s = {.folder_sync = c->config.folder_sync, .simulated = !c->host->real_time};
+    if (c->host->real_time && c->config.sync_given) {
+        s.sync_min_ns = c->config.sync_min_ns;
+        s.sync_max_ns = c->config.sync_max_ns;
+    }
+    ask_all_disks(c, (struct disk_request){DISK_CONFIGURE, .settings = s});
+    if (c->config.writeback_ns) write_back(c);
+}
+
+static void on_timer(void *ctx, uint64_t tag) {
+    struct cluster *c = ctx;
+    uint32_t id = (uint32_t)tag;
+    switch ((enum cluster_timer)(tag >> TIMER_ID_BITS)) {
+    case TIMER_WAKE: c->world.caller.on_wake(c->world.caller.ctx, heap_pop(&c->wakes).payload); break;
+    case TIMER_CLIENT: c->driver->on_timer(c, id, false); break;
+    case TIMER_CLIENT_SEND: c->driver->on_timer(c, id, true); break;
+    case TIMER_START: node_on_start_timer(c, (uint8_t)id); break;
+    case TIMER_WRITEBACK: write_back(c); break;
+    case TIMER_LOGS: inside_poll(c); break;
+    case TIMER_LOG_TIMES: log_times_on_timer(c); break;
+    case TIMER_KILL: node_end_grace(c, (uint8_t)id, ALL_PROGRAMS, host_now_ns(c)); break;
+    }
+}
+
+static void on_node_exit(void *ctx, uint8_t node, uint8_t program, int status) {
+    node_on_exit(ctx, node, program, status);
+}
+
+static void on_calls(void *ctx) {
+    struct cluster *c = ctx;
+    c->driver->on_calls(c);
+}
+
+static void on_step(void *ctx, uint8_t node) {
+    struct cluster *c = ctx;
+    log_times_read_node(c, node, world_now_ns(&c->world));
+    inside_poll(c);
+    if (c->driver->on_step) c->driver->on_step(c, node);
+}
+
+static void on_output(void *ctx) {
+    log_times_read(ctx);
+}
+
+/* What a node prints between a power cut and its death is about a disk without power, and no failure. */
+static void add_output(void *ctx, uint8_t node, int log, struct bytes text, uint64_t time_ns, bool powerless) {
+    struct cluster *c = ctx;
+    log_times_read(c);
+    if (powerless) inside_read(c);
+    ssize_t written = write(log, text.data, text.size);
+    if (written != (ssize_t)text.size) machine_check(&c->machine, c->config.folder, written < 0 ? errno : ENOSPC);
+    if (powerless) inside_skip(c, 1u << node);
+    log_times_read_node(c, node, c->start_ns && time_ns > c->start_ns ? time_ns - c->start_ns : 0);
+}
+
+static enum world_end run_until(struct world *w, uint64_t time_ns) {
+    struct cluster *c = cluster_of(w);
+    w->stopping = false;
+    c->host->ops->run(c->host, c->start_ns + time_ns, &w->stopping);
+    inside_read(c);
+    if (c->violation[0] && c->config.invariants) return WORLD_VIOLATION;
+    return w->stopping ? WORLD_STOPPED : WORLD_TIME;
+}
+
+static uint8_t submit_operation(struct world *w, uint32_t client, const struct world_op *op) {
+    return cluster_of(w)->driver->submit(cluster_of(w), client, op);
+}
+
+static int refuse_fault(const struct cluster *c, const struct fault_spec *spec, struct error *e) {
+    if (c->world.no_fuse && fault_needs(spec) & FAULT_FUSE)
+        return error_set(e, "this fault needs FUSE: %s", c->world.no_fuse);
+    if (c->target->is_program && spec->kind == FAULT_LINK && (spec->link.corrupt_ppm || spec->link.damage_ppm))
+        return error_set(e, "the messages of a node program have no checksums, so they cannot be corrupted");
+    return c->host->ops->refuse ? c->host->ops->refuse(c->host, spec, e) : 0;
+}
+
+static uint32_t fault_begin(struct world *w, const struct fault_spec *spec, struct error *e) {
+    struct cluster *c = cluster_of(w);
+    if (refuse_fault(c, spec, e)) return 0;
+    inside_read_before_fault(c);
+    uint32_t fault = faults_begin(&c->faults, spec, e);
+    if (spec->kind == FAULT_POWER) inside_skip(c, spec->nodes);
+    return fault;
+}
+
+static struct fault_evidence fault_end(struct world *w, uint32_t fault) {
+    return faults_end(&cluster_of(w)->faults, fault);
+}
+
+static uint8_t current_leader(const struct world *w) {
+    return cluster_of(w)->driver->leader(cluster_of(w));
+}
+
+static bool transfer_leadership(struct world *w, uint8_t to) {
+    struct cluster *c = cluster_of(w);
+    uint8_t from = current_leader(w);
+    return from != NODE_UNKNOWN && to < c->config.nodes && c->driver->transfer(c, from, to);
+}
+
+static struct node_status node_status(const struct world *w, uint8_t node) {
+    const struct cluster *c = cluster_of(w);
+    if (node >= c->config.nodes) return (struct node_status){.leader = NODE_UNKNOWN};
+    struct node_status status = c->driver->report(c, node).status;
+    status.up = status.up && c->node[node].runs && c->node[node].runs == c->node[node].programs;
+    status.paused = faults_on_node(&c->faults, node).paused;
+    status.kind = c->kinds.name[node];
+    status.opaque = !c->target->transparent;
+    return status;
+}
+
+static void read_counters(const struct world *w, struct world_counters *out) {
+    const struct cluster *c = cluster_of(w);
+    c->host->ops->counters(c->host, out);
+    if (c->target->is_program) {
+        out->messages = c->world.messages.peers;
+        out->message_bytes = c->world.messages.peer_bytes;
+    }
+    out->fast_commits = c->fast_commits;
+    out->slow_commits = c->slow_commits;
+}
+
+static const char *first_violation(const struct world *w, const char **invariant) {
+    if (invariant) *invariant = "assertion of a node";
+    return cluster_of(w)->violation[0] ? cluster_of(w)->violation : NULL;
+}
+
+static void add_final_samples(struct world *w) {
+    struct cluster *c = cluster_of(w);
+    ask_all_disks(c, (struct disk_request){DISK_INSPECT});
+    if (c->host->files) c->host->files->flush(c->host, NULL);
+    inside_finish(c);
+    log_times_close(c);
+    c->host->ops->check_machine(c->host);
+    if (c->host->ops->add_final_samples) c->host->ops->add_final_samples(c->host);
+    if (c->driver->add_final_samples) c->driver->add_final_samples(c);
+}
+
+static void read_digest(struct world *w, uint8_t node, struct node_digest *out) {
+    cluster_of(w)->driver->digest(cluster_of(w), node, out);
+}
+
+static void reseed(struct world *w, uint64_t seed) {
+    struct host *h = cluster_of(w)->host;
+    cluster_of(w)->seed = seed;
+    if (h->ops->reseed) h->ops->reseed(h, seed);
+}
+
+static void free_world(struct world *w) {
+    struct cluster *c = cluster_of(w);
+    log_times_close(c);
+    if (c->driver_state) c->driver->close(c);
+    if (c->host) c->host->ops->free(c->host);
+    inside_close(c);
+    heap_free(&c->wakes);
+    umask(c->users_umask);
+    free(c);
+}
+
+static const struct world_ops cluster_ops = {
+    .free = free_world,
+    .now_ns = now_ns,
+    .wake_at = wake_at,
+    .run_until = run_until,
+    .submit = submit_operation,
+    .fault_begin = fault_begin,
+    .fault_end = fault_end,
+    .leader = current_leader,
+    .transfer = transfer_leadership,
+    .node_status = node_status,
+    .counters = read_counters,
+    .violation = first_violation,
+    .add_final_samples = add_final_samples,
+    .wake_at_moment = inside_wake_at_moment,
+    .digest = read_digest,
+    .reseed = reseed,
+};
+
+static int open_host(struct cluster *c, host_maker *make_host, struct error *e) {
+    struct image images[RUN_NODES_MAX] = {0};
+    if (prepare_nodes(&c->config, c->target, make_host, images, e) == 0)
+        c->host = make_host(&(struct host_user){&c->config, c->target, &c->world, &c->faults, &c->machine, c, on_timer,
+                                                on_node_exit, on_calls, on_step, on_output, add_output},
+                            e);
+    if (c->config.stops) c->config.stops->host = c->host;
+    int failed = !c->host || images_install(images, c->host, e) || (c->host->files && prepare_elsewhere(c->host, e));
+    images_close(images);
+    return failed ? -1 : 0;
+}
+
+static int start_cluster(struct cluster *c, struct error *e) {
+    struct host *h = c->host;
+    c->world.real_time = h->real_time;
+    c->world.capabilities = c->faults.capabilities =
+        h->capabilities | FAULT_SETTINGS | (c->target->restores && !c->config.hosts.names ? FAULT_NEW_CLUSTER : 0);
+    configure_disks(c);
+    if (log_times_open(c, e) || inside_open(c, e) || c->driver->open(c, e) || supervisor_start_all(c, e)) {
+        h->ops->check_machine(h);
+        return -1;
+    }
+    if (h->ops->begin) h->ops->begin(h);
+    inside_read(c);
+    log_times_read(c);
+    c->start_ns = host_now_ns(c);
+    return 0;
+}
+
+struct world *cluster_new_with(const struct world_config *config, struct world_caller caller, host_maker *make_host,
+                               const struct target *target, const struct driver *driver, struct error *e) {
+    struct cluster *c = xcalloc(1, sizeof *c);
+    c->world = (struct world){.ops = &cluster_ops, .caller = caller};
+    c->world.trace = config->trace;
+    c->world.trace_ctx = config->trace_ctx;
+    c->world.partial_order = target->protocol && !target->protocol->orders_all;
+    c->world.several_leaders = target->several_leaders;
+    c->config = *config;
+    c->seed = config->seed;
+    c->world.vacant = first_nodes(config->nodes) & ~first_nodes(founders_count(c));
+    c->world.non_voters = c->world.non_members = c->world.vacant;
+    c->target = target;
+    c->driver = driver;
+    /* Nodes see the modes of the files that harrow makes for them. The run's folder already has the user's mode. */
+    c->users_umask = umask(NODE_UMASK);
+    faults_reset(&c->faults, &cluster_fault_ops, c);
+    c->faults.vacant = &c->world.vacant;
+    c->faults.nodes = config->nodes;
+    c->faults.endpoints = regions_endpoints(&config->regions, config->nodes);
+    machine_begin(&c->machine, &c->world);
+    if (open_host(c, make_host, e) == 0 && start_cluster(c, e) == 0) return &c->world;
+    if (c->world.machine_fault) error_set(e, "cannot start the cluster: %s", c->world.machine_fault);
+    free_world(&c->world);
+    return NULL;
+}
+
+struct world *cluster_new(const struct world_config *config, struct world_caller caller, host_maker *make_host,
+                          struct error *e) {
+    const struct target *t = target_get(config->target, e);
+    if (!t) return NULL;
+    const struct driver *driver = t->speaks_wire ? &wire_driver : t->is_program ? &program_driver : &file_driver;
+    return cluster_new_with(config, caller, make_host, t, driver, e);
+}

@@ -1,0 +1,104 @@
+/* Applies faults to the nodes. Kills and restarts go to the supervisor; link, clock and disk faults go to the host. */
+#include "harness/worlds/cluster/internal.h"
+
+#include <stdlib.h>
+
+/* Makes corrupted frames keep a wrong TCP checksum if the target has no checksums of its own: such a system relies on
+ * TCP, and would store corrupted bytes by design. A fault with corrupt_regardless is left unchanged. */
+static void keep_tcp_checksums(struct cluster *c, struct fault_spec *spec) {
+    uint32_t ppm = spec->link.corrupt_ppm;
+    if (!ppm || c->target->checksums || spec->corrupt_regardless) return;
+    spec->link.corrupt_ppm = 0;
+    spec->link = link_condition_add(spec->link, (struct link_condition){.damage_ppm = ppm});
+    if (c->corruption_noted) return;
+    c->corruption_noted = true;
+    char *text = xformat("%s has no checksums of its own; so the TCP checksums of damaged frames stay wrong, and the "
+                         "kernel drops these frames",
+                         c->target->name);
+    log_node_event(c, NODE_UNKNOWN, text);
+    free(text);
+}
+
+static int begin_or_end_link_fault(void *cluster, struct active_fault *f, bool begins, struct error *e) {
+    struct cluster *c = cluster;
+    if (c->driver->link) return c->driver->link(c, f, begins, e);
+    if (begins) keep_tcp_checksums(c, &f->spec);
+    return c->host->ops->link(c->host, f, begins, e);
+}
+
+/* All disks lose power before any node dies: otherwise one node could sync while another one dies. */
+static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t running, uint32_t *reached,
+                      struct error *e) {
+    for (uint8_t node = 0; node < c->config.nodes; node++) {
+        if (!(spec->nodes >> node & 1)) continue;
+        if (host_disk(c->host, node, (struct disk_request){DISK_POWER_OFF, .node_runs = running >> node & 1}, NULL))
+            *reached &= ~(1u << node);
+        if (node_set_power(c, node, false, e)) return -1;
+    }
+    nodes_kill(c, running, ALL_PROGRAMS);
+    for (uint8_t node = 0; node < c->config.nodes; node++)
+        if (spec->nodes >> node & 1 &&
+            host_disk(c->host, node, (struct disk_request){DISK_POWER_LOSS, .fate = spec->crash}, e))
+            return -1;
+    return 0;
+}
+
+static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32_t *reached, struct error *e) {
+    struct cluster *c = cluster;
+    uint32_t running = 0;
+    if (spec->settings[0] && nodes_change_settings(c, spec->nodes, spec->settings, e)) return -1;
+    if (spec->crash.restore_from && nodes_copy_backup(c, (uint8_t)(spec->crash.restore_from - 1), e)) return -1;
+    for (uint8_t node = 0; node < c->config.nodes; node++)
+        if (spec->nodes >> node & 1 && node_still_runs(c, node) & node_programs_named(&c->node[node], spec->program))
+            running |= 1u << node;
+    *reached |= running;
+    for (uint8_t node = 0; node < c->config.nodes; node++)
+        if (running >> node & 1) host_disk(c->host, node, (struct disk_request){DISK_INSPECT}, NULL);
+    if (spec->kind == FAULT_POWER) return lose_power(c, spec, running, reached, e);
+    if (!spec->kill.grace_ns && !spec->program[0]) nodes_kill(c, running, ALL_PROGRAMS);
+    for (uint8_t node = 0; node < c->config.nodes; node++) {
+        if (!(running >> node & 1)) continue;
+        uint32_t programs = node_programs_named(&c->node[node], spec->program);
+        if (spec->kill.grace_ns)
+            node_begin_grace(c, node, programs, spec->kill.grace_ns);
+        else if (spec->program[0])
+            nodes_kill(c, 1u << node, programs);
+    }
+    return 0;
+}
+
+static bool end_grace_period(void *cluster, uint8_t node, const struct fault_spec *spec) {
+    struct cluster *c = cluster;
+    uint32_t programs = node_programs_named(&c->node[node], spec->program);
+    node_end_grace(c, node, programs, UINT64_MAX);
+    return !(c->node[node].runs & programs);
+}
+
+static void restart_node(void *cluster, uint8_t node) {
+    node_restart(cluster, node);
+}
+
+static bool apply_condition(void *cluster, uint8_t node, enum fault_kind kind, const struct node_condition *given) {
+    struct cluster *c = cluster;
+    const struct node *n = &c->node[node];
+    struct node_condition condition = *given;
+    for (uint32_t i = 1; n->programs >> i; i++)
+        if (faults_on_program(&c->faults, node, n->program[i].name).paused) condition.paused_programs |= 1u << i;
+    bool observed = c->host->ops->apply(c->host, node, kind, &condition);
+    return observed && (!given->program || n->runs & node_programs_named(n, given->program));
+}
+
+static int check_program(void *cluster, const char *name, struct error *e) {
+    const struct cluster *c = cluster;
+    for (uint8_t node = 0; node < c->config.nodes; node++)
+        if (node_programs_named(&c->node[node], name)) return 0;
+    return error_set(e, "no node has a program '%s'; use a name from `programs` in the target file", name);
+}
+
+static struct fault_evidence count_evidence(void *cluster, uint8_t node, const struct fault_spec *spec, bool at_end) {
+    struct host *h = ((struct cluster *)cluster)->host;
+    return spec->kind == FAULT_PAUSE ? (struct fault_evidence){0, at_end} : h->ops->count(h, node, spec, at_end);
+}
+
+const struct fault_ops cluster_fault_ops = {begin_or_end_link_fault, begin_kill_fault, end_grace_period, restart_node,
+                                            apply_condition,         count_evidence,   check_program};

@@ -1,0 +1,314 @@
+/* Follows the logs and the assertions of third-party nodes. Reading adds no event to a simulated run, so it cannot
+ * change one. harrow reads after each slice of time, and before each fault and exit, so that a line is never blamed on
+ * a later fault. While a nemesis waits for a moment, it also reads after each step of simulated time. */
+#include "harness/worlds/cluster/inside.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "nemesis/process/process.h"
+#include "targets/runtime/logs.h"
+
+#define MOMENT_POLL_NS (NS_PER_MS / 2) /* in real time */
+#define LINE_BYTES_MAX (1u << 20)      /* the rest of a line is dropped */
+#define MATCHED_BYTES_MAX 4096u        /* of a log line; the time for a pattern can grow with the square of this */
+#define QUOTED_BYTES_MAX 300
+
+struct followed_file {
+    char *path;
+    uint8_t node, program;
+    bool is_log; /* otherwise it has assertions */
+    off_t offset;
+    struct buffer line; /* the beginning of a line whose end has not been written yet */
+};
+
+struct waiter {         /* a nemesis that waits for a moment */
+    const char *moment; /* the history owns it */
+    uint32_t nodes;
+    uint64_t tag;
+};
+
+struct inside {
+    const struct log_patterns *patterns;
+    struct log_matcher *matcher;
+    struct followed_file *files;
+    size_t files_count, files_capacity;
+    struct waiter *waiters;
+    size_t waiters_count, waiters_capacity;
+    bool timer_set;
+    char *variables[2]; /* those that inside_follow returned last */
+};
+
+int inside_open(struct cluster *c, struct error *e) {
+    const char *names[LOG_PATTERNS_MAX];
+    if (!c->target->file && !c->target->is_program) return 0;
+    struct inside *in = c->inside = xcalloc(1, sizeof *in);
+    in->patterns = third_party_log_patterns(c->target->file);
+    size_t count = target_moments(c->target, names);
+    for (size_t i = 0; i < count; i++) history_moment(c->world.caller.history, names[i], 0);
+    if (count) c->world.capabilities |= FAULT_MOMENTS;
+    return (in->matcher = log_matcher_new(c->target->file, e)) ? 0 : -1;
+}
+
+void inside_close(struct cluster *c) {
+    struct inside *in = c->inside;
+    if (!in) return;
+    for (size_t i = 0; i < in->files_count; i++) {
+        free(in->files[i].path);
+        buffer_free(&in->files[i].line);
+    }
+    log_matcher_free(in->matcher);
+    free(in->files);
+    free(in->waiters);
+    free(in->variables[0]);
+    free(in->variables[1]);
+    free(in);
+    free(c->world.failures);
+}
+
+/* Returns whether the list has this failure already. Of a flood of log lines, it keeps one for each reading. */
+static bool is_known(const struct world *w, const struct node_failure *f) {
+    bool is_line = f->kind == FAILURE_LINE || f->kind == FAILURE_PANIC;
+    for (size_t i = w->failures_count; i-- > 0;) {
+        const struct node_failure *old = &w->failures[i];
+        if (is_line && old->time_ns != f->time_ns) return false;
+        if (old->kind == f->kind && (is_line ? old->node == f->node : old->text == f->text)) return true;
+    }
+    return false;
+}
+
+void inside_add_failure(struct cluster *c, struct node_failure f, const char *text) {
+    struct world *w = &c->world;
+    char *copy = xstrdup(text);
+    make_printable(copy);
+    f.text = history_intern(w->caller.history, copy);
+    f.time_ns = world_now_ns(w);
+    free(copy);
+    if (is_known(w, &f)) return;
+    ARRAY_ROOM(w->failures, w->failures_count, w->failures_capacity);
+    w->failures[w->failures_count++] = f;
+}
+
+void inside_on_moment(struct cluster *c, uint8_t node, const char *moment) {
+    struct inside *in = c->inside;
+    size_t kept = 0;
+    history_moment(c->world.caller.history, moment, 1);
+    for (size_t i = 0; i < in->waiters_count; i++) {
+        const struct waiter *w = &in->waiters[i];
+        if (w->nodes >> node & 1 && strcmp(w->moment, moment) == 0)
+            c->world.ops->wake_at(&c->world, 0, w->tag | (uint64_t)node << WAKE_NODE_SHIFT);
+        else
+            in->waiters[kept++] = *w;
+    }
+    in->waiters_count = kept;
+}
+
+/* Returns the rest of a moment that begins with this event, or NULL. */
+static const char *subject_of(const char *moment, const char *event) {
+    return strncmp(moment, event, strlen(event)) == 0 && moment[strlen(event)] ? moment + strlen(event) : NULL;
+}
+
+void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct bytes text) {
+    const struct inside *in = c->inside;
+    for (size_t i = 0; i < in->waiters_count;) {
+        const struct waiter *w = &in->waiters[i];
+        const char *subject = w->nodes >> node & 1 ? subject_of(w->moment, event) : NULL;
+        bool whole = strcmp(event, EVENT_LOGS) != 0;
+        if (subject && (!whole || strlen(subject) == text.size) &&
+            memmem(text.data, text.size, subject, strlen(subject)))
+            inside_on_moment(c, node, w->moment); /* removes this waiter, and no earlier one */
+        else
+            i++;
+    }
+}
+
+static void on_failure_line(struct cluster *c, const struct followed_file *log, bool is_default, struct bytes line) {
+    const struct node_program *p = &c->node[log->node].program[log->program];
+    struct node_failure f = {.kind = is_default ? FAILURE_PANIC : FAILURE_LINE,
+                             .node = log->node,
+                             .starting = !c->driver->report(c, log->node).has_served && !p->has_served,
+                             .stopping = p->kill_due_ns != 0};
+    char *text = xformat("%.*s", line.size < QUOTED_BYTES_MAX ? (int)line.size : QUOTED_BYTES_MAX, line.data);
+    inside_add_failure(c, f, text);
+    free(text);
+}
+
+static void on_log_line(struct cluster *c, const struct followed_file *log, struct bytes line) {
+    const struct inside *in = c->inside;
+    struct error e;
+    uint64_t matches;
+    if (line.data[line.size - 1] == '\r') line.size--;
+    if (line.size > MATCHED_BYTES_MAX) line.size = MATCHED_BYTES_MAX;
+    if (c->target->is_program) inside_on_event(c, log->node, EVENT_LOGS, line);
+    if (log_matcher_match(in->matcher, line, &matches, &e))
+        inside_add_failure(c, (struct node_failure){.kind = FAILURE_WRONG_PATTERN, .node = log->node}, e.text);
+    for (uint32_t i = 0; i < in->patterns->count; i++) {
+        if (!(matches >> i & 1)) continue;
+        if (in->patterns->items[i].kind == LOG_MOMENT)
+            inside_on_moment(c, log->node, in->patterns->items[i].moment);
+        else
+            on_failure_line(c, log, in->patterns->items[i].kind == LOG_DEFAULT_FAILURE, line);
+    }
+}
+
+static void end_line(struct cluster *c, struct followed_file *f) {
+    struct bytes line = bytes_of(f->line.data, f->line.size);
+    if (line.size && f->is_log) on_log_line(c, f, line);
+    if (line.size && !f->is_log) assertions_on_line(c, f->node, line);
+    f->line.size = 0;
+}
+
+static void split_lines(struct cluster *c, struct followed_file *f, const char *at, const char *end) {
+    while (at < end) {
+        const char *newline = memchr(at, '\n', (size_t)(end - at));
+        /* A file has a hole if one process truncated it while another one had it open. */
+        while (!f->line.size && at < end && !*at) at++;
+        size_t size = (size_t)((newline ? newline : end) - at);
+        if (size && f->line.size < LINE_BYTES_MAX) buffer_append(&f->line, at, size);
+        if (!newline) return;
+        end_line(c, f);
+        at = newline + 1;
+    }
+}
+
+static off_t size_of(const char *path) {
+    struct stat st;
+    return stat(path, &st) == 0 && S_ISREG(st.st_mode) ? st.st_size : 0;
+}
+
+static void seek(struct followed_file *f, off_t offset) {
+    f->offset = offset;
+    f->line.size = 0;
+}
+
+static void read_new_lines(struct cluster *c, struct followed_file *f) {
+    char block[1 << 14];
+    off_t size = size_of(f->path);
+    if (size < f->offset) seek(f, 0);
+    int fd = size > f->offset ? open(f->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    if (fd < 0) return;
+    for (ssize_t got; f->offset < size && (got = pread(fd, block, sizeof block, f->offset)) > 0; f->offset += got)
+        split_lines(c, f, block, block + got);
+    close(fd);
+}
+
+void inside_read(struct cluster *c) {
+    for (size_t i = 0; c->inside && i < c->inside->files_count; i++) read_new_lines(c, &c->inside->files[i]);
+}
+
+void inside_read_before_fault(struct cluster *c) {
+    size_t known = c->world.failures_count;
+    inside_read(c);
+    for (size_t i = known; i < c->world.failures_count; i++)
+        c->world.failures[i].time_ns -= c->world.failures[i].time_ns > 0;
+}
+
+void inside_skip(struct cluster *c, uint32_t nodes) {
+    for (size_t i = 0; c->inside && i < c->inside->files_count; i++) {
+        struct followed_file *f = &c->inside->files[i];
+        if (nodes >> f->node & 1) seek(f, size_of(f->path));
+    }
+}
+
+/* Reads the rest of a file, whose last line in a log may lack its end. Reads a file of assertions once more as a whole,
+ * because a child of the program may have rewritten it. */
+static void read_to_end(struct cluster *c, struct followed_file *f) {
+    if (!f->is_log) seek(f, 0);
+    read_new_lines(c, f);
+    if (f->is_log) end_line(c, f);
+}
+
+void inside_finish(struct cluster *c) {
+    for (size_t i = 0; c->inside && i < c->inside->files_count; i++) read_to_end(c, &c->inside->files[i]);
+}
+
+/* Follows a file from its present end. If harrow follows it already, reads what the last process left there. */
+static struct followed_file *follow(struct cluster *c, uint8_t node, const char *path, bool is_log) {
+    struct inside *in = c->inside;
+    for (size_t i = 0; i < in->files_count; i++) {
+        if (strcmp(in->files[i].path, path) != 0) continue;
+        read_to_end(c, &in->files[i]);
+        return &in->files[i];
+    }
+    ARRAY_ROOM(in->files, in->files_count, in->files_capacity);
+    in->files[in->files_count] =
+        (struct followed_file){.path = xstrdup(path), .node = node, .is_log = is_log, .offset = size_of(path)};
+    return &in->files[in->files_count++];
+}
+
+/* Follows a file of assertions, and empties it. An SDK would do that when it starts, and could then write as much as
+ * before, so that harrow would not notice. */
+static void follow_assertions(struct cluster *c, uint8_t node, const char *folder, const char *name) {
+    char *path = xformat("%s/%s", folder, name);
+    struct followed_file *f = follow(c, node, path, false);
+    if (f->offset == 0 || truncate(path, 0) == 0) seek(f, 0);
+    free(path);
+}
+
+const char **inside_follow(struct cluster *c, uint8_t node, uint8_t program, const char *const *env) {
+    struct inside *in = c->inside;
+    if (in) follow(c, node, c->host->node[node].log[program].path, true)->program = program;
+    struct host *h = c->host;
+    /* Whether a program on another machine has an SDK is unknown. */
+    if (!in || !(c->target->assertions || h->files)) return environment_join((const char *const[]){NULL}, env);
+    /* Beside the node's disk, where no fault reaches. The program may run as another user. */
+    const char *own = h->layout.nodes[node].folder;
+    char *suffix = xformat("%s%s" HOST_ASSERTIONS_SUFFIX, program ? "-" : "", c->node[node].program[program].name);
+    char *folder =
+        h->files ? xformat("%s/n%u/data%s", c->config.folder, node + 1u, suffix) : xformat("%s%s", own, suffix);
+    if (mkdir(folder, 0777) == 0) chmod(folder, 0777);
+    for (size_t i = 0; i < HOST_ASSERTION_FILES; i++) follow_assertions(c, node, folder, host_assertion_files[i]);
+    if (h->files) h->files->follow(h, node, program, suffix, folder);
+    free(in->variables[0]);
+    free(in->variables[1]);
+    in->variables[0] = xformat("ANTITHESIS_OUTPUT_DIR=%s%s", own, suffix);
+    in->variables[1] = xformat("ANTITHESIS_SDK_LOCAL_OUTPUT=%s%s/%s", own, suffix, host_assertion_files[1]);
+    free(folder);
+    free(suffix);
+    return environment_join((const char *const[]){in->variables[0], in->variables[1], NULL}, env);
+}
+
+static void set_timer(struct cluster *c) {
+    struct inside *in = c->inside;
+    in->timer_set = c->host->real_time && in->waiters_count;
+    if (in->timer_set) cluster_set_timer(c, host_now_ns(c) + MOMENT_POLL_NS, TIMER_LOGS, 0);
+}
+
+void inside_poll(struct cluster *c) {
+    struct inside *in = c->inside;
+    if (!in) return;
+    for (size_t i = 0; in->waiters_count && i < in->files_count; i++)
+        if (in->files[i].is_log) read_new_lines(c, &in->files[i]);
+    set_timer(c);
+}
+
+static bool has_moment(const struct target *t, const char *moment) {
+    const char *names[LOG_PATTERNS_MAX];
+    for (size_t i = target_moments(t, names); i-- > 0;)
+        if (strcmp(names[i], moment) == 0) return true;
+    return t->is_program &&
+           (subject_of(moment, EVENT_SENDS) || subject_of(moment, EVENT_GETS) || subject_of(moment, EVENT_LOGS));
+}
+
+int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e) {
+    struct cluster *c = (struct cluster *)w;
+    struct inside *in = c->inside;
+    struct history *h = w->caller.history;
+    const char *name = c->target->name;
+    if (!has_moment(c->target, moment) && c->target->is_program)
+        return error_set(e,
+                         "%s has no moment \"%s\"; write \"" EVENT_SENDS "TYPE\", \"" EVENT_GETS "TYPE\", \"" EVENT_LOGS
+                         "TEXT\", or one that `harrow moments %s` lists",
+                         name, moment, name);
+    if (!has_moment(c->target, moment))
+        return error_set(e, "%s has no moment \"%s\" in its field `logs`; `harrow moments %s` lists them", name, moment,
+                         name);
+    inside_read(c); /* earlier lines must not wake this nemesis */
+    history_moment(h, moment, 0);
+    ARRAY_ROOM(in->waiters, in->waiters_count, in->waiters_capacity);
+    in->waiters[in->waiters_count++] = (struct waiter){history_text(h, history_intern(h, moment)), nodes, tag};
+    if (!in->timer_set) set_timer(c);
+    return 0;
+}

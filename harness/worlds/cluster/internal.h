@@ -1,0 +1,219 @@
+/* Private to harness/worlds/cluster.
+ *   cluster.c       the world: time, timers, and the start of a run
+ *   supervisor.c    starts, stops and restarts nodes
+ *   members.c       gives places new nodes, and makes them vacant again
+ *   upgrades.c      lets nodes restart with other settings of the target, or from another node's backup
+ *   exit_text.c     describes how a process ended
+ *   faults.c        applies faults to the nodes
+ *   prepare.c       the commands that run before a node's first start; images.c keeps their results
+ *   inside.c        follows the logs and assertions of third-party nodes; see inside.h
+ *   log_times.c     gives the lines of all logs their times
+ *   wire_nodes.c    the driver for nodes that speak harrow's wire protocol; wire_clients.c has their clients,
+ *                   and wire_changes.c asks them to change their members
+ *   file_nodes.c    the driver for nodes that a target file describes; file_members.c changes their members
+ *   maelstrom/      the driver for node programs */
+#pragma once
+
+#include "harness/worlds/cluster/cluster.h"
+#include "harness/worlds/cluster/target_file/clients.h"
+
+struct cluster;
+
+struct node_report {           /* what a driver knows of a running node */
+    struct node_status status; /* status.up is true if the node answers requests */
+    bool has_served;           /* the node has been up at some time since its process started */
+    struct error error;        /* why the node does not answer requests; may be empty */
+    bool mistake;              /* `error` was caused by a mistake in the target file */
+    uint32_t starting;         /* mask of the programs whose own `ready` has not returned true since their start */
+};
+
+struct driver_members { /* the driver's part of struct membership_ops */
+    bool (*view)(struct cluster *c, uint8_t node, struct members_view *out); /* called only for a node that runs */
+    /* Completes the id of a new node, whose incarnation is set. Returns false if the node must not start before the
+     * driver calls node_admit. */
+    bool (*enlist)(struct cluster *c, uint8_t node, struct member_id *id);
+    void (*retire)(struct cluster *c, uint8_t node); /* the node is dead and its place vacant; may be NULL */
+    /* Answers later, through world.caller.on_change_answer. */
+    void (*ask)(struct cluster *c, uint8_t via, const struct member_change *change, uint64_t tag);
+};
+
+struct driver { /* how the cluster talks to the nodes of a target */
+    int (*open)(struct cluster *c, struct error *e);
+    void (*close)(struct cluster *c); /* called even if open has failed */
+    /* Starts a program. In place of starting number 0, it may call node_add_program for each named one. */
+    int (*start)(struct cluster *c, uint8_t node, uint8_t program, struct error *e);
+    void (*stopped)(struct cluster *c, uint8_t node); /* may be NULL */
+    struct node_report (*report)(const struct cluster *c, uint8_t node);
+    uint8_t (*leader)(const struct cluster *c);
+    bool (*transfer)(struct cluster *c, uint8_t from, uint8_t to);
+    uint8_t (*submit)(struct cluster *c, uint32_t client, const struct world_op *op);
+    void (*on_timer)(struct cluster *c, uint32_t client, bool send);
+    void (*on_calls)(struct cluster *c);          /* handles finished calls of the target file; may be NULL */
+    void (*add_final_samples)(struct cluster *c); /* may be NULL */
+    uint64_t start_ns_max;                        /* the longest wait for a new node to answer requests */
+    void (*digest)(struct cluster *c, uint8_t node, struct node_digest *out); /* may be NULL */
+    bool (*start_clients)(struct cluster *c); /* called until it returns true, while all nodes are up; may be NULL */
+    /* May be NULL. If the target can change its members, `open` sets world.membership to &cluster_membership_ops. */
+    const struct driver_members *members;
+    /* A driver that carries the nodes' messages itself has these; see host_user.on_step and fault_ops.link. */
+    void (*on_step)(struct cluster *c, uint8_t node);
+    int (*link)(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
+};
+extern const struct driver wire_driver, file_driver, program_driver;
+
+struct node_program {
+    char name[PROGRAM_NAME_MAX]; /* "" for number 0 */
+    bool has_served;             /* the node was up while it ran, and before another program started */
+    bool stays_down;             /* it exited by itself, and the target disables restarts */
+    uint64_t start_due_ns;       /* when to start it, on the host's clock; UINT64_MAX if no start is planned */
+    uint64_t kill_due_ns;        /* when to send SIGKILL after a SIGTERM; 0: no SIGTERM was sent */
+    uint32_t restarts;           /* the number of restarts since the node last answered requests */
+    uint64_t log_start;          /* the size of its log when its process started */
+};
+
+struct node {
+    uint32_t programs, runs; /* masks of the programs that it has, and of those that run */
+    struct node_program program[PROGRAMS_MAX];
+    bool exited_with_0; /* at the last exit */
+    char ended[720];    /* describes the last exit or failed start of a program; "" if there was none */
+
+    const struct target *target; /* the cluster's, with the settings of a restart added; NULL if there were none */
+    bool restoring;              /* its disk is a backup, on which the target file's `restore` has not succeeded yet */
+
+    struct member_id id;        /* its incarnation is 0 for a founder */
+    bool has_served;            /* before its latest exit */
+    bool must_erase;            /* its disk and /tmp are emptied before the next start */
+    bool preparing;             /* its process is a command of `prepare`, or such a command has not succeeded */
+    uint32_t prepare_steps;     /* how many of these commands were started; UINT32_MAX once all have succeeded */
+    bool held;                  /* it starts only after node_admit */
+    uint64_t asked_to_leave_ns; /* when a change last named it for removal, on the host's clock; 0: never */
+};
+
+enum cluster_timer {
+    TIMER_WAKE,
+    TIMER_CLIENT,
+    TIMER_CLIENT_SEND,
+    TIMER_START,
+    TIMER_KILL,
+    TIMER_WRITEBACK,
+    TIMER_LOGS,
+    TIMER_LOG_TIMES
+};
+
+struct cluster {
+    struct world world;
+    struct world_config config;
+    const struct target *target;
+    struct host *host;
+    const struct driver *driver;
+    void *driver_state;
+    mode_t users_umask;
+    struct inside *inside;       /* NULL if the target has no file */
+    struct log_times *log_times; /* NULL if nobody wants the lines */
+    uint64_t start_ns;           /* time 0 on the host's clock; 0 until all nodes are up */
+    struct heap wakes;           /* the caller's pending timers, with their tags */
+    uint64_t sequence;
+    uint64_t seed; /* that of the run, or of the latest `reseed` */
+    struct node node[RUN_NODES_MAX];
+    uint32_t incarnations; /* the number of nodes that have been enlisted */
+    struct third_party_kinds kinds;
+    struct faults faults;
+    struct machine machine;
+    bool corruption_noted;
+    uint64_t fast_commits, slow_commits; /* totals over all node processes so far */
+    char violation[720]; /* the first crash or failed assertion of a node that checks its own assertions, or "" */
+};
+
+/* Like cluster_new, but takes the target and the driver as arguments. Tests use it. */
+struct world *cluster_new_with(const struct world_config *config, struct world_caller caller, host_maker *make_host,
+                               const struct target *target, const struct driver *driver, struct error *e);
+void cluster_set_timer(struct cluster *c, uint64_t host_ns, enum cluster_timer kind, uint32_t id);
+
+static inline uint64_t host_now_ns(const struct cluster *c) {
+    return c->host->ops->now_ns(c->host);
+}
+
+static inline uint32_t founders_count(const struct cluster *c) {
+    return c->config.nodes - c->config.spares;
+}
+
+static inline void log_node_event(const struct cluster *c, uint8_t node, const char *text) {
+    world_sample(&c->world, (struct sample){.kind = SAMPLE_LOG, .node = node}, text);
+}
+
+/* supervisor.c */
+int supervisor_start_all(struct cluster *c, struct error *e); /* returns when all nodes answer requests */
+int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e);
+uint32_t node_programs_named(const struct node *n, const char *name); /* returns a mask; "" means all */
+void node_restart(struct cluster *c, uint8_t node); /* soon starts the programs that no fault keeps down */
+void node_on_start_timer(struct cluster *c, uint8_t node);
+void node_on_exit(struct cluster *c, uint8_t node, uint8_t program, int status);
+/* Returns the mask of the running programs, after it has handled exits that the host has not reported yet. */
+uint32_t node_still_runs(struct cluster *c, uint8_t node);
+void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs);
+int node_set_power(struct cluster *c, uint8_t node, bool on, struct error *e); /* a start switches it on */
+/* Sends SIGTERM now, and SIGKILL after the grace period. */
+void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns);
+/* Kills those of the programs whose grace period ends by until_ns. */
+void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t until_ns);
+
+/* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
+void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered);
+
+size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size); /* returns the count of bytes read */
+void format_log_tail(const char *log, uint64_t from, char *out, size_t size); /* joins its last lines */
+
+extern const struct fault_ops cluster_fault_ops;
+
+/* members.c */
+extern const struct membership_ops cluster_membership_ops;
+void node_admit(struct cluster *c, uint8_t node); /* starts a node that waited to be added */
+int node_erase(struct cluster *c, uint8_t node, struct error *e);
+bool node_is_removed(const struct cluster *c, uint8_t node);
+bool node_is_leaving(const struct cluster *c, uint8_t node); /* it is removed, or may just have been */
+
+/* upgrades.c */
+static inline const struct target *node_target(const struct cluster *c, uint8_t node) {
+    return c->node[node].target ? c->node[node].target : c->target;
+}
+int nodes_change_settings(struct cluster *c, uint32_t nodes, const char *settings, struct error *e);
+/* Like third_party_command, with the node's own settings. While the node is restoring, it is that of `restore`. */
+int node_command(struct cluster *c, struct third_party_target *file, uint8_t node, struct third_party_command *out,
+                 struct error *e);
+void node_log_settings(const struct cluster *c, uint8_t node);
+int nodes_copy_backup(struct cluster *c, uint8_t source, struct error *e); /* the power loss then restores it */
+
+/* file_nodes.c */
+struct third_party_clients cluster_clients(struct cluster *c); /* the caller sets `submit`, and opens them */
+
+/* wire_changes.c */
+#define WIRE_CHANGES_TIMER UINT32_MAX /* in place of a client's number */
+struct channel;
+struct wire_changes {
+    struct wire_change *open;
+    uint64_t token;
+};
+void wire_changes_ask(struct cluster *c, struct wire_changes *all, struct channel *control,
+                      const struct member_change *change, uint64_t tag);
+/* Gives this answer soon, without asking a node. */
+void wire_changes_answer(struct cluster *c, struct wire_changes *all, uint64_t tag, enum change_answer answer,
+                         const char *text);
+void wire_changes_on_reply(struct cluster *c, struct wire_changes *all, struct bytes payload);
+void wire_changes_on_timer(struct cluster *c, struct wire_changes *all);
+void wire_changes_free(struct wire_changes *all);
+
+/* wire_clients.c */
+struct wire_clients;
+struct wire_clients *wire_clients_new(struct cluster *c);
+void wire_clients_free(struct wire_clients *all);
+uint8_t wire_clients_submit(struct wire_clients *all, uint32_t client, const struct world_op *op);
+void wire_clients_on_timer(struct wire_clients *all, uint32_t client, bool send);
+
+/* log_times.c */
+int log_times_open(struct cluster *c, struct error *e);
+void log_times_read(struct cluster *c);
+void log_times_read_node(struct cluster *c, uint8_t node, uint64_t time_ns); /* gives the new lines this time */
+/* Adds a line that is in no log, and empties `text`. Call it only if c->log_times is set. */
+void log_times_add(struct cluster *c, uint8_t node, const char *program, struct buffer *text);
+void log_times_on_timer(struct cluster *c);
+void log_times_close(struct cluster *c); /* reads the rest; may be called again */

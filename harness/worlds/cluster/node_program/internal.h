@@ -1,0 +1,141 @@
+/* The driver for node programs, which exchange the JSON lines of Maelstrom's protocol on standard input and output.
+ * harrow is their network, and plays their clients and services.
+ *   nodes.c     the driver: starts the programs, and sends them `init`
+ *   pipes.c     reads and writes their lines without blocking
+ *   router.c    delivers messages, and applies the faults of the links
+ *   clients.c   turns operations into requests, and replies into completions
+ *   requests.c  the requests and replies of each workload, error codes, and topologies
+ *   services.c  lin-kv, seq-kv, lww-kv and lin-tso
+ *   mistakes.c  describes what a program did wrong
+ *   trace.c     shows messages in the trace, among the logs and in explanations */
+#pragma once
+
+#include "harness/worlds/cluster/internal.h"
+
+#define INIT_CLIENT "c0" /* sets nodes up; its messages take no time, and no fault disturbs them */
+#define LINE_BYTES_MAX (16u << 20)
+#define UNDER_WAY_MAX 200000u /* more messages, or more bytes than the next, are a flood */
+#define UNDER_WAY_BYTES_MAX (256u << 20)
+
+struct message {
+    json_t *json;           /* the whole message, which owns the next three */
+    const char *src, *dest; /* "n1", "c4", "lin-kv" */
+    json_t *body;           /* an object */
+    struct buffer line;     /* as the receiver gets it, with the newline */
+    uint8_t from, to;       /* endpoints: below config.nodes a node, otherwise the place of a client or service */
+    uint64_t number;        /* counts the messages of a run from 1; a duplicate has that of its original */
+    uint64_t sent_ns;       /* on the host's clock */
+    uint64_t hash;          /* of its text */
+};
+
+struct node_watch { /* what mistakes.c knows of a process */
+    uint64_t written,
+        consumed; /* the bytes that harrow has put into its input, and that it had read at the last look */
+    bool has_printed, has_worked, was_asked;         /* any message; one that is not part of the setup; by a client */
+    uint32_t unread_s, partial_s, silent_s, setup_s; /* how long it has been stuck in each way */
+};
+
+struct node_pipes {
+    int input[2], output[2]; /* the program's standard input and output */
+    bool open;               /* its process runs */
+    struct buffer unsent;    /* from `written` on: what did not fit into `input` yet */
+    size_t written;
+    struct buffer unread; /* the start of a line from `output` */
+    bool is_full;         /* `input` has no room */
+    bool initialized;     /* the process has answered `init` */
+    bool lacks_topology;  /* it has not answered the `topology` that follows */
+    struct node_watch watch;
+    uint64_t input_ns; /* the time of its last step in the notes of the trace */
+};
+
+struct maelstrom {
+    struct cluster *cluster;
+    struct node_pipes node[RUN_NODES_MAX];
+    int epoll; /* watches the pipes */
+    struct router *router;
+    struct clients *clients;
+    struct services *services;
+    uint64_t printed; /* the messages of all nodes */
+    char notice[200]; /* about a node that is stuck at the end of the run */
+    uint8_t leader;   /* or NODE_UNKNOWN */
+    double leader_term;
+    uint32_t *operations; /* the latest one of each client */
+};
+
+static inline const char *message_type(const struct message *message) {
+    const char *type = json_string_value(json_object_get(message->body, "type"));
+    return type ? type : "";
+}
+
+static inline struct maelstrom *maelstrom_of(const struct cluster *c) {
+    return c->driver_state;
+}
+
+/* Returns the number in a node's name in messages. All nodes but the last have the same name in harrow's reports. */
+static inline uint32_t node_number(const struct cluster *c, uint8_t node) {
+    return c->target->counts_from_0 ? (node + 1u) % c->config.nodes : node + 1u;
+}
+
+/* pipes.c */
+int pipes_open(struct maelstrom *m, uint8_t node, struct error *e);
+void pipes_close(struct maelstrom *m, uint8_t node);                    /* also if pipes_open has failed */
+bool pipes_write(struct maelstrom *m, uint8_t node, struct bytes line); /* false if too much waits already */
+void pipes_serve(struct cluster *c, uint8_t node);                      /* reads and writes what it can */
+void pipes_poll(struct cluster *c); /* in real time: serves each node whose pipes are ready */
+
+/* router.c */
+struct router *router_new(void);
+void router_free(struct router *r);
+void router_on_line(struct maelstrom *m, uint8_t node, struct bytes line);
+void router_on_timer(struct maelstrom *m);
+int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
+/* Sends a message of a client or service, and takes over `body`. `from` is the sender's endpoint: that of
+ * regions_client_endpoint, or config.nodes for a service. No answer comes from inside this call. A message to a
+ * node that is down is lost. */
+void router_send(struct maelstrom *m, uint8_t from, const char *src, const char *dest, json_t *body);
+
+/* clients.c. A client's name is "c" and a number above 0, with (number - 1) % config.clients as its slot. Its timers
+ * are of the kind TIMER_CLIENT. The router owns each message that it passes to a function. */
+int rpc_clients_open(struct maelstrom *m, struct error *e);
+void rpc_clients_close(struct maelstrom *m); /* also if rpc_clients_open has failed or was not called */
+/* Called when a process has answered `init`, after a restart too. May send it messages, such as `topology`. */
+void rpc_clients_on_init(struct maelstrom *m, uint8_t node);
+uint8_t rpc_clients_submit(struct cluster *c, uint32_t client, const struct world_op *op);
+void rpc_clients_on_timer(struct maelstrom *m, uint32_t client);
+void rpc_clients_receive(struct maelstrom *m, const struct message *message);
+
+/* services.c */
+bool service_exists(const char *name);
+void services_receive(struct maelstrom *m, const struct message *message);
+struct services *services_new(uint64_t seed);
+void services_free(struct services *s); /* accepts NULL */
+/* Executes a node's request to the named service, and returns the body of the reply. */
+json_t *services_answer(struct services *s, const char *name, uint8_t node, const json_t *body, uint64_t now_ns);
+
+/* mistakes.c */
+enum mistake {
+    MISTAKE_NOT_JSON,    /* a debug print, or broken JSON */
+    MISTAKE_NO_MESSAGE,  /* JSON without the strings `src` and `dest` and the object `body` */
+    MISTAKE_SOURCE,      /* `src` is no node, client or service; a node that forwards a request may keep its `src` */
+    MISTAKE_DESTINATION, /* `dest` is no node, client or service */
+    MISTAKE_LONG_LINE,
+    MISTAKE_FLOOD, /* too many messages are under way */
+};
+#define WATCH_TIMER UINT32_MAX /* in place of a client's number */
+/* Ends the run for a mistake of a node, with the line that shows it. */
+void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct bytes line);
+void mistake_in_reply(struct maelstrom *m, uint8_t node, const char *text);   /* the text continues "n1 ..." */
+int mistake_in_program(const char *path, struct error *e);                    /* checks that the file can be started */
+void mistakes_on_message(struct maelstrom *m, const struct message *message); /* when it is sent */
+void mistakes_on_stop(struct maelstrom *m, uint8_t node);
+void mistakes_on_end(struct cluster *c);  /* after the host has added its findings */
+void mistakes_watch(struct maelstrom *m); /* looks for nodes that are stuck, and sets WATCH_TIMER to do so again */
+
+/* nodes.c */
+void leader_on_message(struct maelstrom *m, const struct message *message);
+
+/* trace.c */
+void trace_process(struct maelstrom *m, uint8_t node, bool starts);
+void trace_sent(struct maelstrom *m, const struct message *message, const struct frame_fate *fate);
+/* `lost` says why the receiver does not get the message, or is NULL. */
+void trace_arrived(struct maelstrom *m, const struct message *message, const char *lost);

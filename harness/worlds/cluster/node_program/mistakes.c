@@ -1,0 +1,211 @@
+/* Finds and describes the mistakes of node programs. The first mistake ends the run, and is its verdict. */
+#include "harness/worlds/cluster/node_program/internal.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#define QUOTE_BYTES_MAX 200
+#define PATIENCE_S 10 /* how long a node may be stuck; Maelstrom waits as long for init_ok */
+#define LOG_LINES 12
+/* Nodes may send the sum of these. Gossip from each of n nodes to all others takes 2 n^2 messages, with replies. */
+#define FLOOD_MESSAGES UINT64_C(50000)
+#define FLOOD_PER_OPERATION(nodes) ((nodes) > 17 ? UINT64_C(2) * (nodes) * (nodes) : 600)
+#define FLOOD_PER_NODE_AND_S UINT64_C(1000)
+
+static int check_interpreter(const char *path, char *line, struct error *e) {
+    line[strcspn(line, "\n")] = 0;
+    if (strchr(line, '\r'))
+        return error_set(e, "%s has the line ends of Windows (CRLF), which break its #! line; use dos2unix", path);
+    char *rest = NULL, *name = strtok_r(line + 2, " \t", &rest);
+    if (name && access(name, X_OK) == 0) return 0;
+    return error_set(e, "the #! line of %s names the interpreter \"%s\", which this machine does not have", path,
+                     name ? name : "");
+}
+
+int mistake_in_program(const char *path, struct error *e) {
+    char start[256] = "";
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool readable = fd >= 0 && read(fd, start, sizeof start - 1) >= 0, script = strncmp(start, "#!", 2) == 0;
+    if (fd >= 0) close(fd);
+    if (strncmp(start, "\357\273\277#!", 5) == 0)
+        return error_set(e, "%s has a byte order mark before its #! line; save it as UTF-8 without one", path);
+    if (readable && !script && strncmp(start, "\177ELF", 4) != 0)
+        return error_set(e,
+                         "%s has no #! line (shebang), and is no Linux program. Compile it, or begin it with a line "
+                         "such as #!/usr/bin/env python3",
+                         path);
+    if (access(path, X_OK)) return error_set(e, "%s is not executable; run chmod +x %s", path, path);
+    return script ? check_interpreter(path, start, e) : 0;
+}
+
+static void add_last_lines(const struct maelstrom *m, uint8_t node, struct buffer *out) {
+    char text[2048];
+    size_t size = read_log_tail(m->cluster->host->node[node].log[0].path, 0, text, sizeof text), start = size;
+    for (size_t lines = 0; start && lines <= LOG_LINES; start--) lines += text[start - 1] == '\n' || start == size;
+    if (size) buffer_printf(out, "The last lines of n%u on standard error:\n", node + 1u);
+    for (char *at = text + (start ? start + 1 : 0); at < text + size; at++)
+        buffer_printf(out, "%c", *at == '\n' || (*at >= ' ' && *at <= '~') ? *at : *at == '\t' ? ' ' : '?');
+}
+
+/* `line` is quoted after the text. The text up to its first semicolon groups equal mistakes in a hunt. */
+static void end_run(struct maelstrom *m, uint8_t node, bool certain, const char *text, struct bytes line) {
+    struct world *w = &m->cluster->world;
+    if (w->mistake.text) return;
+    struct buffer lines = {0};
+    add_last_lines(m, node, &lines);
+    bool cut = line.size > QUOTE_BYTES_MAX;
+    w->mistake = (struct node_mistake){xformat("n%u %s%s%.*s%s", node + 1u, text, line.size ? ". The line: " : "",
+                                               cut ? QUOTE_BYTES_MAX : (int)line.size,
+                                               line.size ? (const char *)line.data : "", cut ? "..." : ""),
+                                       (char *)lines.data, certain};
+    make_printable(w->mistake.text);
+    log_node_event(m->cluster, node, strchr(w->mistake.text, ' ') + 1);
+    w->halted = w->stopping = true;
+}
+
+void mistake_in_reply(struct maelstrom *m, uint8_t node, const char *text) {
+    end_run(m, node, true, text, (struct bytes){0});
+}
+
+static char *describe_bad_json(struct bytes line) {
+    json_error_t why;
+    const char *text = (const char *)line.data;
+    json_t *first = json_loadb(text, line.size, JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, &why);
+    bool begins_well = json_is_object(first);
+    json_decref(first);
+    if (begins_well)
+        return xstrdup("printed more than one message on a line, or text after one; end each message with a newline");
+    if (line.size == 0 || *text != '{')
+        return xstrdup("printed a line that is no message; standard output is only for messages, so print debug "
+                       "output to standard error");
+    if (json_error_code(&why) == json_error_premature_end_of_input)
+        return xstrdup("printed incomplete JSON; a message must be on one line, without indentation");
+    return xformat("printed broken JSON; encode messages with a JSON library (column %d: %s)", why.column, why.text);
+}
+
+static char *describe_bad_fields(struct bytes line) {
+    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, NULL);
+    const char *lacks = !json_is_string(json_object_get(json, "src"))    ? "string \"src\""
+                        : !json_is_string(json_object_get(json, "dest")) ? "string \"dest\""
+                                                                         : "object \"body\"";
+    char *text = !json_is_object(json) ? describe_bad_json(line)
+                                       : xformat("printed a message without the %s; a message looks like "
+                                                 "{\"src\": \"n1\", \"dest\": \"c1\", \"body\": {\"type\": ...}}",
+                                                 lacks);
+    json_decref(json);
+    return text;
+}
+
+void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct bytes line) {
+    static const char *const texts[] = {
+        [MISTAKE_SOURCE] = "sent a message with an unknown \"src\"; use the node_id of init",
+        [MISTAKE_DESTINATION] = "sent a message to an unknown \"dest\"; use the src of a request, one of the node_ids "
+                                "of init, or a service",
+        [MISTAKE_LONG_LINE] = "printed a line that is too long for harrow; end each message with a newline",
+        [MISTAKE_FLOOD] =
+            "floods the network; look for a loop that sends, or for nodes that pass a message back and forth",
+    };
+    if (m->cluster->world.mistake.text) return;
+    char *text = kind == MISTAKE_NOT_JSON     ? describe_bad_json(line)
+                 : kind == MISTAKE_NO_MESSAGE ? describe_bad_fields(line)
+                                              : xstrdup(texts[kind]);
+    end_run(m, node, kind < MISTAKE_LONG_LINE, text, line);
+    free(text);
+}
+
+/* After a fault, a node may have good reasons to exit or to be silent. The run's checks then judge it. */
+static bool had_faults(const struct maelstrom *m) {
+    return m->cluster->world.caller.history->faults_count > 0;
+}
+
+void mistakes_on_stop(struct maelstrom *m, uint8_t node) {
+    const struct node *n = &m->cluster->node[node];
+    if (!*n->ended || had_faults(m)) return;
+    char *text = xformat("%s%s", n->ended, n->exited_with_0 ? ". A node must keep reading its standard input" : "");
+    end_run(m, node, true, text, (struct bytes){0});
+    free(text);
+}
+
+void mistakes_on_message(struct maelstrom *m, const struct message *message) {
+    const struct cluster *c = m->cluster;
+    if (message->from < c->config.nodes) {
+        struct node_watch *w = &m->node[message->from].watch;
+        w->partial_s = 0;
+        w->has_printed = true;
+        w->has_worked |= strcmp(message->dest, INIT_CLIENT) != 0;
+        uint64_t allowed = FLOOD_MESSAGES + FLOOD_PER_OPERATION(c->config.nodes) * c->world.caller.history->count +
+                           FLOOD_PER_NODE_AND_S * c->config.nodes * (world_now_ns(&c->world) / NS_PER_S);
+        if (++m->printed > allowed && !had_faults(m))
+            mistake_report(m, message->from, MISTAKE_FLOOD, bytes_of(message->line.data, message->line.size - 1));
+    } else if (*message->src == 'c' && strcmp(message->src, INIT_CLIENT) != 0) {
+        m->node[message->to].watch.was_asked = true;
+    }
+}
+
+static void count_stuck_second(struct node_pipes *p) {
+    struct node_watch *w = &p->watch;
+    int waiting = 0;
+    ioctl(p->input[0], FIONREAD, &waiting);
+    w->unread_s = waiting && w->written - (uint64_t)waiting == w->consumed ? w->unread_s + 1 : 0;
+    w->consumed = w->written - (uint64_t)waiting;
+    w->partial_s += p->unread.size > 0;
+    w->silent_s += w->was_asked && !w->has_worked;
+    w->setup_s += !p->initialized || p->lacks_topology;
+}
+
+#define FLUSH ", and flush standard output after each message (Python: flush=True)"
+
+static const char *how_it_is_stuck(const struct node_pipes *p) {
+    if (p->unread.size) return "does not finish a line; end each message with a newline" FLUSH;
+    if (p->watch.unread_s > 1) return "does not read its standard input; look for an endless loop or wait";
+    if (!p->watch.has_printed) return "has read init, but printed nothing in 10 s; reply with the type init_ok" FLUSH;
+    if (!p->initialized) return "has not answered init; reply to its src with the type init_ok";
+    if (p->lacks_topology) return "has not answered topology; reply with the type topology_ok and in_reply_to" FLUSH;
+    return "has printed nothing since its start; answer the requests of clients" FLUSH;
+}
+
+static void report_if_stuck(struct maelstrom *m, uint8_t node, uint32_t limit_s) {
+    const struct node_pipes *p = &m->node[node];
+    const struct node_watch *w = &p->watch;
+    bool certain = w->partial_s >= PATIENCE_S || w->setup_s >= PATIENCE_S;
+    if (certain || w->unread_s >= limit_s || w->partial_s >= limit_s || w->silent_s >= limit_s)
+        end_run(m, node, certain, how_it_is_stuck(p), bytes_of(p->unread.data, p->unread.size));
+}
+
+void mistakes_watch(struct maelstrom *m) {
+    for (uint8_t node = 0; node < m->cluster->config.nodes; node++) {
+        if (m->node[node].open) count_stuck_second(&m->node[node]);
+        if (!had_faults(m)) report_if_stuck(m, node, PATIENCE_S);
+    }
+    cluster_set_timer(m->cluster, host_now_ns(m->cluster) + NS_PER_S, TIMER_CLIENT, WATCH_TIMER);
+}
+
+static bool is_standstill(const struct history *h, const struct sample *s) {
+    json_t *finding = s->kind == SAMPLE_FINDING ? json_loads(history_text(h, s->text), 0, NULL) : NULL;
+    const char *kind = json_string_value(json_object_get(finding, "kind"));
+    bool found = kind && strcmp(kind, history_finding_names[FINDING_STANDSTILL]) == 0;
+    json_decref(finding);
+    return found && s->node != NODE_UNKNOWN;
+}
+
+/* A run in which no operation succeeded proves nothing, so here a shorter silence and a run with faults count, too. */
+void mistakes_on_end(struct cluster *c) {
+    struct maelstrom *m = maelstrom_of(c);
+    const struct history *h = c->world.caller.history;
+    bool served = false;
+    for (uint32_t i = 0; i < h->samples_count; i++)
+        if (is_standstill(h, &h->samples[i]) && !had_faults(m))
+            end_run(m, h->samples[i].node, false,
+                    "never waits; look for an endless loop, or allow more seconds with the setting compute_limit",
+                    (struct bytes){0});
+    for (uint32_t op = 0; op < h->count; op++) served |= h->status[op] == OP_OK;
+    for (uint8_t node = 0; node < c->config.nodes; node++) {
+        if (!served) report_if_stuck(m, node, 2);
+        if (c->world.mistake.text || m->node[node].watch.unread_s < PATIENCE_S) continue;
+        snprintf(m->notice, sizeof m->notice, "n%u %s", node + 1u, how_it_is_stuck(&m->node[node]));
+        c->world.notice = m->notice;
+    }
+}

@@ -1,0 +1,283 @@
+/* The network of node programs. As in the simulator of the bundled protocols, a link keeps its messages in order unless
+ * a fault reorders them, and a cut also loses those that are under way. */
+#include "harness/worlds/cluster/node_program/internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/json_numbers.h"
+
+struct router {
+    struct heap due, held; /* the messages under way; those that a fault holds back */
+    uint64_t sent, sequence;
+    size_t bytes; /* of all these messages */
+    struct link_times {
+        uint64_t last_arrival_ns, free_at_ns;
+    } link[ENDPOINTS_MAX][ENDPOINTS_MAX];
+};
+
+struct router *router_new(void) {
+    return xcalloc(1, sizeof(struct router));
+}
+
+static struct message *pop(struct heap *h) {
+    return (struct message *)(uintptr_t)heap_pop(h).payload;
+}
+
+static void push(struct router *r, struct heap *h, uint64_t time_ns, struct message *message) {
+    heap_push(h, (struct heap_item){time_ns, ++r->sequence, (uintptr_t)message});
+}
+
+static struct message *message_copy(struct router *r, const struct message *original) {
+    struct message *message = xmalloc(sizeof *message);
+    *message = *original;
+    message->line = (struct buffer){0};
+    buffer_append(&message->line, original->line.data, original->line.size);
+    json_incref(message->json);
+    r->bytes += message->line.size;
+    return message;
+}
+
+static void message_free(struct router *r, struct message *message) {
+    r->bytes -= message->line.size;
+    json_decref(message->json);
+    buffer_free(&message->line);
+    free(message);
+}
+
+void router_free(struct router *r) {
+    while (r->due.count) message_free(r, pop(&r->due));
+    while (r->held.count) message_free(r, pop(&r->held));
+    heap_free(&r->due);
+    heap_free(&r->held);
+    free(r);
+}
+
+static bool involves_client(const struct message *message) {
+    return *message->src == 'c' || *message->dest == 'c';
+}
+
+/* In real time, links have no latency unless the scenario sets one. */
+static bool has_latency(const struct cluster *c, const struct message *message) {
+    if (c->target->instant_clients && involves_client(message)) return false;
+    return !c->host->real_time || c->config.network_given;
+}
+
+static uint64_t latency_ns(const struct cluster *c, const struct message *message) {
+    if (c->config.regions.count)
+        return regions_one_way_ns(&c->config.regions, c->config.nodes, message->from, message->to);
+    return has_latency(c, message) ? c->config.latency_ns : 0;
+}
+
+static bool is_between_nodes(const struct cluster *c, const struct message *message) {
+    return message->from < c->config.nodes && message->to < c->config.nodes;
+}
+
+static void count_loss(struct cluster *c, const struct message *message) {
+    faults_on_frame(&c->faults, message->from, message->to, &(struct frame_fate){.copies = 0}, false);
+}
+
+static void schedule(struct maelstrom *m, const struct message *message, uint64_t time_ns) {
+    push(m->router, &m->router->due, time_ns, message_copy(m->router, message));
+    cluster_set_timer(m->cluster, time_ns, TIMER_CLIENT_SEND, 0);
+}
+
+/* Lets a copy of the message cross its link. Its fate depends only on the seed, the time and its text, so that a small
+ * change of the scenario changes little of the run. */
+static struct frame_fate transmit(struct maelstrom *m, const struct message *message, struct link_condition condition) {
+    struct cluster *c = m->cluster;
+    struct link_times *link = &m->router->link[message->from][message->to];
+    uint64_t now = host_now_ns(c), leaves_ns = now;
+    if (condition.hold) {
+        count_loss(c, message);
+        push(m->router, &m->router->held, message->number, message_copy(m->router, message));
+        return (struct frame_fate){.copies = 1};
+    }
+    struct prng prng;
+    prng_seed(&prng, hash_mix(c->seed, now), message->hash);
+    struct frame_fate fate = frame_decide(&condition, latency_ns(c, message), &prng);
+    if (fate.copies && !is_between_nodes(c, message)) fate.copies = 1; /* a node cannot tell a copy from a request */
+    if (fate.copies && condition.rate_bytes_per_s) {
+        if (link->free_at_ns > now) leaves_ns = link->free_at_ns;
+        link->free_at_ns = leaves_ns += message->line.size * NS_PER_S / condition.rate_bytes_per_s;
+    }
+    faults_on_frame(&c->faults, message->from, message->to, &fate, leaves_ns > now);
+    uint64_t arrival_ns = leaves_ns + fate.delay_ns[0];
+    if (fate.copies && !fate.reordered) {
+        if (arrival_ns < link->last_arrival_ns) arrival_ns = link->last_arrival_ns;
+        link->last_arrival_ns = arrival_ns;
+    }
+    if (fate.copies) schedule(m, message, arrival_ns);
+    if (fate.copies == 2) schedule(m, message, leaves_ns + fate.delay_ns[1]);
+    return fate;
+}
+
+static struct link_condition link_condition(const struct cluster *c, const struct message *message) {
+    struct link_condition condition = {.jitter_ns = has_latency(c, message) ? c->config.jitter_ns : 0,
+                                       .rate_bytes_per_s = c->config.bandwidth};
+    faults_on_link(&c->faults, message->from, message->to, &condition);
+    return condition;
+}
+
+int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, struct error *e) {
+    struct router *r = maelstrom_of(c)->router;
+    if (begins && (f->spec.link.corrupt_ppm || f->spec.link.damage_ppm))
+        return error_set(e, "the messages of a node program cannot be corrupted; use network.loss instead");
+    if (begins) link_condition_begin(&f->spec.link, host_now_ns(c));
+    struct heap held = r->held;
+    r->held = (struct heap){0};
+    while (held.count) {
+        struct message *message = pop(&held);
+        struct link_condition condition = link_condition(c, message);
+        if (condition.hold) {
+            push(r, &r->held, message->number, message);
+            continue;
+        }
+        transmit(maelstrom_of(c), message, condition);
+        message_free(r, message);
+    }
+    heap_free(&held);
+    return 0;
+}
+
+static void report_if_late(const struct cluster *c, const struct message *message) {
+    const struct late_packet_listener *listener = &c->world.on_late_packet;
+    if (!listener->call || !is_between_nodes(c, message)) return;
+    uint64_t took_ns = host_now_ns(c) - message->sent_ns, now = world_now_ns(&c->world);
+    if (took_ns >= latency_ns(c, message) + LATE_PACKET_NS && took_ns <= now)
+        listener->call(listener->ctx, &(struct late_packet){now - took_ns, now, message->from, message->to});
+}
+
+static bool is_setup(const struct message *message) {
+    return strcmp(message->src, INIT_CLIENT) == 0 || strcmp(message->dest, INIT_CLIENT) == 0;
+}
+
+/* Gives a node its message. Returns why it does not get it, or NULL. A node that restarts has lost its state, and is
+ * down for all but the services until it has answered `init`. */
+static const char *give_to_node(struct maelstrom *m, const struct message *message) {
+    const struct node_pipes *p = &m->node[message->to];
+    bool starting = (!p->initialized || p->lacks_topology) && m->cluster->start_ns && !is_setup(message) &&
+                    !service_exists(message->src);
+    if (!p->open || starting) return "down";
+    if (pipes_write(m, message->to, bytes_of(message->line.data, message->line.size))) return NULL;
+    m->cluster->world.notice = "a node did not read its standard input, so messages to it were lost";
+    return "its input is full";
+}
+
+static void arrive(struct maelstrom *m, const struct message *message, const char *lost) {
+    struct cluster *c = m->cluster;
+    bool to_node = message->to < c->config.nodes;
+    if (!lost && to_node) lost = give_to_node(m, message);
+    trace_arrived(m, message, lost);
+    if (lost) return;
+    if (c->host->ops->hash) c->host->ops->hash(c->host, hash_mix(message->hash, host_now_ns(c)));
+    report_if_late(c, message);
+    if (to_node) return;
+    if (service_exists(message->dest)) {
+        services_receive(m, message);
+    } else if (!m->node[message->from].initialized && is_setup(message) &&
+               strcmp(message_type(message), "init_ok") == 0) {
+        m->node[message->from].initialized = true;
+        rpc_clients_on_init(m, message->from);
+    } else {
+        rpc_clients_receive(m, message);
+    }
+}
+
+void router_on_timer(struct maelstrom *m) {
+    struct message *message = pop(&m->router->due);
+    struct link_condition condition = link_condition(m->cluster, message);
+    bool cut = condition.cut || message->sent_ns < condition.reset_ns;
+    if (cut) count_loss(m->cluster, message);
+    arrive(m, message, cut ? "link cut or reset in flight" : NULL);
+    message_free(m->router, message);
+}
+
+/* Returns the number in a name such as "n3", or -1. */
+static int64_t number_in(const char *name, char letter) {
+    size_t digits = *name == letter ? strspn(name + 1, "0123456789") : 0;
+    return digits && digits < 10 && !name[1 + digits] && (name[1] != '0' || digits == 1) ? atol(name + 1) : -1;
+}
+
+static uint8_t endpoint_named(const struct cluster *cluster, const char *name) {
+    const struct world_config *c = &cluster->config;
+    int64_t node = number_in(name, 'n'), client = number_in(name, 'c');
+    for (uint8_t i = 0; i < c->nodes; i++)
+        if (node == node_number(cluster, i)) return i;
+    if (client >= 1) return regions_client_endpoint(&c->regions, c->nodes, (uint32_t)(client - 1) % c->clients);
+    return client == 0 || service_exists(name) ? (uint8_t)c->nodes : NODE_NONE;
+}
+
+/* Sends a message whose text is a JSON object. The setup of a node takes no time, and no fault disturbs it. */
+static void send_message(struct maelstrom *m, struct message message, struct bytes text) {
+    struct cluster *c = m->cluster;
+    message.number = ++m->router->sent;
+    message.sent_ns = host_now_ns(c);
+    message.hash = hash_bytes(text, message.from);
+    const uint8_t *fields = (const uint8_t *)memchr(text.data, '{', text.size) + 1;
+    buffer_printf(&message.line, json_object_get(message.json, "id") ? "{" : "{\"id\":%" PRIu64 ",", message.number);
+    buffer_append(&message.line, fields, (size_t)(text.data + text.size - fields));
+    buffer_append(&message.line, "\n", 1);
+    ++*(involves_client(&message) ? &c->world.messages.clients : &c->world.messages.servers);
+    mistakes_on_message(m, &message);
+    leader_on_message(m, &message);
+    if (is_between_nodes(c, &message) && message.from != message.to) {
+        c->world.messages.peers++;
+        c->world.messages.peer_bytes += text.size;
+    }
+    struct frame_fate fate = {.copies = 1};
+    if (!is_setup(&message)) {
+        struct link_condition condition = link_condition(c, &message);
+        if (c->faults.aims) faults_on_message(&c->faults, message.from, message.to, message_type(&message), &condition);
+        fate = transmit(m, &message, condition);
+    }
+    trace_sent(m, &message, &fate);
+    if (is_setup(&message)) arrive(m, &message, NULL);
+    buffer_free(&message.line);
+}
+
+static struct message message_of(const struct maelstrom *m, uint8_t from, json_t *json) {
+    const char *dest = json_string_value(json_object_get(json, "dest"));
+    return (struct message){json,         json_string_value(json_object_get(json, "src")),
+                            dest,         json_object_get(json, "body"),
+                            .from = from, .to = dest ? endpoint_named(m->cluster, dest) : NODE_NONE};
+}
+
+void router_send(struct maelstrom *m, uint8_t from, const char *src, const char *dest, json_t *body) {
+    json_t *json = json_pack("{s:s, s:s, s:o}", "src", src, "dest", dest, "body", body);
+    struct message message = message_of(m, from, json);
+    char *text = unquote_big_integers(json_dumps(json, JSON_COMPACT));
+    if (message.to < m->cluster->config.nodes) send_message(m, message, bytes_str(text));
+    free(text);
+    json_decref(json);
+}
+
+static json_t *parse_line(struct bytes line) {
+    json_error_t why;
+    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, &why);
+    if (json || json_error_code(&why) != json_error_numeric_overflow) return json;
+    char *text = xformat("%.*s", (int)line.size, (const char *)line.data), *quoted = quote_big_integers(text);
+    json = json_loads(quoted, JSON_ALLOW_NUL, NULL);
+    free(quoted);
+    free(text);
+    return json;
+}
+
+void router_on_line(struct maelstrom *m, uint8_t node, struct bytes line) {
+    const struct router *r = m->router;
+    json_t *json = parse_line(line);
+    struct message message = message_of(m, node, json);
+    if (!json)
+        mistake_report(m, node, MISTAKE_NOT_JSON, line);
+    else if (!message.src || !message.dest || !json_is_object(message.body))
+        mistake_report(m, node, MISTAKE_NO_MESSAGE, line);
+    else if (endpoint_named(m->cluster, message.src) == NODE_NONE)
+        mistake_report(m, node, MISTAKE_SOURCE, line);
+    else if (message.to == NODE_NONE)
+        mistake_report(m, node, MISTAKE_DESTINATION, line);
+    else if (r->due.count + r->held.count >= UNDER_WAY_MAX || r->bytes >= UNDER_WAY_BYTES_MAX)
+        mistake_report(m, node, MISTAKE_FLOOD, line);
+    else
+        send_message(m, message, line);
+    json_decref(json);
+}

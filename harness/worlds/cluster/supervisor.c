@@ -1,0 +1,261 @@
+/* Starts, stops and restarts the programs of the nodes. A program that exits by itself is restarted after a second, as
+ * a service manager would do. */
+#include "harness/worlds/cluster/inside.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#include "targets/node/node.h"
+
+#define RESTART_DELAY_NS NS_PER_S
+#define SHELL_NOT_FOUND 127 /* the exit status of a shell that cannot find a command */
+#define START_POLL_NS (10 * NS_PER_MS)
+#define START_MISTAKE_NS_MAX (10 * NS_PER_S)    /* the shorter wait if the target file has a mistake */
+#define START_INTERRUPTED_NS_MAX (3 * NS_PER_S) /* and after Ctrl-C or SIGTERM */
+
+static void record_node_state(const struct cluster *c, uint8_t node, enum sample_kind kind) {
+    world_sample(&c->world, (struct sample){.kind = (uint8_t)kind, .node = node}, NULL);
+}
+
+int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e) {
+    struct node *n = &c->node[node];
+    uint8_t program = (uint8_t)(32 - __builtin_clz(n->programs));
+    n->programs = (n->programs & ~1u) | 1u << program;
+    snprintf(n->program[program].name, PROGRAM_NAME_MAX, "%s", name);
+    return host_open_program_log(c->host, node, program, name, e);
+}
+
+uint32_t node_programs_named(const struct node *n, const char *name) {
+    for (uint32_t i = 1; n->programs >> i; i++)
+        if (strcmp(n->program[i].name, name) == 0) return 1u << i;
+    return *name ? 0 : n->programs;
+}
+
+static void start_at(struct cluster *c, uint8_t node, uint8_t program, uint64_t host_ns) {
+    c->node[node].program[program].start_due_ns = host_ns;
+    cluster_set_timer(c, host_ns, TIMER_START, node);
+}
+
+void node_restart(struct cluster *c, uint8_t node) {
+    struct node *n = &c->node[node];
+    for (uint8_t i = 0; n->programs >> i; i++) {
+        n->program[i].stays_down = false;
+        n->program[i].start_due_ns = host_now_ns(c);
+    }
+    cluster_set_timer(c, host_now_ns(c), TIMER_START, node);
+}
+
+/* Schedules a restart. Does nothing before the run begins, because a failure then aborts the whole start. */
+static void restart_later(struct cluster *c, uint8_t node, uint8_t program) {
+    if (c->start_ns) start_at(c, node, program, host_now_ns(c) + RESTART_DELAY_NS);
+}
+
+int node_set_power(struct cluster *c, uint8_t node, bool on, struct error *e) {
+    return c->host->ops->power ? c->host->ops->power(c->host, node, on, e) : 0;
+}
+
+static int start_program(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
+    struct node *n = &c->node[node];
+    struct node_program *p = &n->program[program];
+    struct stat log;
+    if (((n->must_erase || n->preparing) && node_erase(c, node, e)) || node_set_power(c, node, true, e)) return -1;
+    if (faults_fail_start(&c->faults, node, p->name)) return error_set(e, "a start-failure fault is active");
+    p->log_start = fstat(c->host->node[node].log[program].fd, &log) == 0 ? (uint64_t)log.st_size : 0;
+    for (uint8_t i = 0; n->runs >> i; i++) n->program[i].has_served |= c->driver->report(c, node).has_served;
+    p->has_served = false;
+    errno = 0;
+    if (c->driver->start(c, node, program, e)) {
+        machine_on_failed_start(&c->machine, node, errno, e->text);
+        return -1;
+    }
+    if (!(n->programs >> program & 1)) return 0; /* the node has named programs instead */
+    if (c->start_ns && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP);
+    if (n->target && !n->runs) node_log_settings(c, node);
+    n->runs |= 1u << program;
+    faults_reapply(&c->faults, node);
+    return 0;
+}
+
+static void try_start(struct cluster *c, uint8_t node, uint8_t program) {
+    struct node *n = &c->node[node];
+    struct node_program *p = &n->program[program];
+    struct error e;
+    p->start_due_ns = UINT64_MAX;
+    p->restarts += c->start_ns != 0;
+    if (start_program(c, node, program, &e) == 0) return;
+    char attempt[32] = "";
+    if (p->restarts) snprintf(attempt, sizeof attempt, " (attempt %u)", p->restarts);
+    char *text = xformat("%s%sdid not start%s: %s", p->name, program ? " " : "", attempt, e.text);
+    snprintf(n->ended, sizeof n->ended, "%s", text);
+    free(text);
+    log_node_event(c, node, n->ended);
+    restart_later(c, node, program);
+}
+
+/* A program waits for an earlier one that runs, but is not ready yet. A node's first start waits for the nodes of the
+ * kind that comes before its own. */
+static bool must_wait(const struct cluster *c, uint8_t node, uint8_t program) {
+    for (uint8_t other = 0; !c->start_ns && c->kinds.after[node] >> other; other++)
+        if (c->kinds.after[node] >> other & 1 && !c->world.ops->node_status(&c->world, other).up) return true;
+    uint32_t earlier = c->node[node].runs & ((1u << program) - 1);
+    return earlier && c->driver->report(c, node).starting & earlier;
+}
+
+void node_on_start_timer(struct cluster *c, uint8_t node) {
+    const struct node *n = &c->node[node];
+    if (c->world.vacant >> node & 1 || n->held) return;
+    for (uint8_t i = 0; n->programs >> i; i++) {
+        const struct node_program *p = &n->program[i];
+        if (!((n->programs & ~n->runs) >> i & 1) || p->stays_down || host_now_ns(c) < p->start_due_ns ||
+            faults_on_program(&c->faults, node, p->name).down)
+            continue;
+        if (must_wait(c, node, i)) {
+            cluster_set_timer(c, host_now_ns(c) + START_POLL_NS, TIMER_START, node);
+            return;
+        }
+        try_start(c, node, i);
+    }
+}
+
+/* A node is down when none of its programs runs. */
+static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program) {
+    c->node[node].has_served |= c->driver->report(c, node).has_served;
+    c->node[node].runs &= ~(1u << program);
+    c->node[node].program[program].kill_due_ns = 0;
+    if (c->node[node].runs) return;
+    if (c->driver->stopped) c->driver->stopped(c, node);
+    record_node_state(c, node, SAMPLE_NODE_DOWN);
+}
+
+/* Returns whether the status shows a bug in `harrow node`. Exit codes 0 to 2 (after SIGTERM, a disk error or unusable
+ * data) are normal, and so are the signals with which another process may kill the node. */
+static bool is_crash(int status) {
+    if (WIFEXITED(status)) return WEXITSTATUS(status) > 2;
+    int signal = WTERMSIG(status);
+    return signal != SIGKILL && signal != SIGTERM && signal != SIGINT && signal != SIGHUP;
+}
+
+static void report_exit(struct cluster *c, uint8_t node, int status, bool has_served) {
+    struct node_exit x = {.node = node, .kind = EXIT_OF_NODE, .starting = !has_served};
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) x.kind = EXIT_KILLED;
+    if (c->target->transparent && WIFEXITED(status) && WEXITSTATUS(status) == NODE_ASSERTION) x.kind = EXIT_ASSERTION;
+    machine_on_exit(&c->machine, node, status);
+    c->host->ops->check_machine(c->host);
+    world_exit(&c->world, x, c->node[node].ended);
+}
+
+static bool may_exit_joining(const struct cluster *c, uint8_t node) {
+    const struct node *n = &c->node[node];
+    return n->id.incarnation && !n->has_served && !n->preparing && c->target->file &&
+           third_party_has(c->target->file, "may_exit_joining");
+}
+
+void node_on_exit(struct cluster *c, uint8_t node, uint8_t program, int status) {
+    struct node *n = &c->node[node];
+    struct node_program *p = &n->program[program];
+    struct node_report report = c->driver->report(c, node);
+    bool crash = c->target->transparent && is_crash(status), ordered = p->kill_due_ns && !crash;
+    inside_read(c);
+    if (status == 0 && (n->restoring || (n->preparing && !ordered))) {
+        if (n->restoring) log_node_event(c, node, "has restored the backup");
+        n->restoring = n->preparing = false;
+        mark_stopped(c, node, program);
+        node_restart(c, node);
+        return;
+    }
+    if (report.status.up) p->restarts = 0;
+    describe_exit(c, node, program, status, ordered);
+    n->exited_with_0 = status == 0;
+    if (n->restoring && WIFEXITED(status) && WEXITSTATUS(status) == SHELL_NOT_FOUND)
+        machine_on_missing_program(&c->machine, node, n->ended);
+    log_node_event(c, node, n->ended);
+    mark_stopped(c, node, program);
+    bool expected = WIFEXITED(status) && !crash && (node_is_leaving(c, node) || may_exit_joining(c, node));
+    if (!ordered && !expected) report_exit(c, node, status, report.has_served || p->has_served);
+    if (crash && !c->violation[0])
+        snprintf(c->violation, sizeof c->violation, "n%u %.*s", node + 1u, (int)sizeof n->ended - 8, n->ended);
+    p->stays_down = !ordered && (c->target->stays_down || node_is_removed(c, node));
+    if (!p->stays_down) restart_later(c, node, program);
+}
+
+uint32_t node_still_runs(struct cluster *c, uint8_t node) {
+    if (c->node[node].runs && c->host->ops->reap) c->host->ops->reap(c->host, node);
+    return c->node[node].runs;
+}
+
+void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs) {
+    c->host->ops->kill(c->host, nodes, programs);
+    for (uint8_t node = 0; node < c->config.nodes; node++) {
+        struct node *n = &c->node[node];
+        for (uint8_t i = 0; nodes >> node & 1 && n->runs >> i; i++) {
+            if (!((n->runs & programs) >> i & 1)) continue;
+            if (c->driver->report(c, node).status.up) n->program[i].restarts = 0;
+            mark_stopped(c, node, i);
+        }
+    }
+}
+
+void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns) {
+    struct node *n = &c->node[node];
+    for (uint8_t i = 0; n->runs >> i; i++) {
+        struct node_program *p = &n->program[i];
+        if (!((n->runs & programs) >> i & 1) || p->kill_due_ns) continue;
+        p->kill_due_ns = host_now_ns(c) + grace_ns;
+        c->host->ops->signal(c->host, node, i, SIGTERM);
+        cluster_set_timer(c, p->kill_due_ns, TIMER_KILL, node);
+    }
+}
+
+void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t until_ns) {
+    for (uint8_t i = 0; c->node[node].runs >> i; i++) {
+        const struct node_program *p = &c->node[node].program[i];
+        if (!(programs >> i & 1) || !p->kill_due_ns || p->kill_due_ns > until_ns ||
+            !(node_still_runs(c, node) >> i & 1))
+            continue;
+        inside_read(c);
+        char *text =
+            xformat("%s%sstill ran when the time after SIGTERM was over, and was killed", p->name, i ? " " : "");
+        log_node_event(c, node, text);
+        free(text);
+        nodes_kill(c, 1u << node, i ? 1u << i : ALL_PROGRAMS);
+    }
+}
+
+/* In simulated time, the kernel's watchdog handles interrupts. */
+static bool is_interrupted(const struct cluster *c) {
+    return c->host->real_time && c->config.interrupts && *c->config.interrupts;
+}
+
+/* Checks a node that is not up yet. Returns -1 and sets e if it has exited or has taken too long to start. */
+static int check_start_progress(struct cluster *c, uint8_t node, uint64_t waited_ns, struct error *e) {
+    struct node_report report = c->driver->report(c, node);
+    const char *advice = c->node[node].exited_with_0 ? ". If it is a daemon, make it stay in the foreground" : "";
+    if (c->node[node].ended[0])
+        return error_set(e, "the cluster did not start: n%u %.*s%s", node + 1u,
+                         (int)(sizeof e->text - strlen(advice)) - 32, c->node[node].ended, advice);
+    if (is_interrupted(c) && waited_ns >= START_INTERRUPTED_NS_MAX)
+        return error_set(e, "interrupted before n%u answered requests; see its log: %s", node + 1u,
+                         c->host->node[node].log[0].path);
+    if (waited_ns < (report.mistake ? START_MISTAKE_NS_MAX : c->driver->start_ns_max)) return 0;
+    return error_set(e, "n%u still does not answer requests after %.0f %s%s%.300s; see its log: %s", node + 1u,
+                     (double)waited_ns / 1e9, c->host->real_time ? "s" : "simulated seconds",
+                     *report.error.text ? ": " : "", report.error.text, c->host->node[node].log[0].path);
+}
+
+int supervisor_start_all(struct cluster *c, struct error *e) {
+    uint64_t began_ns = host_now_ns(c);
+    for (uint8_t node = 0; node < c->config.nodes; node++) c->node[node].programs = 1;
+    for (uint8_t node = 0; node < founders_count(c); node++) start_at(c, node, 0, c->host->node[node].start_ns);
+    for (;;) {
+        uint8_t node = 0;
+        while (node < founders_count(c) && c->world.ops->node_status(&c->world, node).up) node++;
+        bool all_up = node == founders_count(c);
+        if (c->world.halted) return 0;
+        if (all_up && (!c->driver->start_clients || is_interrupted(c) || c->driver->start_clients(c))) return 0;
+        if (!all_up && check_start_progress(c, node, host_now_ns(c) - began_ns, e)) return -1;
+        c->host->ops->run(c->host, host_now_ns(c) + START_POLL_NS, &c->world.stopping);
+    }
+}

@@ -1,0 +1,193 @@
+/* A host runs the processes of a cluster. It offers mechanisms only: a clock and timers, starting and signalling
+ * processes, and conditions of links, clocks and disks. harness/worlds/cluster decides when to use them.
+ *   local/      this machine in real time, with a network namespace for each node and harrow's switch between them
+ *   remote/     several machines in real time, each with the local host and a share of the nodes
+ *   simulated/  real processes on a simulated kernel, whose time, network and random numbers come from the seed
+ *
+ * A host calls back only from `run` and `reap`, and on the thread that called them. */
+#pragma once
+
+#include "harness/worlds/hosts/machine.h"
+#include "harness/worlds/hosts/programs.h"
+#include "nemesis/active.h"
+#include "nemesis/filesystem/filesystem.h"
+#include "nemesis/process/confinement.h"
+#include "targets/target.h"
+
+struct host_user { /* the run that a host serves; the host owns none of these */
+    const struct world_config *config;
+    const struct target *target;
+    struct world *world;   /* the host updates its event count, trace hash, lateness and `halted`, and adds samples */
+    struct faults *faults; /* the active faults */
+    struct machine *machine;
+    void *ctx;
+    void (*on_timer)(void *ctx, uint64_t tag);
+    /* Reports an exit, with the status from waitpid. Not called for a process that host_ops.kill ended. */
+    void (*on_exit)(void *ctx, uint8_t node, uint8_t program, int status);
+    void (*on_calls)(void *ctx);              /* called when calls of the target file's functions may have finished */
+    void (*on_step)(void *ctx, uint8_t node); /* in simulated time: it has run, and the clock has not advanced since */
+    void (*on_output)(void *ctx);             /* only with stops.prompt_logs: a program may just have printed a line */
+    /* Only with host.files: adds to a log what a program printed at that time, with `powerless` after a power cut. */
+    void (*add_output)(void *ctx, uint8_t node, int log, struct bytes text, uint64_t time_ns, bool powerless);
+    uint32_t elsewhere; /* mask of the endpoints that are on other machines */
+};
+
+struct host_program {
+    const char *const *argv, *const *env; /* each ends with NULL; env may be NULL */
+    const char *directory;                /* the working directory; NULL keeps harrow's */
+    int control;                          /* a descriptor that the program inherits as number 3, or -1 */
+    const int *streams;                   /* its standard input, output and error; NULL: no input, and its log */
+    uint8_t program;    /* its number on the node. Number 0 runs alone; any other needs host_open_program_log first */
+    struct bytes input; /* only for host_spawn */
+};
+
+struct host;
+struct host_ops {
+    void (*free)(struct host *h);  /* kills all processes */
+    void (*begin)(struct host *h); /* called when all nodes are up and the run begins; may be NULL */
+
+    uint64_t (*now_ns)(const struct host *h); /* the clock for all times here; above 0 once a node has started */
+    void (*set_timer)(struct host *h, uint64_t time_ns, uint64_t tag); /* tag < HOST_TAG_END */
+    void (*run)(struct host *h, uint64_t until_ns, const bool *stop);
+
+    int (*spawn)(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
+    void (*signal)(struct host *h, uint8_t node, uint8_t program, int signal);
+    /* Kills these programs of the nodes together, with their descendants, and waits for their exit. */
+    void (*kill)(struct host *h, uint32_t nodes, uint32_t programs);
+    void (*reap)(struct host *h, uint8_t node); /* calls on_exit now for programs that have just ended; may be NULL */
+    /* A node without power sends nothing and answers nothing. Switch it off before you kill it. May be NULL. */
+    int (*power)(struct host *h, uint8_t node, bool on, struct error *e);
+
+    /* Returns -1 and sets e if the host cannot inject this fault. May be NULL. */
+    int (*refuse)(struct host *h, const struct fault_spec *spec, struct error *e);
+    /* The next three functions work like those of the same name in struct fault_ops. */
+    int (*link)(struct host *h, struct active_fault *f, bool begins, struct error *e);
+    bool (*apply)(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
+    struct fault_evidence (*count)(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
+
+    /* Selects the network endpoint from which later connections and calls of the target file are made. */
+    void (*enter)(struct host *h, uint8_t endpoint);
+    /* Calls on_calls whenever fd is readable; fd -1 stops watching. NULL if the host runs the calls itself. */
+    int (*watch_calls)(struct host *h, int fd, struct error *e);
+    /* Tells that harrow has filled or drained a pipe of the node. NULL if its programs notice that by themselves. */
+    void (*wake)(struct host *h, uint8_t node);
+    void (*hash)(struct host *h, uint64_t word);   /* adds to the trace hash; NULL if the host keeps no hash */
+    void (*reseed)(struct host *h, uint64_t seed); /* NULL if runs on this host are not deterministic */
+
+    void (*counters)(const struct host *h, struct world_counters *out);
+    void (*check_machine)(struct host *h);     /* records a full disk or an OOM kill in user.machine */
+    void (*add_final_samples)(struct host *h); /* adds samples at the end of a run; may be NULL */
+};
+
+struct disk_request {
+    enum {
+        DISK_CONFIGURE,
+        DISK_WRITE_BACK,
+        DISK_SYNC,       /* syncs all files, whatever faults are active */
+        DISK_POWER_OFF,  /* before the programs are killed */
+        DISK_POWER_LOSS, /* after that; adds a sample for each damaged file, and reboots the confinement */
+        DISK_REBOOT,     /* only reboots the confinement */
+        DISK_ERASE,      /* see host_erase_node */
+        DISK_INSPECT,    /* see host_inspect_node */
+    } kind;
+    struct filesystem_settings settings;
+    struct disk_crash fate;
+    bool node_runs; /* for DISK_POWER_OFF */
+};
+
+/* Reaches the files of nodes on other machines. In the layout, `folder` is then a path on the node's machine, and
+ * `disk` is a folder here, from which `deliver` sends files. What fails there becomes world.machine_fault. Functions
+ * marked "waits" are only for the time before and after the run. */
+struct host_files {
+    void (*disk)(struct host *h, uint8_t node, struct disk_request request);
+    /* Moves the files in `disk` to the node. Without `replace`, a file that the node already has stays as it is. */
+    int (*deliver)(struct host *h, uint8_t node, bool replace, struct error *e);
+    int (*copy)(struct host *h, uint8_t from, uint8_t to, struct error *e); /* copies a node's files; waits */
+    /* Sends the node's machine what this text names in the folder of the target file, by the layout's `here`. */
+    void (*supply)(struct host *h, uint8_t node, struct bytes text);
+    /* Checks that the node's machine has this program, or this file if it is a path. */
+    void (*need)(struct host *h, uint8_t node, const char *name);
+    /* Call it before each start of a third-party program. Its assertions go to the folder whose path is that of the
+     * node's plus `suffix`, and are appended to the files in `copy`, a folder here. */
+    void (*follow)(struct host *h, uint8_t node, uint8_t program, const char *suffix, const char *copy);
+    int (*flush)(struct host *h, struct error *e); /* waits for all earlier requests, and for the output so far */
+};
+#define HOST_OPENED_FILES_MAX 32u
+#define HOST_ASSERTIONS_SUFFIX ".assertions" /* ends the name of the folder for a program's assertions */
+#define HOST_ASSERTION_FILES 2u
+extern const char *const host_assertion_files[HOST_ASSERTION_FILES]; /* their names in that folder */
+#define HOST_TAG_END (UINT64_C(1) << 48)
+
+struct host {
+    const struct host_ops *ops;
+    const struct host_files *files; /* NULL if the nodes' files are on this machine */
+    struct host_user user;
+    uint32_t capabilities; /* the faults that the host supports; see struct world */
+    bool real_time;
+    bool third_party;                  /* the nodes are not harrow's own */
+    uint64_t poll_ns;                  /* how often to ask a node for its status */
+    struct third_party_cluster layout; /* addresses and folders of the nodes, and how a target file reaches them */
+    struct host_node {
+        struct host_log {
+            char *path; /* NULL if the node has no such program */
+            int fd;     /* for the program's standard output and error */
+        } log[PROGRAMS_MAX];
+        struct filesystem *filesystem;       /* the node's disk; NULL if it is a plain folder */
+        uint64_t start_ns;                   /* when to start the node for the first time */
+        char *opened[HOST_OPENED_FILES_MAX]; /* see host_note_open_file; a ring of owned paths */
+        uint32_t opened_count;
+    } node[RUN_NODES_MAX];
+    /* The confinement of each node, and after them that of the target file's commands. */
+    struct confinement *confinement[RUN_NODES_MAX + 1];
+    struct programs programs; /* all that were executed */
+    char *reads_below;        /* in simulated time, `programs` also gets the files that they read below this; or NULL */
+    char stray_data[640];     /* the warning that a node wrote data outside its folder, or "" */
+    struct channel_hub *hub;  /* holds the connections of harrow's wire protocol; NULL if it is unsupported */
+    struct prng client_prng;
+};
+
+/* Creates a host, or returns NULL and sets e. Call it only after namespaces_enter. */
+typedef struct host *host_maker(const struct host_user *user, struct error *e);
+host_maker local_host_new, simulated_host_new;
+
+static inline bool host_has(const struct host *h, uint32_t endpoint) {
+    return !(h->user.elsewhere >> endpoint & 1);
+}
+
+/* Helpers that the local and the simulated host share. */
+void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user);
+/* Starts a program, which reads p.input from its standard input. */
+int host_spawn(struct host *h, uint8_t node, struct host_program p, struct error *e);
+int host_make_folder(const char *path, struct error *e);
+int host_make_data_folder(const struct host *h, uint8_t node, struct error *e); /* call it before mounting the disk */
+/* Empties the disk and the /tmp of a node whose programs are all dead. Its logs stay. */
+int host_erase_node(struct host *h, uint8_t node, struct error *e);
+int host_open_log_file(struct host_log *log, char *path, struct error *e);            /* takes over `path` */
+int host_open_log(struct host *h, uint8_t node, const char *folder, struct error *e); /* opens FOLDER/nN/log */
+/* Opens NAME.log beside the node's log, and writes a line into the node's log that says so. */
+int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const char *name, struct error *e);
+int host_disk_error(const struct host *h); /* returns the errno of a real I/O error under a node's disk, or 0 */
+/* Closes the nodes' logs and disks, and saves the list of programs; see programs_save for `temporary`. */
+void host_close_nodes(struct host *h, const char *temporary);
+/* Sets the nodes' user, and makes visible in all confinements what lies below /tmp of the run's and the target's
+ * folder, settings and PATH. */
+void host_show_folders(const struct host *h);
+void host_show_search_paths(struct confinement *c); /* the part of that for PATH and its like */
+/* The same for what a command names, in one confinement. `env` may be NULL. */
+void host_show_command(struct confinement *c, const char *const *argv, const char *const *env);
+
+/* disks.c. Works wherever the node is. Returns 1 if DISK_POWER_OFF finds that the running node has never used its disk,
+ * and -1 with e set on failure. An agent reports both by itself. */
+int host_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e);
+
+static inline const char *disk_of(const struct host *h, uint8_t node) {
+    const struct third_party_node *place = &h->layout.nodes[node];
+    return *place->disk ? place->disk : place->folder;
+}
+
+/* stray_data.c. Both set world.notice at the first file that holds data outside the node's
+ * folder. The first looks at the files that the node has open, and the second also at its /tmp and /dev/shm. */
+void host_inspect_open_files(struct host *h, uint8_t node);
+void host_inspect_node(struct host *h, uint8_t node);
+/* Notes a file that a node has opened for writing, so that host_inspect_node looks at it even if it is closed. */
+void host_note_open_file(struct host *h, uint8_t node, int fd);

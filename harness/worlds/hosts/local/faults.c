@@ -1,0 +1,105 @@
+/* Applies conditions to real links, processes, clocks and disks. Also reads the counters that show a fault's effect. */
+#include "harness/worlds/hosts/local/local_internal.h"
+
+#include <time.h>
+
+#include "base/clock.h"
+
+static bool apply_to_program(struct local_node *n, struct local_program *p, enum fault_kind kind,
+                             const struct node_condition *c) {
+    struct error e;
+    if (kind == FAULT_SLOW) process_slow(p->process, c->slow_percent);
+    if (kind == FAULT_CLOCK && process_clock(p->process, c->clock, &e))
+        world_no_effect(n->local->world, n->id, "clock fault", e.text);
+    if (kind == FAULT_DISK && n->local->has_syncs)
+        process_syncs(p->process, &c->disk, hash_mix(n->local->config->seed, n->id));
+    if (kind != FAULT_PAUSE) return false;
+    bool pauses = c->paused || c->paused_programs >> (p - n->program) & 1;
+    if (!pauses) process_resume(p->process);
+    p->paused = pauses && (p->paused || process_pause(p->process));
+    if (pauses && !p->paused)
+        world_no_effect(n->local->world, n->id, "pause", "the process did not stop in time or has just exited");
+    return p->paused;
+}
+
+bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
+    struct local_node *n = &local_of(h)->node[node];
+    bool observed = false;
+    if (kind == FAULT_DISK && h->node[node].filesystem)
+        filesystem_condition(h->node[node].filesystem, &c->disk);
+    else
+        for (struct local_program *p = NULL; (p = next_program(n, p));) observed |= apply_to_program(n, p, kind, c);
+    return observed;
+}
+
+struct disk_counters local_sync_counters(const struct local_node *n) {
+    struct disk_counters sum = {0};
+    for (struct local_program *p = NULL; (p = next_program(n, p));) {
+        struct disk_counters one = process_sync_counters(p->process);
+        sum.syncs += one.syncs;
+        sum.sync_errors += one.sync_errors;
+        sum.syncs_lied += one.syncs_lied;
+        sum.syncs_stalled += one.syncs_stalled;
+    }
+    return sum;
+}
+
+static uint64_t slow_stops(const struct local_node *n) {
+    uint64_t stops = 0;
+    for (struct local_program *p = NULL; (p = next_program(n, p));) stops += process_slow_stops(p->process);
+    return stops;
+}
+
+static uint64_t absolute_difference(uint64_t a, uint64_t b) {
+    return a > b ? a - b : b - a;
+}
+
+static bool clock_is_skewed(const struct local_node *n, const struct clock_condition *c) {
+    uint64_t wall, monotonic;
+    const struct local_program *p = next_program(n, NULL);
+    if (!p || process_clock_read(p->process, &wall, &monotonic) != 0) return false;
+    uint64_t ours = clock_ns(CLOCK_REALTIME);
+    if (c->wall_offset_ns) return absolute_difference(wall, ours) > NS_PER_MS;
+    return absolute_difference(monotonic, monotonic_ns()) > 20 * NS_PER_US;
+}
+
+struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end) {
+    const struct local_node *n = &local_of(h)->node[node];
+    struct disk_counters d;
+    switch (spec->kind) {
+    case FAULT_SLOW: return (struct fault_evidence){slow_stops(n), at_end};
+    case FAULT_CLOCK: return (struct fault_evidence){at_end && clock_is_skewed(n, &spec->clock), at_end};
+    case FAULT_DISK:
+        d = local_sync_counters(n);
+        if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
+        struct fault_evidence e = disk_evidence(&d);
+        if (spec->disk.io_delay_ns) e.affected += d.writes + d.reads;
+        return e;
+    default: return (struct fault_evidence){0};
+    }
+}
+
+/* The switch counts the fault's evidence itself, because it handles frames in its own thread. */
+int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e) {
+    struct net_switch *net_switch = local_of(h)->net_switch;
+    if (begins)
+        f->rule = switch_rule_add(net_switch, f->spec.links, &f->spec.link, f->spec.filter, e);
+    else
+        f->evidence = switch_rule_remove(net_switch, f->rule);
+    return f->rule ? 0 : -1;
+}
+
+/* The node's network namespace lives on, and would close its connections and refuse new ones. */
+int local_set_power(struct host *h, uint8_t node, bool on, struct error *e) {
+    struct local *l = local_of(h);
+    uint32_t *rule = &l->node[node].silence_rule, links[ENDPOINTS_MAX] = {0};
+    if (on && *rule) switch_rule_remove(l->net_switch, *rule);
+    if (on) *rule = 0;
+    if (on || *rule) return 0;
+    for (uint32_t other = 0; other < l->network.endpoints; other++) {
+        links[node] |= 1u << other;
+        links[other] |= 1u << node;
+    }
+    *rule = switch_rule_add(l->net_switch, links, &(struct link_condition){.cut = true}, NULL, e);
+    return *rule ? 0 : -1;
+}

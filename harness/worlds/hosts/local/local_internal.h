@@ -1,0 +1,103 @@
+/* Private to harness/worlds/hosts/local: the host that runs nodes on this machine, in real time.
+ *   local.c       the host: its event loop, timers and network
+ *   nodes.c       the nodes' disks and processes
+ *   faults.c      conditions of links, processes, clocks and disks
+ *   lateness.c    records when harrow itself was late
+ *   starvation.c  measures how long the nodes wait for a processor
+ *   counters.c    counts the traffic on links, and the nodes' syncs and processor time
+ *   namespaces.c  the mount, PID and network namespaces that enclose the run */
+#pragma once
+
+#include <jansson.h>
+
+#include "harness/worlds/hosts/local/local.h"
+#include "harness/worlds/hosts/local/namespaces.h"
+#include "nemesis/filesystem/filesystem.h"
+#include "nemesis/process/process.h"
+#include "nemesis/switch/switch.h"
+#include "targets/node/channel.h"
+
+#define RECORDED_WINDOWS_MAX 1024u
+
+struct local_node {
+    struct local *local;
+    uint8_t id;
+    struct local_program {
+        struct process *process; /* NULL if the program is down */
+        uv_poll_t *exit_watch;   /* watches for the process's exit; owned, or NULL */
+        bool paused;
+    } program[PROGRAMS_MAX];
+    uint32_t silence_rule;              /* cuts its links while it has no power; otherwise 0 */
+    uint64_t ended_cpu_ns, ended_syncs; /* totals of the node's earlier processes */
+};
+
+struct local {
+    struct host host;
+    const struct world_config *config;
+    struct world *world;
+    char *path; /* the variable PATH of the programs */
+    uint32_t nodes;
+    uint64_t start_ns, switch_start_ns; /* when the run (0 until then) and the switch began, in monotonic time */
+    uv_loop_t loop;
+    struct channel_hub hub;
+    int timer_fd;
+    uv_poll_t timer, calls;
+    bool watches_calls;
+    struct heap timers;
+    uint64_t sequence;
+    struct network network;
+    bool network_made;
+    struct net_switch *net_switch;
+    struct local_node node[RUN_NODES_MAX];
+    uint32_t polls; /* counts the calls of local_poll_nodes */
+    bool has_filesystem, has_syncs, has_clock;
+    /* lateness.c */
+    uint64_t late_asked_ns;
+    uint64_t starved_next;  /* the first window that has not been noted as starved */
+    struct map64 waited_ns; /* each thread's total wait for a processor */
+    struct recorded_window {
+        uint64_t number, worst_ns;           /* the window's number, from 1 */
+    } recorded_window[RECORDED_WINDOWS_MAX]; /* the latest windows that were late, in a ring indexed by number */
+};
+
+static inline struct local *local_of(const struct host *h) {
+    return (struct local *)(uintptr_t)h;
+}
+
+/* Returns the node's next running program after `p`, or its first one if p is NULL. Returns NULL after the last. */
+static inline struct local_program *next_program(const struct local_node *n, const struct local_program *p) {
+    for (p = p ? p + 1 : n->program; p < n->program + PROGRAMS_MAX; p++)
+        if (p->process) return (struct local_program *)(uintptr_t)p;
+    return NULL;
+}
+
+/* nodes.c */
+int local_prepare_node(struct local *l, uint8_t node, struct error *e);
+int local_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
+int local_spawn_command(void *local, char *const *argv, const int streams[3], struct error *e);
+void local_poll_nodes(struct local *l); /* call it several times a second */
+void local_signal(struct host *h, uint8_t node, uint8_t program, int signal);
+void local_kill(struct host *h, uint32_t nodes, uint32_t programs);
+void local_reap(struct host *h, uint8_t node);
+
+/* faults.c */
+struct disk_counters local_sync_counters(const struct local_node *n); /* the sum of its running programs */
+int local_set_power(struct host *h, uint8_t node, bool on, struct error *e);
+int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
+bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
+struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
+
+/* lateness.c; its times count from the start of the run */
+void lateness_poll(struct local *l, uint64_t now_ns); /* checks whether the switch was late or a node starved */
+
+/* starvation.c */
+struct starvation {
+    uint8_t node;
+    uint64_t waited_ns;
+};
+struct starvation starvation_measure(struct local *l); /* finds the longest wait of a thread since the last call */
+
+/* counters.c */
+void record_sample(struct local *l, uint64_t time_ns, uint8_t kind, uint8_t node, json_t *object); /* frees object */
+void counters_record_links(struct host *h);
+void counters_read(const struct host *h, struct world_counters *out);

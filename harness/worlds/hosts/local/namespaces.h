@@ -1,0 +1,21 @@
+/*
+ * The namespaces of a local run. Mount, PID and network namespaces surround the whole run, so that it leaves nothing
+ * behind. An ordinary user also gets a user namespace, so root is not needed.
+ *
+ * Killing any process of the chain outer -> init -> inner ends the run: Linux kills all processes of a PID namespace
+ * with its init, and mounts and networks disappear with the last process.
+ */
+#pragma once
+
+#include "nemesis/switch/network.h"
+
+/*
+ * Forks twice, and returns 0 in the inner process, which has new namespaces and its own /proc. The calling process does
+ * not return: it forwards signals, and exits with the inner process's status or signal. If the machine does not allow
+ * namespaces, returns -1 in the calling process and sets e. Call it before starting threads or opening anything that
+ * must not be duplicated. A second call returns 0 at once.
+ */
+int namespaces_enter(struct error *e);
+bool namespaces_inside(void);
+/* Tries namespaces_enter in a child. Returns NULL if it works, and otherwise one line with reason and remedy. */
+const char *namespaces_unavailable(void);

@@ -1,0 +1,263 @@
+/* The controller's side of the nodes' files; see the header. Nothing that an agent sends names a file here, except the
+ * pieces of a folder, which tree.c confines to the one that was asked for. */
+#include "harness/worlds/hosts/remote/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/folder.h"
+#include "harness/worlds/hosts/remote/tree.h"
+
+#define PIECES_PER_WAIT 64            /* bounds the queue while a whole disk is sent */
+#define SUPPLY_BYTES_MAX (256u << 20) /* it is queued all at once */
+#define FETCH_SILENCE_NS (60 * NS_PER_S)
+
+struct files {
+    struct remote *remote;
+    char *assertions[NODES_MAX][PROGRAMS_MAX]; /* the folders here; owned */
+    struct map64 supplied;                     /* has the hash of each host and name that `supply` has sent */
+    struct peer *source;                       /* whose pieces `writer` expects, or NULL */
+    struct tree_writer writer;
+    struct error fetch_error;
+    struct third_party_commands commands; /* the local host's */
+    _Atomic int misplaced;                /* 1 + a node on whose host a command of the controller has named a path */
+    bool closing;
+};
+
+static void send_to(const struct host *h, uint8_t node, enum message_type type, json_t *json, struct bytes data) {
+    json_object_set_new(json, "node", json_integer(node));
+    link_send(remote_of(h)->node[node].peer->link, LINK_CONTROL, (uint8_t)type, json, data);
+}
+
+static void request_disk(struct host *h, uint8_t node, struct disk_request request) {
+    if (request.kind == DISK_ERASE) folder_empty(h->layout.nodes[node].disk);
+    remote_request(remote_of(h)->node[node].peer, TO_AGENT_DISK, json_pack("{s:i}", "node", node),
+                   bytes_of(&request, sizeof request));
+}
+
+static void send_target_piece(void *link, struct bytes piece) {
+    link_send(link, LINK_CONTROL, TO_AGENT_PIECE, NULL, piece);
+}
+
+/* An empty name stands for the whole folder, without its hidden entries. */
+static void supply_entry(struct peer *p, const char *name) {
+    struct files *f = p->remote->files;
+    const char *here = third_party_folder(p->remote->host->user.target->file);
+    bool is_new;
+    map64_put(&f->supplied, hash_bytes(bytes_str(name), p->nodes) >> 1 | 1, &is_new);
+    if (!is_new) return;
+    struct error e;
+    char *path = xformat("%s/%s", here, name);
+    if (strcmp(name, "..") == 0)
+        remote_problem(p, "cannot get %s: only files below the folder of the target file are copied", path);
+    else if (folder_bytes(path) > SUPPLY_BYTES_MAX)
+        remote_problem(p, "cannot get %s, which has more than %u MiB; install it there", path, SUPPLY_BYTES_MAX >> 20);
+    else if (tree_read(here, *name ? name : "[!.]*", send_target_piece, p->link, &e))
+        remote_problem(p, "cannot get a file: %s", e.text);
+    free(path);
+}
+
+static void supply(struct host *h, uint8_t node, struct bytes text) {
+    struct bytes here = bytes_str(h->layout.nodes[node].here);
+    const uint8_t *at = text.data, *end = at + text.size;
+    while (here.size && (at = memmem(at, (size_t)(end - at), here.data, here.size))) {
+        at += here.size;
+        char *rest = xformat("%.*s", (int)(end - at), at), *name = rest + strspn(rest, "/");
+        name[strcspn(name, "/\n")] = 0;
+        char *whole = xformat("%s/%s", third_party_folder(h->user.target->file), name); /* a name may have spaces */
+        if (access(whole, F_OK)) name[strcspn(name, AFTER_A_PATH)] = 0;
+        supply_entry(remote_of(h)->node[node].peer, strcmp(name, ".") ? name : "");
+        free(whole);
+        free(rest);
+    }
+}
+
+struct delivery {
+    struct host *host;
+    uint8_t node;
+    bool replace, waits;
+    uint32_t pieces;
+};
+
+static void send_piece(void *delivery, struct bytes piece) {
+    struct delivery *d = delivery;
+    if (!d->waits) supply(d->host, d->node, piece);
+    send_to(d->host, d->node, TO_AGENT_PIECE, json_pack("{s:i}", "replace", d->replace), piece);
+    if (d->waits && ++d->pieces % PIECES_PER_WAIT == 0) remote_sync(remote_of(d->host));
+}
+
+static int move_files(struct delivery d, struct error *e) {
+    const char *folder = d.host->layout.nodes[d.node].disk;
+    if (tree_read(folder, "*", send_piece, &d, e)) return -1;
+    return folder_empty(folder) ? error_set(e, "cannot empty the folder %s: %s", folder, strerror(errno)) : 0;
+}
+
+static int deliver(struct host *h, uint8_t node, bool replace, struct error *e) {
+    return move_files((struct delivery){h, node, replace}, e);
+}
+
+void files_on_piece(struct peer *p, const struct link_message *m) {
+    struct files *f = p->remote->files;
+    if (!f || f->source != p) return;
+    const char *error = json_string_value(json_object_get(m->json, "error"));
+    if (error && *error) error_set(&f->fetch_error, "%s", error);
+    if (error) f->source = NULL;
+    if (!error && !*f->fetch_error.text) tree_write(&f->writer, m->data, &f->fetch_error);
+}
+
+/* Copies the matching entries of a folder on the node's machine into the folder `to`. `from` is relative to the run's
+ * folder there, and NULL stands for the node's disk. */
+static int fetch(struct files *f, uint8_t node, const char *from, const char *pattern, const char *to,
+                 struct error *e) {
+    struct peer *p = f->source = f->remote->node[node].peer;
+    f->writer = (struct tree_writer){.replace = true, .links = !from};
+    snprintf(f->writer.folder, sizeof f->writer.folder, "%s", to);
+    snprintf(f->writer.pattern, sizeof f->writer.pattern, "%s", pattern);
+    f->fetch_error = (struct error){""};
+    send_to(f->remote->host, node, TO_AGENT_FETCH, json_pack("{s:s*}", "from", from), bytes_str(pattern));
+    for (struct link_message m; f->source && link_wait(p->link, &m, FETCH_SILENCE_NS);) remote_handle(p, &m);
+    if (f->source) error_set(&f->fetch_error, "%s", link_lost(p->link) ? link_lost(p->link) : "it does not answer");
+    f->source = NULL;
+    if (!*f->fetch_error.text) return 0;
+    return error_set(e, "cannot fetch the files of n%u from host %s: %.800s", node + 1u, p->name, f->fetch_error.text);
+}
+
+static int copy_disk(struct host *h, uint8_t from, uint8_t to, struct error *e) {
+    if (fetch(remote_of(h)->files, from, NULL, "*", h->layout.nodes[to].disk, e)) return -1;
+    return move_files((struct delivery){h, to, .replace = true, .waits = true}, e);
+}
+
+static void need(struct host *h, uint8_t node, const char *name) {
+    supply(h, node, bytes_str(name));
+    send_to(h, node, TO_AGENT_NEED, json_object(), bytes_str(name));
+}
+
+static void follow(struct host *h, uint8_t node, uint8_t program, const char *suffix, const char *copy) {
+    char **folder = &remote_of(h)->files->assertions[node][program];
+    free(*folder);
+    *folder = xstrdup(copy);
+    send_to(h, node, TO_AGENT_FOLLOW, json_pack("{s:i}", "program", program), bytes_str(suffix));
+}
+
+static void add_assertions(struct host *h, const char *folder, const char *name, struct bytes text) {
+    char *path = xformat("%s/%s", folder, name);
+    errno = ENOSPC; /* the reason for a short write */
+    int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    if (fd < 0 || write(fd, text.data, text.size) != (ssize_t)text.size) machine_check(h->user.machine, folder, errno);
+    if (fd >= 0) close(fd);
+    free(path);
+}
+
+void files_on_output(struct peer *p, const struct link_message *m) {
+    struct host *h = p->remote->host;
+    const struct files *f = p->remote->files;
+    struct output_head at;
+    if (!f || m->data.size < sizeof at) return;
+    memcpy(&at, m->data.data, sizeof at);
+    struct bytes text = bytes_of(m->data.data + sizeof at, m->data.size - sizeof at);
+    link_send(p->link, LINK_CONTROL, TO_AGENT_TAKEN, json_integer((json_int_t)text.size), (struct bytes){0});
+    if (at.node >= NODES_MAX || !(p->nodes >> at.node & 1) || at.program >= PROGRAMS_MAX) return;
+    const char *folder = f->assertions[at.node][at.program];
+    const struct host_log *log = &h->node[at.node].log[at.program];
+    uint64_t time_ns = at.time_ns - (uint64_t)link_status(p->link).offset_ns, now_ns = h->ops->now_ns(h);
+    if (at.file == 0 && log->path)
+        h->user.add_output(h->user.ctx, at.node, log->fd, text, time_ns < now_ns ? time_ns : now_ns,
+                           at.powerless && !f->closing);
+    else if (at.file && at.file <= HOST_ASSERTION_FILES && folder)
+        add_assertions(h, folder, host_assertion_files[at.file - 1], text);
+}
+
+void files_on_notice(struct peer *p, const struct link_message *m) {
+    struct host *h = p->remote->host;
+    if (h->stray_data[0]) return;
+    snprintf(h->stray_data, sizeof h->stray_data, "%.*s", (int)m->data.size, m->data.data);
+    make_printable(h->stray_data);
+    h->user.world->notice = h->stray_data;
+}
+
+/* process.run and process.start run on the controller, beside the clients, where a node's folder does not exist. */
+static int spawn_command(void *files, char *const *argv, const int streams[3], struct error *e) {
+    struct files *f = files;
+    const struct third_party_cluster *layout = &f->remote->host->layout;
+    for (char *const *word = argv; *word; word++)
+        for (uint8_t node = 0; node < layout->size; node++) {
+            if (!strstr(*word, f->remote->node[node].peer->folder)) continue;
+            f->misplaced = node + 1;
+            return error_set(e, "%s runs on the controller, but names a path on host %s", argv[0],
+                             f->remote->node[node].peer->name);
+        }
+    return f->commands.spawn(f->commands.ctx, argv, streams, e);
+}
+
+static int flush(struct host *h, struct error *e) {
+    struct remote *r = remote_of(h);
+    int misplaced = r->files->misplaced;
+    if (misplaced)
+        remote_problem(r->node[misplaced - 1].peer,
+                       "has a file that the target file named in process.run or process.start, which run on the "
+                       "controller; run this target without --hosts");
+    return remote_sync(r) ? error_set(e, "%s", r->problem) : 0;
+}
+
+static const struct host_files remote_files = {request_disk, deliver, copy_disk, supply, need, follow, flush};
+
+static int open_node(struct remote *r, uint8_t node, struct error *e) {
+    struct host *h = r->host;
+    struct third_party_node *place = &h->layout.nodes[node];
+    const struct target *t = h->user.target;
+    const char *here = h->user.config->folder, *there = r->node[node].peer->folder;
+    if ((size_t)snprintf(place->folder, sizeof place->folder, "%s/n%u/data", there, node + 1u) >=
+            sizeof place->folder ||
+        (size_t)snprintf(place->disk, sizeof place->disk, "%s/n%u/disk", here, node + 1u) >= sizeof place->disk)
+        return error_set(e, "the path %s or %s is too long", here, there);
+    if (t->has_own_folder) snprintf(place->here, sizeof place->here, "%s" TARGET_FOLDER, there);
+    bool nobody = t->file && third_party_has(t->file, "user");
+    json_t *how = json_pack("{s:i, s:i}", "third_party", h->third_party, "nobody", nobody);
+    send_to(h, node, TO_AGENT_SET_UP, how, (struct bytes){0});
+    return host_make_folder(place->disk, e);
+}
+
+int files_open(struct remote *r, struct error *e) {
+    struct host *h = r->host;
+    for (uint8_t node = 0; node < h->layout.size; node++)
+        if (open_node(r, node, e)) return -1;
+    struct files *f = r->files = xcalloc(1, sizeof *f);
+    f->remote = r;
+    f->commands = h->layout.commands;
+    h->layout.commands = (struct third_party_commands){f, spawn_command};
+    h->files = &remote_files;
+    return 0;
+}
+
+static int bring_back(struct files *f, uint8_t node, struct error *e) {
+    const struct host *h = f->remote->host;
+    const struct world_config *config = h->user.config;
+    const char *disk = h->layout.nodes[node].disk;
+    char name[16], capture[16], *own = xformat("%s/n%u", config->folder, node + 1u);
+    snprintf(name, sizeof name, "n%u", node + 1u);
+    snprintf(capture, sizeof capture, "n%u.pcap", node + 1u);
+    folder_empty(disk);
+    int failed = (config->pcap && fetch(f, node, ".", capture, config->folder, e)) ||
+                 (config->record && fetch(f, node, name, "recording-*", own, e)) ||
+                 (!h->user.world->discards_disks && fetch(f, node, NULL, "*", disk, e));
+    free(own);
+    return failed;
+}
+
+void files_close(struct remote *r) {
+    struct files *f = r->files;
+    struct error e;
+    if (!f) return;
+    f->closing = true;
+    r->ops.kill(r->host, (uint32_t)mask_of_first(r->host->layout.size), ALL_PROGRAMS);
+    for (uint8_t node = 0; node < r->host->layout.size; node++)
+        if (!r->node[node].peer->lost && bring_back(f, node, &e)) fprintf(stderr, "harrow: %s\n", e.text);
+    for (size_t node = 0; node < NODES_MAX; node++)
+        for (size_t program = 0; program < PROGRAMS_MAX; program++) free(f->assertions[node][program]);
+    map64_free(&f->supplied);
+    free(f);
+    r->files = NULL;
+}

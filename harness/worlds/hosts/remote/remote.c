@@ -1,0 +1,313 @@
+/* The controller: starts and ends the agents, takes their reports, and notices a host that is lost or late. */
+#include "harness/worlds/hosts/remote/files.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+
+#define TICK_MS 100
+#define HOST_LATE_NS NS_PER_S          /* a longer delay makes the run unknown; a shorter one marks late windows */
+#define AGENT_STUCK_NS (60 * NS_PER_S) /* an agent reports many times a second, unless its event loop is blocked */
+
+static struct host_list *hosts; /* like the namespaces, it lasts as long as the process */
+static enum tunnel_links links_wanted;
+
+int remote_prepare(const struct hosts_options *o, struct error *e) {
+    static const char *const names[] = {
+        [LINKS_AUTO] = "auto", [LINKS_CONTROLLER] = "controller", [LINKS_DIRECT] = "direct"};
+    if (hosts) return 0;
+    for (links_wanted = LINKS_AUTO; o->links && strcmp(o->links, names[links_wanted]) != 0; links_wanted++)
+        if (links_wanted == LINKS_DIRECT)
+            return error_set(e, "--links takes auto, controller or direct, not \"%s\"", o->links);
+    if (!(hosts = host_list_parse(o->names, o->connect, e))) return -1;
+    if (launcher_start(hosts, e) == 0) return 0;
+    host_list_free(hosts);
+    hosts = NULL;
+    return -1;
+}
+
+void remote_problem(struct peer *p, const char *format, ...) {
+    struct remote *r = p->remote;
+    if (*r->problem) return;
+    va_list arguments;
+    va_start(arguments, format);
+    char *text = xvformat(format, arguments);
+    va_end(arguments);
+    snprintf(r->problem, sizeof r->problem, "host %s %s", p->name, text);
+    free(text);
+    r->host->user.world->machine_fault = r->host->user.world->host_problem = r->problem;
+}
+
+static double run_seconds(const struct remote *r, uint64_t ns) {
+    return (double)remote_run_ns(r, ns) / 1e9;
+}
+
+void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns) {
+    struct remote *r = p->remote;
+    from_ns = remote_run_ns(r, from_ns);
+    to_ns = remote_run_ns(r, to_ns);
+    if (r->finished || to_ns <= from_ns) return;
+    uint64_t late_ns = to_ns - from_ns;
+    if (late_ns > p->late_worst_ns) p->late_worst_ns = late_ns;
+    if (late_ns > LATE_NS) local_mark_late(r->host, from_ns, to_ns, late_ns, 0);
+    if (late_ns > HOST_LATE_NS)
+        remote_problem(p, "was more than %lu s late at %.1f s", HOST_LATE_NS / NS_PER_S, (double)from_ns / 1e9);
+}
+
+/* A silent host looks late before it is lost, so the loss replaces its lateness as the problem. */
+static void lose_peer(struct peer *p, const char *why) {
+    struct remote *r = p->remote;
+    uv_poll_stop(&p->poll);
+    if (p->lost) return;
+    p->lost = true;
+    if (p->late_worst_ns > HOST_LATE_NS) *r->problem = 0;
+    if (r->start_ns) {
+        remote_problem(p, "was lost at %.1f s: %s", run_seconds(r, monotonic_ns()), why);
+        r->host->user.world->halted = r->host->user.world->stopping = true;
+    } else {
+        remote_problem(p, "was lost: %s", why);
+        requests_abandon(p);
+    }
+}
+
+struct remote_node *message_node(struct peer *p, const struct link_message *m) {
+    json_int_t node = message_number(m, "node");
+    return node >= 0 && node < NODES_MAX && p->nodes >> node & 1 ? &p->remote->node[node] : NULL;
+}
+
+static void on_ready(struct peer *p, const struct link_message *m) {
+    struct host *h = p->remote->host;
+    free(p->folder);
+    p->folder = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
+    h->capabilities &= (uint32_t)message_number(m, "capabilities");
+    const char *shortage = json_string_value(json_object_get(m->json, "shortage"));
+    if (shortage && *shortage) fprintf(stderr, "harrow: host %s: %s\n", p->name, shortage);
+}
+
+/* The agent counts from the same time 0 as the controller. */
+static void on_sample(struct peer *p, const struct link_message *m) {
+    struct remote *r = p->remote;
+    struct world *w = r->host->user.world;
+    const struct remote_node *n = message_node(p, m);
+    json_int_t kind = message_number(m, "kind");
+    uint64_t time_ns = (uint64_t)message_number(m, "time"), now_ns = world_now_ns(w);
+    if (kind != SAMPLE_LATE && kind != SAMPLE_LINK && kind != SAMPLE_LOG && kind != SAMPLE_LOSS) return;
+    if (time_ns > now_ns) time_ns = kind == SAMPLE_LATE ? now_ns - now_ns % LATE_WINDOW_NS : now_ns;
+    char *text = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
+    if (kind == SAMPLE_LATE && !n) {
+        json_t *late = json_loads(text, 0, NULL);
+        local_mark_late(r->host, time_ns, time_ns, (uint64_t)json_integer_value(json_object_get(late, "late_ns")),
+                        (uint64_t)json_integer_value(json_object_get(late, "dropped")));
+        json_decref(late);
+    } else {
+        struct history *h = w->caller.history;
+        history_sample(
+            h, (struct sample){time_ns, (uint8_t)kind, n ? n->id : NODE_UNKNOWN, .text = history_intern(h, text)});
+    }
+    free(text);
+    if (kind != SAMPLE_LATE || !n || time_ns < r->starved_next_ns) return;
+    r->starved_next_ns = time_ns + LATE_WINDOW_NS;
+    w->starved_windows++;
+}
+
+static void on_no_effect(struct peer *p, const struct link_message *m) {
+    const struct world_caller *caller = &p->remote->host->user.world->caller;
+    const struct remote_node *n = message_node(p, m);
+    char *why = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
+    if (n && caller->on_no_effect) caller->on_no_effect(caller->ctx, n->id, why);
+    free(why);
+}
+
+static void on_counters(struct peer *p, const struct link_message *m) {
+    message_struct(m, &p->counters, sizeof p->counters);
+}
+
+static void on_problem(struct peer *p, const struct link_message *m) {
+    remote_problem(p, "failed: %.*s", (int)m->data.size, (const char *)m->data.data);
+}
+
+static void on_synced(struct peer *p, const struct link_message *m) {
+    p->synced = true;
+}
+
+void remote_handle(struct peer *p, const struct link_message *m) {
+    static controller_handler *const handlers[MESSAGE_TYPES] = {
+        [FROM_AGENT_READY] = on_ready,
+        [FROM_AGENT_EXIT] = requests_on_exit,
+        [FROM_AGENT_CONTROL] = requests_on_control,
+        [FROM_AGENT_APPLIED] = requests_on_applied,
+        [FROM_AGENT_SAMPLE] = on_sample,
+        [FROM_AGENT_NO_EFFECT] = on_no_effect,
+        [FROM_AGENT_COUNTERS] = on_counters,
+        [FROM_AGENT_PROBLEM] = on_problem,
+        [FROM_AGENT_SYNCED] = on_synced,
+        [FROM_AGENT_OUTPUT] = files_on_output,
+        [FROM_AGENT_NOTICE] = files_on_notice,
+        [FROM_AGENT_PIECE] = files_on_piece,
+    };
+    if (m->type < MESSAGE_TYPES && handlers[m->type]) handlers[m->type](p, m);
+}
+
+static void on_readable(uv_poll_t *poll, int status, int events) {
+    struct peer *p = poll->data;
+    const char *lost = link_lost(p->link); /* first, so that the agent's last words are handled before */
+    for (struct link_message m; link_receive(p->link, &m);) remote_handle(p, &m);
+    if (lost) lose_peer(p, lost);
+}
+
+/* Both the request and its answer take the slower lane, so they follow all that was sent before. */
+int remote_sync(struct remote *r) {
+    struct peer *end = r->peer + r->peers_count;
+    for (struct peer *p = r->peer; p < end; p++) {
+        p->synced = false;
+        link_send(p->link, LINK_BULK, TO_AGENT_SYNC, NULL, (struct bytes){0});
+    }
+    for (struct peer *p = r->peer; p < end; p++) {
+        for (struct link_message m; !p->synced && !p->lost;) {
+            if (link_wait(p->link, &m, AGENT_STUCK_NS))
+                remote_handle(p, &m);
+            else
+                lose_peer(p, link_lost(p->link) ? link_lost(p->link) : "its agent does not answer");
+        }
+        on_readable(&p->poll, 0, 0);
+    }
+    return *r->problem ? -1 : 0;
+}
+
+static void on_tick(uv_timer_t *timer) {
+    struct remote *r = timer->data;
+    uint64_t now_ns = monotonic_ns();
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) {
+        uint64_t delay_ns = link_take_delay_ns(p->link);
+        if (!p->lost && delay_ns < now_ns) remote_note_delay(p, now_ns - delay_ns, now_ns);
+    }
+}
+
+static void begin_run(struct host *h) {
+    struct remote *r = remote_of(h);
+    r->start_ns = monotonic_ns();
+    local_begin_at(h, r->start_ns);
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) {
+        json_int_t start_ns = (json_int_t)r->start_ns + link_status(p->link).offset_ns;
+        remote_request(p, TO_AGENT_BEGIN, json_pack("{s:I}", "time", start_ns), (struct bytes){0});
+        link_take_delay_ns(p->link);
+    }
+    uv_timer_start(&r->tick, on_tick, TICK_MS, TICK_MS);
+}
+
+/* The counters are those of the agents' latest reports. */
+static void sum_counters(const struct host *h, struct world_counters *out) {
+    const struct remote *r = remote_of(h);
+    *out = (struct world_counters){0};
+    for (const struct peer *p = r->peer; p < r->peer + r->peers_count; p++) {
+        const struct world_counters *c = &p->counters;
+        out->messages += c->messages;
+        out->message_bytes += c->message_bytes;
+        out->cpu_ns += c->cpu_ns;
+        out->syncs = out->syncs == COUNT_UNKNOWN || c->syncs == COUNT_UNKNOWN ? COUNT_UNKNOWN : out->syncs + c->syncs;
+    }
+}
+
+static json_t *describe_peer(const struct peer *p) {
+    struct link_status s = link_status(p->link);
+    json_t *nodes = json_array();
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        if (p->nodes >> i & 1) json_array_append_new(nodes, json_sprintf("n%u", i + 1));
+    return json_pack("{s:o?, s:o, s:f, s:f, s:f, s:b}", "name", json_string(p->name), "nodes", nodes, "clock_offset",
+                     (double)s.wall_offset_ns / 1e9, "round_trip", (double)s.round_trip_ns / 1e9, "longest_delay",
+                     (double)p->late_worst_ns / 1e9, "lost", p->lost);
+}
+
+static void finish_run(struct host *h) {
+    struct remote *r = remote_of(h);
+    struct world *w = h->user.world;
+    on_tick(&r->tick);
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++)
+        remote_request(p, TO_AGENT_FINISH, json_object(), (struct bytes){0});
+    remote_sync(r);
+    r->finished = true;
+    r->local->add_final_samples(h);
+    requests_complete_faults(r);
+    w->links = tunnel_report(r->tunnel);
+    w->hosts = json_array();
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) json_array_append_new(w->hosts, describe_peer(p));
+}
+
+static void free_remote(struct host *h) {
+    struct remote *r = remote_of(h);
+    json_decref(h->user.world->hosts);
+    json_decref(h->user.world->links);
+    for (struct remote_node *n = r->node; n < r->node + NODES_MAX; n++) control_close(&n->control);
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) uv_poll_stop(&p->poll);
+    uv_timer_stop(&r->tick);
+    r->finished = true;
+    files_close(r);
+    tunnel_free(r->tunnel);
+    r->local->free(h);
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) {
+        link_free(p->link);
+        free(p->folder);
+    }
+    free(r->faults);
+    free(r);
+}
+
+struct tunnel_options remote_placement(struct host *h, uint32_t agents, uint32_t self) {
+    struct tunnel_options o = {.net_switch = local_switch(h), .self = (uint8_t)self, .hosts = (uint8_t)(agents + 1)};
+    for (uint32_t i = 0; i < h->layout.size; i++) o.host_of[i] = (uint8_t)agent_of_node(i, agents);
+    return o;
+}
+
+static int start_agents(struct remote *r, struct error *e) {
+    struct host *h = r->host;
+    uint32_t nodes = h->layout.size, count = hosts->count < nodes ? hosts->count : nodes;
+    struct tunnel_options o = remote_placement(h, count, 0);
+    if (agents_start(hosts, count, h->user.config->interrupts, o.link + 1, e)) return -1;
+    for (uint32_t i = 1; i <= count; i++) {
+        struct peer *p = &r->peer[r->peers_count++];
+        *p = (struct peer){.remote = r, .name = o.name[i] = hosts->host[i - 1].name, .link = o.link[i]};
+        int failed = uv_poll_init(local_loop(h), &p->poll, link_fd(p->link)) ||
+                     uv_poll_start(&p->poll, UV_READABLE, on_readable);
+        assert(!failed && "the link's descriptor can be watched");
+        p->poll.data = p;
+    }
+    for (uint8_t i = 0; i < nodes; i++) {
+        r->node[i] = (struct remote_node){.peer = &r->peer[agent_of_node(i, count) - 1], .id = i};
+        r->node[i].peer->nodes |= 1u << i;
+    }
+    o.socket = launcher_socket(hosts);
+    r->tunnel = tunnel_new(&o);
+    for (uint32_t i = 1; i <= count; i++)
+        remote_request(&r->peer[i - 1], TO_AGENT_START,
+                       json_pack("{s:i, s:i, s:b}", "self", i, "agents", count, "has_data_folder",
+                                 h->user.target->has_data_folder),
+                       bytes_of(h->user.config, sizeof *h->user.config));
+    return remote_sync(r) ? error_set(e, "%s", r->problem) : tunnel_connect(r->tunnel, links_wanted, e);
+}
+
+struct host *remote_host_new(const struct host_user *user, struct error *e) {
+    assert(hosts && "remote_prepare was called");
+    struct host_user only_clients = *user;
+    only_clients.elsewhere = (1u << user->config->nodes) - 1;
+    struct host *h = local_host_new(&only_clients, e);
+    if (!h) return NULL;
+    struct remote *r = xcalloc(1, sizeof *r);
+    r->host = h;
+    r->local = h->ops;
+    r->ops = *h->ops;
+    r->ops.free = free_remote;
+    r->ops.begin = begin_run;
+    r->ops.counters = sum_counters;
+    r->ops.add_final_samples = finish_run;
+    requests_install(&r->ops);
+    h->ops = &r->ops;
+    h->capabilities = UINT32_MAX; /* what all agents can do */
+    uv_timer_init(local_loop(h), &r->tick);
+    r->tick.data = r;
+    if (start_agents(r, e) == 0 && files_open(r, e) == 0) return h;
+    user->world->machine_fault = user->world->host_problem = NULL; /* e has the reason */
+    free_remote(h);
+    return NULL;
+}

@@ -1,0 +1,177 @@
+/* Private to harness/worlds/hosts/remote.
+ *   remote.c    the controller: starts and ends the agents, and notices lost and late hosts
+ *   requests.c  the controller's requests about processes and faults, and the evidence that comes back
+ *   agent.c     the agent: executes the requests on its local host, and reports
+ *   control.c   carries the control socket of `harrow node`
+ *
+ * Both ends are the same build, so the data of a message may be a struct. */
+#pragma once
+
+#include "harness/worlds/hosts/local/local.h"
+#include "harness/worlds/hosts/remote/connect.h"
+#include "harness/worlds/hosts/remote/remote.h"
+#include "harness/worlds/hosts/remote/tunnel.h"
+
+#define NOT_STARTED_STATUS (1 << 8) /* the exit status 1, as waitpid reports it */
+
+enum message_type {
+    /* To an agent. Each has a row in the table of agent.c. */
+    TO_AGENT_START, /* data: struct world_config; the agent makes its host and answers FROM_AGENT_READY */
+    TO_AGENT_BEGIN, /* time 0, on the agent's clock */
+    TO_AGENT_SPAWN,
+    TO_AGENT_CONTROL, /* a frame for a node's control socket */
+    TO_AGENT_SIGNAL,
+    TO_AGENT_KILL,
+    TO_AGENT_POWER,
+    TO_AGENT_LINK,   /* data: struct fault_spec */
+    TO_AGENT_APPLY,  /* data: struct node_condition */
+    TO_AGENT_COUNT,  /* data: struct fault_spec */
+    TO_AGENT_FINISH, /* the agent adds its final samples */
+    TO_AGENT_SYNC,   /* the agent reports all that it has, and answers FROM_AGENT_SYNCED */
+    TO_AGENT_SET_UP, /* this and the next six: see files.h */
+    TO_AGENT_DISK,
+    TO_AGENT_PIECE,
+    TO_AGENT_NEED,
+    TO_AGENT_FOLLOW,
+    TO_AGENT_FETCH,
+    TO_AGENT_TAKEN, /* acknowledges output */
+
+    /* To the controller. Each has a row in the table of remote.c. */
+    FROM_AGENT_READY,
+    FROM_AGENT_EXIT,
+    FROM_AGENT_CONTROL,
+    FROM_AGENT_APPLIED,   /* when a request of a fault was executed, and its evidence */
+    FROM_AGENT_SAMPLE,    /* one that the agent's world got, for example by world_sample */
+    FROM_AGENT_NO_EFFECT, /* from world_no_effect */
+    FROM_AGENT_COUNTERS,  /* data: struct world_counters */
+    FROM_AGENT_PROBLEM,   /* the machine has failed, so the run is unknown */
+    FROM_AGENT_SYNCED,
+    FROM_AGENT_OUTPUT, /* this and the next two: see files.h */
+    FROM_AGENT_NOTICE,
+    FROM_AGENT_PIECE,
+    MESSAGE_TYPES
+};
+
+struct control {             /* one end of a node's control socket */
+    struct channel *channel; /* NULL if it is closed */
+    struct link *link;
+    uint32_t process;
+    uint8_t message, node;
+};
+
+struct peer { /* an agent, as the controller sees it */
+    struct remote *remote;
+    const char *name;
+    struct link *link;
+    uint32_t nodes; /* mask of its nodes */
+    char *folder;   /* the run's folder on that machine; owned, and NULL until the agent is ready */
+    uv_poll_t poll;
+    bool lost, synced;
+    uint64_t late_worst_ns; /* the longest delay of a ping or a request */
+    struct world_counters counters;
+};
+
+struct remote_node {
+    struct peer *peer;
+    uint8_t id;
+    bool powerless, signalled;
+    struct control control;
+    uint32_t process[PROGRAMS_MAX]; /* the number of each program's process; 0 if it is down */
+};
+
+struct remote {
+    struct host_ops ops;          /* the local host's, with those about nodes replaced */
+    const struct host_ops *local; /* the original ones */
+    struct host *host;
+    uint32_t peers_count;
+    struct peer peer[NODES_MAX];
+    struct remote_node node[NODES_MAX];
+    struct tunnel *tunnel;
+    bool finished;      /* the run is over */
+    uint64_t start_ns;  /* time 0; 0 until then */
+    uint32_t processes; /* how many were started */
+    uv_timer_t tick;
+    uint64_t starved_next_ns;
+    struct remote_fault *faults; /* indexed by the fault's id */
+    size_t faults_count, faults_capacity;
+    struct files *files;
+    char problem[640];
+};
+
+struct agent {
+    struct link *link;
+    struct host *host;          /* NULL until TO_AGENT_START */
+    struct world_config config; /* its folder is on this machine */
+    struct target target;       /* has no file */
+    struct world world;         /* its samples go to the controller */
+    struct machine machine;
+    struct tunnel *tunnel;
+    uint32_t nodes;    /* mask of its nodes */
+    uint64_t start_ns; /* time 0; 0 until then */
+    struct agent_node {
+        struct control control;
+        uint32_t process[PROGRAMS_MAX]; /* as in struct remote_node */
+    } node[NODES_MAX];
+    struct map64 rules;        /* of the switch, by the id of their fault */
+    struct map64 totals;       /* the last counts of each fault on each node */
+    int64_t affected, offered; /* what the current request adds to the evidence of its fault; may be negative */
+    uint32_t samples_sent;
+    bool problem_sent;
+};
+
+typedef void controller_handler(struct peer *p, const struct link_message *m);
+typedef void agent_handler(struct agent *a, const struct link_message *m);
+
+static inline struct remote *remote_of(const struct host *h) {
+    return (struct remote *)(uintptr_t)h->ops;
+}
+
+/* Nodes go to the agents in turn. Agents are numbered from 1. */
+static inline uint32_t agent_of_node(uint32_t node, uint32_t agents) {
+    return node % agents + 1;
+}
+
+/* Converts a time of the controller's clock to one of the run. */
+static inline uint64_t remote_run_ns(const struct remote *r, uint64_t ns) {
+    return r->start_ns && ns > r->start_ns ? ns - r->start_ns : 0;
+}
+
+static inline json_int_t message_number(const struct link_message *m, const char *key) {
+    return json_integer_value(json_object_get(m->json, key));
+}
+
+/* Copies the message's data into a struct. Returns false if the sizes differ. */
+static inline bool message_struct(const struct link_message *m, void *out, size_t size) {
+    if (m->data.size == size) memcpy(out, m->data.data, size);
+    return m->data.size == size;
+}
+
+/* remote.c */
+struct tunnel_options remote_placement(struct host *h, uint32_t agents, uint32_t self); /* without links and names */
+/* Waits until all agents have executed all earlier requests, and handles what they have sent until then. Returns -1 if
+ * a host is lost or has failed; `problem` then says why. Do not call it from a handler. */
+int remote_sync(struct remote *r);
+controller_handler remote_handle; /* passes a message to the handler for its type */
+/* Makes the run unknown, with the text "host NAME " and then this one. */
+void remote_problem(struct peer *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns);       /* on the controller's clock */
+struct remote_node *message_node(struct peer *p, const struct link_message *m); /* by its key "node"; NULL if not p's */
+
+/* requests.c */
+/* Queues a request, and takes over `json`, which must be an object. If a fault is just beginning or ending, the agent
+ * answers with its evidence. */
+void remote_request(struct peer *p, enum message_type type, json_t *json, struct bytes data);
+void requests_install(struct host_ops *ops);
+controller_handler requests_on_exit, requests_on_control, requests_on_applied;
+void requests_abandon(struct peer *p);           /* reports exits for its processes, so that a start fails at once */
+void requests_complete_faults(struct remote *r); /* adds the agents' evidence and times to the history */
+
+/* control.c */
+/* Takes over the socket, and sends its frames as messages of this type. */
+void control_open(struct control *c, struct host *h, int fd, struct link *link, enum message_type message, uint8_t node,
+                  uint32_t process);
+void control_deliver(struct control *c, const struct link_message *m); /* unless it is for an earlier process */
+void control_close(struct control *c);
+
+/* agent.c */
+void agent_send(struct agent *a, enum message_type type, json_t *json, struct bytes data);

@@ -1,0 +1,111 @@
+/* Applies conditions to processes, clocks and disks in simulated time. */
+#include "harness/worlds/hosts/simulated/simulated_internal.h"
+
+#define SLOW_PERIOD_NS (100 * NS_PER_MS) /* a slow node runs for only a part of each period */
+#define READ_CACHE_NS (10 * NS_PER_MS)   /* how long the page cache keeps a read during a read fault */
+
+int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct error *e) {
+    const struct disk_condition *d = &spec->disk;
+    bool fails = d->sync_error_ppm || d->write_error_ppm || d->capacity_bytes || d->sync_lie_ppm || d->read_error_ppm ||
+                 d->read_rot_ppm;
+    if (h->node[0].filesystem || (spec->kind != FAULT_POWER && !fails)) return 0;
+    if (h->user.world->no_fuse) return error_set(e, "this fault needs FUSE: %s", h->user.world->no_fuse);
+    return error_set(
+        e, "the nodes have plain disks, because the text of the scenario names no disk fault; call one by its "
+           "full name, such as disk.power_loss or disk.error");
+}
+
+static void pause_or_resume(struct simulated *s, uint8_t node) {
+    kernel_pause(s->kernel, node, faults_on_node(s->faults, node).paused || s->node[node].stopped_by_slice);
+}
+
+void toggle_slow_node(struct simulated *s, uint8_t node) {
+    struct simulated_node *n = &s->node[node];
+    uint64_t now = kernel_now(s->kernel), run_ns = SLOW_PERIOD_NS * n->slow_percent / 100;
+    n->stopped_by_slice = n->slow_percent && !n->stopped_by_slice;
+    n->slices += n->stopped_by_slice;
+    if (n->slow_percent)
+        kernel_set_timer(s->kernel, now + (n->stopped_by_slice ? SLOW_PERIOD_NS - run_ns : run_ns),
+                         TAG_SLOW_TOGGLE + node);
+    pause_or_resume(s, node);
+}
+
+/* Repeats itself as long as the node has a read fault. */
+void expire_reads(struct simulated *s, uint8_t node) {
+    struct disk_condition c = faults_on_node(s->faults, node).disk;
+    s->node[node].expires_reads = c.read_error_ppm || c.read_rot_ppm;
+    if (!s->node[node].expires_reads) return;
+    filesystem_expire_reads(s->host.node[node].filesystem);
+    kernel_set_timer(s->kernel, kernel_now(s->kernel) + READ_CACHE_NS, TAG_EXPIRE_READS + node);
+}
+
+static void apply_preemption(struct simulated *s, uint8_t node, struct preempt_condition c) {
+    if (c.hold_max_ns && !c.calls_only && !s->tried_debug_registers) {
+        s->tried_debug_registers = true;
+        s->lacks_debug_registers = !kernel_has_debug_registers();
+        if (s->lacks_debug_registers)
+            s->world->weak_fault =
+                "this machine has no debug registers, so process.preempt worked at system calls only";
+    }
+    c.calls_only |= s->lacks_debug_registers;
+    kernel_preempt(s->kernel, node, c);
+}
+
+bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
+    struct simulated *s = simulated_of(h);
+    struct simulated_node *n = &s->node[node];
+    if (kind == FAULT_PAUSE) {
+        kernel_pause_programs(s->kernel, node, c->paused_programs);
+        pause_or_resume(s, node);
+    }
+    if (kind == FAULT_SLOW) {
+        bool began = !n->slow_percent && c->slow_percent;
+        n->slow_percent = c->slow_percent;
+        if (began && !n->stopped_by_slice) toggle_slow_node(s, node);
+    }
+    if (kind == FAULT_CLOCK) kernel_set_clock(s->kernel, node, c->clock);
+    if (kind == FAULT_PREEMPT) apply_preemption(s, node, c->preempt);
+    if (kind == FAULT_DISK) {
+        struct disk_condition errors = c->disk;
+        errors.sync_stall_ns = errors.io_delay_ns = 0; /* cleared, or the file system would wait in real time */
+        n->stall_ns = c->disk.sync_stall_ns + c->disk.io_delay_ns;
+        if (h->node[node].filesystem) filesystem_condition(h->node[node].filesystem, &errors);
+        if (!n->expires_reads) expire_reads(s, node);
+    }
+    return kind == FAULT_PAUSE && (c->paused || c->paused_programs) && kernel_is_running(s->kernel, node);
+}
+
+struct filesystem *disk_of_node(void *ctx, uint8_t node) {
+    const struct simulated *s = ctx;
+    return node < s->nodes ? s->host.node[node].filesystem : NULL;
+}
+
+/* Returns how long a sync takes. The delay of slow reads and writes is added to it, as in the protocol simulator. */
+uint64_t faults_on_sync(void *ctx, uint8_t node) {
+    struct simulated *s = ctx;
+    uint64_t duration_ns = prng_between(&s->sync_prng, s->config->sync_min_ns, s->config->sync_max_ns);
+    if (node >= s->nodes) return duration_ns; /* a client's tool */
+    struct simulated_node *n = &s->node[node];
+    n->syncs++;
+    s->counters.syncs++;
+    n->syncs_disturbed += n->stall_ns > 0;
+    return duration_ns + n->stall_ns;
+}
+
+struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end) {
+    const struct simulated *s = simulated_of(h);
+    const struct simulated_node *n = &s->node[node];
+    struct disk_counters d = {0};
+    switch (spec->kind) {
+    case FAULT_SLOW: return (struct fault_evidence){n->slices, at_end};
+    case FAULT_PREEMPT: return kernel_preemptions(s->kernel, node);
+    case FAULT_CLOCK: return (struct fault_evidence){at_end && kernel_is_running(s->kernel, node), at_end};
+    case FAULT_DISK:
+        if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
+        d.syncs = n->syncs; /* includes those of files outside the disk */
+        struct fault_evidence e = disk_evidence(&d);
+        e.affected += n->syncs_disturbed;
+        return e;
+    default: return (struct fault_evidence){0};
+    }
+}

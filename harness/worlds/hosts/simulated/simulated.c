@@ -1,0 +1,284 @@
+/* The host in simulated time. The processes are real; the kernel around them is simulated, and owns the clock. */
+#include <fcntl.h>
+#include <jansson.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/sendfile.h>
+#include <unistd.h>
+
+#include "base/json_numbers.h"
+#include "harness/worlds/hosts/simulated/simulated_internal.h"
+#include "nemesis/capture.h"
+
+#define START_SPREAD_NS (50 * NS_PER_MS)
+#define STATUS_POLL_NS (200 * NS_PER_MS)
+
+static uint64_t now_ns(const struct host *h) {
+    return kernel_now(simulated_of(h)->kernel);
+}
+
+static void set_timer(struct host *h, uint64_t time_ns, uint64_t tag) {
+    kernel_set_timer(simulated_of(h)->kernel, time_ns, tag);
+}
+
+static void on_time(void *ctx, uint64_t tag) {
+    struct simulated *s = ctx;
+    if (tag < HOST_TAG_END) s->host.user.on_timer(s->host.user.ctx, tag);
+    if (tag >= TAG_EXPIRE_READS)
+        expire_reads(s, (uint8_t)(tag - TAG_EXPIRE_READS));
+    else if (tag >= TAG_SLOW_TOGGLE)
+        toggle_slow_node(s, (uint8_t)(tag - TAG_SLOW_TOGGLE));
+}
+
+/* Runs the calls of the target file while all programs are blocked. Returns whether any call ran. */
+static bool on_idle(void *ctx) {
+    struct simulated *s = ctx;
+    bool ran = stacks_run(s->stacks, kernel_now(s->kernel));
+    if (ran) s->host.user.on_calls(s->host.user.ctx);
+    return ran;
+}
+
+static void on_step(void *ctx, uint8_t host) {
+    const struct host_user *user = &((struct simulated *)ctx)->host.user;
+    if (user->on_step && host < user->config->nodes) user->on_step(user->ctx, host);
+}
+
+static void on_thread_stop(void *ctx) {
+    const struct host_user *user = &((struct simulated *)ctx)->host.user;
+    user->on_output(user->ctx);
+}
+
+struct stopped_thread *simulated_threads(const struct host *h, uint8_t node, size_t *count) {
+    return kernel_threads(simulated_of(h)->kernel, node, count);
+}
+
+static void record_program(void *ctx, pid_t pid) {
+    struct simulated *s = ctx;
+    if (s->config->folder) programs_add(&s->host.programs, pid);
+}
+
+static void on_open(void *ctx, uint8_t node, int fd) {
+    struct simulated *s = ctx;
+    if (node < s->nodes) host_note_open_file(&s->host, node, fd);
+}
+
+static void on_read(void *ctx, int fd) {
+    struct simulated *s = ctx;
+    if (s->host.reads_below) programs_add_file(&s->host.programs, fd, s->host.reads_below);
+}
+
+static void on_process_exit(void *ctx, uint8_t node, uint8_t program, int status) {
+    const struct host_user *user = &((struct simulated *)ctx)->host.user;
+    user->on_exit(user->ctx, node, program, status);
+}
+
+/* Writes a line to the trace, prefixed with the time as in the protocol simulator. That time is 0 when all nodes are
+ * ready, so the lines before then are marked. */
+static void on_trace_line(void *ctx, const char *text) {
+    const struct simulated *s = ctx;
+    const struct world *w = s->world;
+    char *line = s->begun ? xformat("%12.6f  %s", (double)world_now_ns(w) / 1e9, text)
+                          : xformat("start %.6f  %s", (double)kernel_now(s->kernel) / 1e9, text);
+    w->trace(w->trace_ctx, line);
+    free(line);
+}
+
+static void begin_run(struct host *h) {
+    simulated_of(h)->begun = true;
+    if (simulated_of(h)->capture) capture_begin(simulated_of(h)->capture, now_ns(h));
+}
+
+static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
+    struct simulated *s = simulated_of(h);
+    struct world *w = s->world;
+    kernel_trace(s->kernel, w->trace ? on_trace_line : NULL, s);
+    kernel_run(s->kernel, until_ns, stop);
+    w->events = kernel_events_count(s->kernel);
+    w->trace_hash = kernel_hash(s->kernel);
+    w->halted |= kernel_has_halted(s->kernel);
+}
+
+/* The names of programs, and the texts that quote them, may hold any bytes. */
+static json_t *ascii_json(const char *text) {
+    char *copy = xstrdup(text);
+    make_printable(copy);
+    json_t *string = json_string(copy);
+    free(copy);
+    return string;
+}
+
+static void add_findings(struct host *h) {
+    struct simulated *s = simulated_of(h);
+    uint64_t start_ns = kernel_now(s->kernel) - world_now_ns(s->world);
+    size_t count;
+    for (const struct kernel_finding *f = kernel_findings(s->kernel, &count); count--; f++) {
+        bool on_node = f->host < s->nodes;
+        json_t *facts = json_pack(
+            "{s:s, s:o, s:o, s:o, s:f, s:I}", "kind", history_finding_names[f->kind], "program", ascii_json(f->program),
+            "what", ascii_json(f->what), "node", on_node ? json_sprintf("n%u", f->host + 1u) : json_string("a client"),
+            "time", f->time_ns > start_ns ? (double)(f->time_ns - start_ns) / 1e9 : 0.0, "count", (json_int_t)f->count);
+        char *text = shorten_json_numbers(json_dumps(facts, JSON_COMPACT));
+        world_sample(s->world, (struct sample){.kind = SAMPLE_FINDING, .node = on_node ? f->host : NODE_UNKNOWN}, text);
+        free(text);
+        json_decref(facts);
+    }
+}
+
+static void send_signal(struct host *h, uint8_t node, uint8_t program, int signal) {
+    kernel_signal(simulated_of(h)->kernel, node, program, signal);
+}
+
+static int set_power(struct host *h, uint8_t node, bool on, struct error *e) {
+    kernel_set_power(simulated_of(h)->kernel, node, on);
+    return 0;
+}
+
+static void kill_nodes(struct host *h, uint32_t nodes, uint32_t programs) {
+    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
+        if (nodes >> node & 1) kernel_kill_programs(simulated_of(h)->kernel, node, programs);
+}
+
+static void enter_endpoint(struct host *h, uint8_t endpoint) {
+    simulated_of(h)->calling_from = endpoint;
+}
+
+static void wake_node(struct host *h, uint8_t node) {
+    kernel_wake(simulated_of(h)->kernel, node);
+}
+
+static void add_to_trace_hash(struct host *h, uint64_t word) {
+    kernel_hash_add(simulated_of(h)->kernel, word);
+}
+
+static void reseed(struct host *h, uint64_t seed) {
+    prng_seed(&simulated_of(h)->network_prng, seed, 0);
+    prng_seed(&simulated_of(h)->sync_prng, seed, 1);
+}
+
+static void read_counters(const struct host *h, struct world_counters *out) {
+    *out = simulated_of(h)->counters;
+    out->cpu_ns = kernel_cpu_ns(simulated_of(h)->kernel);
+}
+
+/* Checks both the tmpfs that holds the nodes' disks and the run's folder, which holds their logs. */
+static void check_machine(struct host *h) {
+    machine_check(h->user.machine, SIMULATED_FOLDER, host_disk_error(h));
+    if (h->user.config->folder) machine_check(h->user.machine, h->user.config->folder, 0);
+}
+
+/* A replay keeps its logs in memory. Copies one to the stored run, so that the two can be compared. */
+static void save_replay_log(const struct simulated *s, uint8_t node, const char *log) {
+    char *path = xformat("%s/n%u%s" SIMULATED_REPLAY_SUFFIX, s->config->disks_folder, node + 1u, strrchr(log, '/'));
+    int from = open(log, O_RDONLY | O_CLOEXEC);
+    int to = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    while (sendfile(to, from, NULL, INT32_MAX) > 0) continue;
+    if (from >= 0) close(from);
+    if (to >= 0) close(to);
+    free(path);
+}
+
+static void free_host(struct host *h) {
+    struct simulated *s = simulated_of(h);
+    stacks_free(s->stacks);
+    kernel_free(s->kernel);
+    capture_free(s->capture);
+    for (uint8_t i = 0; i < s->nodes && s->config->disks_folder; i++)
+        for (const struct host_log *log = h->node[i].log; log < h->node[i].log + PROGRAMS_MAX; log++)
+            if (log->path) save_replay_log(s, i, log->path);
+    nodes_close(s);
+    if (CPU_COUNT(&s->processors)) sched_setaffinity(0, sizeof s->processors, &s->processors);
+    free(s);
+}
+
+static const struct host_ops simulated_ops = {
+    .free = free_host,
+    .begin = begin_run,
+    .now_ns = now_ns,
+    .set_timer = set_timer,
+    .run = run_until,
+    .spawn = simulated_spawn,
+    .signal = send_signal,
+    .kill = kill_nodes,
+    .power = set_power,
+    .refuse = simulated_refuse_fault,
+    .link = simulated_link_fault,
+    .apply = simulated_apply_condition,
+    .count = simulated_evidence,
+    .enter = enter_endpoint,
+    .wake = wake_node,
+    .hash = add_to_trace_hash,
+    .reseed = reseed,
+    .counters = read_counters,
+    .check_machine = check_machine,
+    .add_final_samples = add_findings,
+};
+
+/* Pins this process to one processor, where a context switch is several times cheaper than across two. Workers
+ * choose by their process id, so that those forked one after another get different processors. The main process has the
+ * same id in every run's PID namespace, so it stays where Linux has put it. */
+static void pin_to_one_processor(struct simulated *s) {
+    cpu_set_t one;
+    CPU_ZERO(&one);
+    if (sched_getaffinity(0, sizeof s->processors, &s->processors)) return;
+    size_t skip = (size_t)getpid() % (size_t)CPU_COUNT(&s->processors), cpu = 0;
+    while (!CPU_ISSET(cpu, &s->processors) || skip-- > 0) cpu++;
+    int current = sched_getcpu();
+    if (getppid() == 1 && current >= 0) cpu = (size_t)current;
+    CPU_SET(cpu, &one);
+    sched_setaffinity(0, sizeof one, &one);
+}
+
+struct host *simulated_host_new(const struct host_user *user, struct error *e) {
+    const struct world_config *c = user->config;
+    struct simulated *s = xcalloc(1, sizeof *s);
+    struct host *h = &s->host;
+    host_init(h, &simulated_ops, user);
+    /* Supports all faults except FAULT_LINK_FILTERS, because this host has no frames to filter. */
+    h->capabilities = ((1u << FAULT_KINDS) - 1) | FAULT_WHOLE_DISKS;
+    h->poll_ns = STATUS_POLL_NS;
+    h->layout.io = &s->io;
+    s->config = c;
+    s->world = user->world;
+    s->faults = user->faults;
+    s->nodes = c->nodes;
+    s->endpoints = regions_endpoints(&c->regions, c->nodes);
+    s->calling_from = (uint8_t)c->nodes;
+    s->stacks = stacks_new();
+    s->io = make_target_io(s);
+    s->events = (struct kernel_events){.ctx = s,
+                                       .on_time = on_time,
+                                       .on_idle = on_idle,
+                                       .on_step = on_step,
+                                       .on_exit = on_process_exit,
+                                       .on_exec = record_program,
+                                       .on_open = on_open,
+                                       .on_read = on_read,
+                                       .on_sync = faults_on_sync,
+                                       .disk_of = disk_of_node,
+                                       .on_packet = links_on_packet,
+                                       .on_datagram = links_on_datagram,
+                                       .on_data = links_on_data,
+                                       .describe_link = links_describe,
+                                       .on_arrival = links_on_arrival};
+    if (c->stops && c->stops->prompt_logs) s->events.on_thread_stop = on_thread_stop;
+    prng_seed(&s->network_prng, c->seed, 1);
+    prng_seed(&s->sync_prng, c->seed, 2);
+    prng_seed(&h->client_prng, c->seed, 3);
+    for (uint32_t i = 0; i < c->nodes; i++) h->node[i].start_ns = prng_below(&s->sync_prng, START_SPREAD_NS);
+    links_reset(s);
+    pin_to_one_processor(s);
+    struct kernel_options o = {.seed = c->seed,
+                               .hosts = s->endpoints,
+                               .callers = s->endpoints - s->nodes,
+                               .processors = c->processors,
+                               .compute_limit_ns = user->target->compute_limit_ns,
+                               .polls_wait = user->target->is_program,
+                               .interrupts = c->interrupts,
+                               .folder = SIMULATED_FOLDER "/devices",
+                               .events = &s->events};
+    bool failed = c->pcap && !(o.capture = s->capture = world_capture_new(c, e));
+    if (!failed && nodes_make(s, e) == 0 && (s->kernel = kernel_new(&o, e)) && nodes_show_programs(s, e) == 0) return h;
+    free_host(h);
+    return NULL;
+}

@@ -1,0 +1,139 @@
+/* Warns of a node that keeps data outside its folder, where disk faults and power losses do not work as on a disk. The
+ * warning must be worth reading, so files that every server leaves in such places do not count. */
+#include <dirent.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "harness/worlds/hosts/host.h"
+
+#define FOLDER_DEPTH_MAX 8
+
+/* Pid files, locks, logs, unpacked code, Java's counters, named semaphores, and files without a name. */
+static const char *const harmless_paths[] = {
+    "*pid",    "*pidfile", "*[./]lock", "*.lck",      "*.log",          "*.out",          "*.err",
+    "*.so",    "*.so.*",   "*.jar",     "*.pyc*",     "*/hsperfdata_*", "/dev/shm/sem.*", "/dev/shm/PostgreSQL.*",
+    "/proc/*", "/sys/*",   "/memfd:*",  "* (deleted)"};
+
+struct inspection {
+    struct host *host;
+    uint8_t node;
+    const char *path; /* the file that is being looked for in the node's memory */
+    bool mapped;
+};
+
+static bool is_below(const char *path, const char *folder) {
+    return folder && strncmp(path, folder, strlen(folder)) == 0 && path[strlen(folder)] == '/';
+}
+
+/* Decides by the path alone, since a look at the node's disk could wait for a disk fault. */
+static bool may_be_stray(const struct inspection *s, const char *path) {
+    const struct host *h = s->host;
+    if (h->stray_data[0] || *path != '/' || is_below(path, h->layout.nodes[s->node].folder)) return false;
+    for (size_t i = 0; i < sizeof harmless_paths / sizeof *harmless_paths; i++)
+        if (fnmatch(harmless_paths[i], path, 0) == 0) return false;
+    if (strstr(path, HOST_ASSERTIONS_SUFFIX "/")) return false;
+    return strcmp(path, h->node[s->node].log[0].path) != 0;
+}
+
+static void find_mapping(void *ctx, int process, pid_t id) {
+    struct inspection *s = ctx;
+    char line[PATH_MAX + 128];
+    int file = s->mapped ? -1 : openat(process, "maps", O_RDONLY | O_CLOEXEC);
+    FILE *maps = file < 0 ? NULL : fdopen(file, "r");
+    while (maps && !s->mapped && fgets(line, sizeof line, maps)) s->mapped = strstr(line, s->path) != NULL;
+    if (maps) fclose(maps);
+}
+
+/* Warns of a file, unless it is empty, or shared memory in use. */
+static void inspect_file(struct inspection *s, const char *path, const struct stat *st) {
+    struct host *h = s->host;
+    if (!S_ISREG(st->st_mode) || st->st_size == 0 || st->st_nlink == 0) return;
+    s->path = path;
+    s->mapped = false;
+    if (is_below(path, "/dev/shm")) confinement_each_process(h->confinement[s->node], find_mapping, s);
+    if (s->mapped) return;
+    snprintf(h->stray_data, sizeof h->stray_data,
+             "n%u wrote %.300s outside its folder, where disk faults do not reach and syncs are not tested; make it "
+             "keep its data in %s",
+             s->node + 1u, path, h->user.target->is_program ? "its working folder" : "node.folder");
+    for (char *at = h->stray_data; *at; at++)
+        if ((unsigned char)*at < ' ' || *at == 0x7f) *at = '?';
+    h->user.world->notice = h->stray_data;
+}
+
+static void inspect_descriptors(void *ctx, int process, pid_t id) {
+    int folder = openat(process, "fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *d = folder < 0 ? NULL : fdopendir(folder);
+    if (!d) return;
+    for (const struct dirent *entry; (entry = readdir(d));) {
+        char path[PATH_MAX];
+        struct stat st;
+        ssize_t size = readlinkat(folder, entry->d_name, path, sizeof path - 1);
+        path[size > 0 ? size : 0] = 0;
+        /* The mode of the link shows whether the file is open for writing. */
+        if (may_be_stray(ctx, path) && fstatat(folder, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+            st.st_mode & S_IWUSR && fstatat(folder, entry->d_name, &st, 0) == 0)
+            inspect_file(ctx, path, &st);
+    }
+    closedir(d);
+}
+
+/* Looks at the files in a folder, which it closes, and below. Skips mounts: they show the machine's files. */
+static void inspect_folder(struct inspection *s, int folder, const char *path, int depth) {
+    struct stat own, st;
+    DIR *d = folder < 0 ? NULL : fdopendir(folder);
+    if (!d) return;
+    fstat(folder, &own);
+    for (const struct dirent *entry; !s->host->stray_data[0] && (entry = readdir(d));) {
+        const char *name = entry->d_name;
+        if (!strcmp(name, ".") || !strcmp(name, "..") || fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW)) continue;
+        if (st.st_dev != own.st_dev) continue;
+        char *below = xformat("%s/%s", path, name);
+        if (S_ISDIR(st.st_mode) && depth < FOLDER_DEPTH_MAX)
+            inspect_folder(s, openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), below, depth + 1);
+        else if (may_be_stray(s, below))
+            inspect_file(s, below, &st);
+        free(below);
+    }
+    closedir(d);
+}
+
+void host_note_open_file(struct host *h, uint8_t node, int fd) {
+    struct host_node *n = &h->node[node];
+    char link[32], path[PATH_MAX];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    ssize_t size = readlink(link, path, sizeof path - 1);
+    path[size > 0 ? size : 0] = 0;
+    if (!may_be_stray(&(struct inspection){h, node}, path)) return;
+    char **slot = &n->opened[n->opened_count++ % HOST_OPENED_FILES_MAX];
+    free(*slot);
+    *slot = xstrdup(path);
+}
+
+static void inspect_noted_files(struct inspection *s) {
+    char *const *opened = s->host->node[s->node].opened;
+    struct stat st;
+    int root = confinement_open_folder(s->host->confinement[s->node], "/.");
+    if (root < 0) return;
+    for (size_t i = 0; i < HOST_OPENED_FILES_MAX && opened[i] && !s->host->stray_data[0]; i++)
+        if (fstatat(root, opened[i] + 1, &st, AT_SYMLINK_NOFOLLOW) == 0) inspect_file(s, opened[i], &st);
+    close(root);
+}
+
+void host_inspect_open_files(struct host *h, uint8_t node) {
+    if (!h->confinement[node] || !h->third_party || h->stray_data[0]) return;
+    confinement_each_process(h->confinement[node], inspect_descriptors, &(struct inspection){h, node});
+}
+
+void host_inspect_node(struct host *h, uint8_t node) {
+    struct inspection s = {h, node};
+    if (!h->confinement[node] || !h->third_party) return;
+    host_inspect_open_files(h, node);
+    inspect_noted_files(&s);
+    inspect_folder(&s, confinement_open_folder(h->confinement[node], "/tmp"), "/tmp", 0);
+    inspect_folder(&s, confinement_open_folder(h->confinement[node], "/dev/shm"), "/dev/shm", 0);
+}

@@ -1,0 +1,66 @@
+/* Sends the clients' requests and receives their answers, as frames of the simulated network. */
+#include <stdlib.h>
+
+#include "harness/worlds/sim/sim_internal.h"
+
+static bool send_request(struct client_slot *c) {
+    struct sim *s = (struct sim *)c->all->world;
+    uint32_t id = frame_new(s, bytes_of(c->client.command.data, c->client.command.size));
+    struct frame *f = &s->frames[id];
+    f->from = client_endpoint(s, c->number);
+    f->to = c->client.node;
+    f->kind = 0;
+    f->client = c->number;
+    f->token = c->token;
+    network_send(s, id);
+    return true;
+}
+
+static uint64_t schedule_client_event(struct world *w, uint64_t time_ns, bool send, uint32_t slot) {
+    return sim_schedule((struct sim *)w, time_ns, event_payload(send ? EV_CLIENT_SEND : EV_CLIENT_TIMER, 0, slot));
+}
+
+static void on_operation_ended(struct world *w, const struct completion *c) {
+    if (w->trace) trace_completion((struct sim *)w, c);
+}
+
+void clients_reset(struct sim *s) {
+    uint32_t count = s->config.clients;
+    if (count > s->clients_capacity) {
+        s->clients = xrealloc(s->clients, count * sizeof *s->clients);
+        memset(s->clients + s->clients_capacity, 0, (count - s->clients_capacity) * sizeof *s->clients);
+        s->clients_capacity = count;
+    }
+    s->slots = (struct client_slots){.world = &s->world,
+                                     .config = &s->config,
+                                     .rules = client_rules_of(&s->config, &s->world),
+                                     .send = send_request,
+                                     .schedule = schedule_client_event,
+                                     .ended = on_operation_ended};
+    for (uint32_t i = 0; i < count; i++) slot_reset(&s->clients[i].slot, &s->slots, i);
+}
+
+void clients_free(struct sim *s) {
+    for (uint32_t i = 0; i < s->clients_capacity; i++) client_free(&s->clients[i].slot.client);
+    free(s->clients);
+}
+
+uint8_t clients_submit(struct world *w, uint32_t slot, const struct world_op *op) {
+    struct sim *s = (struct sim *)w;
+    assert(slot < s->config.clients);
+    if (s->config.invariants) s->clients[slot].read_floor = oracle_read_floor(s->oracle);
+    return slot_submit(&s->clients[slot].slot, op);
+}
+
+void clients_on_answer(struct sim *s, const struct frame *f) {
+    struct client_slot *c = &s->clients[f->client].slot;
+    if (!c->waiting || c->token != f->token) return; /* ignore the answer to an earlier try */
+    uint64_t session = c->client.session;
+    client_saw(&c->client, (enum status)f->status, f->index);
+    struct client_action next = client_on_reply(&c->client, &s->slots.rules, s->world.caller.history,
+                                                sim_random(s, &s->clients_prng, STREAM_CLIENTS, f->client),
+                                                (enum status)f->status, f->leader, bytes_of(f->data, f->size));
+    if (s->config.invariants && c->client.session != session && c->client.session != 0)
+        oracle_session(s->oracle, f->from, c->client.session);
+    slot_execute(c, next);
+}

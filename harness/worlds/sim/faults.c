@@ -1,0 +1,111 @@
+/* Applies faults to simulated links, processes, clocks and disks, and collects the evidence of their effects. */
+#include "harness/worlds/sim/sim_internal.h"
+
+static int update_links(void *world, struct active_fault *f, bool begins, struct error *e) {
+    if (begins) link_condition_begin(&f->spec.link, ((struct sim *)world)->now_ns);
+    network_refresh(world, f->spec.links);
+    return 0;
+}
+
+/* The oracle cannot follow a cluster that goes back in time, so it stops here. The check "invariants" says so. */
+static int prepare_new_cluster(struct sim *s, uint32_t source, struct error *e) {
+    for (uint32_t i = 0; i < s->nodes; i++)
+        if (!sim_disk_copy_image(&s->node[i].disk, &s->node[source].disk))
+            return error_set(e, "n%u has no backup image", source + 1);
+    s->config.invariants = false;
+    /* A message of the old cluster would die with its connection. Here its receiver discards it as damaged. */
+    for (struct frame *f = s->frames; f && f < s->frames + s->frames_count; f++) {
+        f->corrupted = true;
+        f->checksum = 0;
+    }
+    return 0;
+}
+
+static int kill_nodes(void *world, const struct fault_spec *spec, uint32_t *reached, struct error *e) {
+    struct sim *s = world;
+    if (spec->crash.restore_from && prepare_new_cluster(s, spec->crash.restore_from - 1, e)) return -1;
+    for (uint32_t i = 0; i < s->nodes; i++) {
+        if (!(spec->nodes >> i & 1)) continue;
+        if (spec->kill.grace_ns)
+            node_terminate(&s->node[i], spec->kill.grace_ns);
+        else
+            node_crash(&s->node[i], spec->kind == FAULT_POWER ? &spec->crash : NULL);
+    }
+    *reached = spec->nodes;
+    return 0;
+}
+
+static bool end_grace_period(void *world, uint8_t node, const struct fault_spec *spec) {
+    struct sim_node *n = &((struct sim *)world)->node[node];
+    if (n->stopping) node_crash(n, NULL);
+    return !n->up;
+}
+
+static void start_node(void *world, uint8_t node) {
+    node_start_soon(&((struct sim *)world)->node[node]);
+}
+
+static bool apply_condition(void *world, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
+    struct sim *s = world;
+    struct sim_node *n = &s->node[node];
+    if (kind == FAULT_DISK) n->disk.condition = c->disk;
+    if (kind == FAULT_SLOW) n->slow_percent = c->slow_percent;
+    if (kind == FAULT_CLOCK &&
+        (c->clock.drift_ppm != n->clock.drift_ppm || c->clock.wall_offset_ns != n->clock.wall_offset_ns))
+        node_set_clock(n, c->clock.drift_ppm, c->clock.wall_offset_ns);
+    if (kind != FAULT_PAUSE || c->paused == n->paused) return false;
+    n->paused = c->paused;
+    if (s->world.trace) trace_node(s, NOTE_STEP, n->id, "%s", n->paused ? "is stopped" : "continues");
+    if (!n->paused) node_resume(n);
+    return false;
+}
+
+static struct fault_evidence collect_evidence(void *world, uint8_t node, const struct fault_spec *spec, bool at_end) {
+    struct sim *s = world;
+    struct sim_node *n = &s->node[node];
+    const struct disk_counters *d = &n->disk.counters;
+    switch (spec->kind) {
+    case FAULT_PAUSE:
+    case FAULT_SLOW: return (struct fault_evidence){n->inputs_waited, n->inputs};
+    case FAULT_CLOCK: {
+        bool asked = at_end && spec->clock.wall_offset_ns; /* no replica reads the wall clock, so read it here */
+        bool off = asked && node_wall_clock(n) != SIM_EPOCH_NS + s->now_ns;
+        return (struct fault_evidence){n->clock_readings_off + off, n->clock_readings + asked};
+    }
+    case FAULT_DISK: return disk_evidence(d);
+    default: return (struct fault_evidence){0};
+    }
+}
+
+static const struct fault_ops ops = {.link = update_links,
+                                     .kill = kill_nodes,
+                                     .end_grace = end_grace_period,
+                                     .start = start_node,
+                                     .apply = apply_condition,
+                                     .count = collect_evidence};
+
+void sim_faults_reset(struct sim *s) {
+    faults_reset(&s->faults, &ops, s);
+    s->faults.nodes = s->nodes;
+    s->faults.vacant = &s->world.vacant;
+    s->faults.endpoints = s->endpoints;
+    s->world.capabilities &= ~FAULT_NEW_CLUSTER;
+    if (!s->protocol->leaderless && !s->protocol->lacks_restore && !s->variant.forgets)
+        s->world.capabilities |= FAULT_NEW_CLUSTER;
+    s->faults.capabilities = s->world.capabilities;
+}
+
+uint32_t sim_fault_begin(struct world *w, const struct fault_spec *spec, struct error *e) {
+    struct sim *s = (struct sim *)w;
+    if (spec->kind == FAULT_CLOCK && (spec->clock.drift_ppm <= -500000 || spec->clock.drift_ppm >= 500000)) {
+        error_set(e, "the simulator needs a clock drift between -500000 and 500000 ppm, not %d", spec->clock.drift_ppm);
+        return 0;
+    }
+    uint32_t id = faults_begin(&s->faults, spec, e);
+    if (id) sim_hash_word(s, hash_mix(id, spec->kind));
+    return id;
+}
+
+struct fault_evidence sim_fault_end(struct world *w, uint32_t id) {
+    return faults_end(&((struct sim *)w)->faults, id);
+}

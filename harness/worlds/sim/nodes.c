@@ -1,0 +1,426 @@
+/* Simulated nodes. Each runs the replica code of a real node process, with a disk that loses unsynced writes and a
+ * clock that can drift. */
+#include <stdlib.h>
+
+#include "harness/worlds/sim/sim_internal.h"
+#include "targets/protocols/invariants.h"
+
+enum { DUTY_PERIOD_NS = 100000000 };
+#define SHUTDOWN_LIMIT_NS (300 * NS_PER_MS) /* the time that a real node allows for a leadership transfer */
+enum { BACKLOG_MAX = 100000 };              /* a generous estimate of a paused process's socket buffers */
+
+enum { LOG_ENTRIES_DEFAULT = 8192, LOG_BYTES_PER_ENTRY = 128 };
+enum { MESSAGE_BYTES_MAX = 16 << 10, MESSAGE_BYTES_MIN = 512, ENTRY_FRAME_BYTES = 128 };
+
+/* Returns a capacity that grows with snapshot_entries: the entries between two snapshots may fill only a quarter. */
+uint32_t node_log_entries(const struct world_config *c) {
+    uint32_t entries = LOG_ENTRIES_DEFAULT;
+    while (entries / 4 < c->snapshot_entries && entries / 4 < REPLICA_SNAPSHOT_ENTRIES_MAX) entries *= 2;
+    return entries;
+}
+
+/* Returns the limits for a message size and a log capacity. A smaller log also gets smaller queues. */
+static struct limits replica_limits(uint32_t message, uint32_t entries) {
+    uint32_t queues = entries < LOG_ENTRIES_DEFAULT ? entries : LOG_ENTRIES_DEFAULT;
+    if (message == 0 || message > MESSAGE_BYTES_MAX) message = MESSAGE_BYTES_MAX;
+    if (message < MESSAGE_BYTES_MIN) message = MESSAGE_BYTES_MIN;
+    return (struct limits){.log_entries_max = entries,
+                           .log_bytes_max = (entries > queues ? entries : LOG_ENTRIES_DEFAULT) * LOG_BYTES_PER_ENTRY,
+                           .entry_bytes_max = message - ENTRY_FRAME_BYTES,
+                           .message_bytes_max = message,
+                           .reads_max = queues / 2,
+                           .inflight_max = queues / 128};
+}
+
+static struct config replica_config(const struct sim *s, uint8_t id) {
+    const struct world_config *c = &s->config;
+    uint32_t entries = c->log_entries ? c->log_entries : node_log_entries(c);
+    uint32_t snapshot = c->snapshot_entries < entries / 4 ? c->snapshot_entries : entries / 4;
+    struct config config = {.self = id,
+                            .nodes = (uint8_t)s->nodes,
+                            .incarnation = s->node[id].incarnation,
+                            .founders.voters = s->node[id].incarnation ? 0 : sim_founders(s),
+                            .seed = hash_mix(c->seed, STREAM_NODE + (uint64_t)id),
+                            .election_timeout_ns = c->election_timeout_ns,
+                            .heartbeat_ns = c->heartbeat_ns,
+                            .clock_drift_ppm_max = c->clock_drift_ppm_max,
+                            .reads = c->reads,
+                            .snapshot_entries = snapshot,
+                            .snapshot_trailing = snapshot / 4,
+                            .limits = replica_limits(c->message_bytes, entries)};
+    memcpy(config.settings, s->settings, sizeof s->settings);
+    return config;
+}
+
+uint64_t node_wall_clock(struct sim_node *n) {
+    return (uint64_t)((int64_t)(SIM_EPOCH_NS + n->sim->now_ns) + n->clock.wall_offset_ns);
+}
+
+void node_set_clock(struct sim_node *n, int64_t drift_ppm, int64_t wall_offset_ns) {
+    uint64_t local = node_clock(n);
+    n->clock = (struct sim_clock){.base_true_ns = n->sim->now_ns,
+                                  .base_local_ns = local,
+                                  .drift_ppm = drift_ppm,
+                                  .wall_offset_ns = wall_offset_ns};
+}
+
+static ALWAYS_INLINE void send_frame(struct sim_node *n, uint32_t frame) {
+    if (n->has_costs)
+        processor_send(n, frame);
+    else
+        network_send(n->sim, frame);
+}
+
+static void env_send(void *ctx, uint8_t to, uint8_t message_kind, struct bytes bytes) {
+    struct sim_node *n = ctx;
+    struct sim *s = n->sim;
+    s->counters.messages++;
+    s->counters.message_bytes += bytes.size;
+    count_message(s, n->id, bytes.size);
+    if (!n->has_costs && network_drops(s, n->id, to, message_kind)) return;
+    uint32_t id = frame_new(s, bytes);
+    struct frame *f = s->frames + id;
+    f->from = n->id;
+    f->to = to;
+    f->kind = message_kind;
+    f->incarnation = n->incarnation;
+    send_frame(n, id);
+}
+
+static void env_timer(void *ctx, uint8_t id, uint64_t delay_ns) {
+    struct sim_node *n = ctx;
+    struct sim *s = n->sim;
+    assert(id < REPLICA_TIMERS);
+    n->timer_sequence[id] = 0;
+    if (delay_ns == UINT64_MAX) return;
+    uint64_t rate = (uint64_t)((int64_t)PPM + n->clock.drift_ppm);
+    uint64_t true_ns = n->clock.drift_ppm ? delay_ns / rate * PPM + delay_ns % rate * PPM / rate + 1 : delay_ns;
+    n->timer_sequence[id] = sim_schedule(s, s->now_ns + true_ns, event_payload(EV_TIMER, n->id, id));
+}
+
+static void env_respond(void *ctx, uint64_t token, enum status status, uint8_t leader, struct bytes result,
+                        uint64_t index) {
+    struct sim_node *n = ctx;
+    struct sim *s = n->sim;
+    uint32_t slot = (uint32_t)(token >> 32) - 1;
+    if (status == STATUS_OK && index != NO_INDEX && s->config.invariants && slot != OPERATOR) {
+        const struct client_slot *c = &s->clients[slot].slot;
+        bool current = c->token == token && c->client.state == CLIENT_BUSY;
+        if (current && !c->client.reads_only) oracle_answered(s->oracle, index);
+        if (current && c->client.reads_only && s->variant.session_reads)
+            oracle_session_read(s->oracle, n->id, c->client.seen_index, index);
+        else if (current && c->client.reads_only && s->config.reads != READ_LOCAL)
+            oracle_read(s->oracle, n->id, s->clients[slot].read_floor, index);
+    }
+    uint32_t id = frame_new(s, result);
+    struct frame *f = &s->frames[id];
+    f->from = n->id;
+    f->to = client_endpoint(s, slot == OPERATOR ? 0 : slot);
+    f->kind = 0;
+    f->client = slot;
+    f->token = token;
+    f->status = (uint8_t)status;
+    f->leader = leader;
+    f->index = index;
+    count_message(s, n->id, result.size);
+    send_frame(n, id);
+}
+
+static void env_fatal(void *ctx, bool assertion, const char *reason) {
+    struct sim_node *n = ctx;
+    struct sim *s = n->sim;
+    if (assertion && s->config.invariants) oracle_assertion(s->oracle, n->id, reason);
+    if (s->world.trace) trace_node(s, NOTE_RARE_EFFECT, n->id, "stops itself: %s", reason);
+    world_sample(&s->world, (struct sample){.kind = SAMPLE_LOG, .node = n->id}, reason);
+    world_exit(&s->world, (struct node_exit){.node = n->id, .kind = assertion ? EXIT_ASSERTION : EXIT_OF_NODE}, reason);
+}
+
+NEVER_INLINE static void observe_slow_path(struct sim_node *n, const struct effect *e) {
+    struct sim *s = n->sim;
+    if (s->booting) {
+        oracle_boot(s->oracle, n->id, replica_recovered(n->replica));
+        s->booting = false;
+    }
+    if (s->config.invariants) oracle_effect(s->oracle, n->id, e);
+    if (e->kind == EFFECT_ROLE)
+        world_sample(&s->world, (struct sample){.kind = SAMPLE_ROLE, .node = n->id, .role = e->role, .term = e->term},
+                     NULL);
+    if (s->world.trace) trace_effect(s, n->id, e);
+}
+
+static void env_observe(void *ctx, const struct effect *e) {
+    struct sim_node *n = ctx;
+    struct sim *s = n->sim;
+    if (s->booting || s->world.trace || e->kind == EFFECT_ROLE)
+        observe_slow_path(n, e);
+    else if (s->config.invariants)
+        oracle_effect(s->oracle, n->id, e);
+}
+
+static void env_observe_with_costs(void *ctx, const struct effect *e) {
+    processor_on_effect(ctx, e);
+    env_observe(ctx, e);
+}
+
+static void env_durable(void *ctx, uint64_t written) {
+    struct sim_node *n = ctx;
+    if (n->sim->config.invariants) oracle_durable(n->sim->oracle, n->id, written);
+    if (n->sim->world.trace) trace_durable(n, written);
+}
+
+static void env_before_step(void *ctx, const void *state, const struct event *ev) {
+    const struct sim_node *n = ctx;
+    const struct sim *s = n->sim;
+    s->config.stops->on_step(s->config.stops->ctx,
+                             &(struct replica_step){n->id, s->now_ns, (uintptr_t)s->protocol->step, state, ev});
+}
+
+static void on_disk_sync(void *ctx, uint32_t file, uint64_t cookie) {
+    struct sim_node *n = ctx;
+    struct sim *s = n->sim;
+    uint32_t slot = 0;
+    while (slot < SYNCS_MAX && n->syncs[slot].open) slot++;
+    assert(slot < SYNCS_MAX);
+    n->syncs[slot] = (struct sync_request){.file = file, .cookie = cookie, .began_ns = s->now_ns, .open = true};
+    uint64_t duration =
+        prng_between(sim_random(s, &n->sync_prng, STREAM_SYNC, n->id), s->config.sync_min_ns, s->config.sync_max_ns);
+    const struct disk_condition *slow = &n->disk.condition;
+    /* The simulated disk has no clock, so the delay of writes is added once to the sync that follows them. */
+    duration += slow->sync_stall_ns + slow->io_delay_ns;
+    n->disk.counters.syncs_stalled += slow->sync_stall_ns > 0 || slow->io_delay_ns > 0;
+    uint64_t payload = event_payload(EV_SYNC, n->id, slot | (uint64_t)n->generation << 8);
+    if (n->has_costs)
+        processor_sync(n, duration, payload);
+    else
+        sim_schedule(s, s->now_ns + duration, payload);
+}
+
+void node_init(struct sim *s, uint8_t id) {
+    struct sim_node *n = &s->node[id];
+    n->sim = s;
+    n->id = id;
+    struct config c = replica_config(s, id);
+    c.limits = replica_limits(MESSAGE_BYTES_MAX, node_log_entries(&s->config));
+    n->replica = replica_new(s->protocol, s->mutant, &c);
+    sim_disk_init(&n->disk, &n->disk_prng, on_disk_sync, n);
+}
+
+void node_free(struct sim_node *n) {
+    if (!n->sim) return;
+    replica_free(n->replica);
+    sim_disk_free(&n->disk);
+    free(n->backlog);
+    processor_free(&n->processor);
+    memset(n, 0, sizeof *n); /* a later reset may initialise the node again */
+}
+
+void node_reset(struct sim *s, uint8_t id) {
+    struct sim_node *n = &s->node[id];
+    replica_stop(n->replica);
+    sim_disk_clear(&n->disk);
+    prng_seed(&n->disk_prng, s->config.seed, STREAM_DISK + (uint64_t)id);
+    prng_seed(&n->sync_prng, s->config.seed, STREAM_SYNC + (uint64_t)id);
+    n->up = n->stopping = n->paused = false;
+    n->slow_percent = 0;
+    n->has_costs = world_has_costs(&s->config);
+    processor_reset(&n->processor);
+    n->generation = n->incarnation = 0;
+    n->timeout_random = 0;
+    n->backlog_count = 0;
+    n->inputs = n->inputs_waited = n->clock_readings = n->clock_readings_off = 0;
+    memset(n->timer_sequence, 0, sizeof n->timer_sequence);
+    memset(n->syncs, 0, sizeof n->syncs);
+    memset(&n->probe, 0, sizeof n->probe);
+    /* Each monotonic clock starts at a random value. */
+    n->clock = (struct sim_clock){.base_local_ns = prng_below(&s->boot_prng, 1000 * NS_PER_S)};
+    if (!(s->world.vacant >> id & 1)) node_schedule_boot(n, prng_below(&s->boot_prng, 10 * NS_PER_MS));
+}
+
+void node_schedule_boot(struct sim_node *n, uint64_t delay_ns) {
+    sim_schedule(n->sim, n->sim->now_ns + delay_ns, event_payload(EV_BOOT, n->id, n->generation));
+}
+
+void node_start_soon(struct sim_node *n) {
+    struct prng *p = sim_random(n->sim, &n->sim->boot_prng, STREAM_BOOT, n->id);
+    node_schedule_boot(n, prng_between(p, 20 * NS_PER_MS, 100 * NS_PER_MS));
+}
+
+static void record_sample(struct sim_node *n, enum sample_kind kind) {
+    world_sample(&n->sim->world, (struct sample){.kind = (uint8_t)kind, .node = n->id}, NULL);
+}
+
+void node_boot(struct sim_node *n) {
+    struct sim *s = n->sim;
+    if (n->up || faults_on_node(&s->faults, n->id).down) return;
+    if (faults_fail_start(&s->faults, n->id, "")) {
+        if (s->world.trace) trace_node(s, NOTE_DOWN, n->id, "does not start: a fault prevents it");
+        node_schedule_boot(n, NS_PER_S);
+        return;
+    }
+    struct replica_env env = {.ctx = n,
+                              .disk = &n->disk.base,
+                              .send = env_send,
+                              .timer = env_timer,
+                              .respond = env_respond,
+                              .fatal = env_fatal,
+                              .observe = n->has_costs ? env_observe_with_costs : env_observe,
+                              .durable = env_durable,
+                              .moment = moments_on_reached,
+                              .timeout_random = &n->timeout_random};
+    if (s->protocol->invariants && !s->world.trace) env.unobserved = s->protocol->invariants->ignored;
+    env.unobserved.kinds &= ~(1u << EFFECT_ROLE);
+    if (s->config.stops) env.before_step = env_before_step;
+    if (n->has_costs) env.unobserved.kinds &= ~(1u << EFFECT_APPLY | 1u << EFFECT_READ_READY);
+    struct config c = replica_config(s, n->id);
+    c.seed = hash_mix(c.seed, n->generation);
+    struct error e = {0};
+    if (s->world.trace) trace_input(n, TRACE_STEP_BOOT, s->now_ns, "boots");
+    s->booting = s->config.invariants;
+    n->up = true;
+    n->traced_members = c.founders;
+    n->traced_committed = true;
+    memset(&n->probe, 0, sizeof n->probe);
+    if (replica_start(n->replica, &c, &env, node_clock(n), &e) != 0) {
+        n->up = false;
+        s->booting = false;
+        if (s->world.trace) trace_node(s, NOTE_DOWN, n->id, "does not start: %s", e.text);
+        world_sample(&s->world, (struct sample){.kind = SAMPLE_LOG, .node = n->id}, e.text);
+        node_schedule_boot(n, NS_PER_S);
+        return;
+    }
+    s->booting = false;
+    record_sample(n, SAMPLE_NODE_UP);
+    node_after_step(n);
+}
+
+static void drop_backlog(struct sim_node *n) {
+    for (size_t i = 0; i < n->backlog_count; i++)
+        if ((n->backlog[i].payload & 0xff) == EV_FRAME) frame_release(n->sim, (uint32_t)(n->backlog[i].payload >> 16));
+    n->backlog_count = 0;
+}
+
+void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
+    const char *how = power_loss ? "loses power" : n->up && !replica_running(n->replica) ? "exits" : "is killed";
+    replica_stop(n->replica);
+    if (power_loss)
+        sim_disk_power_loss(&n->disk, *power_loss);
+    else
+        sim_disk_process_crash(&n->disk);
+    if (n->sim->world.trace) trace_node(n->sim, NOTE_DOWN, n->id, "%s", how);
+    if (n->up) record_sample(n, SAMPLE_NODE_DOWN);
+    n->sim->counters.fast_commits += n->probe.fast_commits;
+    n->sim->counters.slow_commits += n->probe.slow_commits;
+    n->probe.fast_commits = n->probe.slow_commits = 0;
+    n->up = n->stopping = false;
+    n->generation++;
+    drop_backlog(n);
+    processor_crash(n);
+    members_on_crash(n->sim, n->id);
+    memset(n->timer_sequence, 0, sizeof n->timer_sequence);
+    memset(n->syncs, 0, sizeof n->syncs);
+    if (n->sim->config.invariants) oracle_crash(n->sim->oracle, n->id);
+}
+
+void node_terminate(struct sim_node *n, uint64_t grace_ns) {
+    struct sim *s = n->sim;
+    if (!n->up || n->stopping) return;
+    if (s->world.trace) trace_node(s, NOTE_STEP, n->id, "is told to stop");
+    n->stopping = true;
+    bool handles_signal = !n->paused; /* a paused process does not handle the signal */
+    uint64_t within_ns = handles_signal && grace_ns > SHUTDOWN_LIMIT_NS ? SHUTDOWN_LIMIT_NS : grace_ns;
+    sim_schedule(s, s->now_ns + within_ns, event_payload(EV_STOP, n->id, n->generation));
+    if (!handles_signal) return;
+    replica_transfer(n->replica, node_clock(n), NODE_NONE);
+    node_after_step(n);
+}
+
+void node_on_terminate(struct sim_node *n, uint32_t generation) {
+    if (n->stopping && n->generation == generation) node_crash(n, NULL);
+}
+
+/* A process that ends by itself has finished its last step. */
+static void node_exit(struct sim_node *n) {
+    processor_flush(n);
+    node_crash(n, NULL);
+}
+
+/* Handles a replica that stopped itself like a process that exited: restarts it after a second. */
+static void node_stop(struct sim_node *n) {
+    node_exit(n);
+    if (!faults_on_node(&n->sim->faults, n->id).down) node_schedule_boot(n, NS_PER_S);
+}
+
+void node_after_step(struct sim_node *n) {
+    struct sim *s = n->sim;
+    replica_probe(n->replica, &n->probe);
+    if (s->world.trace) trace_state(n);
+    if (s->config.invariants) { /* check a stopped replica too: its last step may have answered a client */
+        oracle_step(s->oracle, n->id, &n->probe, n->replica);
+        const char *broken = replica_check(n->replica);
+        if (broken) oracle_assertion(s->oracle, n->id, broken);
+    }
+    if (!replica_running(n->replica))
+        node_stop(n);
+    else if (n->stopping && n->probe.role != ROLE_LEADER)
+        node_exit(n);
+}
+
+NEVER_INLINE static bool may_run_slow_path(struct sim_node *n, struct heap_item item) {
+    if (n->paused) {
+        n->inputs_waited++;
+        if (n->backlog_count >= BACKLOG_MAX && (item.payload & 0xff) == EV_FRAME) { /* socket buffers are full */
+            frame_release(n->sim, (uint32_t)(item.payload >> 16));
+            return false;
+        }
+        ARRAY_ROOM(n->backlog, n->backlog_count, n->backlog_capacity);
+        n->backlog[n->backlog_count++] = item;
+        return false;
+    }
+    if (n->slow_percent) { /* a slow node runs for only part of each period, like a SIGSTOP duty cycle */
+        uint64_t phase = n->sim->now_ns % DUTY_PERIOD_NS;
+        if (phase >= (uint64_t)DUTY_PERIOD_NS / 100 * n->slow_percent) {
+            n->inputs_waited++;
+            struct heap_item later = item; /* keeps its sequence number, which orders it and identifies a timer */
+            later.time_ns = n->sim->now_ns - phase + DUTY_PERIOD_NS;
+            heap_push(&n->sim->heap, later);
+            return false;
+        }
+    }
+    if (!n->has_costs || (item.payload & 0xff) == EV_WORK) return true;
+    processor_enqueue(n, item);
+    return false;
+}
+
+bool node_may_run(struct sim_node *n, const struct heap_item *item) {
+    n->inputs++;
+    return (!n->paused && !n->has_costs && !n->slow_percent) || may_run_slow_path(n, *item);
+}
+
+void node_resume(struct sim_node *n) {
+    for (size_t i = 0; i < n->backlog_count; i++) {
+        struct heap_item item = n->backlog[i];
+        item.time_ns = n->sim->now_ns;
+        heap_push(&n->sim->heap, item);
+    }
+    n->backlog_count = 0;
+}
+
+void node_on_timer(struct sim_node *n, uint8_t id, uint64_t sequence) {
+    if (!n->up || n->timer_sequence[id] != sequence) return; /* the timer was cancelled or replaced */
+    n->timer_sequence[id] = 0;
+    if (n->sim->world.trace) trace_node(n->sim, NOTE_STEP, n->id, "is woken by a timer");
+    replica_timer(n->replica, node_clock(n), id);
+    node_after_step(n);
+}
+
+void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation) {
+    if (!n->up || n->generation != generation) return;
+    struct sync_request r = n->syncs[slot];
+    n->syncs[slot].open = false;
+    int status = sim_disk_sync_done(&n->disk, r.file, r.cookie);
+    if (n->sim->world.trace)
+        trace_input(n, status ? TRACE_STEP_OTHER : TRACE_STEP_SYNCED, r.began_ns,
+                    status ? "fails to sync" : "finishes a sync");
+    replica_synced(n->replica, node_clock(n), r.cookie, status);
+    node_after_step(n);
+}

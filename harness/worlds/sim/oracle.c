@@ -1,0 +1,185 @@
+/* Checks the invariants that all protocols share, and calls each protocol's own (targets/protocols/invariants.h). */
+#include <stdlib.h>
+
+#include "harness/worlds/sim/oracle.h"
+#include "targets/protocols/invariants.h"
+
+struct oracle {
+    struct observer observer;
+    const struct invariants *invariants; /* the protocol's invariants, or NULL */
+    bool orders_all;
+    bool changed;      /* the present step had an effect other than a message */
+    uint64_t *hash_at; /* state hash per applied index; 0: not seen */
+    size_t hash_capacity, hash_used;
+    uint64_t answered, answered_checked; /* the highest index answered to a client, and the highest one checked */
+    struct map64 sessions;               /* maps each assigned session to its node + 1 */
+};
+
+struct oracle *oracle_new(void) {
+    return xcalloc(1, sizeof(struct oracle));
+}
+
+static void choose_protocol(struct oracle *o, const struct protocol *p) {
+    if (o->observer.protocol == p) return;
+    if (o->invariants) o->invariants->destroy(o->observer.state);
+    o->observer.protocol = p;
+    o->invariants = p ? p->invariants : NULL;
+    o->observer.state = o->invariants ? o->invariants->create() : NULL;
+}
+
+void oracle_free(struct oracle *o) {
+    if (!o) return;
+    choose_protocol(o, NULL);
+    free(o->hash_at);
+    map64_free(&o->sessions);
+    free(o);
+}
+
+void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, uint16_t founders) {
+    choose_protocol(o, p);
+    o->orders_all = p->orders_all;
+    o->observer.nodes = nodes;
+    o->observer.founders = founders;
+    memset(o->observer.incarnation, 0, sizeof o->observer.incarnation);
+    o->observer.input.size = 0;
+    memset(o->observer.node, 0, sizeof o->observer.node);
+    if (o->hash_at) memset(o->hash_at, 0, o->hash_used * sizeof *o->hash_at);
+    o->hash_used = 0;
+    map64_clear(&o->sessions);
+    o->answered = o->answered_checked = 0;
+    o->observer.broken[0] = o->observer.text[0] = 0;
+    if (o->invariants) o->invariants->reset(&o->observer);
+}
+
+void oracle_enlist(struct oracle *o, uint8_t node, uint32_t incarnation) {
+    o->observer.node[node] = (struct node_seen){0};
+    o->observer.incarnation[node] = incarnation;
+    if (o->invariants && o->invariants->enlist) o->invariants->enlist(&o->observer, node);
+}
+
+void oracle_boot(struct oracle *o, uint8_t node, const struct durable *d) {
+    o->changed = true;
+    o->observer.node[node] = (struct node_seen){.commit = d->snapshot_index, .applied = d->snapshot_index};
+    if (o->invariants && o->invariants->boot) o->invariants->boot(&o->observer, node, d);
+}
+
+void oracle_crash(struct oracle *o, uint8_t node) {
+    o->observer.node[node].role = ROLE_FOLLOWER;
+    if (o->invariants && o->invariants->crash) o->invariants->crash(&o->observer, node);
+}
+
+void oracle_input(struct oracle *o, struct bytes message, uint8_t from, uint32_t incarnation) {
+    o->observer.input_from = from;
+    o->observer.input_incarnation = incarnation;
+    o->observer.input = message;
+}
+
+void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e) {
+    if (e->kind != EFFECT_SEND) o->changed = true;
+    if (e->kind == EFFECT_ROLE) o->observer.node[node].role = e->role;
+    if (o->invariants && o->invariants->effect) o->invariants->effect(&o->observer, node, e);
+}
+
+void oracle_durable(struct oracle *o, uint8_t node, uint64_t written) {
+    if (o->invariants && o->invariants->durable) o->invariants->durable(&o->observer, node, written);
+}
+
+static void check_state_hash(struct oracle *o, uint8_t node, uint64_t applied, const struct replica *r) {
+    uint64_t hash = replica_state_hash(r);
+    INDEX_ROOM(o->hash_at, applied, o->hash_capacity);
+    if (applied >= o->hash_used) o->hash_used = applied + 1;
+    if (o->hash_at[applied] == 0)
+        o->hash_at[applied] = hash | 1;
+    else if (o->hash_at[applied] != (hash | 1))
+        invariant_broken(
+            &o->observer, "equal states",
+            "n%u applied entries up to %llu, but its state differs from that of another replica at that index",
+            node + 1u, U(applied));
+}
+
+static void check_answered(struct oracle *o, uint8_t node) {
+    uint64_t committed =
+        o->invariants && o->invariants->committed ? o->invariants->committed(&o->observer) : UINT64_MAX;
+    if (o->answered > committed)
+        invariant_broken(&o->observer, "answered means committed",
+                         "n%u answered a client for index %llu, but only %llu entries are committed", node + 1u,
+                         U(o->answered), U(committed));
+    o->answered_checked = o->answered;
+}
+
+NEVER_INLINE static void check_change(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r) {
+    struct node_seen *n = o->observer.node + node;
+    if (p->term < n->term)
+        invariant_broken(&o->observer, "terms rise", "n%u went from term %llu back to %llu", node + 1u, U(n->term),
+                         U(p->term));
+    if (p->commit_index < n->commit)
+        invariant_broken(&o->observer, "commit index rises", "n%u lowered its commit index from %llu to %llu",
+                         node + 1u, U(n->commit), U(p->commit_index));
+    bool committed;
+    o->observer.members = replica_members(r, &o->observer.members_index, &committed);
+    if (o->invariants && o->invariants->step) o->invariants->step(&o->observer, node, p);
+    if (p->applied_index > p->commit_index)
+        invariant_broken(&o->observer, "applied within committed",
+                         "n%u applied %llu entries, but only %llu are committed", node + 1u, U(p->applied_index),
+                         U(p->commit_index));
+    if (o->orders_all && p->applied_index != n->applied) check_state_hash(o, node, p->applied_index, r);
+    n->term = p->term;
+    n->last = p->last_index;
+    n->commit = p->commit_index;
+    n->applied = p->applied_index;
+    o->changed = false;
+}
+
+void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r) {
+    struct node_seen *n = o->observer.node + node;
+    if (o->observer.input.size && o->invariants && o->invariants->received) o->invariants->received(&o->observer, node);
+    if (o->changed || p->term != n->term || p->last_index != n->last || p->commit_index != n->commit ||
+        p->applied_index != n->applied)
+        check_change(o, node, p, r);
+    if (o->answered != o->answered_checked) check_answered(o, node);
+    o->observer.input.size = 0;
+    n->leader = p->leader;
+}
+
+void oracle_answered(struct oracle *o, uint64_t index) {
+    if (o->orders_all && index > o->answered) o->answered = index;
+}
+
+uint64_t oracle_read_floor(const struct oracle *o) {
+    return o->invariants && o->invariants->reads_see_commits ? o->invariants->committed(&o->observer) : o->answered;
+}
+
+void oracle_read(struct oracle *o, uint8_t node, uint64_t floor, uint64_t index) {
+    if (o->orders_all && index < floor)
+        invariant_broken(
+            &o->observer, "reads are current",
+            "n%u answered a read from index %llu although index %llu had been committed before the read was requested",
+            node + 1u, U(index), U(floor));
+}
+
+void oracle_session_read(struct oracle *o, uint8_t node, uint64_t seen, uint64_t index) {
+    if (index < seen)
+        invariant_broken(&o->observer, "reads keep a session's order",
+                         "n%u answered a read from index %llu although the client had already seen index %llu",
+                         node + 1u, U(index), U(seen));
+}
+
+void oracle_session(struct oracle *o, uint8_t node, uint64_t session) {
+    bool fresh;
+    uint64_t *assigned_by = map64_put(&o->sessions, session, &fresh);
+    if (!fresh)
+        invariant_broken(&o->observer, "sessions are given once",
+                         "n%u assigned session number %llu, which n%llu had already assigned", node + 1u, U(session),
+                         U(*assigned_by));
+    *assigned_by = node + 1u;
+}
+
+void oracle_assertion(struct oracle *o, uint8_t node, const char *text) {
+    invariant_broken(&o->observer, "assertion", "n%u stopped itself: %s", node + 1u, text);
+}
+
+const char *oracle_violation(const struct oracle *o, const char **invariant) {
+    if (!o->observer.broken[0]) return NULL;
+    if (invariant) *invariant = o->observer.broken;
+    return o->observer.text;
+}

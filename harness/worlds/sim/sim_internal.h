@@ -1,0 +1,306 @@
+/* The simulator's private declarations. It has one thread, one event heap and one clock. Its files are:
+ *   sim.c        the loop, wake-ups, the trace hash, the world interface
+ *   nodes.c      replicas with their disks and clocks: boot, crash, pause, slow
+ *   processor.c  the queue and the processor time of a node, if the scenario has costs
+ *   network.c    frames and links
+ *   clients.c    the clients' requests and answers
+ *   faults.c     what faults do to links, processes, clocks and disks
+ *   members.c    nodes that join and leave, and requests for changes of the members
+ *   moments.c    moments (named points in a protocol's code), and the nemeses that wait for them
+ *   trace.c      events as text
+ *   wire.c       frames for captures
+ *   oracle.c     the invariants */
+#pragma once
+
+#include "harness/worlds/client/slot.h"
+#include "harness/worlds/sim/oracle.h"
+#include "nemesis/active.h"
+#include "nemesis/disk.h"
+
+enum event_type {
+    EV_FRAME,
+    EV_TIMER,
+    EV_SYNC,
+    EV_BOOT,
+    EV_CLIENT_TIMER,
+    EV_CLIENT_SEND,
+    EV_WAKE,
+    EV_STOP,
+    EV_CHANGE_END,
+    EV_WORK
+};
+enum { FRAME_MIN_BYTES = 192, SYNCS_MAX = 8 };
+enum {
+    FRAME_HEADER_BYTES = 64,
+    QUEUE_BYTES_MAX = 8 << 20 /* what may wait for a processor or a link's bandwidth, like large socket buffers */
+};
+/* The simulated wall clock starts at 2020-01-01 UTC in every run. */
+#define SIM_EPOCH_NS (UINT64_C(1577836800) * NS_PER_S)
+enum stream { STREAM_NETWORK = 1, STREAM_CLIENTS, STREAM_BOOT, STREAM_NODE = 16, STREAM_DISK = 48, STREAM_SYNC = 80 };
+
+#define OPERATOR UINT32_MAX /* the `client` that asks for changes of the members; its tokens are below 2^32 */
+
+struct frame {        /* a message in flight between nodes, or between a node and a client */
+    uint8_t from, to; /* the endpoints of the sender and the receiver */
+    uint8_t kind;     /* the protocol's message kind */
+    bool corrupted;
+    bool duplicate;         /* a copy that the network made */
+    uint8_t status, leader; /* set only in an answer to a client */
+    uint32_t client;        /* the client that sends the request or gets the answer */
+    uint32_t next_free;
+    uint32_t incarnation; /* of the sender; set only between nodes */
+    uint64_t token, index;
+    uint64_t sent_ns, serial;
+    uint64_t checksum; /* the hash of the bytes as sent; only set when corrupted */
+    uint32_t size, capacity;
+    uint8_t *data;
+    struct link *link; /* set by network_send */
+};
+
+struct sync_request {
+    uint32_t file;
+    uint64_t cookie, began_ns;
+    bool open;
+};
+
+struct sim_clock { /* runs at (1 + drift) times the speed of true time */
+    uint64_t base_true_ns, base_local_ns;
+    int64_t drift_ppm, wall_offset_ns;
+};
+
+struct output { /* what a step sends or starts, after work_ns more of processor time */
+    enum { OUTPUT_NONE, OUTPUT_FRAME, OUTPUT_SYNC } kind;
+    uint32_t frame;
+    uint64_t work_ns, sync_ns, sync_payload;
+};
+
+struct processor {
+    struct heap_item *inputs;
+    size_t inputs_first, inputs_count, inputs_capacity;
+    struct output *outputs;
+    size_t outputs_first, outputs_count, outputs_capacity;
+    uint64_t queued_bytes; /* of the frames among the inputs */
+    uint64_t owed_ps;      /* work that has been charged since the last output */
+    uint64_t slice_ns;     /* the work that ends with the next EV_WORK */
+    bool working;
+};
+
+struct sim_node {
+    struct sim *sim;
+    struct replica *replica;
+    uint8_t id;
+    bool up;
+    bool stopping; /* the node was asked to shut down cleanly */
+    bool paused;
+    bool has_costs;
+    uint32_t slow_percent;   /* 0: full speed */
+    uint64_t timeout_random; /* as in struct effects */
+    struct sim_clock clock;
+    uint64_t inputs, inputs_waited, clock_readings, clock_readings_off; /* these count the effects of faults */
+    struct probe probe;
+    uint32_t incarnation;          /* counts the nodes that joined in this place */
+    struct members traced_members; /* the configuration that the trace has shown last */
+    bool traced_committed;
+    uint32_t generation;                     /* counts crashes; events of an earlier generation are ignored */
+    uint64_t timer_sequence[REPLICA_TIMERS]; /* the heap sequence number of each active timer, or 0 */
+    struct sim_disk disk;
+    struct prng disk_prng, sync_prng;
+    struct sync_request syncs[SYNCS_MAX];
+    struct heap_item *backlog; /* inputs that arrived while the node was paused */
+    size_t backlog_count, backlog_capacity;
+    struct processor processor;
+};
+
+struct link {
+    uint64_t base_ns, last_arrival_ns;
+    uint32_t faults;                 /* the number of active faults on this link; a bandwidth counts as one */
+    struct link_condition condition; /* the combined effect of those faults, plus the link's own jitter */
+    uint64_t free_at_ns;
+};
+
+struct sim_client {
+    struct client_slot slot;
+    uint64_t read_floor;
+};
+
+struct moment_waiter { /* a nemesis that waits until a node reaches a named point in the protocol (a moment) */
+    const char *moment;
+    uint32_t nodes;
+    uint64_t tag;
+};
+
+struct change_request { /* a request for a change of the members that has not been answered */
+    uint64_t token, tag;
+    uint8_t node, periods;
+    bool sent; /* false if the node was down */
+    bool received;
+};
+
+enum { DRAW_COUNTERS = 1024 };
+struct draw_counter { /* with config.stable: counts the draws of one source of randomness in the current span of time */
+    uint32_t span, draws;
+};
+
+struct sim {
+    struct world world; /* must be first */
+    struct world_config config;
+    const struct protocol *protocol;
+    uint8_t settings[PROTOCOL_SETTINGS_MAX];
+    struct protocol_value variant; /* what these settings imply */
+    const struct mutant *mutant;
+    uint32_t nodes, endpoints, clients_capacity;
+    uint64_t now_ns, sequence;
+    bool booting;
+    struct heap heap;
+    struct prng network_prng, clients_prng, boot_prng;
+    struct sim_node node[NODES_MAX];
+    struct link links[ENDPOINTS_MAX * ENDPOINTS_MAX];
+    struct frame *frames;
+    uint32_t frames_used, frames_count, frames_capacity, free_frame;
+    uint64_t frames_sent;
+    uint32_t *held, held_count, held_capacity; /* frames on clogged links, in the order in which they were sent */
+    struct draw_counter draw_counters[DRAW_COUNTERS];
+    uint64_t timeouts_until_ns;       /* when each node's timeout_random is replaced */
+    const char *moments[MOMENTS_MAX]; /* moment names by number; NULL for the moments of other protocols */
+    uint32_t moment_counts[MOMENTS_MAX];
+    struct moment_waiter *waiters;
+    uint32_t waiters_count, waiters_capacity;
+    struct change_request *requests;
+    uint32_t requests_count, requests_capacity, requests_made;
+    struct sim_client *clients;
+    struct client_slots slots;
+    uint64_t *wakes; /* the tag of each pending wake-up, by slot */
+    uint32_t *free_wakes, wakes_capacity, free_wakes_count;
+    struct faults faults;
+    struct oracle *oracle;
+    struct capture *capture;        /* NULL without --pcap */
+    struct world_counters counters; /* excludes syncs, CPU time, and the commits of running replicas */
+};
+
+static inline uint64_t event_payload(enum event_type type, uint8_t node, uint64_t detail) {
+    return (uint64_t)type | (uint64_t)node << 8 | detail << 16;
+}
+static inline bool is_client(const struct sim *s, uint8_t endpoint) {
+    return endpoint >= s->nodes;
+}
+static inline uint8_t client_endpoint(const struct sim *s, uint32_t client) {
+    return regions_client_endpoint(&s->config.regions, s->nodes, client);
+}
+static inline uint16_t sim_founders(const struct sim *s) {
+    return mask_of_first(s->nodes - s->config.spares);
+}
+static inline void count_message(struct sim *s, uint8_t node, size_t size) {
+    s->counters.node[node].messages++;
+    s->counters.node[node].bytes += size;
+}
+/* Schedules an event and returns its sequence number. */
+static inline uint64_t sim_schedule(struct sim *s, uint64_t time_ns, uint64_t payload) {
+    uint64_t sequence = ++s->sequence;
+    heap_push(&s->heap, (struct heap_item){.time_ns = time_ns < s->now_ns ? s->now_ns : time_ns,
+                                           .sequence = sequence,
+                                           .payload = payload});
+    return sequence;
+}
+void sim_hash_word(struct sim *s, uint64_t word); /* adds the word to the trace hash */
+
+/* sim_random returns the stream for one draw. With config.stable, it first reseeds the stream from the time, `kind` and
+ * `where`, so that a change elsewhere in the run does not affect the draw. */
+void sim_seed_stream(struct sim *s, struct prng *stream, uint64_t source);
+static inline struct prng *sim_random(struct sim *s, struct prng *stream, enum stream kind, uint64_t where) {
+    if (s->config.stable) sim_seed_stream(s, stream, where << 8 | kind);
+    return stream;
+}
+
+/* nodes.c */
+uint32_t node_log_entries(const struct world_config *c); /* the log capacity that node_init allocates */
+void node_init(struct sim *s, uint8_t id);
+void node_reset(struct sim *s, uint8_t id);
+void node_free(struct sim_node *n);
+void node_boot(struct sim_node *n);
+void node_crash(struct sim_node *n, const struct disk_crash *power_loss); /* with NULL, only the process dies */
+/* Simulates SIGTERM. A leader first tries to transfer its leadership; then the process exits. */
+void node_terminate(struct sim_node *n, uint64_t grace_ns);
+void node_on_terminate(struct sim_node *n, uint32_t generation);
+void node_schedule_boot(struct sim_node *n, uint64_t delay_ns);
+void node_start_soon(struct sim_node *n); /* after the time that a process takes to start */
+/* Returns false if the node is paused or slowed, or has costs. The input has then been passed on. */
+bool node_may_run(struct sim_node *n, const struct heap_item *item);
+void node_resume(struct sim_node *n);
+static inline uint64_t node_clock(struct sim_node *n) { /* reads the node's monotonic clock, which may drift */
+    const struct sim_clock *c = &n->clock;
+    uint64_t elapsed = n->sim->now_ns - c->base_true_ns;
+    n->clock_readings++;
+    if (!c->drift_ppm) return c->base_local_ns + elapsed;
+    int64_t extra = (int64_t)(elapsed / PPM) * c->drift_ppm + (int64_t)(elapsed % PPM) * c->drift_ppm / (int64_t)PPM;
+    n->clock_readings_off++;
+    return c->base_local_ns + elapsed + (uint64_t)extra;
+}
+uint64_t node_wall_clock(struct sim_node *n); /* returns nanoseconds since 1970; no bundled target uses this clock */
+void node_set_clock(struct sim_node *n, int64_t drift_ppm, int64_t wall_offset_ns);
+void node_after_step(struct sim_node *n);
+void node_on_timer(struct sim_node *n, uint8_t id, uint64_t sequence);
+void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation);
+
+/* processor.c. These take ownership of frames. */
+void processor_enqueue(struct sim_node *n, struct heap_item item); /* a frame, a timer or a finished sync */
+void processor_continue(struct sim_node *n);
+void processor_send(struct sim_node *n, uint32_t frame);
+void processor_sync(struct sim_node *n, uint64_t duration_ns, uint64_t payload);
+void processor_on_effect(struct sim_node *n, const struct effect *e);
+void processor_flush(struct sim_node *n); /* releases all outputs now */
+void processor_crash(struct sim_node *n);
+void processor_reset(struct processor *p);
+void processor_free(struct processor *p);
+
+/* network.c */
+void network_reset(struct sim *s);
+void sim_network_free(struct sim *s);
+/* Recomputes the conditions of these links after their faults have changed. NULL means all links. */
+void network_refresh(struct sim *s, const uint32_t *links);
+/* Returns true if the link is cut. The message has then been counted as lost, so the caller need not create a frame. */
+bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind);
+uint32_t frame_new(struct sim *s, struct bytes bytes);
+void network_send(struct sim *s, uint32_t frame);                         /* takes ownership of the frame */
+void network_deliver(struct sim *s, uint32_t frame, struct sim_node *to); /* `to` is NULL for a client */
+static inline void frame_release(struct sim *s, uint32_t id) {
+    s->frames[id].next_free = s->free_frame;
+    s->free_frame = id;
+}
+
+/* clients.c */
+void clients_reset(struct sim *s);
+void clients_free(struct sim *s);
+uint8_t clients_submit(struct world *w, uint32_t slot, const struct world_op *op);
+void clients_on_answer(struct sim *s, const struct frame *f);
+
+/* faults.c */
+void sim_faults_reset(struct sim *s);
+uint32_t sim_fault_begin(struct world *w, const struct fault_spec *spec, struct error *e);
+struct fault_evidence sim_fault_end(struct world *w, uint32_t id);
+
+/* members.c */
+extern const struct membership_ops sim_membership;
+void members_on_request(struct sim_node *n, const struct frame *f);
+void members_on_answer(struct sim *s, const struct frame *f);
+void members_on_no_answer(struct sim *s, uint64_t token);
+void members_on_crash(struct sim *s, uint8_t node); /* breaks the connections of the node's requests */
+void members_request_text(const struct frame *f, char *out, size_t size);
+
+/* moments.c */
+void moments_on_reached(void *node, uint8_t number);
+int moments_wake_at(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
+void moments_record(struct world *w);
+
+/* wire.c */
+void sim_capture(struct sim *s, const struct frame *f, uint8_t endpoint); /* adds it to that endpoint's file */
+
+/* trace.c. Except for frame_name, call these only while tracing is on. */
+void frame_name(const struct sim *s, const struct frame *f, char name[MESSAGE_NAME_MAX]);
+void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *format, ...) PRINTF_LIKE(4, 5);
+void trace_input(const struct sim_node *n, enum trace_step step, uint64_t began_ns, const char *text);
+void trace_durable(const struct sim_node *n, uint64_t written);
+void trace_send(struct sim *s, const struct frame *f, const struct frame_fate *fate);
+void trace_arrival(struct sim *s, const struct frame *f, const char *problem); /* problem is NULL on delivery */
+void trace_effect(struct sim *s, uint8_t node, const struct effect *e);
+void trace_state(struct sim_node *n);
+void trace_completion(struct sim *s, const struct completion *c);

@@ -1,0 +1,383 @@
+/* A world is where a scenario runs. There are two implementations: the simulator of the bundled protocols (sim/), and a
+ * cluster of real processes on some host (cluster/). The run loop, the workloads and the nemeses use only this
+ * interface, so one scenario runs in every world.
+ *
+ * A world is an event loop with a clock. It runs the caller's callbacks at requested times and when operations end.
+ * The caller does not see its messages, timers and disks. All calls come from one thread. */
+#pragma once
+
+#include <signal.h>
+
+#include "base/members.h"
+#include "harness/worlds/regions.h"
+#include "harness/worlds/stops.h"
+#include "history/logs.h"
+#include "nemesis/capture.h"
+#include "targets/digest.h"
+#include "targets/error_kind.h"
+
+struct world;
+
+enum cost {               /* what a simulated node spends processor time on */
+            COST_MESSAGE, /* sending or receiving a message */
+            COST_BYTE,    /* a byte of such a message */
+            COST_SYNC,    /* starting a sync of the disk */
+            COST_READ,    /* executing a command that only reads */
+            COST_WRITE,   /* executing another command, on the node that got it from the client */
+            COST_APPLY,   /* executing that command on any other node */
+            COSTS
+};
+
+enum topology { /* the neighbors that node programs are told to use for broadcasts */
+                TOPOLOGY_NONE,
+                TOPOLOGY_GRID,
+                TOPOLOGY_LINE,
+                TOPOLOGY_TOTAL,
+                TOPOLOGY_TREE,
+                TOPOLOGY_TREE2,
+                TOPOLOGY_TREE3,
+                TOPOLOGY_TREE4,
+                TOPOLOGIES
+};
+
+struct message_counts {  /* what node programs, their clients and their services have sent, lost messages included */
+    uint64_t clients;    /* from or to a client; 0 for other targets */
+    uint64_t servers;    /* all others */
+    uint64_t peers;      /* those of `servers` from one node to another */
+    uint64_t peer_bytes; /* the size of those */
+};
+
+struct hosts_options { /* --hosts, --connect and --links as they were given, or NULL */
+    const char *names, *connect, *links;
+};
+
+/* The settings of a world, mostly from the scenario. A zero selects the target's default. */
+struct world_config {
+    const char *target; /* such as "raft" or "etcd:reads=serializable" */
+    const char *mutant; /* "" for the correct code */
+    uint32_t nodes;     /* all places, including the spare ones: 1..RUN_NODES_MAX */
+    uint32_t spares;    /* the last places have no node at first; changes of the members use them */
+    uint32_t clients;   /* client slots, 1..4096 */
+    uint64_t seed;
+    bool invariants; /* check invariants during the run */
+    bool skip_hash;  /* the caller does not need trace_hash, so the world may skip hashing */
+    /* Derive random numbers from the node or link and the time, not from one stream. A small change of the scenario
+     * then changes little of the run. */
+    bool stable;
+    enum read_mode reads;
+    bool clients_pinned;       /* a client asks its own node only (slot % nodes) and does not follow redirects */
+    bool clients_stay_on_side; /* a client asks only nodes on its own node's side of a partition (world.other_sides) */
+    uint64_t op_timeout_ns;    /* the time after which an operation ends as `info` */
+    uint64_t try_timeout_ns;   /* the time after which the client tries the next node */
+    bool traceparent;          /* HTTP requests of operations carry the ids of their spans */
+    uint64_t election_timeout_ns, heartbeat_ns;
+    bool timeouts_given;               /* the scenario sets one of these two */
+    uint32_t clock_drift_ppm_max;      /* the drift that lease reads tolerate */
+    uint32_t snapshot_entries;         /* nodes take a snapshot after this many applied entries */
+    uint32_t message_bytes;            /* the largest message between nodes; limits the batch of an append */
+    uint32_t log_entries;              /* capacity of a simulated node's log, a power of two; 0: the maximum */
+    uint64_t latency_ns, jitter_ns;    /* the one-way delay between any two endpoints, if there are no regions */
+    struct regions regions;            /* if there are regions, their latencies replace latency_ns */
+    uint64_t sync_min_ns, sync_max_ns; /* duration of a disk sync */
+    uint64_t writeback_ns;             /* changes of files become durable by themselves at this age; 0: never */
+    bool folder_sync;                  /* a new name needs a sync of its folder */
+    uint64_t costs_ps[COSTS];          /* in picoseconds; if all are 0, a step takes no time */
+    uint64_t bandwidth;                /* bytes per second on each link, in each direction; 0: no limit */
+    uint32_t processors;               /* how many a third-party node sees in simulated time */
+    enum topology topology;
+    /* Whether the scenario sets the latency, the sync time and the message size. Their defaults suit only the
+     * simulator: real links and disks have their own delays, and a node process allows larger messages. */
+    bool network_given, sync_given;
+    bool message_bytes_given;
+    /* Capture all links in pcap files; only in real time: record the inputs of each bundled node. */
+    bool pcap, record;
+    uint32_t pcap_snap_bytes;
+    struct hosts_options hosts;
+    struct stops *stops;      /* may be NULL */
+    const char *pcap_folder;  /* in simulated time */
+    uint32_t needs;           /* mask of the faults that the scenario may start */
+    const char *folder;       /* the folder for the run's files, or NULL; the caller owns the string */
+    const char *disks_folder; /* the simulated disks are copied here at the end; NULL or owned by the caller */
+    /* The first values of world.trace and trace_ctx for a cluster, whose nodes start before the world is returned. */
+    void (*trace)(void *ctx, const char *line);
+    void *trace_ctx;
+    /* Receives each line that a node's process prints, as soon as harrow sees it; may be NULL. */
+    void (*on_log_line)(void *ctx, const struct log_line *line);
+    void *log_ctx;
+    const volatile sig_atomic_t *interrupts; /* counts the user's interrupts; may be NULL */
+};
+
+static inline bool world_has_costs(const struct world_config *c) {
+    uint64_t any = 0;
+    for (size_t i = 0; i < COSTS; i++) any |= c->costs_ps[i];
+    return any != 0;
+}
+
+static inline struct capture *world_capture_new(const struct world_config *c, struct error *e) {
+    return capture_new(c->pcap_folder, c->nodes, regions_endpoints(&c->regions, c->nodes), c->pcap_snap_bytes, e);
+}
+
+struct world_op { /* an operation for the target; its values belong to the caller's history */
+    uint32_t op;  /* the caller's number, returned in the completion */
+    uint16_t f;
+    uint32_t key; /* the id of the interned key */
+    struct value argument;
+    bool anywhere; /* even a pinned client may ask other nodes; final reads need that */
+    /* The first node to ask, plus one; 0 lets the client choose. Without `anywhere`, the client leaves that node only
+     * if it is redirected. */
+    uint8_t through;
+};
+struct completion {
+    uint32_t op, client;
+    enum op_status status;
+    struct value result;
+    uint32_t error; /* the id of the interned error text, or NO_STRING */
+    uint8_t node;   /* the last node that the client asked */
+    enum error_kind error_kind;
+};
+
+struct node_exit { /* a node's process ended although harrow did not stop it */
+    uint64_t time_ns;
+    uint8_t node;
+    enum { EXIT_OF_NODE, EXIT_ASSERTION /* of a bundled node */, EXIT_KILLED /* by another process */ } kind;
+    bool starting; /* the process ended before it began to serve requests */
+    uint32_t text; /* the id of an interned text: how the process ended, and the end of its log */
+};
+
+struct node_failure { /* what a third-party node wrote to its log or its file of assertions */
+    uint64_t time_ns;
+    uint8_t node;
+    enum failure_kind {
+        FAILURE_LINE,  /* a log line that the target file names */
+        FAILURE_PANIC, /* a log line that is a failure by default */
+        FAILURE_ASSERTION,
+        FAILURE_WRONG_PATTERN, /* this and the next kind mean that harrow may have missed a failure */
+        FAILURE_WRONG_ASSERTION,
+    } kind;
+    bool starting, stopping; /* the node had not served requests yet; harrow had sent it SIGTERM */
+    uint32_t text;           /* the id of an interned text */
+    size_t summary_size;     /* the bytes of the text before its details; 0 if it has none */
+};
+
+enum change_answer { /* what a node answers to a change of members; only the members' views prove that it is done */
+                     ANSWER_ACCEPTED,
+                     ANSWER_TRY_AGAIN, /* nothing has changed: the node is down or busy, or does not lead */
+                     ANSWER_UNKNOWN,
+                     ANSWER_REFUSED,
+                     ANSWER_GIVEN_UP,
+};
+
+struct members_view { /* the members according to one node */
+    struct members members;
+    bool committed;
+    uint64_t version; /* of two committed views, that with the greater version is not older */
+};
+
+struct world_caller { /* the caller of a world, and its callbacks */
+    void *ctx;
+    struct history *history; /* the world adds strings, lists and samples to it */
+    void (*on_wake)(void *ctx, uint64_t tag);
+    void (*on_complete)(void *ctx, const struct completion *c);
+    void (*on_exit)(void *ctx, const struct node_exit *x);          /* may be NULL */
+    void (*on_no_effect)(void *ctx, uint8_t node, const char *why); /* may be NULL */
+    /* The program of an idle client begins or ends a start, for which an operation would have to wait. May be NULL. */
+    void (*on_client_start)(void *ctx, uint32_t client, bool begins);
+    void (*on_change_answer)(void *ctx, uint64_t tag, enum change_answer answer, const char *text);
+};
+
+struct node_status {
+    const char *kind; /* NULL if the nodes of the target are all alike */
+    bool up, paused;
+    bool recovering; /* as in struct probe */
+    bool opaque;     /* a third-party node: its indices cannot be compared with those of other nodes */
+    uint8_t role;    /* enum role */
+    uint8_t leader;  /* the leader according to this node, or NODE_UNKNOWN */
+    uint64_t term, commit_index, applied_index, last_index, state_hash;
+    uint64_t led_term; /* a term that a third-party node has just led, or 0 */
+};
+
+struct node_counters {        /* only the simulator of the bundled protocols counts these; elsewhere they are 0 */
+    uint64_t busy_ns;         /* simulated time in which its processor worked; 0 if the scenario has no costs */
+    uint64_t messages, bytes; /* sent and received, including the requests and answers of clients */
+};
+
+struct world_counters { /* totals over all nodes; counting starts before time 0 */
+    /* Traffic between nodes. The simulator counts the protocol's messages, including lost ones. A real network counts
+     * the frames that arrived, including their headers and TCP's own frames. */
+    uint64_t messages, message_bytes;
+    uint64_t syncs;                      /* disk syncs; COUNT_UNKNOWN if the world cannot observe them */
+    uint64_t fast_commits, slow_commits; /* as in struct probe; 0 where there is no fast path */
+    /* Processor time of the node processes. The simulator counts its whole thread, including clients and checks. */
+    uint64_t cpu_ns;
+    struct node_counters node[RUN_NODES_MAX];
+};
+#define COUNT_UNKNOWN UINT64_MAX
+
+struct trace_note { /* one line of the trace as data */
+    enum note_kind {
+        NOTE_STEP,        /* the node gets an input; the following notes are its reaction */
+        NOTE_EFFECT,      /* an ordinary effect of the node, such as a log append */
+        NOTE_RARE_EFFECT, /* a rare effect: a new role, a truncation or an installed snapshot */
+        NOTE_SEND,
+        NOTE_DOWN,    /* the node dies */
+        NOTE_STATE,   /* the node's state after a step; has no line in the trace */
+        NOTE_ENDED,   /* an operation ends */
+        NOTE_MEMBERS, /* an effect: the node uses another configuration */
+        NOTE_LOST,    /* a message does not reach its receiver, although it left */
+        NOTE_DURABLE, /* the node's writes up to the number `index` are durable; has no line in the trace */
+    } kind;
+    uint64_t time_ns;
+    uint8_t node, peer;     /* endpoints; the peer sent or gets the message */
+    uint64_t message;       /* the number of the message (STEP, SEND; 0 for other inputs) or operation (ENDED) */
+    const char *text;       /* for NOTE_STATE: the protocol's word for a term, as a static string */
+    struct frame_fate fate; /* for NOTE_SEND: what the network does with the message */
+    uint8_t role;           /* for NOTE_STATE: the node's role */
+    uint64_t term, last_index, durable_index, commit_index;
+    enum trace_step { TRACE_STEP_OTHER, TRACE_STEP_BOOT, TRACE_STEP_SYNCED } step; /* STEP: the kind of input */
+    const struct effect *effect; /* of an effect that the protocol asked for */
+    uint64_t began_ns;           /* when the message was sent, or the sync was requested */
+    enum note_route { ROUTE_PEERS, ROUTE_REQUEST, ROUTE_ANSWER } route; /* of a message, like the fields below */
+    struct bytes payload;
+    const char *service;   /* takes the place of the client, as "lin-kv" for a node program; or NULL */
+    uint64_t token, index; /* the try; the log position that an ok answer reflects, or else UINT64_MAX */
+    uint32_t op;           /* of a request that is being sent; UINT32_MAX if it is for no operation */
+};
+
+#define LATE_PACKET_NS (100 * NS_PER_MS) /* a packet is late if it takes this much longer than its link's latency */
+struct late_packet {                     /* between two nodes on the simulated kernel */
+    uint64_t sent_ns, arrived_ns;
+    uint8_t from, to;
+};
+struct late_packet_listener {
+    void (*call)(void *ctx, const struct late_packet *p); /* may be NULL */
+    void *ctx;
+};
+
+#define WAKE_NODE_SHIFT 32 /* wake_at_moment adds the node's number to the tag at this bit */
+
+enum world_end {
+    WORLD_TIME,      /* ran until the given time */
+    WORLD_STOPPED,   /* the caller set `stopping` */
+    WORLD_VIOLATION, /* an invariant failed; world_ops.violation describes it */
+    WORLD_FAILED,    /* an internal error of the world */
+};
+
+/* The mechanisms of membership. harness/worlds/members/ decides when to use them. */
+struct membership_ops {
+    /* Returns false if the node is down, or has not told its members yet. */
+    bool (*view)(struct world *w, uint8_t node, struct members_view *out);
+    /* Gives a vacant place a new node with an empty disk, and returns its id. The world starts the node as soon as
+     * the target allows, which may be after the cluster has accepted it, unless a fault keeps it down. */
+    struct member_id (*enlist)(struct world *w, uint8_t node);
+    void (*retire)(struct world *w, uint8_t node); /* kills the node; its place is then vacant */
+    /* Sends the request to the node `via`. One on_change_answer follows in a bounded time, never from inside this call.
+     * The world may do a part of the change and answer ANSWER_ACCEPTED; the caller asks until the views show it. */
+    void (*ask)(struct world *w, uint8_t via, const struct member_change *change, uint64_t tag);
+};
+
+struct world_ops {
+    void (*free)(struct world *w);
+    uint64_t (*now_ns)(const struct world *w);
+    void (*wake_at)(struct world *w, uint64_t time_ns, uint64_t tag); /* wakes once; a past time means now */
+    enum world_end (*run_until)(struct world *w, uint64_t time_ns);
+    /* Starts an operation on an idle client, and returns the first node that it asks. Exactly one on_complete follows,
+     * never from inside this call. A timeout ends it as OP_INFO, after which the client starts a new session. */
+    uint8_t (*submit)(struct world *w, uint32_t client, const struct world_op *op);
+    /* Returns the fault's id, which is above 0. Returns 0 with e set for an unknown node or an unsupported fault. */
+    uint32_t (*fault_begin)(struct world *w, const struct fault_spec *spec, struct error *e);
+    struct fault_evidence (*fault_end)(struct world *w, uint32_t fault);
+    uint8_t (*leader)(const struct world *w); /* the live leader of the highest term, or NODE_UNKNOWN */
+    /* Asks the leader to hand over to a node. False if there is no leader or the target cannot transfer. */
+    bool (*transfer)(struct world *w, uint8_t to);
+    struct node_status (*node_status)(const struct world *w, uint8_t node);
+    void (*counters)(const struct world *w, struct world_counters *out);
+    /* Returns the message of the invariant that failed and sets its name; NULL if none failed. */
+    const char *(*violation)(const struct world *w, const char **invariant);
+    /* Adds the world's final counts to the history as SAMPLE_LINK samples. May be NULL. */
+    void (*add_final_samples)(struct world *w);
+    /* Wakes the caller once, when one of the nodes reaches `moment` (see `harrow moments`). Returns -1 for an
+     * unknown moment. Only worlds with the capability FAULT_MOMENTS support this call. */
+    int (*wake_at_moment)(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
+    /* Returns the latest digest of a node, and goes on asking for digests. Only for a target with `has_digest`. */
+    void (*digest)(struct world *w, uint8_t node, struct node_digest *out);
+    /* Only in simulated time: draws all further random numbers from this seed. */
+    void (*reseed)(struct world *w, uint64_t seed);
+};
+struct world {
+    const struct world_ops *ops;
+    const struct membership_ops *membership; /* NULL if the target's membership is fixed */
+    struct world_caller caller;
+    uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
+    uint32_t non_voters;         /* set by the caller: mask of the places that are no voters now, vacant or not */
+    uint32_t non_members;        /* those of them that are no learners either; clients and checks leave them out */
+    uint32_t restores;           /* how often a new cluster was formed from a backup */
+    uint32_t capabilities;       /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
+    const char *no_fuse;         /* why this machine lacks FAULT_FUSE, with the cure; or NULL */
+    bool partial_order;          /* the target orders only conflicting commands: no ranges, revisions or leases */
+    bool several_leaders;        /* `leader` returns only one of them; their status has the role of a leader */
+    uint32_t not_serving;        /* mask of the nodes that clients never ask */
+    bool stopping;               /* set by the caller: run_until returns after the current callback and clears it */
+    uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
+    struct message_counts messages;
+    /* Set by the caller of a simulated world to get a line of text for every event, or NULL. Set it before the nodes
+     * boot, or the trace omits some of their effects. */
+    void (*trace)(void *ctx, const char *line);
+    void (*note)(void *ctx, const struct trace_note *n); /* like `trace`, but as data; needs `trace`; optional */
+    void *trace_ctx;
+    struct late_packet_listener on_late_packet; /* set by the caller */
+    uint32_t dead;                              /* set by the caller: mask of the nodes that never restart */
+    /* Set by the caller if clients stay on one side: for each node, the nodes that a partition separates from it. */
+    uint32_t other_sides[RUN_NODES_MAX];
+    /* In real time, harrow itself can fall behind. The world counts the windows of 0.1 s in which that happened, and
+     * keeps the longest delay. Times measured in those windows say nothing about the system. */
+    bool real_time;
+    uint64_t late_windows, late_worst_ns;
+    uint64_t starved_windows; /* windows in which a node waited for a processor; treated like late ones */
+    /* A problem of the machine that runs harrow, such as a full disk, or NULL. Failures that it can explain become
+     * unknown. */
+    const char *machine_fault;
+    const char *host_problem; /* names a host that was lost, late or broken, or is NULL; the run is then unknown */
+    json_t *hosts, *links;    /* on several machines, after add_final_samples: as in the result; the world owns them */
+    struct node_failure *failures; /* in the order of time; the world owns them */
+    size_t failures_count, failures_capacity;
+    bool discards_disks;    /* set before `free`: the disks of nodes on other hosts need not come back */
+    bool has_assertions;    /* a node has reported the result of an assertion */
+    const char *notice;     /* a warning for the user, or NULL */
+    const char *weak_fault; /* a warning that a fault works only in part on this machine, or NULL */
+    bool halted;            /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or `mistake` says why */
+    struct node_mistake {   /* how a node program broke Maelstrom's protocol; the world owns the texts */
+        char *text, *last_lines; /* each may be NULL */
+        bool certain;            /* false if the program has only exceeded a limit of harrow */
+    } mistake;
+};
+
+static inline uint64_t world_now_ns(const struct world *w) {
+    return w->ops->now_ns(w);
+}
+
+/* Adds a sample to the history at the current time; `text` may be NULL. */
+static inline void world_sample(const struct world *w, struct sample s, const char *text) {
+    s.time_ns = world_now_ns(w);
+    s.text = text ? history_intern(w->caller.history, text) : NO_STRING;
+    history_sample(w->caller.history, s);
+}
+
+/* Reports an exit at the current time; `how` becomes its text. */
+static inline void world_exit(const struct world *w, struct node_exit x, const char *how) {
+    x.time_ns = world_now_ns(w);
+    x.text = history_intern(w->caller.history, how);
+    if (w->caller.on_exit) w->caller.on_exit(w->caller.ctx, &x);
+}
+
+/* Logs why a fault had no effect on a node. If all faults of a kind have no effect, the run's result cites `why`. */
+static inline void world_no_effect(const struct world *w, uint8_t node, const char *fault, const char *why) {
+    char *text = xformat("%s had no effect: %s", fault, why);
+    world_sample(w, (struct sample){.kind = SAMPLE_LOG, .node = node}, text);
+    free(text);
+    if (w->caller.on_no_effect) w->caller.on_no_effect(w->caller.ctx, node, why);
+}
+
+/* Creates the deterministic simulator (sim/). Returns NULL with e set for an unknown target or mutant. sim_reset
+ * prepares it for another run, with the same results as a new one, but faster. */
+struct world *sim_new(const struct world_config *c, struct world_caller caller, struct error *e);
+int sim_reset(struct world *w, const struct world_config *c, struct error *e);

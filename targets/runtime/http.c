@@ -1,0 +1,424 @@
+/* The module `http`, built on libcurl, with one persistent connection per handle. Requests run in a multi handle, since
+ * its poll can also wait for the descriptor that cancels a call.
+ *
+ * If a reused connection dies before the first byte of an answer, libcurl resends the request, even a POST. A write
+ * could then happen twice, or have happened although the second connection is refused. So CURLOPT_PREREQFUNCTION allows
+ * only one attempt, and sets `sent`. */
+#include "targets/runtime/tls.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <curl/curl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/un.h>
+
+#define HTTP_TYPE "http connection"
+#define METHOD_NAME_BYTES 32
+#define CONNECTION_MAX_AGE_S 1000000L
+
+struct http {
+    CURLM *multi;
+    CURL *easy;
+    char *base;                 /* http://address:port */
+    struct curl_slist *headers; /* the request's headers; kept here, like `url`, so a Lua error leaks nothing */
+    char *url;
+    struct buffer head, answer; /* the answer's headers as they came, and its body */
+    size_t returned, searched;  /* how many body bytes were returned as lines, and how many were searched for \n */
+    const char *failure;        /* why a stream failed; reported after its remaining lines */
+    bool active, sent;
+    struct state *state; /* the Lua state that made the current request */
+    uint64_t deadline_ns;
+    struct tls tls;
+    int fd; /* the current socket, in simulated time */
+};
+
+/* libcurl's callback for the headers and the body of an answer. */
+static size_t append_received_data(char *data, size_t size, size_t count, void *into) {
+    struct buffer *b = into;
+    if (size * count > THIRD_PARTY_ANSWER_BYTES_MAX - b->size) return 0;
+    buffer_append(b, data, size * count);
+    return size * count;
+}
+
+static int allow_one_attempt(void *ctx, char *to, char *from, int to_port, int from_port) {
+    struct http *h = ctx;
+    if (h->sent) return CURL_PREREQFUNC_ABORT;
+    h->sent = true;
+    return CURL_PREREQFUNC_OK;
+}
+
+static void init_curl(void) {
+    curl_global_init(CURL_GLOBAL_DEFAULT);
+}
+
+static bool curl_uses_openssl(void) {
+    const char *library = curl_version_info(CURLVERSION_NOW)->ssl_version;
+    return library && strncmp(library, "OpenSSL/", strlen("OpenSSL/")) == 0;
+}
+
+static int http_connect(lua_State *L) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    const char *base = luaL_checkstring(L, 1);
+    bool known = strncmp(base, "http://", 7) == 0 || strncmp(base, "https://", 8) == 0;
+    luaL_argcheck(L, known, 1, "an address must look like http://10.77.0.1:2379");
+    bool secure = strncmp(base, "https://", 8) == 0, has_tls = !lua_isnoneornil(L, 2);
+    luaL_argcheck(L, secure || !has_tls, 1, "with TLS, an address must begin with https://");
+    state_for_io(L);
+    pthread_once(&once, init_curl);
+    if (has_tls && !curl_uses_openssl()) return luaL_error(L, "TLS needs a libcurl that is built with OpenSSL");
+    struct http *h = lua_newuserdatauv(L, sizeof *h, 0);
+    *h = (struct http){0};
+    state_hold(L, HTTP_TYPE);
+    if (has_tls) tls_read(L, 2, &h->tls);
+    if (secure) tls_seed(&h->tls, state_of(L));
+    h->multi = curl_multi_init();
+    h->easy = curl_easy_init();
+    if (!h->multi || !h->easy) return luaL_error(L, "out of memory in libcurl");
+    size_t size = strlen(base);
+    while (size && base[size - 1] == '/') size--;
+    h->base = xformat("%.*s", (int)size, base);
+    return 1;
+}
+
+/* Ends the request; libcurl closes the connection if the answer is not complete. */
+static void stop_request(struct http *h) {
+    tls_enter(&h->tls); /* the message that closes a session may need random numbers */
+    if (h->active) curl_multi_remove_handle(h->multi, h->easy);
+    tls_draw_from(NULL);
+    h->active = false;
+}
+
+static void reset_request(struct http *h) {
+    stop_request(h);
+    curl_slist_free_all(h->headers);
+    free(h->url);
+    h->headers = NULL;
+    h->url = NULL;
+    h->failure = NULL;
+    h->head.size = h->answer.size = h->returned = h->searched = 0;
+    h->sent = false;
+}
+
+static int http_close(lua_State *L) {
+    struct http *h = luaL_checkudata(L, 1, HTTP_TYPE);
+    reset_request(h);
+    tls_enter(&h->tls);
+    if (h->easy) curl_easy_cleanup(h->easy);
+    if (h->multi) curl_multi_cleanup(h->multi);
+    tls_draw_from(NULL);
+    tls_free(&h->tls);
+    free(h->base);
+    buffer_free(&h->head);
+    buffer_free(&h->answer);
+    *h = (struct http){0};
+    return 0;
+}
+
+/* In simulated time, libcurl connects to a UNIX socket that leads to an established simulated connection. */
+static curl_socket_t open_simulated_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *to) {
+    struct http *h = ctx;
+    struct sockaddr_in address;
+    struct sockaddr_un entry_point;
+    if (to->family != AF_INET) return CURL_SOCKET_BAD;
+    memcpy(&address, &to->addr, sizeof address);
+    const struct third_party_io *io = h->state->io;
+    tls_draw_from(NULL);
+    int failed = io->connect(io->ctx, address.sin_addr.s_addr, ntohs(address.sin_port), h->deadline_ns, &entry_point,
+                             &to->addrlen);
+    tls_enter(&h->tls);
+    if (failed) return CURL_SOCKET_BAD;
+    to->family = AF_UNIX;
+    to->protocol = 0;
+    memcpy((void *)&to->addr, &entry_point, to->addrlen); /* libcurl has room for any address there */
+    return h->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+}
+
+/* Waits in simulated time until the socket is readable. If its send buffer is full, also wakes when it is writable. */
+static void wait_simulated(struct http *h) {
+    struct pollfd writable = {.fd = h->fd, .events = POLLOUT};
+    long timeout_ms = -1;
+    curl_multi_timeout(h->multi, &timeout_ms);
+    if (timeout_ms == 0) return;
+    short events = POLLIN | (poll(&writable, 1, 0) == 0 ? POLLOUT : 0);
+    state_wait(h->state, h->fd, events, h->deadline_ns);
+}
+
+/* Runs the request until it ends or `enough` returns true. Returns a failure code, or NULL. */
+static const char *run_request(struct http *h, bool (*enough)(struct http *)) {
+    struct state *s = h->state;
+    struct curl_waitfd cancel = {.fd = s->cancel_fd, .events = CURL_WAIT_POLLIN};
+    unsigned extra = s->cancel_fd >= 0 ? 1 : 0;
+    for (;;) {
+        int running = 0, ready = 0;
+        tls_enter(&h->tls);
+        CURLMcode failed = curl_multi_perform(h->multi, &running);
+        tls_draw_from(NULL);
+        if (failed) return "lost";
+        if (!running) break;
+        if (enough && enough(h)) return NULL;
+        uint64_t now_ns = state_now(s);
+        if (atomic_load(&s->cancelled)) return "cancelled";
+        if (now_ns >= h->deadline_ns) return "timeout";
+        if (s->io) {
+            wait_simulated(h);
+            continue;
+        }
+        uint64_t left_ms = (h->deadline_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS;
+        if (curl_multi_poll(h->multi, &cancel, extra, left_ms > 1000 ? 1000 : (int)left_ms, &ready)) return "lost";
+    }
+    int left = 0;
+    const CURLMsg *message = curl_multi_info_read(h->multi, &left);
+    CURLcode code = message ? message->data.result : CURLE_RECV_ERROR;
+    stop_request(h);
+    switch (code) {
+    case CURLE_OK: return NULL;
+    case CURLE_OPERATION_TIMEDOUT: return "timeout";
+    case CURLE_COULDNT_CONNECT:
+    case CURLE_COULDNT_RESOLVE_HOST: return h->sent ? "lost" : "connect";
+    case CURLE_WRITE_ERROR: return "too large";                  /* append_received_data refused more data */
+    default: return h->sent ? "lost" : curl_easy_strerror(code); /* such as a certificate that is not accepted */
+    }
+}
+
+/* Adds a request header. An empty header is written as "Name;", because libcurl drops "Name:". */
+static void add_header(struct http *h, const char *name, const char *value) {
+    bool empty = value[strspn(value, " \t")] == 0;
+    char *line = empty ? xformat("%s;", name) : xformat("%s: %s", name, value);
+    h->headers = curl_slist_append(h->headers, line);
+    free(line);
+}
+
+/* Reads the option `headers`. A JSON body gets its Content-Type unless the caller sets one. */
+static void read_headers(lua_State *L, struct http *h, int options, struct bytes body) {
+    h->headers = curl_slist_append(h->headers, "Expect:"); /* avoids waiting a round trip for 100 Continue */
+    bool has_content_type = false;
+    const char *traceparent = h->state->traceparent;
+    if (lua_istable(L, options) && lua_getfield(L, options, "headers") != LUA_TNIL) {
+        if (!lua_istable(L, -1))
+            luaL_error(L, "headers must be a table of strings, indexed by name, not a %s", luaL_typename(L, -1));
+        for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
+            if (lua_type(L, -2) != LUA_TSTRING)
+                luaL_error(L, "headers must be a table of strings, indexed by name, not a list");
+            const char *name = lua_tostring(L, -2);
+            if (!lua_isstring(L, -1)) luaL_error(L, "header %s must be a string, not a %s", name, luaL_typename(L, -1));
+            add_header(h, name, lua_tostring(L, -1));
+            has_content_type = has_content_type || strcasecmp(name, "Content-Type") == 0;
+            if (strcasecmp(name, "traceparent") == 0) traceparent = NULL;
+        }
+    }
+    if (!has_content_type && is_json(body)) add_header(h, "Content-Type", "application/json");
+    if (traceparent) add_header(h, "traceparent", traceparent);
+}
+
+static CURLcode configure_tls(CURL *easy, void *context, void *ctx) {
+    const struct http *h = ctx;
+    return tls_configure(&h->tls, h->state, context) ? CURLE_OK : CURLE_SSL_CERTPROBLEM;
+}
+
+static void set_tls_options(struct http *h) {
+    if ((!h->tls.authorities && !h->tls.simulated) || !curl_uses_openssl()) return;
+    curl_easy_setopt(h->easy, CURLOPT_SSL_CTX_FUNCTION, configure_tls);
+    curl_easy_setopt(h->easy, CURLOPT_SSL_CTX_DATA, h);
+    curl_easy_setopt(h->easy, CURLOPT_SSL_SESSIONID_CACHE, 0L); /* a resumed session reveals its age in real time */
+    if (!h->tls.authorities) return;
+    curl_easy_setopt(h->easy, CURLOPT_CAINFO, NULL);
+    curl_easy_setopt(h->easy, CURLOPT_CAPATH, NULL);
+}
+
+static void set_curl_options(struct http *h, const char *method, struct bytes body) {
+    curl_easy_reset(h->easy);
+    curl_easy_setopt(h->easy, CURLOPT_URL, h->url);
+    curl_easy_setopt(h->easy, CURLOPT_HTTPHEADER, h->headers);
+    curl_easy_setopt(h->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+#if LIBCURL_VERSION_NUM >= 0x075500
+    curl_easy_setopt(h->easy, CURLOPT_PROTOCOLS_STR, "http,https");
+#else
+    curl_easy_setopt(h->easy, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
+#endif
+    curl_easy_setopt(h->easy, CURLOPT_PROXY, "");
+    curl_easy_setopt(h->easy, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(h->easy, CURLOPT_TCP_NODELAY, 1L);
+    curl_easy_setopt(h->easy, CURLOPT_WRITEFUNCTION, append_received_data);
+    curl_easy_setopt(h->easy, CURLOPT_WRITEDATA, &h->answer);
+    curl_easy_setopt(h->easy, CURLOPT_HEADERDATA, &h->head);
+    curl_easy_setopt(h->easy, CURLOPT_PREREQFUNCTION, allow_one_attempt);
+    curl_easy_setopt(h->easy, CURLOPT_PREREQDATA, h);
+    if (strcmp(method, "HEAD") == 0) { /* the answer has a Content-Length but no body */
+        curl_easy_setopt(h->easy, CURLOPT_NOBODY, 1L);
+    } else if (body.data) {
+        curl_easy_setopt(h->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.size);
+        curl_easy_setopt(h->easy, CURLOPT_COPYPOSTFIELDS, body.data); /* copied, as Lua may free the body */
+    }
+    curl_easy_setopt(h->easy, CURLOPT_CUSTOMREQUEST, method);
+    set_tls_options(h);
+    if (!h->state->io) return;
+    curl_easy_setopt(h->easy, CURLOPT_OPENSOCKETFUNCTION, open_simulated_socket);
+    curl_easy_setopt(h->easy, CURLOPT_OPENSOCKETDATA, h);
+    curl_easy_setopt(h->easy, CURLOPT_MAXAGE_CONN, CONNECTION_MAX_AGE_S); /* libcurl counts this in real seconds */
+}
+
+/* Sends a request and runs it until `enough` returns true. Pushes the status, or nil, a failure code and `sent`, and
+ * returns the number of values. body_at is 0 if there is no body. */
+static int send_request(lua_State *L, const char *method, int path_at, int body_at, int options_at,
+                        bool (*enough)(struct http *)) {
+    struct http *h = luaL_checkudata(L, 1, HTTP_TYPE);
+    if (!h->easy) return luaL_error(L, "this http connection is closed");
+    struct state *s = state_for_io(L);
+    const char *path = luaL_checkstring(L, path_at);
+    luaL_argcheck(L, *path == '/', path_at, "a path must begin with /");
+    luaL_argcheck(L, !path[strcspn(path, " \t\r\n")], path_at, "a path cannot contain spaces; use http.escape(text)");
+    struct bytes body = {0};
+    bool body_optional = strcmp(method, "POST") != 0 && strcmp(method, "PUT") != 0 && strcmp(method, "PATCH") != 0;
+    if (body_at && !(body_optional && lua_isnoneornil(L, body_at)))
+        body.data = (const uint8_t *)luaL_optlstring(L, body_at, "", &body.size);
+    lua_settop(L, options_at);
+    uint64_t deadline_ns = options_take(L, options_at, "headers");
+    reset_request(h);
+    if (state_now(s) >= deadline_ns) return state_failure(L, "timeout", false);
+
+    h->state = s;
+    h->deadline_ns = deadline_ns;
+    h->url = xformat("%s%s", h->base, path);
+    read_headers(L, h, options_at, body);
+    set_curl_options(h, method, body);
+    h->active = curl_multi_add_handle(h->multi, h->easy) == CURLM_OK;
+    h->failure = run_request(h, enough);
+    if (h->failure) stop_request(h);
+    if (h->failure && !h->sent) snprintf(s->unreachable, sizeof s->unreachable, "%s", h->base);
+    if (h->failure && !(enough && enough(h))) return state_failure(L, h->failure, h->sent);
+    long status = 0;
+    curl_easy_getinfo(h->easy, CURLINFO_RESPONSE_CODE, &status);
+    lua_pushinteger(L, (lua_Integer)status);
+    return 1;
+}
+
+/* Performs a whole request. Returns to Lua the status and the body, or else nil, a failure code and `sent`. */
+static int perform_request(lua_State *L, const char *method, int path_at, int body_at, int options_at) {
+    int results = send_request(L, method, path_at, body_at, options_at, NULL);
+    if (results > 1) return results;
+    const struct http *h = lua_touserdata(L, 1);
+    lua_pushlstring(L, h->answer.size ? (const char *)h->answer.data : "", h->answer.size);
+    return 2;
+}
+
+static int http_get(lua_State *L) {
+    return perform_request(L, "GET", 2, 0, 3);
+}
+
+static int http_delete(lua_State *L) {
+    return perform_request(L, "DELETE", 2, 0, 3);
+}
+
+static int http_post(lua_State *L) {
+    return perform_request(L, "POST", 2, 3, 4);
+}
+
+static int http_put(lua_State *L) {
+    return perform_request(L, "PUT", 2, 3, 4);
+}
+
+static int http_request(lua_State *L) {
+    char method[METHOD_NAME_BYTES] = "";
+    const char *given = luaL_checkstring(L, 2);
+    luaL_argcheck(L, *given && strlen(given) < sizeof method, 2, "a method must be a word such as GET");
+    for (size_t i = 0; given[i]; i++) method[i] = (char)toupper((unsigned char)given[i]);
+    return perform_request(L, method, 3, 4, 5);
+}
+
+static bool answer_has_started(struct http *h) {
+    static const char end[] = "\r\n\r\n";
+    size_t size = sizeof end - 1;
+    return h->answer.size || (h->head.size >= size && memcmp(h->head.data + h->head.size - size, end, size) == 0);
+}
+
+/* stream(path, body [, options]) returns the status once the answer begins, or else nil, a failure code and `sent`. */
+static int http_stream(lua_State *L) {
+    return send_request(L, "POST", 2, 3, 4, answer_has_started);
+}
+
+static bool has_complete_line(struct http *h) {
+    const uint8_t *from = h->answer.data;
+    if (h->searched < h->answer.size && memchr(from + h->searched, '\n', h->answer.size - h->searched)) return true;
+    h->searched = h->answer.size;
+    return false;
+}
+
+/* Removes the lines that were already returned from the buffer. */
+static void drop_returned_lines(struct http *h) {
+    h->answer.size -= h->returned;
+    if (h->returned) memmove(h->answer.data, h->answer.data + h->returned, h->answer.size);
+    h->searched = h->answer.size;
+    h->returned = 0;
+}
+
+/* receive([seconds]) returns the next line of the stream without its newline, or nil at the end. On failure it returns
+ * nil, a failure code and `sent`. If `seconds` is given, the stream stays open after a timeout. */
+static int http_receive(lua_State *L) {
+    struct http *h = luaL_checkudata(L, 1, HTTP_TYPE);
+    bool has_timeout = !lua_isnoneornil(L, 2);
+    h->state = state_for_io(L);
+    if (has_timeout) h->deadline_ns = state_deadline(L, 2);
+    if (!has_complete_line(h) && h->active) {
+        drop_returned_lines(h);
+        const char *failure = run_request(h, has_complete_line);
+        if (failure && has_timeout && strcmp(failure, "timeout") == 0) return state_failure(L, failure, true);
+        h->failure = failure;
+        if (h->failure) stop_request(h);
+    }
+    if (h->failure && !has_complete_line(h)) return state_failure(L, h->failure, true);
+    size_t size = h->answer.size - h->returned;
+    if (!size) {
+        lua_pushnil(L);
+        return 1;
+    }
+    const char *line = (const char *)h->answer.data + h->returned, *end = memchr(line, '\n', size);
+    if (end) size = (size_t)(end - line);
+    h->returned += size + (end != NULL);
+    h->searched = h->returned;
+    if (end && size && end[-1] == '\r') size--;
+    lua_pushlstring(L, line, size);
+    return 1;
+}
+
+/* header(name) returns the value of that header in the last answer, or nil. */
+static int http_header(lua_State *L) {
+    const struct http *h = luaL_checkudata(L, 1, HTTP_TYPE);
+    size_t size;
+    const char *name = luaL_checklstring(L, 2, &size);
+    const char *line = h->head.size ? (const char *)h->head.data : NULL, *end = line + h->head.size;
+    for (const char *next; line && line < end; line = next) {
+        next = memchr(line, '\n', (size_t)(end - line));
+        next = next ? next + 1 : end;
+        if ((size_t)(next - line) <= size || line[size] != ':' || strncasecmp(line, name, size) != 0) continue;
+        const char *from = line + size + 1, *to = next;
+        while (from < to && isspace((unsigned char)*from)) from++;
+        while (to > from && isspace((unsigned char)to[-1])) to--;
+        lua_pushlstring(L, from, (size_t)(to - from));
+        return 1;
+    }
+    lua_pushnil(L);
+    return 1;
+}
+
+/* http.escape(text) returns the text percent-encoded, for use in a path or a query. */
+static int http_escape(lua_State *L) {
+    size_t size;
+    const char *text = luaL_checklstring(L, 1, &size);
+    char *escaped = curl_easy_escape(NULL, text, (int)size);
+    if (!escaped) return luaL_error(L, "out of memory in libcurl");
+    lua_pushstring(L, escaped);
+    curl_free(escaped);
+    return 1;
+}
+
+int http_module(lua_State *L) {
+    static const luaL_Reg methods[] = {{"get", http_get},       {"delete", http_delete},   {"post", http_post},
+                                       {"put", http_put},       {"header", http_header},   {"request", http_request},
+                                       {"stream", http_stream}, {"receive", http_receive}, {"close", http_close},
+                                       {"__gc", http_close},    {"__close", http_close},   {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"connect", http_connect}, {"escape", http_escape}, {NULL, NULL}};
+    return module_open(L, HTTP_TYPE, methods, functions);
+}

@@ -1,0 +1,450 @@
+/* Polls the nodes. Each node has a thread that calls ready() and status(), so a node that hangs delays only its own
+ * answers. One more thread calls leader() if the target file has it.
+ *
+ * The same threads run the steps that must come first: the last one setup(), and that of each node started(). */
+#include "targets/runtime/pool_internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#define POLL_TIMEOUT_NS NS_PER_S /* longer than a healthy node takes to answer */
+#define READY_AGAIN_NS NS_PER_S  /* how often to call ready() while it returns true; it may cost a round of consensus */
+#define DIGEST_TIMEOUT_NS (5 * NS_PER_S)
+#define ERRORS_BEFORE_REPORT 20 /* a bug in the target file is printed after this many polls in a row */
+
+struct poller {
+    struct third_party_pool *pool;
+    pthread_t thread;
+    bool started;
+    uint32_t node; /* equal to the cluster's size for the poller that calls leader() */
+    uint64_t period_ns;
+    uint8_t transfer_to; /* under the pool's lock: the target of a requested transfer, or NODE_NONE */
+    uint32_t starts;     /* under the pool's lock: how often the node, or any node, was started */
+    uint64_t ready_ns;   /* when ready() last returned */
+    uint32_t tried;      /* the value of `starts` for which started() was last called */
+    uint32_t greeted;    /* and for which it has succeeded */
+    bool greeting;       /* under the pool's lock: started() is running */
+    int cancel_fd;       /* becomes readable to stop the poller, or to cancel started() */
+    struct state state;
+    uint32_t mistakes;                    /* polls in a row that hit a bug in the file while the node was ready */
+    struct third_party_node_state answer; /* under the pool's lock; the poller of leader() sets only `leader` */
+    struct node_digest digest;            /* under the pool's lock */
+    struct third_party_members members;   /* under the pool's lock */
+    _Atomic bool vacant, replaced;        /* the place has no node now; it had another one when `state` was opened */
+};
+
+int poll_init(struct third_party_pool *p) {
+    p->pollers = xcalloc(p->cluster.size + 1, sizeof *p->pollers);
+    for (uint32_t i = 0; i <= p->cluster.size; i++) {
+        p->pollers[i] = (struct poller){.pool = p, .node = i, .transfer_to = NODE_NONE, .answer.leader = NODE_NONE};
+        p->pollers[i].vacant = i < p->cluster.size && i >= p->cluster.size - p->cluster.spares;
+        if ((p->pollers[i].cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0) return -1;
+        p->pollers_count++;
+    }
+    return 0;
+}
+
+/* Converts a node number from Lua, which counts from 1. Any other value gives NODE_NONE. */
+static uint8_t read_node_number(lua_State *L, int at, uint32_t size) {
+    int is_number = 0;
+    lua_Integer number = lua_tointegerx(L, at, &is_number);
+    return is_number && number >= 1 && number <= (lua_Integer)size ? (uint8_t)(number - 1) : NODE_NONE;
+}
+
+static uint64_t read_number_field(lua_State *L, const char *name) {
+    lua_getfield(L, -1, name);
+    lua_Integer number = lua_tointeger(L, -1);
+    lua_pop(L, 1);
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+static enum role read_role_field(lua_State *L) {
+    static const struct {
+        const char *text;
+        enum role role;
+    } roles[] = {
+        {"candidate", ROLE_CANDIDATE}, {"leader", ROLE_LEADER}, {"primary", ROLE_LEADER}, {"master", ROLE_LEADER}};
+    lua_getfield(L, -1, "role");
+    const char *text = lua_tostring(L, -1);
+    enum role role = ROLE_FOLLOWER;
+    for (size_t i = 0; text && i < sizeof roles / sizeof *roles; i++)
+        if (strcmp(roles[i].text, text) == 0) role = roles[i].role;
+    lua_pop(L, 1);
+    return role;
+}
+
+struct poll_query {
+    struct poller *poller;
+    uint8_t transfer_to;
+    struct third_party_node_state answer;
+};
+
+/* Explains why a function `ready` did not return true, if anything is known. Its second result is on top of the
+ * stack. */
+static void explain_not_ready(lua_State *L, const struct poller *po, const char *function, struct error *e) {
+    const char *address = po->pool->cluster.nodes[po->node].address, *failure = po->state.failure;
+    if (lua_type(L, -1) == LUA_TSTRING && !(failure && strcmp(failure, lua_tostring(L, -1)) == 0))
+        error_set(e, "%s does not return true: %s", function, lua_tostring(L, -1));
+    else if (failure && strcmp(failure, "connect") == 0)
+        error_set(e, "%s does not return true; it cannot connect to %s, and the node must listen on %s", function,
+                  po->state.unreachable, address);
+    else if (failure)
+        error_set(e, "%s does not return true; the node must listen on %s (the last call failed with \"%s\")", function,
+                  address, failure);
+}
+
+static int poll_node(lua_State *L) {
+    struct poll_query *a = lua_touserdata(L, 1);
+    const struct third_party_pool *p = a->poller->pool;
+    if (!a->answer.ready && !a->answer.starting) {
+        state_call(L, "ready", a->poller->node, 2);
+        a->answer.ready = lua_toboolean(L, -2);
+        if (!a->answer.ready) explain_not_ready(L, a->poller, "ready()", &a->answer.error);
+        a->poller->ready_ns = state_now(&a->poller->state);
+    }
+    if (!third_party_has(p->target, "status")) return 0;
+    state_call(L, "status", a->poller->node, 1);
+    if (!lua_istable(L, -1)) return 0;
+    a->answer.known = true;
+    a->answer.role = (uint8_t)read_role_field(L);
+    a->answer.term = read_number_field(L, "term");
+    a->answer.applied_index = read_number_field(L, "applied");
+    a->answer.last_index = read_number_field(L, "last");
+    lua_getfield(L, -1, "leader");
+    a->answer.leader = read_node_number(L, -1, p->cluster.size);
+    return 0;
+}
+
+/* Reads the list on top of the stack. The first of the leaders stands for all where only one is asked for. */
+static void read_leaders(lua_State *L, uint32_t size, struct third_party_node_state *out) {
+    if (lua_isnil(L, -1)) return;
+    if (!lua_istable(L, -1)) luaL_error(L, "leaders() must return a list, not a %s", luaL_typename(L, -1));
+    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
+        uint8_t node = read_node_number(L, -1, size);
+        if (node == NODE_NONE) luaL_error(L, "leaders() must return numbers of nodes, from 1 to %d", (int)size);
+        out->leaders |= 1u << node;
+    }
+    if (out->leaders) out->leader = (uint8_t)__builtin_ctz(out->leaders);
+}
+
+static int poll_leader(lua_State *L) {
+    struct poll_query *a = lua_touserdata(L, 1);
+    const struct third_party_pool *p = a->poller->pool;
+    bool several = third_party_has(p->target, "leaders");
+    state_push_file(L);
+    lua_getfield(L, -1, several ? "leaders" : "leader");
+    state_push_cluster(L);
+    lua_call(L, 1, 1);
+    if (several)
+        read_leaders(L, p->cluster.size, &a->answer);
+    else
+        a->answer.leader = read_node_number(L, -1, p->cluster.size);
+    return 0;
+}
+
+static int call_transfer(lua_State *L) {
+    struct poll_query *a = lua_touserdata(L, 1);
+    state_push_file(L);
+    lua_getfield(L, -1, "transfer");
+    state_push_cluster(L);
+    state_push_node(L, a->poller->node);
+    state_push_node(L, a->transfer_to);
+    lua_call(L, 3, 0);
+    return 0;
+}
+
+/* Prints a bug in status() or leader() once; otherwise it would show only as faults that find no leader. Errors while a
+ * node starts or dies are expected, so the bug must persist. */
+static void report_target_file_bug(struct poller *po, const struct third_party_node_state *answer) {
+    struct third_party_pool *p = po->pool;
+    bool polls_leader = po->node == p->cluster.size;
+    po->mistakes = po->state.mistake && (polls_leader || answer->ready) ? po->mistakes + 1 : 0;
+    if (po->mistakes != ERRORS_BEFORE_REPORT || atomic_exchange(&p->reported, true)) return;
+    fprintf(stderr, "%s: %s\n", p->target->name, answer->error.text);
+}
+
+static bool polls_cluster(const struct third_party_target *t) {
+    return third_party_has(t, "leader") || third_party_has(t, "leaders");
+}
+
+static void cancel_call(struct poller *po) {
+    atomic_store(&po->state.cancelled, true);
+    eventfd_write(po->cancel_fd, 1);
+}
+
+/* Shows why a step is not done as the error of the poller's node, or of all nodes. */
+static void report_step(struct poller *po, const struct error *e) {
+    struct third_party_pool *p = po->pool;
+    pthread_mutex_lock(&p->lock);
+    for (uint32_t i = 0; i < p->cluster.size; i++) {
+        if (po->node != i && po->node != p->cluster.size) continue;
+        p->pollers[i].answer.error = *e;
+        p->pollers[i].answer.mistake = po->state.mistake;
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* Tries started() if the node's present process still needs it. Returns whether it does not need it any more. */
+static bool greet_node(struct poller *po) {
+    struct third_party_pool *p = po->pool;
+    struct error e;
+    pthread_mutex_lock(&p->lock);
+    uint32_t starts = po->starts;
+    bool due = po->greeting = starts != po->greeted;
+    if (due && po->tried != starts) error_set(&po->answer.error, "started() has not returned");
+    pthread_mutex_unlock(&p->lock);
+    if (!due) return starts > 0;
+    po->tried = starts;
+    if (step_started(&po->state, po->node, &e))
+        report_step(po, &e);
+    else
+        po->greeted = starts;
+    pthread_mutex_lock(&p->lock);
+    po->greeting = false;
+    if (!p->stop && atomic_exchange(&po->state.cancelled, false)) eventfd_read(po->cancel_fd, &(eventfd_t){0});
+    pthread_mutex_unlock(&p->lock);
+    return po->greeted == starts;
+}
+
+/* Tries setup() once a node has been started. Returns whether it is done. */
+static bool set_up_cluster(struct poller *po) {
+    struct third_party_pool *p = po->pool;
+    pthread_mutex_lock(&p->lock);
+    bool due = po->starts > 0;
+    pthread_mutex_unlock(&p->lock);
+    if (!due) return false;
+    if (!p->setup_hopeless && step_setup(&po->state, &p->setup_hopeless, &p->setup_error) == 0) return true;
+    report_step(po, &p->setup_error);
+    return false;
+}
+
+/* Calls `ready` of the programs that are starting. Bit i is the program at index i of the list. */
+static int poll_programs(lua_State *L) {
+    struct poll_query *a = lua_touserdata(L, 1);
+    state_call(L, "node", a->poller->node, 1);
+    lua_getfield(L, -1, "programs");
+    int list = lua_gettop(L);
+    for (uint32_t i = 1; a->answer.starting >> i; i++, lua_settop(L, list)) {
+        if (!(a->answer.starting >> i & 1)) continue;
+        lua_geti(L, list, i);
+        lua_getfield(L, list + 1, "name");
+        const char *function = lua_pushfstring(L, "ready() of the program %s", lua_tostring(L, -1));
+        lua_getfield(L, list + 1, "ready");
+        lua_call(L, 0, 2);
+        if (lua_toboolean(L, -2)) {
+            a->answer.starting &= ~(1u << i);
+        } else {
+            error_set(&a->answer.error, "%s does not return true", function);
+            explain_not_ready(L, a->poller, function, &a->answer.error);
+        }
+    }
+    return 0;
+}
+
+/* Returns whether no program is starting. This comes before the steps, which may need the later programs. */
+static bool await_programs(struct poller *po) {
+    struct third_party_pool *p = po->pool;
+    pthread_mutex_lock(&p->lock);
+    uint32_t starts = po->starts;
+    struct poll_query a = {.poller = po, .answer = {.leader = NODE_NONE, .starting = po->answer.starting}};
+    pthread_mutex_unlock(&p->lock);
+    if (!a.answer.starting) return true;
+    state_begin(&po->state, state_now(&po->state) + POLL_TIMEOUT_NS);
+    if (state_protect(&po->state, poll_programs, &a, &a.answer.error)) a.answer.mistake = po->state.mistake;
+    pthread_mutex_lock(&p->lock);
+    if (starts == po->starts) po->answer = a.answer;
+    pthread_mutex_unlock(&p->lock);
+    return false;
+}
+
+/* Runs the poller's step if it is due. Returns whether the file's other functions may be called. */
+static bool run_steps(struct poller *po) {
+    const struct third_party_target *t = po->pool->target;
+    bool awaits_setup = third_party_has(t, "setup") && !t->shared;
+    if (po->node == po->pool->cluster.size) return (!awaits_setup || set_up_cluster(po)) && polls_cluster(t);
+    return !awaits_setup && (!third_party_has(t, "started") || greet_node(po));
+}
+
+static void poll_digest(struct poller *po) {
+    struct node_digest digest;
+    digest_call(&po->state, po->node, state_now(&po->state) + DIGEST_TIMEOUT_NS, &digest);
+    pthread_mutex_lock(&po->pool->lock);
+    po->digest = digest;
+    pthread_mutex_unlock(&po->pool->lock);
+}
+
+static void poll_members(struct poller *po, uint32_t starts) {
+    struct third_party_members members;
+    members_list(&po->state, &po->pool->cluster, po->node, state_now(&po->state) + POLL_TIMEOUT_NS, &members);
+    pthread_mutex_lock(&po->pool->lock);
+    if (starts == po->starts) po->members = members;
+    pthread_mutex_unlock(&po->pool->lock);
+}
+
+/* A node may read its role and its term at different times, so one answer proves nothing. */
+static uint64_t led_term(const struct third_party_node_state *a, const struct third_party_node_state *b) {
+    return a->known && b->known && a->role == ROLE_LEADER && b->role == ROLE_LEADER && a->term == b->term ? a->term : 0;
+}
+
+static void poll_once(struct poller *po) {
+    struct third_party_pool *p = po->pool;
+    struct error e;
+    bool polls_leader = po->node == p->cluster.size;
+    uint64_t began_ns = state_now(&po->state);
+    struct poll_query a = {.poller = po, .answer.leader = NODE_NONE};
+    pthread_mutex_lock(&p->lock);
+    uint32_t starts = third_party_has(p->target, "started") && !polls_leader ? po->greeted : po->starts;
+    a.answer.starting = po->answer.starting;
+    a.answer.ready = po->answer.ready && began_ns < po->ready_ns + READY_AGAIN_NS;
+    pthread_mutex_unlock(&p->lock);
+    state_begin(&po->state, began_ns + POLL_TIMEOUT_NS);
+    if (state_protect(&po->state, polls_leader ? poll_leader : poll_node, &a, &e)) {
+        a.answer.known = false;
+        if (!*a.answer.error.text) { /* why the node is not ready says more than what status() then raises */
+            a.answer.mistake = po->state.mistake;
+            error_set(&a.answer.error, "%s%s", po->state.mistake ? TARGET_FILE_ERROR : "", e.text);
+        }
+    } else if (!polls_leader && !a.answer.ready && !*a.answer.error.text) {
+        error_set(&a.answer.error, "ready() does not return true; the node must listen on %s",
+                  p->cluster.nodes[po->node].address);
+    }
+    report_target_file_bug(po, &a.answer);
+    pthread_mutex_lock(&p->lock);
+    a.answer.served = a.answer.ready || po->answer.served;
+    a.answer.led_term = led_term(&po->answer, &a.answer);
+    if (starts == po->starts) po->answer = a.answer; /* otherwise it may be about the previous process */
+    a.transfer_to = po->transfer_to;
+    po->transfer_to = NODE_NONE;
+    pthread_mutex_unlock(&p->lock);
+    if (a.transfer_to != NODE_NONE) {
+        state_begin(&po->state, state_now(&po->state) + POLL_TIMEOUT_NS);
+        state_protect(&po->state, call_transfer, &a, &e); /* the next poll shows whether it worked */
+    }
+    if (p->wants_members && !polls_leader) poll_members(po, starts);
+    if (p->wants_digests && !polls_leader) poll_digest(po);
+}
+
+static void *poller_main(void *ctx) {
+    struct poller *po = ctx;
+    struct error e;
+    uint64_t began_ns;
+    if (state_open(&po->state, po->pool->target, &po->pool->cluster, po->cancel_fd, &e)) return NULL;
+    do {
+        began_ns = state_now(&po->state);
+        if (!po->vacant && atomic_exchange(&po->replaced, false)) { /* forget what the file kept about the old node */
+            state_close(&po->state);
+            if (state_open(&po->state, po->pool->target, &po->pool->cluster, po->cancel_fd, &e)) return NULL;
+        }
+        if (!po->vacant && await_programs(po) && run_steps(po)) poll_once(po);
+    } while (state_wait(&po->state, -1, 0, began_ns + po->period_ns) != WAIT_CANCELLED);
+    state_close(&po->state);
+    return NULL;
+}
+
+void third_party_poll(struct third_party_pool *p, uint64_t period_ns) {
+    for (uint32_t i = 0; i < p->pollers_count; i++) {
+        struct poller *po = &p->pollers[i];
+        bool needed = i < p->cluster.size || polls_cluster(p->target) || third_party_has(p->target, "setup");
+        if (po->started || !needed) continue;
+        po->period_ns = period_ns;
+        po->started = third_party_thread(p, &po->thread, poller_main, po) == 0;
+    }
+}
+
+void poll_end(struct third_party_pool *p) {
+    if (!p->pollers) return;
+    for (uint32_t i = 0; i < p->pollers_count; i++) cancel_call(&p->pollers[i]);
+    for (uint32_t i = 0; i < p->pollers_count; i++)
+        if (p->cluster.io)
+            state_close(&p->pollers[i].state);
+        else if (p->pollers[i].started)
+            pthread_join(p->pollers[i].thread, NULL);
+    for (uint32_t i = 0; i < p->pollers_count; i++) close(p->pollers[i].cancel_fd);
+    free(p->pollers);
+}
+
+void third_party_node_started(struct third_party_pool *p, uint32_t node) {
+    pthread_mutex_lock(&p->lock);
+    p->pollers[node].answer =
+        (struct third_party_node_state){.leader = NODE_NONE, .starting = p->pollers[node].answer.starting};
+    p->pollers[node].members = (struct third_party_members){0};
+    p->pollers[node].vacant = false;
+    p->pollers[node].starts++;
+    p->pollers[p->cluster.size].starts++;
+    if (p->pollers[node].greeting) cancel_call(&p->pollers[node]); /* it talks to the previous process */
+    if (third_party_has(p->target, "setup") && !p->target->shared)
+        error_set(&p->pollers[node].answer.error, "setup() has not returned");
+    pthread_mutex_unlock(&p->lock);
+}
+
+void third_party_node_vacant(struct third_party_pool *p, uint32_t node) {
+    struct poller *po = &p->pollers[node];
+    pthread_mutex_lock(&p->lock);
+    po->vacant = po->replaced = true;
+    po->starts++;
+    po->answer = (struct third_party_node_state){.leader = NODE_NONE};
+    po->members = (struct third_party_members){0};
+    po->digest = (struct node_digest){.state = DIGEST_MISSING};
+    if (po->greeting) cancel_call(po);
+    pthread_mutex_unlock(&p->lock);
+}
+
+void third_party_await_program(struct third_party_pool *p, uint32_t node, uint8_t program) {
+    pthread_mutex_lock(&p->lock);
+    p->pollers[node].answer.starting |= 1u << program;
+    p->pollers[node].answer.ready = false;
+    p->pollers[node].starts++;
+    pthread_mutex_unlock(&p->lock);
+}
+
+void third_party_node_state(struct third_party_pool *p, uint32_t node, struct third_party_node_state *out) {
+    assert(node < p->cluster.size);
+    pthread_mutex_lock(&p->lock);
+    *out = p->pollers[node].answer;
+    if (p->pollers[p->cluster.size].answer.leaders >> node & 1) out->role = ROLE_LEADER;
+    pthread_mutex_unlock(&p->lock);
+}
+
+void third_party_digest(struct third_party_pool *p, uint32_t node, struct node_digest *out) {
+    p->wants_digests = true;
+    pthread_mutex_lock(&p->lock);
+    *out = p->pollers[node].digest;
+    pthread_mutex_unlock(&p->lock);
+    if (out->state == DIGEST_MISSING && !out->why.text[0]) error_set(&out->why, "digest has not returned");
+}
+
+void third_party_members(struct third_party_pool *p, uint32_t node, struct third_party_members *out) {
+    p->wants_members = true;
+    pthread_mutex_lock(&p->lock);
+    *out = p->pollers[node].members;
+    pthread_mutex_unlock(&p->lock);
+}
+
+bool third_party_transfer(struct third_party_pool *p, uint32_t from, uint32_t to) {
+    assert(from < p->cluster.size && to < p->cluster.size);
+    if (!third_party_has(p->target, "transfer")) return false;
+    pthread_mutex_lock(&p->lock);
+    p->pollers[from].transfer_to = (uint8_t)to;
+    pthread_mutex_unlock(&p->lock);
+    return true;
+}
+
+/* Returns the node that reports itself as the leader in the highest term, or NODE_NONE. */
+static uint8_t leader_by_status(const struct third_party_pool *p) {
+    uint8_t leader = NODE_NONE;
+    for (uint8_t i = 0; i < p->cluster.size; i++) {
+        const struct third_party_node_state *s = &p->pollers[i].answer;
+        bool leads = s->known && s->role == ROLE_LEADER;
+        if (leads && (leader == NODE_NONE || s->term > p->pollers[leader].answer.term)) leader = i;
+    }
+    return leader;
+}
+
+uint8_t third_party_leader(struct third_party_pool *p) {
+    pthread_mutex_lock(&p->lock);
+    uint8_t leader = polls_cluster(p->target) ? p->pollers[p->cluster.size].answer.leader : leader_by_status(p);
+    pthread_mutex_unlock(&p->lock);
+    return leader;
+}

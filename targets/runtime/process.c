@@ -1,0 +1,296 @@
+/* The module `process`. `run` gives a program a string as its input, and returns its status and output. If the call
+ * times out or is cancelled, harrow kills the program's process group. `start` returns a program that keeps running,
+ * and with which the caller exchanges lines. */
+#include "targets/runtime/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define CHILD_PROCESS_TYPE "program"
+#define ARGUMENTS_MAX 256
+#define READ_CHUNK_BYTES 65536
+#define ERRORS_KEPT_BYTES 4096 /* of the standard error of a started program; its log has everything */
+
+enum { INPUT, OUTPUT, ERRORS, STATUS };
+
+struct child_process {
+    struct state *state;
+    int pid; /* 0 if not started, or already reaped */
+    /* harrow's ends of the program's three streams, and a descriptor that signals its exit; each is -1 if closed. The
+     * streams are socket pairs, so that a write cannot raise SIGPIPE. */
+    int ends[4];
+    struct buffer out[2];
+    size_t written; /* bytes of the input that were written */
+    size_t logged;  /* bytes at the start of the standard error's buffer that are in the log */
+};
+
+static void close_child_fd(struct child_process *r, int i) {
+    if (r->ends[i] >= 0) close(r->ends[i]);
+    r->ends[i] = -1;
+}
+
+static void stop_child(struct child_process *r) {
+    const struct third_party_io *io = r->state->io;
+    for (int i = 0; i < 4; i++) close_child_fd(r, i);
+    if (r->pid && io) {
+        io->end(io->ctx, r->pid);
+    } else if (r->pid) {
+        kill(-r->pid, SIGKILL);
+        waitpid(r->pid, NULL, 0);
+    }
+    r->pid = 0;
+    buffer_free(&r->out[0]);
+    buffer_free(&r->out[1]);
+    r->logged = 0;
+}
+
+static int spawn_program(const struct state *s, char *const *argv, const int streams[3], int *status, struct error *e) {
+    if (s->io) return s->io->run(s->io->ctx, argv, streams, status, e);
+    if (!s->commands.spawn) return error_set(e, "%s: programs can only be started during a run", argv[0]);
+    int pid = s->commands.spawn(s->commands.ctx, argv, streams, e);
+    if (pid >= 0) *status = (int)syscall(SYS_pidfd_open, pid, 0);
+    return pid;
+}
+
+static int start_child(struct child_process *r, char *const *argv, struct error *e) {
+    int child_ends[3] = {-1, -1, -1}, made = 0, pid = -1;
+    for (int pair[2]; made < 3 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0; made++) {
+        r->ends[made] = pair[0];
+        child_ends[made] = pair[1];
+        fcntl(pair[0], F_SETFL, O_NONBLOCK);
+    }
+    if (made < 3)
+        error_set(e, "%s: socketpair: %s", argv[0], strerror(errno));
+    else
+        pid = spawn_program(r->state, argv, child_ends, &r->ends[STATUS], e);
+    for (int i = 0; i < made; i++) close(child_ends[i]);
+    r->pid = pid < 0 ? 0 : pid;
+    return pid < 0 ? -1 : 0;
+}
+
+static void write_input(struct child_process *r, const char *input, size_t size) {
+    while (r->ends[INPUT] >= 0) {
+        ssize_t count =
+            r->written < size ? send(r->ends[INPUT], input + r->written, size - r->written, MSG_NOSIGNAL) : 0;
+        if (count < 0 && errno == EAGAIN) return;
+        if (count <= 0) close_child_fd(r, INPUT);
+        if (count > 0) r->written += (size_t)count;
+    }
+}
+
+/* Reads the available output of stream i. Returns false if the output is too large. */
+static bool read_output(struct child_process *r, int i) {
+    while (r->ends[i] >= 0) {
+        struct buffer *b = &r->out[i - 1];
+        if (b->size > THIRD_PARTY_ANSWER_BYTES_MAX) return false;
+        buffer_reserve(b, READ_CHUNK_BYTES);
+        ssize_t count = recv(r->ends[i], b->data + b->size, READ_CHUNK_BYTES, 0);
+        if (count < 0 && (errno == EAGAIN || errno == EINTR)) return true;
+        if (count <= 0) close_child_fd(r, i);
+        if (count > 0) b->size += (size_t)count;
+    }
+    return true;
+}
+
+static bool read_status(struct child_process *r, int *status) {
+    if (r->state->io) return recv(r->ends[STATUS], status, sizeof *status, 0) == (ssize_t)sizeof *status;
+    return waitpid(r->pid, status, 0) == r->pid;
+}
+
+/* Sets *status to the exit status, or to 128 + the signal. Returns a failure code, or NULL. */
+static const char *await_exit(struct child_process *r, uint64_t deadline_ns, int *status) {
+    enum wait w = state_wait(r->state, r->ends[STATUS], POLLIN, deadline_ns);
+    if (w != WAIT_READY) return wait_failure_code(w);
+    if (!read_status(r, status)) return "lost";
+    *status = WIFSIGNALED(*status) ? 128 + WTERMSIG(*status) : WEXITSTATUS(*status);
+    r->pid = 0;
+    return NULL;
+}
+
+/* Exchanges input and output until the program has exited. Returns a failure code, or NULL. */
+static const char *exchange_io(struct child_process *r, const char *input, size_t size, uint64_t deadline_ns,
+                               int *status) {
+    struct state *s = r->state;
+    for (;;) {
+        write_input(r, input, size);
+        if (!read_output(r, OUTPUT) || !read_output(r, ERRORS)) return "too large";
+        if (r->ends[OUTPUT] < 0 && r->ends[ERRORS] < 0) break;
+        struct pollfd fds[4] = {{.fd = r->ends[INPUT], .events = POLLOUT},
+                                {.fd = r->ends[OUTPUT], .events = POLLIN},
+                                {.fd = r->ends[ERRORS], .events = POLLIN}};
+        enum wait w = state_wait_any(s, fds, 3, deadline_ns);
+        if (w != WAIT_READY) return wait_failure_code(w);
+    }
+    return await_exit(r, deadline_ns, status);
+}
+
+/* Starts the program whose command is at stack index 1, and pushes it. If it does not start, returns NULL and pushes
+ * nil, the reason and false. */
+static struct child_process *push_child(lua_State *L) {
+    size_t count = lua_rawlen(L, 1);
+    luaL_argcheck(L, count >= 1 && count < ARGUMENTS_MAX, 1, "a list of the program and up to 254 arguments");
+    char *argv[ARGUMENTS_MAX];
+    luaL_checkstack(L, (int)count + 8, NULL);
+    for (size_t i = 0; i < count; i++) {
+        lua_rawgeti(L, 1, (lua_Integer)i + 1); /* stays on the stack to keep its string alive */
+        if (!lua_isstring(L, -1))
+            luaL_error(L, "word %d of the command is a %s, not a string", (int)i + 1, luaL_typename(L, -1));
+        argv[i] = (char *)(uintptr_t)lua_tostring(L, -1);
+    }
+    argv[count] = NULL;
+    struct child_process *r = lua_newuserdatauv(L, sizeof *r, 0);
+    *r = (struct child_process){.state = state_of(L), .ends = {-1, -1, -1, -1}};
+    state_hold(L, CHILD_PROCESS_TYPE);
+    struct error e;
+    if (start_child(r, argv, &e) == 0) return r;
+    lua_pushnil(L);
+    lua_pushstring(L, e.text);
+    lua_pushboolean(L, false);
+    return NULL;
+}
+
+static void push_output(lua_State *L, const struct buffer *b) {
+    lua_pushlstring(L, b->size ? (const char *)b->data : "", b->size);
+}
+
+/* process.run({ program, arguments... } [, { stdin = text, timeout = seconds }]) returns the status (0..255, or 128 +
+ * the signal), stdout and stderr. On failure it returns nil, a failure code, and whether the program started. */
+static int process_run(lua_State *L) {
+    luaL_checktype(L, 1, LUA_TTABLE);
+    lua_settop(L, 2);
+    size_t input_size = 0;
+    const char *input = "";
+    uint64_t deadline_ns = options_take(L, 2, "stdin");
+    if (lua_istable(L, 2) && lua_getfield(L, 2, "stdin") != LUA_TNIL) {
+        if (!lua_isstring(L, -1)) return luaL_error(L, "stdin must be a string, not a %s", luaL_typename(L, -1));
+        input = lua_tolstring(L, -1, &input_size);
+    }
+    struct child_process *r = push_child(L);
+    if (!r) return 3;
+    int status = 0;
+    const char *failure_code = exchange_io(r, input, input_size, deadline_ns, &status);
+    if (failure_code) {
+        stop_child(r);
+        return state_failure(L, failure_code, true);
+    }
+    lua_pushinteger(L, status);
+    for (int i = 0; i < 2; i++) push_output(L, &r->out[i]);
+    stop_child(r);
+    return 3;
+}
+
+/* process.start({ program, arguments... }) returns the running program, or else nil, the reason and false. */
+static int process_start_lua(lua_State *L) {
+    state_for_io(L);
+    luaL_checktype(L, 1, LUA_TTABLE);
+    return push_child(L) ? 1 : 3;
+}
+
+static void drop_first(struct buffer *b, size_t size) {
+    if (size) memmove(b->data, b->data + size, b->size - size);
+    b->size -= size;
+}
+
+/* Appends what is new on the standard error to the log in the run's folder, and keeps only its end. */
+static void log_errors(struct child_process *r) {
+    const struct state *s = r->state;
+    struct buffer *b = &r->out[ERRORS - 1];
+    read_output(r, ERRORS);
+    if (b->size > r->logged && s->commands.log_folder) {
+        char *path = s->client ? xformat("%s/client%u.log", s->commands.log_folder, s->client)
+                               : xformat("%s/programs.log", s->commands.log_folder);
+        FILE *log = fopen(path, "ae");
+        size_t size = b->size - r->logged;
+        bool written = log && fwrite(b->data + r->logged, 1, size, log) == size;
+        if (log && fclose(log) != 0) written = false;
+        if (!written) fprintf(stderr, "harrow: cannot write %s: %s\n", path, strerror(errno));
+        free(path);
+    }
+    if (b->size > ERRORS_KEPT_BYTES) drop_first(b, b->size - ERRORS_KEPT_BYTES);
+    r->logged = b->size;
+}
+
+/* send(text [, timeout]) returns true, or else nil, a failure code, and whether part of the text was sent. */
+static int program_send(lua_State *L) {
+    struct child_process *r = luaL_checkudata(L, 1, CHILD_PROCESS_TYPE);
+    size_t size, sent = 0;
+    const char *text = luaL_checklstring(L, 2, &size);
+    uint64_t deadline_ns = state_deadline(L, 3);
+    if (r->ends[INPUT] < 0) return state_failure(L, "lost", false);
+    const char *failure_code = state_send(r->state, r->ends[INPUT], bytes_of(text, size), deadline_ns, &sent);
+    if (failure_code) return state_failure(L, failure_code, sent > 0);
+    lua_pushboolean(L, true);
+    return 1;
+}
+
+/* Waits until the standard output holds a whole line, and sets *size to its length. Returns a failure code, or NULL. */
+static const char *await_line(struct child_process *r, uint64_t deadline_ns, size_t *size) {
+    const struct buffer *b = &r->out[OUTPUT - 1];
+    for (size_t searched = 0;; searched = b->size) {
+        if (!read_output(r, OUTPUT)) return "too large";
+        log_errors(r);
+        const uint8_t *end = b->size > searched ? memchr(b->data + searched, '\n', b->size - searched) : NULL;
+        if (end) {
+            *size = (size_t)(end - b->data);
+            return NULL;
+        }
+        if (r->ends[OUTPUT] < 0 && r->ends[ERRORS] < 0) return "lost";
+        struct pollfd fds[4] = {{.fd = r->ends[OUTPUT], .events = POLLIN},
+                                {.fd = r->ends[ERRORS], .events = POLLIN},
+                                {.fd = r->ends[STATUS], .events = POLLIN}};
+        enum wait w = state_wait_any(r->state, fds, 3, deadline_ns);
+        if (w != WAIT_READY) return wait_failure_code(w);
+        if (!fds[0].revents && !fds[1].revents) return "lost"; /* it has exited, but a child holds its streams */
+        if (state_now(r->state) > deadline_ns && !fds[0].revents) return "timeout";
+    }
+}
+
+/* receive([timeout]) returns the next line of the standard output without its newline, or else nil, a failure code and
+ * true. If the program has exited, the code is "lost", and its status and the end of its standard error follow. */
+static int program_receive(lua_State *L) {
+    struct child_process *r = luaL_checkudata(L, 1, CHILD_PROCESS_TYPE);
+    uint64_t deadline_ns = state_deadline(L, 2);
+    if (!r->pid) return state_failure(L, "lost", true);
+    size_t size = 0;
+    const char *failure_code = await_line(r, deadline_ns, &size);
+    if (!failure_code) {
+        lua_pushlstring(L, (const char *)r->out[OUTPUT - 1].data, size);
+        drop_first(&r->out[OUTPUT - 1], size + 1);
+        return 1;
+    }
+    int status = 0;
+    state_failure(L, failure_code, true);
+    if (strcmp(failure_code, "lost") != 0) return 3;
+    if (!r->state->io && state_wait(r->state, r->ends[STATUS], POLLIN, deadline_ns) == WAIT_READY)
+        kill(-r->pid, SIGKILL); /* its children; the group's id is not free until the program is reaped */
+    if (await_exit(r, deadline_ns, &status)) return 3;
+    lua_pushinteger(L, status);
+    push_output(L, &r->out[ERRORS - 1]);
+    return 5;
+}
+
+/* close() kills the program. It also serves as the finalizer. */
+static int program_close(lua_State *L) {
+    struct child_process *r = luaL_checkudata(L, 1, CHILD_PROCESS_TYPE);
+    log_errors(r);
+    stop_child(r);
+    return 0;
+}
+
+int process_module(lua_State *L) {
+    static const luaL_Reg methods[] = {{"send", program_send},
+                                       {"receive", program_receive},
+                                       {"close", program_close},
+                                       {"__gc", program_close},
+                                       {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"run", process_run}, {"start", process_start_lua}, {NULL, NULL}};
+    return module_open(L, CHILD_PROCESS_TYPE, methods, functions);
+}

@@ -1,0 +1,276 @@
+/* The Lua state of a target file, with limits on memory and time. A hook that counts instructions ends a call whose
+ * time is up. After that, every instruction raises an error, so a pcall in the file cannot continue the call. */
+#include "targets/runtime/internal.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+
+#define MEMORY_BYTES_MAX ((size_t)64 << 20)
+#define INSTRUCTIONS_PER_HOOK 10000
+#define HOOK_CALLS_MAX 10000               /* limits a call in simulated time, where an endless loop takes no time */
+#define TIMEOUT_GRACE_NS (100 * NS_PER_MS) /* extra time for the file to handle a timeout */
+#define HELD_RECENTLY_MAX 64u              /* limits the dropped connections that one call keeps open */
+
+/* Their addresses are keys in the registry. */
+static const char file_key, cluster_key, error_functions_key, held_key, weak_key;
+
+struct state *state_of(lua_State *L) {
+    return *(struct state **)lua_getextraspace(L);
+}
+
+static void *allocate_within_limit(void *ctx, void *old, size_t old_size, size_t size) {
+    struct state *s = ctx;
+    if (!old) old_size = 0; /* for a new block, Lua passes the object's type as old_size */
+    if (size == 0) {
+        s->memory_bytes -= old_size;
+        free(old);
+        return NULL;
+    }
+    if (size > old_size && size - old_size > MEMORY_BYTES_MAX - s->memory_bytes) return NULL;
+    void *block = realloc(old, size);
+    if (block) s->memory_bytes = s->memory_bytes - old_size + size;
+    return block;
+}
+
+static void time_limit_hook(lua_State *L, lua_Debug *frame) {
+    struct state *s = state_of(L);
+    bool cancelled = atomic_load(&s->cancelled);
+    bool in_time = s->io ? s->steps-- > 0 : monotonic_ns() <= s->deadline_ns + TIMEOUT_GRACE_NS;
+    if (!cancelled && !s->expired && in_time) return;
+    s->expired = true;
+    lua_sethook(L, time_limit_hook, LUA_MASKCOUNT, 1);
+    luaL_where(L, 0); /* the function that was interrupted */
+    lua_pushstring(L, cancelled ? "canceled" : "the time limit was exceeded; is this an endless loop?");
+    lua_concat(L, 2);
+    lua_error(L);
+}
+
+void state_begin(struct state *s, uint64_t deadline_ns) {
+    s->deadline_ns = deadline_ns;
+    s->steps = HOOK_CALLS_MAX;
+    s->traceparent = NULL;
+    s->expired = s->did_io = s->refused = s->broken = s->mistake = false;
+    s->failure = NULL;
+    lua_sethook(s->L, time_limit_hook, LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK);
+}
+
+/* Lua's message handler. It marks an error as a bug in the target file unless error() or assert() raised it. */
+static int classify_error(lua_State *L) {
+    struct state *s = state_of(L);
+    lua_Debug raising;
+    s->mistake = false;
+    if (s->expired || !lua_getstack(L, 1, &raising)) return 1;
+    lua_getinfo(L, "f", &raising);
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &error_functions_key);
+    lua_pushvalue(L, -2);
+    s->mistake = lua_rawget(L, -2) == LUA_TNIL;
+    lua_settop(L, 1);
+    return 1;
+}
+
+static void remember_error_functions(lua_State *L) {
+    static const char *const names[] = {"error", "assert"};
+    lua_newtable(L);
+    for (size_t i = 0; i < 2; i++) {
+        lua_getglobal(L, names[i]);
+        lua_pushboolean(L, true);
+        lua_rawset(L, -3);
+    }
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &error_functions_key);
+}
+
+/* The garbage collector runs by the amount allocated, which even a comment can change. If it closed connections, that
+ * would change the run. So a table holds them all, and is weak only during the collections made here. */
+void state_close_dropped(lua_State *L) {
+    state_of(L)->held_recently = 0;
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &held_key);
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &weak_key);
+    lua_setmetatable(L, -2);
+    lua_gc(L, LUA_GCCOLLECT);
+    lua_pushnil(L);
+    lua_setmetatable(L, -2);
+    lua_pop(L, 1);
+}
+
+void state_hold(lua_State *L, const char *type) {
+    luaL_setmetatable(L, type);
+    if (state_of(L)->held_recently == HELD_RECENTLY_MAX) state_close_dropped(L);
+    state_of(L)->held_recently++;
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &held_key);
+    lua_pushvalue(L, -2);
+    lua_rawsetp(L, -2, lua_touserdata(L, -1));
+    lua_pop(L, 1);
+}
+
+static void make_held_table(lua_State *L) {
+    lua_newtable(L);
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &held_key);
+    lua_newtable(L);
+    lua_pushliteral(L, "v");
+    lua_setfield(L, -2, "__mode");
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &weak_key);
+}
+
+int state_protect(struct state *s, lua_CFunction body, void *arg, struct error *e) {
+    lua_State *L = s->L;
+    int base = lua_gettop(L);
+    lua_pushcfunction(L, classify_error);
+    lua_pushcfunction(L, body);
+    lua_pushlightuserdata(L, arg);
+    int status = lua_pcall(L, 1, 0, base + 1), result = 0;
+    if (status == LUA_ERRMEM) {
+        result =
+            error_set(e, "%s: the target uses more than %zu bytes of memory", s->target->file_name, MEMORY_BYTES_MAX);
+    } else if (status != LUA_OK) {
+        if (lua_type(L, -1) == LUA_TSTRING)
+            result = error_set(e, "%s", lua_tostring(L, -1));
+        else
+            result = error_set(e, "%s: error was called with a %s instead of a string", s->target->file_name,
+                               luaL_typename(L, -1));
+    }
+    lua_settop(L, base);
+    if (s->held_recently) state_close_dropped(L);
+    return result;
+}
+
+/* Sets `places`, and `nodes` to those of the founders. */
+static void add_nodes(lua_State *L, const struct third_party_cluster *c) {
+    lua_newtable(L);
+    lua_newtable(L);
+    for (uint32_t i = 0; i < c->size; i++) {
+        lua_newtable(L);
+        lua_pushinteger(L, (lua_Integer)i + 1);
+        lua_setfield(L, -2, "id");
+        lua_pushfstring(L, "n%d", (int)i + 1);
+        lua_setfield(L, -2, "name");
+        lua_pushstring(L, c->nodes[i].address);
+        lua_setfield(L, -2, "address");
+        lua_pushstring(L, c->nodes[i].folder);
+        lua_setfield(L, -2, "folder");
+        if (i < c->size - c->spares) {
+            lua_pushvalue(L, -1);
+            lua_rawseti(L, -4, (lua_Integer)i + 1);
+        }
+        lua_rawseti(L, -2, (lua_Integer)i + 1);
+    }
+    lua_setfield(L, -3, "places");
+    lua_setfield(L, -2, "nodes");
+}
+
+static void make_cluster(lua_State *L, const struct third_party_cluster *c) {
+    lua_newtable(L);
+    lua_pushstring(L, state_of(L)->target->folder);
+    lua_setfield(L, -2, "here");
+    lua_pushinteger(L, c->size - c->spares);
+    lua_setfield(L, -2, "size");
+    if (c->election_timeout_ns) {
+        lua_pushnumber(L, (lua_Number)c->election_timeout_ns / 1e9);
+        lua_setfield(L, -2, "election_timeout");
+        lua_pushnumber(L, (lua_Number)c->heartbeat_ns / 1e9);
+        lua_setfield(L, -2, "heartbeat");
+    }
+    add_nodes(L, c);
+    members_update_cluster(L);
+    kinds_add_to_cluster(L, c->size - c->spares);
+    lua_newtable(L);
+    for (const char *const *at = c->settings; at && at[0] && at[1]; at += 2) {
+        lua_pushstring(L, at[1]);
+        lua_setfield(L, -2, at[0]);
+    }
+    lua_setfield(L, -2, "settings");
+    certificates_push(L, c);
+    lua_setfield(L, -2, "tls");
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &cluster_key);
+}
+
+void state_set_here(lua_State *L, const struct third_party_node *node) {
+    if (!*node->here) return;
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &cluster_key);
+    lua_pushstring(L, node->here);
+    lua_setfield(L, -2, "here");
+    lua_pop(L, 1);
+}
+
+void state_push_file(lua_State *L) {
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &file_key);
+}
+
+void state_push_cluster(lua_State *L) {
+    struct state *s = state_of(L);
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &cluster_key);
+    if (s->roster_changes != s->target->roster.changes) members_update_cluster(L);
+    if (s->has_shared || !s->target->shared) return;
+    if (strcmp(s->target->shared, "null") != 0) {
+        lua_pushcfunction(L, json_decode);
+        lua_pushstring(L, s->target->shared);
+        lua_call(L, 1, 1);
+        lua_setfield(L, -2, "shared");
+    }
+    s->has_shared = true;
+}
+
+void state_push_node(lua_State *L, uint32_t node) {
+    state_push_cluster(L);
+    lua_getfield(L, -1, "places");
+    lua_rawgeti(L, -1, (lua_Integer)node + 1);
+    lua_replace(L, -3);
+    lua_pop(L, 1);
+}
+
+void state_call(lua_State *L, const char *function, uint32_t node, int results) {
+    state_push_file(L);
+    lua_getfield(L, -1, function);
+    lua_remove(L, -2);
+    state_push_cluster(L);
+    state_push_node(L, node);
+    lua_call(L, 2, results);
+}
+
+static int run_file(lua_State *L) {
+    struct state *s = state_of(L);
+    const struct third_party_cluster *c = lua_touserdata(L, 1);
+    const struct third_party_target *t = s->target;
+    make_held_table(L);
+    libraries_open(L);
+    remember_error_functions(L);
+    if (c) make_cluster(L, c);
+    lua_pushfstring(L, "@%s", t->file_name);
+    const char *text = t->text.size ? (const char *)t->text.data : "";
+    if (luaL_loadbufferx(L, text, t->text.size, lua_tostring(L, -1), "t") != LUA_OK) lua_error(L);
+    lua_call(L, 0, 1);
+    if (!lua_istable(L, -1))
+        luaL_error(L, "%s: the file must return a table, not a %s", t->file_name, luaL_typename(L, -1));
+    client_program_open(L);
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &file_key);
+    return 0;
+}
+
+int state_open(struct state *s, const struct third_party_target *t, const struct third_party_cluster *c, int cancel_fd,
+               struct error *e) {
+    /* `cancelled` is not reset, because another thread may have set it already. */
+    s->target = t;
+    s->io = c ? c->io : NULL;
+    if (c) s->commands = c->commands;
+    s->cancel_fd = cancel_fd;
+    s->memory_bytes = s->held_recently = 0;
+    s->has_shared = false;
+#if LUA_VERSION_NUM >= 505
+    s->L = lua_newstate(allocate_within_limit, s, luaL_makeseed(NULL));
+#else
+    s->L = lua_newstate(allocate_within_limit, s);
+#endif
+    if (!s->L) return error_set(e, "%s: not enough memory for a Lua state", t->file_name);
+    *(struct state **)lua_getextraspace(s->L) = s;
+    s->loading = true;
+    state_begin(s, state_now(s) + THIRD_PARTY_LOAD_NS);
+    int result = state_protect(s, run_file, (void *)(uintptr_t)c, e);
+    s->loading = false;
+    if (result) state_close(s);
+    return result;
+}
+
+void state_close(struct state *s) {
+    if (s->L) lua_close(s->L);
+    s->L = NULL;
+}

@@ -1,0 +1,100 @@
+#!/usr/bin/env bash
+# harrow target new and check: the template works, and each planted mistake fails at its own step.
+# With the argument "check", it plants only the first mistakes.
+# Tier: check
+# Tier: nightly check-all
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+manual=$tree/docs/third-party.md
+
+run target new my-store
+expect_says "new writes a file with the name in it" "$status $(grep 'doc =' my-store.lua)" '^0 .*"my-store"'
+echo mine >taken.lua
+expect_refused "new refuses an existing file" 'taken.lua exists' target new taken.lua
+expect "and leaves it as it was" [ "$(cat taken.lua)" = mine ]
+expect_refused "new refuses a name that is not plain" 'letters' target new 'a"b'
+expect_refused "an unknown verb is refused" 'no verb' target make x
+expect_refused "a bundled protocol is refused" 'not a target file' target check raft
+expect_says "the verbs are completed" "$("$harrow" --complete target c)" '^check$'
+
+fails_at() { # STEP PATTERN ARGUMENTS...
+    local step=$1 pattern=$2
+    shift 2
+    run target check "$@"
+    expect_says "check fails at the step $step" "$status $(grep -E '^(failed|unknown) ' out.txt)" \
+        "^1 failed +$step .*$pattern"
+}
+fails_at loads 'needs the command my-store' my-store.lua
+fails_at loads 'taken.lua:' taken.lua
+
+can "target check" 'local|programs' || finish
+
+# The template, edited for the store of the manual.
+awk '/^```/ {inside = $0 == "```python" && !seen++; next} inside' "$manual" >store.py
+sed -e 's/command = "my-store"/command = "python3"/' \
+    -e 's|argv = .*|argv = { "python3", cluster.here .. "/store.py", node.address, "log", "always" },|' \
+    my-store.lua >store.lua
+run target check store.lua --set nodes=1 --world sim
+for step in loads starts serves write restart repeats leader; do
+    expect_says "the edited template passes the step $step" "$out" "^ok +$step "
+done
+expect_says "a missing operation is skipped aloud" "$out" '^skipped +cas '
+
+# A store inside the target file, which its only client keeps. `change` plants the mistake.
+planted() { # STEP PATTERN CHANGE
+    cat >planted.lua <<END
+local values = {}
+local t = {
+  doc = "a table",
+  node = function() return { argv = { "sleep", "1000" } } end,
+  ready = function() return true end,
+  leader = function() return 1 end,
+  open = function() return true end,
+  operations = {
+    read = function(_, key) return ok(values[key]) end,
+    write = function(_, key, value) values[key] = value; return ok() end,
+  },
+}
+$3
+return t
+END
+    fails_at "$1" "$2" planted.lua --world sim
+}
+planted starts 'n[123] ' 't.node = function() return { argv = { "false" } } end'
+planted serves 'planted.lua:13' 't.operations.read = function() return typo end'
+expect "the folder of the logs is named" [ -f "$(sed -n 's/^The logs are in //p' out.txt)/n1/log" ]
+planted serves 'status 3' 't.open, t.operations = nil, nil
+t.client = function() return { argv = { "sh", "-c", "exit 3" } } end'
+expect_says "a client program gets its own advice" "$out" 'standard error is in client1.log'
+planted write 'linearizable' 't.operations.write = function() return ok() end
+t.install = { pakage = "x" }
+t.node = function() return { argv = { "sleep", "1000" }, file = {} } end'
+expect_says "a misspelt field of install is named" "$(cat err.txt)" "planted.lua:14: warning: .*'pakage' of install"
+expect "and one of a node, once" [ "$(grep -c "planted.lua:15: warning: .*'file' of the result of node" err.txt)" = 1 ]
+[ "${1:-}" = check-all ] || finish
+
+planted cas 'linearizable' 't.operations.cas = function(_, key, _, new) values[key] = new; return ok() end'
+planted delete 'never' 't.operations.delete = function() return fail("no") end'
+planted restart 'n3 is down' 't.node = function() return { argv = { "sh", "-c", "mkdir once && exec sleep 1000" } } end'
+# The node syncs once for each stored run.
+# shellcheck disable=SC2016
+planted repeats 'differ' 't.node = function(cluster)
+  return { argv = { "sh", "-c", "touch f; for run in $0/*; do sync f; done; exec sleep 1000",
+    cluster.here .. "/store" } } end'
+planted leader 'some node is the leader' 't.leader, t.operations.delet = function() return nil end, print'
+expect_says "an operation with an unknown name is skipped aloud" "$out" '^skipped +delet +harrow knows no operation'
+sed -i 's/^t.leader,.*/t.leader = nil/' planted.lua
+echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { clients = 1, mix = { read = 1 } },
+  nemesis = function(cluster) cluster:kill("leader") end }' >aimed.lua
+run run aimed.lua --target planted.lua --no-report
+expect_says "a fault that waits for a leader in vain says so" "$status $(grep '^why' out.txt)" '^2 .*has no .leader. or'
+planted leader 'takes over' 't.failover = 1'
+run target check planted.lua --world sim --json
+expect "--json prints JSON" is_json <out.txt
+# The node needs a file on its disk, which it sees only if the simulated steps have left the mounts alone.
+sed -i 's|argv = { "python3", cluster.here .. "/store.py"|files = { ["s.py"] = SERVER }, argv = { "python3", "s.py"|' \
+    store.lua
+{ echo 'local SERVER = [==[' && cat store.py && echo ']==]' && cat store.lua; } >both.lua
+run target check both.lua --set nodes=1
+expect_says "the last step is in real time" "$out" '^(ok +local |unknown +local .*(was late|waited for a processor))'
+finish

@@ -1,0 +1,184 @@
+#!/usr/bin/env bash
+# Hunts: drawn scenarios, aimed and late faults, moments, shrinking and explaining.
+#
+# Tier: check
+# Tier: ci draws
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+
+scenario() { # NEMESIS [FIELDS]: writes s.lua
+    echo "return { nodes = 3, time = 6, min_ops = 1, workload = register { rate = 20 }, nemesis = $1, ${2:-} }" >s.lua
+}
+traced() { # NEMESIS [FIELDS]: runs it, and leaves its events in trace.txt
+    scenario "$@"
+    run run s.lua --seed 1 --no-report
+    run replay last
+    cp "$(sed -nE 's/^trace +([^ ]+).*/\1/p' out.txt)" trace.txt
+}
+once() { echo "every { min = 1, max = 1, times = 1, duration = 2, fault = $1 }"; }
+of_faults() { echo "checks = { check('windows', function(h) local f = h:faults() return $1 end) }"; }
+time_of() { awk -v after="${2:-0}" "\$1 > after && /$1/ { print \$1; exit }" trace.txt; } # the first such event
+# shellcheck disable=SC2317
+holds() { awk "BEGIN { exit !($1) }"; }
+hash_of() { "$harrow" run "$@" --no-report --json 2>/dev/null | field trace_hash || true; }
+
+if [ "${1:-}" = draws ]; then
+    drawn=$(for seed in $(seq 10); do "$harrow" draw --target postgres --seed "$seed" --set faults=destroy; done)
+    expect "a target without failover loses only followers for good" \
+        [ "$(grep -o 'destroy(.[a-z]*' <<<"$drawn" | sort -u)" = 'destroy("follower' ]
+    for seed in $(seq 100); do "$harrow" draw --seed "$seed"; done >all.lua
+    for part in 'time = [46][0-9],' 'log_entries = 256' 'clients = "only"' majority_serves; do
+        until grep -q "$part" all.lua || [ $((seed += 1)) -gt 500 ]; do "$harrow" draw --seed "$seed" >>all.lua; done
+        expect "some of the first seeds draw $part" grep -q "$part" all.lua
+    done
+    # shellcheck disable=SC2016
+    expect "a drawn test of liveness lasts longer than its limit after the last change" awk -F '[ ,]+' '
+        function value(name, i) { for (i = 1; $i != name; i++); return $(i + 2) }
+        / time = / { time = value("time") }
+        /86400/ { from = value("after") + value("max") }
+        /majority_serves/ && from + 1.5 * value("within") > time { exit 1 }' all.lua
+    run hunt --seeds 1..3 --set size=heavy --set workload=register --set faults=cut -j 1 --json
+    expect_says "heavy runs have thousands of operations" "$err" ', [0-9]{4,} operations ok'
+    finish
+fi
+
+for target in $(protocols | head -n 4); do
+    "$harrow" draw --target "$target" --seed 7 >drawn.lua
+    hash=$(hash_of drawn.lua)
+    expect "what it draws for $target is a scenario that gives the same run" \
+        [ "${hash:-none}" = "$(hash_of anything --target "$target" --seed 7)" ]
+done
+run test "$tree/tests/regressions"
+expect_status "what earlier hunts found behaves as expected" 0
+run draw --seed 3 --set nodes=9 --set workload=bank --set faults=clog
+expect_says "--set fixes what a seed would draw" "$(tr -d '\n' <out.txt)" 'nodes = 9,.* bank .*network.clog'
+expect_refused "a misspelt kind of fault" 'faults=klog: .* clog' hunt --for 1 --set faults=klog
+expect_refused "a workload with a step that the target lacks" 'workload=lock: .* long_fork, log$' \
+    draw --target postgres --seed 1 --set workload=lock
+sed 's/"failover"/"leases"/' "$tree/targets/postgres.lua" >lacking.lua
+expect_refused "an unknown word in lacks" "lacking.lua:[0-9]+: 'lacks' can list .* not 'leases'" \
+    draw --target ./lacking.lua --seed 1
+scenario nil 'clients = between(4, 6)'
+values=$(seq 20 | xargs -n 1 "$harrow" draw s.lua --seed | grep -o 'clients = [0-9]*' | sort -u | xargs)
+expect "between() draws each value of its range" [ "$values" = 'clients = 4 clients = 5 clients = 6' ]
+
+expect_refused "a test of liveness that is too short to fail" 'needs a time of more than' \
+    draw --set quorum=true --set workload=register --set time=5
+
+scenario 'function() end' 'min_ops = between(1, 2) * 1000 - 999'
+run hunt s.lua --seeds 1..12
+expect_says "unknown runs are counted by reason" "$out" '^ +[0-9]+  faults: no fault started$'
+expect_says "each reason by itself" "$out" '^ +[0-9]+  load: too few operations succeeded$'
+run hunt s.lua --seeds 1..2 --set nodes=2
+expect "a hunt warns once of a cluster that survives no fault" [ "$(grep -c '^note ' out.txt)" = 1 ]
+cat >cas.lua <<'LUA'
+return { nodes = 3, time = 2, min_ops = 1, workload = generator { clients = 2, gen.stagger(0.05, gen.mix {
+  gen.repeated { f = "read", key = "x" }, gen.repeated { f = "cas", key = "x", value = { 1, 2 } } }) } }
+LUA
+run hunt cas.lua --seeds 1..3
+expect_status "a hunt in which an operation never succeeded is unknown" 2
+expect_says "and names it" "$out" '^why +the operation cas never succeeded in 3 runs'
+
+traced 'every { after = 2, before = 3, min = 0.5, max = 0.5, duration = 1,
+    fault = network.loss { p = 1, clients = "only", from = "all" } }' "$(of_faults '#f == 1 and f[1].started == 2.5')"
+expect_status "faults start only between after and before" 0
+expect "clients get no answer while their links lose everything" holds "$(time_of 'c[0-9]+ gets' 2.51) >= 3.5"
+expect "but requests and messages between nodes arrive" \
+    holds "$(time_of 'gets from c' 2.51) < 3 && $(time_of 'n. gets from n' 2.51) < 3"
+traced "$(once 'network.clog { nodes = 1 }')"
+expect_status "a cluster survives clogged links" 0
+expect "nothing passes them until they are released" holds "$(time_of 'n1 gets from n' 1.1) >= 3"
+held=$(grep -c '^ *[12]\..* n[23] sends n1' trace.txt || true)
+expect "and nothing is lost" holds "$held > 0 && $held <= $(grep -c '^ *3\.0.* n1 gets from n' trace.txt)"
+traced "$(once 'network.clog { nodes = "all" }')" "$(of_faults 'f[1].started < f[2].started and
+    f[2].started < f[3].started and f[3].ended < f[2].ended and f[2].ended < f[1].ended')"
+expect_status "links are clogged one after another, and released in reverse order" 0
+traced "$(once 'network.lag { by = 0.6, step = 0.1 }')" "$(of_faults '#f == 6 and f[6].affected > 0')"
+expect_status "a lag grows in steps" 0
+traced 'timeline { { "link", at = 0, late = 1, late_by = 4, message = "vote", nth = 1 } }'
+expect "a late message arrives seconds after its election" holds "$(time_of 'gets from n.: vote ' 2) > 4"
+traced "$(once 'process.destroy("all")')"
+expect_status "a majority keeps serving without the destroyed nodes" 0
+expect "which never start again" [ "$(grep -c ' boots$' trace.txt)" = 3 ]
+expect "and answer nothing" [ "$(awk '$1 > 1.1 && /n. sends/ { print $2 }' trace.txt | sort -u | wc -l)" = 2 ]
+traced "$(once 'disk.damage(1)')"
+expect_says "a node notices lasting damage of its log" "$out" \
+    'recovers +invalid +n1 is down: .*changed durable data; leave this node down'
+traced "$(once 'disk.restore(1, { age = 1 })')"
+expect_says "a node that was restored from an image has forgotten something" "$out" 'invalid +recovery: n1 '
+traced 'every { min = 0.01, max = 0.01, times = 1, when = "a leader was elected", fault = process.kill("there") }'
+expect "a fault hits at its moment" holds "$(time_of 'is killed') == $(time_of 'is leader')"
+scenario 'every { min = 1, max = 1, when = "a leader was erected", fault = process.kill("there") }'
+expect_refused "a misspelt moment" 'a leader was elected|harrow moments' run s.lua
+
+scenario 'function() sometimes("it began"); sometimes("it was late", now() > 100) end'
+run hunt s.lua --seeds 1..3 --json
+expect_says "a hunt counts the moments of a scenario" "$out" '"it began": 3'
+expect_says "and those of the protocol" "$out" '"a leader was elected": 3'
+expect "it lists what never happened" [ "$(sed -n '/^never/,$p' err.txt | grep -cE 'handed over|it was late')" = 2 ]
+for event in '"link", at = 1, loss = 1, message = "vote", nth = 99' '"kill", at = 1, when = "a leader handed over"'; do
+    scenario "timeline { { 'pause', at = 1, lasts = 1, nodes = 1 }, { $event } }"
+    run run s.lua --seed 1 --no-report
+    expect_says "an event that finds nothing to hit makes the run unknown: $event" "$out" 'faults +unknown .*#2'
+done
+scenario 'timeline { { "kill" } }'
+expect_refused "an event without a time" 's.lua:1: timeline: event 1 needs a kind and a time' run s.lua
+
+mutant=(--mutant raft/old-vote-counted)
+scenario 'every { min = 0.1, max = 0.3, duration = 1, fault = network.delay { by = { 0.3, 0.6 } } }' \
+    'cluster = { election_timeout = 0.15 }'
+run hunt s.lua "${mutant[@]}" --seeds 1..20 --keep-going --write small.lua --no-report
+expect_says "failures are grouped by cause" "$out" '^  seed [0-9]+ and [0-9]+ more like it: invariants: election quorum'
+expect_says "the shrunk run lists its events" "$(cat small.lua)" 'nemesis = timeline'
+run test small.lua
+expect_status "the correct code passes it" 0
+run run small.lua "${mutant[@]}"
+expect_says "the mutant fails in it for the same cause" "$out" '^why +invariants: election quorum'
+expect_says "the report of a failure explains it" "$(cat store/small-*/report.html)" 'where it showed'
+sed -n '/^-- harrow: /,/^}/p' "$tree/docs/hunt.md" >example.lua
+run run example.lua "${mutant[@]}" --no-report
+run explain last --json
+expect "explain --json is JSON" is_json <out.txt
+expect "a failure is certain before it shows" holds "$(field certain <out.txt) <= $(field visible <out.txt)"
+expect_says "it shows in the step that counts the old vote" "$err" '^=> .* gets "vote term=[0-9]+ yes"'
+run run calm --time 6 --no-report
+expect_refused "a valid run has no explanation" 'no failure to explain' explain last
+cat >end.lua <<'LUA'
+-- harrow: --target raft --seed 32
+return {
+  nodes = 3, clients = 3, time = 0.9, settle = 36, min_ops = 1, stable = true,
+  cluster = { election_timeout = 0.15 },
+  network = { latency = 0.002, jitter = 0.001 },
+  workload = register { keys = 1 },
+  operations = {
+    { at = 0.84, client = 3, f = "read", key = "k0" },
+  },
+  nemesis = timeline {
+    { "link", at = 0.3, delay = 0.1, from = { 1, 2 }, to = { 3 } },
+    { "pause", at = 0.4, nodes = { 3 } },
+  },
+}
+LUA
+run run end.lua --mutant raft/leader-reads-locally --no-report
+run explain last
+expect_says "a failure at the very end of the main phase has a curve, too" "$out" 'certain at'
+
+cat >falls.lua <<'LUA'
+return { nodes = 3, time = 4, cluster = { snapshot_entries = 4 }, workload = register { clients = 10, rate = 200 },
+  nemesis = timeline { { "link", at = 1, lasts = 2, late = 0.3, late_by = 0.2 } } }
+LUA
+run run falls.lua --mutant raft/match-falls --seed 1 --no-report
+expect_says "late answers lower the commit index of a mutant" "$out" '^why +invariants: commit index rises'
+run hunt falls.lua --mutant raft/match-falls --no-invariants --seeds 1..5 -j 1
+expect_status "without invariants, that neither crashes harrow nor harms a client" 0
+
+run hunt --mutant multipaxos/no-promise-fsync --seeds 1..500 -j 1 --write blind.lua --no-report
+expect_status "a hunt without a scenario finds a planted bug" 1
+run run blind.lua --mutant multipaxos/no-promise-fsync --no-report
+expect_status "and writes a scenario that shows it" 1
+run run "$tree/tests/targets/protocols/planted/multipaxos/no-promise-fsync.lua" --mutant multipaxos/no-promise-fsync
+run explain last
+expect_says "Paxos is explained in its own words" "$(tr -d '\n' <out.txt)" 'promises round=1 of n.* in round 1,'
+run bench hunt raft/forget-vote --seeds 1..2 --for 2000
+expect_says "bench hunt counts its repetitions" "$out" '^raft/forget-vote +2 of +2 '
+finish

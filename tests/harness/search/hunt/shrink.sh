@@ -1,0 +1,78 @@
+#!/usr/bin/env bash
+# harrow shrink, and what a hunt does with its shrunk run.
+#
+# Tier: check
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+
+cat >stale.lua <<'LUA'
+return {
+  nodes = 3, time = 3, min_ops = 1, stable = true,
+  cluster = { reads = "local" }, client = { pinned = true },
+  workload = register { keys = 2, clients = 6, rate = 40 },
+  nemesis = { every { min = 0.6, max = 1, duration = 1, fault = partition.one("follower") }, network.loss { p = 0.1 } },
+}
+LUA
+run run stale.lua --seed 1 --no-report --json
+original=$(field run <out.txt)
+run shrink last --runs 12 --write one.lua -j 1 --no-report
+expect_status "shrink takes a failure that harrow run has stored" 0
+expect_says "it says that it stopped early, and how to continue" "$out" 'stopped early.*harrow shrink one-[^ ]+ --runs'
+expect_says "so does the file" "$(cat one.lua)" '^-- Shrinking stopped early'
+run shrink "$original" --runs 12 --write three.lua -j 3 --no-report --json
+expect "--runs limits the runs" [ "$(field runs <out.txt)" -le 12 ]
+expect "the result does not depend on the number of workers" cmp -s one.lua three.lua
+run shrink last --write small.lua --no-report --json
+expect "shrink --json is JSON" is_json <out.txt
+expect "shrinking continues from its own result, to the end" [ "$(field stopped_early <out.txt)" = false ]
+expect "which is smaller" [ "$(wc -l <small.lua)" -lt "$(wc -l <one.lua)" ]
+stored=$("$harrow" show last)
+run run small.lua --no-report --json
+expect_says "the stored run is that of the file" "$stored" "trace hash $(field trace_hash <out.txt)"
+expect_says "which fails like the original" "$err" '^why +linearizable'
+run run small.lua --set reads=index --no-report
+expect_status "and passes once the bug is fixed" 0
+expect_refused "a valid run cannot be shrunk" 'no failure to shrink' shrink last
+
+cat >own.lua <<'LUA'
+return {
+  nodes = 3, time = 2, min_ops = 1, workload = register { rate = 20 },
+  nemesis = every { min = 0.5, max = 0.5, duration = 0.1, fault = process.kill(1) },
+  checks = { check("no faults", function(h) return #h:faults() == 0, "there was one" end) },
+}
+LUA
+run run own.lua --seed 1 --no-report
+run shrink last --runs 6 --no-report
+run shrink last --runs 60 --write twice.lua --no-report
+expect "a file that is shrunk again contains the original only once" [ "$(grep -c '^local scenario' twice.lua)" = 1 ]
+
+sed 's/every.*/timeline { { "link", at = 1, corrupt = 0.5, corrupt_regardless = true } },/' own.lua >bits.lua
+run run bits.lua --seed 1 --no-report
+run shrink last --runs 6 --write kept.lua --no-report
+expect_says "a shrunk fault keeps corrupt_regardless" "$(sed -n '/^local changes/,$p' kept.lua)" regardless
+
+cat >many.lua <<'LUA'
+return {
+  nodes = 3, time = 3, cluster = { reads = "local" }, client = { pinned = true },
+  workload = register { keys = 8, clients = 30, rate = 5000 },
+}
+LUA
+run run many.lua --seed 1 --no-report
+run shrink last --runs 200 --write few.lua --no-report
+expect_says "a run with too many operations for a list is shortened, and then listed" "$(cat few.lua)" 'operations = '
+
+# The smallest failure of this bug has one write, which times out. That alone would be unknown on correct code.
+cat >timeout.lua <<'LUA'
+return {
+  nodes = 3, time = 4, min_ops = 1, stable = true, client = { timeout = 0.5, try_timeout = 0.5 },
+  workload = register { keys = 1, clients = 3, rate = 10, mix = { read = 1, write = 1 } },
+  nemesis = timeline { { "link", at = 2, lasts = 1, cut = true, from = "all", to = { 4 } } },
+}
+LUA
+run hunt timeout.lua --mutant store/timeout-is-failure --seeds 1..20 --write fixed.lua --no-report
+expect_status "a hunt finds a timeout that counts as a failure" 1
+run explain last --for 1
+expect_says "explain last takes the shrunk run" "$out" '^report +store/fixed-'
+run test fixed.lua
+expect_status "the shrunk file keeps what the checks need to pass" 0
+finish
