@@ -17,10 +17,9 @@ static const struct resource {
     char flag;                  /* of ulimit */
     rlim_t unit;                /* of both */
     rlim_t node;                /* the soft and hard limit of a node */
-    rlim_t least;               /* with a lower hard limit, no node starts */
+    rlim_t least;               /* a lower hard limit may be fatal */
     rlim_t own;                 /* harrow raises its own soft limit to this */
     bool per_user;              /* see NODE_PER_USER_MAX */
-    bool fatal;                 /* a correct program that reaches it dies, and so does harrow */
 } resources[] = {
     {RLIMIT_NOFILE, "open files", "nofile", 'n', 1, 16384, 4096, OWN_FILES_MAX},
     {RLIMIT_NPROC, "processes", "nproc", 'u', 1, NODE_PER_USER_MAX, 1024, RLIM_INFINITY, true},
@@ -28,11 +27,11 @@ static const struct resource {
     {RLIMIT_STACK, "the stack", "stack", 's', KIB, STACK_BYTES, 1024 * KIB, STACK_BYTES},
     {RLIMIT_MEMLOCK, "locked memory", "memlock", 'l', KIB, 64 * KIB},
     {RLIMIT_MSGQUEUE, "message queues", "msgqueue", 'q', 1, 800 * KIB},
-    {RLIMIT_AS, "virtual memory", "as", 'v', KIB, RLIM_INFINITY, .own = RLIM_INFINITY, .fatal = true},
-    {RLIMIT_DATA, "data", "data", 'd', KIB, RLIM_INFINITY, .own = RLIM_INFINITY, .fatal = true},
+    {RLIMIT_AS, "virtual memory", "as", 'v', KIB, RLIM_INFINITY, RLIM_INFINITY, RLIM_INFINITY},
+    {RLIMIT_DATA, "data", "data", 'd', KIB, RLIM_INFINITY, RLIM_INFINITY, RLIM_INFINITY},
     {RLIMIT_RSS, "resident memory", "rss", 'm', KIB, RLIM_INFINITY, .own = RLIM_INFINITY},
-    {RLIMIT_FSIZE, "the size of files", "fsize", 'f', KIB, RLIM_INFINITY, .own = RLIM_INFINITY, .fatal = true},
-    {RLIMIT_CPU, "processor time", "cpu", 't', 1, RLIM_INFINITY, .own = RLIM_INFINITY, .fatal = true},
+    {RLIMIT_FSIZE, "the size of files", "fsize", 'f', KIB, RLIM_INFINITY, RLIM_INFINITY, RLIM_INFINITY},
+    {RLIMIT_CPU, "processor time", "cpu", 't', 1, RLIM_INFINITY, RLIM_INFINITY, RLIM_INFINITY},
     {RLIMIT_LOCKS, "file locks", "locks", 'x', 1, RLIM_INFINITY, .own = RLIM_INFINITY},
     {RLIMIT_CORE, .node = 0},
     {RLIMIT_NICE, .node = 0},
@@ -77,8 +76,7 @@ void resources_restore(void) {
 static void describe_shortage(const struct resource *r, rlim_t hard, struct error *why) {
     char wanted[24] = "unlimited";
     if (r->node != RLIM_INFINITY) snprintf(wanted, sizeof wanted, "%lu", r->node / r->unit);
-    const char *effect = hard < r->least ? "too low to run nodes"
-                         : r->fatal      ? "which ends harrow or a node that reaches it"
+    const char *effect = hard < r->least ? "which can end harrow or a node that reaches it"
                                          : "so nodes get less than elsewhere, and may behave differently";
     error_set(why,
               "the hard limit on %s is %lu (ulimit -H%c), %s; raise it to %s: with `%s` in /etc/security/limits.conf "
@@ -86,28 +84,22 @@ static void describe_shortage(const struct resource *r, rlim_t hard, struct erro
               r->what, hard / r->unit, r->flag, effect, wanted, r->setting);
 }
 
-enum resources_state resources_check(struct error *why) {
-    enum resources_state worst = RESOURCES_ENOUGH;
+static bool find_shortage(bool only_fatal, struct error *why) {
     for (const struct resource *r = resources; r < resources + RESOURCES; r++) {
         rlim_t hard = limit_of(r).rlim_max;
-        enum resources_state state = hard < r->least  ? RESOURCES_TOO_LOW
-                                     : hard < r->node ? RESOURCES_LOW
-                                                      : RESOURCES_ENOUGH;
-        if (state <= worst) continue;
-        worst = state;
-        describe_shortage(r, hard, why);
-    }
-    return worst;
-}
-
-bool resources_may_be_fatal(struct error *why) {
-    for (const struct resource *r = resources; r < resources + RESOURCES; r++) {
-        rlim_t hard = limit_of(r).rlim_max;
-        if (!r->fatal || hard == RLIM_INFINITY) continue;
+        if (hard >= (only_fatal ? r->least : r->node)) continue;
         describe_shortage(r, hard, why);
         return true;
     }
     return false;
+}
+
+bool resources_may_be_fatal(struct error *why) {
+    return find_shortage(true, why);
+}
+
+bool resources_are_low(struct error *why) {
+    return find_shortage(true, why) || find_shortage(false, why);
 }
 
 bool resource_is_per_user(uint64_t id) {

@@ -10,14 +10,9 @@ void resources_raise(void);
 /* Undoes resources_raise, before an exec of the user's own command. */
 void resources_restore(void);
 
-enum resources_state {
-    RESOURCES_ENOUGH,
-    RESOURCES_LOW,     /* programs can run, but with a lower limit than on other machines */
-    RESOURCES_TOO_LOW, /* programs cannot run */
-};
-/* Compares the hard limits with what programs get. Unless they are enough, `why` names the worst one and the cure. */
-enum resources_state resources_check(struct error *why);
-/* Returns whether there is a hard limit on memory, the size of files or processor time, and names it in `why`. */
+/* Returns whether a hard limit is lower than a node's, and names the worst one and the cure in `why`. */
+bool resources_are_low(struct error *why);
+/* The same for the limits that can end a correct program. */
 bool resources_may_be_fatal(struct error *why);
 
 #define NODE_UMASK 022

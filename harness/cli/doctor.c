@@ -170,15 +170,11 @@ static void check_targets(struct doctor *d) {
     }
 }
 
-/* Returns whether the limits let nodes run. */
-static bool check_limits(struct doctor *d) {
-    static const char *const states[] = {
-        [RESOURCES_ENOUGH] = "ok", [RESOURCES_LOW] = "low", [RESOURCES_TOO_LOW] = "missing"};
+static void check_limits(struct doctor *d) {
     struct error why;
-    enum resources_state state = resources_check(&why);
-    report_feature(d, "limits", states[state], "hard limits on open files, processes and memory that nodes need",
-                   state == RESOURCES_ENOUGH ? NULL : why.text);
-    return state != RESOURCES_TOO_LOW;
+    bool low = resources_are_low(&why);
+    report_feature(d, "limits", low ? "low" : "ok", "hard limits on open files, processes and memory that nodes need",
+                   low ? why.text : NULL);
 }
 
 /* Returns whether the features that every local run needs are available. */
@@ -320,8 +316,8 @@ int command_doctor(struct cli *c) {
                    NULL);
     report_feature(&d, "sim", "ok",
                    "simulated world; supports these faults: link, kill, pause, slow, clock, power, disk", NULL);
-    bool local = check_limits(&d);
-    local &= check_local_world(&d);
+    check_limits(&d);
+    bool local = check_local_world(&d);
     for (uint32_t i = 0; hosts && i < hosts->count; i++) local &= check_host(&d, hosts, i);
     host_list_free(hosts);
     cli_print_json(c, d.array);

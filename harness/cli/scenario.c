@@ -156,9 +156,7 @@ const char *cli_size_warning(const struct scenario *s, const char *target) {
 
 static int prepare_for_programs(struct error *e) {
     struct error why;
-    enum resources_state state = namespaces_inside() ? RESOURCES_ENOUGH : resources_check(&why);
-    if (state == RESOURCES_TOO_LOW) return error_set(e, "%s", why.text);
-    if (state == RESOURCES_LOW) fprintf(stderr, "harrow: %s\n", why.text);
+    if (!namespaces_inside() && resources_are_low(&why)) fprintf(stderr, "harrow: %s\n", why.text);
     return namespaces_enter(e);
 }
 

@@ -258,7 +258,7 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
         return error_set(e, "the controller did not start a run");
     uint32_t self = (uint32_t)message_number(&m, "self"), agents = (uint32_t)message_number(&m, "agents");
     struct error shortage = {""};
-    if (resources_check(&shortage) == RESOURCES_TOO_LOW) return error_set(e, "%s", shortage.text);
+    resources_are_low(&shortage);
     umask(NODE_UMASK); /* only this user can enter the run's folder */
     take_config(a, &config, folder);
     a->target.has_data_folder = message_flag(&m, "has_data_folder");

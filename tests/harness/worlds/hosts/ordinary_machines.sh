@@ -73,7 +73,7 @@ check_simulated() {
 
 check_hard_limits() {
     run_node 'ulimit -n 1024' idle.lua
-    expect_run "a hard limit that is too low is refused" 254 'limit on open files is 1024 .*too low.*16384.*nofile'
+    expect_run "a small run works with a low hard limit, and is warned" 0 'open files is 1024 .*can end.*16384.*nofile'
     run_node 'ulimit -n 4096' idle.lua
     expect_run "Linux's own hard limit works, with a warning" 0 'limit on open files is 4096 .*may behave differently'
     sed 's/^exec sleep 1000/sleep 0.5; exec head -c 30M \/dev\/zero >big/' node.lua >writer.lua
@@ -153,7 +153,7 @@ check_more() {
     expect "the default scenario has power losses" [ "$(draws | grep -c power_loss)" -gt 0 ]
     expect_none "and none with --set power=false" "$(draws --set power=false | grep power_loss || true)"
     in_shell 'ulimit -n 1024' doctor
-    expect_run "doctor names a hard limit that is too low" 2 'limits +missing .*-> the hard limit on open files is 1024'
+    expect_says "doctor names a low hard limit" "${out//$'\n'/ }" 'limits +low .*-> the hard limit on open files is 1024'
     sed 's/^  doc =/  prepare = function() return { commands = { { "true" } } } end, &/' node.lua >prepared.lua
     for home in 'unset HOME' 'export HOME=/proc'; do
         in_shell "unset XDG_CACHE_HOME; $home" run idle.lua --target ./prepared.lua
@@ -167,10 +167,8 @@ check_hosts() {
     local options=(--hosts "$hosts" --connect "$connect" --links controller)
     run_node "$low" idle.lua "${options[@]}"
     expect_usual "a node on another host has the usual limits"
-    run_node : idle.lua "${options[@]}" --connect "prlimit --nofile=1024 $connect"
-    expect_run "a hard limit there that is too low is refused" 254 'limit on open files is 1024 .*too low'
     run_node : idle.lua "${options[@]}" --connect "prlimit --nofile=4096 $connect"
-    expect_says "a low one gets a warning" "$err" 'host .*limit on open files is 4096'
+    expect_says "a low hard limit there gets a warning" "$err" 'host .*limit on open files is 4096'
 }
 
 if ! unshare -Urm true 2>/dev/null; then
