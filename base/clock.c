@@ -4,7 +4,6 @@
 #include <sys/resource.h>
 
 #include "base/base.h"
-#include "base/bisect.h"
 
 uint64_t clock_ns(clockid_t clock) {
     struct timespec t;

@@ -5,7 +5,18 @@
 
 #define NODES_MAX 15 /* four bits of a ballot name a node */
 #define NODE_NONE UINT8_MAX
-#define NODE_UNKNOWN NODE_NONE
+
+/* The limits on the endpoints of a run: its nodes, and then the clients of each region. A set of them is a 32-bit mask.
+ *
+ * There are two limits on nodes. NODES_MAX holds wherever there are ballots or a `struct members`, whose masks have 16
+ * bits: for protocols and for target files. Node programs have neither, so code that serves them uses RUN_NODES_MAX. */
+#define REGIONS_MAX 15
+#define ENDPOINTS_MAX (NODES_MAX + REGIONS_MAX)
+#define RUN_NODES_MAX (ENDPOINTS_MAX - 1) /* the clients need one endpoint */
+
+static inline uint32_t first_nodes(uint32_t count) { /* returns their mask */
+    return (1u << count) - 1;
+}
 
 /* Recordings, status messages and traces contain these numbers. */
 enum role { ROLE_FOLLOWER, ROLE_CANDIDATE, ROLE_LEADER, ROLE_PEER /* of a protocol without a leader */, ROLES };

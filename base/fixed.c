@@ -1,7 +1,6 @@
 /* Fixed-point logarithm and power of two, and the Zipf distribution built on them. Integers only: libm's results differ
  * between processors, and one different latency is a different schedule. */
 #include "base/base.h"
-#include "base/bisect.h"
 
 #include <stdlib.h>
 

@@ -147,7 +147,7 @@ int64_t harrow_history_invoke(harrow_history *h, uint64_t time_ns, uint32_t proc
         return error_set(&h->error,
                          "the function name is missing, or the history has more than 256 different functions");
     uint32_t id = key ? history_intern(h->columns, key) : NO_STRING;
-    uint32_t op = history_invoke(h->columns, time_ns, time_ns, process, NODE_UNKNOWN, f, id, value);
+    uint32_t op = history_invoke(h->columns, time_ns, time_ns, process, NODE_NONE, f, id, value);
     *map64_put(&h->process_state, process, NULL) = (uint64_t)op + 1;
     h->time_ns = time_ns;
     return op;

@@ -14,7 +14,7 @@ void history_add_applied(struct history *h, uint64_t time_ns, const uint64_t *ap
     }
     buffer_append(&text, "]", 1);
     uint32_t id = history_intern_bytes(h, bytes_of(text.data, text.size));
-    history_sample(h, (struct sample){.time_ns = time_ns, .kind = SAMPLE_APPLIED, .node = NODE_UNKNOWN, .text = id});
+    history_sample(h, (struct sample){.time_ns = time_ns, .kind = SAMPLE_APPLIED, .node = NODE_NONE, .text = id});
     buffer_free(&text);
 }
 

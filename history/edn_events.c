@@ -79,7 +79,7 @@ static void note(struct events *ev, const struct line *l) {
         buffer_append(&text, " ", 1);
         buffer_append(&text, l->raw[FIELD_VALUE].data, l->raw[FIELD_VALUE].size);
     }
-    struct sample s = {.time_ns = l->event.time_ns, .kind = SAMPLE_LOG, .node = NODE_UNKNOWN};
+    struct sample s = {.time_ns = l->event.time_ns, .kind = SAMPLE_LOG, .node = NODE_NONE};
     s.text = history_intern_bytes(ev->h, bytes_of(text.data, text.size));
     buffer_free(&text);
     history_sample(ev->h, s);

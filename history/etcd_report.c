@@ -288,7 +288,7 @@ static void record(struct report *r) {
     if (r->count) qsort(r->calls, r->count, sizeof *r->calls, by_begin);
     for (size_t i = 0; i < r->count; i++) {
         const struct call *c = &r->calls[i];
-        uint32_t op = history_invoke(h, c->begin_ns, c->begin_ns, c->process, NODE_UNKNOWN, history_function(h, c->f),
+        uint32_t op = history_invoke(h, c->begin_ns, c->begin_ns, c->process, NODE_NONE, history_function(h, c->f),
                                      c->key, c->argument);
         history_complete(h, op, c->end_ns, c->status, c->result, NO_STRING);
     }

@@ -34,12 +34,12 @@ void events_free(struct events *ev) {
 
 uint8_t events_node(struct bytes name) {
     uint32_t number = 0;
-    if (name.size < 2 || name.size > 4 || name.data[0] != 'n' || name.data[1] == '0') return NODE_UNKNOWN;
+    if (name.size < 2 || name.size > 4 || name.data[0] != 'n' || name.data[1] == '0') return NODE_NONE;
     for (size_t i = 1; i < name.size; i++) {
-        if (name.data[i] < '0' || name.data[i] > '9') return NODE_UNKNOWN;
+        if (name.data[i] < '0' || name.data[i] > '9') return NODE_NONE;
         number = number * 10 + (uint32_t)(name.data[i] - '0');
     }
-    return number <= NODE_UNKNOWN ? (uint8_t)(number - 1) : NODE_UNKNOWN;
+    return number <= NODE_NONE ? (uint8_t)(number - 1) : NODE_NONE;
 }
 
 /* A text of up to eight bytes as a word; different texts of one size are different words. */
@@ -348,7 +348,7 @@ static bool invoke_unseen(struct events *ev, struct event *event, uint32_t *op) 
     event->process = ev->process_next++;
     struct event begin = *event;
     begin.type = EVENT_INVOKE;
-    begin.node = NODE_UNKNOWN;
+    begin.node = NODE_NONE;
     begin.final_phase = false;
     begin.time_ns = begin.intended_ns = 0;
     ev->unseen = 0; /* it is no invocation that was seen */

@@ -156,6 +156,6 @@ bool events_jepsen_fault(struct events *ev, const struct event *event, uint32_t 
 bool events_fault_start(struct events *ev, uint64_t number, struct fault_record record);
 bool events_fault_stop(struct events *ev, uint64_t number, uint64_t now_ns, uint64_t affected, uint64_t offered);
 
-/* "n1" is node 0. Names of another form give NODE_UNKNOWN. */
+/* "n1" is node 0. Names of another form give NODE_NONE. */
 uint8_t events_node(struct bytes name);
 extern const char *const events_type_names[4];

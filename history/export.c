@@ -77,7 +77,7 @@ static void put_text(struct exporter *x, const char *name, struct bytes text) {
 
 static void put_node(struct exporter *x, uint8_t node) {
     char name[8];
-    if (node == NODE_UNKNOWN) return;
+    if (node == NODE_NONE) return;
     snprintf(name, sizeof name, "n%u", node + 1u);
     put_text(x, "node", bytes_str(name));
 }

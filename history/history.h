@@ -117,7 +117,7 @@ struct moment_count { /* how often the run reached a situation that tests should
 struct history {
     uint32_t count, capacity;
     uint32_t *process;
-    uint8_t *node;   /* the node first asked, or NODE_UNKNOWN */
+    uint8_t *node;   /* the node first asked, or NODE_NONE */
     uint16_t *f;     /* enum op_function, or OP_CUSTOM + n (name: custom[n]) */
     uint8_t *status; /* enum op_status */
     uint32_t *key;   /* intern id, or NO_STRING */

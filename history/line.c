@@ -76,7 +76,7 @@ bool line_text(struct events *ev, const struct line *l, uint32_t field, uint32_t
 
 static uint8_t node_of(struct events *ev, const struct line *l) {
     struct bytes name;
-    return line_name(ev, l, FIELD_NODE, &name) && name.data ? events_node(name) : NODE_UNKNOWN;
+    return line_name(ev, l, FIELD_NODE, &name) && name.data ? events_node(name) : NODE_NONE;
 }
 
 static bool is_final(const struct line *l) {
@@ -87,7 +87,7 @@ static inline bool invoke(struct events *ev, struct line *l) {
     struct event *event = &l->event;
     uint32_t op;
     event->intended_ns = event->time_ns;
-    event->node = NODE_UNKNOWN;
+    event->node = NODE_NONE;
     event->final_phase = false;
     if (has_raw(l)) {
         if (!line_number(ev, l, FIELD_INTENDED, &event->intended_ns)) return false;

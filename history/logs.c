@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/endpoints.h"
+#include "base/cluster.h"
 
 #define OVERTAKEN_LINES_MAX 4096 /* keeps the time for sorting linear */
 #define LOADED_BYTES_MAX (256u << 20)

@@ -15,7 +15,7 @@
 
 struct log_line {
     uint64_t time_ns;    /* 0 before the run began */
-    uint8_t node;        /* NODE_UNKNOWN for a line of the scenario */
+    uint8_t node;        /* NODE_NONE for a line of the scenario */
     const char *program; /* "" if the node has only one; LOG_OF_HARROW for what harrow itself noted */
     const char *text;    /* without its newline; may hold any byte but NUL */
 };

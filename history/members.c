@@ -1,5 +1,6 @@
 /* Writes and reads the samples about members. */
 #include "history/members.h"
+#include "base/json.h"
 
 #include <stdlib.h>
 
@@ -13,9 +14,9 @@ void history_add_members(struct history *h, uint64_t time_ns, const struct membe
     json_t *o = json_pack("{s:o, s:o, s:o}", "voters", places_json(m->voters), "outgoing", places_json(m->outgoing),
                           "learners", places_json(m->learners));
     char *text = json_dumps(o, JSON_COMPACT);
-    history_sample(
-        h, (struct sample){
-               .time_ns = time_ns, .kind = SAMPLE_MEMBERS, .node = NODE_UNKNOWN, .text = history_intern(h, text)});
+    history_sample(h,
+                   (struct sample){
+                       .time_ns = time_ns, .kind = SAMPLE_MEMBERS, .node = NODE_NONE, .text = history_intern(h, text)});
     free(text);
     json_decref(o);
 }
@@ -41,7 +42,7 @@ bool history_sample_members(const struct history *h, const struct sample *s, str
 }
 
 static json_int_t fault_of(const json_t *change) {
-    return json_integer_value(json_object_get(change, "fault"));
+    return json_integer_at(change, "fault");
 }
 
 json_t *history_changes(const struct history *h) {

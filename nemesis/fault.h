@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/endpoints.h"
+#include "base/cluster.h"
 
 #define FAULT_FILTER_MAX 256
 #define MESSAGE_NAME_MAX 32

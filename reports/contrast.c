@@ -1,23 +1,16 @@
 /* How the failing run of a third-party system differs from its neighbours: the faults that it needs, and the log lines
  * that the passing ones lack. harness/search/explain/contrast.c computes both. */
+#include "base/json.h"
 #include "reports/internal.h"
 
 enum { FINDINGS_MAX = 3, LINKS_MAX = 4, LINE_BYTES_MAX = 400 };
 
 static int count(const json_t *object, const char *key) {
-    return (int)json_integer_value(json_object_get(object, key));
-}
-
-static double time_of(const json_t *object, const char *key) {
-    return json_number_value(json_object_get(object, key));
-}
-
-static const char *word(const json_t *object, const char *key) {
-    return text_or(json_string_value(json_object_get(object, key)), "");
+    return (int)json_integer_at(object, key);
 }
 
 static bool is_needed(const json_t *experiment, const char *answer) {
-    return strcmp(word(experiment, "needed"), answer) == 0;
+    return strcmp(json_text_at(experiment, "needed"), answer) == 0;
 }
 
 static const char *share(const json_t *experiment, const char *key) {
@@ -31,8 +24,9 @@ static const char *evidence(const json_t *experiment, const char *it) {
 }
 
 static const char *period(const json_t *fault) {
-    if (!json_is_number(json_object_get(fault, "end"))) return text_printf("from %.2f s", time_of(fault, "time"));
-    return text_printf("%.2f to %.2f s", time_of(fault, "time"), time_of(fault, "end"));
+    if (!json_is_number(json_object_get(fault, "end")))
+        return text_printf("from %.2f s", json_number_at(fault, "time"));
+    return text_printf("%.2f to %.2f s", json_number_at(fault, "time"), json_number_at(fault, "end"));
 }
 
 static int count_faults(const json_t *c, const char *answer) {
@@ -58,14 +52,13 @@ static const char *runs_text(const json_t *c) {
     struct buffer b = {0};
     int runs = count(c, "failing") + count(c, "passing"), later = count(c, "later_faults");
     buffer_printf(&b, "harrow made %d similar run%s of %.1f s, without some faults or with other timing: ", runs,
-                  plural((uint64_t)runs), time_of(c, "until"));
+                  plural((uint64_t)runs), json_number_at(c, "until"));
     buffer_printf(&b, "%d failed, %d passed.", count(c, "failing"), count(c, "passing"));
     if (count(c, "not_counted"))
         buffer_printf(&b, " Not counted: %d that did not finish, had another result, or repeated a run.",
                       count(c, "not_counted"));
     if (later) buffer_printf(&b, " %d more fault%s began after the failure.", later, plural((uint64_t)later));
-    if (json_is_true(json_object_get(c, "stopped_early")))
-        buffer_printf(&b, " It stopped early; a longer --for may decide more.");
+    if (json_true_at(c, "stopped_early")) buffer_printf(&b, " It stopped early; a longer --for may decide more.");
     return (const char *)text_keep(&b).data;
 }
 
@@ -89,7 +82,8 @@ static const char *lines_note(const json_t *x) {
 }
 
 static const char *source(const json_t *line) {
-    return text_printf("n%d%s%s", count(line, "node"), *word(line, "program") ? "/" : "", word(line, "program"));
+    return text_printf("n%d%s%s", count(line, "node"), *json_text_at(line, "program") ? "/" : "",
+                       json_text_at(line, "program"));
 }
 
 static const char *runs_with(const json_t *c, const json_t *line, const char *key) {
@@ -106,12 +100,12 @@ static const char *late_packets_text(const json_t *x) {
     const json_t *link, *late = json_object_get(x, "late_packets"), *links = json_object_get(late, "links");
     if (!json_array_size(links)) return "";
     buffer_printf(&b, "From %.2f s until an offending operation ended at %.2f s, packets arrived late.",
-                  time_of(late, "time"), time_of(late, "end"));
+                  json_number_at(late, "time"), json_number_at(late, "end"));
     json_array_foreach(links, i, link) {
         if (i == LINKS_MAX) break;
         buffer_printf(&b, " n%d got %d that n%d had sent from %.2f to %.2f s, up to %.2f s earlier.", count(link, "to"),
-                      count(link, "packets"), count(link, "from"), time_of(link, "first_sent"),
-                      time_of(link, "last_sent"), time_of(link, "delay"));
+                      count(link, "packets"), count(link, "from"), json_number_at(link, "first_sent"),
+                      json_number_at(link, "last_sent"), json_number_at(link, "delay"));
     }
     if (json_array_size(links) > LINKS_MAX) buffer_printf(&b, " In all, %zu links had some.", json_array_size(links));
     return (const char *)text_keep(&b).data;
@@ -131,7 +125,7 @@ void report_contrast_findings(json_t *x) {
         if ((!is_needed(fault, "yes") && !is_needed(fault, "probably")) || needed-- > FINDINGS_MAX) continue;
         add_finding(findings, text_printf("The failure %sneeds this fault, %s: %s. %s.",
                                           is_needed(fault, "yes") ? "" : "probably ", period(fault),
-                                          word(fault, "text"), evidence(fault, "it")));
+                                          json_text_at(fault, "text"), evidence(fault, "it")));
     }
     if (all > FINDINGS_MAX)
         add_finding(findings, text_printf("It also needs %zu earlier fault%s; see the table below.", all - FINDINGS_MAX,
@@ -163,17 +157,17 @@ void contrast_text(const json_t *x, struct buffer *out) {
     if (json_array_size(faults))
         buffer_printf(out, "Which faults the failure needs:\n  needed    fail without  fail with  fault\n");
     json_array_foreach(faults, i, item) {
-        buffer_printf(out, "  %-8s  %12s  %9s  %s: %s\n", word(item, "needed"), share(item, "without"),
-                      share(item, "with"), period(item), for_terminal(word(item, "text")));
+        buffer_printf(out, "  %-8s  %12s  %9s  %s: %s\n", json_text_at(item, "needed"), share(item, "without"),
+                      share(item, "with"), period(item), for_terminal(json_text_at(item, "text")));
     }
     if (json_array_size(faults)) buffer_printf(out, "%s\n", legend(c));
     if (*together_text(c)) buffer_printf(out, "%s\n", together_text(c));
     if (json_array_size(json_object_get(x, "lines")))
         buffer_printf(out, "\nLog lines that the passing runs lack, or mostly lack:\n");
     json_array_foreach(json_object_get(x, "lines"), i, item) {
-        buffer_printf(out, "  %8.3f s  %s  in %s passing and %s failing runs%s\n      %s\n", time_of(item, "time"),
-                      for_terminal(source(item)), runs_with(c, item, "passing"), runs_with(c, item, "failing"),
-                      repeats_text(item), for_terminal(word(item, "text")));
+        buffer_printf(out, "  %8.3f s  %s  in %s passing and %s failing runs%s\n      %s\n",
+                      json_number_at(item, "time"), for_terminal(source(item)), runs_with(c, item, "passing"),
+                      runs_with(c, item, "failing"), repeats_text(item), for_terminal(json_text_at(item, "text")));
     }
     buffer_printf(out, "%s\n", lines_note(x));
 }
@@ -187,8 +181,9 @@ static void faults_print(struct buffer *out, const json_t *c) {
         buffer_printf(out,
                       "<tr%s><td class=t>%s<td>%s<td class=t data-name=needed><b>%s</b>"
                       "<td class=r data-name=\"fail without it\">%s<td class=r data-name=\"fail with it\">%s\n",
-                      is_needed(fault, "yes") ? " class=hot" : "", period(fault), html_value(word(fault, "text")),
-                      html_value(word(fault, "needed")), share(fault, "without"), share(fault, "with"));
+                      is_needed(fault, "yes") ? " class=hot" : "", period(fault),
+                      html_value(json_text_at(fault, "text")), html_value(json_text_at(fault, "needed")),
+                      share(fault, "without"), share(fault, "with"));
     }
     buffer_printf(out, "</tbody></table><p class=more>%s<p class=note>%s</p>\n", together_text(c), legend(c));
 }
@@ -204,8 +199,8 @@ static void lines_print(struct buffer *out, const json_t *c, const json_t *lines
                       "<tr><td class=t><a class=jump href=\"#time\" data-time=\"%.6f\">%.3f s</a><td class=t>%s"
                       "<td><code>%s</code>%s<td class=r data-name=\"in passing runs\">%s"
                       "<td class=r data-name=\"in failing runs\">%s\n",
-                      time_of(line, "time"), time_of(line, "time"), html_value(source(line)),
-                      html_clip(bytes_str(word(line, "text")), LINE_BYTES_MAX), repeats_text(line),
+                      json_number_at(line, "time"), json_number_at(line, "time"), html_value(source(line)),
+                      html_clip(bytes_str(json_text_at(line, "text")), LINE_BYTES_MAX), repeats_text(line),
                       runs_with(c, line, "passing"), runs_with(c, line, "failing"));
     }
     buffer_printf(out, "</tbody></table>\n");

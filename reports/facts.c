@@ -6,7 +6,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 #define OPTIONS_MAX 40u
 #define DURING_MAX 6u
@@ -83,12 +83,11 @@ static const char *regions_text(const json_t *regions) {
     size_t i, k;
     json_t *region, *node;
     json_array_foreach(regions, i, region) {
-        const char *name = text_or(json_string_value(json_object_get(region, "name")), "?");
+        const char *name = text_or(json_string_at(region, "name"), "?");
         text = text_printf("%s%s%s:", text, i ? "; " : "", html_value(name));
         json_array_foreach(json_object_get(region, "nodes"), k, node) text =
             text_printf("%s n%" JSON_INTEGER_FORMAT, text, json_integer_value(node));
-        text = text_printf("%s, %" JSON_INTEGER_FORMAT " clients", text,
-                           json_integer_value(json_object_get(region, "clients")));
+        text = text_printf("%s, %" JSON_INTEGER_FORMAT " clients", text, json_integer_at(region, "clients"));
     }
     return text;
 }
@@ -174,8 +173,8 @@ void section_facts(struct buffer *out, const struct view *v) {
     fact(out, "seed", text_printf("%" PRIu64, run->seed));
     fact_text(out, "mutant", text_or(run->mutant, "none"));
     fact(out, "nodes", text_printf("%u%s", v->in->nodes, members_range_text(v->h)));
-    if (json_integer_value(json_object_get(options, "spares")))
-        fact(out, "spares", count_text((uint64_t)json_integer_value(json_object_get(options, "spares"))));
+    if (json_integer_at(options, "spares"))
+        fact(out, "spares", count_text((uint64_t)json_integer_at(options, "spares")));
     fact_text(out, "started", run->started_at);
     fact(out, "ran for",
          text_printf("%.6g s <small>in %.3g s of wall time</small>",

@@ -1,7 +1,6 @@
 /* Finds when a cluster served again after each fault. The clients may notice that late, because all of them can be
  * waiting for a node that never answers. Their single tries tell this wait from the cluster's own outage. The method is
  * described in docs/compare.md, under "Failover". */
-#include "base/bisect.h"
 #include "reports/compare_internal.h"
 
 #include <stdlib.h>

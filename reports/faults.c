@@ -2,6 +2,7 @@
  * how long it lasted and what it really touched. A fault that touched nothing is called idle: it proves nothing. */
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "reports/timeline.h"
 
 #define TABLE_DETAILS_MAX 3u
@@ -89,7 +90,7 @@ const char *nodes_text(uint32_t mask) {
 const char *fault_links_text(const struct view *v, const struct fault_record *f) {
     struct buffer text = {0};
     json_t *options = json_loads(text_or(v->run->options_json, "{}"), 0, NULL);
-    links_print(&text, f, v->in->nodes + (uint32_t)json_integer_value(json_object_get(options, "spares")));
+    links_print(&text, f, v->in->nodes + (uint32_t)json_integer_at(options, "spares"));
     json_decref(options);
     return (const char *)text_keep(&text).data;
 }

@@ -1,4 +1,5 @@
 /* The index of all runs: failures, then trends, then everything else, each with the latest first. */
+#include "base/json.h"
 #include "reports/compare_internal.h"
 
 #include <math.h>
@@ -13,23 +14,20 @@ struct row {
     size_t number;
 };
 
-static const char *text_at(const json_t *row, const char *key) {
-    return text_or(json_string_value(json_object_get(row, key)), "");
-}
-
 static int latest_first(const void *left, const void *right) {
     const struct row *a = left, *b = right;
-    int order = strcmp(text_at(b->fields, "started_at"), text_at(a->fields, "started_at"));
+    int order = strcmp(json_text_at(b->fields, "started_at"), json_text_at(a->fields, "started_at"));
     return order ? order : a->number < b->number ? 1 : -1;
 }
 
 static bool has_failed(const json_t *row) {
-    return strcmp(text_at(row, "verdict"), "invalid") == 0 || strcmp(text_at(row, "state"), "failed") == 0;
+    return strcmp(json_text_at(row, "verdict"), "invalid") == 0 || strcmp(json_text_at(row, "state"), "failed") == 0;
 }
 
 static const char *setup_of(const json_t *row) {
-    if (!*text_at(row, "target")) return ""; /* the scenario did not load */
-    return html(text_printf("%s, %s%s", text_at(row, "target"), text_at(row, "world"), text_at(row, "settings")));
+    if (!*json_text_at(row, "target")) return ""; /* the scenario did not load */
+    return html(text_printf("%s, %s%s", json_text_at(row, "target"), json_text_at(row, "world"),
+                            json_text_at(row, "settings")));
 }
 
 /* NULL: the run has no report. */
@@ -39,20 +37,20 @@ static const char *report_link(const char *folder, const char *run, const char *
 }
 
 static void print_row(struct buffer *out, const char *folder, const json_t *row) {
-    const char *name = html(text_at(row, "file")), *kind = text_at(row, "kind");
-    const char *verdict = html(text_or(text_at(row, "verdict"), text_at(row, "state")));
-    json_int_t seeds = json_integer_value(json_object_get(row, *kind ? "seeds" : "seed"));
-    const char *shrunk = report_link(folder, text_at(row, "shrunk"), "shrunk");
-    name = text_or(report_link(folder, text_at(row, "run"), name), name);
+    const char *name = html(json_text_at(row, "file")), *kind = json_text_at(row, "kind");
+    const char *verdict = html(text_or(json_text_at(row, "verdict"), json_text_at(row, "state")));
+    json_int_t seeds = json_integer_at(row, *kind ? "seeds" : "seed");
+    const char *shrunk = report_link(folder, json_text_at(row, "shrunk"), "shrunk");
+    name = text_or(report_link(folder, json_text_at(row, "run"), name), name);
     if (shrunk) name = text_printf("%s, %s", name, shrunk);
     buffer_printf(out,
                   "<tr><td class=t><span class=\"chip %s\">%s</span></td><td>%s<br><span class=quiet>%s</span></td>"
                   "<td>%s</td><td class=t>%s</td><td class=t>%s</td><td class=r>%.1f s</td></tr>\n",
-                  verdict, verdict, name, strcmp(verdict, "valid") ? html_value(text_at(row, "why")) : "",
+                  verdict, verdict, name, strcmp(verdict, "valid") ? html_value(json_text_at(row, "why")) : "",
                   setup_of(row),
                   *kind ? text_printf("%s, %lld seed%s", html(kind), seeds, plural((uint64_t)seeds))
                         : text_printf("run, seed %lld", seeds),
-                  html(text_at(row, "started_at")), json_number_value(json_object_get(row, "wall_seconds")));
+                  html(json_text_at(row, "started_at")), json_number_at(row, "wall_seconds"));
 }
 
 static void print_list(struct buffer *out, const char *folder, const struct row *rows, size_t count, bool failures) {
@@ -99,7 +97,8 @@ static void print_trends(struct buffer *out, const struct row *rows, size_t coun
     bool any = false;
     for (size_t i = 0; i < count; i++) {
         json_t *figures = json_object_get(rows[i].fields, "figures");
-        title = text_printf("%s <small>%s</small>", html(text_at(rows[i].fields, "file")), setup_of(rows[i].fields));
+        title =
+            text_printf("%s <small>%s</small>", html(json_text_at(rows[i].fields, "file")), setup_of(rows[i].fields));
         if (!json_object_get(groups, title)) json_object_set_new(groups, title, json_array());
         if (json_object_size(figures)) json_array_append(json_object_get(groups, title), figures);
     }
@@ -127,7 +126,7 @@ int report_index(const char *folder, const json_t *results, struct error *e) {
     for (size_t i = 0; i < count; i++) {
         rows[i] = (struct row){json_array_get(results, i), i};
         failed += has_failed(rows[i].fields);
-        valid += strcmp(text_at(rows[i].fields, "verdict"), "valid") == 0;
+        valid += strcmp(json_text_at(rows[i].fields, "verdict"), "valid") == 0;
     }
     qsort(rows, count, sizeof *rows, latest_first);
     page_open(&page, "index", folder);

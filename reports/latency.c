@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/json.h"
 
 #define INTERVALS_MAX 120u
 #define FAULTS_SHOWN_MAX 40u /* on the page; the CSV has all */
@@ -71,10 +72,10 @@ static struct picked pick(struct work *w, const struct group *g, struct span whe
 static uint32_t region_of(const json_t *regions, uint32_t process) {
     json_int_t clients = 0;
     for (size_t i = 0; i < json_array_size(regions); i++)
-        clients += json_integer_value(json_object_get(json_array_get(regions, i), "clients"));
+        clients += json_integer_at(json_array_get(regions, i), "clients");
     uint32_t region = 0;
     for (json_int_t slot = clients > 0 ? process % clients : -1; slot >= 0; region++)
-        slot -= json_integer_value(json_object_get(json_array_get(regions, region), "clients"));
+        slot -= json_integer_at(json_array_get(regions, region), "clients");
     return region ? region - 1 : ALL;
 }
 
@@ -83,7 +84,7 @@ static void add_groups(struct work *w, uint32_t f, const json_t *regions) {
     w->groups = xrealloc(w->groups, (w->groups_count + 1 + json_array_size(regions)) * sizeof *w->groups);
     w->groups[w->groups_count++] = (struct group){f, ALL, operation, "", text_or(operation, "all")};
     for (uint32_t r = 0; r < json_array_size(regions); r++) {
-        const char *place = text_or(json_string_value(json_object_get(json_array_get(regions, r), "name")), "?");
+        const char *place = text_or(json_string_at(json_array_get(regions, r), "name"), "?");
         w->groups[w->groups_count++] =
             (struct group){f, r, operation, place, text_printf("%s in %s", text_or(operation, "all"), place)};
     }

@@ -1,6 +1,7 @@
 /* What a world in real time measured about itself: the windows in which harrow was late, so that nobody blames the
  * system for them, and what its switch counted on each link. Also the files that power losses changed, and what the
  * simulated kernel could not do. All come as samples with a JSON object as text. */
+#include "base/json.h"
 #include "reports/internal.h"
 
 #include <inttypes.h>
@@ -13,7 +14,7 @@ static json_t *sample_object(const struct history *h, const struct sample *s) {
 }
 
 static uint64_t count_of(const json_t *object, const char *name) {
-    json_int_t count = json_integer_value(json_object_get(object, name));
+    json_int_t count = json_integer_at(object, name);
     return count > 0 ? (uint64_t)count : 0;
 }
 
@@ -135,7 +136,7 @@ static const struct link_column {
 #define LINK_COLUMNS (sizeof link_columns / sizeof *link_columns)
 
 static const char *end_of(const json_t *link, const char *which) {
-    return html_value(text_or(json_string_value(json_object_get(link, which)), "?"));
+    return html_value(text_or(json_string_at(link, which), "?"));
 }
 
 static void link_row(struct buffer *out, const json_t *link, const bool shown[LINK_COLUMNS]) {
@@ -194,8 +195,8 @@ void section_lost_files(struct buffer *out, const struct view *v) {
                                "<th>node</th><th>file</th><th>what happened</th></tr></thead><tbody>\n");
         json_t *loss = sample_object(v->h, s);
         buffer_printf(out, "<tr><td class=r>%.3f</td><td>%s</td><td><code>%s</code></td><td>%s</td></tr>\n",
-                      seconds(s->time_ns), node_name(s->node), html(json_string_value(json_object_get(loss, "file"))),
-                      html(json_string_value(json_object_get(loss, "what"))));
+                      seconds(s->time_ns), node_name(s->node), html(json_string_at(loss, "file")),
+                      html(json_string_at(loss, "what")));
         json_decref(loss);
     }
     if (count == 0) return;
@@ -217,12 +218,11 @@ void section_findings(struct buffer *out, const struct view *v) {
                                "<th>program</th><th>what</th></tr></thead><tbody>\n");
         any = true;
         json_t *finding = sample_object(v->h, &v->h->samples[i]);
-        buffer_printf(out, "<tr><td class=r>%.3f</td><td class=r>%lld</td>",
-                      json_number_value(json_object_get(finding, "time")),
-                      json_integer_value(json_object_get(finding, "count")));
+        buffer_printf(out, "<tr><td class=r>%.3f</td><td class=r>%lld</td>", json_number_at(finding, "time"),
+                      json_integer_at(finding, "count"));
         static const char *const columns[] = {"kind", "node", "program", "what"};
         for (size_t c = 0; c < sizeof columns / sizeof *columns; c++)
-            buffer_printf(out, "<td>%s</td>", html(json_string_value(json_object_get(finding, columns[c]))));
+            buffer_printf(out, "<td>%s</td>", html(json_string_at(finding, columns[c])));
         buffer_printf(out, "</tr>\n");
         json_decref(finding);
     }

@@ -1,6 +1,7 @@
 /* The members over time: a row for each node with the times when it was a voter, a learner or an outgoing voter, and
  * a row of the changes, coloured by their outcome. Also the table of the changes, and their summary for a terminal. */
 #include "history/members.h"
+#include "base/json.h"
 #include "reports/timeline.h"
 
 enum seat { SEAT_NONE, SEAT_VOTER, SEAT_LEARNER, SEAT_OUTGOING, SEATS };
@@ -15,18 +16,14 @@ static const struct outcome {
                 {"unknown", "unsure", "unknown"}};
 #define OUTCOMES (sizeof outcomes / sizeof *outcomes)
 
-static const char *text_field(const json_t *change, const char *key) {
-    return text_or(json_string_value(json_object_get(change, key)), "");
-}
-
 static double seconds_field(const json_t *change, const char *key) {
-    double s = json_number_value(json_object_get(change, key));
+    double s = json_number_at(change, key);
     return s > 0 && s < 1e9 ? s : 0;
 }
 
 static const struct outcome *outcome_of(const json_t *change) {
     const struct outcome *o = outcomes;
-    while (o < outcomes + OUTCOMES - 1 && strcmp(o->name, text_field(change, "outcome")) != 0) o++;
+    while (o < outcomes + OUTCOMES - 1 && strcmp(o->name, json_text_at(change, "outcome")) != 0) o++;
     return o;
 }
 
@@ -102,7 +99,7 @@ void timeline_members(struct timeline *t) {
         const json_t *c = json_array_get(changes, i);
         struct span when = {(uint64_t)(seconds_field(c, "start") * 1e9), (uint64_t)(seconds_field(c, "time") * 1e9)};
         bars_add(&bars, t->v, "change", when, outcome_of(c)->colour,
-                 text_printf("%s: %s", text_field(c, "what"), outcome_of(c)->name));
+                 text_printf("%s: %s", json_text_at(c, "what"), outcome_of(c)->name));
     }
     timeline_panel(t, "members", "Members",
                    text_printf("%s%s%s%s", outcomes_text(changes), timeline_key("ok", "voter"),
@@ -124,8 +121,8 @@ void change_table(struct buffer *out, const struct view *v) {
         buffer_printf(out,
                       "<tr><td class=\"k t\">%s</td><td class=r>%.3f s</td><td class=r>%s</td>"
                       "<td class=t><span class=\"chip %s\">%s</span></td><td>%s</td></tr>\n",
-                      html_value(text_field(c, "what")), start, html_duration(took > 0 ? (uint64_t)(took * 1e9) : 0),
-                      outcome_of(c)->chip, outcome_of(c)->name, html_value(text_field(c, "reason")));
+                      html_value(json_text_at(c, "what")), start, html_duration(took > 0 ? (uint64_t)(took * 1e9) : 0),
+                      outcome_of(c)->chip, outcome_of(c)->name, html_value(json_text_at(c, "reason")));
     }
     if (count) buffer_printf(out, "</tbody></table></div>\n");
     if (count > CHANGE_ROWS_MAX)
@@ -138,8 +135,8 @@ void report_changes(FILE *out, const json_t *changes, size_t limit) {
     for (size_t i = 0; i < json_array_size(changes); i++) {
         const json_t *c = json_array_get(changes, i);
         if (outcome_of(c) != outcomes && not_done++ < limit)
-            fprintf(out, "    %s at %.3f s: %s: %s\n", text_field(c, "what"), seconds_field(c, "start"),
-                    outcome_of(c)->name, text_field(c, "reason"));
+            fprintf(out, "    %s at %.3f s: %s: %s\n", json_text_at(c, "what"), seconds_field(c, "start"),
+                    outcome_of(c)->name, json_text_at(c, "reason"));
     }
     if (not_done > limit)
         fprintf(out, "    and %zu more changes that were not done; harrow show lists them\n", not_done - limit);

@@ -1,5 +1,6 @@
 /* The opening of a failure's page; see opening.h. */
 #include "reports/opening.h"
+#include "base/json.h"
 
 #include <stdlib.h>
 
@@ -85,7 +86,7 @@ static void add_faults(struct opening *o) {
                                                    seconds(last->start_ns));
         const char *end =
             last->end_ns == UINT64_MAX ? "to the end" : text_printf("until %.3f s", seconds(last->end_ns));
-        opening_add(o, f->start_ns, NODE_UNKNOWN, "fault",
+        opening_add(o, f->start_ns, NODE_NONE, "fault",
                     text_printf("<i class=dot style=\"background:%s\"></i>%s%s <span class=quiet>%s%s</span>",
                                 fault_colour(h, f), fault_text(o->v, f), more, end,
                                 is_active ? ", still active at the failure" : ""));
@@ -159,9 +160,9 @@ static void findings_print(struct buffer *out, const struct view *v) {
     if (!json_array_size(findings)) return;
     buffer_printf(out, "<ul class=why>");
     json_array_foreach(findings, i, finding) {
-        double time = json_number_value(json_object_get(finding, "time"));
+        double time = json_number_at(finding, "time");
         if (i < FINDINGS_MAX)
-            buffer_printf(out, "<li>%s%s</li>", html(json_string_value(json_object_get(finding, "text"))),
+            buffer_printf(out, "<li>%s%s</li>", html(json_string_at(finding, "text")),
                           time > 0 && time < 1e9 ? text_printf(" (%s s)", time_link((uint64_t)(time * 1e9))) : "");
     }
     if (i > FINDINGS_MAX) buffer_printf(out, "<li>and %zu more in " EXPLANATION_FILE "</li>", i - FINDINGS_MAX);
@@ -176,7 +177,7 @@ static int order_rows(const void *left, const void *right) {
 
 /* An invariant ends the run at once, and names no operations. */
 static struct span failure_span(const struct view *v) {
-    double visible = json_number_value(json_object_get(v->explanation, "visible"));
+    double visible = json_number_at(v->explanation, "visible");
     uint64_t at_ns = visible > 0 && visible < 1e9 ? (uint64_t)(visible * 1e9) : v->end_ns;
     return v->has_window ? v->window : (struct span){at_ns, at_ns};
 }
@@ -196,7 +197,7 @@ void section_opening(struct buffer *out, const struct view *v) {
     buffer_printf(out, "<ol>\n");
     for (size_t i = 0; i < o.count; i++)
         buffer_printf(out, "<li class=is-%s>%s<b>%s</b><div>%s</div></li>\n", o.rows[i].class,
-                      time_link(o.rows[i].time_ns), o.rows[i].node == NODE_UNKNOWN ? "" : node_name(o.rows[i].node),
+                      time_link(o.rows[i].time_ns), o.rows[i].node == NODE_NONE ? "" : node_name(o.rows[i].node),
                       o.rows[i].html);
     if (*states)
         buffer_printf(out, "<li class=is-state>%s<b></b><div>As last reported: %s</div></li>\n",

@@ -2,7 +2,7 @@
  * about a screenful. opening.c chooses operations, faults and changes of roles, and opening_lines.c the log lines. */
 #pragma once
 
-#include "base/endpoints.h"
+#include "base/cluster.h"
 #include "reports/internal.h"
 
 struct opening {

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "history/logs.h"
 
 enum { LINES_MAX = 8, CONTRASTED_MAX = 5, TEXT_SHOWN_BYTES_MAX = 600, RARE_COUNT_MAX = 5 };
@@ -60,14 +61,14 @@ static void add_contrasted(struct opening *o, struct map64 *shown) {
     size_t i;
     const json_t *item;
     json_array_foreach(json_object_get(o->v->explanation, "lines"), i, item) {
-        double time = json_number_value(json_object_get(item, "time"));
-        json_int_t node = json_integer_value(json_object_get(item, "node"));
-        const struct log_line line = {.program = text_or(json_string_value(json_object_get(item, "program")), ""),
-                                      .text = text_or(json_string_value(json_object_get(item, "text")), "")};
+        double time = json_number_at(item, "time");
+        json_int_t node = json_integer_at(item, "node");
+        const struct log_line line = {.program = text_or(json_string_at(item, "program"), ""),
+                                      .text = text_or(json_string_at(item, "text"), "")};
         if (i + CONTRASTED_MAX < json_array_size(json_object_get(o->v->explanation, "lines")) || time < 0 || time > 1e9)
             continue;
         map64_put(shown, log_pattern(&line), NULL);
-        opening_add(o, (uint64_t)(time * 1e9), node >= 1 && node <= RUN_NODES_MAX ? (uint8_t)(node - 1) : NODE_UNKNOWN,
+        opening_add(o, (uint64_t)(time * 1e9), node >= 1 && node <= RUN_NODES_MAX ? (uint8_t)(node - 1) : NODE_NONE,
                     "line", text_printf("%s <span class=only>rare in passing runs</span>", line_html(line.text)));
     }
 }

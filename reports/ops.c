@@ -3,7 +3,7 @@
 #include "reports/internal.h"
 
 const char *node_name(uint8_t node) {
-    return node == NODE_UNKNOWN ? "\u2014" : text_printf("n%u", node + 1u);
+    return node == NODE_NONE ? "\u2014" : text_printf("n%u", node + 1u);
 }
 
 struct value op_micros(const struct history *h, uint32_t op) {

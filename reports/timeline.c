@@ -2,6 +2,7 @@
 #include "reports/timeline.h"
 
 #include "base/embedded.h"
+#include "base/json.h"
 
 void timeline_panel(struct timeline *t, const char *name, const char *title, const char *legend) {
     buffer_printf(t->out, "<h3>%s<small>%s</small></h3><canvas data-panel=%s role=img aria-label=\"%s\"></canvas>\n",
@@ -60,7 +61,7 @@ static void spans_add(struct timeline *t, const char *name, const struct span *s
 static void marks_add(struct timeline *t) {
     struct span marks[LANE_OPS_MAX + 1];
     uint32_t count = t->v->marks_count;
-    double visible = json_number_value(json_object_get(t->v->explanation, "visible"));
+    double visible = json_number_at(t->v->explanation, "visible");
     memcpy(marks, t->v->marks, sizeof t->v->marks);
     if (visible > 0 && visible < 1e9) {
         uint64_t at_ns = (uint64_t)(visible * 1e9) < t->v->end_ns ? (uint64_t)(visible * 1e9) : t->v->end_ns;

@@ -15,7 +15,7 @@ static uint64_t focus_ns(const struct view *v) {
 }
 
 static unsigned node_number(uint8_t node) {
-    return node == NODE_UNKNOWN ? 0 : node + 1u;
+    return node == NODE_NONE ? 0 : node + 1u;
 }
 
 /* `scopes` and `controls` are more options and elements; `columns` is the head of the table. */

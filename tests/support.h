@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 
 /* Skips the running test. tests/run.sh sums up the skips by their reasons. */
 #define skip_because(reason) (print_skip_reason(reason), skip())

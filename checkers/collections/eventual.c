@@ -104,7 +104,7 @@ static void report_sum(struct eventual_check *k, uint32_t read, const struct sum
     const struct history *h = k->k.h;
     struct buffer *line = &k->k.finding.line;
     buffer_printf(line, "the final read by process %u", (unsigned)h->process[read]);
-    if (h->node[read] != NODE_UNKNOWN) buffer_printf(line, " on n%u", h->node[read] + 1u);
+    if (h->node[read] != NODE_NONE) buffer_printf(line, " on n%u", h->node[read] + 1u);
     buffer_printf(line, " returned ");
     print_value(h, h->result[read], line);
     buffer_printf(line, ", but the sum of the adds is ");
@@ -215,7 +215,7 @@ static void judge_final_sets(struct set_history *s, struct budget *b, struct set
         uint64_t missing = 0;
         if (!s->h->final_phase[read->op]) continue;
         char what[64] = "acknowledged, but missing from a final read";
-        if (s->h->node[read->op] != NODE_UNKNOWN)
+        if (s->h->node[read->op] != NODE_NONE)
             snprintf(what, sizeof what, "acknowledged, but missing from the final read on n%u",
                      s->h->node[read->op] + 1u);
         set_read_duplicate(s, read, r + 1);

@@ -1,6 +1,5 @@
 /* From the operations of one key to a collection: failed operations go, and so do puts that were not acknowledged and
  * whose element nobody took, for neither they nor a take of unknown result that took them can be missed by others. */
-#include "base/bisect.h"
 #include "checkers/collections/internal.h"
 
 #include <stdlib.h>

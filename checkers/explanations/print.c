@@ -163,7 +163,7 @@ static void print_cell(const struct history *h, uint32_t op, uint32_t column, st
         break;
     case COLUMN_PROCESS: buffer_printf(out, "%" PRIu32, h->process[op]); break;
     case COLUMN_NODE:
-        if (h->node[op] != NODE_UNKNOWN) buffer_printf(out, "n%u", h->node[op] + 1u);
+        if (h->node[op] != NODE_NONE) buffer_printf(out, "n%u", h->node[op] + 1u);
         break;
     case COLUMN_F: print_function(h, op, out); break;
     case COLUMN_KEY:

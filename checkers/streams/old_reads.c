@@ -2,7 +2,6 @@
  * last write up to that revision. A write of unknown outcome can have any revision. */
 #include <inttypes.h>
 
-#include "base/bisect.h"
 #include "checkers/streams/internal.h"
 #include "checkers/streams/streams.h"
 

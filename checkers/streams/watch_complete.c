@@ -3,7 +3,6 @@
  * What a watch returned is by now known to be a part of the sequence, in the range and with the prefix that it asked
  * for. So it is enough to count. One pass over the sequence counts changes by key, and each watch looks at the count
  * before and after its range. */
-#include "base/bisect.h"
 #include "checkers/streams/watch_internal.h"
 
 #include <inttypes.h>

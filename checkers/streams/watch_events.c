@@ -1,5 +1,4 @@
 /* Watches: what each of them returned, by itself and against what is known of the sequence of changes by then. */
-#include "base/bisect.h"
 #include "checkers/streams/watch_internal.h"
 
 #include <inttypes.h>

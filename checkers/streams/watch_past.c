@@ -2,7 +2,6 @@
  *
  * Reads are checked in order of invocation. Each takes the lowest revision that explains it, and no read that begins
  * after its end may see a lower one. */
-#include "base/bisect.h"
 #include "checkers/streams/watch_internal.h"
 
 #include <inttypes.h>

@@ -8,7 +8,6 @@
  *   read b began, then a comes before b. (These are the zones of Gibbons and Korach, SIAM J. Comput. 1997.) Of that
  *   order only those pairs are kept that do not follow from others. Where transactions need not read from snapshots, a
  *   late read says nothing. */
-#include "base/bisect.h"
 #include "checkers/transactions/internal.h"
 
 #include <stdlib.h>

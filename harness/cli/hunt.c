@@ -4,12 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 #include "nemesis/filesystem/filesystem.h"
-
-static json_int_t integer_at(const json_t *object, const char *key) {
-    return json_integer_value(json_object_get(object, key));
-}
 
 static void show_progress(void *line, const struct hunt *h) {
     double elapsed = progress_line_seconds(line);
@@ -117,9 +113,10 @@ static void print_causes(const struct hunt *h, FILE *out) {
     const json_t *first;
     fprintf(out, "%lu seed%s failed:\n", h->failed, plural(h->failed));
     json_object_foreach(h->causes, cause, first) {
-        fprintf(out, "  seed %lld", integer_at(first, "seed"));
-        if (integer_at(first, "count") > 1) fprintf(out, " and %lld more like it", integer_at(first, "count") - 1);
-        fprintf(out, ": %s\n", json_string_value(json_object_get(first, "why")));
+        fprintf(out, "  seed %lld", json_integer_at(first, "seed"));
+        if (json_integer_at(first, "count") > 1)
+            fprintf(out, " and %lld more like it", json_integer_at(first, "count") - 1);
+        fprintf(out, ": %s\n", json_string_at(first, "why"));
     }
 }
 
@@ -139,9 +136,8 @@ static void print_unknown_seeds(const struct hunt *h, FILE *out) {
     const json_t *group;
     fprintf(out, "%lu seed%s undecided (verdict unknown):\n", h->unknown, h->unknown == 1 ? " is" : "s are");
     json_object_foreach(h->reasons, reason, group) {
-        fprintf(out, "%7lld  %s\n", integer_at(group, "count"), reason);
-        fprintf(out, "         seed %lld: %s\n", integer_at(group, "seed"),
-                json_string_value(json_object_get(group, "why")));
+        fprintf(out, "%7lld  %s\n", json_integer_at(group, "count"), reason);
+        fprintf(out, "         seed %lld: %s\n", json_integer_at(group, "seed"), json_string_at(group, "why"));
     }
 }
 
@@ -206,7 +202,7 @@ static void print_json(const struct cli *c, const struct hunt *h, const struct r
     json_object_set_new(root, "interrupted", json_boolean(interrupt_count));
     json_object_set_new(root, "run", json_text_or_null(stored->run_id));
     json_object_set_new(root, "report", json_text_or_null(stored->report_path));
-    json_object_set_new(root, "shrunk", json_text_or_null(json_string_value(json_object_get(shrunk, "replay"))));
+    json_object_set_new(root, "shrunk", json_text_or_null(json_string_at(shrunk, "replay")));
     json_object_set(root, "shrinking", shrunk ? shrunk : json_null());
     cli_print_json(c, root);
 }
@@ -253,7 +249,7 @@ static int finish_hunt(const struct cli *c, const struct hunt *h) {
         repeat_first_seed(c, h);
     cli_log_search(c, &h->options,
                    &(struct search_result){hunt_verdict(h), h->runs, h->wall_seconds, f ? f->why : hunt_why_unknown(h),
-                                           stored.run_id, .shrunk = json_string_value(json_object_get(shrunk, "run"))});
+                                           stored.run_id, .shrunk = json_string_at(shrunk, "run")});
     cli_warn_if_rundb_large(c);
     if (c->json) print_json(c, h, &stored, shrunk);
     json_decref(shrunk);

@@ -71,8 +71,8 @@ static json_t *verdicts_of_linked_runs(const json_t *rows) {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
         json_t *verdict = json_object_get(row, "verdict");
-        json_object_set(verdicts, json_string_value(json_object_get(row, "run")), verdict);
-        json_object_set(verdicts, json_string_value(json_object_get(row, "shrunk")), verdict);
+        json_object_set(verdicts, json_string_at(row, "run"), verdict);
+        json_object_set(verdicts, json_string_at(row, "shrunk"), verdict);
     }
     return verdicts;
 }
@@ -111,7 +111,7 @@ int cli_write_index(const struct cli *c, struct error *e) {
     if (!failed) {
         json_t *rows = read_journal(c), *linked = verdicts_of_linked_runs(rows);
         for (size_t i = count; i-- > 0;) {
-            const char *verdict = json_string_value(json_object_get(linked, runs[i].run));
+            const char *verdict = json_string_at(linked, runs[i].run);
             if (verdict && strcmp(verdict, runs[i].verdict) == 0) continue;
             json_t *row = cli_run_json(&runs[i]), *figures = stored_figures(s, &runs[i]);
             if (figures) json_object_set_new(row, "figures", figures);

@@ -49,15 +49,15 @@ static void list_target(struct cli *c, const char *name, const char *doc, const 
     size_t i, n;
     json_t *setting, *value;
     json_array_foreach(settings, i, setting) {
-        printf("%s:%s=", i ? "" : "               ", json_string_value(json_object_get(setting, "name")));
+        printf("%s:%s=", i ? "" : "               ", json_string_at(setting, "name"));
         json_array_foreach(json_object_get(setting, "values"), n, value) {
             printf("%s%s", n ? "|" : "", json_string_value(value));
         }
     }
     if (json_array_size(settings)) putchar('\n');
     json_array_foreach(settings, i, setting) {
-        const char *text = json_string_value(json_object_get(setting, "doc"));
-        if (text) printf("%15s%s: %s\n", "", json_string_value(json_object_get(setting, "name")), text);
+        const char *text = json_string_at(setting, "doc");
+        if (text) printf("%15s%s: %s\n", "", json_string_at(setting, "name"), text);
     }
 }
 

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 
 int parse_u64(const char *text, uint64_t max, uint64_t *out, const char **end) {
     uint64_t v = 0;

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/json_numbers.h"
+#include "base/json.h"
 #include "reports/console.h"
 
 #define ERASE_LINE "\r\033[K"

@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 
 #define RUNDB_LARGE_BYTES (UINT64_C(5) << 30)
 
 char *run_build(const struct run_info *run) {
     json_t *options = json_loads(run->options_json, 0, NULL);
-    const char *stored = json_string_value(json_object_get(options, "build"));
+    const char *stored = json_string_at(options, "build");
     char *build = stored ? xstrdup(stored) : NULL;
     json_decref(options);
     return build;

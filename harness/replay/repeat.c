@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 #include "harness/run/command.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
 #include "history/import.h"

@@ -94,7 +94,7 @@ static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f
     struct world_op w = {.op = op, .f = f, .key = key, .argument = argument, .anywhere = anywhere};
     uint8_t node = r->world->ops->submit(r->world, client, &w);
     requests_sent(r, client, &w, node);
-    if (r->history->node[op] == NODE_UNKNOWN) r->history->node[op] = node;
+    if (r->history->node[op] == NODE_NONE) r->history->node[op] = node;
 }
 
 static void end_operation(struct runner *r, const struct completion *c);
@@ -153,8 +153,8 @@ static bool issue_op(struct runner *r) {
     if (loop_check_function(r, g.composite ? OP_TXN : g.f, &r->failure)) return halt_loop(r, HALT_SCRIPT);
     uint64_t intended_ns = latency_start_ns(r, &g, c.now_ns);
     uint16_t recorded = g.f < OP_CUSTOM ? known_operations[g.f].recorded : g.f;
-    uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->process[g.client], NODE_UNKNOWN, recorded, g.key,
-                                 g.argument);
+    uint32_t op =
+        history_invoke(r->history, c.now_ns, intended_ns, r->process[g.client], NODE_NONE, recorded, g.key, g.argument);
     r->history->final_phase[op] = r->final_phase;
     if (r->world->trace) trace_invocation(r, op, g.client);
     ARRAY_ROOM(r->error_kinds, op, r->error_kinds_capacity);

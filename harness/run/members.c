@@ -54,7 +54,7 @@ bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_n
     bool removing = false;
     for (size_t i = 0; i < json_array_size(changes); i++) {
         const json_t *change = json_array_get(changes, i);
-        const struct fault_record *f = &h->faults[json_integer_value(json_object_get(change, "fault"))];
+        const struct fault_record *f = &h->faults[json_integer_at(change, "fault")];
         if (f->start_ns > time_ns) break;
         if (lists_node(change, "remove", node) && (f->affected || time_ns <= f->end_ns)) removing = true;
         if (f->affected && (lists_node(change, "add", node) || lists_node(change, "learners", node))) removing = false;
@@ -63,17 +63,13 @@ bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_n
     return removing;
 }
 
-static const char *text_field(const json_t *change, const char *field) {
-    return json_string_value(json_object_get(change, field));
-}
-
 static void append_outcomes(const struct runner *r, struct check_result *out) {
     json_t *changes = history_changes(r->history);
     const char *separator = "";
     for (enum change_outcome outcome = OUTCOME_DONE; outcome < OUTCOMES; outcome++) {
         size_t count = 0;
         for (size_t i = 0; i < json_array_size(changes); i++)
-            count += strcmp(text_field(json_array_get(changes, i), "outcome"), change_outcome_names[outcome]) == 0;
+            count += strcmp(json_string_at(json_array_get(changes, i), "outcome"), change_outcome_names[outcome]) == 0;
         if (!count) continue;
         detail_append(out, "%s%zu %s", separator, count, change_outcome_names[outcome]);
         separator = ", ";

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 #define STORE_INTERVAL_NS (800 * NS_PER_MS) /* with the loop's tick, operations are stored about once a second */
 

@@ -105,7 +105,7 @@ static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_
     for (uint32_t i = 0; i < nodes; i++) {
         if (absent >> i & 1) continue;
         compare_states &= !status[i].opaque;
-        reported |= !status[i].opaque || status[i].leader != NODE_UNKNOWN;
+        reported |= !status[i].opaque || status[i].leader != NODE_NONE;
         leaderless &= status[i].role == ROLE_PEER;
         if (status[i].role != ROLE_LEADER) continue;
         leaders++;
@@ -119,7 +119,7 @@ static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_
     for (uint32_t i = 0; i < nodes; i++) {
         const struct node_status *n = &status[i];
         if (absent >> i & 1) continue;
-        if (n->kind && n->leader == NODE_UNKNOWN && n->kind != l->kind) continue; /* its kind has no part in it */
+        if (n->kind && n->leader == NODE_NONE && n->kind != l->kind) continue; /* its kind has no part in it */
         if (!leaderless && n->leader != leader)
             return recovery_set_problem(v, "n%u does not follow the leader n%u", i + 1, leader + 1);
         if (!compare_states) continue;

@@ -105,7 +105,7 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
     if (op->f < OP_CUSTOM) q->functions |= 1u << op->f;
     q->open[client] = (struct open_request){*op, q->count};
     ARRAY_ROOM(q->log, q->count, q->capacity);
-    q->log[q->count++] = (struct request){now_ns(r), UINT64_MAX, op->op, REQUEST_OTHER, node, NODE_UNKNOWN};
+    q->log[q->count++] = (struct request){now_ns(r), UINT64_MAX, op->op, REQUEST_OTHER, node, NODE_NONE};
 }
 
 void requests_ended(struct runner *r, const struct completion *c) {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 #include "history/members.h"
 
 json_t *lost_files_json(const struct history *h) {
@@ -52,22 +52,6 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     const struct workload_config *config = r->scenario->workload_config;
     const char *workload = config ? workload_kinds[config->kind].name : r->scenario->workload_source;
     if (workload) snprintf(out->workload, sizeof out->workload, "%.*s", (int)strcspn(workload, " "), workload);
-}
-
-json_t *json_text(const char *text) {
-    if (!text) text = "";
-    json_t *string = json_stringn(text, strlen(text));
-    if (string) return string;
-    char *ascii = xstrdup(text);
-    for (char *c = ascii; *c; c++)
-        if ((unsigned char)*c >= 0x80) *c = '?';
-    string = json_stringn(ascii, strlen(ascii));
-    free(ascii);
-    return string;
-}
-
-json_t *json_text_or_null(const char *text) {
-    return text && *text ? json_text(text) : json_null();
 }
 
 static json_t *checks_json(const struct run_result *r) {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "base/folder.h"
+#include "base/file.h"
 #include "checkers/transactions/transactions.h"
 #include "harness/worlds/cluster/cluster.h"
 #include "harness/worlds/hosts/remote/remote.h"

@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "base/json.h"
 #include "base/version.h"
 #include "harness/script/script.h"
 #include "history/failures.h"
@@ -115,9 +116,6 @@ json_t *findings_json(const struct history *h);
 const json_t *findings_first(const json_t *findings, enum finding_kind kind); /* NULL if there is none */
 void finding_describe(const json_t *finding, struct buffer *out);
 void findings_print(FILE *out, const json_t *findings); /* prints indented lines */
-/* Returns a JSON string, "" for NULL. jansson accepts only UTF-8, so in other text bytes above 127 become '?'. */
-json_t *json_text(const char *text);
-json_t *json_text_or_null(const char *text); /* like json_text, but returns JSON null for NULL and "" */
 /* Returns the command line that repeats the run. The caller frees it. */
 char *run_replay_command(const struct run_options *o);
 char *run_settings(const struct run_options *o); /* returns the options after --seed, such as " --set nodes=3" */

@@ -71,15 +71,15 @@ struct stored_options { /* memory that the restored run_options point to */
 
 uint32_t run_info_nodes(const struct run_info *info) {
     json_t *root = json_loads(info->options_json ? info->options_json : "{}", 0, NULL);
-    uint32_t nodes = (uint32_t)json_integer_value(json_object_get(root, "nodes"));
+    uint32_t nodes = (uint32_t)json_integer_at(root, "nodes");
     json_decref(root);
     return nodes;
 }
 
 uint64_t run_info_main_ns(const struct run_info *info) {
     json_t *root = json_loads(info->options_json, 0, NULL);
-    double time = json_number_value(json_object_get(root, "time_ns")) / 1e9;
-    if (time == 0) time = json_number_value(json_object_get(json_object_get(root, "parameters"), "time"));
+    double time = json_number_at(root, "time_ns") / 1e9;
+    if (time == 0) time = json_number_at(json_object_get(root, "parameters"), "time");
     json_decref(root);
     return (uint64_t)(1e9 * (time > 0 && time < info->virtual_seconds ? time : info->virtual_seconds));
 }
@@ -99,17 +99,15 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
         .target = info->target,
         .world = info->world,
         .mutant = info->mutant,
-        .hosts = {json_string_value(json_object_get(root, "hosts")),
-                  json_string_value(json_object_get(root, "connect")),
-                  json_string_value(json_object_get(root, "links"))},
+        .hosts = {json_string_at(root, "hosts"), json_string_at(root, "connect"), json_string_at(root, "links")},
         .seed = info->seed,
-        .time_ns = (uint64_t)json_integer_value(json_object_get(root, "time_ns")),
+        .time_ns = (uint64_t)json_integer_at(root, "time_ns"),
         .sets = s->sets,
-        .invariants = json_is_true(json_object_get(root, "invariants")),
-        .without = (uint32_t)json_integer_value(json_object_get(root, "without")),
-        .pcap = json_is_true(json_object_get(root, "pcap")),
-        .pcap_snap_bytes = (uint32_t)json_integer_value(json_object_get(root, "pcap_snap_bytes")),
-        .record = json_is_true(json_object_get(root, "record")),
+        .invariants = json_true_at(root, "invariants"),
+        .without = (uint32_t)json_integer_at(root, "without"),
+        .pcap = json_true_at(root, "pcap"),
+        .pcap_snap_bytes = (uint32_t)json_integer_at(root, "pcap_snap_bytes"),
+        .record = json_true_at(root, "record"),
     };
     const char *key;
     json_t *value;

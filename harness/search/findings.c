@@ -1,4 +1,5 @@
 /* Collects the findings of the simulated kernel over the seeds of a hunt or a test. */
+#include "base/json.h"
 #include "harness/search/internal.h"
 
 void findings_pack(const json_t *findings, struct pool_report *out) {
@@ -44,8 +45,8 @@ void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed) 
     if (!*all) *all = json_array();
     for (size_t i = 0; i < json_array_size(packed); i++) {
         json_t *known = find_or_add(*all, json_array_get(packed, i));
-        json_int_t seeds = json_integer_value(json_object_get(known, "seeds"));
-        if (!seeds || (json_int_t)seed < json_integer_value(json_object_get(known, "seed")))
+        json_int_t seeds = json_integer_at(known, "seeds");
+        if (!seeds || (json_int_t)seed < json_integer_at(known, "seed"))
             json_object_set_new(known, "seed", json_integer((json_int_t)seed));
         json_object_set_new(known, "seeds", json_integer(seeds + 1));
     }

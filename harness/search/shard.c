@@ -9,7 +9,8 @@
 #include <zlib.h>
 
 #include "base/clock.h"
-#include "base/folder.h"
+#include "base/file.h"
+#include "base/json.h"
 #include "base/version.h"
 
 /* The members of a pool_report, without its figures. */
@@ -33,12 +34,7 @@ static json_t *report_to_json(const struct pool_report *r) {
 }
 
 static uint64_t number_at(const json_t *o, const char *key) {
-    return (uint64_t)json_integer_value(json_object_get(o, key));
-}
-
-static const char *text_at(const json_t *o, const char *key) {
-    const char *text = json_string_value(json_object_get(o, key));
-    return text ? text : "";
+    return (uint64_t)json_integer_at(o, key);
 }
 
 /* Returns false if the line is not a report. */
@@ -49,10 +45,10 @@ static bool report_from_json(const json_t *o, struct pool_report *r) {
         return false;
     *r = (struct pool_report){.verdict = (enum verdict)verdict};
 #define GET_NUMBER(name) r->name = number_at(o, #name);
-#define GET_FLAG(name) r->name = json_is_true(json_object_get(o, #name));
-#define GET_TEXT(name) snprintf(r->name, sizeof r->name, "%s", text_at(o, #name));
+#define GET_FLAG(name) r->name = json_true_at(o, #name);
+#define GET_TEXT(name) snprintf(r->name, sizeof r->name, "%s", json_text_at(o, #name));
     REPORT_NUMBERS(GET_NUMBER) REPORT_FLAGS(GET_FLAG) REPORT_TEXTS(GET_TEXT);
-    r->wall_seconds = json_number_value(json_object_get(o, "seconds"));
+    r->wall_seconds = json_number_at(o, "seconds");
     for (size_t i = 0; i < KEY_FIGURES; i++) {
         const json_t *figure = json_array_get(json_object_get(o, "figures"), i);
         r->figures[i] = json_is_number(figure) ? json_number_value(figure) : (double)NAN;
@@ -173,7 +169,7 @@ static const char *header_difference(const struct shard *s, const json_t *found)
 static int continue_record(struct shard *s, const char *path, struct error *e) {
     json_t *found;
     if (!read_line(s->record, &found)) return write_line(s, header_of(s), e);
-    const char *difference = header_difference(s, found), *build = text_at(found, "build");
+    const char *difference = header_difference(s, found), *build = json_text_at(found, "build");
     if (*build && strcmp(build, harrow_build) != 0)
         error_set(e, "%s is the record of harrow %s; resume it with that build, or choose another --out", path, build);
     else if (difference)

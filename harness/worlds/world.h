@@ -191,7 +191,7 @@ struct node_status {
     bool recovering; /* as in struct probe */
     bool opaque;     /* a third-party node: its indices cannot be compared with those of other nodes */
     uint8_t role;    /* enum role */
-    uint8_t leader;  /* the leader according to this node, or NODE_UNKNOWN */
+    uint8_t leader;  /* the leader according to this node, or NODE_NONE */
     uint64_t term, commit_index, applied_index, last_index, state_hash;
     uint64_t led_term; /* a term that a third-party node has just led, or 0 */
 };
@@ -286,7 +286,7 @@ struct world_ops {
     /* Returns the fault's id, which is above 0. Returns 0 with e set for an unknown node or an unsupported fault. */
     uint32_t (*fault_begin)(struct world *w, const struct fault_spec *spec, struct error *e);
     struct fault_evidence (*fault_end)(struct world *w, uint32_t fault);
-    uint8_t (*leader)(const struct world *w); /* the live leader of the highest term, or NODE_UNKNOWN */
+    uint8_t (*leader)(const struct world *w); /* the live leader of the highest term, or NODE_NONE */
     /* Asks the leader to hand over to a node. False if there is no leader or the target cannot transfer. */
     bool (*transfer)(struct world *w, uint8_t to);
     struct node_status (*node_status)(const struct world *w, uint8_t node);

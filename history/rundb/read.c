@@ -242,9 +242,9 @@ static uint32_t load_string(struct loader *l, sqlite3_stmt *row, int column) {
 }
 
 static bool load_node(sqlite3_stmt *row, int column, uint8_t *out) {
-    int64_t node = column_is_null(row, column) ? NODE_UNKNOWN : sqlite3_column_int64(row, column);
+    int64_t node = column_is_null(row, column) ? NODE_NONE : sqlite3_column_int64(row, column);
     *out = (uint8_t)node;
-    return node >= 0 && node <= NODE_UNKNOWN;
+    return node >= 0 && node <= NODE_NONE;
 }
 
 static int load_op(void *ctx, sqlite3_stmt *row) {

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 #include "history/rundb/internal.h"
 
 int rundb_remove_folder(const char *dir, const char *run, struct error *e) {

@@ -68,7 +68,7 @@ static struct cell end_time_cell(uint64_t ns) {
 }
 
 static struct cell node_cell(uint8_t n) {
-    return n == NODE_UNKNOWN ? (struct cell){.kind = CELL_NULL} : int_cell(n);
+    return n == NODE_NONE ? (struct cell){.kind = CELL_NULL} : int_cell(n);
 }
 
 /* Returns a cell with `v` as JSON. The buffer `json` holds the text until the row is written. */

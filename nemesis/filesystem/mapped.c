@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/bisect.h"
 #include "nemesis/filesystem/internal.h"
 
 /* Returns the index of the first page that ends after `offset`. */

@@ -13,7 +13,7 @@
 
 #include "nemesis/filesystem/internal.h"
 
-#include "base/proc.h"
+#include "base/file.h"
 #include "base/thread.h"
 
 #define OPCODE_TMPFILE 51 /* FUSE_TMPFILE of Linux 6.1 */

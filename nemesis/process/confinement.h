@@ -11,7 +11,7 @@
 #include <sys/types.h>
 
 #include "base/base.h"
-#include "base/proc.h"
+#include "base/file.h"
 
 #define AFTER_A_PATH " \t\n\"'`:;,=&|<>)]}" /* what may follow a path in a command, a list or a configuration file */
 

@@ -9,7 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 void rules_refresh_link(struct net_switch *s, uint8_t from, uint8_t to) {
     struct link *l = &s->links[from][to];

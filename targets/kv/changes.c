@@ -1,5 +1,4 @@
 /* The changes that watches read: rows in order of their revisions, until they are compacted. */
-#include "base/bisect.h"
 #include "targets/kv/internal.h"
 
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 #include "targets/node/http_request.h"
 #include "targets/node/node_internal.h"
 

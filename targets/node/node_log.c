@@ -4,7 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 #include "targets/node/node_internal.h"
 
 static void put_time(json_t *line) {

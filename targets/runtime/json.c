@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <math.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 #define JSON_OWNER_TYPE "json value"
 #define ARRAY_TYPE "json array" /* the metatable of decoded arrays, so that an empty one encodes as [] */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 
 struct query {
     const struct third_party_cluster *cluster;

@@ -6,7 +6,7 @@
  * out, the worker closes its connections, and its next call opens new ones. */
 #pragma once
 
-#include "base/endpoints.h"
+#include "base/cluster.h"
 #include "targets/digest.h"
 #include "targets/error_kind.h"
 

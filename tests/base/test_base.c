@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/base.h"
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 static void json_numbers_are_as_short_as_their_value_allows(void **state) {
     char json[] = "[0.29999999999999999,-1.0000000000000001e-05,0.30000000000000004,2.0,9007199254740993,"

@@ -175,7 +175,7 @@ bool oracle_linearizable(const struct history *h, const char *model, enum touchi
 uint32_t add_op(struct history *h, uint32_t process, uint64_t begin, uint64_t end, uint16_t f, const char *key,
                 struct value argument, enum op_status status, struct value result) {
     uint32_t id = key ? history_intern(h, key) : NO_STRING;
-    uint32_t op = history_invoke(h, begin, begin, process, NODE_UNKNOWN, f, id, argument);
+    uint32_t op = history_invoke(h, begin, begin, process, NODE_NONE, f, id, argument);
     if (status != OP_PENDING) history_complete(h, op, end, status, result, NO_STRING);
     return op;
 }
@@ -320,7 +320,7 @@ static void record(struct history *h, const struct planned *o, uint32_t key) {
     if (o->f == OP_READ || o->f == OP_DELETE) argument = VALUE_OF_NIL;
     if (o->f == OP_CAS) argument = history_pair(h, VALUE_OF_INT(o->expected), VALUE_OF_INT(o->value));
     if (o->list) argument = history_list(h, &argument, 1);
-    uint32_t op = history_invoke(h, o->begin, o->begin, o->process, NODE_UNKNOWN, o->f, key, argument);
+    uint32_t op = history_invoke(h, o->begin, o->begin, o->process, NODE_NONE, o->f, key, argument);
     if (o->status != OP_PENDING) history_complete(h, op, o->end, o->status, o->result, NO_STRING);
 }
 

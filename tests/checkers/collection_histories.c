@@ -220,7 +220,7 @@ static void invoke(struct maker *m, struct client *c) {
     int64_t x = s->values ? (int64_t)prng_below(m->p, s->values) : m->fresh[h->count];
     uint16_t f = history_function(h, put ? put_names[s->kind] : take_names[s->kind]);
     bool lock = s->kind == OBJECT_MUTEX || s->kind == OBJECT_SEMAPHORE || s->kind == OBJECT_FENCED;
-    c->op = history_invoke(h, m->now_ns, m->now_ns, c->process, NODE_UNKNOWN, f, m->keys[key],
+    c->op = history_invoke(h, m->now_ns, m->now_ns, c->process, NODE_NONE, f, m->keys[key],
                            put && !lock ? VALUE_OF_INT(x) : VALUE_OF_NIL);
     m->key_of[c->op] = key;
     c->info = prng_chance(m->p, s->info_ppm);

@@ -126,7 +126,7 @@ struct history *lock_random(struct prng *p, bool named, uint32_t amount_max) {
         if (free_ns[client] > now_ns) process[client] += CLIENTS;
         free_ns[client] = end_ns;
         struct value amount = named ? VALUE_OF_NIL : VALUE_OF_INT(1 + (int64_t)prng_below(p, amount_max));
-        uint32_t op = history_invoke(h, now_ns, now_ns, process[client], NODE_UNKNOWN,
+        uint32_t op = history_invoke(h, now_ns, now_ns, process[client], NODE_NONE,
                                      history_function(h, acquires ? "acquire" : "release"), NO_STRING, amount);
         token += prng_below(p, 4) > 0;
         const struct value parts[] = {VALUE_OF_INT(client), VALUE_OF_INT(token), VALUE_OF_INT(op)};
@@ -225,8 +225,8 @@ static void lease_op(struct lease_maker *m, const char *f, uint64_t length_ns) {
     uint64_t took_ns = 1 + prng_below(m->p, length_ns), at_ns = m->now_ns;
     if (m->wrong_ppm) at_ns += prng_below(m->p, took_ns); /* so later ones may come first */
     enum op_status status = prng_below(m->p, 10) ? OP_OK : prng_below(m->p, 4) ? OP_INFO : OP_FAIL;
-    uint32_t op = history_invoke(h, m->now_ns, m->now_ns, h->count, NODE_UNKNOWN, history_function(h, f), NO_STRING,
-                                 VALUE_OF_NIL);
+    uint32_t op =
+        history_invoke(h, m->now_ns, m->now_ns, h->count, NODE_NONE, history_function(h, f), NO_STRING, VALUE_OF_NIL);
     struct value result = lease_answer(m, f, at_ns, &status);
     history_complete(h, op, m->now_ns + took_ns, status, status == OP_OK ? result : VALUE_OF_NIL, NO_STRING);
 }

@@ -57,7 +57,7 @@ static void decode_transaction(struct decoder *d) {
     for (uint32_t i = 0; i <= count; i++) parts[i] = decode_micro(d);
     struct value list = history_list(d->h, parts, count + (b < 0xf8));
     uint32_t process = b / 32 ? b / 32u : d->processes++;
-    uint32_t op = history_invoke(d->h, d->now, d->now, process, NODE_UNKNOWN, OP_TXN, NO_STRING, list);
+    uint32_t op = history_invoke(d->h, d->now, d->now, process, NODE_NONE, OP_TXN, NO_STRING, list);
     if (ends[b % 8] != OP_PENDING) history_complete(d->h, op, d->now + times % 32, ends[b % 8], list, NO_STRING);
     d->now += times / 32;
 }

@@ -291,7 +291,7 @@ static void begin(struct world *w) {
     if (prng_chance(&w->p, s->fail_ppm)) o->end = OP_FAIL;
     struct value argument = argument_of(w, o);
     pass_time(w);
-    o->op = history_invoke(w->h, w->now_ns, w->now_ns, w->process[slot], NODE_UNKNOWN, w->functions[chosen].f,
+    o->op = history_invoke(w->h, w->now_ns, w->now_ns, w->process[slot], NODE_NONE, w->functions[chosen].f,
                            s->keys && o->deed != TRANSACT ? w->keys[o->object] : NO_STRING, argument);
 }
 

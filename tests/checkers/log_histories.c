@@ -334,8 +334,8 @@ static void invoke(struct broker *b, struct client *c) {
     if (!steps) count = 0;
     for (uint32_t k = 0; !steps && k < b->shape->keys; k++)
         if (prng_below(b->p, 3)) parts[count++] = VALUE_OF_INT(k);
-    c->op = history_invoke(b->h, b->now_ns, b->now_ns, c->process, NODE_UNKNOWN, history_function(b->h, name),
-                           NO_STRING, history_list(b->h, parts, count));
+    c->op = history_invoke(b->h, b->now_ns, b->now_ns, c->process, NODE_NONE, history_function(b->h, name), NO_STRING,
+                           history_list(b->h, parts, count));
     b->h->final_phase[c->op] = b->h->count > b->shape->ops / 3 * 2 && (!steps || prng_below(b->p, 3));
     c->end = prng_chance(b->p, b->shape->info_ppm) ? OP_INFO : prng_chance(b->p, b->shape->fail_ppm) ? OP_FAIL : OP_OK;
     c->stage = INVOKED;

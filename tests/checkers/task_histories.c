@@ -185,7 +185,7 @@ static struct value task_op(struct task_maker *m, const char *f, struct value ar
     enum op_status status = prng_below(m->p, 12) ? OP_OK : OP_INFO;
     struct value result = VALUE_OF_NIL;
     uint32_t op =
-        history_invoke(h, m->now_ns, m->now_ns, h->count, NODE_UNKNOWN, history_function(h, f), NO_STRING, argument);
+        history_invoke(h, m->now_ns, m->now_ns, h->count, NODE_NONE, history_function(h, f), NO_STRING, argument);
     if (*f == 'd') {
         result = take_task(m, f[2] == 'a', end_ns, status == OP_OK);
     } else if (strcmp(f, "enqueue") == 0) {

@@ -49,7 +49,7 @@ static void add(struct history *h, char *text, uint64_t *now_ns) {
         text += 2;
     }
     sscanf(text, "%19s %79[^\n]", f, argument);
-    uint32_t op = history_invoke(h, *now_ns, *now_ns, h->count, NODE_UNKNOWN, history_function(h, f),
+    uint32_t op = history_invoke(h, *now_ns, *now_ns, h->count, NODE_NONE, history_function(h, f),
                                  *key ? history_intern(h, key) : NO_STRING, parse(h, argument));
     history_complete(h, op, *now_ns + 10, status, parse(h, result), NO_STRING);
     *now_ns += 20;
@@ -210,7 +210,7 @@ static void no_second_holder_is_excused(void **state) {
                 history_complete(h, open[process], now_ns, OP_OK, VALUE_OF_NIL, NO_STRING);
                 open[process] = UINT32_MAX;
             } else {
-                open[process] = history_invoke(h, now_ns, now_ns, process, NODE_UNKNOWN, f[begun[process]++ % 2],
+                open[process] = history_invoke(h, now_ns, now_ns, process, NODE_NONE, f[begun[process]++ % 2],
                                                NO_STRING, VALUE_OF_NIL);
             }
         }

@@ -26,7 +26,7 @@ static struct history *by_hand(const char *text) {
                                 result, (int *)&size),
                          7);
         uint32_t op =
-            history_invoke(h, begin * NS_PER_MS, begin * NS_PER_MS, h->count, NODE_UNKNOWN, history_function(h, f),
+            history_invoke(h, begin * NS_PER_MS, begin * NS_PER_MS, h->count, NODE_NONE, history_function(h, f),
                            *key == '-' ? NO_STRING : history_intern(h, key), parse(h, argument));
         history_complete(h, op, end * NS_PER_MS,
                          (enum op_status)history_name_index(bytes_str(status), history_status_names, 4),
@@ -211,7 +211,7 @@ static void a_lease_is_lost_only_if_its_holder_asked_in_time(void **state) {
 static void a_lease_that_expires_while_harrow_is_late_is_unknown(void **state) {
     for (uint64_t late_s = 0; late_s <= 4; late_s += 2) {
         struct history *h = by_hand(LOST);
-        history_sample(h, (struct sample){late_s * NS_PER_S, SAMPLE_LATE, NODE_UNKNOWN, .text = NO_STRING});
+        history_sample(h, (struct sample){late_s * NS_PER_S, SAMPLE_LATE, NODE_NONE, .text = NO_STRING});
         expect_result(checker_find("kept-alive")->check, h, late_s == 2 ? VERDICT_UNKNOWN : VERDICT_INVALID, "expired",
                       0);
     }

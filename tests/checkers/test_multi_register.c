@@ -92,7 +92,7 @@ static void bank_event(struct history *h, uint64_t at_ns, const char *f, const c
     assert_int_equal(history_value_parse(h, bytes_str(value), &v, &e), 0);
     bool read = strcmp(f, "read") == 0;
     uint32_t op =
-        history_invoke(h, at_ns, at_ns, 0, NODE_UNKNOWN, history_function(h, f), NO_STRING, read ? VALUE_OF_NIL : v);
+        history_invoke(h, at_ns, at_ns, 0, NODE_NONE, history_function(h, f), NO_STRING, read ? VALUE_OF_NIL : v);
     history_complete(h, op, at_ns + 5, OP_OK, read ? v : VALUE_OF_NIL, NO_STRING);
 }
 

@@ -115,7 +115,7 @@ static void pad(struct history *h) {
     uint32_t key = history_intern(h, "other");
     for (uint32_t i = 0; i < 60; i++) {
         uint64_t at_ns = 100000 + 10 * i;
-        uint32_t op = history_invoke(h, at_ns, at_ns, 1000 + i, NODE_UNKNOWN, OP_READ, key, VALUE_OF_NIL);
+        uint32_t op = history_invoke(h, at_ns, at_ns, 1000 + i, NODE_NONE, OP_READ, key, VALUE_OF_NIL);
         history_complete(h, op, at_ns + 1, OP_OK, VALUE_OF_NIL, NO_STRING);
     }
 }
@@ -406,7 +406,7 @@ static void test_bank_below_zero(void **state) {
     struct value r = {.kind = VALUE_STRING, .string = history_intern(h, "r")};
     struct value part[3] = {r, VALUE_OF_INT(1), VALUE_OF_INT(-5)};
     struct value micro = history_list(h, part, 3), list = history_list(h, &micro, 1);
-    history_complete(h, history_invoke(h, 0, 0, 1, NODE_UNKNOWN, OP_TXN, NO_STRING, list), 5, OP_OK, list, NO_STRING);
+    history_complete(h, history_invoke(h, 0, 0, 1, NODE_NONE, OP_TXN, NO_STRING, list), 5, OP_OK, list, NO_STRING);
     struct check_result result;
     check_bank(h, NULL, &result);
     assert_int_equal(result.verdict, VERDICT_INVALID);

@@ -46,7 +46,7 @@ static void begin(struct store *s, uint32_t client) {
         steps[count++] = history_list(s->h, step, 3);
     }
     if (count == 0) return;
-    s->open[client] = 1 + history_invoke(s->h, s->now_ns, s->now_ns, client, NODE_UNKNOWN, OP_TXN, NO_STRING,
+    s->open[client] = 1 + history_invoke(s->h, s->now_ns, s->now_ns, client, NODE_NONE, OP_TXN, NO_STRING,
                                          history_list(s->h, steps, count));
 }
 
@@ -126,7 +126,7 @@ static void add_transaction(struct history *h, const char *words) {
         steps[count++] = history_list(h, step, 3);
     }
     struct value all = history_list(h, steps, count);
-    uint32_t op = history_invoke(h, NS_PER_S, NS_PER_S, CLIENTS + h->count, NODE_UNKNOWN, OP_TXN, NO_STRING, all);
+    uint32_t op = history_invoke(h, NS_PER_S, NS_PER_S, CLIENTS + h->count, NODE_NONE, OP_TXN, NO_STRING, all);
     history_complete(h, op, 2 * NS_PER_S, OP_OK, all, NO_STRING);
 }
 

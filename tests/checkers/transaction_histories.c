@@ -53,7 +53,7 @@ struct history *txns_to_history(struct txn *txns, uint32_t count, enum transacti
     for (uint32_t i = 0; i < count; i++) {
         const struct txn *t = &txns[i];
         struct value argument = micros_of(h, t, false, w);
-        uint32_t op = history_invoke(h, t->begin, t->begin, t->process, NODE_UNKNOWN, OP_TXN, NO_STRING, argument);
+        uint32_t op = history_invoke(h, t->begin, t->begin, t->process, NODE_NONE, OP_TXN, NO_STRING, argument);
         if (t->status == OP_PENDING) continue;
         struct value result = t->status == OP_OK ? micros_of(h, t, true, w) : VALUE_OF_NIL;
         history_complete(h, op, t->end, t->status, result, NO_STRING);

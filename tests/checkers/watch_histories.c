@@ -313,8 +313,7 @@ static void invoke(struct store *s, struct client *c) {
         key_id = NO_STRING;
         argument = VALUE_OF_INT((int64_t)prng_below(s->p, (uint64_t)s->revision + 1));
     }
-    c->op =
-        history_invoke(h, s->now_ns, s->now_ns, c->process, NODE_UNKNOWN, history_function(h, name), key_id, argument);
+    c->op = history_invoke(h, s->now_ns, s->now_ns, c->process, NODE_NONE, history_function(h, name), key_id, argument);
     c->end = prng_chance(s->p, s->shape->info_ppm) ? OP_INFO : prng_chance(s->p, s->shape->fail_ppm) ? OP_FAIL : OP_OK;
     c->stage = INVOKED;
 }

@@ -59,7 +59,7 @@ static void random_operation(struct random_history *r, uint32_t at) {
         if (prng_below(&r->prng, 6) == 0) f = history_function(h, custom[prng_below(&r->prng, 3)]);
         uint32_t key = prng_below(&r->prng, 5) ? random_text(r) : NO_STRING;
         uint64_t late_ns = prng_below(&r->prng, 2) ? prng_below(&r->prng, r->now_ns + 1) : 0;
-        uint8_t node = prng_below(&r->prng, 9) ? (uint8_t)prng_below(&r->prng, 255) : NODE_UNKNOWN;
+        uint8_t node = prng_below(&r->prng, 9) ? (uint8_t)prng_below(&r->prng, 255) : NODE_NONE;
         uint32_t op =
             history_invoke(h, r->now_ns, r->now_ns - late_ns, r->processes[at], node, f, key, random_value(r, 0));
         h->final_phase[op] = prng_below(&r->prng, 10) == 0;
@@ -79,7 +79,7 @@ static void random_aside(struct random_history *r) {
     if (prng_below(&r->prng, 2)) {
         struct sample s = {.time_ns = r->now_ns,
                            .kind = (uint8_t)prng_below(&r->prng, SAMPLE_KINDS),
-                           .node = prng_below(&r->prng, 9) ? (uint8_t)prng_below(&r->prng, 9) : NODE_UNKNOWN,
+                           .node = prng_below(&r->prng, 9) ? (uint8_t)prng_below(&r->prng, 9) : NODE_NONE,
                            .role = (uint8_t)prng_below(&r->prng, 3),
                            .term = prng_below(&r->prng, 2) ? UINT64_MAX : prng_below(&r->prng, 100),
                            .text = prng_below(&r->prng, 2) ? random_text(r) : NO_STRING};

@@ -245,13 +245,13 @@ static void room_for_many_operations_keeps_what_was_recorded(void **state) {
     const uint32_t recorded = 1500, reserved = 300000; /* the large columns of the latter are mapped on their own */
     struct history *h = history_new();
     for (uint32_t op = 0; op < recorded; op++)
-        history_invoke(h, op, op, op, NODE_UNKNOWN, OP_WRITE, NO_STRING, VALUE_OF_INT(op));
+        history_invoke(h, op, op, op, NODE_NONE, OP_WRITE, NO_STRING, VALUE_OF_INT(op));
     history_reserve(h, reserved);
     assert_int_equal(h->capacity, reserved);
     history_reserve(h, recorded);
     assert_int_equal(h->capacity, reserved);
     for (uint32_t op = recorded; op <= reserved; op++)
-        history_invoke(h, op, op, op, NODE_UNKNOWN, OP_WRITE, NO_STRING, VALUE_OF_INT(op));
+        history_invoke(h, op, op, op, NODE_NONE, OP_WRITE, NO_STRING, VALUE_OF_INT(op));
     for (uint32_t op = 0; op <= reserved; op++)
         if (h->process[op] != op || h->argument[op].integer != op || h->invoke_ns[op] != op) fail_msg("%u", op);
     history_free(h);

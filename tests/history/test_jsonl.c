@@ -82,7 +82,7 @@ static void the_form_of_a_line_is_the_documented_one(void **state) {
     uint32_t key = history_intern(h, "k1");
     struct value pair = history_pair(h, VALUE_OF_INT(1), VALUE_OF_INT(2));
     history_invoke(h, 10, 5, 0, 0, OP_READ, key, VALUE_OF_NIL);
-    history_invoke(h, 20, 20, 1, NODE_UNKNOWN, OP_CAS, key, pair);
+    history_invoke(h, 20, 20, 1, NODE_NONE, OP_CAS, key, pair);
     uint32_t fault = history_fault_start(h, 25, "kill", "n2", "#ff0000");
     history_complete(h, 0, 30, OP_OK, VALUE_OF_INT(7), NO_STRING);
     history_complete(h, 1, 40, OP_FAIL, VALUE_OF_INT(7), history_intern(h, "mismatch"));
@@ -182,7 +182,7 @@ static void unknown_keys_blank_lines_spaces_and_notes_are_ignored(void **state) 
     assert_int_equal(h->count, 1);
     assert_int_equal(h->faults_count, 0);
     assert_string_equal(history_text(h, h->error[0]), "[\"timeout\",5.0]");
-    assert_int_equal(h->node[0], NODE_UNKNOWN);
+    assert_int_equal(h->node[0], NODE_NONE);
     assert_int_equal(h->status[0], OP_INFO);
     history_free(h);
 }

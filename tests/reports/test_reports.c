@@ -171,7 +171,7 @@ static void the_page_shows_the_members_and_no_removed_node_as_down(void **state)
     const char *change = "{\"what\":\"<b>\",\"start\":40,\"time\":42,\"outcome\":\"given up\",\"reason\":\"<i>\"}";
     history_sample(f->h, (struct sample){.time_ns = 42 * NS_PER_S,
                                          .kind = SAMPLE_CHANGE,
-                                         .node = NODE_UNKNOWN,
+                                         .node = NODE_NONE,
                                          .text = history_intern(f->h, change)});
     report(f);
     assert_true(has(f->page, "[\"n7\",26000000,30000000,\"info\",\"learner\"]"));

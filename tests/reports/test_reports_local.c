@@ -49,7 +49,7 @@ static int teardown(void **state) {
 static void sample(struct fixture *f, uint8_t kind, uint64_t time_ns, const char *text) {
     history_sample(f->h, (struct sample){.time_ns = time_ns,
                                          .kind = kind,
-                                         .node = NODE_UNKNOWN,
+                                         .node = NODE_NONE,
                                          .text = text ? history_intern(f->h, text) : NO_STRING});
 }
 

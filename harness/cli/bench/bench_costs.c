@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/folder.h"
+#include "base/file.h"
 #include "harness/cli/bench/bench_internal.h"
 #include "harness/cli/kv/kv.h"
 #include "nemesis/process/process.h"

@@ -52,7 +52,7 @@ static uint32_t record_invocation(struct simulation *w, uint64_t now_ns, uint32_
     uint32_t op = w->h->count;
     ARRAY_ROOM(w->calls, op, w->calls_capacity);
     w->calls[op] = (struct call){.client = client, .key = key, .status = OP_OK};
-    history_invoke(w->h, now_ns, now_ns, w->clients[client].process, NODE_UNKNOWN, history_function(w->h, f),
+    history_invoke(w->h, now_ns, now_ns, w->clients[client].process, NODE_NONE, history_function(w->h, f),
                    w->key_ids[key], argument);
     return op;
 }

@@ -38,7 +38,7 @@ static uint64_t add_delay(struct simulation *s, uint64_t now_ns, uint64_t mean_n
 
 static uint32_t invoke_op(struct simulation *s, uint64_t now_ns, uint32_t client, uint16_t f, uint32_t key,
                           struct value argument) {
-    uint32_t op = history_invoke(s->h, now_ns, now_ns, s->process_of[client], NODE_UNKNOWN, f, key, argument);
+    uint32_t op = history_invoke(s->h, now_ns, now_ns, s->process_of[client], NODE_NONE, f, key, argument);
     s->client_of[op] = client;
     return op;
 }

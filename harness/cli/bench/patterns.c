@@ -24,7 +24,7 @@ typedef enum op_status end_function(struct generator *b, uint32_t op, struct val
 
 static void invoke_op(struct generator *b, uint32_t client, uint16_t f, uint32_t key, struct value argument) {
     b->now_ns += 1 + prng_below(&b->prng, NS_PER_US);
-    b->open[client] = history_invoke(b->h, b->now_ns, b->now_ns, client, NODE_UNKNOWN, f, key, argument);
+    b->open[client] = history_invoke(b->h, b->now_ns, b->now_ns, client, NODE_NONE, f, key, argument);
 }
 
 static void end_round(struct generator *b, end_function *end) {

@@ -40,7 +40,7 @@ static struct client *pick_next_client(struct generator *t) {
 }
 
 static void begin_op(struct generator *t, struct client *c, uint16_t f, uint32_t key, struct value argument) {
-    c->op = history_invoke(t->h, t->now_ns, t->now_ns, c->process, NODE_UNKNOWN, f, key, argument);
+    c->op = history_invoke(t->h, t->now_ns, t->now_ns, c->process, NODE_NONE, f, key, argument);
     c->busy = true;
 }
 

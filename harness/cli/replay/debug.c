@@ -39,7 +39,7 @@ static int parse_node(struct session *s, const char *text, uint32_t nodes, struc
     if (*text == 'n' && (parse_u64(text + 1, nodes ? nodes : RUN_NODES_MAX, &number, &end) || !number)) end = text;
     if (end == text || (*end && *end != ':'))
         return error_set(e, "there is no node '%s'; name one of n1 to n%u, or auto", text, nodes);
-    s->until.node = number ? (uint8_t)(number - 1) : NODE_UNKNOWN;
+    s->until.node = number ? (uint8_t)(number - 1) : NODE_NONE;
     s->process = end + (*end == ':');
     return 0;
 }
@@ -65,8 +65,7 @@ static int read_options(struct session *s, const struct run_options *o, struct e
         return error_set(e, "the nodes of %s have no processes and no folders; use --debug with a node", o->target);
     if (!is_bundled && s->until.kind == AT_LINE)
         return error_set(e, "line:N works only for bundled protocols; name the time of that line instead");
-    if (!is_bundled && node && s->until.node == NODE_UNKNOWN &&
-        (s->until.kind == AT_TIME || s->until.kind == AT_FAILURE))
+    if (!is_bundled && node && s->until.node == NODE_NONE && (s->until.kind == AT_TIME || s->until.kind == AT_FAILURE))
         return error_set(e, "for a third-party system, auto needs an operation or a log line; name a node, such as n1");
     s->debugger = given[OPTION_DEBUGGER] ? given[OPTION_DEBUGGER] + strspn(given[OPTION_DEBUGGER], " ") : "gdb";
     return given[OPTION_DEBUG] ? debugger_check(s->debugger, e) : 0;
@@ -130,7 +129,7 @@ static const struct stopped_thread *choose_thread(const struct session *s, const
 static int hand_over_process(struct session *s) {
     uint8_t node = s->until.node;
     size_t count = 0, kept = 0;
-    struct stopped_thread *all = node == NODE_UNKNOWN ? NULL : simulated_threads(s->stops.host, node, &count);
+    struct stopped_thread *all = node == NODE_NONE ? NULL : simulated_threads(s->stops.host, node, &count);
     struct stopped_thread *threads = xcalloc(count + 1, sizeof *threads);
     const struct stopped_thread *first = choose_thread(s, all, count);
     if (first) threads[kept++] = *first;
@@ -138,7 +137,7 @@ static int hand_over_process(struct session *s) {
         if (all[i].pid == first->pid && &all[i] != first) threads[kept++] = all[i];
     if (first && kept < count) printf("chosen   n%u:%d\n", node + 1u, first->inner_pid);
     int status = EXIT_USAGE;
-    if (node == NODE_UNKNOWN)
+    if (node == NODE_NONE)
         error_set(&s->error, "the operation has no node; name one, such as n1");
     else if (!first)
         error_set(&s->error, count ? "n%u has no such process" : "n%u is down at that moment", node + 1u);
@@ -161,7 +160,7 @@ static void stop_cluster(struct session *s, uint8_t node, const char *why) {
     if (s->has_stopped || interrupt_count) return;
     s->has_stopped = true;
     warn_if_different(s);
-    if (s->until.node == NODE_UNKNOWN) s->until.node = node;
+    if (s->until.node == NODE_NONE) s->until.node = node;
     printf("stopped  at %.6f s%s\n", (double)world_now_ns(s->stops.host->user.world) / 1e9, why);
     if (s->cli->given[OPTION_SHELL])
         printf("shell    the nodes' disks are the folders n1, n2 and so on; `exit` ends the replay and deletes them\n");
@@ -169,7 +168,7 @@ static void stop_cluster(struct session *s, uint8_t node, const char *why) {
 }
 
 static void on_time(void *ctx) {
-    stop_cluster(ctx, NODE_UNKNOWN, "");
+    stop_cluster(ctx, NODE_NONE, "");
 }
 
 static void on_operation(void *ctx, uint32_t op, bool ends) {
@@ -182,7 +181,7 @@ static void on_operation(void *ctx, uint32_t op, bool ends) {
 
 static void on_log_line(void *ctx, const struct log_line *line) {
     struct session *s = ctx;
-    if (!strstr(line->text, s->until.text) || (s->until.node != NODE_UNKNOWN && s->until.node != line->node)) return;
+    if (!strstr(line->text, s->until.text) || (s->until.node != NODE_NONE && s->until.node != line->node)) return;
     char *why = xformat(", after n%u printed: %s", line->node + 1u, line->text);
     stop_cluster(s, line->node, why);
     free(why);

@@ -12,7 +12,7 @@ struct until {
     enum { AT_FAILURE, AT_TIME, AT_INVOCATION, AT_COMPLETION, AT_TEXT, AT_LINE } kind;
     uint64_t number; /* a time in ns, an operation, or a line of the trace */
     const char *text;
-    uint8_t node; /* NODE_UNKNOWN: the moment chooses it */
+    uint8_t node; /* NODE_NONE: the moment chooses it */
 };
 #define NEVER_COMES "the run ended at %.6f s, before the moment of --until came"
 int until_parse(const char *text, struct until *m, struct error *e);

@@ -75,7 +75,7 @@ static bool looks_ahead(const struct until *m) {
 }
 
 static void end_search(struct search *s) {
-    uint8_t node = s->until->node == NODE_UNKNOWN ? s->last_node : s->until->node;
+    uint8_t node = s->until->node == NODE_NONE ? s->last_node : s->until->node;
     if (!s->is_found) s->found = s->latest[node];
     s->is_found = true;
     s->interrupts = 2;
@@ -84,7 +84,7 @@ static void end_search(struct search *s) {
 /* Returns whether a line of the trace is about the node. It begins with the time, and then says who acts. */
 static bool is_about(const char *line, uint8_t node) {
     unsigned number;
-    return node == NODE_UNKNOWN || (sscanf(line, "%*f n%u", &number) == 1 && number == node + 1u);
+    return node == NODE_NONE || (sscanf(line, "%*f n%u", &number) == 1 && number == node + 1u);
 }
 
 /* A line may announce a step that follows it, so the search ends only at the next line. */
@@ -117,7 +117,7 @@ static void on_step(void *ctx, const struct replica_step *step) {
     if (s->latest[step->node].line != s->inputs[step->node].line) s->latest[step->node] = s->inputs[step->node];
     s->last_node = step->node;
     s->has_come |= m->kind == AT_TIME && step->time_ns >= m->number;
-    if (s->has_come && looks_ahead(m) && (m->node == NODE_UNKNOWN || m->node == step->node)) end_search(s);
+    if (s->has_come && looks_ahead(m) && (m->node == NODE_NONE || m->node == step->node)) end_search(s);
 }
 
 int until_find_step(const struct run_options *o, const struct until *m, struct found_step *out, struct error *e) {

@@ -129,14 +129,13 @@ static struct check_result describe_hosts(const struct world *w) {
     struct check_result out = check_result_new("hosts", VERDICT_VALID, "%s", "");
     for (size_t i = 0; i < json_array_size(w->hosts); i++) {
         const json_t *host = json_array_get(w->hosts, i), *nodes = json_object_get(host, "nodes");
-        const char *name = json_string_value(json_object_get(host, "name"));
+        const char *name = json_string_at(host, "name");
         for (size_t n = 0; n < json_array_size(nodes); n++)
             detail_append(&out, "%s ", json_string_value(json_array_get(nodes, n)));
-        detail_append(&out, "on %s (clock %+.1f ms)%s", name ? name : "?",
-                      json_number_value(json_object_get(host, "clock_offset")) * 1e3,
+        detail_append(&out, "on %s (clock %+.1f ms)%s", name ? name : "?", json_number_at(host, "clock_offset") * 1e3,
                       i + 1 < json_array_size(w->hosts) ? ", " : "");
     }
-    const char *links = json_string_value(json_object_get(w->links, "summary"));
+    const char *links = json_string_at(w->links, "summary");
     if (links) detail_append(&out, "; links: %s", links);
     return out;
 }

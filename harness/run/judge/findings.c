@@ -3,17 +3,8 @@
 
 #include <stdlib.h>
 
-static const char *text_of(const json_t *finding, const char *key) {
-    const char *text = json_string_value(json_object_get(finding, key));
-    return text ? text : "";
-}
-
-static json_int_t integer_of(const json_t *finding, const char *key) {
-    return json_integer_value(json_object_get(finding, key));
-}
-
 static bool is_kind(const json_t *finding, enum finding_kind kind) {
-    return strcmp(text_of(finding, "kind"), history_finding_names[kind]) == 0;
+    return strcmp(json_text_at(finding, "kind"), history_finding_names[kind]) == 0;
 }
 
 json_t *findings_json(const struct history *h) {
@@ -34,13 +25,11 @@ const json_t *findings_first(const json_t *findings, enum finding_kind kind) {
 
 /* A finding of one run has a node and a time; one of many runs has seeds instead. */
 void finding_describe(const json_t *finding, struct buffer *out) {
-    json_int_t count = integer_of(finding, "count"), seeds = integer_of(finding, "seeds");
-    buffer_printf(out, "%s", text_of(finding, "program"));
-    if (!seeds)
-        buffer_printf(out, " on %s at %.3f s", text_of(finding, "node"),
-                      json_number_value(json_object_get(finding, "time")));
-    buffer_printf(out, ": %s", text_of(finding, "what"));
-    if (seeds) buffer_printf(out, " (seed %lld", integer_of(finding, "seed"));
+    json_int_t count = json_integer_at(finding, "count"), seeds = json_integer_at(finding, "seeds");
+    buffer_printf(out, "%s", json_text_at(finding, "program"));
+    if (!seeds) buffer_printf(out, " on %s at %.3f s", json_text_at(finding, "node"), json_number_at(finding, "time"));
+    buffer_printf(out, ": %s", json_text_at(finding, "what"));
+    if (seeds) buffer_printf(out, " (seed %lld", json_integer_at(finding, "seed"));
     if (seeds > 1) buffer_printf(out, " and %lld more", seeds - 1);
     if (seeds) buffer_printf(out, ")");
     if (count > 1) buffer_printf(out, " (%lld times)", count);
@@ -53,10 +42,10 @@ static void print_unsupported(FILE *out, const json_t *findings) {
     size_t i;
     json_array_foreach(findings, i, finding) {
         if (!is_kind(finding, FINDING_UNSUPPORTED)) continue;
-        program = text_of(finding, "program");
-        const char *known = text_of(programs, program);
+        program = json_text_at(finding, "program");
+        const char *known = json_text_at(programs, program);
         json_object_set_new(programs, program,
-                            json_sprintf("%s%s%s", known, *known ? ", " : "", text_of(finding, "what")));
+                            json_sprintf("%s%s%s", known, *known ? ", " : "", json_text_at(finding, "what")));
     }
     json_object_foreach(programs, program, calls) {
         fprintf(out, "    unsupported calls of %s: %s\n", program, json_string_value(calls));
@@ -71,7 +60,7 @@ void findings_print(FILE *out, const json_t *findings) {
         struct buffer text = {0};
         if (is_kind(finding, FINDING_UNSUPPORTED)) continue;
         finding_describe(finding, &text);
-        fprintf(out, "    %s: %s\n", text_of(finding, "kind"), (char *)text.data);
+        fprintf(out, "    %s: %s\n", json_text_at(finding, "kind"), (char *)text.data);
         buffer_free(&text);
     }
 }
@@ -116,7 +105,7 @@ void check_findings(const struct runner *r, struct check_list *c) {
     json_t *findings = findings_json(r->history);
     const json_t *wrong = findings_first(findings, FINDING_WRONG_ANSWER);
     const json_t *standstill = findings_first(findings, FINDING_STANDSTILL);
-    uint64_t wrong_ns = (uint64_t)(json_number_value(json_object_get(wrong, "time")) * 1e9);
+    uint64_t wrong_ns = (uint64_t)(json_number_at(wrong, "time") * 1e9);
     for (size_t i = 0; wrong && i < c->count; i++) {
         struct listed_check *k = &c->items[i];
         if (k->result.verdict == VERDICT_INVALID && !failed_before(r, k->source, wrong_ns))

@@ -14,8 +14,8 @@ struct lateness find_late_windows(const struct history *h) {
     for (size_t sample = 0; sample < h->samples_count; sample++) {
         const struct sample *s = &h->samples[sample];
         if (s->kind != SAMPLE_LATE) continue;
-        late |= s->node == NODE_UNKNOWN;
-        starved |= s->node != NODE_UNKNOWN; /* s->node waited for a processor */
+        late |= s->node == NODE_NONE;
+        starved |= s->node != NODE_NONE; /* s->node waited for a processor */
         ARRAY_ROOM(l.start_ns, l.count, capacity);
         l.start_ns[l.count++] = s->time_ns;
     }

@@ -28,7 +28,7 @@ static void push_op(lua_State *L, const struct history *h, uint32_t op) {
     lua_createtable(L, 0, 13);
     set_integer(L, "index", (lua_Integer)op + 1);
     set_integer(L, "process", h->process[op]);
-    if (h->node[op] != NODE_UNKNOWN) set_integer(L, "node", h->node[op] + 1);
+    if (h->node[op] != NODE_NONE) set_integer(L, "node", h->node[op] + 1);
     set_string(L, "f", history_function_name(h, h->f[op]));
     set_text(L, "key", h, h->key[op]);
     set_value(L, "argument", h, h->argument[op]);

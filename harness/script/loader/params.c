@@ -4,7 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 #include "targets/runtime/third_party.h"
 
 static const char *take_set_option(struct script *s, const char *name) {

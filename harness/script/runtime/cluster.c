@@ -278,7 +278,7 @@ static int core_finish_fault(lua_State *L) {
 static int core_leader(lua_State *L) {
     struct world *w = world_of(L);
     uint8_t leader = w->ops->leader(w);
-    if (leader == NODE_UNKNOWN || w->non_members >> leader & 1) return 0;
+    if (leader == NODE_NONE || w->non_members >> leader & 1) return 0;
     lua_pushinteger(L, leader + 1);
     return 1;
 }
@@ -349,7 +349,7 @@ static int core_node_status(lua_State *L) {
     set_boolean(L, "paused", status.paused);
     if (status.kind) set_string(L, "kind", status.kind);
     if (status.up && status.role < ROLES) set_string(L, "role", history_role_names[status.role]);
-    if (status.leader != NODE_UNKNOWN) set_integer(L, "leader", status.leader + 1);
+    if (status.leader != NODE_NONE) set_integer(L, "leader", status.leader + 1);
     set_integer(L, "term", (lua_Integer)status.term);
     set_integer(L, "commit_index", (lua_Integer)status.commit_index);
     set_integer(L, "applied_index", (lua_Integer)status.applied_index);

@@ -23,7 +23,7 @@ static int record_expectation(lua_State *L, bool holds) {
                  lua_tostring(L, TEXT));
         x->began_ns = began_ns;
         x->failed_ns = now_ns;
-        world_sample(s->world, (struct sample){.kind = SAMPLE_LOG, .node = NODE_UNKNOWN}, x->failure);
+        world_sample(s->world, (struct sample){.kind = SAMPLE_LOG, .node = NODE_NONE}, x->failure);
     }
     lua_pushboolean(L, holds);
     return 1;

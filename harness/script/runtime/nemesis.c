@@ -134,7 +134,7 @@ int script_start(struct script *s, struct world *w, struct history *h, struct er
     for (uint32_t i = 0; i < s->early_prints_count; i++) {
         history_sample(h, (struct sample){.time_ns = now_ns,
                                           .kind = SAMPLE_LOG,
-                                          .node = NODE_UNKNOWN,
+                                          .node = NODE_NONE,
                                           .text = history_intern_bytes(h, s->early_prints[i])});
     }
     return script_protect(s, &s->load_prng, start_nemeses_protected, NULL, e);

@@ -62,7 +62,7 @@ static int record_print(lua_State *L) {
     if (running) {
         history_sample(s->history, (struct sample){.time_ns = world_now_ns(s->world),
                                                    .kind = SAMPLE_LOG,
-                                                   .node = NODE_UNKNOWN,
+                                                   .node = NODE_NONE,
                                                    .text = history_intern_bytes(s->history, line)});
     } else {
         s->early_prints[s->early_prints_count++] = bytes_of(arena_copy(&s->arena, line.data, line.size), line.size);

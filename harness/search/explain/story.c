@@ -1,5 +1,6 @@
 /* Writes the story of a failure as JSON: the steps that it depended on (harness/replay/graph/causes.h), the last faults, and
  * the end of the trace. */
+#include "base/json.h"
 #include "harness/search/internal.h"
 
 #include <stdio.h>
@@ -63,14 +64,13 @@ static json_t *step_json(const struct story *s, uint32_t i) {
 
 /* Sums the story up with the step in which the failure showed, and the closest causes that have remarks. */
 static void add_finding(json_t *findings, const json_t *step) {
-    const char *effects = json_string_value(json_object_get(step, "effects"));
-    const char *remarks = json_string_value(json_object_get(step, "remarks"));
-    bool showed = json_is_true(json_object_get(step, "offending"));
+    const char *effects = json_string_at(step, "effects");
+    const char *remarks = json_string_at(step, "remarks");
+    bool showed = json_true_at(step, "offending");
     if (json_array_size(findings) == FINDINGS_MAX || (!showed && !*remarks)) return;
-    if (json_is_true(json_object_get(step, "down"))) return; /* the steps that wrote have the same remark */
-    char *text =
-        xformat("%s%s%s%s%s%s.", showed ? "Where it showed: " : "", json_string_value(json_object_get(step, "text")),
-                *effects ? " \u2192 " : "", effects, *remarks ? ". Note: " : "", remarks);
+    if (json_true_at(step, "down")) return; /* the steps that wrote have the same remark */
+    char *text = xformat("%s%s%s%s%s%s.", showed ? "Where it showed: " : "", json_string_at(step, "text"),
+                         *effects ? " \u2192 " : "", effects, *remarks ? ". Note: " : "", remarks);
     size_t at = 0;
     while (at < json_array_size(findings) && json_real_value(json_object_get(json_array_get(findings, at), "time")) <
                                                  json_real_value(json_object_get(step, "time")))

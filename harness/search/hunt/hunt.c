@@ -1,4 +1,5 @@
 /* Runs the seeds of a hunt on the pool, and groups the failed and the unknown runs. */
+#include "base/json.h"
 #include "harness/search/internal.h"
 
 #include <stdlib.h>
@@ -22,24 +23,20 @@ static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *d
     return true;
 }
 
-static json_int_t integer_field(const json_t *object, const char *key) {
-    return json_integer_value(json_object_get(object, key));
-}
-
 static void add_to_group(const struct hunt *h, json_t *groups, const char *name, const struct pool_report *r) {
     json_t *key = json_text(name);
     name = json_string_value(key);
     const json_t *known = json_object_get(groups, name);
-    json_int_t seed = (json_int_t)(h->seeds.first + r->index), count = integer_field(known, "count") + 1;
-    if (!known || seed < integer_field(known, "seed"))
+    json_int_t seed = (json_int_t)(h->seeds.first + r->index), count = json_integer_at(known, "count") + 1;
+    if (!known || seed < json_integer_at(known, "seed"))
         json_object_set_new(groups, name, json_pack("{s:I, s:o}", "seed", seed, "why", json_text(r->why)));
     json_object_set_new(json_object_get(groups, name), "count", json_integer(count));
     json_decref(key);
 }
 
 static bool group_sorts_before(const json_t *group, const json_t *other) {
-    json_int_t more = integer_field(group, "count") - integer_field(other, "count");
-    return more ? more > 0 : integer_field(group, "seed") < integer_field(other, "seed");
+    json_int_t more = json_integer_at(group, "count") - json_integer_at(other, "count");
+    return more ? more > 0 : json_integer_at(group, "seed") < json_integer_at(other, "seed");
 }
 
 /* Sorts the groups by size, the largest first. Frees the argument. */
@@ -129,7 +126,7 @@ const char *hunt_why_unknown(const struct hunt *h) {
     if (*shard_gaps(h->shard)) return shard_gaps(h->shard);
     if (h->shard && !shard_is_part(h->shard) && !h->for_ns && h->runs <= h->seeds.last - h->seeds.first)
         return "the records of the shards lack some seeds; start the shards again";
-    if (h->unknown > tolerated) return json_string_value(json_object_get(most_common, "why"));
+    if (h->unknown > tolerated) return json_string_at(most_common, "why");
     if (json_array_size(h->untested)) return json_string_value(json_array_get(h->untested, 0));
     return interrupt_count ? "interrupted" : h->runs == 0 ? "no run was completed" : "";
 }

@@ -1,4 +1,5 @@
 /* Writes the result of a hunt as JUnit XML: a test case for each cause of failures, and one for the hunt itself. */
+#include "base/json.h"
 #include "harness/search/internal.h"
 
 #include <stdlib.h>
@@ -8,11 +9,11 @@
 
 static struct test_case case_of_cause(const struct hunt *h, const char *cause, const json_t *group) {
     struct run_options o = h->options;
-    o.seed = (uint64_t)json_integer_value(json_object_get(group, "seed"));
-    uint64_t count = (uint64_t)json_integer_value(json_object_get(group, "count"));
+    o.seed = (uint64_t)json_integer_at(group, "seed");
+    uint64_t count = (uint64_t)json_integer_at(group, "count");
     char *replay = run_replay_command(&o);
-    char *detail = xformat("seed %lu  %s\n  %s\n%lu seed%s failed like this\n", o.seed,
-                           json_string_value(json_object_get(group, "why")), replay, count, plural(count));
+    char *detail = xformat("seed %lu  %s\n  %s\n%lu seed%s failed like this\n", o.seed, json_string_at(group, "why"),
+                           replay, count, plural(count));
     free(replay);
     return (struct test_case){o.scenario_name, cause, 0, CASE_FAILED, detail};
 }

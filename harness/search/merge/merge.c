@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "history/rundb/import.h"
 
 struct merge {
@@ -21,7 +22,7 @@ static bool is_command(const struct cli *c, const char *name) {
 /* Parses the shards' command line. What is printed and written is decided only by the options of `c`. */
 static int parse_job(struct merge *m, const struct cli *c, struct error *e) {
     const json_t *words = json_object_get(m->records.header, "words");
-    const char *build = json_string_value(json_object_get(m->records.header, "build"));
+    const char *build = json_string_at(m->records.header, "build");
     if (strcmp(build, harrow_build) != 0)
         return error_set(e, "the shards are from harrow %s, but this is harrow %s; merge them with their own build",
                          build, harrow_build);

@@ -1,4 +1,5 @@
 /* Finds the records of shards, chooses those of one job, and lists what is wrong with the set. */
+#include "base/json.h"
 #include "harness/search/merge/internal.h"
 
 #include <errno.h>
@@ -31,7 +32,7 @@ static struct record read_record(const char *folder) {
     if (in) fclose(in);
     free(line);
     if (header_is_sound(r.header)) {
-        r.number = (uint64_t)json_integer_value(json_object_get(r.header, "shard"));
+        r.number = (uint64_t)json_integer_at(r.header, "shard");
         json_object_del(r.header, "shard");
         r.job = json_dumps(r.header, JSON_SORT_KEYS);
     }
@@ -71,7 +72,7 @@ static const struct record *most_common_job(const struct records *r) {
     json_int_t most = 0;
     for (const struct record *x = r->all; x < r->all + r->count; x++) {
         if (!x->job) continue;
-        json_int_t count = json_integer_value(json_object_get(counts, x->job)) + 1;
+        json_int_t count = json_integer_at(counts, x->job) + 1;
         json_object_set_new(counts, x->job, json_integer(count));
         if (count <= most) continue;
         most = count;
@@ -132,7 +133,7 @@ int records_load(struct records *r, const struct cli *c, struct error *e) {
     const struct record *model = most_common_job(r);
     if (!model) return error_set(e, "%s is damaged; remove its folder, and run that shard again", r->all[0].path);
     r->header = model->header;
-    r->shards = (uint64_t)json_integer_value(json_object_get(r->header, "shards"));
+    r->shards = (uint64_t)json_integer_at(r->header, "shards");
     r->chosen = xcalloc(r->shards, sizeof *r->chosen);
     r->summary = json_pack("{s:I, s:[], s:[], s:[], s:[]}", "count", (json_int_t)r->shards, "missing", "unfinished",
                            "repeated", "unrelated");

@@ -1,5 +1,6 @@
 /* A baseline is a file with the figures of each test's runs. A figure has regressed if its median is worse by more than
  * the tolerance, and the difference is statistically significant. */
+#include "base/json.h"
 #include "harness/search/suite/suite_internal.h"
 
 #include <errno.h>
@@ -29,7 +30,7 @@ int baseline_load(struct suite *s, struct error *e) {
     bool empty = fscanf(in, "\xef\xbb\xbf") == EOF; /* skips a byte order mark */
     s->baseline = json_loadf(in, 0, &where);
     fclose(in);
-    if (json_integer_value(json_object_get(s->baseline, "format")) > FILE_FORMAT)
+    if (json_integer_at(s->baseline, "format") > FILE_FORMAT)
         return error_set(e, "%s was written by a newer release of harrow; use that, or name a new file", path);
     if (json_is_object(json_object_get(s->baseline, "tests"))) return updating ? cli_check_writable(path, e) : 0;
     return error_set(e,

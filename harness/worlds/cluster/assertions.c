@@ -5,16 +5,11 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 #define KEY "antithesis_assert"
 #define DECODE_FLAGS (JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL)
 #define QUOTED_BYTES_MAX 200
-
-static const char *text_of(const json_t *object, const char *key) {
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
 
 /* Python writes NaN and Infinity, which are not JSON. They can occur only in the details, which it writes last. */
 static json_t *parse_without_details(struct bytes line) {
@@ -29,11 +24,12 @@ static json_t *parse_without_details(struct bytes line) {
 static void add_broken(struct cluster *c, uint8_t node, const json_t *a, const char *how) {
     const json_t *place = json_object_get(a, "location"), *details = json_object_get(a, "details");
     struct buffer text = {0};
-    buffer_printf(&text, "\"%.*s\" %s", QUOTED_BYTES_MAX, text_of(a, "message"), how);
-    if (*text_of(place, "file"))
-        buffer_printf(&text, " at %.*s:%.0f", QUOTED_BYTES_MAX, text_of(place, "file"),
-                      json_number_value(json_object_get(place, "begin_line")));
-    if (*text_of(place, "function")) buffer_printf(&text, " in %.*s", QUOTED_BYTES_MAX, text_of(place, "function"));
+    buffer_printf(&text, "\"%.*s\" %s", QUOTED_BYTES_MAX, json_text_at(a, "message"), how);
+    if (*json_text_at(place, "file"))
+        buffer_printf(&text, " at %.*s:%.0f", QUOTED_BYTES_MAX, json_text_at(place, "file"),
+                      json_number_at(place, "begin_line"));
+    if (*json_text_at(place, "function"))
+        buffer_printf(&text, " in %.*s", QUOTED_BYTES_MAX, json_text_at(place, "function"));
     struct node_failure f = {.kind = FAILURE_ASSERTION, .node = node, .summary_size = text.size};
     char *values =
         json_object_size(details) ? shorten_json_numbers(json_dumps(details, JSON_COMPACT | JSON_ENSURE_ASCII)) : NULL;
@@ -46,9 +42,9 @@ static void add_broken(struct cluster *c, uint8_t node, const json_t *a, const c
 /* Returns false if the assertion lacks a field that decides what it means. */
 static bool on_assertion(struct cluster *c, uint8_t node, const json_t *a) {
     const json_t *condition = json_object_get(a, "condition"), *must_hit = json_object_get(a, "must_hit");
-    const char *type = text_of(a, "assert_type");
+    const char *type = json_text_at(a, "assert_type");
     bool always = strcmp(type, "always") == 0, sometimes = strcmp(type, "sometimes") == 0;
-    bool reachability = strcmp(type, "reachability") == 0, hit = json_is_true(json_object_get(a, "hit"));
+    bool reachability = strcmp(type, "reachability") == 0, hit = json_true_at(a, "hit");
     if (!json_is_boolean(json_object_get(a, "hit"))) return false;
     if (reachability ? !json_is_boolean(must_hit) : !(always || sometimes) || (hit && !json_is_boolean(condition)))
         return false;
@@ -57,7 +53,7 @@ static bool on_assertion(struct cluster *c, uint8_t node, const json_t *a) {
     c->world.has_assertions |= hit;
     if (hit && unreachable) add_broken(c, node, a, "was reached");
     if (hit && always && !holds) add_broken(c, node, a, "is false");
-    if (!always && !unreachable) history_moment(c->world.caller.history, text_of(a, "message"), hit && holds);
+    if (!always && !unreachable) history_moment(c->world.caller.history, json_text_at(a, "message"), hit && holds);
     return true;
 }
 

@@ -140,12 +140,12 @@ static uint8_t current_leader(const struct world *w) {
 static bool transfer_leadership(struct world *w, uint8_t to) {
     struct cluster *c = cluster_of(w);
     uint8_t from = current_leader(w);
-    return from != NODE_UNKNOWN && to < c->config.nodes && c->driver->transfer(c, from, to);
+    return from != NODE_NONE && to < c->config.nodes && c->driver->transfer(c, from, to);
 }
 
 static struct node_status node_status(const struct world *w, uint8_t node) {
     const struct cluster *c = cluster_of(w);
-    if (node >= c->config.nodes) return (struct node_status){.leader = NODE_UNKNOWN};
+    if (node >= c->config.nodes) return (struct node_status){.leader = NODE_NONE};
     struct node_status status = c->driver->report(c, node).status;
     status.up = status.up && c->node[node].runs && c->node[node].runs == c->node[node].programs;
     status.paused = faults_on_node(&c->faults, node).paused;

@@ -15,7 +15,7 @@ static void keep_tcp_checksums(struct cluster *c, struct fault_spec *spec) {
     char *text = xformat("%s has no checksums of its own; so the TCP checksums of damaged frames stay wrong, and the "
                          "kernel drops these frames",
                          c->target->name);
-    log_node_event(c, NODE_UNKNOWN, text);
+    log_node_event(c, NODE_NONE, text);
     free(text);
 }
 

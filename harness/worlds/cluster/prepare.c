@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/wait.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 #include "harness/worlds/cluster/internal.h"
 
 #define PREPARE_SEED 0

@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 static json_t *describe_loss(const struct file_loss *l) {
     static const char *const names[] = {[FILE_GONE] = "is gone, because its name was not synced",

@@ -154,7 +154,7 @@ static void enlist_newcomers(struct membership *m, struct change *c) {
 static uint8_t node_to_ask(struct membership *m, const struct change *c) {
     uint32_t voters = members_voting(&m->current) & m->up & ~m->world->non_members;
     if (c->wanted.via && !m->healed) return (uint8_t)(c->wanted.via - 1);
-    if (m->leader != NODE_UNKNOWN || !voters) return m->leader;
+    if (m->leader != NODE_NONE || !voters) return m->leader;
     for (uint32_t skip = m->asks % mask_count(voters); skip; skip--) voters &= voters - 1;
     return (uint8_t)__builtin_ctz(voters);
 }
@@ -173,7 +173,7 @@ static void ask(struct membership *m, struct change *c) {
         set_reason(c, "it might lose the quorum, given the open changes and the nodes that are down or cut off");
     } else if (!c->asked && wanted & ~(all | m->joining | m->removed | m->world->vacant) && !is_confirmed(m)) {
         set_reason(c, "the place has a node whose removal is not proven yet");
-    } else if (via == NODE_UNKNOWN) {
+    } else if (via == NODE_NONE) {
         set_reason(c, "no voter is running");
     } else if (m->world->vacant >> via & 1) {
         refuse(m, c, 1u << via, "cannot be asked: its place is vacant");

@@ -38,7 +38,7 @@ struct membership {
     uint32_t confirmed;                   /* nodes that have shown `current` as committed */
     struct members_view views[NODES_MAX]; /* as of the last step */
     uint32_t viewed, agreeing, up;        /* nodes that then had a view; showed `current`; ran */
-    uint8_t leader;                       /* or NODE_UNKNOWN */
+    uint8_t leader;                       /* or NODE_NONE */
     bool has_had_leader;
     uint64_t unsteady_ns; /* the last time at which a member was down or cut off, or there was no leader */
     char conflict[2 * MEMBERS_TEXT_MAX + 96];

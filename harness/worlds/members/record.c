@@ -39,7 +39,7 @@ void record_outcome(const struct membership *m, const struct change *c) {
                   (double)w->caller.history->faults[c->fault].start_ns / 1e9, "time", (double)world_now_ns(w) / 1e9,
                   "outcome", change_outcome_names[c->outcome], "reason", reason_json(c->reason));
     char *text = json_dumps(o, JSON_COMPACT | JSON_REAL_PRECISION(15));
-    world_sample(w, (struct sample){.kind = SAMPLE_CHANGE, .node = NODE_UNKNOWN}, text);
+    world_sample(w, (struct sample){.kind = SAMPLE_CHANGE, .node = NODE_NONE}, text);
     free(text);
     json_decref(o);
 }

@@ -91,7 +91,7 @@ static bool is_steady(const struct membership *m) {
     uint32_t members = live_members(m);
     EACH_PLACE(node, members)
         if (m->cut[node] & members) return false;
-    return !(members & ~m->up) && (m->leader != NODE_UNKNOWN || !m->has_had_leader);
+    return !(members & ~m->up) && (m->leader != NODE_NONE || !m->has_had_leader);
 }
 
 void views_publish(struct membership *m) {
@@ -105,8 +105,8 @@ uint32_t views_merge(struct membership *m) {
     struct world *w = m->world;
     uint32_t committed = read_views(m);
     m->leader = w->ops->leader(w);
-    if (m->leader != NODE_UNKNOWN && w->non_members >> m->leader & 1) m->leader = NODE_UNKNOWN;
-    m->has_had_leader |= m->leader != NODE_UNKNOWN;
+    if (m->leader != NODE_NONE && w->non_members >> m->leader & 1) m->leader = NODE_NONE;
+    m->has_had_leader |= m->leader != NODE_NONE;
     find_conflict(m, committed);
     const struct members_view *newest = newest_view(m, committed);
     uint32_t changed = newest ? differences(&m->current, &newest->members) : 0;

@@ -23,7 +23,7 @@ static struct member_id enlist(struct world *w, uint8_t node) {
     sim_disk_clear(&n->disk);
     n->disk.counters = counters;
     n->incarnation++;
-    n->probe = (struct probe){.leader = NODE_UNKNOWN};
+    n->probe = (struct probe){.leader = NODE_NONE};
     w->vacant &= ~(1u << node);
     faults_reapply(&s->faults, node);
     if (s->config.invariants) oracle_enlist(s->oracle, node, n->incarnation);

@@ -120,11 +120,11 @@ static enum world_end run_until(struct world *w, uint64_t time_ns) {
 
 static uint8_t current_leader(const struct world *w) {
     const struct sim *s = (const struct sim *)w;
-    uint8_t found = NODE_UNKNOWN;
+    uint8_t found = NODE_NONE;
     for (uint8_t i = 0; i < s->nodes; i++) {
         const struct sim_node *n = &s->node[i];
         if (!n->up || n->probe.role != ROLE_LEADER || w->non_members >> i & 1) continue;
-        if (found == NODE_UNKNOWN || n->probe.term > s->node[found].probe.term) found = i;
+        if (found == NODE_NONE || n->probe.term > s->node[found].probe.term) found = i;
     }
     return found;
 }
@@ -132,7 +132,7 @@ static uint8_t current_leader(const struct world *w) {
 static bool transfer_leadership(struct world *w, uint8_t to) {
     struct sim *s = (struct sim *)w;
     uint8_t from = current_leader(w);
-    if (from == NODE_UNKNOWN || to >= s->nodes || s->node[from].paused) return false;
+    if (from == NODE_NONE || to >= s->nodes || s->node[from].paused) return false;
     struct sim_node *n = &s->node[from];
     if (w->trace) trace_node(s, NOTE_STEP, from, "is asked to hand over to n%u", to + 1u);
     replica_transfer(n->replica, node_clock(n), to);
@@ -142,7 +142,7 @@ static bool transfer_leadership(struct world *w, uint8_t to) {
 
 static struct node_status node_status(const struct world *w, uint8_t node) {
     const struct sim *s = (const struct sim *)w;
-    if (node >= s->nodes) return (struct node_status){.leader = NODE_UNKNOWN};
+    if (node >= s->nodes) return (struct node_status){.leader = NODE_NONE};
     const struct sim_node *n = &s->node[node];
     return (struct node_status){.up = n->up,
                                 .paused = n->paused,

@@ -205,7 +205,7 @@ static void spoil_two_leaders(struct fake *f) {
     f->nodes[1].role = ROLE_LEADER;
 }
 static void spoil_unknown_leader(struct fake *f) {
-    f->nodes[1].leader = NODE_UNKNOWN;
+    f->nodes[1].leader = NODE_NONE;
 }
 static void spoil_lag(struct fake *f) {
     f->nodes[2].applied_index = 7;

@@ -83,7 +83,7 @@ static void be_late(struct bench *b, uint64_t from_ns, uint32_t windows) {
     for (uint32_t i = 0; i < windows; i++)
         history_sample(b->r->history, (struct sample){.time_ns = from_ns + i * LATE_WINDOW_NS,
                                                       .kind = SAMPLE_LATE,
-                                                      .node = NODE_UNKNOWN,
+                                                      .node = NODE_NONE,
                                                       .text = NO_STRING});
 }
 

@@ -70,7 +70,7 @@ static void decode_step(struct decoder *d) {
         if (f == OP_WRITE) argument = small_value(what / 4);
         if (f == OP_CAS) argument = history_pair(d->h, small_value(what / 4), small_value(what / 16));
         uint32_t key = history_intern(d->h, who & 0x80 ? "y" : "x");
-        d->open[slot] = history_invoke(d->h, d->now, d->now, d->process[slot], NODE_UNKNOWN, f, key, argument);
+        d->open[slot] = history_invoke(d->h, d->now, d->now, d->process[slot], NODE_NONE, f, key, argument);
         return;
     }
     uint32_t op = d->open[slot];

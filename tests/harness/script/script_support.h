@@ -22,7 +22,7 @@ struct quiet_world {
     struct heap wakes;
     uint64_t sequence;
     uint32_t nodes;
-    uint8_t leader; /* or NODE_UNKNOWN */
+    uint8_t leader; /* or NODE_NONE */
     uint8_t transferred_to;
     struct quiet_fault faults[QUIET_FAULTS_MAX];
     uint32_t faults_count;

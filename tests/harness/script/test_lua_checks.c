@@ -17,7 +17,7 @@ static void check_text(const char *body, enum verdict verdict, const char *detai
     struct history *h = history_new();
     uint32_t key = history_intern(h, "x");
     uint32_t a = history_invoke(h, NS_PER_S, NS_PER_S, 0, 1, OP_WRITE, key, VALUE_OF_INT(5));
-    uint32_t b = history_invoke(h, 2 * NS_PER_S, NS_PER_S, 1, NODE_UNKNOWN, OP_READ, key, VALUE_OF_NIL);
+    uint32_t b = history_invoke(h, 2 * NS_PER_S, NS_PER_S, 1, NODE_NONE, OP_READ, key, VALUE_OF_NIL);
     history_complete(h, a, 3 * NS_PER_S, OP_OK, VALUE_OF_NIL, NO_STRING);
     history_complete(h, b, 4 * NS_PER_S, OP_OK, history_pair(h, VALUE_OF_INT(1), VALUE_OF_INT(2)), NO_STRING);
     history_fault_end(h, history_fault_start(h, 5, "kill", "n1", "#111111"), 9, 1, 2);

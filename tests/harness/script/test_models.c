@@ -136,7 +136,7 @@ static struct history *until_end_of(const struct history *h, uint32_t last) {
     uint64_t now = h->complete_ns[last];
     for (uint32_t id = 0; id < h->strings.count; id++) history_intern_bytes(part, history_text_bytes(h, id));
     for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < now; op++) {
-        uint32_t copy = history_invoke(part, h->invoke_ns[op], h->invoke_ns[op], h->process[op], NODE_UNKNOWN, h->f[op],
+        uint32_t copy = history_invoke(part, h->invoke_ns[op], h->invoke_ns[op], h->process[op], NODE_NONE, h->f[op],
                                        h->key[op], h->argument[op]);
         if (h->status[op] != OP_PENDING && h->complete_ns[op] <= now)
             history_complete(part, copy, h->complete_ns[op], h->status[op], h->result[op], NO_STRING);

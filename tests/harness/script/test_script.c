@@ -505,7 +505,7 @@ static void await_leader_waits(void **state) {
     struct stage t = stage_new("function(c) assert(c:await_leader(2) == nil) assert(now() >= 2 and now() < 2.1)\n"
                                "  local id = c:await_leader() print(id, now() >= 5) end",
                                1);
-    t.w->leader = NODE_UNKNOWN;
+    t.w->leader = NODE_NONE;
     stage_run(&t, 5);
     t.w->leader = 3;
     stage_run(&t, 6);

@@ -52,7 +52,7 @@ static void a_leader_that_is_told_to_end_hands_over_first(void **state) {
             uint32_t id =
                 begin((struct fault_spec){.nodes = 1u << leader, .kill.grace_ns = in_order ? 10 * NS_PER_S : 0});
             uint64_t ms = 0;
-            for (; status(leader).up || d.world->ops->leader(d.world) == NODE_UNKNOWN; ms++) pass_ms(1);
+            for (; status(leader).up || d.world->ops->leader(d.world) == NODE_NONE; ms++) pass_ms(1);
             without_leader_ms[in_order] = ms;
             expect_evidence(id, 1, 1);
             pass_ms(1000);

@@ -104,7 +104,7 @@ void judge_stable_leader(const struct service_record *s, const struct service_ch
     const struct history *h = s->history;
     if (!has_leaders(h, out)) return;
     uint64_t term = 0, elections = 0, exceeded_ns = 0, allowed = k->most + (uint64_t)k->per_fault * h->faults_count;
-    uint8_t leader = NODE_UNKNOWN;
+    uint8_t leader = NODE_NONE;
     struct members members = {.voters = UINT16_MAX};
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *at = &h->samples[i];
@@ -112,11 +112,11 @@ void judge_stable_leader(const struct service_record *s, const struct service_ch
         if (at->kind != SAMPLE_ROLE || at->time_ns > s->end_ns) continue;
         if (at->node < NODES_MAX && !has_node(members_all(&members), at->node)) continue; /* its terms are its own */
         bool began = at->term ? at->term > term : at->role == ROLE_LEADER && at->node != leader;
-        if (began && leader != NODE_UNKNOWN && elections++ == allowed) exceeded_ns = at->time_ns;
+        if (began && leader != NODE_NONE && elections++ == allowed) exceeded_ns = at->time_ns;
         if (at->term > term) term = at->term;
         if (at->role == ROLE_LEADER) leader = at->node;
     }
-    if (leader == NODE_UNKNOWN) {
+    if (leader == NODE_NONE) {
         service_result(out, VERDICT_INVALID, "no leader was elected");
     } else if (elections > allowed) {
         service_result(out, VERDICT_INVALID,

@@ -1,6 +1,5 @@
 /* Checks which nodes served requests: majority_serves, minority_refuses, and the part of `available` that treats reads
  * and writes separately. */
-#include "base/bisect.h"
 #include "harness/run/judge/service/internal.h"
 
 #include <stdio.h>

@@ -70,7 +70,7 @@ static const struct channel_events control_events = {.on_frame = on_control_fram
 static void reset_node(struct cluster *c, uint8_t node) {
     struct wire_node *n = &nodes_of(c)->node[node];
     if (n->control) channel_close(n->control);
-    *n = (struct wire_node){c, node, .status.leader = NODE_UNKNOWN, .starts = n->starts};
+    *n = (struct wire_node){c, node, .status.leader = NODE_NONE, .starts = n->starts};
 }
 
 static int open_nodes(struct cluster *c, struct error *e) {
@@ -191,7 +191,7 @@ static uint8_t current_leader(const struct cluster *c) {
         if (n->status.role == ROLE_LEADER && !(c->world.non_members >> n->id & 1) &&
             (!found || n->status.term > found->status.term))
             found = n;
-    return found ? found->id : NODE_UNKNOWN;
+    return found ? found->id : NODE_NONE;
 }
 
 static bool transfer_leadership(struct cluster *c, uint8_t from, uint8_t to) {

@@ -2,6 +2,7 @@
  * repeated replies are ignored. Any node may reply, because nodes forward requests. */
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "harness/worlds/cluster/node_program/internal.h"
 #include "harness/worlds/cluster/node_program/requests.h"
 
@@ -147,7 +148,7 @@ void rpc_clients_on_init(struct maelstrom *m, uint8_t node) {
 }
 
 static void on_topology_reply(struct maelstrom *m, const struct message *reply) {
-    const char *type = json_string_value(json_object_get(reply->body, "type"));
+    const char *type = json_string_at(reply->body, "type");
     if (type && strcmp(type, "topology_ok") == 0)
         m->node[reply->from].lacks_topology = false;
     else
@@ -157,7 +158,7 @@ static void on_topology_reply(struct maelstrom *m, const struct message *reply) 
 void rpc_clients_receive(struct maelstrom *m, const struct message *message) {
     unsigned long slot = strtoul(message->dest + 1, NULL, 10) - 1;
     struct client *client = slot < m->cluster->config.clients ? &m->clients->list[slot] : NULL;
-    json_int_t id = json_integer_value(json_object_get(message->body, "in_reply_to"));
+    json_int_t id = json_integer_at(message->body, "in_reply_to");
     bool of_setup = strcmp(message->dest, INIT_CLIENT) == 0;
     if (id < 1 || id > (of_setup ? TOPOLOGY_ID : client ? client->sent : 0)) {
         note_stray_message(m, client, message);

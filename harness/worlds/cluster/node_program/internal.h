@@ -57,7 +57,7 @@ struct maelstrom {
     struct services *services;
     uint64_t printed; /* the messages of all nodes */
     char notice[200]; /* about a node that is stuck at the end of the run */
-    uint8_t leader;   /* or NODE_UNKNOWN */
+    uint8_t leader;   /* or NODE_NONE */
     double leader_term;
     uint32_t *operations; /* the latest one of each client */
 };

@@ -1,4 +1,5 @@
 /* Finds and describes the mistakes of node programs. The first mistake ends the run, and is its verdict. */
+#include "base/json.h"
 #include "harness/worlds/cluster/node_program/internal.h"
 
 #include <fcntl.h>
@@ -185,10 +186,10 @@ void mistakes_watch(struct maelstrom *m) {
 
 static bool is_standstill(const struct history *h, const struct sample *s) {
     json_t *finding = s->kind == SAMPLE_FINDING ? json_loads(history_text(h, s->text), 0, NULL) : NULL;
-    const char *kind = json_string_value(json_object_get(finding, "kind"));
+    const char *kind = json_string_at(finding, "kind");
     bool found = kind && strcmp(kind, history_finding_names[FINDING_STANDSTILL]) == 0;
     json_decref(finding);
-    return found && s->node != NODE_UNKNOWN;
+    return found && s->node != NODE_NONE;
 }
 
 /* A run in which no operation succeeded proves nothing, so here a shorter silence and a run with faults count, too. */

@@ -6,6 +6,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "harness/worlds/cluster/inside.h"
 
 #define START_NS_MAX (60 * NS_PER_S) /* mistakes.c gives up earlier, and says why */
@@ -14,7 +15,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     struct host *h = c->host;
     struct maelstrom *m = c->driver_state = xcalloc(1, sizeof *m);
     m->cluster = c;
-    m->leader = NODE_UNKNOWN;
+    m->leader = NODE_NONE;
     m->router = router_new();
     m->operations = xcalloc(c->config.clients, sizeof *m->operations);
     h->reads_below = xformat("%s/", c->target->folder); /* its modules are part of the program */
@@ -77,13 +78,13 @@ static void on_stopped(struct cluster *c, uint8_t node) {
     pipes_close(maelstrom_of(c), node);
     mistakes_on_stop(maelstrom_of(c), node);
     trace_process(maelstrom_of(c), node, false);
-    if (maelstrom_of(c)->leader == node) maelstrom_of(c)->leader = NODE_UNKNOWN;
+    if (maelstrom_of(c)->leader == node) maelstrom_of(c)->leader = NODE_NONE;
 }
 
 static struct node_report report_node(const struct cluster *c, uint8_t node) {
     const struct node_pipes *p = &maelstrom_of(c)->node[node];
     bool ready = p->initialized && !p->lacks_topology;
-    return (struct node_report){{.up = p->open && ready, .leader = NODE_UNKNOWN}, ready};
+    return (struct node_report){{.up = p->open && ready, .leader = NODE_NONE}, ready};
 }
 
 /* Programs do not say who leads. So the leader is the node that has last sent what only a leader sends, unless the
@@ -91,8 +92,8 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
 void leader_on_message(struct maelstrom *m, const struct message *message) {
     const struct cluster *c = m->cluster;
     if (message->from >= c->config.nodes || strcmp(message_type(message), c->target->leader_sends) != 0) return;
-    double term = json_number_value(json_object_get(message->body, "term"));
-    if (m->leader != NODE_UNKNOWN && term < m->leader_term) return;
+    double term = json_number_at(message->body, "term");
+    if (m->leader != NODE_NONE && term < m->leader_term) return;
     m->leader = message->from;
     m->leader_term = term;
 }

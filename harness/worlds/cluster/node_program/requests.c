@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 #define CODE_NO_SUCH_KEY 20
 #define CODE_PRECONDITION 22
@@ -190,8 +190,8 @@ static json_t *answered_steps(const struct rpc_call *call, json_t *result) {
 }
 
 static void read_error(const struct rpc_call *call, const json_t *reply, struct rpc_outcome *out) {
-    json_int_t code = json_integer_value(json_object_get(reply, "code"));
-    const char *text = json_string_value(json_object_get(reply, "text"));
+    json_int_t code = json_integer_at(reply, "code");
+    const char *text = json_string_at(reply, "text");
     bool known = code >= 0 && code < (json_int_t)(sizeof definite_errors / sizeof *definite_errors);
     const char *name = known ? definite_errors[code] : NULL;
     if (code == CODE_NO_SUCH_KEY && is_named(call->rpc, "read") && json_object_get(call->body, "key")) {
@@ -224,7 +224,7 @@ static json_t *comparable_id(json_t *id) {
 struct rpc_outcome rpc_call_outcome(const struct rpc_call *call, json_t *reply) {
     const struct rpc *rpc = call->rpc;
     struct rpc_outcome out = {.status = OP_INFO};
-    const char *type = json_string_value(json_object_get(reply, "type"));
+    const char *type = json_string_at(reply, "type");
     size_t size = strlen(rpc->type);
     if (type && strcmp(type, "error") == 0) {
         out.malformed = !json_is_integer(json_object_get(reply, "code"));

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 struct router {
     struct heap due, held; /* the messages under way; those that a fault holds back */
@@ -237,8 +237,8 @@ static void send_message(struct maelstrom *m, struct message message, struct byt
 }
 
 static struct message message_of(const struct maelstrom *m, uint8_t from, json_t *json) {
-    const char *dest = json_string_value(json_object_get(json, "dest"));
-    return (struct message){json,         json_string_value(json_object_get(json, "src")),
+    const char *dest = json_string_at(json, "dest");
+    return (struct message){json,         json_string_at(json, "src"),
                             dest,         json_object_get(json, "body"),
                             .from = from, .to = dest ? endpoint_named(m->cluster, dest) : NODE_NONE};
 }

@@ -3,6 +3,7 @@
  *   lin-kv  the latest
  *   seq-kv  those of some state since the last one that the node has seen; a change applies to the latest state
  *   lww-kv  those that have reached some replica; the greatest timestamp wins, and the replicas' clocks differ */
+#include "base/json.h"
 #include "harness/worlds/cluster/node_program/internal.h"
 
 #include <stdlib.h>
@@ -79,7 +80,7 @@ static struct version **versions_of(struct services *s, enum service service, js
         ARRAY_ROOM(s->keys, s->keys_count, s->keys_capacity);
         s->keys[s->keys_count++] = NULL;
     }
-    struct version **versions = &s->keys[json_integer_value(json_object_get(s->numbers, name))];
+    struct version **versions = &s->keys[json_integer_at(s->numbers, name)];
     json_decref(both);
     free(name);
     return versions;
@@ -119,7 +120,7 @@ static json_t *execute(const char *type, const json_t *body, json_t *old, json_t
     bool writes = strcmp(type, "write") == 0, swaps = strcmp(type, "cas") == 0;
     *changed = NULL;
     if (!writes && !swaps && strcmp(type, "read") != 0) return error_reply(10, "a store knows read, write and cas");
-    if (!old && !writes && !(swaps && json_is_true(json_object_get(body, "create_if_not_exists"))))
+    if (!old && !writes && !(swaps && json_true_at(body, "create_if_not_exists")))
         return error_reply(20, "there is no such key");
     if (!writes && !swaps) return json_pack("{s:s, s:O}", "type", "read_ok", "value", old);
     if (swaps && old && !json_equal(old, field_or_null(body, "from"))) return error_reply(22, "the value differs");
@@ -149,7 +150,7 @@ static json_t *ask_store(struct services *s, enum service service, uint8_t node,
 
 json_t *services_answer(struct services *s, const char *name, uint8_t node, const json_t *body, uint64_t now_ns) {
     enum service service = (enum service)history_name_index(bytes_str(name), service_names, SERVICES);
-    const char *type = json_string_value(json_object_get(body, "type"));
+    const char *type = json_string_at(body, "type");
     json_t *reply;
     if (!type)
         reply = error_reply(12, "the request has no type");
@@ -166,7 +167,7 @@ json_t *services_answer(struct services *s, const char *name, uint8_t node, cons
 void services_receive(struct maelstrom *m, const struct message *message) {
     const struct cluster *c = m->cluster;
     /* A node that rejects the service's reply must not start an endless exchange of errors. */
-    const char *type = json_string_value(json_object_get(message->body, "type"));
+    const char *type = json_string_at(message->body, "type");
     if (type && strcmp(type, "error") == 0) return;
     if (!m->services) m->services = services_new(c->config.seed);
     /* As on the links, a small change of the scenario then changes few of the answers. */

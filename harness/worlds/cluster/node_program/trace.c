@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "harness/worlds/cluster/inside.h"
 
 #define LOG_NAME "messages"         /* in place of a program's name */
@@ -83,7 +84,7 @@ static void emit_note(struct cluster *c, struct trace_note n) {
 static void emit_message_note(struct cluster *c, const struct message *message, struct trace_note n) {
     bool is_request = !is_node(c, message->from), is_answer = !is_node(c, message->to);
     const char *outsider = is_request ? message->src : is_answer ? message->dest : "";
-    json_int_t id = json_integer_value(json_object_get(message->body, is_request ? "msg_id" : "in_reply_to"));
+    json_int_t id = json_integer_at(message->body, is_request ? "msg_id" : "in_reply_to");
     char *text = body_text(message, NOTE_BYTES_MAX);
     n.text = text;
     n.message = message->number;

@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 
 void record_sample(struct local *l, uint64_t time_ns, uint8_t kind, uint8_t node, json_t *object) {
     struct history *h = l->world->caller.history;

@@ -13,7 +13,7 @@ static void record_late_window(struct local *l, uint64_t number, uint64_t late_n
     if (noted->number == number + 1 && late_ns <= noted->worst_ns) return;
     if (noted->number != number + 1) l->world->late_windows++;
     *noted = (struct recorded_window){number + 1, late_ns};
-    record_sample(l, number * LATE_WINDOW_NS, SAMPLE_LATE, NODE_UNKNOWN,
+    record_sample(l, number * LATE_WINDOW_NS, SAMPLE_LATE, NODE_NONE,
                   json_pack("{s:I, s:I}", "late_ns", (json_int_t)late_ns, "dropped", (json_int_t)dropped));
 }
 

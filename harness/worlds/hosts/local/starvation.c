@@ -40,7 +40,7 @@ static void measure_thread(void *ctx, int folder, pid_t id) {
 }
 
 struct starvation starvation_measure(struct local *l) {
-    struct measurement m = {.local = l, .worst.node = NODE_UNKNOWN};
+    struct measurement m = {.local = l, .worst.node = NODE_NONE};
     for (; m.node < l->nodes; m.node++)
         for (struct local_program *p = NULL; (p = next_program(&l->node[m.node], p));)
             process_each_thread(p->process, measure_thread, &m);

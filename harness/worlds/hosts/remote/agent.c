@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/json.h"
 #include "base/resources.h"
 
 #define OUTPUT_POLL_NS (2 * NS_PER_MS) /* how exact the times of log lines are */
@@ -72,7 +73,7 @@ static uint8_t node_of(const struct link_message *m) {
 }
 
 static bool message_flag(const struct link_message *m, const char *key) {
-    return json_is_true(json_object_get(m->json, key));
+    return json_true_at(m->json, key);
 }
 
 static void begin_run(struct agent *a, const struct link_message *m) {

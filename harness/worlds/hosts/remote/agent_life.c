@@ -11,7 +11,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 #include "harness/worlds/hosts/local/namespaces.h"
 
 #define REMOVE_TRIES 20 /* after a kill, the nodes may write for another moment */

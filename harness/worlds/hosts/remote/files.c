@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/folder.h"
+#include "base/file.h"
+#include "base/json.h"
 #include "harness/worlds/hosts/remote/tree.h"
 
 #define PIECES_PER_WAIT 64            /* bounds the queue while a whole disk is sent */
@@ -102,7 +103,7 @@ static int deliver(struct host *h, uint8_t node, bool replace, struct error *e) 
 void files_on_piece(struct peer *p, const struct link_message *m) {
     struct files *f = p->remote->files;
     if (!f || f->source != p) return;
-    const char *error = json_string_value(json_object_get(m->json, "error"));
+    const char *error = json_string_at(m->json, "error");
     if (error && *error) error_set(&f->fetch_error, "%s", error);
     if (error) f->source = NULL;
     if (!error && !*f->fetch_error.text) tree_write(&f->writer, m->data, &f->fetch_error);

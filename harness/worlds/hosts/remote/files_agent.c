@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/json.h"
 #include "base/program.h"
 #include "harness/worlds/hosts/remote/tree.h"
 
@@ -168,7 +169,7 @@ static void send_piece(void *link, struct bytes piece) {
 }
 
 void agent_files_fetch(struct agent *a, const struct link_message *m) {
-    const char *from = json_string_value(json_object_get(m->json, "from"));
+    const char *from = json_string_at(m->json, "from");
     char *folder = from ? xformat("%s/%s", a->config.folder, from) : xstrdup(disk_of(a->host, node_of(a, m)));
     char *pattern = text_of(m);
     struct error e = {""};

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/json.h"
 
 #define TICK_MS 100
 #define HOST_LATE_NS NS_PER_S          /* a longer delay makes the run unknown; a shorter one marks late windows */
@@ -82,7 +83,7 @@ static void on_ready(struct peer *p, const struct link_message *m) {
     free(p->folder);
     p->folder = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
     h->capabilities &= (uint32_t)message_number(m, "capabilities");
-    const char *shortage = json_string_value(json_object_get(m->json, "shortage"));
+    const char *shortage = json_string_at(m->json, "shortage");
     if (shortage && *shortage) fprintf(stderr, "harrow: host %s: %s\n", p->name, shortage);
 }
 
@@ -98,13 +99,13 @@ static void on_sample(struct peer *p, const struct link_message *m) {
     char *text = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
     if (kind == SAMPLE_LATE && !n) {
         json_t *late = json_loads(text, 0, NULL);
-        local_mark_late(r->host, time_ns, time_ns, (uint64_t)json_integer_value(json_object_get(late, "late_ns")),
-                        (uint64_t)json_integer_value(json_object_get(late, "dropped")));
+        local_mark_late(r->host, time_ns, time_ns, (uint64_t)json_integer_at(late, "late_ns"),
+                        (uint64_t)json_integer_at(late, "dropped"));
         json_decref(late);
     } else {
         struct history *h = w->caller.history;
-        history_sample(
-            h, (struct sample){time_ns, (uint8_t)kind, n ? n->id : NODE_UNKNOWN, .text = history_intern(h, text)});
+        history_sample(h,
+                       (struct sample){time_ns, (uint8_t)kind, n ? n->id : NODE_NONE, .text = history_intern(h, text)});
     }
     free(text);
     if (kind != SAMPLE_LATE || !n || time_ns < r->starved_next_ns) return;

@@ -7,7 +7,7 @@
 #include <sys/sendfile.h>
 #include <unistd.h>
 
-#include "base/json_numbers.h"
+#include "base/json.h"
 #include "harness/worlds/hosts/simulated/simulated_internal.h"
 #include "nemesis/capture.h"
 
@@ -119,7 +119,7 @@ static void add_findings(struct host *h) {
             "what", ascii_json(f->what), "node", on_node ? json_sprintf("n%u", f->host + 1u) : json_string("a client"),
             "time", f->time_ns > start_ns ? (double)(f->time_ns - start_ns) / 1e9 : 0.0, "count", (json_int_t)f->count);
         char *text = shorten_json_numbers(json_dumps(facts, JSON_COMPACT));
-        world_sample(s->world, (struct sample){.kind = SAMPLE_FINDING, .node = on_node ? f->host : NODE_UNKNOWN}, text);
+        world_sample(s->world, (struct sample){.kind = SAMPLE_FINDING, .node = on_node ? f->host : NODE_NONE}, text);
         free(text);
         json_decref(facts);
     }

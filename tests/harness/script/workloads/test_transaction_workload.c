@@ -20,7 +20,7 @@ static void run(struct generator *g, struct history *h, uint32_t most, bool appe
         struct gen_op op = {.key = NO_STRING};
         assert_int_equal(g->ops->take(g, &c, &op, &e), 0);
         assert_int_equal(op.f, OP_TXN);
-        history_invoke(h, 0, 0, 0, NODE_UNKNOWN, op.f, op.key, op.argument);
+        history_invoke(h, 0, 0, 0, NODE_NONE, op.f, op.key, op.argument);
         for (uint32_t i = 0; i < op.argument.size; i++) {
             const struct value *step = h->pool + h->pool[op.argument.first + i].first;
             assert_true(step[1].string < STRINGS_MAX);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 
 static void (*prepare_host)(struct fake_host *h);
 static char folder[32];

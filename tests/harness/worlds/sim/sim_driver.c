@@ -75,7 +75,7 @@ static void begin_fault(struct driver *d) {
     while (!(d->fault_kinds >> f.kind & 1));
     if (prng_chance(&d->prng, 500000)) f.nodes |= 1u << prng_below(&d->prng, d->config.nodes);
     uint8_t leader = d->world->ops->leader(d->world);
-    if (leader != NODE_UNKNOWN && prng_chance(&d->prng, 500000)) f.nodes |= 1u << leader;
+    if (leader != NODE_NONE && prng_chance(&d->prng, 500000)) f.nodes |= 1u << leader;
     if (f.kind == FAULT_LINK) random_links(d, &f);
     if (f.kind == FAULT_SLOW) f.slow_percent = 20;
     if (f.kind == FAULT_CLOCK) f.clock.drift_ppm = prng_chance(&d->prng, 500000) ? 20000 : -20000;
@@ -135,7 +135,7 @@ static bool agreed(struct driver *d) {
             s.last_index != s.applied_index)
             return false;
     }
-    return first.role == ROLE_PEER || d->world->ops->leader(d->world) != NODE_UNKNOWN;
+    return first.role == ROLE_PEER || d->world->ops->leader(d->world) != NODE_NONE;
 }
 
 enum world_end driver_run(struct driver *d, uint32_t seconds, bool *settled) {

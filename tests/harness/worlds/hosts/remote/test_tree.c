@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/folder.h"
+#include "base/file.h"
 #include "harness/worlds/hosts/remote/tree.h"
 
 enum { FOLDER, FILE_BEGINS, DATA, LINK };

@@ -1,5 +1,5 @@
-/* Creates, copies, measures and removes whole folders; see the header. */
-#include "base/folder.h"
+/* Reads and writes whole files, and creates, copies, measures and removes whole folders. */
+#include "base/file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -11,6 +11,47 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+int file_read(const char *path, size_t bytes_max, struct buffer *out) {
+    FILE *in = fopen(path, "re");
+    if (!in) return -1;
+    char block[4096];
+    for (size_t total = 0, size; total <= bytes_max && (size = fread(block, 1, sizeof block, in)) > 0; total += size)
+        buffer_append(out, block, size);
+    buffer_append(out, "", 1);
+    out->size--;
+    return file_close(in);
+}
+
+int file_write(const char *path, struct bytes content) {
+    FILE *out = fopen(path, "we");
+    if (out && content.size) fwrite(content.data, 1, content.size, out);
+    return file_close(out);
+}
+
+int file_close(FILE *file) {
+    if (!file) return -1;
+    bool failed = ferror(file);
+    return fclose(file) || failed ? -1 : 0;
+}
+
+int proc_file_write(const char *path, const char *text) {
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0) return -1;
+    ssize_t wrote = write(fd, text, strlen(text));
+    int error = errno;
+    close(fd);
+    errno = error;
+    return wrote == (ssize_t)strlen(text) ? 0 : -1;
+}
+
+int user_namespace_map(uid_t uid, gid_t gid, unsigned inner) {
+    char uids[64], gids[64];
+    snprintf(uids, sizeof uids, "%u %u 1", inner, uid);
+    snprintf(gids, sizeof gids, "%u %u 1", inner, gid);
+    if (proc_file_write("/proc/self/setgroups", "deny") || proc_file_write("/proc/self/uid_map", uids)) return -1;
+    return proc_file_write("/proc/self/gid_map", gids);
+}
 
 #define BLOCK_BYTES 65536
 #define OPEN_FOLDERS_MAX 16

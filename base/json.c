@@ -1,5 +1,5 @@
-/* Rewrites the numbers in a JSON text; see the header. */
-#include "base/json_numbers.h"
+/* Texts and numbers in JSON; see the header. */
+#include "base/json.h"
 
 #include <errno.h>
 #include <stdbool.h>
@@ -70,4 +70,25 @@ char *unquote_big_integers(char *json) {
     }
     *to = 0;
     return json;
+}
+
+const char *json_text_at(const json_t *object, const char *key) {
+    const char *text = json_string_at(object, key);
+    return text ? text : "";
+}
+
+json_t *json_text(const char *text) {
+    if (!text) text = "";
+    json_t *string = json_stringn(text, strlen(text));
+    if (string) return string;
+    char *ascii = xstrdup(text);
+    for (char *c = ascii; *c; c++)
+        if ((unsigned char)*c >= 0x80) *c = '?';
+    string = json_stringn(ascii, strlen(ascii));
+    free(ascii);
+    return string;
+}
+
+json_t *json_text_or_null(const char *text) {
+    return text && *text ? json_text(text) : json_null();
 }
