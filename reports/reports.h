@@ -47,16 +47,12 @@ int report_latency(const struct report_input *runs, size_t count, struct error *
 int report_index(const char *folder, const json_t *results, struct error *e);
 
 enum case_result { CASE_PASSED, CASE_FAILED, CASE_ERROR, CASE_SKIPPED, CASE_RESULTS };
-struct test_case { /* one test of a suite; the strings are borrowed */
-    const char *file, *name;
-    double seconds;
-    enum case_result result;
-    const char *detail;  /* what happened and how to reproduce it; may be NULL if it passed */
-    const char *reports; /* paths of the reports of its failures, one per line; may be NULL */
-};
-int report_junit(const char *path, const struct test_case *cases, size_t count, struct error *e);
-int report_summary(const char *path, const struct test_case *cases, size_t count, struct error *e); /* appends */
-void report_annotations(FILE *out, const struct test_case *cases, size_t count);
+/* Returns a test case for the arrays below. `detail` says what happened and how to reproduce it, and may be NULL. The
+ * caller may append the paths of reports to the member "reports". */
+json_t *test_case_json(const char *file, const char *name, double seconds, enum case_result result, const char *detail);
+int report_junit(const char *path, const json_t *cases, struct error *e);
+int report_summary(const char *path, const json_t *cases, struct error *e); /* appends */
+void report_annotations(FILE *out, const json_t *cases);
 
 /* Draws throughput and p99 latency over time as UTF-8 text of at most 14 lines and 78 columns, without gnuplot. */
 void report_terminal_plot(const struct history *h, struct buffer *out);

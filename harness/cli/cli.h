@@ -1,15 +1,12 @@
 /* cli: the command line. It parses the options, calls the code that does the work, and prints the result. Each command
- * is a row of commands.def and a function command_NAME. The options are the rows of options.def. The commands test,
- * bench, compare and replay have their own directories in harness/, which use this header.
+ * is a row of commands.def and a function command_NAME. The options are the rows of options.def.
  *
  * Results go to standard output. With --json, that is one JSON value, and all other text goes to standard error. */
 #pragma once
 
 #include <stdio.h>
 
-#include "harness/replay/repeat.h"
-#include "harness/search/search.h"
-#include "harness/search/shard.h"
+#include "harness/search/run_batch.h"
 #include "history/adapt.h"
 #include "history/import.h"
 #include "reports/reports.h"
@@ -58,10 +55,7 @@ struct command {
 extern const struct command commands[];                             /* all commands; the last row has no name */
 extern const struct option_row node_options[], maelstrom_options[]; /* these two commands have their own options */
 const struct command *command_find(const char *name);
-int refuse_command(const char *name); /* prints that there is no such command; returns EXIT_USAGE */
-void print_command_help(const struct command *k, FILE *out);
-void print_usage(FILE *out);
-void print_completions(char **words, size_t count);
+int cli_main(int argc, char **argv); /* runs a command line, and returns the exit status */
 
 int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct error *e);
 const struct option_row *options_of(const struct command *k);
@@ -84,61 +78,31 @@ int cli_fail(int status, const struct cli *c, const struct error *e);          /
 int cli_usage(const struct cli *c, const char *format, ...) PRINTF_LIKE(2, 3); /* prints, returns EXIT_USAGE */
 /* Reports that a result could not be written. Returns EXIT_INTERNAL, unless the status is EXIT_INVALID. */
 int cli_write_failed(int status, const struct cli *c, const struct error *e);
-FILE *cli_out(const struct cli *c); /* returns the stream for human-readable text */
-int cli_verdict_status(enum verdict v);
+FILE *cli_out(const struct cli *c);                      /* returns the stream for human-readable text */
+enum verdict cli_parse_verdict(const char *name);        /* returns unknown for any other text */
 const char *cli_verdict_text(enum verdict v, FILE *out); /* returns its name, coloured if out is a terminal */
 void cli_print_json(const struct cli *c, json_t *root);  /* prints only with --json; always frees root */
 
 const char *cli_rundb_path(const struct cli *c);
 struct rundb *cli_open_rundb(const struct cli *c, bool read_only, struct error *e);
-/* Opens the database that has the run `name`: an id, or the path of a run's folder. `info` may be NULL. */
-struct rundb *cli_find_run(const struct cli *c, const char *name, bool read_only, struct run_info *info,
-                           struct error *e);
-/* These three check that an output can be written. Commands call them first, so that no result is lost later. */
-int cli_check_rundb(const struct cli *c, struct error *e);
-int cli_check_writable(const char *path, struct error *e);
+int cli_check_rundb(const struct cli *c, struct error *e); /* checks that it can be written */
 int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e);
-char *cli_report_path(const struct cli *c, const char *run); /* returns NULL without a report; the caller frees */
 void cli_warn_if_rundb_large(const struct cli *c);
-int cli_list_runs(const struct cli *c, struct run_info **runs, size_t *count, struct error *e);
 json_t *cli_run_json(const struct run_info *r);
-/* Returns the build of harrow that made a run, or NULL if version 0.1.0 made the run. The caller frees the string. */
-char *run_build(const struct run_info *run);
-bool run_is_of_this_build(const struct run_info *run);
-void print_other_build(FILE *out, const struct run_info *run); /* prints only if another build made the run */
 
-/* Sets *file to the path, or to the history file in that folder; the caller frees it. *file is NULL if the path does
- * not exist, since it may be the id of a run. Returns false for a folder without a history. */
-bool cli_history_file(const char *path, char **file, struct error *e);
-/* Loads the stored run that the first argument names. */
-int cli_load_run(struct cli *c, struct history *h, struct run_info *info, struct error *e);
-/* Applies --map, then --rename and --ignore. Adds a caveat if `file` is a doubtful choice from a folder. */
-int cli_adapt_history(const struct cli *c, const char *file, struct history *h, struct error *e);
-/* Calls `repeat` or `in_real_time` with the run that the first argument names. All return an exit status. */
-typedef int repeat_function(struct cli *c, const struct run_info *info, struct run_options *o, const char *folder);
-int cli_repeat_run(struct cli *c, repeat_function *repeat, repeat_function *in_real_time);
-repeat_function cli_refuse_real_time; /* prints that the run cannot be replayed, and what to do instead */
+/* Calls `repeat` with the run that the first argument names, or refuses a run in real time. Both return an exit
+ * status. */
+typedef int repeat_function(struct cli *c, struct replay *r);
+int cli_repeat_run(struct cli *c, repeat_function *repeat);
 /* Shrinks a failure; prints and saves the result. `folder` is the run's, or NULL. Sets *out even if saving fails. */
 int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, json_t **out, struct error *e);
 
-struct source { /* a scenario file */
-    char *name;
-    struct bytes text;
-    struct cli pinned;                    /* the options of its lines "-- harrow: --seed 7 --time 3" */
-    char *pinned_words;                   /* the memory that `pinned` points into */
-    struct script_set sets[2 * SETS_MAX]; /* the memory that the result of cli_source_options points into */
-    bool seed_known;                      /* the seed is pinned or on the command line; set by cli_source_options */
-};
+struct run_request cli_request(const struct cli *c);
+struct run_batch cli_batch(const struct cli *c);
 int cli_source_load(struct source *s, const char *argument, struct error *e);
-void cli_source_free(struct source *s);
-/* Returns the options for a run. The command line overrides the pinned options, which override the defaults. */
-struct run_options cli_source_options(struct source *s, const struct cli *c);
-/* Checks that the scenario loads with these options. If `loaded` is not NULL, the caller gets and frees the script. */
-int cli_source_check(const struct run_options *o, struct script **loaded, struct error *e);
-const char *cli_size_warning(const struct scenario *s, const char *target); /* see run_size_warning */
-/* Loads the target, and enters namespaces if the nodes are processes. That forks, so call it before you open anything
- * that the parent must not share. */
-int cli_prepare_process(const struct run_options *o, struct error *e);
+struct run_options cli_source_options(struct source *s, const struct cli *c); /* source_options, for cli_request */
+#define cli_source_free scenario_source_free                                  /* bench/ uses these two names */
+#define cli_prepare_process prepare_process
 
 struct search_result { /* the result of a hunt or a test, as `harrow index` lists it */
     enum verdict verdict;
@@ -166,6 +130,7 @@ int cli_find_failure(const struct cli *c, const struct run_options *o, uint64_t 
 bool cli_names_mutant(const struct cli *c, size_t first, const struct mutant *m);
 int cli_check_mutants(const struct cli *c, size_t first, struct error *e);
 
+void print_sets(FILE *out, const struct script_set *sets, size_t count); /* ", with a=1 b=2" */
 void print_header(FILE *out, const struct run_options *o);
 void print_result(FILE *out, const struct run_result *r, const struct run_options *o, bool brief);
 void print_result_json(const struct run_result *r, const struct run_options *o, const struct repeats *repeats);
@@ -175,19 +140,8 @@ void print_checks(FILE *out, const struct check_result *checks, size_t count);
 void print_failures(FILE *out, const struct failures *f, enum op_status status, uint64_t total);
 void print_lost_files(FILE *out, const json_t *files, size_t limit); /* `files` is from lost_files_json */
 
-struct progress_line { /* a status line that is redrawn on standard error, if that is a terminal */
-    bool on;
-    uint64_t start_wall_ns;
-};
-void progress_line_start(struct progress_line *p, const struct cli *c);
-void progress_line_text(struct progress_line *p, const char *format, ...) PRINTF_LIKE(2, 3);
-double progress_line_seconds(const struct progress_line *p); /* returns the time since progress_line_start */
-void progress_line_clear(struct progress_line *p);
-
 typedef int command_function(struct cli *c); /* returns the exit status */
 /* Calls `run`. With --shard, it first sets c->shard, and makes the shard's folder the store. */
 int cli_run_shard(struct cli *c, command_function *run);
-command_function command_check, command_convert, command_demo, command_doctor, command_draw, command_explain,
-    command_help, command_hunt, command_index, command_kv, command_maelstrom, command_models, command_moments,
-    command_mutants, command_node, command_report, command_run, command_runs, command_scenarios, command_show,
-    command_shrink, command_targets;
+#define COMMAND(name, ...) command_function command_##name;
+#include "harness/cli/commands.def"

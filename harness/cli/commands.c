@@ -1,15 +1,22 @@
-/* The table of commands. It is outside of cli/ because bench/, compare/, replay/ and suite/ depend on cli/. */
-#include "harness/cli/bench/bench.h"
+/* The table of commands: finds and runs a command, prints its help, and completes its words for shells. */
 #include "harness/cli/cli.h"
-#include "harness/cli/replay/replay.h"
-#include "harness/cli/target/target_command.h"
-#include "harness/search/compare/compare.h"
-#include "harness/search/merge/merge.h"
-#include "harness/search/suite/suite.h"
 
-#define OPT(name) OPTION_BIT(OPTION_##name)
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/embedded.h"
+#include "checkers/transactions/transactions.h"
+#include "harness/cli/kv/kv.h"
+#include "harness/worlds/hosts/remote/remote.h"
+#include "targets/node/catalogue.h"
+
 #define OUTPUT_OPTIONS (OPT(QUIET) | OPT(JSON))
 #define HOSTS_OPTIONS (OPT(HOSTS) | OPT(CONNECT) | OPT(LINKS))
+#define SUMMARY_COLUMN 30
+#define COMMANDS_MAX 64
+
+#define OPT(name) OPTION_BIT(OPTION_##name)
 #define RUN_OPTIONS                                                                                                    \
     (OPT(TARGET) | OPT(WORLD) | OPT(MUTANT) | OPT(TIME) | OPT(SET) | OPT(WITHOUT) | OPT(NO_INVARIANTS) | OPT(PCAP) |   \
      OPT(PCAP_SNAP) | OPT(RECORD) | OPT(KEEP_DISKS))
@@ -20,3 +27,170 @@ const struct command commands[] = {
 #include "harness/cli/commands.def"
     {0},
 };
+
+static const char exit_statuses[] =
+    "Exit status: 0 valid, 1 invalid, 2 unknown, 254 bad usage or scenario, 255 internal error.\n";
+
+const struct command *command_find(const char *name) {
+    for (const struct command *k = commands; k->name; k++)
+        if (strcmp(k->name, name) == 0) return k;
+    return NULL;
+}
+
+static int refuse_command(const char *typed) {
+    const char *names[COMMANDS_MAX];
+    size_t count = 0;
+    for (const struct command *k = commands; k->name && count < COMMANDS_MAX; k++) names[count++] = k->name;
+    const char *near = nearest_name(typed, names, count);
+    fprintf(stderr, "harrow: there is no command \"%s\"%s%s%s; `harrow help` lists them\n", typed,
+            near ? ", did you mean \"" : "", near ? near : "", near ? "\"?" : "");
+    return EXIT_USAGE;
+}
+
+static void print_usage(FILE *out) {
+    fprintf(out, "harrow injects faults into replicated systems and checks whether they stay correct.\n\n");
+    for (const struct command *k = commands; k->name; k++) {
+        int width = fprintf(out, "  harrow %s %s", k->name, k->arguments);
+        if (width >= SUMMARY_COLUMN) fputc('\n', out);
+        fprintf(out, "%*s%s\n", width >= SUMMARY_COLUMN ? SUMMARY_COLUMN : SUMMARY_COLUMN - width, "", k->doc);
+    }
+    fprintf(out, "\nTo begin, try `harrow run leader-kill`. `harrow help COMMAND` explains a command.\n%s",
+            exit_statuses);
+}
+
+static void print_command_help(const struct command *k, FILE *out) {
+    fprintf(out, "harrow %s%s%s%s: %s\n", k->name, *k->arguments ? " " : "", k->arguments,
+            k->options ? " [OPTIONS]" : "", k->doc);
+    if (*k->help) fprintf(out, "\n%s", k->help);
+    if (k->options) {
+        fprintf(out, "\nOptions:\n");
+        options_print(k, out);
+    }
+    static const char *const with_verdict[] = {"run",     "test",      "hunt",  "check",    "replay",
+                                               "compare", "tradeoffs", "merge", "maelstrom"};
+    for (size_t i = 0; i < sizeof with_verdict / sizeof *with_verdict; i++)
+        if (strcmp(k->name, with_verdict[i]) == 0) fprintf(out, "\n%s", exit_statuses);
+}
+
+int command_help(struct cli *c) {
+    if (c->arguments_count == 0) {
+        print_usage(stdout);
+        return EXIT_VALID;
+    }
+    const struct command *k = command_find(c->arguments[0]);
+    if (!k) return refuse_command(c->arguments[0]);
+    print_command_help(k, stdout);
+    return EXIT_VALID;
+}
+
+int command_demo(struct cli *c) {
+    char self[4096];
+    if (realpath("/proc/self/exe", self))
+        execlp("bash", "bash", "-c", embedded_find("harness/cli/demo.sh")->text, "demo", self, cli_rundb_path(c), NULL);
+    return cli_usage(c, "cannot start bash: %s", strerror(errno));
+}
+
+PRINTF_LIKE(2, 3) static void offer_word(const char *typed, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    char *word = xvformat(format, args);
+    va_end(args);
+    if (strncmp(word, typed, strlen(typed)) == 0) puts(word);
+    free(word);
+}
+
+static void offer_embedded_files(const char *typed, const char *folder) {
+    for (size_t i = 0; i < embedded_files_count; i++) {
+        const char *name = strchr(embedded_files[i].name, '/') + 1;
+        if (embedded_is_in(&embedded_files[i], folder)) offer_word(typed, "%.*s", (int)strcspn(name, "."), name);
+    }
+}
+
+static void offer_runs(const char *typed) {
+    struct run_info *runs = NULL;
+    size_t count = 0;
+    offer_word(typed, "last");
+    if (store_list_runs(cli_rundb_path(&(struct cli){0}), &runs, &count, NULL)) return;
+    for (size_t i = 0; i < count; i++) offer_word(typed, "%s", runs[i].run);
+    run_infos_free(runs, count);
+}
+
+static void offer_models(const char *typed) {
+    size_t count;
+    const struct checker *all = checkers_all(&count), *model = checker_find(typed);
+    const char *colon = strrchr(typed, ':');
+    for (size_t i = 0; i < count; i++) offer_word(typed, "%s", all[i].name);
+    for (size_t i = 0; model && colon && checker_option(model, i); i++)
+        offer_word(typed, "%.*s:%s=", (int)(colon - typed), typed, checker_option(model, i)->name);
+}
+
+/* Prints the completions of the last word. */
+static void print_completions(char **words, size_t count) {
+    const char *typed = count ? words[count - 1] : "", *before = count > 1 ? words[count - 2] : "";
+    const struct command *k = count > 1 ? command_find(words[0]) : NULL;
+    if (!k || k->run == command_help) {
+        for (k = commands; k->name; k++) offer_word(typed, "%s", k->name);
+    } else if (*typed == '-') {
+        for (size_t i = 0; options_of(k)[i].name; i++)
+            if (k->options & OPTION_BIT(i)) offer_word(typed, "--%s", options_of(k)[i].name);
+    } else if (strcmp(before, "--mutant") == 0) {
+        for (size_t i = 0; mutant_at(i); i++) offer_word(typed, "%s", mutant_at(i)->id);
+    } else if (strcmp(before, "--target") == 0 || strcmp(before, "--targets") == 0) {
+        for (size_t i = 0; protocol_at(i); i++) offer_word(typed, "%s", protocol_at(i)->name);
+        offer_embedded_files(typed, "targets");
+    } else if (strcmp(before, "--model") == 0 || k->run == command_models) {
+        offer_models(typed);
+    } else if (strcmp(before, "--consistency") == 0) {
+        for (size_t i = 0; consistency_name(i); i++) offer_word(typed, "%s", consistency_name(i));
+    } else if (strcmp(before, "--world") == 0) {
+        for (const struct world_kind *kind = world_kinds; kind->name; kind++) offer_word(typed, "%s", kind->name);
+    } else if (strcmp(before, "--links") == 0) {
+        for (size_t i = 0; i < 3; i++) offer_word(typed, "%s", (const char *[]){"auto", "controller", "direct"}[i]);
+    } else if (count == 2 && strcmp(k->name, "target") == 0) {
+        offer_word(typed, "new");
+        offer_word(typed, "check");
+    } else if (count == 2 && k->run == command_maelstrom) {
+        offer_word(typed, "test");
+        offer_word(typed, "serve");
+    } else if (k->run == command_kv) {
+        for (const char *const *verb = kv_verbs_after(before); *verb; verb++) offer_word(typed, "%s", *verb);
+    } else if (*before != '-' && strstr(k->arguments, "RUN")) {
+        offer_runs(typed);
+    } else if (*before != '-' && (strstr(k->arguments, "SCENARIO") || strstr(k->arguments, "PATH"))) {
+        offer_embedded_files(typed, "scenarios");
+    }
+}
+
+static int run_command(const char *name, int argc, char **argv) {
+    struct error e = {{0}};
+    struct cli c = {.command = command_find(name)};
+    bool help_asked = false;
+    if (!c.command) return refuse_command(name);
+    if (options_parse(&c, argc, argv, &help_asked, &e)) return cli_fail(EXIT_USAGE, &c, &e);
+    if (!help_asked) return c.command->run(&c);
+    print_command_help(c.command, stdout);
+    return EXIT_VALID;
+}
+
+int cli_main(int argc, char **argv) {
+    struct error e = {{0}};
+    if (argc < 2) {
+        print_usage(stderr);
+        return EXIT_USAGE;
+    }
+    if (strcmp(argv[1], "agent") == 0 && argc == 2 && agent_serve(&e)) { /* started by --hosts */
+        fprintf(stderr, "%s\n", e.text);
+        return EXIT_INTERNAL;
+    }
+    if (strcmp(argv[1], "--version") == 0)
+        printf("harrow %s\n", HARROW_VERSION);
+    else if (strcmp(argv[1], "--build") == 0) /* for hosts/remote/start.sh */
+        printf("%s\n", harrow_build);
+    else if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)
+        print_usage(stdout);
+    else if (strcmp(argv[1], "--complete") == 0)
+        print_completions(argv + 2, (size_t)argc - 2);
+    else
+        return run_command(argv[1], argc - 2, argv + 2);
+    return EXIT_VALID;
+}

@@ -50,7 +50,7 @@ static const struct {
 };
 
 struct words { /* a command line of harrow; it owns the words */
-    char *word[2 * FLAGS + 2];
+    char *word[2 * FLAGS + 4];
     int count;
 };
 
@@ -116,27 +116,22 @@ static void add_target(const struct cli *c, struct words *w) {
 }
 
 /* Prints the command, runs it, and frees its words. */
-static int run_command(const char *name, struct words *w) {
+static int print_and_run(struct words *w) {
     struct buffer line = {0};
-    struct error e = {{0}};
-    struct cli *c = xcalloc(1, sizeof *c);
-    bool help_asked;
-    c->command = command_find(name);
-    buffer_printf(&line, "harrow %s%s%s", name, w->count % 2 ? " " : "", w->count % 2 ? w->word[0] : "");
-    for (int i = w->count % 2; i < w->count; i += 2) run_add_option(&line, w->word[i], w->word[i + 1]);
+    int options = 2 + w->count % 2; /* the index of the first one */
+    for (int i = 0; i < options; i++) buffer_printf(&line, "%s%s", i ? " " : "", w->word[i]);
+    for (int i = options; i < w->count; i += 2) run_add_option(&line, w->word[i], w->word[i + 1]);
     printf("runs     %s\n", (const char *)line.data);
     fflush(stdout);
-    int status =
-        options_parse(c, w->count, w->word, &help_asked, &e) ? cli_fail(EXIT_USAGE, c, &e) : c->command->run(c);
+    int status = cli_main(w->count, w->word);
     while (w->count) free(w->word[--w->count]);
     buffer_free(&line);
-    free(c);
     return status;
 }
 
 static int run_test(const struct cli *c, const char *workload, uint64_t seed) {
     const char *availability = c->given[FLAG_AVAILABILITY];
-    struct words w = {{xstrdup(workload)}, 1};
+    struct words w = {{xstrdup("harrow"), xstrdup("run"), xstrdup(workload)}, 3};
     add_target(c, &w);
     add(&w, "--seed", xformat("%lu", seed));
     add(&w, "--time", xstrdup(cli_text(c, FLAG_TIME_LIMIT, "60")));
@@ -145,7 +140,7 @@ static int run_test(const struct cli *c, const char *workload, uint64_t seed) {
     add_latency(c, &w);
     if (availability) add(&w, "availability", xstrdup(strcmp(availability, "total") == 0 ? "1" : availability));
     add_plain_flags(c, workload, &w);
-    return run_command("run", &w);
+    return print_and_run(&w);
 }
 
 static int check_test(const struct cli *c, const char *workload) {
@@ -166,10 +161,10 @@ static int check_test(const struct cli *c, const char *workload) {
 
 int command_maelstrom(struct cli *c) {
     if (strcmp(c->arguments[0], "serve") == 0) {
-        struct words w = {0};
+        struct words w = {{xstrdup("harrow"), xstrdup("index")}, 2};
         puts("harrow needs no server. Open this page in a browser; it links to the report of each run.");
         if (c->given[FLAG_OUT]) add(&w, "--out", xstrdup(c->given[FLAG_OUT]));
-        return run_command("index", &w);
+        return print_and_run(&w);
     }
     if (strcmp(c->arguments[0], "test") != 0)
         return cli_usage(c, "there is no \"%s\"; harrow has Maelstrom's commands test and serve", c->arguments[0]);

@@ -4,6 +4,7 @@
 
 #include <time.h>
 
+#include "harness/search/hunt/hunt.h"
 #include "targets/node/catalogue.h"
 
 #define HUNT_DEFAULT_NS (60 * NS_PER_S)
@@ -14,13 +15,15 @@ static uint64_t failing_seed(const struct found *f) {
 
 int cli_find_failure(const struct cli *c, const struct run_options *o, uint64_t for_ns, struct found *out,
                      struct error *e) {
-    struct hunt h = {.options = *o,
-                     .seeds = {o->seed, SEED_MAX},
-                     .rundb_path = cli_rundb_path(c),
-                     .jobs = cli_jobs(c),
-                     .for_ns = for_ns};
+    struct hunt h = {{.seeds = {o->seed, SEED_MAX},
+                      .store = cli_rundb_path(c),
+                      .jobs = cli_jobs(c),
+                      .for_ns = for_ns,
+                      .quiet = true},
+                     *o};
     int failed = hunt_run(&h, e);
-    *out = (struct found){.caught = h.failed > 0, .seeds_run = h.runs, .wall_seconds = h.wall_seconds};
+    *out =
+        (struct found){.caught = h.failed > 0, .seeds_run = h.batch.totals.done, .wall_seconds = h.batch.wall_seconds};
     if (out->caught) out->first = h.failures[0];
     hunt_free(&h);
     if (failed || !out->caught) return failed;
@@ -39,7 +42,7 @@ static int hunt_mutant(struct cli *c, const struct mutant *m, bool without_invar
     o.seed = 1;
     o.invariants = !without_invariants;
     int failed = cli_find_failure(c, &o, cli_number(c, OPTION_FOR, HUNT_DEFAULT_NS), out, e);
-    cli_source_free(&source);
+    scenario_source_free(&source);
     return failed;
 }
 
@@ -145,7 +148,7 @@ static void list_mutants(struct cli *c) {
 /* Hunts each selected mutant with and without invariants. Returns EXIT_VALID if every bug was found at least once. */
 static int hunt_all_mutants(struct cli *c) {
     struct error e = {{0}};
-    struct progress_line line;
+    struct progress_line line = progress_line_start(c->quiet);
     char machine[256], date[16];
     uint64_t for_ns = cli_number(c, OPTION_FOR, HUNT_DEFAULT_NS);
     int status = EXIT_VALID;
@@ -153,7 +156,6 @@ static int hunt_all_mutants(struct cli *c) {
     cli_machine(machine, sizeof machine);
     strftime(date, sizeof date, "%Y-%m-%d", gmtime(&(time_t){time(NULL)}));
     print_heading(c, date, machine, for_ns);
-    progress_line_start(&line, c);
     catch_interrupts();
     const struct mutant *m;
     for (size_t i = 0; (m = mutant_at(i)) && !interrupt_count; i++) {

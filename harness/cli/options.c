@@ -1,10 +1,18 @@
-/* Parses the command line. Numbers are parsed without floating point, so that "--time 0.1" gives the same run on every
- * machine. */
+/* Parses the command line, and turns it into the plain structs that search/ takes. Numbers are parsed without floating
+ * point, so that "--time 0.1" gives the same run on every machine.
+ *
+ * A scenario can pin options in a pragma, a comment line such as "-- harrow: --seed 7 --time 3". `hunt --write` writes
+ * such lines. */
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
+#include <sys/random.h>
+#include <unistd.h>
 
+#include "base/clock.h"
 #include "base/file.h"
+
+#define PRAGMA_WORDS_MAX 64 /* the limit on the words in all pragma lines of a scenario */
 
 int parse_u64(const char *text, uint64_t max, uint64_t *out, const char **end) {
     uint64_t v = 0;
@@ -256,4 +264,131 @@ int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct
         return error_set(e, "unexpected argument: harrow %s does not take \"%s\"; see `harrow help %s`", k->name,
                          c->arguments[arguments_max], k->name);
     return 0;
+}
+
+bool cli_real_time(const struct cli *c) {
+    return world_is_real_time(c->given[OPTION_WORLD]);
+}
+
+uint64_t cli_random_seed(void) {
+    uint32_t seed = 0; /* 32 bits are enough, and short to type */
+    if (getrandom(&seed, sizeof seed, 0) != sizeof seed) seed = (uint32_t)hash_u64(monotonic_ns());
+    return seed;
+}
+
+static long processor_count(void) {
+    long count = sysconf(_SC_NPROCESSORS_ONLN);
+    return count < 1 ? 1 : count;
+}
+
+uint32_t cli_jobs(const struct cli *c) {
+    long count = cli_real_time(c) ? 1 : processor_count();
+    return (uint32_t)cli_number(c, OPTION_JOBS, count > (long)JOBS_MAX ? JOBS_MAX : (uint64_t)count);
+}
+
+void cli_machine(char *text, size_t size) {
+    char line[256], model[200] = "unknown processor";
+    FILE *in = fopen("/proc/cpuinfo", "r");
+    while (in && fgets(line, sizeof line, in)) {
+        char *colon = strchr(line, ':');
+        if (strncmp(line, "model name", 10) != 0 || !colon) continue;
+        line[strcspn(line, "\n")] = 0;
+        snprintf(model, sizeof model, "%s", colon + 2);
+        break;
+    }
+    if (in) fclose(in);
+    snprintf(text, size, "%s, %ld processors", model, processor_count());
+}
+
+struct run_request cli_request(const struct cli *c) {
+    struct run_request r = {.has_seed = c->given[OPTION_SEED], .sets_count = c->sets_count};
+    memcpy(r.sets, c->sets, sizeof r.sets);
+    r.options = (struct run_options){
+        .target = c->given[OPTION_TARGET],
+        .mutant = c->given[OPTION_MUTANT],
+        .world = cli_text(c, OPTION_WORLD, world_kinds[0].name),
+        .hosts = {c->given[OPTION_HOSTS], c->given[OPTION_CONNECT], c->given[OPTION_LINKS]},
+        .seed = c->number[OPTION_SEED],
+        .time_ns = c->number[OPTION_TIME],
+        .warmup_ns = c->number[OPTION_WARMUP],
+        .invariants = !c->given[OPTION_NO_INVARIANTS],
+        .without = (uint32_t)c->number[OPTION_WITHOUT],
+        .pcap = c->given[OPTION_PCAP] || c->given[OPTION_PCAP_SNAP],
+        .pcap_snap_bytes = (uint32_t)c->number[OPTION_PCAP_SNAP],
+        .keep_disks = c->given[OPTION_KEEP_DISKS],
+        .record = c->given[OPTION_RECORD],
+        .explain = explain_for_report,
+        .interrupted = &interrupt_count,
+    };
+    return r;
+}
+
+struct run_batch cli_batch(const struct cli *c) {
+    return (struct run_batch){.request = cli_request(c),
+                              .seeds = c->seeds,
+                              .has_seeds = c->given[OPTION_SEEDS],
+                              .real_time = cli_real_time(c),
+                              .store = cli_rundb_path(c),
+                              .jobs = cli_jobs(c),
+                              .for_ns = c->number[OPTION_FOR],
+                              .shard = c->shard,
+                              .load_source = cli_source_load,
+                              .out = cli_out(c),
+                              .quiet = c->quiet};
+}
+
+struct run_options cli_source_options(struct source *s, const struct cli *c) {
+    struct run_request r = cli_request(c);
+    return source_options(s, &r);
+}
+
+static const struct command pragma = {
+    .name = "a \"" PRAGMA "\" line",
+    .arguments = "options",
+    .options = OPTION_BIT(OPTION_TARGET) | OPTION_BIT(OPTION_SEED) | OPTION_BIT(OPTION_TIME) | OPTION_BIT(OPTION_SET) |
+               OPTION_BIT(OPTION_WITHOUT) | OPTION_BIT(OPTION_MUTANT),
+};
+
+/* Joins the options of all pragma lines into one string. */
+static char *pragma_words(struct bytes text) {
+    struct buffer words = {0};
+    const char *at = (const char *)text.data, *end = at + text.size;
+    while (at < end) {
+        const char *newline = memchr(at, '\n', (size_t)(end - at));
+        size_t size = (size_t)((newline ? newline : end) - at);
+        if (size > strlen(PRAGMA) && memcmp(at, PRAGMA, strlen(PRAGMA)) == 0) {
+            buffer_append(&words, at + strlen(PRAGMA), size - strlen(PRAGMA));
+            buffer_append(&words, " ", 1);
+        }
+        at += size + 1;
+    }
+    buffer_append(&words, "", 1);
+    return (char *)words.data;
+}
+
+static int parse_pragma(struct source *s, struct error *e) {
+    char *argv[PRAGMA_WORDS_MAX], *rest = NULL;
+    int argc = 0;
+    struct cli pinned = {.command = &pragma};
+    s->pinned_words = pragma_words(s->text);
+    for (char *w = strtok_r(s->pinned_words, " \t\r", &rest); w; w = strtok_r(NULL, " \t\r", &rest)) {
+        if (argc == PRAGMA_WORDS_MAX)
+            return error_set(e, "%s: too many words (at most %d) in the line \"" PRAGMA "\"", s->name,
+                             PRAGMA_WORDS_MAX);
+        argv[argc++] = w;
+    }
+    bool help_asked;
+    struct error inner = {{0}};
+    if (options_parse(&pinned, argc, argv, &help_asked, &inner) || help_asked)
+        return error_set(e, "%s: in a \"" PRAGMA "\" line: %s", s->name, inner.text);
+    s->pinned = cli_request(&pinned);
+    return 0;
+}
+
+int cli_source_load(struct source *s, const char *argument, struct error *e) {
+    *s = (struct source){0};
+    if (script_find(argument, &s->name, &s->text, e)) return -1;
+    if (parse_pragma(s, e) == 0) return 0;
+    scenario_source_free(s);
+    return -1;
 }

@@ -1,20 +1,65 @@
-/* Prints the header, checks and verdict of a run as text, and shows a progress line on a terminal. */
+/* Prints what all commands share: errors, verdicts, JSON, and the header and the result of a run. */
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
-#include "base/clock.h"
-#include "base/json.h"
 #include "reports/console.h"
 
-#define ERASE_LINE "\r\033[K"
+int cli_fail(int status, const struct cli *c, const struct error *e) {
+    const char *name = c && c->command ? c->command->name : NULL;
+    fprintf(stderr, "harrow%s%s: %s%s\n", name ? " " : "", name ? name : "",
+            status == EXIT_INTERNAL ? "internal error: " : "", e->text);
+    return status;
+}
+
+int cli_usage(const struct cli *c, const char *format, ...) {
+    struct error e;
+    va_list args;
+    va_start(args, format);
+    vsnprintf(e.text, sizeof e.text, format, args);
+    va_end(args);
+    return cli_fail(EXIT_USAGE, c, &e);
+}
+
+int cli_write_failed(int status, const struct cli *c, const struct error *e) {
+    fprintf(stderr, "harrow %s: %s\n", c->command->name, e->text);
+    return status == EXIT_INVALID ? status : EXIT_INTERNAL;
+}
+
+FILE *cli_out(const struct cli *c) {
+    return c->json || c->given[OPTION_CSV] ? stderr : stdout;
+}
+
+const char *cli_verdict_text(enum verdict v, FILE *out) {
+    static const char *const coloured[] = {
+        [VERDICT_VALID] = "\033[1;32mvalid\033[0m",
+        [VERDICT_UNKNOWN] = "\033[1;33munknown\033[0m",
+        [VERDICT_INVALID] = "\033[1;31minvalid\033[0m",
+    };
+    const char *no_color = getenv("NO_COLOR");
+    bool plain = !console_is_terminal(out) || (no_color && *no_color);
+    return plain ? verdict_name(v) : console_control(coloured[v]);
+}
+
+enum verdict cli_parse_verdict(const char *name) {
+    if (strcmp(name, verdict_name(VERDICT_VALID)) == 0) return VERDICT_VALID;
+    return strcmp(name, verdict_name(VERDICT_INVALID)) == 0 ? VERDICT_INVALID : VERDICT_UNKNOWN;
+}
+
+void cli_print_json(const struct cli *c, json_t *root) {
+    if (c->shard && c->shard->summary) json_object_set(root, "shards", c->shard->summary);
+    if (c->json) result_print_json(root);
+    json_decref(root);
+}
+
+void print_sets(FILE *out, const struct script_set *sets, size_t count) {
+    for (size_t i = 0; i < count; i++) fprintf(out, "%s%s=%s", i ? " " : ", with ", sets[i].key, sets[i].value);
+}
 
 void print_header(FILE *out, const struct run_options *o) {
     fprintf(out, "%s on %s%s%s in the %s world", o->scenario_name, o->target, *o->mutant ? " with mutant " : "",
             o->mutant, o->world);
-    for (size_t i = 0; i < o->sets_count; i++)
-        fprintf(out, "%s%s=%s", i ? " " : ", with ", o->sets[i].key, o->sets[i].value);
+    print_sets(out, o->sets, o->sets_count);
     fputc('\n', out);
 }
 
@@ -115,30 +160,4 @@ void print_result_json(const struct run_result *r, const struct run_options *o, 
     free(text);
     json_decref(root);
     buffer_free(&json);
-}
-
-void progress_line_start(struct progress_line *p, const struct cli *c) {
-    p->on = !c->quiet && isatty(STDERR_FILENO);
-    p->start_wall_ns = monotonic_ns();
-}
-
-void progress_line_text(struct progress_line *p, const char *format, ...) {
-    if (!p->on) return;
-    char line[160];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(line, sizeof line, format, args);
-    va_end(args);
-    fprintf(stderr, "%s%.79s", console_control(ERASE_LINE), line);
-    fflush(stderr);
-}
-
-double progress_line_seconds(const struct progress_line *p) {
-    return (double)(monotonic_ns() - p->start_wall_ns) / 1e9;
-}
-
-void progress_line_clear(struct progress_line *p) {
-    if (!p->on) return;
-    fputs(console_control(ERASE_LINE), stderr);
-    fflush(stderr);
 }

@@ -1,4 +1,6 @@
-/* --shard: finds the shard's number, in the option or in the scheduler's variables, and describes the command. */
+/* --shard and harrow merge. A shard finds its number, in the option or in the scheduler's variables, and records its
+ * command line. A merge copies the shards' runs into one store, and calls that command again. The command then replays
+ * the records instead of running seeds, so it prints and writes the same results as it does without shards. */
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
@@ -92,5 +94,66 @@ int cli_run_shard(struct cli *c, command_function *run) {
     c->shard = NULL;
     c->given[OPTION_OUT] = NULL;
     shard_close(&s);
+    return status;
+}
+
+/* Parses the shards' command line into `job`. What is printed and written depends only on `c`. */
+static int parse_job(struct cli *job, struct arena *memory, struct merge *m, const struct cli *c, struct error *e) {
+    const json_t *words = json_object_get(m->header, "words");
+    const char *build = json_string_at(m->header, "build");
+    if (strcmp(build, harrow_build) != 0)
+        return error_set(e, "the shards are from harrow %s, but this is harrow %s; merge them with their own build",
+                         build, harrow_build);
+    size_t count = json_array_size(words);
+    char **argv = xcalloc(count, sizeof *argv);
+    for (size_t i = 0; i < count; i++) {
+        const char *word = json_string_value(json_array_get(words, i));
+        argv[i] = arena_copy(memory, word, strlen(word) + 1);
+    }
+    const struct command *k = job->command = command_find(argv[0]);
+    bool help_asked = false;
+    int failed = !k || !(k->options & OPTION_BIT(OPTION_SHARD)) ||
+                 options_parse(job, (int)count - 1, argv + 1, &help_asked, e) || help_asked;
+    free(argv);
+    if (failed) return error_set(e, "the command in " SHARD_FILE " is damaged; run the shards again in a new folder");
+    option_mask usable = k->options | (k->run == command_hunt ? OPTION_BIT(OPTION_JUNIT) : 0);
+    for (int i = 0; i < OPTIONS_COUNT; i++) {
+        if (c->given[i] && !(usable & OPTION_BIT(i)))
+            return error_set(e, "--%s does not apply to the shards of harrow %s", options_of(k)[i].name, k->name);
+        if (!(c->command->options & OPTION_BIT(i))) continue;
+        job->given[i] = c->given[i];
+        job->number[i] = c->number[i];
+    }
+    job->given[OPTION_OUT] = cli_rundb_path(c);
+    job->given[OPTION_SHARD] = job->given[OPTION_BASELINE] = NULL;
+    job->json = c->json;
+    job->quiet = c->quiet;
+    job->shard = &m->shard;
+    return 0;
+}
+
+static int check_outputs(const struct cli *c, struct error *e) {
+    if (folder_has(cli_rundb_path(c), SHARD_FILE))
+        return error_set(e, "%s is the store of a shard; choose another folder (--out)", cli_rundb_path(c));
+    return c->given[OPTION_JUNIT] ? result_check_writable(c->given[OPTION_JUNIT], e) : 0;
+}
+
+int command_merge(struct cli *c) {
+    struct error e = {{0}};
+    struct merge m = {0};
+    struct cli job = {0};
+    struct arena memory = {0};
+    int status;
+    if (merge_find(&m, c->arguments, c->arguments_count, &e) || parse_job(&job, &memory, &m, c, &e) ||
+        check_outputs(c, &e) || merge_stores(&m, cli_rundb_path(c), &e)) {
+        status = cli_fail(EXIT_USAGE, c, &e);
+    } else {
+        fprintf(cli_out(c), "shards   %zu of %lu, of harrow %s\n", m.shard.merged_count, m.shards, job.command->name);
+        print_indented(cli_out(c), (char *)m.problems.data, "    ");
+        status = job.command->run(&job);
+        if (job.command->run == command_hunt && cli_write_index(c, &e)) status = cli_write_failed(status, c, &e);
+    }
+    merge_free(&m);
+    arena_free(&memory);
     return status;
 }

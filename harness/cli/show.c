@@ -17,7 +17,7 @@ struct stored_run {
 };
 
 static int load_run(struct cli *c, size_t argument, bool read_only, struct stored_run *r, struct error *e) {
-    r->rundb = cli_find_run(c, c->arguments[argument], read_only, &r->info, e);
+    r->rundb = store_find_run(cli_rundb_path(c), c->arguments[argument], read_only, &r->info, e);
     if (!r->rundb) return -1;
     r->history = history_new();
     if (rundb_load(r->rundb, r->info.run, r->history, e)) return -1;
@@ -34,11 +34,6 @@ static void free_run(struct stored_run *r) {
     if (r->rundb) rundb_close(r->rundb);
 }
 
-static enum verdict parse_verdict(const char *name) {
-    if (strcmp(name, verdict_name(VERDICT_VALID)) == 0) return VERDICT_VALID;
-    return strcmp(name, verdict_name(VERDICT_INVALID)) == 0 ? VERDICT_INVALID : VERDICT_UNKNOWN;
-}
-
 static void print_run_info(const struct stored_run *r) {
     const struct run_info *i = &r->info;
     printf("run       %s\n", i->run);
@@ -48,7 +43,7 @@ static void print_run_info(const struct stored_run *r) {
     printf("seed      %lu\n", i->seed);
     printf("started   %s, %s\n", i->started_at, i->state);
     if (*i->verdict)
-        printf("verdict   %s\nwhy       %s\n", cli_verdict_text(parse_verdict(i->verdict), stdout), i->detail);
+        printf("verdict   %s\nwhy       %s\n", cli_verdict_text(cli_parse_verdict(i->verdict), stdout), i->detail);
     if (strcmp(i->state, "done") == 0)
         printf("duration  %.1f simulated seconds in %.2f s; %lu events, trace hash %016lx\n", i->virtual_seconds,
                i->wall_seconds, i->events, i->trace_hash);

@@ -1,5 +1,5 @@
 /* Traces runs, and finds the first line in which two traces, logs or histories differ. */
-#include "harness/replay/repeat.h"
+#include "harness/replay/replay.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "harness/run/command.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
 #include "history/import.h"
 
@@ -60,9 +59,7 @@ int run_traced(struct runner *r, const struct run_options *o, const char *path, 
     if (!t.out) fprintf(stderr, "harrow: cannot write the trace %s: %s\n", path, strerror(errno));
     int status = runner_run(r, &traced, out, e);
     if (lines) *lines = t.lines;
-    if (!t.out) return status;
-    bool failed = ferror(t.out);
-    if (fclose(t.out) || failed)
+    if (t.out && file_close(t.out))
         fprintf(stderr, "harrow: the trace %s is incomplete, because writing to it failed\n", path);
     return status;
 }

@@ -1,16 +1,25 @@
-/* Counts interrupts, and writes results as JSON. */
+/* Counts interrupts, writes results as JSON, and shows the progress line. */
 #include "harness/run/command.h"
 
+#include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/clock.h"
+#include "base/json.h"
 #include "base/version.h"
+#include "reports/console.h"
 #include "reports/reports.h"
 
 #define JSON_FORMAT (JSON_INDENT(2) | JSON_REAL_PRECISION(9))
 
 volatile sig_atomic_t interrupt_count;
+
+int verdict_status(enum verdict v) {
+    return v == VERDICT_VALID ? EXIT_VALID : v == VERDICT_INVALID ? EXIT_INVALID : EXIT_UNKNOWN;
+}
 
 /* Signals less than a second apart count as one: `timeout` and service managers signal both a process and its group,
  * and the parents outside the namespaces forward signals, too. Any thread may run this handler. */
@@ -31,7 +40,24 @@ void catch_interrupts(void) {
     sigaction(SIGTERM, &action, NULL);
 }
 
+json_t *result_text(const char *text) {
+    return text ? json_string_nocheck(text) : json_null();
+}
+
+static void prepare_to_print(json_t *value) {
+    const char *key, *text = json_string_value(value);
+    json_t *member;
+    json_object_del(value, UNPRINTED);
+    json_object_foreach(value, key, member) prepare_to_print(member);
+    for (size_t i = 0; i < json_array_size(value); i++) prepare_to_print(json_array_get(value, i));
+    if (!text || strlen(text) != json_string_length(value)) return;
+    json_t *valid = json_text(text);
+    json_string_set(value, json_string_value(valid));
+    json_decref(valid);
+}
+
 void result_print_json(json_t *root) {
+    prepare_to_print(root);
     if (json_is_object(root) && !json_object_get(root, "version"))
         json_object_set_new(root, "version", json_string(HARROW_VERSION));
     json_dumpf(root, stdout, JSON_FORMAT);
@@ -40,6 +66,7 @@ void result_print_json(json_t *root) {
 
 int result_write_json(const char *path, json_t *root, struct error *e) {
     struct buffer file = {0};
+    prepare_to_print(root);
     json_object_set_new(root, "version", json_string(HARROW_VERSION));
     char *text = json_dumps(root, JSON_FORMAT);
     buffer_printf(&file, "%s\n", text);
@@ -47,4 +74,40 @@ int result_write_json(const char *path, json_t *root, struct error *e) {
     buffer_free(&file);
     free(text);
     return failed;
+}
+
+#define ERASE_LINE "\r\033[K"
+int result_check_writable(const char *path, struct error *e) {
+    struct stat info;
+    bool exists = lstat(path, &info) == 0;
+    FILE *out = fopen(path, "a");
+    if (!out) return error_set(e, "cannot write %s: %s; choose a file in an existing folder", path, strerror(errno));
+    fclose(out);
+    if (!exists) unlink(path);
+    return 0;
+}
+
+struct progress_line progress_line_start(bool quiet) {
+    return (struct progress_line){!quiet && isatty(STDERR_FILENO), monotonic_ns()};
+}
+
+void progress_line_text(const struct progress_line *p, const char *format, ...) {
+    if (!p->on) return;
+    char line[160];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(line, sizeof line, format, args);
+    va_end(args);
+    fprintf(stderr, "%s%.79s", console_control(ERASE_LINE), line);
+    fflush(stderr);
+}
+
+double progress_line_seconds(const struct progress_line *p) {
+    return (double)(monotonic_ns() - p->start_wall_ns) / 1e9;
+}
+
+void progress_line_clear(const struct progress_line *p) {
+    if (!p->on) return;
+    fputs(console_control(ERASE_LINE), stderr);
+    fflush(stderr);
 }

@@ -1,10 +1,11 @@
-/* Declares the exit statuses, the interrupt handling and the JSON output that all commands share. */
+/* Declares the exit statuses, the interrupt handling, the JSON output and the progress line that all commands
+ * share. */
 #pragma once
 
 #include <jansson.h>
 #include <signal.h>
 
-#include "base/base.h"
+#include "checkers/checkers.h"
 
 /* These exit statuses are the same as Jepsen's. */
 #define EXIT_VALID 0
@@ -12,6 +13,7 @@
 #define EXIT_UNKNOWN 2
 #define EXIT_USAGE 254
 #define EXIT_INTERNAL 255
+int verdict_status(enum verdict v);
 
 #define ARGUMENTS_MAX 256u
 
@@ -20,6 +22,23 @@
 extern volatile sig_atomic_t interrupt_count;
 void catch_interrupts(void);
 
-/* These print `root` or write it to a file. If `root` is an object, they add harrow's version to it. */
+/* A command builds its result as JSON, and prints its text from that. Each object may have an unprinted part, for what
+ * only the text needs. The part's key is not UTF-8, so it differs from every name that a user can choose. */
+#define UNPRINTED "\xff"
+/* Returns a string that keeps bytes that are not UTF-8 until it is printed as JSON; null for NULL. */
+json_t *result_text(const char *text);
+
+/* These print `root` or write it to a file. They remove its unprinted parts, and add harrow's version to an object. */
 void result_print_json(json_t *root);
 int result_write_json(const char *path, json_t *root, struct error *e);
+/* Checks that a file can be written. Commands call it first, so that no result is lost later. */
+int result_check_writable(const char *path, struct error *e);
+
+struct progress_line { /* a status line that is redrawn on standard error, if that is a terminal */
+    bool on;
+    uint64_t start_wall_ns;
+};
+struct progress_line progress_line_start(bool quiet);
+void progress_line_text(const struct progress_line *p, const char *format, ...) PRINTF_LIKE(2, 3);
+double progress_line_seconds(const struct progress_line *p); /* returns the time since progress_line_start */
+void progress_line_clear(const struct progress_line *p);

@@ -1,4 +1,4 @@
-/* Declares what the files of hunt/ share: coverage, plans, edits, and the selection of steps that explain a failure. */
+/* Declares what the files of search/ share: plans, edits, and the selection of steps that explain a failure. */
 #pragma once
 
 #include "harness/search/search.h"
@@ -9,17 +9,6 @@
 void pool_heartbeat(void *ctx, double fraction, const struct history *h);
 /* Forgets the runner and the run database that a new worker inherited; they belong to its parent. */
 void worker_reset(void);
-
-/* Holds the coverage counters, in memory that is shared with processes that are forked later. */
-struct coverage;
-struct coverage *coverage_new(const struct run_options *o);
-void coverage_free(struct coverage *c);
-/* Counts a run. Unless `log` is NULL, also appends what it counted to that array, for coverage_add_log. */
-void coverage_add(struct coverage *c, const struct history *h, const char *workload, enum verdict verdict, json_t *log);
-void coverage_add_log(struct coverage *c, const json_t *log);
-json_t *coverage_json(const struct coverage *c); /* maps each moment to the number of runs that reached it */
-/* Returns one sentence for each operation that never succeeded, and for each workload that was always unknown. */
-json_t *coverage_untested(const struct coverage *c);
 
 #define PLAN_OPS_MAX 12000u /* with more operations, the scenario file would exceed its size limit */
 
@@ -97,5 +86,3 @@ bool found_with_spare(struct plan *p, uint32_t n);
  * certain; if that time is unknown, it is when the failure became visible. */
 void story_write(const struct run_options *o, const struct run_result *failure, const struct history *h,
                  uint64_t certain_ns, json_t *explanation);
-
-void findings_pack(const json_t *findings, struct pool_report *out); /* for findings_collect */

@@ -1,21 +1,10 @@
-/* hunt: runs many seeds in parallel until one fails, shrinks the failing run, and explains it. Nothing here reads the
- * command line.
+/* search: everything that needs many runs. Nothing here reads the command line.
  *
- *   pool.c        manages the worker processes, also for suites and comparisons
- *   worker.c      runs one scenario in a worker, and measures its figures
- *   shard.c       records the runs of one part of the work, and replays them; it has its own header
- *   hunt.c        runs the seeds and groups the results
- *   junit.c       writes the result of a merged hunt as JUnit XML
- *   findings.c    collects what the simulated kernel could not do
- *   repeat.c      finds the first event in which two runs of one seed differ; it has its own header
- *   anything.lua  the default scenario, in which the seed chooses all settings at random
- *   node_workload.c finds the workload that a node program serves
- *   coverage.c    counts the moments (named events) that the runs reached, and the operations that succeeded
- *   shrink.c      searches for a smaller failing run, by applying edits (edits.c) to a plan
- *   plan.c        lists a run's faults and operations as a plan; plan_text.c writes a plan as a scenario
- *   contrast.c    finds the faults that a third-party system's failure needs
- *   log_contrast.c and late_packets.c find the log lines and the packets that set it apart
- *   explain.c     finds when a failure became likely; story.c selects the steps that led to it */
+ *   worker_pool.c  manages the worker processes
+ *   worker.c       runs one scenario in a worker, and measures its figures
+ *   run_batch.h    declares what hunt/, suite/ and compare/ share: their options, progress, shards and exit status
+ *   shrink/        searches for a smaller failing run
+ *   explain/       finds when a failure became likely, the steps that led to it, and the faults that it needs */
 #pragma once
 
 #include "harness/run/command.h"
@@ -49,6 +38,9 @@ struct pool_report {
     char findings[2048]; /* for findings_collect */
 };
 #define POOL_NO_INDEX UINT64_MAX
+struct pool_totals { /* of the reports so far */
+    uint64_t done, crashed, refused;
+};
 struct pool {
     uint32_t jobs;
     uint64_t count;               /* workers take the indices 0 to count - 1, in order */
@@ -59,7 +51,8 @@ struct pool {
     void (*work)(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out);
     void (*on_report)(void *ctx, const struct pool_report *report); /* optional; not called for interrupted runs */
     void (*on_tick)(void *ctx);                                     /* optional; called about ten times a second */
-    struct shard *shard;                                            /* optional; see shard.h */
+    struct pool_totals *totals;                                     /* optional */
+    struct shard *shard;                                            /* optional; see run_batch.h */
     /* With a shard: called before on_report for a recorded report. Returns false if it does not fit this work. */
     bool (*restore)(void *ctx, const struct pool_report *report, const json_t *detail);
     void *ctx;
@@ -87,36 +80,6 @@ const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o);
 /* Calls runner_run with a temporary runner. */
 int run_once(const struct run_options *o, struct run_result *out, struct error *e);
 
-struct hunt {
-    struct run_options options;
-    struct seed_range seeds;
-    const char *rundb_path;
-    uint32_t jobs;
-    uint64_t for_ns; /* 0: no time limit */
-    bool keep_going, with_coverage;
-    bool tolerates_unknown;                            /* up to half of the runs may be unknown */
-    void (*progress)(void *ctx, const struct hunt *h); /* optional */
-    void *progress_ctx;
-    struct shard *shard; /* optional */
-
-    /* hunt_run sets the remaining members. */
-    struct pool_report *failures; /* sorted by seed; at most 1,000 */
-    size_t failures_count;
-    uint64_t runs, failed, unknown, events, ops_ok;
-    json_t *causes, *reasons; /* failed runs by cause, unknown runs by reason; each is {lowest seed, why, count} */
-    json_t *findings;         /* as findings_collect sets it */
-    struct coverage *coverage;
-    json_t *moments;  /* if with_coverage is set: the number of runs in which each moment happened */
-    json_t *untested; /* if with_coverage is set: a sentence for each operation or workload that was never tested */
-    double wall_seconds;
-    uint64_t first_hash; /* the trace hash of the first seed; 0 if that run did not finish */
-};
-int hunt_run(struct hunt *h, struct error *e);
-void hunt_free(struct hunt *h);
-enum verdict hunt_verdict(const struct hunt *h);
-const char *hunt_why_unknown(const struct hunt *h); /* returns why a hunt without failures is unknown, or "" */
-int hunt_write_junit(const struct hunt *h, const char *path, struct error *e);
-
 struct shrink_options {
     uint32_t jobs;
     uint64_t runs_max;                                                         /* 0: the default */
@@ -138,9 +101,6 @@ struct shrunk {
 /* Finds a small scenario that fails for the same cause as the run with these options. */
 int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out, struct error *e);
 
-/* Returns the name of a workload that the target, a node program, serves; or NULL. */
-const char *hunt_find_workload(const struct run_options *o, struct error *e);
-
 /* Writes the scenario with the random values that the seed chooses. Returns false if it has no random values. */
 bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e);
 
@@ -159,5 +119,3 @@ int explanation_save(json_t *explanation, const char *folder, struct error *e);
 /* Saves an explanation that takes about a second to compute. This is the callback for run_options.explain. */
 void explain_for_report(const struct run_options *o, const struct run_result *r, const struct history *h,
                         const char *folder);
-/* Returns the time at which the failure became visible. */
-uint64_t story_failure_ns(const struct run_result *r, const struct history *h);

@@ -1,21 +1,12 @@
 /* Private to harness/replay/debug. */
 #pragma once
 
-#include <limits.h>
-
-#include "harness/cli/replay/debug.h"
 #include "harness/kernel/kernel.h"
+#include "harness/replay/replay.h"
 #include "harness/worlds/stops.h"
 
 /* until.c */
-struct until {
-    enum { AT_FAILURE, AT_TIME, AT_INVOCATION, AT_COMPLETION, AT_TEXT, AT_LINE } kind;
-    uint64_t number; /* a time in ns, an operation, or a line of the trace */
-    const char *text;
-    uint8_t node; /* NODE_NONE: the moment chooses it */
-};
 #define NEVER_COMES "the run ended at %.6f s, before the moment of --until came"
-int until_parse(const char *text, struct until *m, struct error *e);
 /* Replaces AT_FAILURE with a line or a time, by running to the end. */
 int until_find_failure(const struct run_options *o, const struct run_info *stored, struct until *m, struct error *e);
 

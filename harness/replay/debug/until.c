@@ -5,28 +5,8 @@
 #include <stdlib.h>
 
 #include "harness/replay/graph/graph.h"
-#include "harness/search/search.h"
 
 #define LOOK_BACK_NS (10 * NS_PER_S) /* an answer may be delayed for so long */
-
-static const char *after_prefix(const char *text, const char *prefix) {
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
-}
-
-int until_parse(const char *text, struct until *m, struct error *e) {
-    const char *number, *end = "";
-    if (!text || strcmp(text, "failure") == 0) return m->kind = AT_FAILURE, 0;
-    if (parse_seconds(text, &m->number) == 0) return m->kind = AT_TIME, 0;
-    if ((m->text = after_prefix(text, "log:")) && *m->text) return m->kind = AT_TEXT, 0;
-    if ((number = after_prefix(text, "op:")))
-        m->kind = AT_COMPLETION;
-    else if ((number = after_prefix(text, "invoke:")))
-        m->kind = AT_INVOCATION;
-    else if ((number = after_prefix(text, "line:")))
-        m->kind = AT_LINE;
-    if (number && parse_u64(number, UINT32_MAX, &m->number, &end) == 0 && !*end) return 0;
-    return error_set(e, "--until takes seconds above 0, op:N, invoke:N, log:TEXT, line:N or failure, not '%s'", text);
-}
 
 static void choose_offending_step(const struct run_options *o, const struct run_result *r, const struct history *h,
                                   struct until *m) {
@@ -47,7 +27,7 @@ int until_find_failure(const struct run_options *o, const struct run_info *store
         failed = error_set(e, "the replay does not fail as the stored run did; name a moment with --until");
     if (!failed) {
         m->kind = AT_TIME;
-        m->number = story_failure_ns(&r, runner_history(runner));
+        m->number = graph_failure_ns(&r, runner_history(runner));
         if (target_of(o->target)->runs_in_process)
             choose_offending_step(o, &r, runner_history(runner), m);
         else if (*r.invariant) /* the run ended just before that time */

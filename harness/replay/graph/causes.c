@@ -1,6 +1,6 @@
 /* Chooses the steps that a failure depended on. Every step depends on nearly all earlier ones, so each kind of
  * dependency has a distance, and the steps that are closest to the failure are chosen. */
-#include "harness/replay/graph/causes.h"
+#include "harness/replay/graph/graph.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* Puts a step of the graph into words: its input, its effects, and what is unusual about it. */
-#include "harness/replay/graph/causes.h"
+#include "harness/replay/graph/graph.h"
 
 #include <stdarg.h>
 

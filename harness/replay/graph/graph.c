@@ -263,3 +263,11 @@ uint32_t graph_failure_step(const struct graph *g, const struct check_result *c,
     uint32_t op = graph_last_op(c, h), answer = op == GRAPH_NONE ? GRAPH_NONE : graph_answer(g, op);
     return answer == GRAPH_NONE ? GRAPH_NONE : g->messages[answer].sender;
 }
+
+uint64_t graph_failure_ns(const struct run_result *r, const struct history *h) {
+    const struct check_result *c = run_deciding_check(r);
+    uint32_t op = graph_last_op(c, h);
+    return op != GRAPH_NONE                     ? h->complete_ns[op]
+           : strcmp(c->name, "invariants") == 0 ? (uint64_t)(r->virtual_seconds * 1e9) + 1
+                                                : r->main_ns;
+}

@@ -2,6 +2,7 @@
 #include "harness/replay/spans/spans.h"
 
 #include <stdlib.h>
+#include <time.h>
 
 const char *const span_kind_names[SPAN_KINDS] = {"operation", "try", "message", "sync", "commit", "apply", "fault"};
 
@@ -160,8 +161,12 @@ static uint64_t last_event_ns(const struct history *h, const struct graph *g) {
     return last_ns;
 }
 
-void spans_collect(struct spans *s, const struct graph *g) {
-    const struct history *h = s->history;
+void spans_collect(struct spans *s, const struct run_info *info, const struct history *h, const struct graph *g) {
+    struct tm start = {.tm_year = 70, .tm_mday = 1};
+    strptime(info->started_at, "%Y-%m-%dT%H:%M:%S", &start);
+    /* Clients of bundled protocols send no ids, so their ids can also tell apart the runs that share a seed. */
+    uint64_t seed = info->seed ^ (g->steps_count ? info->trace_hash : 0);
+    *s = (struct spans){h, info->run, info->target, seed, (uint64_t)timegm(&start) * NS_PER_S};
     struct collector c = {s, g, xcalloc(h->count + 1, sizeof *c.ops)};
     s->end_ns = last_event_ns(h, g);
     for (uint32_t op = 0; op < h->count; op++) add_operation(&c, op);

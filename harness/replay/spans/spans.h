@@ -33,7 +33,8 @@ struct spans {
     struct arena texts;
 };
 
-void spans_collect(struct spans *s, const struct graph *g); /* s->history must be set; g may have no steps */
+/* Collects the spans of a stored run, or of its replay. `g` may have no steps. */
+void spans_collect(struct spans *s, const struct run_info *info, const struct history *h, const struct graph *g);
 void spans_free(struct spans *s);
 json_t *span_attributes(const struct spans *s, const struct run_span *span); /* an object of texts and integers */
 

@@ -1,18 +1,108 @@
-/* compare: `harrow compare`, which runs one scenario with the same seeds on several targets and measures them.
- * A sweep repeats the comparison for each value of one or two parameters.
+/* A comparison runs one scenario with the same seeds on several targets, and measures them.
  *
- *   targets.c  turns the list of targets into the options of their runs
- *   runs.c     runs comparisons in the worker pool, and collects figures and verdicts
- *   axes.c     parses the values of --sweep
- *   fit.c      chooses the clients, the length and the processor costs for a point of a sweep
- *   grid.c     makes a comparison for each point
- *   json.c     comparisons and sweeps as JSON
- *   command.c  the command, and what it prints and writes
- *
- * `harrow tradeoffs` (tradeoffs.c) runs the comparisons that questions.c lists. */
+ *   comparison.c    turns the list of targets into the options of their runs, runs them, and collects the results
+ *   grid.c          a sweep: parses its values, and makes a comparison with a fitted scenario for each point
+ *   questions.c     the comparisons that `harrow tradeoffs` runs
+ *   compare_json.c  comparisons and sweeps as JSON */
 #pragma once
 
-#include "harness/cli/cli.h"
+#include "harness/search/run_batch.h"
+#include "reports/sweep.h"
+#include "reports/tradeoffs.h"
 
-int command_compare(struct cli *c);
-int command_tradeoffs(struct cli *c);
+#define RUNS_MAX 10000u
+static_assert(REGIONS_MAX <= MEASURE_REGIONS_MAX, "every region has its figures");
+
+struct target_runs { /* one side of the comparison: a target and its runs */
+    const char *name, *target, *mutant;
+    struct run_options options;
+    struct script_set sets[2 * SETS_MAX];
+};
+struct shared_result {         /* the result of one run, in shared memory */
+    struct measured measured;  /* written by the worker */
+    struct pool_report report; /* written by the parent */
+    bool reported;             /* `report` is set */
+    bool elsewhere;            /* the run belongs to another shard */
+};
+struct compare { /* one scenario with one choice of parameters, on all targets */
+    struct run_batch *batch;
+    struct source *source;
+    struct run_request request;
+    const char *names; /* of the targets, as for --targets */
+    bool in_sweep;
+
+    /* compare_prepare and compares_run set the remaining members. */
+    struct seed_range seeds;
+    struct run_options common; /* the options that all targets share */
+    struct script_set sets[2 * SETS_MAX];
+    uint32_t seeds_count, sides_count;
+    struct target_runs sides[COMPARE_TARGETS_MAX];
+    struct compared_target targets[COMPARE_TARGETS_MAX];
+    struct shared_result *results; /* seed after seed, and for each seed target after target */
+    struct comparison comparison;
+    struct arena memory;
+};
+
+static inline uint32_t compare_runs_count(const struct compare *k) {
+    return k->sides_count * k->seeds_count;
+}
+
+int compare_prepare(struct compare *k, struct error *e);
+void compare_free(struct compare *k); /* call it also after an error; k itself stays */
+/* Each of these takes an array of comparisons that have the same batch. */
+int compares_run(struct compare *all, size_t count, struct error *e);
+uint32_t compares_not_valid(const struct compare *all, size_t count); /* counts the runs */
+int compares_status(const struct compare *all, size_t count);
+
+struct choices { /* what harrow chose for the points of a sweep */
+    struct chosen {
+        double low, high; /* 0 if harrow chose nothing */
+    } clients, start, measured;
+    bool preset, free_steps; /* harrow added the preset of costs; a simulated step costs nothing */
+    bool closed_loop;        /* harrow set the rate to 0 */
+    double operations;       /* that become due in one run of each point, in total */
+};
+struct grid { /* a comparison for each point of the sweeps, or else a single one */
+    struct run_batch batch;
+    const char *scenario, *names; /* as in struct compare */
+    const char *const *sweeps;    /* each is NAME=VALUES */
+    size_t sweeps_count;
+
+    /* The functions below set the remaining members. */
+    struct source source;
+    struct arena memory;
+    struct sweep sweep;
+    struct choices choices;
+    struct compare *points; /* sweep.points_count of them */
+};
+int grid_prepare(struct grid *s, struct error *e); /* call grid_free also after an error */
+int grid_run(struct grid *s, struct error *e);
+void grid_free(struct grid *s);
+/* Returns the value that a point has on an axis. */
+static inline const char *grid_value(const struct grid *s, uint32_t point, uint32_t axis) {
+    const struct sweep_axis *axes = s->sweep.axes;
+    return axes[axis].values[axis ? point / axes[0].count : point % axes[0].count];
+}
+
+/* Without `with_figures`, these return only the verdicts. They leave out the runs of other shards. */
+json_t *compare_json(const struct compare *k, bool with_figures);
+json_t *grid_json(const struct grid *s, bool with_figures);
+
+struct study { /* answers the questions of `harrow tradeoffs` */
+    struct run_batch batch;
+    struct buffer protocols, with_session_reads; /* two lists of targets */
+    struct compare *compares;
+    struct study_input {
+        const struct evidence *evidence; /* the first that needs this comparison */
+        struct source source;
+    } * inputs; /* of each comparison */
+    uint32_t count;
+    struct arena memory;
+    struct tradeoffs tradeoffs;
+};
+/* `names` lists protocols; NULL stands for all. Call study_free also after an error. */
+int study_prepare(struct study *s, const char *names, struct error *e);
+json_t *study_json(const struct study *s);
+void study_free(struct study *s);
+
+const char *keep_text(struct arena *memory, char *text); /* moves an allocated text into the arena */

@@ -1,8 +1,15 @@
-/* What `harrow tradeoffs` asks, and how it measures each answer. Evidence with the same scenario and settings shares
- * its runs. */
-#include "harness/search/compare/questions.h"
+/* What `harrow tradeoffs` asks, and the comparisons that measure each answer. Evidence with the same scenario and
+ * settings shares its runs. */
+#include "harness/search/compare/compare.h"
 
-const struct question questions[] = {
+#include <stdlib.h>
+
+#include "targets/node/catalogue.h"
+
+#define DEFAULT_SEEDS 4u /* fewer seeds cannot tell a difference from noise */
+#define COMPARISONS_MAX 32u
+
+static const struct question questions[] = {
     {"Load on the leader", "How many writes can the cluster take, and how much falls on one node?",
      "Five nodes. Clients that never pause write keys of their own, so no two writes conflict.",
      .evidence = {{"writes at full load", "throughput", "saturation"},
@@ -45,4 +52,113 @@ const struct question questions[] = {
                    {{"clients", "1"}, {"time", "2"}, {"read_share", "1"}}},
                   {"messages for a write at full load", "messages_per_op", "saturation"}}},
 };
-const uint32_t questions_count = sizeof questions / sizeof *questions;
+enum { QUESTIONS = sizeof questions / sizeof *questions };
+
+static void add_protocol(struct study *s, const struct protocol *p, struct buffer *variants) {
+    buffer_printf(&s->protocols, "%s%s", s->tradeoffs.protocols_count++ ? "," : "", p->name);
+    for (const struct protocol_setting *row = p->settings; row < p->settings + PROTOCOL_SETTINGS_MAX; row++)
+        for (const struct protocol_value *v = row->values; v < row->values + PROTOCOL_VALUES_MAX; v++)
+            if (v->session_reads) buffer_printf(variants, ",%s:%s=%s", p->name, row->name, v->name);
+}
+
+static int list_protocols(struct study *s, const char *given, struct error *e) {
+    char *copy = given ? xstrdup(given) : NULL, *rest = copy;
+    struct buffer variants = {0};
+    int failed = 0;
+    for (size_t i = 0; !given && protocol_at(i); i++) add_protocol(s, protocol_at(i), &variants);
+    for (const char *name; !failed && (name = strsep(&rest, ","));) {
+        if (protocol_find(name) && !strchr(name, ':'))
+            add_protocol(s, protocol_find(name), &variants);
+        else
+            failed = error_set(e, "\"%s\" is not the name of a bundled protocol; use harrow compare for other targets",
+                               name);
+    }
+    if (!failed)
+        buffer_printf(&s->with_session_reads, "%s%s", (char *)s->protocols.data,
+                      variants.size ? (char *)variants.data : "");
+    buffer_free(&variants);
+    free(copy);
+    return failed;
+}
+
+static bool same_runs(const struct evidence *a, const struct evidence *b) {
+    for (size_t i = 0; i < EVIDENCE_SETS_MAX && (a->sets[i][0] || b->sets[i][0]); i++)
+        for (size_t part = 0; part < 2; part++)
+            if (!a->sets[i][part] || !b->sets[i][part] || strcmp(a->sets[i][part], b->sets[i][part]) != 0) return false;
+    return strcmp(a->scenario, b->scenario) == 0;
+}
+
+/* Finds or prepares the comparison that yields this evidence. Returns NULL after an error. */
+static struct compare *compare_for(struct study *s, const struct evidence *v, const char *targets, struct error *e) {
+    for (uint32_t i = 0; i < s->count; i++)
+        if (same_runs(s->inputs[i].evidence, v) && s->compares[i].names == targets) return &s->compares[i];
+    assert(s->count < COMPARISONS_MAX);
+    struct study_input *in = &s->inputs[s->count];
+    struct compare *k = &s->compares[s->count++];
+    in->evidence = v;
+    *k = (struct compare){&s->batch, &in->source, s->batch.request, targets};
+    for (size_t i = 0; i < EVIDENCE_SETS_MAX && v->sets[i][0]; i++)
+        k->request.sets[k->request.sets_count++] = (struct script_set){v->sets[i][0], v->sets[i][1]};
+    return s->batch.load_source(&in->source, v->scenario, e) || compare_prepare(k, e) ? NULL : k;
+}
+
+int study_prepare(struct study *s, const char *names, struct error *e) {
+    struct run_batch *b = &s->batch;
+    if (!b->has_seeds) b->seeds = (struct seed_range){1, DEFAULT_SEEDS};
+    b->has_seeds = true;
+    if (list_protocols(s, names, e)) return -1;
+    s->compares = xcalloc(COMPARISONS_MAX, sizeof *s->compares);
+    s->inputs = xcalloc(COMPARISONS_MAX, sizeof *s->inputs);
+    struct answer *answers = arena_alloc(&s->memory, QUESTIONS * sizeof *answers);
+    for (uint32_t i = 0; i < QUESTIONS; i++) {
+        const struct question *q = &questions[i];
+        const char *targets = (char *)(q->with_session_reads ? s->with_session_reads : s->protocols).data;
+        answers[i] = (struct answer){q};
+        for (size_t n = 0; n < EVIDENCE_MAX && q->evidence[n].label; n++) {
+            struct compare *k = compare_for(s, &q->evidence[n], targets, e);
+            if (!k) return -1;
+            answers[i].comparisons[n] = &k->comparison;
+        }
+    }
+    char *command = xformat("harrow tradeoffs --targets %s --seeds %lu..%lu", (char *)s->protocols.data, b->seeds.first,
+                            b->seeds.last);
+    s->tradeoffs = (struct tradeoffs){answers, QUESTIONS, s->tradeoffs.protocols_count, keep_text(&s->memory, command)};
+    return 0;
+}
+
+static json_t *answer_json(const struct study *s, const struct answer *a) {
+    const struct question *q = a->question;
+    struct buffer sentences = {0};
+    json_t *evidence = json_array();
+    for (size_t n = 0; a->comparisons[n]; n++) {
+        int number = 0;
+        while (&s->compares[number].comparison != a->comparisons[n]) number++;
+        json_array_append_new(evidence, json_pack("{s:s, s:s, s:i}", "label", q->evidence[n].label, "metric",
+                                                  q->evidence[n].metric, "comparison", number));
+    }
+    tradeoffs_print_answer(&s->tradeoffs, a, &sentences);
+    json_t *o = json_pack("{s:s, s:s, s:s, s:s%, s:o}", "topic", q->topic, "question", q->text, "method", q->method,
+                          "answer", sentences.size ? (char *)sentences.data : "", sentences.size, "evidence", evidence);
+    buffer_free(&sentences);
+    return o;
+}
+
+json_t *study_json(const struct study *s) {
+    const struct tradeoffs *t = &s->tradeoffs;
+    json_t *answers = json_array(), *comparisons = json_array();
+    for (uint32_t i = 0; i < t->answers_count; i++) json_array_append_new(answers, answer_json(s, &t->answers[i]));
+    for (uint32_t i = 0; i < s->count; i++) json_array_append_new(comparisons, compare_json(&s->compares[i], true));
+    return json_pack("{s:s, s:o, s:o}", "again", t->command, "questions", answers, "comparisons", comparisons);
+}
+
+void study_free(struct study *s) {
+    for (uint32_t i = 0; i < s->count; i++) {
+        compare_free(&s->compares[i]);
+        scenario_source_free(&s->inputs[i].source);
+    }
+    free(s->compares);
+    free(s->inputs);
+    buffer_free(&s->protocols);
+    buffer_free(&s->with_session_reads);
+    arena_free(&s->memory);
+}

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "harness/replay/graph/graph.h"
 #include "reports/reports.h"
 
 enum {
@@ -228,7 +229,7 @@ static json_t *contrast_json(const struct contrast *c, uint32_t later_faults) {
 
 void contrast_write(const struct run_options *o, const struct run_result *r, const struct history *h,
                     const struct observations *seen, struct pool pool, json_t *explanation) {
-    uint64_t failure_ns = story_failure_ns(r, h);
+    uint64_t failure_ns = graph_failure_ns(r, h);
     uint32_t faults = 0;
     while (faults < h->faults_count && h->faults[faults].start_ns <= failure_ns) faults++;
     bool is_early = failure_ns < r->main_ns; /* otherwise the failure may have shown only in the final phases */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "harness/replay/graph/graph.h"
 #include "harness/search/explain/contrast.h"
 #include "reports/reports.h"
 
@@ -81,7 +82,7 @@ static json_t *build_explanation(const struct run_options *o, const struct run_r
     struct failure_curve c = {.options = *o,
                               .cause = r->cause,
                               .seeds = runs / POINTS_MAX > SEEDS_MAX ? SEEDS_MAX : (uint32_t)(runs / POINTS_MAX)};
-    uint64_t failure_ns = story_failure_ns(r, h);
+    uint64_t failure_ns = graph_failure_ns(r, h);
     c.options.rundb = NULL;
     c.options.report = false;
     c.options.progress = NULL;

@@ -1,12 +1,11 @@
-/* Writes the story of a failure as JSON: the steps that it depended on (harness/replay/graph/causes.h), the last faults, and
- * the end of the trace. */
+/* Writes the story of a failure as JSON: the steps that it depended on, the last faults, and the end of the trace. */
 #include "base/json.h"
 #include "harness/search/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "harness/replay/graph/causes.h"
+#include "harness/replay/graph/graph.h"
 
 #define LOOK_BACK_NS (15 * NS_PER_S) /* in a run with too many events to record them all */
 enum { WHOLE_RUN_EVENTS_MAX = 300000, TRACE_LINES = 60, FAULTS_SHOWN = 6, FINDINGS_MAX = 6 };
@@ -120,14 +119,6 @@ static void insert_faults(json_t *steps, const struct history *h, uint64_t certa
     }
 }
 
-uint64_t story_failure_ns(const struct run_result *r, const struct history *h) {
-    const struct check_result *c = run_deciding_check(r);
-    uint32_t op = graph_last_op(c, h);
-    return op != GRAPH_NONE                     ? h->complete_ns[op]
-           : strcmp(c->name, "invariants") == 0 ? (uint64_t)(r->virtual_seconds * 1e9) + 1
-                                                : r->main_ns;
-}
-
 static void record_steps(struct story *s, struct run_options o) {
     struct run_result result;
     o.trace_line = on_line;
@@ -140,7 +131,7 @@ static void record_steps(struct story *s, struct run_options o) {
 void story_write(const struct run_options *o, const struct run_result *failure, const struct history *h,
                  uint64_t certain_ns, json_t *explanation) {
     const struct check_result *check = run_deciding_check(failure);
-    uint64_t failure_ns = story_failure_ns(failure, h);
+    uint64_t failure_ns = graph_failure_ns(failure, h);
     const struct target *target = target_of(o->target);
     bool whole = failure->events <= WHOLE_RUN_EVENTS_MAX || certain_ns < LOOK_BACK_NS || target->is_program;
     struct story s = {.graph = graph_new(whole ? 0 : certain_ns - LOOK_BACK_NS, failure_ns), .history = h};

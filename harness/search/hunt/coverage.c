@@ -1,13 +1,13 @@
 /* Counts which moments (named events) the runs of a hunt reached, and which operations and workloads succeeded. The
  * hash tables are in shared memory. They have no locks, because a worker may die at any time. */
-#include "harness/search/internal.h"
+#include "harness/search/hunt/hunt.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 
 #include "base/lua_bundle.h"
-#include <sys/mman.h>
 
 enum { TABLE_ROWS = 1024, TEXT_BYTES_MAX = 200, STEP_KINDS_MAX = 32 };
 /* A workload is reported as untested only after this many runs, because a few runs can all be unknown by chance. */

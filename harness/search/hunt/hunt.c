@@ -1,20 +1,18 @@
-/* Runs the seeds of a hunt on the pool, and groups the failed and the unknown runs. */
-#include "base/json.h"
-#include "harness/search/internal.h"
+/* Runs the seeds of a hunt, and groups the failed and the unknown runs. For a node program, a short simulated run of
+ * each of Maelstrom's workloads first shows which one to hunt with. */
+#include "harness/search/hunt/hunt.h"
 
 #include <stdlib.h>
-
-#include "base/clock.h"
-#include "harness/search/shard.h"
 
 #define FAILURES_MAX 1000u /* further failures are only counted */
 
 static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     struct hunt *h = ctx;
     const struct history *history =
-        worker_run(h->rundb_path, &h->options, h->seeds.first + index, interrupted, out, NULL);
+        worker_run(h->batch.store, &h->options, h->batch.seeds.first + index, interrupted, out, NULL);
     if (!history || !h->with_coverage) return;
-    coverage_add(h->coverage, history, out->workload, out->verdict, h->shard ? h->shard->detail = json_array() : NULL);
+    json_t *log = h->batch.shard ? h->batch.shard->detail = json_array() : NULL;
+    coverage_add(h->coverage, history, out->workload, out->verdict, log);
 }
 
 static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *detail) {
@@ -27,7 +25,7 @@ static void add_to_group(const struct hunt *h, json_t *groups, const char *name,
     json_t *key = json_text(name);
     name = json_string_value(key);
     const json_t *known = json_object_get(groups, name);
-    json_int_t seed = (json_int_t)(h->seeds.first + r->index), count = json_integer_at(known, "count") + 1;
+    json_int_t seed = (json_int_t)(h->batch.seeds.first + r->index), count = json_integer_at(known, "count") + 1;
     if (!known || seed < json_integer_at(known, "seed"))
         json_object_set_new(groups, name, json_pack("{s:I, s:o}", "seed", seed, "why", json_text(r->why)));
     json_object_set_new(json_object_get(groups, name), "count", json_integer(count));
@@ -69,11 +67,10 @@ static void add_failure(struct hunt *h, const struct pool_report *r) {
 
 static void on_report(void *ctx, const struct pool_report *r) {
     struct hunt *h = ctx;
-    h->runs++;
     h->events += r->events;
     h->ops_ok += r->ops_ok;
     if (r->index == 0) h->first_hash = r->trace_hash;
-    findings_collect(&h->findings, r, h->seeds.first + r->index);
+    findings_collect(&h->findings, r, h->batch.seeds.first + r->index);
     if (pool_failed(r)) {
         add_failure(h, r);
     } else if (r->verdict == VERDICT_UNKNOWN) {
@@ -82,32 +79,99 @@ static void on_report(void *ctx, const struct pool_report *r) {
     }
 }
 
-static void on_tick(void *ctx) {
+static void show_progress(void *ctx) {
     const struct hunt *h = ctx;
-    if (h->progress) h->progress(h->progress_ctx, h);
+    const struct run_batch *b = &h->batch;
+    uint64_t count = b->seeds.last - b->seeds.first + 1;
+    if (shard_is_part(b->shard)) count = count / b->shard->count + 1;
+    char left[48] = "";
+    if (b->for_ns || b->totals.done) snprintf(left, sizeof left, ", %.0f s left", batch_seconds_left(b, count));
+    progress_line_text(&b->line, "%lu seeds, %.0f per minute, %lu failed%s", b->totals.done,
+                       (double)b->totals.done / progress_line_seconds(&b->line) * 60, h->failed, left);
 }
 
 int hunt_run(struct hunt *h, struct error *e) {
-    uint64_t start_ns = monotonic_ns();
-    struct pool p = {.jobs = h->jobs,
-                     .count = h->seeds.last - h->seeds.first + 1,
-                     .deadline_wall_ns = h->for_ns ? start_ns + h->for_ns : 0,
+    struct pool p = {.count = h->batch.seeds.last - h->batch.seeds.first + 1,
                      .stop_at_failure = !h->keep_going,
                      .work = run_seed,
                      .on_report = on_report,
-                     .on_tick = on_tick,
-                     .shard = h->shard,
+                     .on_tick = show_progress,
                      .restore = restore_seed,
                      .ctx = h};
     h->causes = json_object();
     h->reasons = json_object();
+    h->findings = json_array();
     h->coverage = coverage_new(&h->options);
-    int failed = pool_run(&p, e);
-    h->wall_seconds = (double)(monotonic_ns() - start_ns + (h->shard ? h->shard->spent_ns : 0)) / 1e9;
+    int failed = batch_run(&h->batch, p, e);
     h->reasons = sort_groups(h->reasons);
-    h->moments = coverage_json(h->coverage);
-    h->untested = coverage_untested(h->coverage);
     return failed;
+}
+
+/* Returns "" if the runs without a failure are enough for a verdict. */
+static const char *why_unknown(const struct hunt *h, const json_t *untested) {
+    const struct run_batch *b = &h->batch;
+    uint64_t runs = b->totals.done, tolerated = h->tolerates_unknown ? runs / 2 : 0;
+    if (h->failed || *shard_gaps(b->shard)) return shard_gaps(b->shard);
+    if (b->shard && !shard_is_part(b->shard) && !b->for_ns && runs <= b->seeds.last - b->seeds.first)
+        return "the records of the shards lack some seeds; start the shards again";
+    if (h->unknown > tolerated) return json_string_at(json_object_iter_value(json_object_iter(h->reasons)), "why");
+    if (json_array_size(untested)) return json_string_value(json_array_get(untested, 0));
+    return interrupt_count ? "interrupted" : runs == 0 ? "no run was completed" : "";
+}
+
+static json_t *failures_json(const struct hunt *h) {
+    json_t *array = json_array();
+    for (const struct pool_report *f = h->failures; f && f < h->failures + h->failures_count; f++) {
+        uint64_t seed = h->batch.seeds.first + f->index;
+        json_array_append_new(array,
+                              json_pack("{s:I, s:o, s:o, s:o}", "seed", (json_int_t)seed, "check", json_text(f->check),
+                                        "why", json_text(f->why), "replay", replay_command_json(&h->options, seed)));
+    }
+    return array;
+}
+
+static json_t *replays_of_causes(const struct hunt *h) {
+    json_t *replays = json_object(), *group;
+    const char *cause;
+    json_object_foreach(h->causes, cause, group) {
+        json_object_set_new(replays, cause, replay_command_json(&h->options, (uint64_t)json_integer_at(group, "seed")));
+    }
+    return replays;
+}
+
+json_t *hunt_json(const struct hunt *h, int *status) {
+    const struct run_batch *b = &h->batch;
+    json_t *untested = coverage_untested(h->coverage), *failures = failures_json(h);
+    const char *why = why_unknown(h, untested);
+    enum verdict verdict = h->failed || *why ? VERDICT_UNKNOWN : VERDICT_VALID, worst = verdict;
+    if (h->failed) verdict = verdict_merge(verdict, h->failures[0].verdict);
+    for (size_t i = 0; i < h->failures_count; i++) worst = verdict_merge(worst, h->failures[i].verdict);
+    *status = batch_status(b, worst);
+    json_t *first_seed = json_object_get(json_array_get(failures, 0), "seed");
+    json_t *root = json_object();
+    json_object_set_new(root, "scenario", result_text(h->options.scenario_name));
+    json_object_set_new(root, "target", json_text(h->options.target));
+    json_object_set_new(root, "mutant", json_text_or_null(h->options.mutant));
+    json_object_set_new(root, "verdict", json_text(verdict_name(verdict)));
+    json_object_set_new(root, "seeds_run", json_integer((json_int_t)b->totals.done));
+    json_object_set_new(root, "seeds_unknown", json_integer((json_int_t)h->unknown));
+    json_object_set_new(root, "seeds_failed", json_integer((json_int_t)h->failed));
+    json_object_set_new(root, "failures", failures);
+    json_object_set(root, "causes", h->causes);
+    json_object_set(root, "unknown_reasons", h->reasons);
+    json_object_set(root, "findings", h->findings);
+    json_object_set_new(root, "untested", untested);
+    json_object_set_new(root, "moments", coverage_json(h->coverage));
+    json_object_set(root, "first_failure_seed", first_seed ? first_seed : json_null());
+    json_object_set_new(root, "wall_seconds", json_real(b->wall_seconds));
+    json_object_set_new(root, "events", json_integer((json_int_t)h->events));
+    json_object_set_new(root, "schedules_per_minute", json_real((double)b->totals.done / b->wall_seconds * 60));
+    json_object_set_new(root, "interrupted", json_boolean(interrupt_count));
+    json_object_set_new_nocheck(root, UNPRINTED,
+                                json_pack("{s:I, s:I, s:o, s:o}", "first_seed", (json_int_t)b->seeds.first, "ops_ok",
+                                          (json_int_t)h->ops_ok, "replays", replays_of_causes(h), "why_unknown",
+                                          result_text(why)));
+    return root;
 }
 
 void hunt_free(struct hunt *h) {
@@ -115,23 +179,52 @@ void hunt_free(struct hunt *h) {
     json_decref(h->causes);
     json_decref(h->reasons);
     json_decref(h->findings);
-    json_decref(h->moments);
-    json_decref(h->untested);
     coverage_free(h->coverage);
 }
 
-const char *hunt_why_unknown(const struct hunt *h) {
-    uint64_t tolerated = h->tolerates_unknown ? h->runs / 2 : 0;
-    const json_t *most_common = json_object_iter_value(json_object_iter(h->reasons));
-    if (*shard_gaps(h->shard)) return shard_gaps(h->shard);
-    if (h->shard && !shard_is_part(h->shard) && !h->for_ns && h->runs <= h->seeds.last - h->seeds.first)
-        return "the records of the shards lack some seeds; start the shards again";
-    if (h->unknown > tolerated) return json_string_at(most_common, "why");
-    if (json_array_size(h->untested)) return json_string_value(json_array_get(h->untested, 0));
-    return interrupt_count ? "interrupted" : h->runs == 0 ? "no run was completed" : "";
+/* The simple ones come last, since a node often still serves the exercises that it began with. A node for g-counter may
+ * accept negative numbers, too, so pn-counter is chosen only by the name of the program. */
+static const char *const workloads[] = {"broadcast",       "lin-kv",          "g-set", "g-counter",  "pn-counter",
+                                        "txn-list-append", "txn-rw-register", "kafka", "unique-ids", "echo"};
+
+static bool is_named_after(const char *program, const char *workload) {
+    char *name = xstrdup(basename(program));
+    for (char *at = name; (at = strchr(at, '_'));) *at = '-';
+    bool found = strstr(name, workload);
+    free(name);
+    return found;
 }
 
-enum verdict hunt_verdict(const struct hunt *h) {
-    if (h->failed) return h->failures[0].verdict == VERDICT_INVALID ? VERDICT_INVALID : VERDICT_UNKNOWN;
-    return *hunt_why_unknown(h) ? VERDICT_UNKNOWN : VERDICT_VALID;
+/* Sets *why to the reason if the run fails or is not valid. */
+static bool serves(const struct run_options *hunt, const char *workload, struct error *why) {
+    char *text = xformat("return maelstrom.trial \"%s\"", workload);
+    struct run_options o = {.scenario_name = workload,
+                            .scenario_text = bytes_str(text),
+                            .target = hunt->target,
+                            .world = "sim",
+                            .mutant = hunt->mutant,
+                            .seed = 1,
+                            .invariants = true,
+                            .interrupted = hunt->interrupted};
+    struct run_result result;
+    bool served = false;
+    if (run_once(&o, &result, why) == 0) {
+        for (const struct check_result *c = result.checks; c < result.checks + result.checks_count; c++)
+            served |= strcmp(c->name, "serves") == 0 && c->verdict == VERDICT_VALID;
+        error_set(why, "%s", result.why);
+        run_result_free(&result);
+    }
+    free(text);
+    return served;
+}
+
+const char *hunt_find_workload(const struct run_options *o, struct error *e) {
+    struct error why = {{0}};
+    for (int named = 1; named >= 0; named--) /* the name of the program saves time, but proves nothing */
+        for (size_t i = 0; i < sizeof workloads / sizeof *workloads && !(o->interrupted && *o->interrupted); i++)
+            if (is_named_after(target_of(o->target)->name, workloads[i]) == named && serves(o, workloads[i], &why))
+                return workloads[i];
+    error_set(e, "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. The last try: %s",
+              o->target, why.text);
+    return NULL;
 }

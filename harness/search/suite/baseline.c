@@ -1,38 +1,118 @@
 /* A baseline is a file with the figures of each test's runs. A figure has regressed if its median is worse by more than
- * the tolerance, and the difference is statistically significant. */
-#include "base/json.h"
-#include "harness/search/suite/suite_internal.h"
+ * the tolerance, and the difference is statistically significant.
+ *
+ * The key of a test is "PATH on TARGET in the WORLD world". PATH is relative to the file's folder, so that a test has
+ * the same key from every working directory. In files without "format", it is relative to the working directory of the
+ * suite that recorded them. */
+#include "harness/search/suite/suite.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <math.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define FILE_FORMAT 3 /* the version of the baseline file; files of version 1 have no "format" key */
 #define EDITION 2     /* of the definitions of the figures; tests of edition 1 have no "edition" key */
 #define FIGURE_VALUES_MAX 200u
-#define TOLERANCE_DEFAULT_PERCENT 5u
 #define SIGNIFICANCE_MIN 3.1 /* in standard deviations; noise exceeds this once in a thousand comparisons */
 
+/* Returns the absolute path of a file's folder, ending in a slash, or NULL if the folder does not exist. */
+static char *absolute_folder_of(const char *file) {
+    char *copy = xstrdup(file), *real = realpath(dirname(copy), NULL);
+    char *folder = real ? xformat("%s%s", real, real[1] ? "/" : "") : NULL;
+    free(real);
+    free(copy);
+    return folder;
+}
+
+/* Returns the path of `file` relative to the folder `base`. The name of a built-in scenario is returned unchanged. */
+static char *relative_path(const char *base, const char *file) {
+    char *folder = access(file, F_OK) == 0 ? absolute_folder_of(file) : NULL;
+    if (!folder) return xstrdup(file);
+    struct buffer path = {0};
+    const char *slash = strrchr(file, '/');
+    size_t shared = 0;
+    for (size_t i = 0; base[i] && base[i] == folder[i]; i++)
+        if (base[i] == '/') shared = i + 1;
+    for (const char *at = base + shared; *at; at++)
+        if (*at == '/') buffer_printf(&path, "../");
+    buffer_printf(&path, "%s%s", folder + shared, slash ? slash + 1 : file);
+    free(folder);
+    return (char *)path.data;
+}
+
+/* Counts the keys whose PATH exists relative to `folder`. PATH may contain " on ", so every occurrence is tried. */
+static size_t count_keys_with_files(const char *folder, json_t *tests) {
+    size_t count = 0;
+    for (void *at = json_object_iter(tests); at; at = json_object_iter_next(tests, at)) {
+        const char *key = json_object_iter_key(at);
+        for (const char *end = key; (end = strstr(end, " on ")); end++) {
+            char *path = xformat("%s%.*s", folder, (int)(end - key), key);
+            count += access(path, F_OK) == 0;
+            free(path);
+        }
+    }
+    return count;
+}
+
+/* Returns the baseline file's folder. For a file of format 1, returns the folder in which most keys name an existing
+ * file: the working directory, the file's folder, or one of its ancestors. */
+static char *baseline_folder(const char *path, json_t *baseline) {
+    json_t *tests = json_object_get(baseline, "tests");
+    char *own = absolute_folder_of(path), *best = NULL;
+    if (!own) own = xstrdup("/");
+    if (json_object_get(baseline, "format") || !(best = absolute_folder_of("."))) return own;
+    size_t most = count_keys_with_files(best, tests);
+    for (size_t size = strlen(own); size > 0; size--) {
+        own[size] = 0;
+        size_t count = own[size - 1] == '/' ? count_keys_with_files(own, tests) : 0;
+        if (count <= most) continue;
+        most = count;
+        free(best);
+        best = xstrdup(own);
+    }
+    free(own);
+    return best;
+}
+
+/* Returns the key of a test with this path. Replaces bytes that are not UTF-8, which a JSON key cannot hold. */
+static char *format_key(const char *path, const struct test *t) {
+    char *bytes = xformat("%s on %s in the %s world", path, t->options.target, t->options.world);
+    json_t *text = json_text(bytes);
+    char *key = xstrdup(json_string_value(text));
+    json_decref(text);
+    free(bytes);
+    return key;
+}
+
+static char *baseline_key(const char *folder, const json_t *baseline, const struct test *t) {
+    const json_t *tests = json_object_get(baseline, "tests");
+    char *path = relative_path(folder, t->file), *key = format_key(path, t);
+    free(path);
+    if (json_object_get(baseline, "format") || json_object_get(tests, key)) return key;
+    char *as_typed = format_key(t->file + (strncmp(t->file, "./", 2) ? 0 : 2), t); /* old files hold paths as typed */
+    bool found = json_object_get(tests, as_typed);
+    free(found ? key : as_typed);
+    return found ? as_typed : key;
+}
+
 int baseline_load(struct suite *s, struct error *e) {
-    const char *path = s->c->given[OPTION_BASELINE];
-    bool updating = s->c->given[OPTION_UPDATE_BASELINE];
+    const char *path = s->baseline_path;
     json_error_t where;
-    if (!path)
-        return updating || s->c->given[OPTION_TOLERANCE]
-                   ? error_set(e, "--tolerance and --update-baseline need --baseline FILE")
-                   : 0;
     FILE *in = fopen(path, "r");
     if (!in && errno != ENOENT) return error_set(e, "cannot read %s: %s", path, strerror(errno));
     if (!in) {
         s->baseline = json_pack("{s:s, s:i, s:{}}", "version", HARROW_VERSION, "format", FILE_FORMAT, "tests");
-        return cli_check_writable(path, e);
+        return result_check_writable(path, e);
     }
     bool empty = fscanf(in, "\xef\xbb\xbf") == EOF; /* skips a byte order mark */
     s->baseline = json_loadf(in, 0, &where);
     fclose(in);
     if (json_integer_at(s->baseline, "format") > FILE_FORMAT)
         return error_set(e, "%s was written by a newer release of harrow; use that, or name a new file", path);
-    if (json_is_object(json_object_get(s->baseline, "tests"))) return updating ? cli_check_writable(path, e) : 0;
+    if (json_is_object(json_object_get(s->baseline, "tests")))
+        return s->updates_baseline ? result_check_writable(path, e) : 0;
     return error_set(e,
                      "%s:%d: this is not a baseline file (%s); use one that harrow wrote (JSON in UTF-8), or name a "
                      "new file to record one",
@@ -43,8 +123,8 @@ int baseline_load(struct suite *s, struct error *e) {
 }
 
 bool baseline_is_first_edition(const struct suite *s, const struct test *t) {
-    if (!s->baseline || !t->file || s->c->given[OPTION_UPDATE_BASELINE]) return false;
-    char *folder = baseline_folder(s->c->given[OPTION_BASELINE], s->baseline);
+    if (!s->baseline || !t->file || s->updates_baseline) return false;
+    char *folder = baseline_folder(s->baseline_path, s->baseline);
     char *key = baseline_key(folder, s->baseline, t);
     const json_t *known = json_object_get(json_object_get(s->baseline, "tests"), key);
     free(key);
@@ -127,7 +207,7 @@ static bool shares_a_figure(const json_t *known, const struct test *t) {
 }
 
 static void compare_test(struct suite *s, struct test *t, const json_t *known) {
-    uint64_t tolerance = cli_number(s->c, OPTION_TOLERANCE, TOLERANCE_DEFAULT_PERCENT);
+    uint64_t tolerance = s->tolerance_percent;
     if (!shares_a_figure(known, t)) {
         t->baseline = VERDICT_UNKNOWN;
         buffer_printf(&t->compared, "nothing was compared: the file has none of the figures of this test; "
@@ -144,12 +224,12 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
 }
 
 static bool can_have_baseline(const struct test *t) {
-    return !t->error && !t->expected && !t->source.pinned.given[OPTION_SEED];
+    return !t->error && !t->expected && !t->source.pinned.has_seed;
 }
 
 static void compare_or_record_test(struct suite *s, struct test *t, const char *key) {
     json_t *tests = json_object_get(s->baseline, "tests");
-    const json_t *known = s->c->given[OPTION_UPDATE_BASELINE] ? NULL : json_object_get(tests, key);
+    const json_t *known = s->updates_baseline ? NULL : json_object_get(tests, key);
     uint64_t valid = t->counts[OUTCOME_VALID];
     if (known && valid) {
         compare_test(s, t, known);
@@ -172,7 +252,7 @@ static void compare_or_record_test(struct suite *s, struct test *t, const char *
  * file, so adding to it needs --update-baseline. */
 static bool may_record(const struct suite *s, const char *folder) {
     const json_t *tests = json_object_get(s->baseline, "tests");
-    bool may = s->c->given[OPTION_UPDATE_BASELINE] || json_object_size(tests) == 0;
+    bool may = s->updates_baseline || json_object_size(tests) == 0;
     for (size_t i = 0; i < s->count && !may; i++) {
         char *key = can_have_baseline(s->tests[i]) ? baseline_key(folder, s->baseline, s->tests[i]) : NULL;
         may = key && json_object_get(tests, key);
@@ -182,7 +262,7 @@ static bool may_record(const struct suite *s, const char *folder) {
 }
 
 int baseline_compare(struct suite *s, struct error *e) {
-    const char *path = s->c->given[OPTION_BASELINE];
+    const char *path = s->baseline_path;
     char *folder = baseline_folder(path, s->baseline);
     s->baseline_unrelated = !may_record(s, folder);
     for (size_t i = 0; i < s->count; i++) {
@@ -199,7 +279,7 @@ int baseline_compare(struct suite *s, struct error *e) {
 
 void baseline_describe(const struct suite *s, struct buffer *out) {
     size_t known = json_object_size(json_object_get(s->baseline, "tests"));
-    buffer_printf(out, "baseline %s: ", s->c->given[OPTION_BASELINE]);
+    buffer_printf(out, "baseline %s: ", s->baseline_path);
     if (s->compared)
         buffer_printf(out, "compared %lu of its %zu test%s", s->compared, known, plural(known));
     else

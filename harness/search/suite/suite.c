@@ -1,20 +1,212 @@
-/* harrow test: runs the seeds of a suite's tests on several processes, and decides the exit status. */
-#include "harness/search/suite/suite_internal.h"
+/* Turns files and folders into tests, and runs their seeds. A file that cannot be loaded becomes a test with an
+ * error. */
+#include "harness/search/suite/suite.h"
 
+#include <fnmatch.h>
+#include <fts.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 
 #include "base/clock.h"
+#include "base/embedded.h"
+#include "targets/node/catalogue.h"
 
-/* Limits for each test in a suite with --for. */
-#define TIMED_REPORTS_MAX 10u     /* later failures are listed, but get no report */
-#define TIMED_BROKEN_RUNS_MAX 10u /* after this many refused or crashed runs, the test stops */
+#define SEEDS_MAX UINT64_C(1000000000)
+#define TEST_WEIGHT_MAX 4u
+#define TIMED_REPORTS_MAX 10u     /* with --for, later failures of a test are listed, but get no report */
+#define TIMED_BROKEN_RUNS_MAX 10u /* with --for, a test stops after this many refused or crashed runs */
+
+static struct test *add_test(struct suite *s, const char *file, const char *error) {
+    struct test *t = xmalloc(sizeof *t);
+    *t = (struct test){.file = xstrdup(file),
+                       .name = xstrdup(file),
+                       .error = error ? xstrdup(error) : NULL,
+                       .weight = 1,
+                       .figures = json_object(),
+                       .baseline = VERDICT_VALID};
+    ARRAY_ROOM(s->tests, s->count, s->capacity);
+    return s->tests[s->count++] = t;
+}
+
+static void choose_seeds(const struct suite *s, struct test *t) {
+    struct seed_range range = {1, 3};
+    if (s->baseline_path) range.last = s->batch.real_time ? 10 : 30;
+    if (s->batch.for_ns) range.last = SEEDS_MAX;
+    if (s->batch.has_seeds) range = s->batch.seeds;
+    if (t->source.seed_known) range.first = range.last = t->options.seed;
+    t->options.seed = range.first;
+    t->seeds = range.last - range.first < SEEDS_MAX ? range.last - range.first + 1 : SEEDS_MAX;
+}
+
+/* Loads a scenario and adds it as a test. If `script` is not NULL, sets *script, which the caller frees. */
+static struct test *load_test(struct suite *s, const char *file, const struct run_request *r, struct script **script) {
+    struct error e = {{0}};
+    struct source source;
+    if (s->batch.load_source(&source, file, &e)) return add_test(s, file, e.text);
+    struct test *t = add_test(s, source.name, NULL);
+    t->source = source;
+    t->options = source_options(&t->source, r);
+    choose_seeds(s, t);
+    if (scenario_check(&t->options, script, &e) || !target_get(t->options.target, &e)) t->error = xstrdup(e.text);
+    return t;
+}
+
+/* If the scenario expects to catch a mutant, adds a test with that mutant, unless --mutant or --target excludes it. */
+static void add_expectation(struct suite *s, struct test *t, const struct expectation *x) {
+    const struct mutant *m = mutant_find(x->mutant);
+    bool on_target = !*x->target || strcmp(x->target, t->options.target) == 0;
+    if (*x->mutant && !m) {
+        t->error = xformat("%s: expect: there is no mutant \"%s\"; `harrow mutants` lists them", t->file, x->mutant);
+    } else if (on_target && strcmp(x->mutant, t->options.mutant) == 0) {
+        if (!t->expected) t->expected = xstrdup(x->check);
+    } else if (m && on_target && !s->batch.request.options.mutant) {
+        struct run_request with_mutant = s->batch.request;
+        const struct protocol *p;
+        with_mutant.options.mutant = m->id;
+        if (with_mutant.options.target && target_find(t->options.target, m->id, &p, &m, NULL)) return;
+        struct test *planted = load_test(s, t->file, &with_mutant, NULL);
+        free(planted->name);
+        planted->name = xformat("%s with %s", t->file, x->mutant);
+        planted->expected = xstrdup(x->check);
+    }
+}
+
+static void test_free(struct test *t) {
+    for (size_t n = 0; n < t->results_count; n++) {
+        free(t->results[n].check);
+        free(t->results[n].why);
+        free(t->results[n].run);
+    }
+    scenario_source_free(&t->source);
+    json_decref(t->figures);
+    json_decref(t->findings);
+    void *const owned[] = {t->file, t->name, t->error, t->expected, t->results, t->compared.data, t};
+    for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
+}
+
+/* Returns what the scenario needs and the test's target or world lacks, or NULL. The caller frees it. */
+static char *unmet_need(const struct test *t, const struct scenario *scenario) {
+    const struct target *target = target_of(t->options.target);
+    if (scenario_needs_program(scenario) && !target->is_program) return xstrdup("a node program");
+    if (scenario->operation && !target_has_operation(target, scenario->operation))
+        return xformat("a target file with the operation `%s`", scenario->operation);
+    if (scenario->needs & FAULT_CORRUPTION && target->is_program) return xstrdup("messages that can be corrupted");
+    if (scenario->needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
+        return xstrdup(fault_capability(FAULT_SETTINGS));
+    if (scenario->needs & FAULT_NEW_CLUSTER && !target->restores) return xstrdup(fault_capability(FAULT_NEW_CLUSTER));
+    if (scenario->needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return xstrdup("all nodes on one machine");
+    if ((scenario->needs >> FAULT_MEMBERS & 1 || scenario->world.spares) && !target->changes_members)
+        return xstrdup("a target whose members can change");
+    bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
+    return scenario->needs >> FAULT_PREEMPT & 1 && !can_preempt ? xstrdup(fault_capability(1u << FAULT_PREEMPT)) : NULL;
+}
+
+/* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail. */
+static void add_file(struct suite *s, const char *file, bool is_named) {
+    struct script *script = NULL;
+    struct test *t = load_test(s, file, &s->batch.request, &script);
+    char *need = is_named || t->error ? NULL : unmet_need(t, script_scenario(script));
+    if (need) {
+        fprintf(stderr, "left out %s: it needs %s\n", file, need);
+        free(need);
+        test_free(s->tests[--s->count]);
+        script_free(script);
+        return;
+    }
+    if (!t->error) t->note = scenario_size_warning(script_scenario(script), t->options.target);
+    for (size_t i = 0; !t->error && i < script_scenario(script)->expectations_count; i++)
+        add_expectation(s, t, &script_scenario(script)->expectations[i]);
+    script_free(script);
+}
+
+static int compare_entry_names(const FTSENT **a, const FTSENT **b) {
+    return strcmp((*a)->fts_name, (*b)->fts_name);
+}
+
+static void add_folder(struct suite *s, const char *path) {
+    struct error e;
+    size_t before = s->count;
+    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)path, NULL}, FTS_LOGICAL | FTS_NOCHDIR, compare_entry_names);
+    for (FTSENT *entry; tree && (entry = fts_read(tree));) {
+        if (entry->fts_info == FTS_D) {
+            /* The Lua files beside a run database belong to runs, and are not tests. */
+            bool skipped = entry->fts_name[0] == '.' || folder_has(entry->fts_path, "harrow.db") ||
+                           folder_has(entry->fts_path, RUNDB_RUN_FILE);
+            if (entry->fts_level > 0 && skipped) fts_set(tree, entry, FTS_SKIP);
+        } else if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR) {
+            error_set(&e, "cannot read the folder %s: %s", entry->fts_path, strerror(entry->fts_errno));
+            add_test(s, entry->fts_path, e.text);
+        } else if (entry->fts_info != FTS_DP && fnmatch("*.lua", entry->fts_name, FNM_PERIOD) == 0) {
+            add_file(s, entry->fts_path, false);
+        }
+    }
+    if (tree) fts_close(tree);
+    error_set(&e, "the folder %s contains no scenario (*.lua)", path);
+    if (s->count == before) add_test(s, path, e.text);
+}
+
+static void add_builtin_scenarios(struct suite *s) {
+    for (size_t i = 0; i < embedded_files_count; i++)
+        if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name, false);
+}
+
+static void add_argument(struct suite *s, const char *argument) {
+    struct stat info;
+    bool exists = stat(argument, &info) == 0;
+    if (exists && S_ISDIR(info.st_mode))
+        add_folder(s, argument);
+    else if (!exists && (strcmp(argument, "scenarios") == 0 || strcmp(argument, "scenarios/") == 0))
+        add_builtin_scenarios(s);
+    else
+        add_file(s, argument, true);
+}
+
+/* Raises each test's weight, which is its share of the --for time, by one for each stored failure of its scenario. */
+static void set_weights(struct suite *s) {
+    struct run_info *runs = NULL;
+    size_t count = 0;
+    if (store_list_runs(s->batch.store, &runs, &count, NULL)) return;
+    for (struct test **t = s->tests; t < s->tests + s->count; t++)
+        for (size_t i = 0; i < count && !(*t)->error && (*t)->weight < TEST_WEIGHT_MAX; i++)
+            (*t)->weight += strcmp(runs[i].verdict, "invalid") == 0 && strcmp(runs[i].scenario_path, (*t)->file) == 0;
+    run_infos_free(runs, count);
+}
+
+int suite_load(struct suite *s, const char *const *paths, size_t count) {
+    const struct run_batch *b = &s->batch;
+    struct error *e = &s->error;
+    if (s->baseline_path && baseline_load(s, e)) return -1;
+    if (!s->batch.for_ns && b->seeds.last - b->seeds.first >= SEEDS_MAX)
+        return error_set(e,
+                         "--seeds needs both limits and at most a billion seeds, as in --seeds 1..300; or add --for");
+    for (size_t i = 0; i < count; i++) add_argument(s, paths[i]);
+    if (count == 0) add_builtin_scenarios(s);
+    for (size_t i = 0; i < s->count; i++)
+        if (!s->tests[i]->error && prepare_process(&s->tests[i]->options, e)) return -1;
+    for (size_t i = 0; i < s->count; i++) {
+        struct test *t = s->tests[i];
+        uint64_t first = 0, step = shard_is_part(b->shard) ? b->shard->count : 1;
+        while (first < t->seeds && !shard_owns(b->shard, (uint64_t)i << 32 | first)) first++;
+        t->due = (t->seeds - first + step - 1) / step;
+        if (!t->error) shard_add_input(b->shard, &t->options);
+    }
+    if (s->batch.for_ns) set_weights(s);
+    return shard_open(b->shard, b->out, e);
+}
+
+void suite_free(struct suite *s) {
+    for (size_t i = 0; i < s->count; i++) test_free(s->tests[i]);
+    free(s->tests);
+    if (s->progress) munmap(s->progress, (s->count + 1) * sizeof *s->progress);
+    json_decref(s->baseline);
+}
 
 /* Returns whether test a should get a worker before test b. Spreads the workers, so a hung test blocks no others. */
 static bool has_priority(const struct suite *s, const struct test *a, const struct test *b) {
     const struct test_progress *x = a->progress, *y = b->progress;
-    if (!s->timed) return x->running < y->running;
+    if (!s->batch.for_ns) return x->running < y->running;
     if (!x->spent_ns != !y->spent_ns) return x->spent_ns ? y->running > 0 : x->running == 0;
     return x->spent_ns ? x->spent_ns / a->weight < y->spent_ns / b->weight : x->running < y->running;
 }
@@ -33,7 +225,7 @@ static uint64_t claim_next_seed(void *ctx) {
         struct test_progress *p = s->tests[best]->progress;
         uint64_t seed = p->started;
         if (seed == s->tests[best]->seeds || !atomic_compare_exchange_strong(&p->started, &seed, seed + 1)) continue;
-        if (!shard_wants(s->c->shard, (uint64_t)best << 32 | seed)) continue;
+        if (!shard_wants(s->batch.shard, (uint64_t)best << 32 | seed)) continue;
         p->running++;
         return (uint64_t)best << 32 | seed;
     }
@@ -49,22 +241,21 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     const struct suite *s = ctx;
     const struct test *t = s->tests[index >> 32];
     uint64_t start_ns = monotonic_ns();
-    bool storing = s->c->given[OPTION_OUT];
     struct run_options o = t->options;
     struct measured measured;
     o.seed += (uint32_t)index;
-    o.report = storing && cli_real_time(s->c);
-    if (storing || s->baseline)
-        worker_measure(cli_rundb_path(s->c), &o, baseline_is_first_edition(s, t), interrupted, out, &measured);
+    o.report = s->stores && s->batch.real_time;
+    if (s->stores || s->baseline)
+        worker_measure(s->batch.store, &o, baseline_is_first_edition(s, t), interrupted, out, &measured);
     else
-        worker_run(cli_rundb_path(s->c), &o, o.seed, interrupted, out, NULL);
+        worker_run(s->batch.store, &o, o.seed, interrupted, out, NULL);
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
     t->progress->spent_ns += monotonic_ns() - start_ns;
-    bool needs_report = storing && !o.report && !*interrupted && outcome_of(t, out) == OUTCOME_INVALID;
-    if (needs_report && (!s->timed || t->progress->reports++ < TIMED_REPORTS_MAX)) {
+    bool needs_report = s->stores && !o.report && !*interrupted && outcome_of(t, out) == OUTCOME_INVALID;
+    if (needs_report && (!s->batch.for_ns || t->progress->reports++ < TIMED_REPORTS_MAX)) {
         struct pool_report stored = {0};
         o.report = true;
-        worker_run(cli_rundb_path(s->c), &o, o.seed, interrupted, &stored, NULL);
+        worker_run(s->batch.store, &o, o.seed, interrupted, &stored, NULL);
         if (stored.verdict == VERDICT_INVALID) memcpy(out->run, stored.run, sizeof out->run);
     }
     t->progress->running--;
@@ -73,6 +264,11 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
 static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *detail) {
     const struct suite *s = ctx;
     return (uint32_t)r->index < s->tests[r->index >> 32]->seeds;
+}
+
+static void announce(const struct suite *s, struct test *t) {
+    if (!t->announced) s->on_test(s->ctx, t);
+    t->announced = true;
 }
 
 static void on_report(void *ctx, const struct pool_report *r) {
@@ -92,130 +288,34 @@ static void on_report(void *ctx, const struct pool_report *r) {
     t->counts[outcome]++;
     t->ops_ok += r->ops_ok;
     t->seconds += r->wall_seconds;
-    s->done++;
     s->unknown += outcome == OUTCOME_UNKNOWN && !t->expected;
     if (outcome == OUTCOME_VALID && r->measured) baseline_add_run(t, r);
-    uint64_t broken = t->counts[OUTCOME_CRASHED] + t->counts[OUTCOME_REFUSED];
-    if (s->timed && (outcome == OUTCOME_EXPECTED || broken >= TIMED_BROKEN_RUNS_MAX)) t->progress->closed = true;
-    if (t->done == t->due) test_print(s, t);
+    if (s->batch.for_ns && (outcome == OUTCOME_EXPECTED || test_broken_runs(t) >= TIMED_BROKEN_RUNS_MAX))
+        t->progress->closed = true;
+    if (t->done == t->due) announce(s, t);
 }
 
-/* Rewrites the JUnit file regularly, so that it is current even after kill -9. A pipe is written only once, at the
- * end. */
 static void on_tick(void *ctx) {
-    struct suite *s = ctx;
-    struct stat info;
-    const char *junit = s->c->given[OPTION_JUNIT];
-    uint64_t now_ns = monotonic_ns();
-    if (s->interrupts_seen != interrupt_count) {
-        s->interrupts_seen = interrupt_count;
-        s->next_junit_ns = 0;
-        suite_print_running(s);
-    }
-    progress_line_text(&s->line, "%lu runs in %.0f s", s->done, progress_line_seconds(&s->line));
-    if (!junit || now_ns < s->next_junit_ns) return;
-    if (lstat(junit, &info) || S_ISREG(info.st_mode))
-        suite_write_junit(s, NULL); /* only the final write reports errors */
-    s->next_junit_ns = now_ns + NS_PER_S / 2 + 50 * (monotonic_ns() - now_ns);
+    const struct suite *s = ctx;
+    s->on_tick(s->ctx);
+    progress_line_text(&s->batch.line, "%lu runs in %.0f s", s->batch.totals.done,
+                       progress_line_seconds(&s->batch.line));
 }
 
-bool test_is_complete(const struct suite *s, const struct test *t) {
-    bool stopped = interrupt_count || *shard_gaps(s->c->shard);
-    return !t->error && (t->done == t->due || (s->timed && s->ended && t->done && !stopped));
-}
-
-enum verdict test_expectation(const struct test *t) {
-    if (!t->expected || t->counts[OUTCOME_EXPECTED]) return VERDICT_VALID;
-    if (t->due < t->seeds) return VERDICT_VALID; /* another shard may have the failure, so the merge decides */
-    return t->counts[OUTCOME_VALID] == t->seeds ? VERDICT_INVALID : VERDICT_UNKNOWN;
-}
-
-/* Returns the test's verdict, ignoring unknown runs; --max-unknown limits their share of the whole suite instead. */
-static enum verdict verdict_without_unknown_runs(const struct suite *s, const struct test *t) {
-    bool finished = test_is_complete(s, t) && !t->counts[OUTCOME_CRASHED] && !t->counts[OUTCOME_REFUSED];
-    if (t->counts[OUTCOME_INVALID]) return VERDICT_INVALID;
-    return finished ? verdict_merge(test_expectation(t), t->baseline) : VERDICT_UNKNOWN;
-}
-
-enum verdict test_verdict(const struct suite *s, const struct test *t) {
-    bool unknown = t->counts[OUTCOME_UNKNOWN] && !t->expected;
-    return verdict_merge(verdict_without_unknown_runs(s, t), unknown ? VERDICT_UNKNOWN : VERDICT_VALID);
-}
-
-bool suite_has_too_many_unknown(const struct suite *s) {
-    return s->unknown * 100 > s->done * s->c->number[OPTION_MAX_UNKNOWN];
-}
-
-static int finish_suite(struct suite *s) {
-    struct error e = {{0}};
-    enum verdict verdict = suite_has_too_many_unknown(s) ? VERDICT_UNKNOWN : VERDICT_VALID;
-    bool crashed = false, refused = false;
-    for (size_t i = 0; i < s->count; i++) test_print(s, s->tests[i]);
-    int write_failed = s->baseline && baseline_compare(s, &e);
-    if (s->baseline_unused || *shard_gaps(s->c->shard)) verdict = verdict_merge(verdict, VERDICT_UNKNOWN);
-    for (size_t i = 0; i < s->count; i++) {
-        const struct test *t = s->tests[i];
-        verdict = verdict_merge(verdict, verdict_without_unknown_runs(s, t));
-        crashed |= t->counts[OUTCOME_CRASHED] > 0;
-        refused |= t->error || t->counts[OUTCOME_REFUSED];
-    }
-    if (s->c->given[OPTION_OUT]) {
-        suite_log(s);
-        write_failed |= interrupt_count < 2 && cli_write_index(s->c, &e);
-        cli_warn_if_rundb_large(s->c);
-    }
-    suite_print_end(s, verdict);
-    int status = cli_verdict_status(verdict);
-    if (verdict != VERDICT_INVALID && (crashed || refused)) status = crashed ? EXIT_INTERNAL : EXIT_USAGE;
-    return write_failed ? cli_write_failed(status, s->c, &e) : status;
-}
-
-static int run_suite(struct suite *s, struct test_progress *shared) {
-    struct pool p = {.jobs = cli_jobs(s->c),
-                     .count = (uint64_t)s->count << 32,
-                     .deadline_wall_ns = s->timed ? monotonic_ns() + s->c->number[OPTION_FOR] : 0,
+int suite_run(struct suite *s) {
+    struct pool p = {.count = (uint64_t)s->count << 32,
                      .claim = claim_next_seed,
                      .work = run_seed,
                      .on_report = on_report,
                      .on_tick = on_tick,
-                     .shard = s->c->shard,
                      .restore = restore_seed,
                      .ctx = s};
+    s->progress = shared_calloc((s->count + 1) * sizeof *s->progress);
     for (size_t i = 0; i < s->count; i++) {
-        s->tests[i]->progress = &shared[i];
-        if (s->tests[i]->error) test_print(s, s->tests[i]);
+        s->tests[i]->progress = &s->progress[i];
+        if (s->tests[i]->error) announce(s, s->tests[i]);
     }
-    catch_interrupts();
-    s->next_junit_ns = 0;
-    int failed = pool_run(&p, &s->error);
-    progress_line_clear(&s->line);
-    s->ended = true;
-    return failed ? cli_fail(EXIT_INTERNAL, s->c, &s->error) : finish_suite(s);
-}
-
-static int prepare_suite(struct suite *s, struct error *e) {
-    const struct cli *c = s->c;
-    return (c->given[OPTION_SUMMARY] && cli_check_writable(c->given[OPTION_SUMMARY], e)) || baseline_load(s, e) ||
-           suite_load(s, e) || ((cli_real_time(c) || c->given[OPTION_OUT]) && cli_check_rundb(c, e));
-}
-
-static int test_scenarios(struct cli *c) {
-    struct error e = {{0}};
-    struct suite s = {.c = c, .timed = c->given[OPTION_FOR]};
-    if (c->given[OPTION_JUNIT] && cli_check_writable(c->given[OPTION_JUNIT], &e)) return cli_fail(EXIT_USAGE, c, &e);
-    on_tick(&s);
-    progress_line_start(&s.line, c);
-    bool refused = prepare_suite(&s, &s.error);
-    size_t size = (s.count + 1) * sizeof(struct test_progress);
-    void *shared = shared_calloc(size);
-    int status = refused ? cli_fail(EXIT_USAGE, c, &s.error) : run_suite(&s, shared);
-    if (c->given[OPTION_JUNIT] && suite_write_junit(&s, &e)) status = cli_write_failed(status, c, &e);
-    if (suite_write_summary(&s, &e) && !refused) status = cli_write_failed(status, c, &e);
-    munmap(shared, size);
-    suite_free(&s);
-    return status;
-}
-
-int command_test(struct cli *c) {
-    return cli_run_shard(c, test_scenarios);
+    if (batch_run(&s->batch, p, &s->error)) return -1;
+    for (size_t i = 0; i < s->count; i++) announce(s, s->tests[i]);
+    return 0;
 }

@@ -1,12 +1,97 @@
-/* suite: `harrow test`, which runs scenarios as a regression suite.
+/* A suite runs scenarios as regression tests.
  *
- *   load.c      finds the scenarios, and makes tests of them
- *   suite.c     distributes their seeds to the workers, and decides the exit status
- *   baseline.c  compares their figures with those of an earlier suite
- *   keys.c      finds a test in a baseline file
- *   report.c    prints the results as text, as JSON, and as test cases for CI servers */
+ *   suite.c     finds the scenarios, makes tests of them, and distributes their seeds to the workers
+ *   verdicts.c  judges the tests, and returns the results as JSON
+ *   baseline.c  compares their figures with those of an earlier suite */
 #pragma once
 
-#include "harness/cli/cli.h"
+#include "harness/search/run_batch.h"
 
-int command_test(struct cli *c);
+enum outcome {
+    OUTCOME_NONE,
+    OUTCOME_CRASHED,
+    OUTCOME_REFUSED,
+    OUTCOME_INVALID,
+    OUTCOME_UNKNOWN,
+    OUTCOME_EXPECTED,
+    OUTCOME_VALID,
+    OUTCOMES
+};
+
+struct seed_result {
+    enum outcome outcome; /* OUTCOME_NONE until the run ends */
+    double seconds;
+    char *check, *why, *run; /* all three are NULL for a valid run */
+};
+
+struct test_progress { /* the counters of a test, in memory that is shared with the workers */
+    _Atomic uint64_t started, running, spent_ns, reports;
+    _Atomic bool closed; /* the workers must start no more seeds of this test */
+};
+
+struct test { /* a scenario with its options */
+    char *file, *name;
+    char *error;      /* why the test cannot run, or NULL */
+    const char *note; /* a warning about its scenario, or NULL */
+    struct source source;
+    struct run_options options; /* options.seed is the first seed */
+    uint64_t seeds, weight;
+    uint64_t due;   /* how many of the seeds belong to this shard; without --shard, all */
+    char *expected; /* the check that must fail; "" for any check; NULL if the runs must be valid */
+    struct test_progress *progress;
+    struct seed_result *results; /* indexed by seed minus first seed */
+    size_t results_count, results_capacity;
+    uint64_t done, counts[OUTCOMES], ops_ok, ops_ok_min;
+    double seconds;
+    json_t *findings;       /* as findings_collect sets it */
+    json_t *figures;        /* maps each figure to its values in the valid runs */
+    struct buffer compared; /* the result of the comparison with the baseline, as text */
+    enum verdict baseline;
+    bool uncompared; /* nothing was compared with the baseline; `compared` says why */
+    bool announced;  /* suite.on_test has been called */
+};
+
+struct suite {
+    struct run_batch batch;
+    bool stores; /* keep the run and the report of each failure */
+    uint64_t unknown_max_percent;
+    const char *baseline_path; /* may be NULL */
+    bool updates_baseline;
+    uint64_t tolerance_percent;
+    void (*on_test)(void *ctx, const struct test *t); /* called once for each test, when it has ended or cannot run */
+    void (*on_tick)(void *ctx);
+    void *ctx;
+
+    /* The functions below set the remaining members. */
+    struct test **tests;
+    size_t count, capacity;
+    struct test_progress *progress; /* of each test */
+    uint64_t unknown;
+    json_t *baseline;
+    uint64_t compared, recorded; /* how many tests were compared with the baseline, and recorded in it */
+    bool baseline_unrelated;     /* the baseline has tests, but none of this suite */
+    bool baseline_unused;        /* no test was compared or recorded */
+    struct error error;          /* the error that stopped the whole suite, or "" */
+};
+
+/* Loads the baseline, and the scenarios in these files and folders. Without paths, loads the built-in scenarios. */
+int suite_load(struct suite *s, const char *const *paths, size_t count); /* these two set s->error */
+int suite_run(struct suite *s);
+void suite_free(struct suite *s);
+
+/* These return the results so far; verdicts.c describes the unprinted parts. `with_runs` lists every seed there. */
+json_t *test_json(const struct suite *s, const struct test *t, bool with_runs);
+json_t *suite_json(const struct suite *s, bool with_runs);
+int suite_status(const struct suite *s);
+static inline uint64_t test_broken_runs(const struct test *t) {
+    return t->counts[OUTCOME_CRASHED] + t->counts[OUTCOME_REFUSED];
+}
+bool test_is_complete(const struct suite *s, const struct test *t);
+
+int baseline_load(struct suite *s, struct error *e);
+/* Whether the baseline has this test with the first edition of the figures. It is then measured alike. */
+bool baseline_is_first_edition(const struct suite *s, const struct test *t);
+void baseline_add_run(struct test *t, const struct pool_report *r);
+json_t *baseline_medians(const struct test *t);
+int baseline_compare(struct suite *s, struct error *e);            /* compares the tests, and saves the new ones */
+void baseline_describe(const struct suite *s, struct buffer *out); /* appends a summary; call baseline_compare first */

@@ -126,7 +126,7 @@ static void a_scenario_can_pin_its_run_and_the_command_line_overrides_it(void **
     c.number[OPTION_SEED] = 8;
     o = cli_source_options(&s, &c);
     assert_int_equal(o.seed, 8);
-    cli_source_free(&s);
+    scenario_source_free(&s);
 }
 
 static void a_wrong_pragma_is_an_error_that_names_the_file(void **state) {

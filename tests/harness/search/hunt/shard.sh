@@ -70,6 +70,13 @@ sed -i '3,$d' compared/*/shard.jsonl
 run "${compare[@]}"
 expect_says "a comparison resumes" "$err" 'resumed +1 run '
 expect "a shard has all targets of its seeds" [ "$(indices compared/*/shard.jsonl)" = "0 1 4 5" ]
+record=compared/shard-1-of-2/shard.jsonl
+sed -i '2s/"latencies_count":[0-9]*/"latencies_count":99999/' $record
+run "${compare[@]}"
+expect_says "a run with damaged figures is repeated" "$err" 'resumed +3 runs '
+sed -i '1s/"format":2/"format":3/' $record
+expect_refused "a record of another format is not resumed" 'another format' "${compare[@]}"
+expect_refused "nor merged" 'another format' merge compared --out merged
 
 small=(hunt good.lua --seeds 1..10 --out auto --shard)
 SLURM_ARRAY_TASK_ID=2 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_MAX=7 SLURM_ARRAY_TASK_COUNT=8 run "${small[@]}" auto

@@ -72,6 +72,12 @@ expect_unknown "half of a suite" 'missing: shard 2 of 2' suite/shard-1-of-2
 cp -r suite twice
 expect_unknown "a suite with a repeated shard" 'repeated: ' suite twice/shard-1-of-2
 
+cp own.lua $'odd\xff.lua'
+run test $'odd\xff.lua' --time 1 --seeds 1 --json
+expect_says "a suite's text shows a byte that is not UTF-8" "$err" '^odd\\xff\.lua '
+expect_says "its JSON replaces that byte" "$out" '"scenario": "odd\?\.lua"'
+expect "and lacks what only the text needs" [ "$(grep -c ops_ok_mean <<<"$out")" = 0 ]
+
 compare=(compare own.lua --time 1 --seeds 1..2 --targets "raft,vr")
 run "${compare[@]}" --csv
 whole=$(grep -v cpu_per_op <<<"$out") # that figure is measured in real time
@@ -79,6 +85,9 @@ shards 2 compared "${compare[@]}"
 run merge compared --out table --csv
 expect_status "a merged comparison is valid" 0
 expect "it has the figures of one comparison" [ "$(grep -v cpu_per_op <<<"$out")" = "$whole" ]
+stable() { sed '/cpu_per_op/,/}/d' "$1"; }
+run "${compare[@]}" --out one
+expect "and its JSON file" [ "$(stable table/compare.json)" = "$(stable one/compare.json)" ]
 run merge compared/shard-1-of-2 --out table
 expect_status "half of a comparison is unknown" 2
 

@@ -1,0 +1,407 @@
+/* harrow check and harrow convert: the commands on a history from a file or from the run database. harrow check uses
+ * the public library of checkers (checkers/harrow-check.h).
+ *
+ * The argument may be a folder that holds one run, a Jepsen test, or several Jepsen tests. In a test, `latest` names
+ * the run: it is a symbolic link, or a text file if the link was lost in copying. Jepsen moves this link only when a
+ * history is complete, so an aborted run may be later. */
+#include "harness/cli/cli.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "checkers/harrow-check.h"
+#include "checkers/synonyms.h"
+
+#define SEARCH_DEPTH_MAX 3 /* deep enough for Jepsen's layout, store/TEST/RUN */
+
+static bool is_folder(const char *path) {
+    struct stat info;
+    return stat(path, &info) == 0 && S_ISDIR(info.st_mode);
+}
+
+static char *join_path(const char *folder, const char *name) {
+    size_t size = strlen(folder);
+    return xformat("%s%s%s", folder, size && folder[size - 1] == '/' ? "" : "/", name);
+}
+
+static char *find_history_in(const char *folder) {
+    static const char *const names[] = {"history.edn",    "history.jsonl",    "history.json",    "history.txt",
+                                        "history.edn.gz", "history.jsonl.gz", "history.json.gz", "history.txt.gz",
+                                        "jepsen.log",     "test.jepsen"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        char *path = join_path(folder, names[i]);
+        if (access(path, F_OK) == 0 && !is_folder(path)) return path;
+        free(path);
+    }
+    return history_is_etcd_report(folder) ? xstrdup(folder) : NULL;
+}
+
+/* Returns the sibling folder that the text file `latest` names, or NULL. */
+static char *folder_named_by_latest(const char *folder) {
+    char name[1024] = "", *path = join_path(folder, "latest");
+    FILE *file = is_folder(path) ? NULL : fopen(path, "re");
+    if (file && !fgets(name, sizeof name, file)) *name = 0;
+    if (file) fclose(file);
+    name[strcspn(name, "\r\n")] = 0;
+    free(path);
+    path = *name ? join_path(folder, name) : NULL;
+    if (path && is_folder(path)) return path;
+    free(path);
+    return NULL;
+}
+
+static char *find_history_below(const char *folder, int depth, bool by_latest);
+
+/* Compares the names of the folders that contain two files. */
+static int compare_run_names(const char *a, const char *b) {
+    return strverscmp(basename(dirname(strdupa(a))), basename(dirname(strdupa(b))));
+}
+
+/* Returns the history of the run whose name sorts last. Jepsen names runs by their time. */
+static char *find_newest_history(const char *folder, int depth, bool by_latest) {
+    struct dirent **entries = NULL;
+    int count = scandir(folder, &entries, NULL, versionsort);
+    char *best = NULL;
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        bool is_link = strcmp(name, "latest") == 0 || strcmp(name, "current") == 0;
+        char *path = *name == '.' || (is_link && !by_latest) ? NULL : join_path(folder, name);
+        char *found = path && is_folder(path) ? find_history_below(path, depth + 1, by_latest) : NULL;
+        free(path);
+        free(entries[i]);
+        bool newer = found && (!best || compare_run_names(found, best) >= 0);
+        free(newer ? best : found);
+        if (newer) best = found;
+    }
+    free(entries);
+    return best;
+}
+
+static char *find_history_below(const char *folder, int depth, bool by_latest) {
+    char *found = find_history_in(folder), *latest = NULL;
+    if (found || depth == SEARCH_DEPTH_MAX) return found;
+    if (!by_latest) return find_newest_history(folder, depth, false);
+    latest = join_path(folder, "latest");
+    if (is_folder(latest)) found = find_history_below(latest, depth + 1, true);
+    free(latest);
+    latest = found ? NULL : folder_named_by_latest(folder);
+    if (latest) found = find_history_below(latest, depth + 1, true);
+    free(latest);
+    return found ? found : find_newest_history(folder, depth, true);
+}
+
+static bool is_of_aborted_run(const char *file) {
+    const char *name = strrchr(file, '/');
+    return name && (strcmp(name, "/jepsen.log") == 0 || strcmp(name, "/test.jepsen") == 0);
+}
+
+/* An older run must not pass for one that was aborted. */
+static char *find_history(const char *folder) {
+    char *newest = find_history_below(folder, 0, false);
+    if (newest && is_of_aborted_run(newest)) return newest;
+    free(newest);
+    return find_history_below(folder, 0, true);
+}
+
+static void note_choice_of_file(const char *folder, const char *file, struct history *h) {
+    char *newest = find_history_below(folder, 0, false), *real = realpath(file, NULL);
+    if (is_of_aborted_run(file))
+        history_caveat(h, "the run has only a jepsen.log, so it may have been aborted");
+    else if (newest && real && strcmp(newest, file) != 0 && compare_run_names(newest, real) > 0)
+        history_caveat(h, "this is the run that `latest` names, but %s is later", dirname(newest));
+    free(newest);
+    free(real);
+}
+
+/* Sets *file to the path, or to the history file in that folder; the caller frees it. *file is NULL if the path does
+ * not exist, since it may be the id of a run. Returns false for a folder without a history. */
+static bool find_history_file(const char *path, char **file, struct error *e) {
+    bool standard_input = strcmp(path, "-") == 0;
+    *file = NULL;
+    if (!standard_input && access(path, F_OK)) return true;
+    *file = standard_input || !is_folder(path) ? xstrdup(path) : find_history(path);
+    if (*file) return true;
+    error_set(e,
+              "found no history.edn, history.jsonl or history.txt in the folder %s or its latest run; name the history "
+              "file itself",
+              path);
+    return false;
+}
+
+/* Loads the stored run that the first argument names, and sets *name to its id. */
+static int load_stored_run(struct cli *c, struct history *h, struct run_info *info, char **name, struct error *e) {
+    struct error inner = {{0}};
+    struct rundb *s = cli_open_rundb(c, true, &inner);
+    if (!s) return error_set(e, "%s is neither a file nor a stored run (%.400s)", c->arguments[0], inner.text);
+    int failed = rundb_find(s, c->arguments[0], info, e);
+    if (!failed) failed = rundb_load(s, info->run, h, e);
+    if (!failed) *name = xstrdup(info->run);
+    rundb_close(s);
+    return failed;
+}
+
+/* Applies --map, then --rename and --ignore. Adds a caveat if `file` is a doubtful choice from a folder. */
+static int apply_renamings(const struct cli *c, const char *file, struct history *h, struct error *e) {
+    const char *map = c->given[OPTION_MAP];
+    char *name = NULL;
+    struct bytes text = {0};
+    if (is_folder(c->arguments[0])) note_choice_of_file(c->arguments[0], file, h);
+    if (map && access(map, F_OK)) return error_set(e, "--map: the file %s does not exist", map);
+    bool failed = map && (script_find(map, &name, &text, e) || script_map_history(name, text, h, e));
+    free(name);
+    free((void *)(uintptr_t)text.data);
+    return failed ? -1 : history_rename(h, c->renamings, c->renamings_count, e);
+}
+
+struct check_state {
+    harrow_history *history;
+    char *name;           /* the path of the file, or the id of the run */
+    const char *model;    /* the model that --model names, or the detected model */
+    struct run_info info; /* info.run is NULL for a file */
+    struct found_order order;
+    bool ordered;
+};
+
+static int load_input(struct cli *c, struct check_state *k, struct error *e) {
+    k->history = harrow_history_new();
+    if (!find_history_file(c->arguments[0], &k->name, e)) return -1;
+    if (!k->name) return load_stored_run(c, library_history(k->history), &k->info, &k->name, e);
+    const char *format = c->given[OPTION_FORMAT];
+    if (harrow_history_import_file(k->history, k->name, format))
+        return error_set(e, "%s", harrow_history_error(k->history));
+    return 0;
+}
+
+static bool is_lua_file(const char *model) {
+    size_t size = model ? strlen(model) : 0;
+    return size > 4 && strcmp(model + size - 4, ".lua") == 0;
+}
+
+/* A model in Lua gets the names and values of the file. */
+static int adapt_history(const struct cli *c, struct check_state *k, struct error *e) {
+    const char *model = c->given[OPTION_MODEL];
+    const struct checker *named = model && !is_lua_file(model) ? checker_find(model) : NULL;
+    if (apply_renamings(c, k->name, library_history(k->history), e)) return -1;
+    if (model && !named) return 0;
+    if (adopt_synonyms(library_history(k->history), named, e)) return -1;
+    if (!k->info.run && !c->given[OPTION_INITIAL]) adopt_numbers_as_text(library_history(k->history));
+    return 0;
+}
+
+/* Returns --deadline in milliseconds, rounded up so that a tiny value does not become 0, which means the default. */
+static uint64_t deadline_ms(const struct cli *c) {
+    return (c->number[OPTION_DEADLINE] + NS_PER_MS - 1) / NS_PER_MS;
+}
+
+/* Checks against a model that the user wrote in Lua. */
+static harrow_result *check_with_lua_model(struct cli *c, struct check_state *k, struct error *e) {
+    const struct check_options o = {.deadline_ms = deadline_ms(c),
+                                    .memory_bytes_max = c->number[OPTION_MEMORY],
+                                    .verdict_only = c->given[OPTION_NO_EXPLAIN],
+                                    .order = c->given[OPTION_ORDER] ? &k->order : NULL};
+    const char *path = k->model = c->given[OPTION_MODEL];
+    struct check_result r;
+    char *name = NULL;
+    struct bytes text = {0};
+    if (access(path, F_OK)) {
+        error_set(e, "the file %s does not exist; --model takes a name that `harrow models` lists, or a Lua file",
+                  path);
+        return NULL;
+    }
+    if (script_find(path, &name, &text, e)) return NULL;
+    struct script *s = script_load_model(name, text, e);
+    if (s) script_check_model(s, 0, library_history(k->history), &o, &r);
+    const char *caveats = library_history(k->history)->caveats;
+    if (s && caveats) result_caveat(&r, "%s", caveats);
+    harrow_result *result = s ? library_result(&r) : NULL;
+    k->ordered = s && c->given[OPTION_ORDER] && r.verdict == VERDICT_VALID;
+    if (k->ordered) found_order_merge(&k->order, library_history(k->history));
+    script_free(s);
+    free(name);
+    free((void *)(uintptr_t)text.data);
+    return result;
+}
+
+/* Finds a valid order of the operations for --order. If that fails, prints the reason; the verdict stays valid. */
+static void find_order_to_print(struct check_state *k, const harrow_options *o) {
+    k->ordered = library_order(k->history, k->model, o, &k->order);
+    if (!k->ordered) fprintf(stderr, "harrow check: --order: %s\n", harrow_history_error(k->history));
+}
+
+/* Checks against a built-in model. Returns NULL on an error. */
+static harrow_result *check_with_builtin_model(struct cli *c, struct check_state *k, struct error *e) {
+    const harrow_options o = {.size = sizeof o,
+                              .deadline_ms = deadline_ms(c),
+                              .memory_bytes_max = c->number[OPTION_MEMORY],
+                              .consistency = c->given[OPTION_CONSISTENCY],
+                              .verdict_only = c->given[OPTION_NO_EXPLAIN] != NULL,
+                              .initial = c->given[OPTION_INITIAL]};
+    bool choose = !c->given[OPTION_MODEL] && !c->given[OPTION_INITIAL] &&
+                  !k->info.run; /* harrow's own histories are not ambiguous */
+    k->model = c->given[OPTION_MODEL] ? c->given[OPTION_MODEL] : harrow_check_guess(k->history, &o);
+    harrow_result *r = choose ? library_choose(k->history, &o) : harrow_check(k->history, k->model, &o);
+    if (!r) error_set(e, "%s", harrow_history_error(k->history));
+    if (r && c->given[OPTION_ORDER] && harrow_result_verdict(r) == HARROW_VALID) find_order_to_print(k, &o);
+    return r;
+}
+
+static harrow_result *check_history(struct cli *c, struct check_state *k, struct error *e) {
+    harrow_result *r =
+        is_lua_file(c->given[OPTION_MODEL]) ? check_with_lua_model(c, k, e) : check_with_builtin_model(c, k, e);
+    if (!r || harrow_history_count(k->history) > 0) return r;
+    harrow_result_free(r); /* an empty history agrees with every model, and that says nothing about a system */
+    return library_result(
+        &(struct check_result){.name = xstrdup("load"),
+                               .verdict = VERDICT_UNKNOWN,
+                               .detail = xstrdup("the history has no operations, so there is nothing to check")});
+}
+
+static const char *format_name(const struct check_state *k) {
+    return k->info.run ? "store" : harrow_history_format(k->history);
+}
+
+static json_t *integers_json(const uint32_t *ops, size_t count) {
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) json_array_append_new(list, json_integer(ops[i]));
+    return list;
+}
+
+static void print_check_json(const struct cli *c, const struct check_state *k, const harrow_result *r) {
+    const uint32_t *ops;
+    size_t ops_count = harrow_result_operations(r, &ops);
+    const char *explanation = *harrow_result_explanation(r) ? harrow_result_explanation(r) : NULL;
+    json_t *root = json_pack(
+        "{s:o, s:o, s:o, s:s, s:o, s:o, s:I, s:b, s:o, s:s}", "history", json_text(k->name), "model",
+        json_text(k->model), "check", json_text(harrow_result_check(r)), "verdict",
+        harrow_verdict_name(harrow_result_verdict(r)), "detail", json_text(harrow_result_detail(r)), "explanation",
+        json_text(explanation), "operations", (json_int_t)harrow_history_count(k->history), "cut_short",
+        harrow_history_cut_short(k->history), "ops", integers_json(ops, ops_count), "format", format_name(k));
+    if (c->given[OPTION_ORDER])
+        json_object_set_new(root, "order", k->ordered ? integers_json(k->order.ops, k->order.count) : json_null());
+    cli_print_json(c, root);
+}
+
+/* Prints the detected format and model, and the other models that fit. */
+static void print_detected_model(const struct check_state *k, FILE *out) {
+    if (!k->model || harrow_history_count(k->history) == 0) return;
+    fprintf(out, "detected format %s, model %s", format_name(k), k->model);
+    bool others = false;
+    for (size_t i = 0; harrow_check_name(i); i++) {
+        if (!harrow_check_understands(k->history, i) || strcmp(harrow_check_name(i), k->model) == 0) continue;
+        fprintf(out, "%s%s", others ? ", " : "; the operations also fit --model ", harrow_check_name(i));
+        others = true;
+    }
+    fprintf(out, "\n");
+}
+
+static void print_order(const struct check_state *k, FILE *out) {
+    struct buffer text = {0};
+    buffer_printf(&text, "A valid order of the operations (model %s):\n", k->model);
+    check_print_ops(library_history(k->history), k->order.ops, k->order.count, &text);
+    fprintf(out, "%.*s\n", (int)text.size, (const char *)text.data);
+    buffer_free(&text);
+}
+
+static void print_check_text(struct cli *c, const struct check_state *k, const harrow_result *r) {
+    FILE *out = cli_out(c);
+    uint64_t order_lost = harrow_history_order_lost(k->history);
+    if (!c->quiet) {
+        fprintf(out, "%s: %u operation%s%s\n", k->name, harrow_history_count(k->history),
+                plural(harrow_history_count(k->history)),
+                harrow_history_cut_short(k->history) ? "; the last line is incomplete and was ignored" : "");
+        if (!c->given[OPTION_MODEL]) print_detected_model(k, out);
+        if (order_lost)
+            fprintf(out,
+                    "note: events with the same time as the event before them: %lu; harrow treats them as concurrent\n",
+                    order_lost);
+        if (k->info.run && strcmp(k->info.state, "done") != 0)
+            fprintf(out, "the run is %s; harrow checks the part that was recorded\n", k->info.state);
+        if (*harrow_result_explanation(r)) fprintf(out, "%s\n", harrow_result_explanation(r));
+    }
+    if (k->ordered && !c->json && !c->quiet) print_order(k, out);
+    enum verdict verdict = (enum verdict)harrow_result_verdict(r);
+    fprintf(out, "verdict  %s\nwhy      %s: %s\n", cli_verdict_text(verdict, out), harrow_result_check(r),
+            harrow_result_detail(r));
+}
+
+int command_check(struct cli *c) {
+    struct error e = {{0}};
+    struct check_state k = {0};
+    harrow_result *r = NULL;
+    const char *html = c->given[OPTION_HTML];
+    int status = EXIT_USAGE;
+    if (html && result_check_writable(html, &e)) return cli_fail(status, c, &e);
+    if (load_input(c, &k, &e) || adapt_history(c, &k, &e) || !(r = check_history(c, &k, &e))) {
+        cli_fail(status, c, &e);
+    } else {
+        status = verdict_status((enum verdict)harrow_result_verdict(r));
+        print_check_text(c, &k, r);
+        if (c->json) print_check_json(c, &k, r);
+        if (html && report_counterexample(html, k.name, library_history(k.history), library_result_inside(r), &e))
+            status = cli_write_failed(status, c, &e);
+    }
+    harrow_result_free(r);
+    found_order_free(&k.order);
+    harrow_history_free(k.history);
+    run_info_free(&k.info);
+    free(k.name);
+    return status;
+}
+
+/* Writes a temporary file and renames it, so that a failure leaves the old file intact. Devices, pipes and symbolic
+ * links are written in place. */
+static int export_to_file(const struct history *h, enum history_format format, const char *path, struct error *e) {
+    struct stat info;
+    bool in_place = lstat(path, &info) == 0 && !S_ISREG(info.st_mode);
+    char *file = in_place ? xstrdup(path) : xformat("%s.%ld.tmp", path, (long)getpid());
+    FILE *out = fopen(file, "we");
+    int rc = out ? history_export(h, format, out, e) : error_set(e, "cannot write %s: %s", path, strerror(errno));
+    if (out && fclose(out) && rc == 0) rc = error_set(e, "cannot write %s: %s", path, strerror(errno));
+    if (!in_place && rc == 0 && rename(file, path)) rc = error_set(e, "cannot write %s: %s", path, strerror(errno));
+    if (!in_place && rc) unlink(file);
+    free(file);
+    return rc;
+}
+
+/* Loads a file or a stored run, and sets *name to its path or id. */
+static int load_to_convert(struct cli *c, struct history *h, char **name, struct import_result *r, struct error *e) {
+    if (!find_history_file(c->arguments[0], name, e)) return -1;
+    if (*name)
+        return history_import_file(*name, (enum history_format)cli_number(c, OPTION_FORMAT, FORMAT_GUESS), h, r, e);
+    struct run_info info = {0};
+    int failed = load_stored_run(c, h, &info, name, e);
+    run_info_free(&info);
+    return failed;
+}
+
+static void print_converted(const struct cli *c, const char *name, const struct history *h,
+                            const struct import_result *r) {
+    if (c->quiet) return;
+    fprintf(stderr, "%s: %s, %u operations%s%s\n", name, r->lines ? history_format_name(r->format) : "store", h->count,
+            h->caveats ? "; " : "", h->caveats ? h->caveats : "");
+}
+
+int command_convert(struct cli *c) {
+    struct history *h = history_new();
+    struct import_result r = {0};
+    struct error e = {{0}};
+    enum history_format to = (enum history_format)cli_number(c, OPTION_TO, FORMAT_JSONL);
+    const char *output = c->given[OPTION_OUTPUT];
+    int status = EXIT_VALID;
+    char *name = NULL;
+    if ((output && result_check_writable(output, &e)) || load_to_convert(c, h, &name, &r, &e) ||
+        apply_renamings(c, name, h, &e)) {
+        status = cli_fail(EXIT_USAGE, c, &e);
+    } else {
+        print_converted(c, name, h, &r);
+        int rc = output ? export_to_file(h, to, output, &e) : history_export(h, to, stdout, &e);
+        if (rc) status = cli_write_failed(status, c, &e);
+    }
+    free(name);
+    history_free(h);
+    return status;
+}

@@ -1,0 +1,173 @@
+/* The commands on a failure. harrow shrink, and the last step of a hunt, shrinks it, writes the result as a scenario,
+ * and stores a run of that scenario. harrow explain prints when and how it came about, and adds that to its report. */
+#include "harness/cli/cli.h"
+
+#include <stdlib.h>
+
+#define PRINTED_SCENARIO_BYTES_MAX 4096u /* a larger scenario is not printed */
+
+/* Runs the shrunk scenario and stores the run. If that fails, out->run_id stays empty. */
+static void store_run(const struct cli *c, struct run_options o, struct run_result *out) {
+    struct error e = {{0}};
+    o.interrupted = repetition_interrupts(&o);
+    if (o.interrupted && interrupt_count) return;
+    o.explain = explain_for_report;
+    o.report = !c->given[OPTION_NO_REPORT] && interrupt_count < 2;
+    o.rundb = cli_open_rundb(c, false, &e);
+    if (!o.rundb || run_once(&o, out, &e))
+        fprintf(stderr, "harrow %s: cannot store the shrunk run: %s\n", c->command->name, e.text);
+    rundb_close(o.rundb);
+}
+
+static void print_shrunk_scenario(const struct cli *c, const struct shrunk *s) {
+    FILE *out = cli_out(c);
+    fprintf(out,
+            "\nThe same failure with %lu node%s, %lu fault%s and %lu operation%s, found with %lu run%s in %.1f s\n",
+            s->nodes, plural(s->nodes), s->faults, plural(s->faults), s->ops, plural(s->ops), s->runs, plural(s->runs),
+            s->wall_seconds);
+    if (!c->quiet && s->text.size <= PRINTED_SCENARIO_BYTES_MAX) fprintf(out, "%s\n", (char *)s->text.data);
+    if (*s->undecided) fprintf(out, "note     this scenario may not pass once the bug is fixed (%s)\n", s->undecided);
+}
+
+static void print_stored_run(const struct cli *c, const struct shrunk *s, const struct run_result *stored) {
+    FILE *out = cli_out(c);
+    const char *folder = c->given[OPTION_OUT];
+    if (*stored->run_id) fprintf(out, "stored   %s\n", stored->run_id);
+    if (*stored->warning) fprintf(out, "note     %s\n", stored->warning);
+    if (*stored->run_id && stored->verdict != VERDICT_INVALID &&
+        !(repetition_interrupts(&s->options) && interrupt_count)) {
+        fprintf(out, "warning: the shrunk run did not fail when harrow repeated it\n");
+        repeat_to_find_difference(out, &s->options, NULL);
+    }
+    if (!s->stopped_early) return;
+    fprintf(out, "note     shrinking stopped early, %s", interrupt_count ? "when it was interrupted" : "at its limit");
+    if (*stored->run_id)
+        fprintf(out, "; to go on: harrow shrink %s --runs %lu%s%s", stored->run_id, 2 * s->runs + 100,
+                folder ? " --out " : "", folder ? folder : "");
+    fputc('\n', out);
+}
+
+/* Returns the command that runs the shrunk scenario. It omits options such as --set, which the file itself sets. */
+static char *replay_command_for(const char *path, const struct run_options *o) {
+    return run_replay_command(&(struct run_options){.scenario_name = path,
+                                                    .target = o->target,
+                                                    .world = o->world,
+                                                    .mutant = o->mutant,
+                                                    .seed = o->seed,
+                                                    .invariants = o->invariants});
+}
+
+static void show_progress(void *line, uint64_t runs, uint32_t faults, uint64_t ops) {
+    progress_line_text(line, "shrinking: %lu runs; %u faults and %lu operations are left", runs, faults, ops);
+}
+
+int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, json_t **out, struct error *e) {
+    struct shrunk s;
+    struct progress_line line = progress_line_start(c->quiet);
+    struct run_result stored = {0};
+    const char *write_path = c->given[OPTION_WRITE];
+    fflush(cli_out(c));
+    int failed = shrink(o, &(struct shrink_options){cli_jobs(c), c->number[OPTION_RUNS], show_progress, &line}, &s, e);
+    progress_line_clear(&line);
+    if (s.passes_now && !target_of(o->target)->runs_in_process) repeat_to_find_difference(cli_out(c), o, NULL);
+    if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
+    if (failed) return s.interrupted ? 0 : -1;
+    print_shrunk_scenario(c, &s);
+    char *path = write_path ? xstrdup(write_path) : folder ? xformat("%s/shrunk.lua", folder) : NULL;
+    failed = path ? file_replace(path, &s.text, e) : 0;
+    char *command = path && !failed ? replay_command_for(path, &s.options) : NULL;
+    if (command) fprintf(cli_out(c), "shrunk   %s\n", command);
+    if (command && write_path) fprintf(cli_out(c), "written  %s\n", path);
+    s.options.scenario_name = command ? path : "shrunk.lua";
+    if (folder) store_run(c, s.options, &stored);
+    print_stored_run(c, &s, &stored);
+    *out = json_pack("{s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:b, s:o}", "file",
+                     json_text_or_null(command ? path : NULL), "replay", json_text_or_null(command), "run",
+                     json_text_or_null(stored.run_id), "report", json_text_or_null(stored.report_path), "nodes",
+                     (json_int_t)s.nodes, "faults", (json_int_t)s.faults, "operations", (json_int_t)s.ops, "runs",
+                     (json_int_t)s.runs, "stopped_early", s.stopped_early, "undecided", json_text_or_null(s.undecided));
+    run_result_free(&stored);
+    free(command);
+    free(path);
+    buffer_free(&s.text);
+    return failed;
+}
+
+int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e) {
+    const char *write_path = c->given[OPTION_WRITE];
+    for (size_t i = 0; write_path && i < o->sets_count; i++)
+        if (strpbrk(o->sets[i].value, " \t\r\n"))
+            return error_set(e, "--write cannot save --set %s, because the value contains a space", o->sets[i].key);
+    return write_path ? result_check_writable(write_path, e) : 0;
+}
+
+static int check_invalid(const struct cli *c, const struct run_info *info, struct error *e) {
+    if (cli_parse_verdict(info->verdict) == VERDICT_INVALID) return 0;
+    return error_set(e, "%s is not invalid, so there is no failure to %s; `harrow runs` lists the others", info->run,
+                     c->command->name);
+}
+
+static int shrink_stored_run(struct cli *c, struct replay *r) {
+    struct error e = {{0}};
+    json_t *result = NULL;
+    if (check_invalid(c, &r->info, &e) || cli_check_write_option(c, &r->options, &e))
+        return cli_fail(EXIT_USAGE, c, &e);
+    if (!c->quiet) print_header(cli_out(c), &r->options);
+    int failed = cli_shrink(c, &r->options, r->folder, &result, &e);
+    if (result) cli_print_json(c, result);
+    return failed ? cli_fail(EXIT_USAGE, c, &e) : interrupt_count ? EXIT_UNKNOWN : EXIT_VALID;
+}
+
+int command_shrink(struct cli *c) {
+    return cli_repeat_run(c, shrink_stored_run);
+}
+
+static int explain_and_print(struct cli *c, const struct replay *r, const struct run_result *result,
+                             const struct history *h, const struct observations *seen) {
+    struct error e = {{0}}, warning = {{0}};
+    struct buffer text = {0};
+    char path[PATH_MAX];
+    json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
+    report_explanation_text(x, &text);
+    fprintf(cli_out(c), "%s\n", (char *)text.data);
+    buffer_free(&text);
+    struct rundb *s = explanation_save(x, r->folder, &e) ? NULL : store_find_run(r->store, r->name, true, NULL, &e);
+    int failed =
+        !s || run_write_report(s, &r->info, h, result->checks, result->checks_count, path, sizeof path, &warning, &e);
+    if (!failed) fprintf(cli_out(c), "report   %s\n", path);
+    rundb_close(s);
+    cli_print_json(c, x);
+    return failed ? cli_fail(EXIT_USAGE, c, &e) : EXIT_VALID;
+}
+
+static int explain_run(struct cli *c, struct replay *r) {
+    struct error e = {{0}};
+    if (check_invalid(c, &r->info, &e)) return cli_fail(EXIT_USAGE, c, &e);
+    struct run_result result;
+    struct runner *runner = runner_new();
+    struct run_options first = r->options;
+    struct observations seen = {0};
+    observations_attach(&seen, &first);
+    first.interrupted = &interrupt_count;
+    int status = runner_run(runner, &first, &result, &e);
+    if (interrupt_count) {
+        fprintf(cli_out(c), "interrupted while the failing run was repeated\n");
+        status = EXIT_UNKNOWN;
+    } else if (status) {
+        cli_fail(status, c, &e);
+    } else if (result.trace_hash != r->info.trace_hash || result.verdict != VERDICT_INVALID) {
+        status = cli_usage(
+            c, "%s cannot be reproduced: it was interrupted, or harrow or the target has changed since; run it again",
+            r->info.run);
+    } else {
+        status = explain_and_print(c, r, &result, runner_history(runner), &seen);
+    }
+    run_result_free(&result);
+    runner_free(runner);
+    observations_free(&seen);
+    return status;
+}
+
+int command_explain(struct cli *c) {
+    return cli_repeat_run(c, explain_run);
+}

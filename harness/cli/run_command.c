@@ -1,0 +1,87 @@
+/* harrow run: runs a scenario once, checks and stores the run, and writes its report. */
+#include "harness/cli/cli.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+static void show_progress(void *ctx, double fraction, const struct history *h) {
+    struct progress_line *p = ctx;
+    double elapsed = progress_line_seconds(p);
+    double left = fraction > 0.01 ? elapsed / fraction - elapsed : 0;
+    progress_line_text(p, "%3.0f%%  %u operations, %u faults, %.0f s left", fraction * 100, h->count, h->faults_count,
+                       left);
+}
+
+/* Runs and stores the scenario with a trace, and compares further runs with it. */
+static int run_repeatedly(struct cli *c, const struct run_options *o, struct run_result *result,
+                          struct repeats *repeats, struct error *e) {
+    struct runner *runner = runner_new();
+    char *written = xformat("%s/trace-%lx.txt", cli_rundb_path(c), cli_random_seed()); /* our pid is not unique */
+    int status = run_traced(runner, o, written, NULL, result, e);
+    char *folder = xformat("%s/%s", cli_rundb_path(c), result->run_id), *path = xformat("%s/" TRACE_FILE, folder);
+    runner_free(runner);
+    if (status == 0 && *result->run_id && rename(written, path) == 0)
+        *repeats = repeat_run(o, folder, result->trace_hash, c->number[OPTION_REPEAT]);
+    unlink(written);
+    free(written);
+    free(folder);
+    free(path);
+    return status;
+}
+
+static int run_and_print(struct cli *c, struct run_options *o) {
+    struct error e = {{0}};
+    struct progress_line line = progress_line_start(c->quiet);
+    FILE *out = cli_out(c);
+    if (line.on) {
+        o->progress = show_progress;
+        o->progress_ctx = &line;
+    }
+    catch_interrupts();
+    struct run_result result;
+    struct repeats repeats = {0};
+    bool repeated = c->given[OPTION_REPEAT];
+    int status = repeated ? run_repeatedly(c, o, &result, &repeats, &e) : run_once(o, &result, &e);
+    progress_line_clear(&line);
+    if (status) {
+        cli_fail(status, c, &e);
+    } else {
+        status = verdict_status(result.verdict);
+        print_result(out, &result, o, c->quiet);
+        if (repeated) repeats_print(out, &repeats);
+        if (status == EXIT_VALID && repeats.runs < c->number[OPTION_REPEAT]) status = EXIT_UNKNOWN;
+        if (repeats.first_hash != repeats.last_hash) status = EXIT_INTERNAL;
+        if (c->json) print_result_json(&result, o, repeated ? &repeats : NULL);
+        free(repeats.difference);
+        run_result_free(&result);
+    }
+    return status;
+}
+
+int command_run(struct cli *c) {
+    struct error e = {{0}};
+    struct source source;
+    if (cli_source_load(&source, c->arguments[0], &e)) return cli_fail(EXIT_USAGE, c, &e);
+    struct run_options o = cli_source_options(&source, c);
+    if (c->given[OPTION_REPEAT] && world_is_real_time(o.world)) {
+        scenario_source_free(&source);
+        return cli_usage(c, "--repeat needs --world sim, because runs in real time always differ");
+    }
+    if (!source.seed_known) o.seed = cli_random_seed();
+    FILE *out = cli_out(c);
+    fprintf(out, "seed %lu\n", o.seed);
+    if (!c->quiet) print_header(out, &o);
+    fflush(out);
+    int status;
+    /* Load the scenario first, so that a mistake in it creates no run database. */
+    if (scenario_check(&o, NULL, &e) || prepare_process(&o, &e) || !(o.rundb = cli_open_rundb(c, false, &e))) {
+        status = cli_fail(EXIT_USAGE, c, &e);
+    } else {
+        o.report = !c->given[OPTION_NO_REPORT];
+        status = run_and_print(c, &o);
+        rundb_close(o.rundb);
+        cli_warn_if_rundb_large(c);
+    }
+    scenario_source_free(&source);
+    return status;
+}

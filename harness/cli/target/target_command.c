@@ -1,0 +1,353 @@
+/* harrow target. `new` writes the template of a target file. `check` tries a target in steps, each a short run of
+ * steps.lua. It stops at the first step that fails, because the later ones would fail for the same reason. */
+#include "harness/cli/cli.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/embedded.h"
+
+#define SCENARIO "harness/cli/target/steps.lua"
+#define INTERRUPT_POLL_MS 50
+#define PLACEHOLDER "SYSTEM"
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
+#define NAME_BYTES_MAX 64
+
+enum outcome { PASSED, SKIPPED, UNKNOWN, FAILED };
+static const char *const outcome_names[] = {"ok", "skipped", "unknown", "failed"};
+
+struct step {
+    const char *name;
+    const char *function; /* an operation that must succeed at least once, by its name in histories; or NULL */
+    const char *passed, *fix;
+};
+
+static const struct step loads = {"loads", NULL, "the file is a target, and its system is installed",
+                                  "Correct the file, or install the system."};
+static const struct step starts = {
+    "starts", NULL, "every node starts, and `ready` returns true",
+    "Read the node's log. `node` must run the program in the foreground, listening on node.address.\n"
+    "`ready` must ask the same port, and return true once the node serves."};
+static const struct step serves = {
+    "serves", NULL, "a client connects and gets answers",
+    "`open` must return a connection, and `read` must return ok(nil) for a missing key."};
+static const struct step program_serves = {
+    "serves", NULL, "a client program starts and gets answers",
+    "The program must print {\"type\": \"ready\"}, and then one line of JSON for each request, with the value null\n"
+    "for a missing key (docs/clients.md). Its standard error is in client1.log."};
+static const struct step operations[] = {
+    {"write", "write", "reads return what was written",
+     "`write` must return ok, and `read` the value as it was written. If the nodes do not replicate,\n"
+     "add --set nodes=1."},
+    {"cas", "cas", "it writes only over the expected value",
+     "`cas` must write only if the key has the expected value (nil: is absent), and otherwise return\n"
+     "fail(\"mismatch\")."},
+    {"delete", "delete", "deleted keys are absent",
+     "`delete` must return ok, also for a missing key. `read` must then return ok(nil)."},
+    {"append", "append", "reads return the lists", "`append` must add one element, and `read` return the whole list."},
+    {"add", "add", "reads return the sum", "`add` must add the amount once, and `read` return the sum as a number."},
+    {"set-add", "add", "reads return the sets", "`read` must return the set as a list, with each element once."},
+    {"txn", "txn", "transactions read what others wrote",
+     "`txn` must run all steps atomically, and return ok with { name, key, answer } for each step."},
+};
+static const struct step restart = {
+    "restart", NULL, "a killed node serves again, and no write is lost",
+    "`node` is called again with the old folder, so its command must also work there. Keep all data in\n"
+    "node.folder. A write without an answer must return info. If all that holds, the system may have a bug."};
+static const struct step leader = {
+    "leader", NULL, "harrow finds the leader",
+    "`leader` must return the number of the leading node, or `status` the role \"leader\" on that node.\n"
+    "With `failover`, another node must lead after the leader is killed."};
+static const struct step members = {
+    "members", NULL, "nodes join and leave",
+    "`list_members` must return the committed members on every node, with a new `id` for each new node. `node`\n"
+    "must join the cluster if node.joins is set. `add_member` and `remove_member` must return retry while the\n"
+    "system is not ready for the change (docs/membership.md)."};
+static const struct step repeats = {
+    "repeats", NULL, "the same seed gives the same run",
+    "Run the command below with --repeat 2 to see the first difference. Nodes and clients must not use\n"
+    "files outside of node.folder that change. Until then, failures cannot be replayed or shrunk."};
+static const struct step local = {
+    "local", NULL, "it also works in real time",
+    "`harrow doctor` shows whether this machine supports the local world. Programs take time to start\n"
+    "there, so `ready` must not return true too early. --world sim leaves this step out."};
+
+struct trial {
+    struct cli *cli;
+    const struct target *target;
+    struct run_options options; /* of the last run */
+    struct script_set sets[SETS_MAX + 2];
+    char failover[32];
+    struct runner *runner;
+    struct run_result result;
+    struct error error; /* why the last run has no verdict, or "" */
+    enum outcome worst;
+    json_t *steps;
+};
+
+static bool has_stopped(const struct trial *t) {
+    return t->worst == FAILED || interrupt_count;
+}
+
+static void print_folder(FILE *out, const struct trial *t) {
+    const char *folder = runner_folder(t->runner);
+    if (folder) fprintf(out, "The logs are in %s\n", folder);
+}
+
+static void report(struct trial *t, const struct step *s, enum outcome outcome, const char *why) {
+    FILE *out = cli_out(t->cli);
+    bool bad = outcome >= UNKNOWN, ran = bad && t->runner;
+    char *command = ran ? run_replay_command(&t->options) : NULL;
+    const char *detail = outcome == PASSED ? s->passed : why;
+    fprintf(out, "%-8s %-9s %s\n", outcome_names[outcome], s->name, detail);
+    if (ran) print_failures(out, &t->result.failures, OP_FAIL, t->result.ops_fail);
+    if (ran) print_failures(out, &t->result.failures, OP_INFO, t->result.ops_info);
+    if (bad) fprintf(out, "\n%s\n", s->fix);
+    if (ran) print_folder(out, t);
+    if (ran) fprintf(out, "To run this step again: %s\n\n", command);
+    fflush(out);
+    json_array_append_new(t->steps,
+                          json_pack("{s:s, s:s, s:o, s:o, s:o}", "step", s->name, "outcome", outcome_names[outcome],
+                                    "detail", json_text(detail), "fix", json_text_or_null(bad ? s->fix : NULL),
+                                    "replay", json_text_or_null(command)));
+    if (outcome > t->worst) t->worst = outcome;
+    free(command);
+}
+
+/* Runs a step of the scenario. Returns false if it has no verdict. */
+static bool run_step(struct trial *t, const char *name) {
+    run_result_free(&t->result);
+    t->result = (struct run_result){0};
+    t->error.text[0] = 0;
+    t->sets[0].value = name;
+    if (runner_run(t->runner, &t->options, &t->result, &t->error) != 0) return false;
+    t->error.text[0] = 0;
+    return true;
+}
+
+static bool has_succeeded(const struct history *h, const char *function) {
+    for (uint32_t op = 0; op < h->count; op++)
+        if (h->status[op] == OP_OK && (!function || strcmp(history_function_name(h, h->f[op]), function) == 0))
+            return true;
+    return false;
+}
+
+static bool has_file_error(const struct run_result *r) {
+    const struct check_result *c = run_deciding_check(r);
+    return c && strcmp(c->name, "target") == 0;
+}
+
+static void judge_run(struct trial *t, const struct step *s) {
+    const struct run_result *r = &t->result;
+    if (interrupt_count) return;
+    if (*t->error.text)
+        report(t, s, FAILED, t->error.text);
+    else if (r->verdict == VERDICT_INVALID || has_file_error(r))
+        report(t, s, FAILED, r->why);
+    else if (!has_succeeded(runner_history(t->runner), s->function))
+        report(t, s, FAILED, "the operation never returned ok");
+    else
+        report(t, s, r->verdict == VERDICT_VALID ? PASSED : UNKNOWN, r->why);
+}
+
+/* Runs and judges a step, unless there is a reason to skip it. */
+static void try_step(struct trial *t, const struct step *s, const char *name, const char *why_skipped) {
+    if (has_stopped(t)) return;
+    if (why_skipped) {
+        report(t, s, SKIPPED, why_skipped);
+        return;
+    }
+    run_step(t, name);
+    judge_run(t, s);
+}
+
+static bool has_step(const char *operation) {
+    for (size_t i = 0; i < sizeof operations / sizeof *operations; i++)
+        if (strcmp(operations[i].name, operation) == 0) return true;
+    return strcmp(operation, "read") == 0;
+}
+
+static void try_operations(struct trial *t) {
+    bool reads = target_has_operation(t->target, "read");
+    for (const struct step *s = operations; s < operations + sizeof operations / sizeof *operations; s++) {
+        bool checkable = reads || strcmp(s->name, "txn") == 0;
+        try_step(t, s, s->name,
+                 !target_has_operation(t->target, s->name) ? "the target has no such operation"
+                 : checkable                               ? NULL
+                                                           : "its effect cannot be checked without `read`");
+    }
+    const char *name;
+    for (size_t i = 0; (name = third_party_operation(t->target->file, i)); i++)
+        if (!has_step(name))
+            try_step(t, &(struct step){name}, name,
+                     "harrow knows no operation of this name; only a generator can use it");
+}
+
+/* The last run must be that of the step `restart`. */
+static void try_repeating(struct trial *t) {
+    uint64_t hash = t->result.trace_hash;
+    if (has_stopped(t)) return;
+    if (world_is_real_time(t->options.world))
+        report(t, &repeats, SKIPPED, "runs in real time always differ");
+    else if (!run_step(t, restart.name) || interrupt_count)
+        judge_run(t, &repeats);
+    else
+        report(t, &repeats, t->result.trace_hash == hash ? PASSED : FAILED, "two runs of one seed differ");
+}
+
+static void try_all_steps(struct trial *t) {
+    bool started = run_step(t, serves.name);
+    if (!interrupt_count) report(t, &starts, started ? PASSED : FAILED, t->error.text);
+    if (!has_stopped(t)) judge_run(t, target_supports(t->target, "client") ? &program_serves : &serves);
+    try_operations(t);
+    try_step(t, &restart, restart.name, NULL);
+    try_repeating(t);
+    bool leads = target_names_leader(t->target);
+    try_step(t, &leader, leader.name, leads ? NULL : "without `leader` or `status`, no fault can aim at the leader");
+    try_step(t, &members, members.name,
+             t->target->changes_members ? NULL : "without `list_members`, no scenario can change the members");
+}
+
+static void try_local_world(struct trial *t) {
+    t->options.world = "local";
+    try_step(t, &local, restart.name, NULL);
+}
+
+static int try_with_runner(struct trial *t, void (*steps)(struct trial *), struct error *e) {
+    if (!(t->options.rundb = cli_open_rundb(t->cli, false, e))) return -1;
+    t->runner = runner_new();
+    steps(t);
+    run_result_free(&t->result);
+    runner_free(t->runner);
+    rundb_close(t->options.rundb);
+    return 0;
+}
+
+/* Returns the child's exit status, or -1. Passes an interrupt on to it. */
+static int await_child(pid_t child) {
+    int status;
+    pid_t ended;
+    for (bool told = false; (ended = waitpid(child, &status, WNOHANG)) == 0; poll(NULL, 0, INTERRUPT_POLL_MS))
+        if (interrupt_count && !told) told = kill(child, SIGTERM) == 0;
+    return ended == child && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+}
+
+/* A simulated run changes the mounts of its process for good, and the local world cannot use them. So a child runs the
+ * simulated steps. It exits with the worst outcome, and leaves the steps in a file. */
+static int try_both_worlds(struct trial *t, struct error *e) {
+    int file = memfd_create("steps", MFD_CLOEXEC);
+    fflush(NULL);
+    pid_t child = file < 0 ? -1 : fork();
+    if (child < 0) return error_set(e, "cannot start a process: %s", strerror(errno));
+    if (child == 0) {
+        bool failed = try_with_runner(t, try_all_steps, e) && cli_fail(EXIT_USAGE, t->cli, e);
+        _exit(failed || json_dumpfd(t->steps, file, 0) ? EXIT_INTERNAL : (int)t->worst);
+    }
+    int worst = await_child(child);
+    json_decref(t->steps);
+    t->steps = lseek(file, 0, SEEK_SET) == 0 ? json_loadfd(file, 0, NULL) : NULL;
+    close(file);
+    if (worst < 0 || worst > (int)FAILED || !t->steps)
+        return error_set(e, "the simulated steps ended without a result");
+    t->worst = (enum outcome)worst;
+    return try_with_runner(t, try_local_world, e);
+}
+
+static void add_sets(struct trial *t) {
+    size_t count = 0;
+    t->sets[count++] = (struct script_set){"step", serves.name};
+    snprintf(t->failover, sizeof t->failover, "%g", (double)t->target->failover_ns / 1e9);
+    if (t->target->failover_ns) t->sets[count++] = (struct script_set){"failover", t->failover};
+    for (size_t i = 0; i < t->cli->sets_count; i++) t->sets[count++] = t->cli->sets[i];
+    t->options.sets = t->sets;
+    t->options.sets_count = count;
+}
+
+/* Returns -1 and sets e for a mistake on the command line. */
+static int try_target(struct trial *t, struct source *source, const char *spec, struct error *e) {
+    t->target = target_get(spec, e);
+    if (t->target && t->target->is_program)
+        return error_set(e, "%s is a node program, not a target file; try it with `harrow run`", spec);
+    if (t->target && !t->target->file) return error_set(e, "%s is a bundled protocol, not a target file", spec);
+    const char *problem = t->target ? third_party_missing(t->target->file) : e->text;
+    if (problem) {
+        report(t, &loads, FAILED, problem);
+        return 0;
+    }
+    t->options = cli_source_options(source, t->cli);
+    t->options.target = spec;
+    t->options.seed = cli_number(t->cli, OPTION_SEED, 1);
+    add_sets(t);
+    if (scenario_check(&t->options, NULL, e) || prepare_process(&t->options, e) || cli_check_rundb(t->cli, e))
+        return -1;
+    report(t, &loads, PASSED, NULL);
+    catch_interrupts();
+    return t->cli->given[OPTION_WORLD] ? try_with_runner(t, try_all_steps, e) : try_both_worlds(t, e);
+}
+
+static int target_check(struct cli *c, const char *spec) {
+    struct error e = {{0}};
+    struct source source;
+    if (cli_source_load(&source, SCENARIO, &e)) return cli_fail(EXIT_INTERNAL, c, &e);
+    struct trial t = {.cli = c, .steps = json_array()};
+    int failed = try_target(&t, &source, spec, &e);
+    scenario_source_free(&source);
+    if (failed) {
+        json_decref(t.steps);
+        return cli_fail(EXIT_USAGE, c, &e);
+    }
+    int status = t.worst == FAILED ? EXIT_INVALID : t.worst == UNKNOWN || interrupt_count ? EXIT_UNKNOWN : EXIT_VALID;
+    if (interrupt_count) fprintf(cli_out(c), "Interrupted; the remaining steps were not tried.\n");
+    if (status == EXIT_VALID)
+        fprintf(cli_out(c), "\nThe target works. To look for bugs: harrow hunt --target %s\n", spec);
+    cli_print_json(c, json_pack("{s:o, s:o}", "target", json_text(spec), "steps", t.steps));
+    return status;
+}
+
+static int write_template(const char *path, const char *name, struct error *e) {
+    FILE *out = fopen(path, "wx");
+    if (!out && errno == EEXIST) return error_set(e, "%s exists already; remove it or choose another name", path);
+    if (!out) return error_set(e, "cannot write %s: %s", path, strerror(errno));
+    const char *text = embedded_find("targets/runtime/template.lua")->text;
+    for (const char *at; (at = strstr(text, PLACEHOLDER)); text = at + strlen(PLACEHOLDER))
+        fprintf(out, "%.*s%s", (int)(at - text), text, name);
+    bool failed = fputs(text, out) == EOF;
+    if (fclose(out) == 0 && !failed) return 0;
+    error_set(e, "cannot write %s: %s", path, strerror(errno));
+    unlink(path);
+    return -1;
+}
+
+static int target_new(struct cli *c, const char *argument) {
+    size_t size = strlen(argument);
+    if (size >= 4 && strcmp(argument + size - 4, ".lua") == 0) size -= 4;
+    char *stem = xformat("%.*s", (int)size, argument), *path = xformat("%s.lua", stem);
+    const char *slash = strrchr(stem, '/'), *name = slash ? slash + 1 : stem;
+    struct error e = {{0}};
+    int status = EXIT_VALID;
+    if (strspn(name, "-.") || !*name || name[strspn(name, NAME_CHARACTERS)] || strlen(name) > NAME_BYTES_MAX) {
+        status = cli_usage(c, "a target's name has up to %d letters, digits, '_', '-' and '.', as in my-store",
+                           NAME_BYTES_MAX);
+    } else if (strchr(stem, ':')) {
+        status = cli_usage(c, "a target's path cannot contain ':', which begins its settings");
+    } else if (write_template(path, name, &e)) {
+        status = cli_fail(EXIT_USAGE, c, &e);
+    } else {
+        fprintf(cli_out(c), "Wrote %s. Change its lines marked EDIT, then run: harrow target check %s\n", path, path);
+        cli_print_json(c, json_pack("{s:o}", "file", json_text(path)));
+    }
+    free(stem);
+    free(path);
+    return status;
+}
+
+int command_target(struct cli *c) {
+    if (strcmp(c->arguments[0], "new") == 0) return target_new(c, c->arguments[1]);
+    if (strcmp(c->arguments[0], "check") == 0) return target_check(c, c->arguments[1]);
+    return cli_usage(c, "there is no verb \"%s\"; write `harrow target new NAME` or `harrow target check FILE`",
+                     c->arguments[0]);
+}

@@ -1,0 +1,263 @@
+/* harrow test: runs a suite, and prints its JSON as text, as test cases for CI servers, and as rows of the journal.
+ * search/suite/verdicts.c describes the unprinted parts of that JSON. */
+#include "harness/cli/cli.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/clock.h"
+#include "harness/search/suite/suite.h"
+
+#define TOLERANCE_DEFAULT_PERCENT 5u
+
+struct test_command {
+    const struct cli *c;
+    struct suite suite;
+    uint64_t next_junit_ns;
+    int interrupts_seen;
+};
+
+static void describe_seeds(const json_t *seeds, struct buffer *out) {
+    size_t i;
+    const json_t *seed;
+    json_array_foreach(seeds, i, seed) {
+        const char *report = json_string_at(seed, "report"), *from_folder = json_string_at(seed, "replay_folder");
+        buffer_printf(out, "seed %lld  %s\n  %s\n", json_integer_at(seed, "seed"), json_text_at(seed, "why"),
+                      json_text_at(seed, "replay"));
+        if (report) buffer_printf(out, "  %s\n", report);
+        if (from_folder) buffer_printf(out, "  %s\n", from_folder);
+    }
+}
+
+/* Describes the problems of a test that do not belong to a single seed's result. */
+static void describe_problems(const json_t *more, struct buffer *out) {
+    describe_seeds(json_object_get(more, "running"), out);
+    buffer_printf(out, "%s", json_text_at(more, "problem"));
+}
+
+static struct buffer describe_test(const json_t *test) {
+    struct buffer out = {0};
+    const json_t *failures = json_object_get(test, "failures");
+    json_int_t all =
+        json_integer_at(test, "seeds") - json_integer_at(test, "valid") - json_integer_at(test, "expected");
+    size_t others = (size_t)all - json_array_size(failures);
+    describe_seeds(failures, &out);
+    if (others) buffer_printf(&out, "and %zu more seed%s\n", others, plural(others));
+    describe_problems(json_object_get(test, UNPRINTED), &out);
+    return out;
+}
+
+static void print_test(FILE *out, const json_t *test) {
+    const json_t *more = json_object_get(test, UNPRINTED);
+    json_int_t seeds = json_integer_at(test, "seeds"), expected = json_integer_at(test, "expected");
+    json_int_t invalid = json_integer_at(test, "invalid"), unknown = json_integer_at(test, "unknown");
+    json_int_t broken = json_integer_at(more, "not_completed");
+    fprintf(out, "%-36s %4lld seed%-1s  %6lld ops  %6.1f s  %s", json_text_at(more, "name"), seeds,
+            plural((uint64_t)seeds), json_integer_at(more, "ops_ok_mean"), json_number_at(test, "seconds"),
+            cli_verdict_text(cli_parse_verdict(json_text_at(test, "verdict")), out));
+    if (expected) fprintf(out, " (%lld failed as expected)", expected);
+    if (json_true_at(more, "expected_elsewhere")) fprintf(out, " (the expected failure is left to the other shards)");
+    if (invalid || unknown || broken)
+        fprintf(out, " (%lld invalid, %lld unknown, %lld not completed)", invalid, unknown, broken);
+    fputc('\n', out);
+    if (json_string_at(more, "note")) fprintf(out, "    note: %s\n", json_string_at(more, "note"));
+    findings_print(out, json_object_get(test, "findings"));
+    struct buffer lines = describe_test(test);
+    print_indented(out, (char *)lines.data, "    ");
+    buffer_free(&lines);
+}
+
+static void on_test(void *ctx, const struct test *t) {
+    const struct test_command *k = ctx;
+    FILE *out = cli_out(k->c);
+    json_t *test = test_json(&k->suite, t, false);
+    progress_line_clear(&k->suite.batch.line);
+    if (t->error)
+        fprintf(out, "%-36s cannot be run\n", t->name);
+    else
+        print_test(out, test);
+    fflush(out);
+    if (t->error) cli_usage(k->c, "%s", t->error);
+    json_decref(test);
+}
+
+static void print_end(FILE *out, const json_t *suite) {
+    const json_t *test, *tests = json_object_get(suite, "scenarios"), *more = json_object_get(suite, UNPRINTED);
+    struct buffer lines = {0};
+    size_t i, count = json_array_size(tests);
+    json_array_foreach(tests, i, test) {
+        const char *name = json_text_at(json_object_get(test, UNPRINTED), "name"),
+                   *verdict = json_text_at(test, "verdict");
+        if (json_string_at(test, "baseline")) fprintf(out, "baseline of %s\n", name);
+        print_indented(out, json_string_at(test, "baseline"), "    ");
+        if (cli_parse_verdict(verdict) != VERDICT_VALID)
+            buffer_printf(&lines, "%-8s %s\n", json_string_at(test, "error") ? "error" : verdict, name);
+    }
+    uint64_t runs = (uint64_t)json_integer_at(more, "runs");
+    fprintf(out, "%lu run%s of %zu scenario%s in %.1f s%s\n", runs, plural(runs), count, plural(count),
+            json_number_at(suite, "wall_seconds"), interrupt_count ? ", interrupted" : "");
+    print_indented(out, (char *)lines.data, "    ");
+    print_indented(out, json_string_at(more, "notes"), "    ");
+    fflush(out);
+    fprintf(out, "verdict  %s\n", cli_verdict_text(cli_parse_verdict(json_text_at(suite, "verdict")), out));
+    buffer_free(&lines);
+}
+
+/* Appends the test's result to the journal that `harrow index` reads. */
+static void log_test(const struct cli *c, const struct run_options *o, const json_t *test) {
+    if (json_string_at(test, "error")) {
+        cli_log_error(c, json_text_at(test, "scenario"), json_text_at(test, "error"));
+        return;
+    }
+    const json_t *more = json_object_get(test, UNPRINTED);
+    json_int_t baseline = json_integer_at(more, "baseline");
+    struct buffer why = describe_test(test);
+    if (baseline == CASE_FAILED || baseline == CASE_ERROR) buffer_printf(&why, "%s", json_text_at(test, "baseline"));
+    why.data[strcspn((char *)why.data, "\n")] = 0;
+    cli_log_search(c, o,
+                   &(struct search_result){cli_parse_verdict(json_text_at(test, "verdict")),
+                                           (uint64_t)json_integer_at(test, "seeds"), json_number_at(test, "seconds"),
+                                           (char *)why.data, json_text_at(more, "run"),
+                                           json_incref(json_object_get(more, "figures"))});
+    buffer_free(&why);
+}
+
+/* Adds a case that has the test's name with `suffix`, and the reports of `failures`. Frees `detail`. */
+static void add_case(json_t *cases, const json_t *test, const char *suffix, double seconds, json_int_t result,
+                     struct buffer detail, const json_t *failures) {
+    char *name = xformat("%s%s", json_text_at(json_object_get(test, UNPRINTED), "name"), suffix);
+    json_t *added =
+        test_case_json(json_text_at(test, "scenario"), name, seconds, (enum case_result)result, (char *)detail.data);
+    for (size_t i = 0; i < json_array_size(failures); i++) {
+        json_t *report = json_object_get(json_array_get(failures, i), "report");
+        if (json_is_string(report)) json_array_append(json_object_get(added, "reports"), report);
+    }
+    json_array_append_new(cases, added);
+    buffer_free(&detail);
+    free(name);
+}
+
+static void add_seed_cases(json_t *cases, const json_t *test, const json_t *more) {
+    size_t i;
+    const json_t *run;
+    json_array_foreach(json_object_get(more, "runs"), i, run) {
+        const json_t *failures = json_object_get(run, "failures");
+        struct buffer detail = {0};
+        char suffix[32];
+        snprintf(suffix, sizeof suffix, " seed %lld", json_integer_at(run, "seed"));
+        describe_seeds(failures, &detail);
+        add_case(cases, test, suffix, json_number_at(run, "seconds"), json_integer_at(run, "result"), detail, failures);
+    }
+    if (!json_string_at(more, "problem")) return;
+    struct buffer rest = {0};
+    describe_problems(more, &rest);
+    add_case(cases, test, "", 0, CASE_ERROR, rest, NULL);
+}
+
+static void add_test_cases(json_t *cases, const json_t *test) {
+    const json_t *more = json_object_get(test, UNPRINTED);
+    if (json_object_get(more, "runs")) {
+        add_seed_cases(cases, test, more);
+    } else {
+        struct buffer detail = describe_test(test);
+        json_int_t expected = json_integer_at(test, "expected");
+        if (expected)
+            buffer_printf(&detail, "%lld of %lld runs failed as expected\n", expected, json_integer_at(test, "seeds"));
+        add_case(cases, test, "", json_number_at(test, "seconds"), json_integer_at(more, "result"), detail,
+                 json_object_get(test, "failures"));
+    }
+    if (!json_string_at(test, "baseline")) return;
+    struct buffer compared = {0};
+    buffer_printf(&compared, "%s", json_string_at(test, "baseline"));
+    add_case(cases, test, " baseline", 0, json_integer_at(more, "baseline"), compared, NULL);
+}
+
+static json_t *collect_cases(const struct suite *s) {
+    json_t *cases = json_array(), *suite = suite_json(s, true);
+    const char *problem = json_string_at(json_object_get(suite, UNPRINTED), "problem");
+    for (size_t i = 0; i < s->count; i++) add_test_cases(cases, json_array_get(json_object_get(suite, "scenarios"), i));
+    if (problem) json_array_append_new(cases, test_case_json("", "the suite", 0, CASE_ERROR, problem));
+    json_decref(suite);
+    return cases;
+}
+
+static void print_running(const struct suite *s, FILE *out) {
+    progress_line_clear(&s->batch.line);
+    for (size_t i = 0; i < s->count; i++)
+        if (s->progress[i].running) fprintf(out, "interrupted; stopping %s\n", s->tests[i]->name);
+    fflush(out);
+}
+
+/* Rewrites the JUnit file regularly, so that it is current even after kill -9. A pipe is written only once, at the
+ * end. */
+static void on_tick(void *ctx) {
+    struct test_command *k = ctx;
+    struct stat info;
+    const char *junit = k->c->given[OPTION_JUNIT];
+    uint64_t now_ns = monotonic_ns();
+    if (k->interrupts_seen != interrupt_count) {
+        k->interrupts_seen = interrupt_count;
+        k->next_junit_ns = 0;
+        print_running(&k->suite, cli_out(k->c));
+    }
+    if (!junit || now_ns < k->next_junit_ns || (lstat(junit, &info) == 0 && !S_ISREG(info.st_mode))) return;
+    json_t *cases = collect_cases(&k->suite);
+    report_junit(junit, cases, NULL); /* only the final write reports errors */
+    json_decref(cases);
+    k->next_junit_ns = now_ns + NS_PER_S / 2 + 50 * (monotonic_ns() - now_ns);
+}
+
+static int prepare_suite(const struct cli *c, struct suite *s) {
+    if (c->given[OPTION_SUMMARY] && result_check_writable(c->given[OPTION_SUMMARY], &s->error)) return -1;
+    if (!s->baseline_path && (s->updates_baseline || c->given[OPTION_TOLERANCE]))
+        return error_set(&s->error, "--tolerance and --update-baseline need --baseline FILE");
+    return suite_load(s, c->arguments, c->arguments_count) ||
+           ((cli_real_time(c) || s->stores) && cli_check_rundb(c, &s->error));
+}
+
+static int run_suite(const struct cli *c, struct suite *s) {
+    struct error e = {{0}};
+    if (suite_run(s)) return cli_fail(EXIT_INTERNAL, c, &s->error);
+    int write_failed = s->baseline && baseline_compare(s, &e), status = suite_status(s);
+    json_t *suite = suite_json(s, false);
+    if (s->stores) {
+        for (size_t i = 0; i < s->count; i++)
+            log_test(c, &s->tests[i]->options, json_array_get(json_object_get(suite, "scenarios"), i));
+        write_failed |= interrupt_count < 2 && cli_write_index(c, &e);
+        cli_warn_if_rundb_large(c);
+    }
+    print_end(cli_out(c), suite);
+    cli_print_json(c, suite);
+    return write_failed ? cli_write_failed(status, c, &e) : status;
+}
+
+static int test_scenarios(struct cli *c) {
+    struct error e = {{0}};
+    const char *junit = c->given[OPTION_JUNIT], *summary = c->given[OPTION_SUMMARY];
+    if (junit && result_check_writable(junit, &e)) return cli_fail(EXIT_USAGE, c, &e);
+    struct test_command k = {c};
+    k.suite = (struct suite){.batch = cli_batch(c),
+                             .stores = c->given[OPTION_OUT],
+                             .unknown_max_percent = c->number[OPTION_MAX_UNKNOWN],
+                             .baseline_path = c->given[OPTION_BASELINE],
+                             .updates_baseline = c->given[OPTION_UPDATE_BASELINE],
+                             .tolerance_percent = cli_number(c, OPTION_TOLERANCE, TOLERANCE_DEFAULT_PERCENT),
+                             .on_test = on_test,
+                             .on_tick = on_tick,
+                             .ctx = &k};
+    on_tick(&k);
+    k.next_junit_ns = 0;
+    bool refused = prepare_suite(c, &k.suite);
+    int status = refused ? cli_fail(EXIT_USAGE, c, &k.suite.error) : run_suite(c, &k.suite);
+    json_t *cases = junit || summary ? collect_cases(&k.suite) : NULL;
+    if (junit && report_junit(junit, cases, &e)) status = cli_write_failed(status, c, &e);
+    if (summary && getenv("GITHUB_ACTIONS")) report_annotations(cli_out(c), cases);
+    if (summary && report_summary(summary, cases, &e) && !refused) status = cli_write_failed(status, c, &e);
+    json_decref(cases);
+    suite_free(&k.suite);
+    return status;
+}
+
+int command_test(struct cli *c) {
+    return cli_run_shard(c, test_scenarios);
+}

@@ -1,0 +1,227 @@
+/* Finds a stored run, repeats it, and compares the two. The same build must give the same trace hash; otherwise harrow
+ * has a bug. Another build may give a different run. */
+#include "harness/replay/replay.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "harness/replay/graph/graph.h"
+#include "harness/worlds/hosts/programs.h"
+#include "harness/worlds/hosts/simulated/simulated.h"
+
+bool folder_has(const char *folder, const char *name) {
+    char *path = xformat("%s/%s", folder, name);
+    bool found = access(path, F_OK) == 0;
+    free(path);
+    return found;
+}
+
+/* Sets `run` to the name of the run in the database. A folder of an earlier release needs the store around it. */
+static struct rundb *open_folder(char *folder, bool read_only, char real[PATH_MAX], const char **run, struct error *e) {
+    for (size_t size = strlen(folder); size > 1 && folder[size - 1] == '/';) folder[--size] = 0;
+    *run = "last";
+    if (folder_has(folder, RUNDB_RUN_FILE)) return rundb_open_folder(folder, e);
+    if (!realpath(folder, real)) {
+        error_set(e, "cannot open the folder %s: %s", folder, strerror(errno));
+    } else if (folder_has(folder, "harrow.db")) {
+        error_set(e, "%s is a store of runs; name the folder of one run in it, which `harrow runs --out %s` lists",
+                  folder, folder);
+    } else if (!folder_has(folder, "../harrow.db")) {
+        error_set(e,
+                  "%s is not the complete folder of a run: it has no " RUNDB_RUN_FILE
+                  ", and there is no harrow.db beside it",
+                  folder);
+    } else {
+        char *slash = strrchr(real, '/');
+        *slash = 0;
+        *run = slash + 1;
+        return rundb_open(*real ? real : "/", read_only, e);
+    }
+    return NULL;
+}
+
+struct rundb *store_find_run(const char *store, const char *name, bool read_only, struct run_info *info,
+                             struct error *e) {
+    char real[PATH_MAX], *copy = xstrdup(name);
+    bool is_folder = strchr(name, '/') || *name == '.' || (*name && folder_has(name, RUNDB_RUN_FILE));
+    struct rundb *s = is_folder ? open_folder(copy, read_only, real, &name, e) : rundb_open(store, read_only, e);
+    free(copy);
+    if (!s || !info || rundb_find(s, name, info, e) == 0) return s;
+    rundb_close(s);
+    return NULL;
+}
+
+int store_list_runs(const char *store, struct run_info **runs, size_t *count, struct error *e) {
+    struct rundb *s = rundb_open(store, true, e);
+    int failed = !s || rundb_list(s, runs, count, e);
+    rundb_close(s);
+    return failed;
+}
+
+char *store_report_path(const char *store, const char *run) {
+    char *path = xformat("%s/%s/report.html", store, run);
+    if (*run && access(path, F_OK) == 0) return path;
+    free(path);
+    return NULL;
+}
+
+char *run_build(const struct run_info *run) {
+    json_t *options = json_loads(run->options_json, 0, NULL);
+    const char *stored = json_string_at(options, "build");
+    char *build = stored ? xstrdup(stored) : NULL;
+    json_decref(options);
+    return build;
+}
+
+bool run_is_of_this_build(const struct run_info *run) {
+    char *build = run_build(run);
+    bool same = build && strcmp(build, harrow_build) == 0;
+    free(build);
+    return same;
+}
+
+void print_other_build(FILE *out, const struct run_info *run) {
+    if (run_is_of_this_build(run)) return;
+    char *build = run_build(run);
+    fprintf(out, "build    the stored run is from harrow %s; this is harrow %s\n",
+            build ? build : "0.1.0 (which did not store its commit)", harrow_build);
+    free(build);
+}
+
+json_t *replay_command_json(const struct run_options *o, uint64_t seed) {
+    struct run_options seeded = *o;
+    seeded.seed = seed;
+    char *command = run_replay_command(&seeded);
+    json_t *text = result_text(command);
+    free(command);
+    return text;
+}
+
+int replay_open(struct replay *r, const char *store, const char *name, struct error *e) {
+    *r = (struct replay){store, name};
+    struct rundb *s = store_find_run(store, name, true, &r->info, e);
+    if (s) r->stored = run_options_of(&r->info, &r->options, e);
+    if (r->stored) rundb_run_folder(s, r->info.run, r->folder, sizeof r->folder, NULL); /* only the trace needs it */
+    rundb_close(s); /* the database must be closed before a fork */
+    return r->stored ? 0 : -1;
+}
+
+void replay_close(struct replay *r) {
+    stored_options_free(r->stored);
+    run_info_free(&r->info);
+    free(r->trace);
+}
+
+void replay_restore_target(const struct replay *r) {
+    char *target = xformat("%s/" SIMULATED_TARGET_FILE, r->folder), path[PATH_MAX];
+    if (programs_changed(r->folder, path))
+        fprintf(stderr,
+                "note: the program %s has changed since the stored run or is missing, so the replay may differ\n",
+                path);
+    target_use_file(r->options.target, target);
+    const struct target *t = target_of(r->options.target);
+    if (t->has_own_folder && access(t->name, F_OK))
+        fprintf(stderr,
+                "note: there is no %s here, so harrow uses its copy %s; other files that it needs are not stored\n",
+                t->name, target);
+    free(target);
+}
+
+int replay_load_history(const struct replay *r, struct history *h, struct error *e) {
+    struct rundb *s = store_find_run(r->store, r->name, true, NULL, e);
+    int failed = !s || rundb_load(s, r->info.run, h, e);
+    rundb_close(s);
+    return failed;
+}
+
+int replay_run(struct replay *r, struct runner *runner, struct graph *g, struct run_result *out, struct error *e) {
+    char *path = xformat("%s/" TRACE_FILE, r->folder), *other = xformat("%s/" OTHER_TRACE_FILE, r->folder);
+    struct run_options o = r->options;
+    o.trace_note = g ? graph_on_note : NULL;
+    o.trace_ctx = g;
+    int status = run_traced(runner, &o, other, &r->trace_lines, out, e);
+    /* An earlier trace stays if the replay differs, so that the two can be compared. */
+    bool keeps_both =
+        out->trace_hash != r->info.trace_hash && run_is_of_this_build(&r->info) && access(path, F_OK) == 0;
+    if (!keeps_both) rename(other, path);
+    r->trace = keeps_both ? other : path;
+    free(keeps_both ? path : other);
+    return status;
+}
+
+static const char *verdict_of_check(const struct run_result *result, const char *name) {
+    const struct check_result *found = NULL;
+    for (const struct check_result *k = result->checks; k < result->checks + result->checks_count; k++)
+        if (strcmp(k->name, name) == 0 && (!found || k->verdict > found->verdict)) found = k;
+    return found ? verdict_name(found->verdict) : "not run";
+}
+
+/* Prints for each check that failed in the stored run whether it fails again. */
+static void compare_checks(FILE *out, const struct run_info *info, const struct check_row *rows, size_t count,
+                           const struct run_result *result) {
+    const char *invalid = verdict_name(VERDICT_INVALID);
+    fprintf(out, "stored   the stored run is %s, this one is %s\n", info->verdict, verdict_name(result->verdict));
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(rows[i].verdict, invalid) != 0) continue;
+        const char *now = verdict_of_check(result, rows[i].name);
+        if (strcmp(now, invalid) == 0)
+            fprintf(out, "check    %s failed in the stored run, and fails again\n", rows[i].name);
+        else
+            fprintf(out, "check    %s failed in the stored run, but is %s now; that alone does not show a fix\n",
+                    rows[i].name, now);
+    }
+}
+
+/* Compares the replay with the stored run. Returns -1 if they differ although nothing has changed. */
+static int compare_runs(FILE *out, const struct run_info *info, const struct check_row *rows, size_t count,
+                        const struct run_result *result, const char *folder) {
+    char program[PATH_MAX];
+    bool cut_short = false; /* the stored run was interrupted, so its check "complete" is unknown */
+    for (size_t i = 0; i < count; i++)
+        cut_short |= strcmp(rows[i].name, "complete") == 0 && strcmp(rows[i].verdict, "unknown") == 0;
+    if (cut_short || strcmp(info->state, "done") != 0) {
+        fprintf(out, "hash     %016lx; not compared, because the stored run is %s\n", result->trace_hash,
+                cut_short ? "interrupted" : info->state);
+        return 0;
+    }
+    const char *changed = !run_is_of_this_build(info)         ? "the build of harrow"
+                          : programs_changed(folder, program) ? "the program of the target"
+                                                              : NULL;
+    bool same = info->trace_hash == result->trace_hash;
+    if (!same && !changed) {
+        fflush(out);
+        fprintf(stderr,
+                "harrow replay: THE REPLAY DIFFERS FROM THE STORED RUN. Its trace hash is %016lx, the stored one is "
+                "%016lx.\n%s\n",
+                result->trace_hash, info->trace_hash,
+                target_of(info->target)->runs_in_process
+                    ? "The build is the same, so the simulator is not deterministic, which is a bug."
+                    : "Either a file that the target uses has changed since then, or a program did something that "
+                      "harrow does not control.");
+        return -1;
+    }
+    if (same)
+        fprintf(out, "hash     %016lx, the same as in the stored run\n", result->trace_hash);
+    else
+        fprintf(out, "hash     %016lx, not %016lx: this is another run, because %s has changed\n", result->trace_hash,
+                info->trace_hash, changed);
+    if (changed) compare_checks(out, info, rows, count, result);
+    return 0;
+}
+
+bool replay_differs(FILE *out, const struct replay *r, const struct run_result *result, const struct history *h) {
+    struct error e = {{0}};
+    struct check_row *rows = NULL;
+    size_t count = 0;
+    struct history *stored = history_new();
+    struct rundb *s = store_find_run(r->store, r->name, true, NULL, &e);
+    bool readable = s && rundb_checks(s, r->info.run, &rows, &count, &e) == 0;
+    rundb_close(s);
+    bool differs = compare_runs(out, &r->info, rows, count, result, r->folder);
+    if (!readable || (differs && replay_load_history(r, stored, &e))) fprintf(stderr, "harrow replay: %s\n", e.text);
+    if (differs) print_replay_difference(out, &r->options, r->folder, stored, h, result->trace_hash);
+    history_free(stored);
+    check_rows_free(rows, count);
+    return differs;
+}

@@ -1,0 +1,248 @@
+/* Turns each name in --targets into the options of its runs, and runs comparisons in one batch. Each worker writes the
+ * figures of its runs to shared memory. */
+#include "harness/search/compare/compare.h"
+
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "targets/node/catalogue.h"
+
+const char *keep_text(struct arena *memory, char *text) {
+    const char *kept = arena_copy(memory, text, strlen(text) + 1);
+    free(text);
+    return kept;
+}
+
+static int refuse_target(const char *name, struct error *e) {
+    const char *names[64];
+    size_t count = 0;
+    for (size_t i = 0; protocol_at(i); i++) names[count++] = protocol_at(i)->name;
+    if (strchr(name, '/'))
+        for (size_t i = 0; mutant_at(i) && count < 64; i++) names[count++] = mutant_at(i)->id;
+    const char *near = nearest_name(name, names, count);
+    return error_set(e, "there is no target or mutant \"%s\"%s%s%s; `harrow targets` and `harrow mutants` list them",
+                     name, near ? ", did you mean " : "", near ? near : "", near ? "?" : "");
+}
+
+/* Parses the settings in a name such as raft:reads=lease:nodes=3. Those of the protocol itself become part of the
+ * target. The others act like --set, but only for this target. */
+static int add_settings(struct compare *k, struct target_runs *s, char *rest, struct error *e) {
+    size_t count = s->options.sets_count;
+    for (char *value; (value = strsep(&rest, ":"));) {
+        uint8_t settings[PROTOCOL_SETTINGS_MAX];
+        if (variant_set(protocol_find(s->target), value, settings, NULL) == 0) {
+            s->target = keep_text(&k->memory, xformat("%s:%s", s->target, value));
+            s->options.target = target_for_mutant(s->target, s->mutant);
+            continue;
+        }
+        const char *key = strsep(&value, "=");
+        size_t at = 0;
+        if (!value || count >= 2 * SETS_MAX)
+            return error_set(e, "%s: write settings as in raft:reads=lease:nodes=3", s->name);
+        while (at < count && strcmp(s->sets[at].key, key) != 0) at++;
+        s->sets[at] = (struct script_set){key, value};
+        count += at == count;
+    }
+    s->options.sets_count = count;
+    return 0;
+}
+
+static int add_side(struct compare *k, const char *name, struct error *e) {
+    if (!*name) return error_set(e, "--targets contains an empty name; write a list such as raft,epaxos");
+    for (uint32_t i = 0; i < k->sides_count; i++)
+        if (strcmp(k->sides[i].name, name) == 0) return error_set(e, "--targets contains %s twice", name);
+    if (k->sides_count == COMPARE_TARGETS_MAX)
+        return error_set(e, "--targets takes at most %u targets", COMPARE_TARGETS_MAX);
+    struct target_runs *s = &k->sides[k->sides_count++];
+    char *settings = arena_copy(&k->memory, name, strlen(name) + 1);
+    const char *base = strsep(&settings, ":");
+    const struct mutant *mutant = mutant_find(base);
+    bool takes_scenario_settings = mutant || protocol_find(base);
+    s->name = name;
+    if (takes_scenario_settings) name = base;
+    s->target = mutant ? protocol_of_mutant(name)->name : name;
+    s->mutant = mutant ? mutant->id : "";
+    if (!mutant && strchr(name, '/') && !strstr(name, ".lua") && access(name, F_OK) != 0) return refuse_target(name, e);
+    struct run_request one = k->request;
+    one.options.target = s->target;
+    one.options.mutant = s->mutant;
+    s->options = source_options(k->source, &one);
+    if (k->source->seed_known && !k->batch->has_seeds) k->seeds = (struct seed_range){s->options.seed, s->options.seed};
+    s->options.seed = k->seeds.first;
+    k->common = s->options;
+    k->common.sets = memcpy(k->sets, s->options.sets, s->options.sets_count * sizeof *k->sets);
+    s->options.sets = memcpy(s->sets, k->sets, sizeof k->sets);
+    if (takes_scenario_settings && add_settings(k, s, settings, e)) return -1;
+    k->common.target = s->options.target;
+    if (!target_exists(s->target)) return refuse_target(name, e);
+    return scenario_check(&s->options, NULL, e) || prepare_process(&s->options, e) ? -1 : 0;
+}
+
+static int add_sides(struct compare *k, struct error *e) {
+    char *rest = arena_copy(&k->memory, k->names, strlen(k->names) + 1);
+    for (const char *name; (name = strsep(&rest, ","));)
+        if (add_side(k, name, e)) return -1;
+    if (k->sides_count < 2 && !k->in_sweep)
+        return error_set(e, "--targets needs at least two targets to compare, such as --targets raft,%s",
+                         strcmp(k->sides[0].name, "epaxos") == 0 ? "multipaxos" : "epaxos");
+    return 0;
+}
+
+static int read_scenario(struct compare *k, struct error *e) {
+    const struct run_options *o = &k->sides[0].options;
+    struct script *s;
+    if (scenario_check(o, &s, e)) return -1;
+    const char *doc = script_scenario(s)->doc;
+    uint64_t time_ns = o->time_ns ? o->time_ns : script_scenario(s)->time_ns;
+    k->comparison.doc = keep_text(&k->memory, xstrdup(doc ? doc : ""));
+    const char *note = scenario_size_warning(script_scenario(s), o->target);
+    if (note) fprintf(k->batch->out, "note     %s\n", note);
+    script_free(s);
+    if (o->warmup_ns < time_ns) return 0;
+    return error_set(e,
+                     "--warmup %.3g leaves nothing to measure, because the main phase lasts only %.3g s; shorten it, "
+                     "or set a longer --time",
+                     (double)o->warmup_ns / 1e9, (double)time_ns / 1e9);
+}
+
+int compare_prepare(struct compare *k, struct error *e) {
+    k->seeds = k->batch->has_seeds ? k->batch->seeds : (struct seed_range){1, 5};
+    if (add_sides(k, e) || read_scenario(k, e)) return -1;
+    uint64_t count = k->seeds.last - k->seeds.first;
+    if (count >= RUNS_MAX / k->sides_count)
+        return error_set(e, "too many --seeds: at most %u runs are allowed, which is %u seeds for %u targets", RUNS_MAX,
+                         RUNS_MAX / k->sides_count, k->sides_count);
+    k->seeds_count = (uint32_t)count + 1;
+    return 0;
+}
+
+void compare_free(struct compare *k) {
+    if (k->results) munmap(k->results, compare_runs_count(k) * sizeof *k->results);
+    arena_free(&k->memory);
+}
+
+struct work {
+    struct compare *all;
+    uint64_t due; /* the runs that belong to this shard */
+};
+
+/* Returns the comparison that an index of the pool belongs to, and makes the index one of its results. */
+static struct compare *locate(const struct work *w, uint64_t *index) {
+    struct compare *k = w->all;
+    while (*index >= compare_runs_count(k)) *index -= compare_runs_count(k++);
+    return k;
+}
+
+static void run_target(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    struct compare *k = locate(ctx, &index);
+    struct run_options o = k->sides[index % k->sides_count].options;
+    o.seed = k->seeds.first + index / k->sides_count;
+    o.report = k->batch->real_time;
+    worker_measure(k->batch->store, &o, false, interrupted, out, &k->results[index].measured);
+    if (k->batch->shard) k->batch->shard->detail = measured_to_json(&k->results[index].measured);
+}
+
+static bool restore_run(void *ctx, const struct pool_report *r, const json_t *detail) {
+    uint64_t index = r->index;
+    struct compare *k = locate(ctx, &index);
+    return !r->measured || measured_from_json(detail, &k->results[index].measured);
+}
+
+static void on_report(void *ctx, const struct pool_report *r) {
+    uint64_t index = r->index;
+    struct compare *k = locate(ctx, &index);
+    k->results[index].report = *r;
+    k->results[index].reported = true;
+}
+
+static void show_progress(void *ctx) {
+    const struct work *w = ctx;
+    const struct run_batch *b = w->all->batch;
+    progress_line_text(&b->line, "%lu of %lu runs, %.0f s left", b->totals.done, w->due, batch_seconds_left(b, w->due));
+}
+
+static void add_run(struct compare *k, uint32_t side, uint32_t number, struct compared_run *run) {
+    struct compared_target *t = &k->targets[side];
+    struct shared_result *result = &k->results[number * k->sides_count + side];
+    struct pool_report *r = &result->report;
+    struct run_options o = k->sides[side].options;
+    o.seed = k->seeds.first + number;
+    run->seed = o.seed;
+    run->replay = keep_text(&k->memory, run_replay_command(&o));
+    run->why = result->reported ? r->why : "the run did not finish";
+    run->done = result->reported && !r->refused && !r->crashed;
+    run->verdict = run->done ? r->verdict : VERDICT_UNKNOWN;
+    run->measured = &result->measured;
+    /* The scenario's limits on speed are for its own parameters. Too few operations are excused only by overload. */
+    run->slow =
+        k->in_sweep && run->done && r->only_speed && (result->measured.overloaded || strcmp(r->check, "load") != 0);
+    if (k->in_sweep && !run->slow && r->verdict == VERDICT_INVALID && *r->undecided) {
+        size_t used = strlen(r->why); /* the reason may be a limit on speed, which alone would be excused */
+        snprintf(r->why + used, sizeof r->why - used, "; also unknown: %s", r->undecided);
+    }
+    if (result->elsewhere) return;
+    if (!run->done)
+        t->broken++;
+    else if (run->slow)
+        t->slow++;
+    else if (run->verdict == VERDICT_VALID)
+        t->valid++;
+    else if (run->verdict == VERDICT_INVALID)
+        t->invalid++;
+    else
+        t->unknown++;
+}
+
+static void build_comparison(struct compare *k) {
+    for (uint32_t i = 0; i < k->sides_count; i++) {
+        struct compared_run *runs = arena_alloc(&k->memory, k->seeds_count * sizeof *runs);
+        k->targets[i] = (struct compared_target){.name = k->sides[i].name, .runs = runs, .runs_count = k->seeds_count};
+        for (uint32_t n = 0; n < k->seeds_count; n++) add_run(k, i, n, &runs[n]);
+    }
+    const char *command = keep_text(&k->memory, run_compare_command(&k->common, k->names, k->seeds.last));
+    k->comparison = (struct comparison){.scenario = k->source->name,
+                                        .doc = k->comparison.doc,
+                                        .world = k->common.world,
+                                        .command = command,
+                                        .simulated_time = !k->batch->real_time,
+                                        .targets = k->targets,
+                                        .targets_count = k->sides_count};
+}
+
+int compares_run(struct compare *all, size_t count, struct error *e) {
+    struct work w = {all};
+    struct pool p = {
+        .work = run_target, .on_report = on_report, .on_tick = show_progress, .restore = restore_run, .ctx = &w};
+    for (struct compare *k = all; k < all + count; k++) {
+        k->results = shared_calloc(compare_runs_count(k) * sizeof *k->results);
+        for (uint32_t n = 0; n < compare_runs_count(k); n++) {
+            if (shard_owns(k->batch->shard, p.count++))
+                w.due++;
+            else
+                k->results[n].elsewhere = true;
+        }
+    }
+    if (batch_run(all->batch, p, e)) return -1;
+    for (size_t i = 0; i < count; i++) build_comparison(&all[i]);
+    return 0;
+}
+
+uint32_t compares_not_valid(const struct compare *all, size_t count) {
+    uint32_t runs = 0;
+    for (const struct compare *k = all; k < all + count; k++)
+        for (const struct compared_target *t = k->targets; t < k->targets + k->sides_count; t++)
+            runs += t->invalid + t->unknown + t->broken;
+    return runs;
+}
+
+int compares_status(const struct compare *all, size_t count) {
+    const struct run_batch *b = all->batch;
+    uint32_t lost = 0; /* runs that the merged shards have not recorded */
+    if (interrupt_count) return EXIT_UNKNOWN;
+    for (const struct compare *k = all; b->shard && k < all + count; k++)
+        for (uint32_t i = 0; i < compare_runs_count(k); i++)
+            lost += !k->results[i].reported && !k->results[i].elsewhere;
+    if (!b->totals.crashed && !b->totals.refused && compares_not_valid(all, count) > lost) return EXIT_INVALID;
+    return batch_status(b, lost || *shard_gaps(b->shard) ? VERDICT_UNKNOWN : VERDICT_VALID);
+}

@@ -1,0 +1,40 @@
+/* A hunt runs many seeds of one scenario, and groups those that fail. Its default scenario is anything.lua, in which
+ * the seed chooses all settings at random. */
+#pragma once
+
+#include "harness/search/run_batch.h"
+
+struct hunt {
+    struct run_batch batch; /* its seeds are those to run */
+    struct run_options options;
+    bool keep_going, with_coverage;
+    bool tolerates_unknown; /* up to half of the runs may be unknown */
+
+    /* hunt_run sets the remaining members. */
+    struct pool_report *failures; /* sorted by seed; at most 1,000 */
+    size_t failures_count;
+    uint64_t failed, unknown, events, ops_ok;
+    json_t *causes, *reasons; /* failed runs by cause, unknown runs by reason; each is {lowest seed, why, count} */
+    json_t *findings;         /* as findings_collect sets it */
+    struct coverage *coverage;
+    uint64_t first_hash; /* the trace hash of the first seed; 0 if that run did not finish */
+};
+int hunt_run(struct hunt *h, struct error *e);
+/* Returns the result, and sets *status to the exit status. The unprinted part has first_seed, ops_ok, replays (a
+ * command for each cause) and why_unknown. */
+json_t *hunt_json(const struct hunt *h, int *status);
+void hunt_free(struct hunt *h);
+
+/* Returns the name of a workload that the target, a node program, serves; or NULL. */
+const char *hunt_find_workload(const struct run_options *o, struct error *e);
+
+/* Holds the coverage counters, in memory that is shared with processes that are forked later. */
+struct coverage;
+struct coverage *coverage_new(const struct run_options *o);
+void coverage_free(struct coverage *c);
+/* Counts a run. Unless `log` is NULL, also appends what it counted to that array, for coverage_add_log. */
+void coverage_add(struct coverage *c, const struct history *h, const char *workload, enum verdict verdict, json_t *log);
+void coverage_add_log(struct coverage *c, const json_t *log);
+json_t *coverage_json(const struct coverage *c); /* maps each moment to the number of runs that reached it */
+/* Returns one sentence for each operation that never succeeded, and for each workload that was always unknown. */
+json_t *coverage_untested(const struct coverage *c);

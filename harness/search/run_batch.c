@@ -1,0 +1,142 @@
+/* Works out the options of runs, checks that they can run, and runs a batch of them. */
+#include "harness/search/run_batch.h"
+
+#include <stdlib.h>
+
+#include "base/resources.h"
+#include "harness/worlds/hosts/local/namespaces.h"
+#include "harness/worlds/hosts/remote/remote.h"
+#include "targets/node/catalogue.h"
+
+void scenario_source_free(struct source *s) {
+    free(s->name);
+    free((void *)(uintptr_t)s->text.data);
+    free(s->pinned_words);
+    *s = (struct source){0};
+}
+
+/* Returns the default target: the protocol of the mutant, or raft if there is no mutant. */
+static const char *target_of_mutant(const char *mutant) {
+    const struct protocol *p = mutant ? protocol_of_mutant(mutant) : NULL;
+    return p ? p->name : "raft";
+}
+
+const char *sets_find(const struct script_set *sets, size_t count, const char *key) {
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(sets[i].key, key) == 0) return sets[i].value;
+    return NULL;
+}
+
+static size_t merge_sets(struct source *s, const struct run_request *r) {
+    size_t count = 0;
+    for (const struct script_set *set = s->pinned.sets; set < s->pinned.sets + s->pinned.sets_count; set++)
+        if (!sets_find(r->sets, r->sets_count, set->key)) s->sets[count++] = *set;
+    memcpy(s->sets + count, r->sets, r->sets_count * sizeof *r->sets);
+    return count + r->sets_count;
+}
+
+struct run_options source_options(struct source *s, const struct run_request *r) {
+    const struct run_options *pinned = &s->pinned.options;
+    struct run_options o = r->options;
+    if (!o.mutant) o.mutant = pinned->mutant ? pinned->mutant : "";
+    if (!o.target) o.target = pinned->target ? pinned->target : target_of_mutant(o.mutant);
+    if (!o.time_ns) o.time_ns = pinned->time_ns;
+    if (!r->has_seed) o.seed = pinned->seed;
+    o.target = target_for_mutant(o.target, o.mutant);
+    o.without |= pinned->without;
+    o.scenario_name = s->name;
+    o.scenario_text = s->text;
+    o.sets = s->sets;
+    o.sets_count = merge_sets(s, r);
+    s->seed_known = r->has_seed || s->pinned.has_seed;
+    return o;
+}
+
+static bool has_setting(const struct target *t, const char *name) {
+    char *list = xformat(", %s,", t->settings), *item = xformat(", %s,", name);
+    bool found = strstr(list, item);
+    free(list);
+    free(item);
+    return found;
+}
+
+static bool loads_without_sets(struct run_options o) {
+    o.sets_count = 0;
+    struct script *s = run_load_script(&o, &(struct error){""});
+    script_free(s);
+    return s != NULL;
+}
+
+/* Appends the target's settings to the error message if a --set option may have been meant for the target. */
+static void hint_at_target_settings(const struct run_options *o, struct error *e) {
+    const struct target *t = target_of(o->target);
+    if (!*t->settings || !o->sets_count) return;
+    bool meant = loads_without_sets(*o);
+    for (size_t i = 0; i < o->sets_count; i++) meant = meant || has_setting(t, o->sets[i].key);
+    if (!meant) return;
+    struct error cause = *e;
+    error_set(e, "%s. The settings of %s itself are set with --target %s:NAME=VALUE; they are: %s", cause.text, t->name,
+              t->name, t->settings);
+}
+
+int scenario_check(const struct run_options *o, struct script **loaded, struct error *e) {
+    struct script *s = run_load_script(o, e);
+    if (!s) hint_at_target_settings(o, e);
+    if (loaded)
+        *loaded = s;
+    else
+        script_free(s);
+    return s ? 0 : -1;
+}
+
+const char *scenario_size_warning(const struct scenario *s, const char *target) {
+    if (!s->nemeses || s->drawn) return NULL;
+    return run_size_warning(target_of(target), s->world.nodes - s->world.spares);
+}
+
+static int prepare_for_programs(struct error *e) {
+    struct error why;
+    if (!namespaces_inside() && resources_are_low(&why)) fprintf(stderr, "harrow: %s\n", why.text);
+    return namespaces_enter(e);
+}
+
+int prepare_process(const struct run_options *o, struct error *e) {
+    const struct target *target = target_get(o->target, e);
+    if (!target) return -1;
+    if (o->hosts.names && !world_is_real_time(o->world))
+        return error_set(e, "--hosts runs real processes, so remove --world; --shard spreads simulated runs");
+    if (!o->hosts.names && (o->hosts.connect || o->hosts.links))
+        return error_set(e, "--connect and --links need --hosts");
+    if (o->hosts.names && remote_prepare(&o->hosts, e)) return -1;
+    if (world_is_real_time(o->world)) return prepare_for_programs(e);
+    if (o->record) return error_set(e, "--record needs real processes: add --world local");
+    if (o->keep_disks)
+        return error_set(
+            e, "--keep-disks needs --world local; `harrow replay` saves the simulated disks of a third-party system");
+    return target->runs_in_process ? 0 : prepare_for_programs(e);
+}
+
+int batch_run(struct run_batch *b, struct pool p, struct error *e) {
+    b->line = progress_line_start(b->quiet);
+    p.jobs = b->jobs;
+    p.deadline_wall_ns = b->for_ns ? b->line.start_wall_ns + b->for_ns : 0;
+    p.totals = &b->totals;
+    p.shard = b->shard;
+    catch_interrupts();
+    int failed = pool_run(&p, e);
+    progress_line_clear(&b->line);
+    b->ended = true;
+    b->wall_seconds = progress_line_seconds(&b->line) + (b->shard ? (double)b->shard->spent_ns / 1e9 : 0);
+    return failed;
+}
+
+double batch_seconds_left(const struct run_batch *b, uint64_t runs) {
+    double elapsed = progress_line_seconds(&b->line);
+    if (b->for_ns) return (double)b->for_ns / 1e9 - elapsed;
+    return b->totals.done ? elapsed / (double)b->totals.done * (double)(runs - b->totals.done) : 0;
+}
+
+int batch_status(const struct run_batch *b, enum verdict verdict) {
+    if (verdict == VERDICT_INVALID) return EXIT_INVALID;
+    return b->totals.crashed ? EXIT_INTERNAL : b->totals.refused ? EXIT_USAGE : verdict_status(verdict);
+}

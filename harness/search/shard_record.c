@@ -1,0 +1,345 @@
+/* Writes and replays the record of a shard; run_batch.h has its format. */
+#include "harness/search/run_batch.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <math.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+
+struct member { /* of a struct that is recorded as a JSON object; a table ends with a row without a name */
+    const char *name;
+    size_t offset, size; /* `size` is that of one item of an array */
+    size_t count;        /* 0 unless it is an array */
+    enum { AS_INTEGER, AS_FLAG, AS_REAL, AS_TEXT, AS_OBJECT } kind;
+    const struct member *members; /* of an object */
+};
+#define SIZE_OF(type, path) sizeof((struct type *)0)->path
+#define MEMBER(type, name, kind)                                                                                       \
+    { #name, offsetof(struct type, name), SIZE_OF(type, name), 0, kind }
+#define ARRAY(type, name, ...)                                                                                         \
+    {                                                                                                                  \
+#name, offsetof(struct type, name), SIZE_OF(type, name[0]), SIZE_OF(type, name) / (SIZE_OF(type, name[0])),    \
+            __VA_ARGS__                                                                                                \
+    }
+
+static const struct member report_members[] = {
+    MEMBER(pool_report, index, AS_INTEGER),
+    MEMBER(pool_report, ops, AS_INTEGER),
+    MEMBER(pool_report, ops_ok, AS_INTEGER),
+    MEMBER(pool_report, events, AS_INTEGER),
+    MEMBER(pool_report, trace_hash, AS_INTEGER),
+    MEMBER(pool_report, end_ns, AS_INTEGER),
+    MEMBER(pool_report, unknown_checks, AS_INTEGER),
+    MEMBER(pool_report, verdict, AS_INTEGER),
+    MEMBER(pool_report, refused, AS_FLAG),
+    MEMBER(pool_report, crashed, AS_FLAG),
+    MEMBER(pool_report, only_speed, AS_FLAG),
+    MEMBER(pool_report, measured, AS_FLAG),
+    MEMBER(pool_report, workload, AS_TEXT),
+    MEMBER(pool_report, check, AS_TEXT),
+    MEMBER(pool_report, invariant, AS_TEXT),
+    MEMBER(pool_report, cause, AS_TEXT),
+    MEMBER(pool_report, why, AS_TEXT),
+    MEMBER(pool_report, undecided, AS_TEXT),
+    MEMBER(pool_report, run, AS_TEXT),
+    MEMBER(pool_report, findings, AS_TEXT),
+    MEMBER(pool_report, wall_seconds, AS_REAL),
+    ARRAY(pool_report, figures, AS_REAL),
+    {0},
+};
+static const struct member latency_members[] = {
+    MEMBER(latency, operation, AS_TEXT),
+    MEMBER(latency, region, AS_TEXT),
+    MEMBER(latency, count, AS_INTEGER),
+    MEMBER(latency, p50_ns, AS_INTEGER),
+    MEMBER(latency, p99_ns, AS_INTEGER),
+    MEMBER(latency, p999_ns, AS_INTEGER),
+    {0},
+};
+static const struct member fault_members[] = {
+    MEMBER(fault_time, name, AS_TEXT),
+    MEMBER(fault_time, start_ns, AS_INTEGER),
+    MEMBER(fault_time, end_ns, AS_INTEGER),
+    MEMBER(fault_time, failover_ns, AS_INTEGER),
+    MEMBER(fault_time, recovery_ns, AS_INTEGER),
+    MEMBER(fault_time, recovery_known, AS_FLAG),
+    {0},
+};
+static const struct member measured_members[] = {
+    ARRAY(measured, values, AS_REAL),
+    MEMBER(measured, clients, AS_INTEGER),
+    MEMBER(measured, warmup_ns, AS_INTEGER),
+    MEMBER(measured, main_ns, AS_INTEGER),
+    MEMBER(measured, committed, AS_INTEGER),
+    MEMBER(measured, latencies_count, AS_INTEGER),
+    MEMBER(measured, faults_count, AS_INTEGER),
+    ARRAY(measured, buckets, AS_INTEGER),
+    MEMBER(measured, bin_ns, AS_INTEGER),
+    ARRAY(measured, bins, AS_INTEGER),
+    MEMBER(measured, bins_count, AS_INTEGER),
+    MEMBER(measured, overloaded, AS_FLAG),
+    MEMBER(measured, third_party, AS_FLAG),
+    ARRAY(measured, settings, AS_TEXT),
+    ARRAY(measured, latencies, AS_OBJECT, latency_members),
+    ARRAY(measured, faults, AS_OBJECT, fault_members),
+    {0},
+};
+
+static json_t *struct_to_json(const struct member *members, const void *from);
+static void struct_from_json(const struct member *members, const json_t *object, void *to);
+
+static json_t *item_to_json(const struct member *m, const void *from) {
+    json_int_t integer = 0;
+    switch (m->kind) {
+    case AS_FLAG: return json_boolean(*(const bool *)from);
+    case AS_REAL: return isfinite(*(const double *)from) ? json_real(*(const double *)from) : json_null();
+    case AS_TEXT: return json_text(from);
+    case AS_OBJECT: return struct_to_json(m->members, from);
+    case AS_INTEGER: memcpy(&integer, from, m->size); /* harrow runs only on little-endian machines */
+    }
+    return json_integer(integer);
+}
+
+static void item_from_json(const struct member *m, const json_t *item, void *to) {
+    switch (m->kind) {
+    case AS_FLAG: *(bool *)to = json_is_true(item); break;
+    case AS_REAL: *(double *)to = json_is_null(item) ? (double)NAN : json_number_value(item); break;
+    case AS_TEXT: snprintf(to, m->size, "%s", json_is_string(item) ? json_string_value(item) : ""); break;
+    case AS_OBJECT: struct_from_json(m->members, item, to); break;
+    case AS_INTEGER: memcpy(to, &(json_int_t){json_integer_value(item)}, m->size); break;
+    }
+}
+
+/* Leaves out flags and texts that are not set, and the zeros at the end of each array. */
+static json_t *struct_to_json(const struct member *members, const void *from) {
+    json_t *object = json_object();
+    for (const struct member *m = members; m->name; m++) {
+        const char *at = (const char *)from + m->offset, *end = at + m->count * m->size;
+        if (!m->count) {
+            if (*at || (m->kind != AS_FLAG && m->kind != AS_TEXT))
+                json_object_set_new(object, m->name, item_to_json(m, at));
+            continue;
+        }
+        while (end > at && !end[-1]) end--;
+        if (at < end) json_object_set_new(object, m->name, json_array());
+        for (; at < end; at += m->size) json_array_append_new(json_object_get(object, m->name), item_to_json(m, at));
+    }
+    return object;
+}
+
+/* Sets what the object lacks to zero. */
+static void struct_from_json(const struct member *members, const json_t *object, void *to) {
+    for (const struct member *m = members; m->name; m++) {
+        const json_t *value = json_object_get(object, m->name);
+        char *at = (char *)to + m->offset;
+        if (!m->count) item_from_json(m, value, at);
+        for (size_t i = 0; i < m->count; i++) item_from_json(m, json_array_get(value, i), at + i * m->size);
+    }
+}
+
+/* Returns false if the line is not a report. */
+static bool report_from_json(const json_t *line, struct pool_report *r) {
+    *r = (struct pool_report){0};
+    struct_from_json(report_members, line, r);
+    return json_is_integer(json_object_get(line, "index")) && json_is_integer(json_object_get(line, "verdict")) &&
+           (r->verdict == VERDICT_VALID || r->verdict == VERDICT_INVALID || r->verdict == VERDICT_UNKNOWN);
+}
+
+json_t *measured_to_json(const struct measured *m) {
+    return struct_to_json(measured_members, m);
+}
+
+bool measured_from_json(const json_t *detail, struct measured *m) {
+    struct_from_json(measured_members, detail, m);
+    bool sound = json_object_get(detail, "values") && m->latencies_count <= MEASURE_LATENCIES_MAX &&
+                 m->faults_count <= MEASURE_FAULTS_MAX && m->bins_count <= MEASURE_BINS_MAX;
+    if (!sound) memset(m, 0, sizeof *m);
+    return sound;
+}
+
+void shard_add_input(struct shard *s, const struct run_options *o) {
+    if (!s) return;
+    s->inputs = hash_bytes(o->scenario_text, s->inputs + 1);
+    if (target_of(o->target)->text.size) s->inputs = hash_bytes(target_of(o->target)->text, s->inputs);
+}
+
+bool shard_owns(const struct shard *s, uint64_t index) {
+    if (!shard_is_part(s)) return true;
+    /* A suite has the test in the upper half. Adding it spreads tests with few seeds over all shards. */
+    return ((index >> 32) + (uint32_t)index / (s->group ? s->group : 1)) % s->count == s->number - 1;
+}
+
+bool shard_wants(const struct shard *s, uint64_t index) {
+    return !s || (shard_owns(s, index) && !map64_get(&s->done, index));
+}
+
+/* Appends the line with a single write, so that the lines of several workers do not mix. Frees `line`. */
+static int write_line(const struct shard *s, json_t *line, struct error *e) {
+    char *text = json_dumps(line, JSON_COMPACT);
+    size_t size = strlen(text) + 1;
+    text[size - 1] = '\n';
+    errno = ENOSPC; /* the cause of a short write */
+    int failed = write(fileno(s->record), text, size) == (ssize_t)size
+                     ? 0
+                     : error_set(e, "cannot write %s/" SHARD_FILE ": %s", s->folder, strerror(errno));
+    free(text);
+    json_decref(line);
+    return failed;
+}
+
+static int write_timed_line(const struct shard *s, json_t *line, struct error *e) {
+    json_object_set_new(line, "at_ns", json_integer((json_int_t)(s->spent_ns + monotonic_ns() - s->start_ns)));
+    return write_line(s, line, e);
+}
+
+int shard_append(struct shard *s, const struct pool_report *r, struct error *e) {
+    json_t *line = struct_to_json(report_members, r);
+    if (s->detail) json_object_set_new(line, "detail", s->detail);
+    s->detail = NULL;
+    return write_timed_line(s, line, e);
+}
+
+void shard_add_crash(struct shard *s, const struct pool_report *r) {
+    if (!s->crashes) s->crashes = json_array();
+    json_array_append_new(s->crashes, struct_to_json(report_members, r));
+}
+
+int shard_complete(struct shard *s, struct error *e) {
+    for (size_t i = 0; i < json_array_size(s->crashes); i++)
+        if (write_timed_line(s, json_incref(json_array_get(s->crashes, i)), e)) return -1;
+    return write_timed_line(s, json_pack("{s:b}", "complete", true), e);
+}
+
+/* Sets *out to the next line, or to NULL if that is damaged. Returns false at the end of the file. */
+static bool read_line(FILE *in, json_t **out) {
+    char *text = NULL;
+    size_t capacity = 0;
+    ssize_t size = getline(&text, &capacity, in);
+    *out = size > 0 ? json_loadb(text, (size_t)size, 0, NULL) : NULL;
+    free(text);
+    return size > 0;
+}
+
+static json_t *header_of(const struct shard *s) {
+    char inputs[17];
+    snprintf(inputs, sizeof inputs, "%016lx", s->inputs);
+    return json_pack("{s:i, s:I, s:I, s:s, s:s, s:O?}", "format", SHARD_FORMAT, "shard", (json_int_t)s->number,
+                     "shards", (json_int_t)s->count, "build", harrow_build, "inputs", inputs, "words", s->words);
+}
+
+/* Returns what a record with this header has instead of this shard's work, or NULL if nothing differs. */
+static const char *header_difference(const struct shard *s, const json_t *found) {
+    static const char *const differences[][2] = {{"inputs", "another version of a scenario or target file"},
+                                                 {"format", "another format"},
+                                                 {"build", "another build of harrow"},
+                                                 {"words", "another command"},
+                                                 {"shard", "another shard"},
+                                                 {"shards", "another shard"}};
+    json_t *own = header_of(s);
+    const char *difference = NULL;
+    for (size_t i = 0; i < (shard_is_part(s) ? 6u : 3u); i++)
+        if (!json_equal(json_object_get(own, differences[i][0]), json_object_get(found, differences[i][0])))
+            difference = differences[i][1];
+    json_decref(own);
+    return json_object_get(found, "shards") ? difference : "something that harrow cannot read";
+}
+
+static int continue_record(struct shard *s, const char *path, struct error *e) {
+    json_t *found;
+    if (!read_line(s->record, &found)) return write_line(s, header_of(s), e);
+    const char *difference = header_difference(s, found), *build = json_text_at(found, "build");
+    if (*build && strcmp(build, harrow_build) != 0)
+        error_set(e, "%s is the record of harrow %s; resume it with that build, or choose another --out", path, build);
+    else if (difference)
+        error_set(e, "%s is the record of %s; remove its folder, or choose another --out", path, difference);
+    json_decref(found);
+    if (difference) return -1;
+    bool cut = fseek(s->record, -1, SEEK_END) == 0 && fgetc(s->record) != '\n';
+    if (cut && write(fileno(s->record), "\n", 1) != 1)
+        return error_set(e, "cannot write %s: %s", path, strerror(errno));
+    return 0;
+}
+
+static int check_merged_inputs(const struct shard *s, struct error *e) {
+    FILE *in = fopen(s->merged[0], "re");
+    json_t *found;
+    if (!in) return error_set(e, "cannot read %s: %s", s->merged[0], strerror(errno));
+    read_line(in, &found);
+    fclose(in);
+    const char *difference = header_difference(s, found);
+    json_decref(found);
+    if (!difference) return 0;
+    return error_set(e, "%s is the record of %s; merge with the files that the shards had", s->merged[0], difference);
+}
+
+int shard_open(struct shard *s, FILE *out, struct error *e) {
+    if (s && s->merged_count) return check_merged_inputs(s, e);
+    if (!shard_is_part(s)) return 0;
+    char *path = xformat("%s/" SHARD_FILE, s->folder);
+    struct flock lock = {.l_type = F_WRLCK}; /* workers do not inherit it, so it ends with this process */
+    int failed;
+    if (folder_make_parents(path) || !(s->record = fopen(path, "a+e")))
+        failed = error_set(e, "cannot write %s: %s; choose another folder with --out", path, strerror(errno));
+    else if (fcntl(fileno(s->record), F_SETLK, &lock) && (errno == EAGAIN || errno == EACCES))
+        failed = error_set(e, "shard %lu/%lu is already running in %s", s->number, s->count, s->folder);
+    else
+        failed = continue_record(s, path, e);
+    if (!failed)
+        fprintf(out, "shard    %lu/%lu in %s; `harrow merge` joins the shards\n", s->number, s->count, s->folder);
+    fflush(out);
+    free(path);
+    return failed;
+}
+
+static int replay_record(struct shard *s, FILE *in, const char *name, shard_listener *on_report, void *ctx,
+                         struct error *e) {
+    json_t *line;
+    rewind(in);
+    read_line(in, &line);
+    const char *difference = header_difference(s, line);
+    uint64_t number = (uint64_t)json_integer_at(line, "shard");
+    json_decref(line);
+    if (difference) return error_set(e, "%s is the record of %s", name, difference);
+    for (; read_line(in, &line); json_decref(line)) {
+        struct pool_report r;
+        bool is_new = false;
+        uint64_t at_ns = (uint64_t)json_integer_at(line, "at_ns");
+        if (at_ns > s->spent_ns) s->spent_ns = at_ns;
+        if (!report_from_json(line, &r)) continue;
+        size_t used = strlen(r.run);
+        if (s->merged_count && used) snprintf(r.run + used, sizeof r.run - used, SHARD_RUN_SUFFIX, number);
+        s->detail = json_object_get(line, "detail");
+        if (!map64_get(&s->done, r.index) && shard_owns(s, r.index) && on_report(ctx, &r))
+            map64_put(&s->done, r.index, &is_new);
+        s->replayed += is_new;
+        s->detail = NULL;
+    }
+    return ferror(in) ? error_set(e, "cannot read %s: %s", name, strerror(errno)) : 0;
+}
+
+int shard_replay(struct shard *s, shard_listener *on_report, void *ctx, struct error *e) {
+    int failed = s->record ? replay_record(s, s->record, s->folder, on_report, ctx, e) : 0;
+    for (size_t i = 0; i < s->merged_count && !failed; i++) {
+        FILE *in = fopen(s->merged[i], "re");
+        if (!in) return error_set(e, "cannot read %s: %s", s->merged[i], strerror(errno));
+        failed = replay_record(s, in, s->merged[i], on_report, ctx, e);
+        fclose(in);
+    }
+    if (s->record && s->replayed)
+        fprintf(stderr, "resumed  %lu run%s from the record\n", s->replayed, plural(s->replayed));
+    s->start_ns = monotonic_ns();
+    return failed;
+}
+
+void shard_close(struct shard *s) {
+    map64_free(&s->done);
+    if (s->record) fclose(s->record);
+    json_decref(s->words);
+    json_decref(s->crashes);
+    free(s->folder);
+}

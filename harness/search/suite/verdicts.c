@@ -1,0 +1,226 @@
+/* Judges the tests of a suite, and returns the results as JSON. The unprinted part of a test has:
+ *   name, note, ops_ok_mean, not_completed
+ *   expected_elsewhere   the expected failure may be in another shard
+ *   running              the seeds that were running when the suite was stopped, like the failures
+ *   problem              what is wrong with the test, apart from single seeds
+ *   runs                 on request, each seed with its enum case_result; but not for a test that counts as a whole
+ *   result, baseline     the enum case_result of the test as a whole, and of its comparison with the baseline
+ *   run, figures         for the index: the id of the first failure, and the medians
+ * That of the suite has `runs` (their number), `notes` and `problem`. */
+#include "harness/search/suite/suite.h"
+
+#include <stdlib.h>
+
+#include "reports/reports.h"
+
+#define UNKNOWN_SHOWN_MAX 3u
+#define FAILURES_SHOWN_MAX 20u
+
+bool test_is_complete(const struct suite *s, const struct test *t) {
+    bool stopped = interrupt_count || *shard_gaps(s->batch.shard);
+    return !t->error && (t->done == t->due || (s->batch.for_ns && s->batch.ended && t->done && !stopped));
+}
+
+/* Returns valid unless an expected failure is missing. */
+static enum verdict test_expectation(const struct test *t) {
+    if (!t->expected || t->counts[OUTCOME_EXPECTED]) return VERDICT_VALID;
+    if (t->due < t->seeds) return VERDICT_VALID; /* another shard may have the failure, so the merge decides */
+    return t->counts[OUTCOME_VALID] == t->seeds ? VERDICT_INVALID : VERDICT_UNKNOWN;
+}
+
+/* Returns the test's verdict, ignoring unknown runs; --max-unknown limits their share of the whole suite instead. */
+static enum verdict verdict_without_unknown_runs(const struct suite *s, const struct test *t) {
+    bool finished = test_is_complete(s, t) && !test_broken_runs(t);
+    if (t->counts[OUTCOME_INVALID]) return VERDICT_INVALID;
+    return finished ? verdict_merge(test_expectation(t), t->baseline) : VERDICT_UNKNOWN;
+}
+
+static enum verdict test_verdict(const struct suite *s, const struct test *t) {
+    bool unknown = t->counts[OUTCOME_UNKNOWN] && !t->expected;
+    return verdict_merge(verdict_without_unknown_runs(s, t), unknown ? VERDICT_UNKNOWN : VERDICT_VALID);
+}
+
+static bool has_too_many_unknown(const struct suite *s) {
+    return s->unknown * 100 > s->batch.totals.done * s->unknown_max_percent;
+}
+
+static enum verdict suite_verdict(const struct suite *s) {
+    bool unknown = has_too_many_unknown(s) || s->baseline_unused || *shard_gaps(s->batch.shard);
+    enum verdict verdict = unknown ? VERDICT_UNKNOWN : VERDICT_VALID;
+    for (size_t i = 0; i < s->count; i++)
+        verdict = verdict_merge(verdict, verdict_without_unknown_runs(s, s->tests[i]));
+    return verdict;
+}
+
+int suite_status(const struct suite *s) {
+    int status = batch_status(&s->batch, suite_verdict(s));
+    for (size_t i = 0; i < s->count; i++)
+        if (s->tests[i]->error && status == EXIT_UNKNOWN) status = EXIT_USAGE;
+    return status;
+}
+
+static enum case_result result_of_all_seeds(const struct suite *s, const struct test *t) {
+    if (t->counts[OUTCOME_INVALID] || test_expectation(t) == VERDICT_INVALID) return CASE_FAILED;
+    if (!test_is_complete(s, t) || test_broken_runs(t) || test_expectation(t) != VERDICT_VALID) return CASE_ERROR;
+    return t->counts[OUTCOME_UNKNOWN] == t->done ? CASE_SKIPPED : CASE_PASSED;
+}
+
+static enum case_result result_of_baseline(const struct test *t) {
+    if (t->uncompared) return CASE_SKIPPED;
+    return t->baseline == VERDICT_VALID ? CASE_PASSED : t->baseline == VERDICT_INVALID ? CASE_FAILED : CASE_ERROR;
+}
+
+/* Returns the text as a JSON string, or null if it is empty. Frees the buffer. */
+static json_t *take_text(struct buffer *text) {
+    json_t *string = result_text((char *)text->data);
+    buffer_free(text);
+    return string;
+}
+
+/* Returns the command that replays the run from its folder, or null if it has no folder or ran in real time. */
+static json_t *folder_command(const struct test *t, const char *report) {
+    if (!report || world_is_real_time(t->options.world)) return json_null();
+    struct buffer command = {0};
+    char *folder = xformat("%s%.*s", *report == '-' ? "./" : "", (int)(strrchr(report, '/') - report), report);
+    buffer_printf(&command, "harrow");
+    run_add_option(&command, "replay", folder);
+    free(folder);
+    return take_text(&command);
+}
+
+static json_t *failure_json(const struct suite *s, const struct test *t, uint64_t n, const struct seed_result *r) {
+    char *report = r->run ? store_report_path(s->batch.store, r->run) : NULL;
+    json_t *o = json_pack("{s:I, s:o, s:o, s:o, s:o, s:o}", "seed", (json_int_t)(t->options.seed + n), "check",
+                          json_text(r->check), "why", result_text(r->why), "replay",
+                          replay_command_json(&t->options, t->options.seed + n), "report", result_text(report),
+                          "replay_folder", folder_command(t, report));
+    free(report);
+    return o;
+}
+
+/* Selects the seeds to show, the worst outcomes first. Sets *run to the id of the first. */
+static json_t *worst_seeds(const struct suite *s, const struct test *t, const char **run) {
+    json_t *failures = json_array();
+    for (enum outcome outcome = OUTCOME_CRASHED; outcome <= OUTCOME_UNKNOWN; outcome++) {
+        size_t limit = outcome == OUTCOME_INVALID ? FAILURES_SHOWN_MAX : UNKNOWN_SHOWN_MAX;
+        for (size_t n = 0; t->counts[outcome] && n < t->results_count && json_array_size(failures) < limit; n++) {
+            if (t->results[n].outcome != outcome) continue;
+            if (!*run) *run = t->results[n].run;
+            json_array_append_new(failures, failure_json(s, t, n, &t->results[n]));
+        }
+    }
+    return failures;
+}
+
+static json_t *running_seeds(const struct suite *s, const struct test *t) {
+    static char why[] = "was still running when the suite was stopped";
+    json_t *seeds = json_array();
+    if (!t->progress || test_is_complete(s, t)) return seeds;
+    uint64_t test = (uint64_t)(t->progress - s->progress);
+    for (uint64_t n = 0; n < t->progress->started; n++)
+        if (shard_owns(s->batch.shard, test << 32 | n) &&
+            (n >= t->results_count || t->results[n].outcome == OUTCOME_NONE))
+            json_array_append_new(seeds, failure_json(s, t, n, &(struct seed_result){.why = why}));
+    return seeds;
+}
+
+static json_t *all_seeds(const struct suite *s, const struct test *t) {
+    static const enum case_result results[OUTCOMES] = {[OUTCOME_CRASHED] = CASE_ERROR,
+                                                       [OUTCOME_REFUSED] = CASE_ERROR,
+                                                       [OUTCOME_INVALID] = CASE_FAILED,
+                                                       [OUTCOME_UNKNOWN] = CASE_SKIPPED};
+    json_t *seeds = json_array();
+    for (size_t n = 0; n < t->results_count; n++) {
+        const struct seed_result *r = &t->results[n];
+        if (r->outcome == OUTCOME_NONE) continue;
+        json_array_append_new(seeds, json_pack("{s:I, s:f, s:i, s:o*}", "seed", (json_int_t)(t->options.seed + n),
+                                               "seconds", r->seconds, "result", (int)results[r->outcome], "failures",
+                                               r->why ? json_pack("[o]", failure_json(s, t, n, r)) : NULL));
+    }
+    return seeds;
+}
+
+static json_t *test_problem(const struct suite *s, const struct test *t) {
+    struct buffer out = {0};
+    if (t->error) {
+        buffer_printf(&out, "%s\n", t->error);
+    } else if (!test_is_complete(s, t) && s->batch.for_ns) {
+        buffer_printf(&out, s->batch.ended && !interrupt_count && !*shard_gaps(s->batch.shard)
+                                ? "the time limit of --for was reached before this test ran its first seed\n"
+                                : "the suite was stopped before its time was over\n");
+    } else if (!test_is_complete(s, t)) {
+        buffer_printf(&out, "%lu of %lu seeds did not finish\n", t->due - t->done, t->due);
+    } else if (test_expectation(t) != VERDICT_VALID) {
+        char *replay = run_replay_command(&t->options);
+        buffer_printf(
+            &out,
+            "was expected to fail%s%s, but did not in %lu run%s; try more seeds, or remove its expect field\n  %s\n",
+            *t->expected ? " in the check " : "", t->expected, t->done, plural(t->done), replay);
+        free(replay);
+    }
+    return take_text(&out);
+}
+
+json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
+    const char *run = NULL;
+    json_t *o = json_pack("{s:o, s:s}", "scenario", result_text(t->file), "verdict", verdict_name(test_verdict(s, t)));
+    json_object_set_new(o, "mutant", json_text_or_null(t->options.mutant));
+    json_object_set_new(o, "error", result_text(t->error));
+    json_object_set_new(o, "seeds", json_integer((json_int_t)t->done));
+    json_object_set_new(o, "valid", json_integer((json_int_t)t->counts[OUTCOME_VALID]));
+    json_object_set_new(o, "invalid", json_integer((json_int_t)t->counts[OUTCOME_INVALID]));
+    json_object_set_new(o, "unknown", json_integer((json_int_t)t->counts[OUTCOME_UNKNOWN]));
+    json_object_set_new(o, "expected", json_integer((json_int_t)t->counts[OUTCOME_EXPECTED]));
+    json_object_set_new(o, "broken", json_integer((json_int_t)test_broken_runs(t)));
+    json_object_set_new(o, "ops_ok_min", json_integer((json_int_t)t->ops_ok_min));
+    json_object_set_new(o, "seconds", json_real(t->seconds));
+    json_object_set_new(o, "weight", json_integer((json_int_t)t->weight));
+    json_object_set_new(o, "baseline", result_text((char *)t->compared.data));
+    json_object_set_new(o, "findings", t->findings ? json_incref(t->findings) : json_array());
+    json_object_set_new(o, "failures", worst_seeds(s, t, &run));
+
+    json_t *more = json_pack("{s:o, s:s?, s:o, s:o}", "name", result_text(t->name), "note", t->note, "run",
+                             json_text(run), "figures", baseline_medians(t));
+    uint64_t unfinished = s->batch.for_ns ? 0 : t->due - t->done;
+    bool elsewhere = t->expected && !t->counts[OUTCOME_EXPECTED] && t->due < t->seeds;
+    json_object_set_new(more, "ops_ok_mean", json_integer((json_int_t)(t->done ? t->ops_ok / t->done : 0)));
+    json_object_set_new(more, "not_completed", json_integer((json_int_t)(test_broken_runs(t) + unfinished)));
+    json_object_set_new(more, "expected_elsewhere", json_boolean(elsewhere));
+    json_object_set_new(more, "running", running_seeds(s, t));
+    json_object_set_new(more, "problem", test_problem(s, t));
+    json_object_set_new(more, "result", json_integer(result_of_all_seeds(s, t)));
+    json_object_set_new(more, "baseline", json_integer(result_of_baseline(t)));
+    if (with_runs && !s->batch.for_ns && !t->expected) json_object_set_new(more, "runs", all_seeds(s, t));
+    json_object_set_new_nocheck(o, UNPRINTED, more);
+    return o;
+}
+
+static void describe_unknown_share(const struct suite *s, struct buffer *out) {
+    buffer_printf(out, "unknown: %lu of %lu runs (%.3g %%); --max-unknown allows %lu %%\n", s->unknown,
+                  s->batch.totals.done, 100.0 * (double)s->unknown / (double)s->batch.totals.done,
+                  s->unknown_max_percent);
+}
+
+json_t *suite_json(const struct suite *s, bool with_runs) {
+    struct buffer notes = {0}, problem = {0};
+    if (s->unknown) describe_unknown_share(s, &notes);
+    if (s->baseline) baseline_describe(s, &notes);
+    if (*s->error.text || !s->batch.ended)
+        buffer_printf(&problem, "%s\n", *s->error.text ? s->error.text : "the suite did not finish");
+    if (has_too_many_unknown(s)) describe_unknown_share(s, &problem);
+    if (s->baseline_unused) baseline_describe(s, &problem);
+    if (*shard_gaps(s->batch.shard)) buffer_printf(&problem, "%s\n", shard_gaps(s->batch.shard));
+
+    json_t *tests = json_array();
+    for (size_t i = 0; i < s->count; i++) json_array_append_new(tests, test_json(s, s->tests[i], with_runs));
+    json_t *root = json_pack("{s:s, s:o, s:f}", "verdict", verdict_name(suite_verdict(s)), "scenarios", tests,
+                             "wall_seconds", progress_line_seconds(&s->batch.line));
+    if (s->baseline)
+        json_object_set_new(
+            root, "baseline",
+            json_pack("{s:I, s:I}", "compared", (json_int_t)s->compared, "recorded", (json_int_t)s->recorded));
+    json_object_set_new_nocheck(root, UNPRINTED,
+                                json_pack("{s:I, s:o, s:o}", "runs", (json_int_t)s->batch.totals.done, "notes",
+                                          take_text(&notes), "problem", take_text(&problem)));
+    return root;
+}

@@ -1,0 +1,272 @@
+/* A pool of forked workers that call one function for many indices, such as seeds. Workers take indices in order from a
+ * counter in shared memory, and send their reports through one pipe. If a worker dies, the pool reports its index as
+ * crashed and starts another worker.
+ *
+ * With stop_at_failure, the pool cancels the indices above the lowest failing one, and waits for those below it. */
+#include "harness/search/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "harness/search/run_batch.h"
+
+#define TICK_MS 100
+#define REPORT_DELAY_US 20000 /* how long a worker's reports may wait in the pipe */
+#define PIPE_BYTES (1 << 20)  /* room for several hundred reports */
+#define HANG_DEFAULT_NS (600 * NS_PER_S)
+
+struct worker_slot {
+    _Atomic uint64_t index;        /* the index that the worker is running */
+    _Atomic uint64_t heartbeat_ns; /* the time of the worker's last heartbeat */
+    volatile sig_atomic_t interrupt;
+};
+struct shared_state {
+    _Atomic uint64_t next, limit; /* workers take the index `next` while it is below `limit` */
+    struct worker_slot slots[JOBS_MAX];
+    _Atomic bool cannot_record; /* a worker could not write the shard's record, and has set `error` */
+    struct error error;
+};
+struct pool_state {
+    const struct pool *pool;
+    struct shared_state *shared;
+    pid_t pids[JOBS_MAX];
+    bool hung[JOBS_MAX];
+    uint32_t alive;
+    uint64_t reports;
+    uint64_t checked_ns, resumed_ns; /* when the parent last checked for hangs, and last resumed after a stop */
+    int read_end, write_end;
+};
+static struct worker_slot *own_slot; /* NULL unless this process is a worker */
+static_assert(sizeof(struct pool_report) <= PIPE_BUF, "a report must be one atomic write");
+
+bool pool_failed(const struct pool_report *r) {
+    return !r->interrupted && (r->verdict == VERDICT_INVALID || r->refused || r->crashed);
+}
+
+void *shared_calloc(size_t size) {
+    void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (memory == MAP_FAILED) out_of_memory(size);
+    return memory;
+}
+
+static void lower_index_limit(struct shared_state *s, uint64_t to) {
+    uint64_t now = atomic_load(&s->limit);
+    while (to < now && !atomic_compare_exchange_weak(&s->limit, &now, to)) {
+    }
+}
+
+static void record_report(struct pool_state *r, const struct pool_report *report) {
+    struct shard *shard = r->pool->shard;
+    struct error e;
+    if (!report->interrupted && shard_append(shard, report, &e) && !atomic_exchange(&r->shared->cannot_record, true)) {
+        r->shared->error = e;
+        lower_index_limit(r->shared, 0);
+    }
+    json_decref(shard->detail);
+    shard->detail = NULL;
+}
+
+static void run_worker(struct pool_state *r, uint32_t worker) {
+    struct shared_state *s = r->shared;
+    struct worker_slot *slot = own_slot = &s->slots[worker];
+    worker_reset();
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    signal(SIGINT, SIG_IGN); /* the parent forwards interrupts through the slot */
+    signal(SIGTERM, SIG_IGN);
+    for (;;) {
+        const struct pool *p = r->pool;
+        if (p->deadline_wall_ns && monotonic_ns() + (p->shard ? p->shard->spent_ns : 0) >= p->deadline_wall_ns) break;
+        uint64_t index = atomic_fetch_add(&s->next, 1);
+        if (p->claim && index < p->count) index = p->claim(p->ctx);
+        if (index >= atomic_load(&s->limit)) break;
+        if (!shard_wants(p->shard, index)) continue;
+        atomic_store(&slot->heartbeat_ns, monotonic_ns());
+        atomic_store(&slot->index, index);
+        struct pool_report report = {.index = index};
+        p->work(p->ctx, index, &slot->interrupt, &report);
+        if (index >= atomic_load(&s->limit)) report.interrupted = true; /* a lower index has failed meanwhile */
+        if (p->stop_at_failure && pool_failed(&report)) lower_index_limit(s, index + 1);
+        if (p->shard) record_report(r, &report);
+        if (write(r->write_end, &report, sizeof report) != (ssize_t)sizeof report) _exit(1);
+        atomic_store(&slot->index, POOL_NO_INDEX);
+    }
+    /* Announce the exit, so that the parent need not wait for its next tick. ops_ok carries the worker's number. */
+    struct pool_report exit_notice = {.index = POOL_NO_INDEX, .ops_ok = worker};
+    _exit(write(r->write_end, &exit_notice, sizeof exit_notice) == (ssize_t)sizeof exit_notice ? 0 : 1);
+}
+
+static int start_worker(struct pool_state *r, uint32_t worker, struct error *e) {
+    struct worker_slot *slot = &r->shared->slots[worker];
+    atomic_store(&slot->index, POOL_NO_INDEX);
+    slot->interrupt = 0;
+    r->hung[worker] = false;
+    fflush(NULL);
+    pid_t pid = fork();
+    if (pid < 0)
+        return error_set(e, "cannot start a worker process: %s; use fewer --jobs, or raise ulimit -u", strerror(errno));
+    if (pid == 0) run_worker(r, worker);
+    r->pids[worker] = pid;
+    r->alive++;
+    return 0;
+}
+
+/* Waits for a worker that has announced its exit. */
+static void wait_for_worker(struct pool_state *r, uint32_t worker) {
+    waitpid(r->pids[worker], NULL, 0);
+    r->pids[worker] = 0;
+    r->alive--;
+}
+
+static void deliver_report(struct pool_state *r, const struct pool_report *report) {
+    struct pool_totals *totals = r->pool->totals;
+    r->reports++;
+    if (totals) {
+        totals->done++;
+        totals->crashed += report->crashed;
+        totals->refused += report->refused;
+    }
+    if (r->pool->on_report) r->pool->on_report(r->pool->ctx, report);
+}
+
+/* Handles all reports in the pipe. */
+static void read_reports(struct pool_state *r) {
+    struct pool_report report;
+    struct pollfd ready = {.fd = r->read_end, .events = POLLIN};
+    while (poll(&ready, 1, 0) > 0 && (ready.revents & POLLIN)) {
+        if (read(r->read_end, &report, sizeof report) != (ssize_t)sizeof report) return;
+        if (report.index == POOL_NO_INDEX)
+            wait_for_worker(r, (uint32_t)report.ops_ok);
+        else if (!report.interrupted)
+            deliver_report(r, &report);
+    }
+}
+
+static uint64_t hang_timeout_ns(const struct pool *p) {
+    return p->hang_ns ? p->hang_ns : HANG_DEFAULT_NS;
+}
+
+static void report_crash(struct pool_state *r, uint32_t worker, uint64_t index, int status) {
+    struct pool_report report = {.index = index, .verdict = VERDICT_UNKNOWN, .crashed = true};
+    snprintf(report.check, sizeof report.check, "internal-error");
+    if (r->hung[worker])
+        snprintf(report.why, sizeof report.why, "internal error: harrow hung for %lu s in this run and was killed",
+                 (hang_timeout_ns(r->pool) / NS_PER_S));
+    else if (WIFEXITED(status) &&
+             WEXITSTATUS(status) == EXIT_INTERNAL) /* main() exits like this when memory runs out */
+        snprintf(report.why, sizeof report.why, "harrow ran out of memory in this run; try fewer --jobs");
+    else if (WIFEXITED(status))
+        snprintf(report.why, sizeof report.why, "internal error: harrow exited in this run with status %d",
+                 WEXITSTATUS(status));
+    else if (WTERMSIG(status) == SIGKILL)
+        snprintf(report.why, sizeof report.why,
+                 "harrow was killed in this run, perhaps because this machine ran out of memory; try fewer --jobs");
+    else
+        snprintf(report.why, sizeof report.why, "internal error: harrow crashed in this run: %s",
+                 strsignal(WTERMSIG(status)));
+    if (r->pool->stop_at_failure) lower_index_limit(r->shared, index + 1);
+    if (r->pool->shard) shard_add_crash(r->pool->shard, &report);
+    deliver_report(r, &report);
+}
+
+/* Finds the workers that died without announcing their exit, and replaces them. */
+static int replace_dead_workers(struct pool_state *r, struct error *e) {
+    for (uint32_t i = 0; i < r->pool->jobs; i++) {
+        int status = 0;
+        siginfo_t info = {0};
+        if (!r->pids[i] || waitid(P_PID, (id_t)r->pids[i], &info, WEXITED | WNOHANG | WNOWAIT) || !info.si_pid)
+            continue;
+        read_reports(r); /* the worker's last reports may still be in the pipe */
+        if (!r->pids[i]) continue;
+        waitpid(r->pids[i], &status, 0);
+        r->pids[i] = 0;
+        r->alive--;
+        uint64_t index = atomic_load(&r->shared->slots[i].index);
+        if (index == POOL_NO_INDEX) return error_set(e, "a worker process exited unexpectedly with status %d", status);
+        report_crash(r, i, index, status);
+        if (atomic_load(&r->shared->next) < atomic_load(&r->shared->limit) && start_worker(r, i, e)) return -1;
+    }
+    return 0;
+}
+
+/* Interrupts the runs that are no longer needed, and kills the workers that hang. */
+static void cancel_runs_and_kill_hung(struct pool_state *r) {
+    uint64_t limit = atomic_load(&r->shared->limit), now = monotonic_ns();
+    if (now - r->checked_ns > NS_PER_S) r->resumed_ns = now; /* after Ctrl-Z, restart the hang timeouts */
+    r->checked_ns = now;
+    if (interrupt_count) atomic_store(&r->shared->next, r->pool->count);
+    for (uint32_t i = 0; i < r->pool->jobs; i++) {
+        struct worker_slot *slot = &r->shared->slots[i];
+        uint64_t index = atomic_load(&slot->index);
+        if (!r->pids[i] || index == POOL_NO_INDEX) continue;
+        slot->interrupt = index >= limit ? 2 : interrupt_count;
+        uint64_t alive = atomic_load(&slot->heartbeat_ns);
+        if (alive < r->resumed_ns) alive = r->resumed_ns;
+        if (now < alive || now - alive < hang_timeout_ns(r->pool)) continue;
+        r->hung[i] = true;
+        kill(r->pids[i], SIGKILL);
+    }
+}
+
+static int supervise_workers(struct pool_state *r, struct error *e) {
+    while (r->alive > 0) {
+        struct pollfd ready = {.fd = r->read_end, .events = POLLIN};
+        if (r->reports > 200) usleep(REPORT_DELAY_US / r->pool->jobs); /* wake up less often, to leave CPU to workers */
+        (void)poll(&ready, 1, TICK_MS);
+        read_reports(r);
+        if (replace_dead_workers(r, e)) return -1;
+        cancel_runs_and_kill_hung(r);
+        if (r->pool->on_tick) r->pool->on_tick(r->pool->ctx);
+    }
+    read_reports(r);
+    return 0;
+}
+
+static void kill_all_workers(struct pool_state *r) {
+    for (uint32_t i = 0; i < r->pool->jobs; i++) {
+        if (!r->pids[i]) continue;
+        kill(r->pids[i], SIGKILL);
+        waitpid(r->pids[i], NULL, 0);
+    }
+}
+
+static bool replay_report(void *ctx, const struct pool_report *report) {
+    struct pool_state *r = ctx;
+    const struct pool *p = r->pool;
+    if (report->index >= p->count || !p->restore(p->ctx, report, p->shard->detail)) return false;
+    if (p->stop_at_failure && pool_failed(report)) lower_index_limit(r->shared, report->index + 1);
+    deliver_report(r, report);
+    return true;
+}
+
+int pool_run(const struct pool *p, struct error *e) {
+    int ends[2], failed = 0;
+    if (pipe(ends)) return error_set(e, "cannot create a pipe for the worker processes: %s", strerror(errno));
+    (void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_BYTES);
+    struct pool_state r = {
+        .pool = p, .shared = shared_calloc(sizeof *r.shared), .read_end = ends[0], .write_end = ends[1]};
+    atomic_store(&r.shared->limit, p->count);
+    if (p->shard) failed = shard_replay(p->shard, replay_report, &r, e);
+    bool merging = p->shard && !shard_is_part(p->shard);
+    for (uint32_t i = 0; i < p->jobs && i < p->count && !failed && !merging; i++) failed = start_worker(&r, i, e);
+    if (!failed) failed = supervise_workers(&r, e);
+    if (!failed && r.shared->cannot_record) failed = error_set(e, "%s", r.shared->error.text);
+    if (!failed && shard_is_part(p->shard) && !interrupt_count) failed = shard_complete(p->shard, e);
+    if (failed) kill_all_workers(&r);
+    close(r.read_end);
+    close(r.write_end);
+    munmap(r.shared, sizeof *r.shared);
+    return failed;
+}
+
+void pool_heartbeat(void *ctx, double fraction, const struct history *h) {
+    if (own_slot) atomic_store(&own_slot->heartbeat_ns, monotonic_ns());
+}
