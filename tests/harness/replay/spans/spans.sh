@@ -6,7 +6,7 @@
 # Tier: nightly check-all
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 # shellcheck source=tests/program.bash
-. "$here/../../program.bash"
+. "$here/../../../program.bash"
 
 cat >slow.lua <<'END'
 return { time = 3, settle = 1, min_ops = 1, workload = register { keys = 1, clients = 2, rate = 20 },
