@@ -101,20 +101,13 @@ struct run_request cli_request(const struct cli *c);
 struct run_batch cli_batch(const struct cli *c);
 int cli_source_load(struct source *s, const char *argument, struct error *e);
 struct run_options cli_source_options(struct source *s, const struct cli *c); /* source_options, for cli_request */
-#define cli_source_free scenario_source_free                                  /* bench/ uses these two names */
+/* bench/ uses these two names. */
+#define cli_source_free scenario_source_free
 #define cli_prepare_process prepare_process
 
-struct search_result { /* the result of a hunt or a test, as `harrow index` lists it */
-    enum verdict verdict;
-    uint64_t seeds;
-    double seconds;
-    const char *why, *run;
-    json_t *figures;    /* freed by cli_log_search; may be NULL */
-    const char *shrunk; /* the id of the shrunk run; may be NULL */
-};
-/* These two append a line to journal.jsonl next to the run database. Without a database, they do nothing. */
-void cli_log_search(const struct cli *c, const struct run_options *o, const struct search_result *r);
-void cli_log_error(const struct cli *c, const char *file, const char *why);
+/* Appends the result of a hunt or a test to journal.jsonl, if there is a run database next to it, and frees `row`. That
+ * has why and wall_seconds, and may have verdict, seeds, run, shrunk and figures. `o` is NULL if it could not run. */
+void cli_log_result(const struct cli *c, const char *file, const struct run_options *o, json_t *row);
 int cli_write_index(const struct cli *c, struct error *e);
 
 struct found { /* the result of a hunt for a planted bug */

@@ -70,13 +70,6 @@ static int send_through_switch(const struct network *n, struct error *e) {
     return failed;
 }
 
-static void probe_packet_capture(const struct network *n, struct probe_result *out) {
-    struct net_switch *s = network_switch(n, &(struct switch_options){0}, &out->why);
-    if (s) (void)send_through_switch(n, &out->why);
-    if (s) switch_free(s);
-    out->tried = true;
-}
-
 static void set_probe_result(struct probe_result *out, const char *why) {
     if (why) error_set(&out->why, "%s", why);
     out->tried = true;
@@ -91,7 +84,10 @@ static void run_all_probes(struct probe_results *f) {
     set_probe_result(&f->programs, kernel_unavailable());
     f->network.tried = true;
     if (network_make(&n, &(struct network_options){.endpoints = 2}, &f->network.why)) return;
-    probe_packet_capture(&n, &f->capture);
+    struct net_switch *s = network_switch(&n, &(struct switch_options){0}, &f->capture.why);
+    if (s) (void)send_through_switch(&n, &f->capture.why);
+    if (s) switch_free(s);
+    f->capture.tried = true;
     network_free(&n);
 }
 

@@ -208,10 +208,11 @@ static int finish_hunt(const struct cli *c, const struct hunt *h) {
     } else if (!target_of(h->options.target)->runs_in_process && !cli_real_time(c) && h->first_hash) {
         repeat_first_seed(c, h);
     }
-    cli_log_search(c, &h->options,
-                   &(struct search_result){cli_parse_verdict(json_text_at(hunt, "verdict")), h->batch.totals.done,
-                                           h->batch.wall_seconds, f ? f->why : why_unknown(hunt), stored.run_id,
-                                           .shrunk = json_string_at(shrunk, "run")});
+    cli_log_result(c, h->options.scenario_name, &h->options,
+                   json_pack("{s:o, s:f, s:s, s:I, s:o, s:s*}", "why", json_text(f ? f->why : why_unknown(hunt)),
+                             "wall_seconds", h->batch.wall_seconds, "verdict", json_text_at(hunt, "verdict"), "seeds",
+                             json_integer_at(hunt, "seeds_run"), "run", json_text(stored.run_id), "shrunk",
+                             json_string_at(shrunk, "run")));
     cli_warn_if_rundb_large(c);
     json_object_set_new(hunt, "interrupted", json_boolean(interrupt_count));
     json_object_set_new(hunt, "run", json_text_or_null(stored.run_id));

@@ -197,15 +197,17 @@ static FILE *open_journal(const struct cli *c, const char *mode) {
     return journal;
 }
 
-static json_t *new_journal_row(const struct cli *c, const char *file, const char *why, double seconds) {
-    char started[32];
-    strftime(started, sizeof started, "%FT%TZ", gmtime(&(time_t){time(NULL) - (time_t)seconds}));
-    return json_pack("{s:s, s:s, s:s, s:o, s:o, s:f}", "version", HARROW_VERSION, "kind", c->command->name,
-                     "started_at", started, "file", json_text(file), "why", json_text(why), "wall_seconds", seconds);
-}
-
-/* Appends the row to the journal, if there is a run database, and frees the row. */
-static void append_to_journal(const struct cli *c, json_t *row) {
+void cli_log_result(const struct cli *c, const char *file, const struct run_options *o, json_t *row) {
+    char started[32], *settings = o ? run_settings(o) : NULL;
+    time_t start = time(NULL) - (time_t)json_number_at(row, "wall_seconds");
+    strftime(started, sizeof started, "%FT%TZ", gmtime(&start));
+    json_object_update_new(row, json_pack("{s:s, s:s, s:s, s:o}", "version", HARROW_VERSION, "kind", c->command->name,
+                                          "started_at", started, "file", json_text(file)));
+    if (o)
+        json_object_update_new(row, json_pack("{s:o, s:o, s:o}", "target", json_text(o->target), "world",
+                                              json_text(o->world), "settings", json_text(settings)));
+    else
+        json_object_set_new(row, "state", json_string("failed")); /* the state of a run that ended with an error */
     FILE *journal = open_journal(c, "a");
     if (journal) {
         json_dumpf(row, journal, JSON_COMPACT | JSON_REAL_PRECISION(6));
@@ -213,26 +215,6 @@ static void append_to_journal(const struct cli *c, json_t *row) {
         fclose(journal);
     }
     json_decref(row);
-}
-
-void cli_log_error(const struct cli *c, const char *file, const char *why) {
-    json_t *row = new_journal_row(c, file, why, 0);
-    json_object_set_new(row, "state", json_string("failed")); /* the state of a run that ended with an error */
-    append_to_journal(c, row);
-}
-
-void cli_log_search(const struct cli *c, const struct run_options *o, const struct search_result *r) {
-    char *settings = run_settings(o);
-    json_t *row = new_journal_row(c, o->scenario_name, r->why, r->seconds);
-    json_object_set_new(row, "target", json_text(o->target));
-    json_object_set_new(row, "world", json_text(o->world));
-    json_object_set_new(row, "settings", json_text(settings));
-    json_object_set_new(row, "verdict", json_text(verdict_name(r->verdict)));
-    json_object_set_new(row, "seeds", json_integer((json_int_t)r->seeds));
-    json_object_set_new(row, "run", json_text(r->run));
-    if (r->shrunk && *r->shrunk) json_object_set_new(row, "shrunk", json_text(r->shrunk));
-    if (r->figures) json_object_set_new(row, "figures", r->figures);
-    append_to_journal(c, row);
     free(settings);
 }
 

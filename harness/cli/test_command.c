@@ -105,8 +105,9 @@ static void print_end(FILE *out, const json_t *suite) {
 
 /* Appends the test's result to the journal that `harrow index` reads. */
 static void log_test(const struct cli *c, const struct run_options *o, const json_t *test) {
-    if (json_string_at(test, "error")) {
-        cli_log_error(c, json_text_at(test, "scenario"), json_text_at(test, "error"));
+    const char *file = json_text_at(test, "scenario"), *error = json_string_at(test, "error");
+    if (error) {
+        cli_log_result(c, file, NULL, json_pack("{s:o, s:f}", "why", json_text(error), "wall_seconds", 0.0));
         return;
     }
     const json_t *more = json_object_get(test, UNPRINTED);
@@ -114,11 +115,11 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
     struct buffer why = describe_test(test);
     if (baseline == CASE_FAILED || baseline == CASE_ERROR) buffer_printf(&why, "%s", json_text_at(test, "baseline"));
     why.data[strcspn((char *)why.data, "\n")] = 0;
-    cli_log_search(c, o,
-                   &(struct search_result){cli_parse_verdict(json_text_at(test, "verdict")),
-                                           (uint64_t)json_integer_at(test, "seeds"), json_number_at(test, "seconds"),
-                                           (char *)why.data, json_text_at(more, "run"),
-                                           json_incref(json_object_get(more, "figures"))});
+    cli_log_result(c, file, o,
+                   json_pack("{s:o, s:f, s:s, s:I, s:s, s:O}", "why", json_text((char *)why.data), "wall_seconds",
+                             json_number_at(test, "seconds"), "verdict", json_text_at(test, "verdict"), "seeds",
+                             json_integer_at(test, "seeds"), "run", json_text_at(more, "run"), "figures",
+                             json_object_get(more, "figures")));
     buffer_free(&why);
 }
 

@@ -52,8 +52,8 @@ struct run_batch {
 };
 /* Runs the work of `p` with the batch's workers, time limit and shard, until it is done or interrupted. */
 int batch_run(struct run_batch *b, struct pool p, struct error *e);
-double batch_seconds_left(const struct run_batch *b,
-                          uint64_t runs);                          /* estimates the time until so many runs are done */
+/* Estimates the time until so many runs are done, or until the time limit. */
+double batch_seconds_left(const struct run_batch *b, uint64_t runs);
 int batch_status(const struct run_batch *b, enum verdict verdict); /* returns the exit status */
 
 /* A shard is one of N parts of a hunt, a suite or a comparison. It appends the report of each run to its record. When a

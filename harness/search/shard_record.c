@@ -18,75 +18,71 @@ struct member { /* of a struct that is recorded as a JSON object; a table ends w
     enum { AS_INTEGER, AS_FLAG, AS_REAL, AS_TEXT, AS_OBJECT } kind;
     const struct member *members; /* of an object */
 };
-#define SIZE_OF(type, path) sizeof((struct type *)0)->path
-#define MEMBER(type, name, kind)                                                                                       \
-    { #name, offsetof(struct type, name), SIZE_OF(type, name), 0, kind }
-#define ARRAY(type, name, ...)                                                                                         \
-    {                                                                                                                  \
-#name, offsetof(struct type, name), SIZE_OF(type, name[0]), SIZE_OF(type, name) / (SIZE_OF(type, name[0])),    \
-            __VA_ARGS__                                                                                                \
-    }
+#define SIZE_OF(type, path) sizeof(((struct type *)0)->path)
+#define COUNT_OF(type, name) (SIZE_OF(type, name) / SIZE_OF(type, name[0]))
+#define MEMBER(type, name, kind) #name, offsetof(struct type, name), SIZE_OF(type, name), 0, kind
+#define ARRAY(type, name, kind) #name, offsetof(struct type, name), SIZE_OF(type, name[0]), COUNT_OF(type, name), kind
 
 static const struct member report_members[] = {
-    MEMBER(pool_report, index, AS_INTEGER),
-    MEMBER(pool_report, ops, AS_INTEGER),
-    MEMBER(pool_report, ops_ok, AS_INTEGER),
-    MEMBER(pool_report, events, AS_INTEGER),
-    MEMBER(pool_report, trace_hash, AS_INTEGER),
-    MEMBER(pool_report, end_ns, AS_INTEGER),
-    MEMBER(pool_report, unknown_checks, AS_INTEGER),
-    MEMBER(pool_report, verdict, AS_INTEGER),
-    MEMBER(pool_report, refused, AS_FLAG),
-    MEMBER(pool_report, crashed, AS_FLAG),
-    MEMBER(pool_report, only_speed, AS_FLAG),
-    MEMBER(pool_report, measured, AS_FLAG),
-    MEMBER(pool_report, workload, AS_TEXT),
-    MEMBER(pool_report, check, AS_TEXT),
-    MEMBER(pool_report, invariant, AS_TEXT),
-    MEMBER(pool_report, cause, AS_TEXT),
-    MEMBER(pool_report, why, AS_TEXT),
-    MEMBER(pool_report, undecided, AS_TEXT),
-    MEMBER(pool_report, run, AS_TEXT),
-    MEMBER(pool_report, findings, AS_TEXT),
-    MEMBER(pool_report, wall_seconds, AS_REAL),
-    ARRAY(pool_report, figures, AS_REAL),
+    {MEMBER(pool_report, index, AS_INTEGER)},
+    {MEMBER(pool_report, ops, AS_INTEGER)},
+    {MEMBER(pool_report, ops_ok, AS_INTEGER)},
+    {MEMBER(pool_report, events, AS_INTEGER)},
+    {MEMBER(pool_report, trace_hash, AS_INTEGER)},
+    {MEMBER(pool_report, end_ns, AS_INTEGER)},
+    {MEMBER(pool_report, unknown_checks, AS_INTEGER)},
+    {MEMBER(pool_report, verdict, AS_INTEGER)},
+    {MEMBER(pool_report, refused, AS_FLAG)},
+    {MEMBER(pool_report, crashed, AS_FLAG)},
+    {MEMBER(pool_report, only_speed, AS_FLAG)},
+    {MEMBER(pool_report, measured, AS_FLAG)},
+    {MEMBER(pool_report, workload, AS_TEXT)},
+    {MEMBER(pool_report, check, AS_TEXT)},
+    {MEMBER(pool_report, invariant, AS_TEXT)},
+    {MEMBER(pool_report, cause, AS_TEXT)},
+    {MEMBER(pool_report, why, AS_TEXT)},
+    {MEMBER(pool_report, undecided, AS_TEXT)},
+    {MEMBER(pool_report, run, AS_TEXT)},
+    {MEMBER(pool_report, findings, AS_TEXT)},
+    {MEMBER(pool_report, wall_seconds, AS_REAL)},
+    {ARRAY(pool_report, figures, AS_REAL)},
     {0},
 };
 static const struct member latency_members[] = {
-    MEMBER(latency, operation, AS_TEXT),
-    MEMBER(latency, region, AS_TEXT),
-    MEMBER(latency, count, AS_INTEGER),
-    MEMBER(latency, p50_ns, AS_INTEGER),
-    MEMBER(latency, p99_ns, AS_INTEGER),
-    MEMBER(latency, p999_ns, AS_INTEGER),
+    {MEMBER(latency, operation, AS_TEXT)},
+    {MEMBER(latency, region, AS_TEXT)},
+    {MEMBER(latency, count, AS_INTEGER)},
+    {MEMBER(latency, p50_ns, AS_INTEGER)},
+    {MEMBER(latency, p99_ns, AS_INTEGER)},
+    {MEMBER(latency, p999_ns, AS_INTEGER)},
     {0},
 };
 static const struct member fault_members[] = {
-    MEMBER(fault_time, name, AS_TEXT),
-    MEMBER(fault_time, start_ns, AS_INTEGER),
-    MEMBER(fault_time, end_ns, AS_INTEGER),
-    MEMBER(fault_time, failover_ns, AS_INTEGER),
-    MEMBER(fault_time, recovery_ns, AS_INTEGER),
-    MEMBER(fault_time, recovery_known, AS_FLAG),
+    {MEMBER(fault_time, name, AS_TEXT)},
+    {MEMBER(fault_time, start_ns, AS_INTEGER)},
+    {MEMBER(fault_time, end_ns, AS_INTEGER)},
+    {MEMBER(fault_time, failover_ns, AS_INTEGER)},
+    {MEMBER(fault_time, recovery_ns, AS_INTEGER)},
+    {MEMBER(fault_time, recovery_known, AS_FLAG)},
     {0},
 };
 static const struct member measured_members[] = {
-    ARRAY(measured, values, AS_REAL),
-    MEMBER(measured, clients, AS_INTEGER),
-    MEMBER(measured, warmup_ns, AS_INTEGER),
-    MEMBER(measured, main_ns, AS_INTEGER),
-    MEMBER(measured, committed, AS_INTEGER),
-    MEMBER(measured, latencies_count, AS_INTEGER),
-    MEMBER(measured, faults_count, AS_INTEGER),
-    ARRAY(measured, buckets, AS_INTEGER),
-    MEMBER(measured, bin_ns, AS_INTEGER),
-    ARRAY(measured, bins, AS_INTEGER),
-    MEMBER(measured, bins_count, AS_INTEGER),
-    MEMBER(measured, overloaded, AS_FLAG),
-    MEMBER(measured, third_party, AS_FLAG),
-    ARRAY(measured, settings, AS_TEXT),
-    ARRAY(measured, latencies, AS_OBJECT, latency_members),
-    ARRAY(measured, faults, AS_OBJECT, fault_members),
+    {ARRAY(measured, values, AS_REAL)},
+    {MEMBER(measured, clients, AS_INTEGER)},
+    {MEMBER(measured, warmup_ns, AS_INTEGER)},
+    {MEMBER(measured, main_ns, AS_INTEGER)},
+    {MEMBER(measured, committed, AS_INTEGER)},
+    {MEMBER(measured, latencies_count, AS_INTEGER)},
+    {MEMBER(measured, faults_count, AS_INTEGER)},
+    {ARRAY(measured, buckets, AS_INTEGER)},
+    {MEMBER(measured, bin_ns, AS_INTEGER)},
+    {ARRAY(measured, bins, AS_INTEGER)},
+    {MEMBER(measured, bins_count, AS_INTEGER)},
+    {MEMBER(measured, overloaded, AS_FLAG)},
+    {MEMBER(measured, third_party, AS_FLAG)},
+    {ARRAY(measured, settings, AS_TEXT)},
+    {ARRAY(measured, latencies, AS_OBJECT), latency_members},
+    {ARRAY(measured, faults, AS_OBJECT), fault_members},
     {0},
 };
 

@@ -41,7 +41,7 @@ struct pool_state {
     pid_t pids[JOBS_MAX];
     bool hung[JOBS_MAX];
     uint32_t alive;
-    uint64_t reports;
+    struct pool_totals *totals;
     uint64_t checked_ns, resumed_ns; /* when the parent last checked for hangs, and last resumed after a stop */
     int read_end, write_end;
 };
@@ -127,13 +127,9 @@ static void wait_for_worker(struct pool_state *r, uint32_t worker) {
 }
 
 static void deliver_report(struct pool_state *r, const struct pool_report *report) {
-    struct pool_totals *totals = r->pool->totals;
-    r->reports++;
-    if (totals) {
-        totals->done++;
-        totals->crashed += report->crashed;
-        totals->refused += report->refused;
-    }
+    r->totals->done++;
+    r->totals->crashed += report->crashed;
+    r->totals->refused += report->refused;
     if (r->pool->on_report) r->pool->on_report(r->pool->ctx, report);
 }
 
@@ -219,7 +215,7 @@ static void cancel_runs_and_kill_hung(struct pool_state *r) {
 static int supervise_workers(struct pool_state *r, struct error *e) {
     while (r->alive > 0) {
         struct pollfd ready = {.fd = r->read_end, .events = POLLIN};
-        if (r->reports > 200) usleep(REPORT_DELAY_US / r->pool->jobs); /* wake up less often, to leave CPU to workers */
+        if (r->totals->done > 200) usleep(REPORT_DELAY_US / r->pool->jobs); /* leaves more CPU to the workers */
         (void)poll(&ready, 1, TICK_MS);
         read_reports(r);
         if (replace_dead_workers(r, e)) return -1;
@@ -253,6 +249,7 @@ int pool_run(const struct pool *p, struct error *e) {
     (void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_BYTES);
     struct pool_state r = {
         .pool = p, .shared = shared_calloc(sizeof *r.shared), .read_end = ends[0], .write_end = ends[1]};
+    r.totals = p->totals ? p->totals : &(struct pool_totals){0};
     atomic_store(&r.shared->limit, p->count);
     if (p->shard) failed = shard_replay(p->shard, replay_report, &r, e);
     bool merging = p->shard && !shard_is_part(p->shard);

@@ -93,11 +93,6 @@ static bool has_stopped(const struct trial *t) {
     return t->worst == FAILED || interrupt_count;
 }
 
-static void print_folder(FILE *out, const struct trial *t) {
-    const char *folder = runner_folder(t->runner);
-    if (folder) fprintf(out, "The logs are in %s\n", folder);
-}
-
 static void report(struct trial *t, const struct step *s, enum outcome outcome, const char *why) {
     FILE *out = cli_out(t->cli);
     bool bad = outcome >= UNKNOWN, ran = bad && t->runner;
@@ -107,7 +102,7 @@ static void report(struct trial *t, const struct step *s, enum outcome outcome, 
     if (ran) print_failures(out, &t->result.failures, OP_FAIL, t->result.ops_fail);
     if (ran) print_failures(out, &t->result.failures, OP_INFO, t->result.ops_info);
     if (bad) fprintf(out, "\n%s\n", s->fix);
-    if (ran) print_folder(out, t);
+    if (ran && runner_folder(t->runner)) fprintf(out, "The logs are in %s\n", runner_folder(t->runner));
     if (ran) fprintf(out, "To run this step again: %s\n\n", command);
     fflush(out);
     json_array_append_new(t->steps,
@@ -121,7 +116,6 @@ static void report(struct trial *t, const struct step *s, enum outcome outcome, 
 /* Runs a step of the scenario. Returns false if it has no verdict. */
 static bool run_step(struct trial *t, const char *name) {
     run_result_free(&t->result);
-    t->result = (struct run_result){0};
     t->error.text[0] = 0;
     t->sets[0].value = name;
     if (runner_run(t->runner, &t->options, &t->result, &t->error) != 0) return false;
