@@ -26,12 +26,12 @@ static uint64_t context_size(const struct context *c) {
 }
 
 static uint64_t event_address(const struct thread *t, const struct context *c, uint64_t i) {
-    return syscall_arg(t, 0) + sizeof *c + (c->first + i) % c->capacity * sizeof(struct io_event);
+    return t->args[0] + sizeof *c + (c->first + i) % c->capacity * sizeof(struct io_event);
 }
 
 /* Reads the context that the first argument names. If there is none, answers the call and returns false. */
 static bool read_context(struct thread *t, struct context *c) {
-    if (memory_read(t, syscall_arg(t, 0), c, sizeof *c) && c->mark == CONTEXT_MARK && c->capacity) return true;
+    if (memory_read(t, t->args[0], c, sizeof *c) && c->mark == CONTEXT_MARK && c->capacity) return true;
     syscall_return(t, -EINVAL);
     return false;
 }
@@ -49,14 +49,14 @@ static int64_t create_context(struct thread *t, uint32_t events, uint64_t id_at)
 }
 
 void handle_io_setup(struct thread *t) {
-    syscall_return(t, create_context(t, (uint32_t)syscall_arg(t, 0), syscall_arg(t, 1)));
+    syscall_return(t, create_context(t, (uint32_t)t->args[0], t->args[1]));
 }
 
 void handle_io_destroy(struct thread *t) {
     struct context c;
     if (!read_context(t, &c)) return;
-    syscall_execute_as(t, CALL_munmap, (const uint64_t[6]){syscall_arg(t, 0), context_size(&c)});
-    threads_wake(t->k, t->program->host, WAIT_AIO, syscall_arg(t, 0));
+    syscall_execute_as(t, CALL_munmap, (const uint64_t[6]){t->args[0], context_size(&c)});
+    threads_wake(t->k, t->program->host, WAIT_AIO, t->args[0]);
 }
 
 void handle_io_cancel(struct thread *t) {
@@ -65,8 +65,7 @@ void handle_io_cancel(struct thread *t) {
 
 /* Reads the request that io_submit has reached, and sets *at to its address. */
 static bool read_request(struct thread *t, struct iocb *r, uint64_t *at) {
-    return memory_read(t, syscall_arg(t, 2) + t->progress * sizeof *at, at, sizeof *at) &&
-           memory_read(t, *at, r, sizeof *r);
+    return memory_read(t, t->args[2] + t->progress * sizeof *at, at, sizeof *at) && memory_read(t, *at, r, sizeof *r);
 }
 
 static void complete_request(struct thread *t, int64_t result) {
@@ -76,10 +75,10 @@ static void complete_request(struct thread *t, int64_t result) {
     if (read_context(t, &c) && read_request(t, &r, &at) && c.count < c.capacity) {
         struct io_event event = {.data = r.aio_data, .obj = at, .res = result};
         memory_write(t, event_address(t, &c, c.count++), &event, sizeof event);
-        memory_write(t, syscall_arg(t, 0), &c, sizeof c);
+        memory_write(t, t->args[0], &c, sizeof c);
         if (r.aio_flags & IOCB_FLAG_RESFD) eventfd_write(descriptor_copy(t, r.aio_resfd), 1);
         host_request_poll(t->k, t->program->host);
-        threads_wake(t->k, t->program->host, WAIT_AIO, syscall_arg(t, 0));
+        threads_wake(t->k, t->program->host, WAIT_AIO, t->args[0]);
     }
     t->progress++;
 }
@@ -122,7 +121,7 @@ static int64_t submit_request(struct thread *t) {
 }
 
 void handle_io_submit(struct thread *t) {
-    int64_t count = (int64_t)syscall_arg(t, 1), error = count < 0 ? -EINVAL : 0;
+    int64_t count = (int64_t)t->args[1], error = count < 0 ? -EINVAL : 0;
     while (!error && !t->sync.running && (int64_t)t->progress < count) error = submit_request(t);
     if (!t->sync.running) syscall_return(t, t->progress ? (int64_t)t->progress : error);
 }
@@ -136,19 +135,19 @@ static int64_t take_events(struct thread *t, struct context *c, uint64_t limit) 
     uint32_t taken = 0;
     for (struct io_event event; taken < c->count && taken < limit; taken++)
         if (!memory_read(t, event_address(t, c, taken), &event, sizeof event) ||
-            !memory_write(t, syscall_arg(t, 3) + taken * sizeof event, &event, sizeof event))
+            !memory_write(t, t->args[3] + taken * sizeof event, &event, sizeof event))
             return -EFAULT;
     c->first += taken;
     c->count -= taken;
-    memory_write(t, syscall_arg(t, 0), c, sizeof *c);
+    memory_write(t, t->args[0], c, sizeof *c);
     return taken;
 }
 
 void handle_io_getevents(struct thread *t) {
     struct context c;
-    int64_t least = (int64_t)syscall_arg(t, 1), most = (int64_t)syscall_arg(t, 2);
-    if (!read_context(t, &c) || (!t->wake && !deadline_read_relative(t, syscall_arg(t, 4), 1, &t->deadline))) return;
-    t->key = syscall_arg(t, 0);
+    int64_t least = (int64_t)t->args[1], most = (int64_t)t->args[2];
+    if (!read_context(t, &c) || (!t->wake && !deadline_read_relative(t, t->args[4], 1, &t->deadline))) return;
+    t->key = t->args[0];
     if (least < 0 || least > most) {
         syscall_return(t, -EINVAL);
     } else if (c.count >= least || deadline_has_passed(t) || (c.count && signal_interrupts(t))) {

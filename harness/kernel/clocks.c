@@ -1,20 +1,28 @@
 /*
- * The clocks of hosts, deadlines on them, and the calls that read a clock or sleep.
+ * The clocks of hosts, deadlines on them, and the calls that read a clock or sleep. Also the faults and calls that set
+ * a clock or change its speed; Linux never executes those calls.
  *
  * Each reading on a host is 40 ns later than the previous one, so that timestamps differ. Readings therefore run ahead
  * of simulated time. A thread that would get too far ahead waits for simulated time, and other threads run meanwhile.
  */
-#include "harness/kernel/clocks.h"
-
 #include <errno.h>
 #include <sys/mman.h>
 #include <sys/time.h>
+#include <sys/timex.h>
 #include <unistd.h>
+
+#include "harness/kernel/internal.h"
 
 #define AHEAD_MAX_NS (100 * NS_PER_US)
 #define PROCESSOR_READ_STEP_NS NS_PER_US /* larger, because each reading of processor time stops the thread */
 #define POLLING_SHARE 32                 /* a loop that polls the clock skips this fraction of its time so far */
 #define SKIP_MAX_NS (10 * NS_PER_MS)
+
+#define SETTABLE_SECONDS_MAX UINT64_C(8277292036) /* Linux's limit, in the year 2232 */
+#define FREQUENCY_PER_PPM 65536
+#define FREQUENCY_MAX (INT64_C(500) * FREQUENCY_PER_PPM)
+#define TICK_US 10000
+#define TICK_CHANGE_MAX_US 1000
 
 __extension__ typedef __int128 wide;
 
@@ -38,7 +46,6 @@ int clocks_prepare(struct kernel *k, struct error *e) {
 }
 
 void clocks_free(struct kernel *k) {
-    for (size_t i = 0; i < k->timers_count; i++) timer_free(&k->timers[i]);
     if (!k->clock_pages) return;
     munmap(k->clock_pages, (size_t)KERNEL_HOSTS_MAX * PAGE_BYTES);
     close(k->clock_pages_fd);
@@ -48,12 +55,12 @@ static struct clock_page *page_of(const struct kernel *k, uint8_t host) {
     return (void *)((char *)k->clock_pages + (size_t)host * PAGE_BYTES);
 }
 
-int64_t host_drift_ppm(const struct host_state *h) {
+static int64_t host_drift_ppm(const struct host_state *h) {
     int64_t drift_ppm = h->clock.drift_ppm + h->tuning.drift_ppm;
     return drift_ppm > -(int64_t)PPM ? drift_ppm : 1 - (int64_t)PPM;
 }
 
-int64_t host_drifted_ns(const struct kernel *k, const struct host_state *h) {
+static int64_t host_drifted_ns(const struct kernel *k, const struct host_state *h) {
     return h->drifted_ns + (int64_t)((wide)(k->now_ns - h->drift_from_ns) * host_drift_ppm(h) / (int64_t)PPM);
 }
 
@@ -84,7 +91,7 @@ struct clock clock_find(const struct thread *t, clockid_t id) {
     return bit & MONOTONIC_CLOCKS ? (struct clock){TIME_MONOTONIC} : processor_clock_find(t, id);
 }
 
-uint64_t clock_time_ns(const struct kernel *k, uint8_t host, struct clock clock) {
+static uint64_t clock_time_ns(const struct kernel *k, uint8_t host, struct clock clock) {
     return clock.base == TIME_PROCESSOR ? processor_clock_ns(k, clock) : host_time_ns(k, host, clock.base);
 }
 
@@ -178,7 +185,7 @@ bool clock_take_reading(struct thread *t, bool of_processor_time) {
 }
 
 void handle_clock_read(struct thread *t) {
-    uint64_t first = syscall_arg(t, 0), second = syscall_arg(t, 1);
+    uint64_t first = t->args[0], second = t->args[1];
     struct clock clock = clock_find(t, t->call == CALL_clock_gettime ? (clockid_t)first : CLOCK_REALTIME);
     if (!clock.base) {
         syscall_return(t, -EINVAL);
@@ -245,10 +252,9 @@ static bool is_only_for_reading(clockid_t id) {
 
 void handle_sleep(struct thread *t) {
     int time_arg = t->call == CALL_nanosleep ? 0 : 2;
-    clockid_t id = time_arg ? (clockid_t)syscall_arg(t, 0) : CLOCK_MONOTONIC;
-    bool absolute = time_arg && syscall_arg(t, 1) & TIMER_ABSTIME;
-    struct sleep_call call = {clock_find(t, id), absolute, syscall_arg(t, time_arg),
-                              absolute ? 0 : syscall_arg(t, time_arg + 1)};
+    clockid_t id = time_arg ? (clockid_t)t->args[0] : CLOCK_MONOTONIC;
+    bool absolute = time_arg && t->args[1] & TIMER_ABSTIME;
+    struct sleep_call call = {clock_find(t, id), absolute, t->args[time_arg], absolute ? 0 : t->args[time_arg + 1]};
     if (is_only_for_reading(id))
         syscall_return(t, -EOPNOTSUPP);
     else if (!call.clock.base || call.clock.thread == t->tid)
@@ -259,4 +265,117 @@ void handle_sleep(struct thread *t) {
         sleep_on_processor_clock(t, call);
     else
         sleep_on_host_clock(t, call);
+}
+
+/* Call it before the speed of the clock changes. */
+static void settle_drift(const struct kernel *k, struct host_state *h) {
+    h->drifted_ns = host_drifted_ns(k, h);
+    h->drift_from_ns = k->now_ns;
+}
+
+static void on_change(struct kernel *k, uint8_t host, bool jumped) {
+    waits_reschedule(k, host);
+    timers_on_clock_change(k, host, jumped);
+}
+
+void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c) {
+    struct host_state *h = &k->hosts[host];
+    bool jumped = c.wall_offset_ns != h->clock.wall_offset_ns;
+    settle_drift(k, h);
+    h->clock = c;
+    on_change(k, host, jumped);
+}
+
+/* On a machine of its own, root may set the clock. */
+static bool may_set_clock(struct thread *t) {
+    return syscall_execute_as(t, CALL_geteuid, (uint64_t[6]){0}) == 0;
+}
+
+/* Returns 0 or a negative errno value, as the functions below do. */
+static int jump_to(struct thread *t, uint64_t wall_ns) {
+    struct kernel *k = t->k;
+    uint8_t host = t->program->host;
+    if (wall_ns / NS_PER_S >= SETTABLE_SECONDS_MAX || wall_ns < host_time_ns(k, host, TIME_MONOTONIC)) return -EINVAL;
+    int64_t jump_ns = (int64_t)(wall_ns - host_time_ns(k, host, TIME_WALL));
+    trace(k, "%s moves its clock by %lld us", host_name(k, host).text, (long long)(jump_ns / (int64_t)NS_PER_US));
+    host_of(t)->wall_ns += jump_ns;
+    clock_page_update(t);
+    on_change(k, host, true);
+    return 0;
+}
+
+static int set_time(struct thread *t, uint64_t at, uint64_t unit_ns) {
+    uint64_t time[2], wall_ns;
+    if (!memory_read(t, at, time, sizeof time)) return -EFAULT;
+    if (!time_to_ns(time, unit_ns, &wall_ns)) return -EINVAL;
+    return may_set_clock(t) ? jump_to(t, wall_ns) : -EPERM;
+}
+
+void handle_clock_set(struct thread *t) {
+    uint64_t first = t->args[0];
+    if (t->call == CALL_clock_settime)
+        syscall_return(t, (clockid_t)first == CLOCK_REALTIME ? set_time(t, t->args[1], 1) : -EINVAL);
+    else /* without a time, settimeofday sets only the obsolete time zone */
+        syscall_return(t, first ? set_time(t, first, NS_PER_US) : may_set_clock(t) ? 0 : -EPERM);
+}
+
+static int jump_by(struct thread *t, const struct timex *x) {
+    uint64_t unit_ns = x->modes & ADJ_NANO ? 1 : NS_PER_US, fraction = (uint64_t)x->time.tv_usec;
+    if (fraction >= NS_PER_S / unit_ns || (uint64_t)x->time.tv_sec + SECONDS_MAX > 2 * SECONDS_MAX) return -EINVAL;
+    uint64_t now_ns = host_time_ns(t->k, t->program->host, TIME_WALL);
+    return jump_to(t, now_ns + (uint64_t)x->time.tv_sec * NS_PER_S + fraction * unit_ns);
+}
+
+static void tune(struct clock_tuning *c, const struct timex *x) {
+    if (x->modes & ADJ_STATUS) c->status = (c->status & STA_RONLY) | (x->status & ~STA_RONLY);
+    if (x->modes & ADJ_NANO) c->status |= STA_NANO;
+    if (x->modes & ADJ_MICRO) c->status &= ~STA_NANO;
+    if (x->modes & ADJ_MAXERROR) c->max_error_us = x->maxerror;
+    if (x->modes & ADJ_ESTERROR) c->estimated_error_us = x->esterror;
+    if (x->modes & ADJ_TICK) c->tick_change_us = x->tick - TICK_US;
+    if (x->modes & ADJ_FREQUENCY)
+        c->frequency = x->freq > FREQUENCY_MAX ? FREQUENCY_MAX : x->freq < -FREQUENCY_MAX ? -FREQUENCY_MAX : x->freq;
+    c->drift_ppm = c->frequency / FREQUENCY_PER_PPM + c->tick_change_us * (int64_t)PPM / TICK_US;
+}
+
+static int adjust(struct thread *t, const struct timex *x) {
+    if (!x->modes || x->modes == ADJ_OFFSET_SS_READ) return 0;
+    if (!may_set_clock(t)) return -EPERM;
+    if (x->modes & ADJ_TICK && (x->tick < TICK_US - TICK_CHANGE_MAX_US || x->tick > TICK_US + TICK_CHANGE_MAX_US))
+        return -EINVAL;
+    if ((x->modes & ADJ_OFFSET && x->offset) || (x->modes & ADJ_TAI && x->constant)) {
+        report_finding(t, FINDING_UNSUPPORTED, "adjtimex with ADJ_OFFSET or ADJ_TAI");
+        return -EPERM;
+    }
+    int error = x->modes & ADJ_SETOFFSET ? jump_by(t, x) : 0;
+    if (error) return error;
+    settle_drift(t->k, host_of(t));
+    tune(&host_of(t)->tuning, x);
+    on_change(t->k, t->program->host, false);
+    return 0;
+}
+
+/* A host believes that its clock is synchronized, whatever the faults do. */
+static bool write_state(const struct thread *t, uint64_t at, unsigned modes) {
+    const struct clock_tuning *c = &host_of(t)->tuning;
+    uint64_t now_ns = host_time_ns(t->k, t->program->host, TIME_WALL);
+    uint64_t fraction = now_ns % NS_PER_S / (c->status & STA_NANO ? 1 : NS_PER_US);
+    struct timex x;
+    memset(&x, 0, sizeof x); /* also the padding */
+    x.modes = modes, x.status = c->status;
+    x.maxerror = c->max_error_us, x.esterror = c->estimated_error_us, x.precision = 1;
+    x.freq = c->frequency, x.tolerance = FREQUENCY_MAX, x.tick = TICK_US + c->tick_change_us;
+    x.time = (struct timeval){(time_t)(now_ns / NS_PER_S), (suseconds_t)fraction};
+    return memory_write(t, at, &x, sizeof x);
+}
+
+void handle_clock_adjust(struct thread *t) {
+    clockid_t id = t->call == CALL_adjtimex ? CLOCK_REALTIME : (clockid_t)t->args[0];
+    uint64_t at = t->args[t->call == CALL_adjtimex ? 0 : 1];
+    struct timex x;
+    int error = memory_read(t, at, &x, sizeof x) ? 0 : -EFAULT;
+    if (!error && id != CLOCK_REALTIME) error = clock_find(t, id).base ? -EOPNOTSUPP : -EINVAL;
+    if (!error) error = adjust(t, &x);
+    if (!error && !write_state(t, at, x.modes)) error = -EFAULT;
+    syscall_return(t, error ? error : host_of(t)->tuning.status & STA_UNSYNC ? TIME_ERROR : TIME_OK);
 }

@@ -1,8 +1,9 @@
 /* Decodes as much of an x86-64 instruction as is needed to find its kind and its operand in memory. */
-#include "harness/kernel/instructions.h"
-
 #include <sys/ptrace.h>
 
+#include "harness/kernel/internal.h"
+
+#define INSTRUCTION_BYTES_MAX 32 /* more than the decoder can read, whatever the bytes are */
 #define PREFIXES_MAX 14
 #define REX_B 1u /* extends the base register */
 #define REX_X 2u /* extends the index register */

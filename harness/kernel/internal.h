@@ -2,47 +2,195 @@
  * Private to harness/kernel.
  *
  * The core:
- *   kernel.c     the event loop, which advances simulated time
- *   threads.c    the tables of threads and programs, and the run queue
- *   tracer.c     runs one thread under ptrace until it waits
- *   exits.c      threads and programs that end
- *   waits.c      waiting threads, and what wakes them
- *   throttle.c   makes time pass for threads that never wait
- *   go.c         spares Go programs wake-ups that would find nothing to do
- *   watchdog.c   waits for the running thread, and ends a run in which simulated time stands still
- *   spin.c       holds threads that wait in a loop without system calls
- *   preempt.c    the preemption fault; atomics.c has the part that works with debug registers
- *   registers.c  reads, answers and executes the system call of a stopped thread
- *   syscalls.c   dispatches the calls of syscalls.def
- *   filter.c     the seccomp filters, which select the calls that stop
- *   findings.c   what the simulation could not do
- *   start.c      starts a program
- *   exec.c       patches a program when it is executed
- *   patches.c    replaces the functions with which Go and C++ take random numbers from the processor
- *   probe.c      tests whether this machine supports the simulated kernel
+ *   kernel.c        the event loop, which advances simulated time; the trace and the findings
+ *   start.c         starts a program
+ *   exec.c          patches a program when it is executed
+ *   scheduler.c     the tables of threads and programs, the run queue, and waits
+ *   tracer.c        runs one thread under ptrace until it waits; follows fork and exec
+ *   syscalls.c      selects the calls that stop a thread, and dispatches them by syscalls.def
+ *   throttle.c      makes time pass for threads that never wait, and spares Go programs useless wake-ups
+ *   watchdog.c      waits for the running thread, and ends a run in which simulated time stands still
+ *   spin.c          holds threads that wait in a loop without system calls
+ *   preempt.c       the preemption fault
+ *   instructions.c  decodes instructions for those two
  *
- * The other files each handle one family of system calls; thread.h says how.
+ * Each other file handles the family of system calls that it is named after; network.h lists those of the network.
+ * A handler runs when a thread stops at its call. It ends in one of three ways:
+ *   - It does nothing, and Linux executes the call, which must not block.
+ *   - It answers the call, with syscall_return or syscall_execute.
+ *   - It makes the thread wait. When the wait ends, the handler runs again, and `wake` says why.
  */
 #pragma once
 
-#include "harness/kernel/kernel.h"
-
-#include <signal.h>
+#include <poll.h>
 #include <sys/stat.h>
+#include <time.h>
 
-#include "harness/kernel/thread.h"
+#include "harness/kernel/kernel.h"
+#include "nemesis/filesystem/filesystem.h"
 #include "nemesis/switch/network.h"
 
 #define NEVER UINT64_MAX
 #define HOST_NONE UINT8_MAX
 #define MONOTONIC_START_NS (1000 * NS_PER_S) /* the uptime that programs see at time 0 */
 #define SYSCALL_STOP (SIGTRAP | 0x80)        /* the signal that ptrace reports at a system call */
+#define PROC_TICK_NS (10 * NS_PER_MS)        /* the unit of times in /proc, and of clock_t */
 #define PAGE_BYTES 4096u
+#define DEBUG_REGISTERS 4
 
 /* Every program has these pages. A handler may use the scratch page for the arguments of a call that it executes. */
 #define CLOCK_PAGE UINT64_C(0x6ff000000000)
 #define CODE_PAGE (CLOCK_PAGE + PAGE_BYTES)
 #define SCRATCH_PAGE (CODE_PAGE + PAGE_BYTES)
+
+enum syscall_number {
+#define EMULATED(number, name, handler) CALL_##name = (number),
+#define WATCHED EMULATED
+#define NATIVE EMULATED
+#define UNSUPPORTED EMULATED
+#include "harness/kernel/syscalls.def"
+};
+
+struct registers { /* of x86-64, in the order of ptrace */
+    uint64_t r15, r14, r13, r12, rbp, rbx, r11, r10, r9, r8, rax, rcx, rdx, rsi, rdi, orig_rax, rip, cs, eflags, rsp,
+        ss;
+    uint64_t fs_base, gs_base, ds, es, fs, gs;
+};
+
+enum time_base { TIME_NEVER, TIME_SIMULATED, TIME_MONOTONIC, TIME_WALL, TIME_PROCESSOR /* only for timers */ };
+
+struct deadline { /* a time on one of a host's clocks, so that it follows drift and jumps */
+    enum time_base base;
+    uint64_t ns;
+};
+
+enum thread_state {
+    THREAD_DEAD,
+    THREAD_READY,   /* stopped; in the run queue, or deferred */
+    THREAD_RUNNING, /* at most one thread at a time */
+    THREAD_WAITING, /* stopped */
+};
+
+enum wait_kind {                   /* what ends a wait, besides its deadline and a signal */
+                 WAIT_TIME,        /* nothing else */
+                 WAIT_DESCRIPTORS, /* one of the descriptors given to wait_add_descriptor is ready */
+                 WAIT_FUTEX,       /* another thread wakes the futex at the address `key` */
+                 WAIT_CHILD,       /* a process of the host exits, stops or continues */
+                 WAIT_ACTIVITY,    /* any other thread of the host has run */
+                 WAIT_SPINNING,    /* the memory that its loop reads changes; it then continues without a handler */
+                 WAIT_FIFO,        /* a thread opens the FIFO `key` for writing */
+                 WAIT_AIO,         /* a request of the context `key` completes */
+                 WAIT_DISK,        /* nothing, not even a signal */
+                 WAIT_THROTTLED,   /* the same, before the handler has run */
+                 WAIT_HELD,        /* nothing, not even a signal; the thread then continues without a handler */
+                 WAIT_VFORK,       /* like WAIT_HELD, until the child `key` calls exec or exits */
+};
+
+enum wake_reason { WAKE_NONE, WAKE_EVENT, WAKE_DEADLINE, WAKE_SIGNAL };
+
+struct thread {
+    struct kernel *k;
+    struct program *program;
+    pid_t tid;       /* as harrow sees it, outside the node's PID namespace */
+    pid_t inner_tid; /* as the node sees it; 0 until it is needed */
+    uint32_t slot;
+    enum thread_state state;
+    bool deferred;       /* the thread is ready, but its host is paused or its program is stopped */
+    int unhandled;       /* a status from waitpid that arrived during a handler, or 0 */
+    bool has_new_signal; /* a signal may have been sent to it since its wait was last checked */
+    bool may_have_signal;
+    uint64_t avoided_processors; /* the complement of its affinity */
+
+    /* The current system call. */
+    bool in_call;  /* the thread is stopped at a call, and its handler has not finished */
+    bool at_entry; /* Linux has not executed anything yet */
+    bool answered;
+    enum syscall_number call;
+    uint64_t args[6];           /* they keep their values, whatever a handler executes */
+    uint64_t call_address;      /* of the syscall instruction */
+    struct registers registers; /* at the entry of the call, except for the result in rax */
+    enum wake_reason wake;      /* WAKE_NONE when the handler runs for the first time */
+    struct deadline deadline;   /* this field and the next three start as zero, and last until the call returns */
+    uint64_t progress;          /* for the handler's own use */
+    uint64_t key;
+    uint64_t awaited_signals; /* signals that end the wait although the thread blocks them */
+    int *copies;              /* see descriptor_copy */
+    size_t copies_count, copies_capacity;
+
+    struct running_sync {
+        bool running; /* the call is a sync that has begun; sync_finish runs in place of its handler */
+        int64_t result;
+        struct disk_sync covered;
+    } sync;
+
+    /* The current wait. */
+    enum wait_kind wait;
+    uint32_t wait_generation; /* incremented for each wait, so that the deadline of an earlier wait is ignored */
+    uint64_t wait_order, woken_ns;
+    uint64_t seen_runs; /* the host's `runs` when the wait began or ended */
+    struct pollfd *descriptors;
+    size_t descriptors_count, descriptors_capacity;
+
+    struct throttle {
+        uint64_t at_ns, until_ns; /* the simulated time of the counted calls, and the end of the last hold */
+        uint32_t calls, fruitless_calls, yields;
+        uint32_t holds, all_holds; /* since another thread woke it, and since time last passed while it waited */
+        bool polls_wait;           /* its polls without a timeout wait a little, until it waits for anything else */
+        uint32_t poll_waits;       /* since a descriptor woke it */
+    } throttle;
+    uint64_t polling_from_ns, polling_until_ns; /* of the latest loop that read the clock without waiting */
+    uint64_t processor_ns;
+    struct spin {
+        uint64_t *watched, watched_hash; /* the addresses that its loop uses, and a hash of what is there */
+        size_t watched_count, watched_capacity;
+        size_t period; /* the instructions in the last loop */
+        uint32_t holds, growths;
+        bool counts_rounds; /* it has been held in a loop that has no cycle */
+    } spin;
+    struct thread_preemption {
+        uint32_t steps; /* how many more instructions it executes one by one */
+        bool holds_after_step;
+        uint64_t breakpoints[DEBUG_REGISTERS], enabled; /* what its debug registers hold */
+    } preemption;
+    bool is_go_monitor;
+    uint32_t short_sleeps; /* of the monitor, since a goroutine last blocked */
+};
+
+struct program { /* one traced process */
+    struct kernel *k;
+    pid_t pid, root_pid; /* root_pid is the process that the caller started: this one or an ancestor */
+    pid_t inner_pid;     /* as the node sees it; 0 until it is needed */
+    int pidfd;
+    int status_fd; /* the socket to which a tool's exit status is sent, or -1 */
+    uint8_t host;
+    uint8_t number;      /* of the main process that it is or descends from */
+    uint32_t threads;    /* live threads */
+    uint64_t started_ns; /* on the host's monotonic clock */
+    char name[32];       /* of the file that it last executed */
+    bool is_go;
+    struct {
+        int fd, copy;
+    } go_epoll;
+    bool lost_main_thread;     /* it has exited, and the others run on */
+    uint64_t known_epolls;     /* bit n: a descriptor whose number is n modulo 64 was accepted by epoll_wait */
+    bool watches_io;           /* the calls of the class WATCHED are intercepted */
+    bool stopped;              /* by SIGSTOP or a similar signal */
+    uint64_t signalfd_signals; /* all signals that its signalfds may report */
+
+    pid_t parent_pid; /* the program that created it, or 0 */
+    uint64_t processor_ns, children_processor_ns;
+    struct zombie { /* a child that has used processor time, and for which the program has not waited */
+        pid_t inner_pid;
+        uint64_t own_ns, children_ns;
+    } * zombies;
+    size_t zombies_count, zombies_capacity;
+};
+
+/* Results that make Linux restart an interrupted call. Programs never see them. */
+enum restart {
+    RESTART_WITH_SA_RESTART = -512, /* ERESTARTSYS */
+    RESTART_WITHOUT_HANDLER = -514, /* ERESTARTNOHAND */
+};
 
 struct host_state {
     uint32_t address;         /* in network byte order */
@@ -123,11 +271,27 @@ void host_request_poll(struct kernel *k, uint8_t host);
 bool is_caller_host(const struct kernel *k, uint8_t host);
 void event_add(struct kernel *k, uint64_t time_ns, enum event kind, uint64_t payload);
 void trace(struct kernel *k, const char *format, ...) PRINTF_LIKE(2, 3);
-
-/* findings.c */
 void report_finding(const struct thread *t, enum finding_kind kind, const char *format, ...) PRINTF_LIKE(3, 4);
 
-/* threads.c */
+/* start.c */
+int namespaces_prepare(struct kernel *k, struct error *e);
+void namespaces_free(struct kernel *k);
+/* Like socket(2), in the network namespace of a host. */
+int host_socket(const struct kernel *k, uint8_t host, int domain, int type, int protocol);
+
+/* scheduler.c */
+void thread_wait(struct thread *t, enum wait_kind wait); /* until t->deadline at most */
+/* Blocks as most calls do: a signal interrupts the call, and at t->deadline it returns `timeout_result`. SA_RESTART
+ * restarts it only if it has no deadline. */
+void syscall_block(struct thread *t, enum wait_kind wait, int64_t timeout_result);
+void thread_hold(struct thread *t, uint64_t duration_ns); /* only if its call is answered, or it is in none */
+void thread_wake(struct thread *t, enum wake_reason why);
+void threads_wake(struct kernel *k, uint8_t host, enum wait_kind wait, uint64_t key);
+/* Returns our duplicate of one of the thread's descriptors, or -1. It is closed when the handler returns, or, if the
+ * thread waits for descriptors, when that wait ends. */
+int descriptor_copy(struct thread *t, uint64_t fd);
+void wait_add_descriptor(struct thread *t, int copy, short events);
+bool descriptors_ready(struct pollfd *fds, size_t count);
 struct program *program_add(struct kernel *k, pid_t pid, uint8_t host);
 void program_remove(struct program *p);
 struct thread *thread_add(struct program *p, pid_t tid); /* the thread is running */
@@ -144,8 +308,28 @@ struct program *program_with_pid(const struct kernel *k, uint8_t host, pid_t inn
 struct thread *thread_with_tid(const struct program *p, pid_t inner_tid);
 /* Reads /proc/TID/NAME as a string, which is empty on failure. */
 void proc_read(pid_t tid, const char *name, char *text, size_t text_size);
+char proc_state(pid_t tid); /* the letter in /proc/TID/stat, or 0 if the thread is gone */
+bool thread_on_deadline(struct kernel *k, uint64_t payload); /* returns false if that wait has ended already */
+void thread_change_deadline(struct thread *t, struct deadline deadline);
+void thread_close_copies(struct thread *t);
+void waits_reschedule(struct kernel *k, uint8_t host); /* call it when a host's clock has changed */
 
 /* tracer.c */
+int64_t syscall_result(const struct thread *t);
+void syscall_return(struct thread *t, int64_t result); /* answers the call; an error is a negative errno value */
+/* Executes a call that cannot block, and makes its result the answer. A handler may execute several calls. */
+int64_t syscall_execute(struct thread *t);
+int64_t syscall_execute_as(struct thread *t, enum syscall_number call, const uint64_t args[6]);
+/* Executes the thread's call with these arguments, unless it would block. Returns true if the call is answered: it has
+ * returned, or a signal has interrupted it. The arguments must not include a timeout, which would be in real time. */
+bool syscall_try(struct thread *t, const uint64_t args[6]);
+void syscall_interrupt(struct thread *t, enum restart restart); /* ends the call for a pending signal */
+bool memory_read(const struct thread *t, uint64_t at, void *to, size_t size);
+bool memory_write(const struct thread *t, uint64_t at, const void *from, size_t size);
+/* We pass a descriptor to a program over a UNIX socket, with a number. The second function has the thread receive it,
+ * and returns it or a negative errno value. */
+bool descriptor_send(int channel, int fd, uint32_t id);
+int descriptor_receive(struct thread *t, uint64_t channel, int flags, uint32_t *id);
 #define TRACE_OPTIONS                                                                                                  \
     (PTRACE_O_EXITKILL | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK |      \
      PTRACE_O_TRACEEXEC | PTRACE_O_TRACEEXIT | PTRACE_O_TRACESYSGOOD)
@@ -154,29 +338,31 @@ void thread_run(struct thread *t);
 bool thread_ptrace(const struct thread *t, int request, uintptr_t address, uintptr_t data);
 /* Runs a new, traced process up to its exec, and makes it ready. Returns false, and removes it, if it exits instead. */
 bool program_await_exec(struct thread *t);
+bool registers_get(const struct thread *t, struct registers *r);
+bool registers_set(const struct thread *t, const struct registers *r);
+void syscall_begin(struct thread *t, bool at_entry); /* loads the call at or after which the thread has stopped */
+void syscall_finish(struct thread *t);               /* prepares the thread to continue */
+bool is_interrupted_result(int64_t result);
 
-/* exits.c */
-#define STATUS_EXITING (PTRACE_EVENT_EXIT << 16 | W_STOPCODE(SIGTRAP)) /* the status of a thread that begins to exit */
-bool continue_exit(pid_t tid);
-void thread_on_exit(struct thread *t);
-void programs_collect_killed(struct kernel *k, uint8_t host); /* waits for the programs that got SIGKILL */
-void host_kill(struct kernel *k, uint8_t host);
+/* syscalls.c */
+void program_watch_io(struct thread *t); /* intercepts the WATCHED calls from now on; use it before answering */
+void syscall_dispatch(struct thread *t); /* runs the handler */
+int filters_prepare(struct error *e);
+int filter_install(void); /* in a new process, just before exec */
 
-/* waits.c */
-bool thread_on_deadline(struct kernel *k, uint64_t payload); /* returns false if that wait has ended already */
-void thread_change_deadline(struct thread *t, struct deadline deadline);
-void thread_close_copies(struct thread *t);
-void waits_check(struct kernel *k);                    /* wakes the threads whose calls may now return */
-void waits_reschedule(struct kernel *k, uint8_t host); /* call it when a host's clock has changed */
-
-/* go.c */
+/* throttle.c */
+/* Counts a call that has found nothing to do, such as a poll with a timeout of zero. Such calls make time pass. */
+void throttle_count_fruitless(struct thread *t);
+/* The same for a poll. Returns true if the poll is to wait after all, until the deadline that this sets. */
+bool throttle_poll(struct thread *t);
+static inline bool has_throttle_deadline(const struct thread *t) {
+    return t->throttle.polls_wait && t->deadline.ns == t->throttle.until_ns;
+}
 void go_adjust_sleep(struct thread *t); /* may change t->deadline */
 void go_wake_monitor(const struct thread *t);
 bool go_wait_for_network(struct thread *t); /* returns false if the call is not the runtime's */
 void go_forget_epoll(struct program *p);
 uint64_t go_epoll_timeout_ms(const struct thread *t, uint64_t ms);
-
-/* throttle.c */
 bool throttle_if_busy(struct thread *t); /* counts a call; returns true if the thread must wait first */
 
 /* watchdog.c */
@@ -197,99 +383,168 @@ bool spin_may_end(const struct thread *t); /* whether the memory that a held thr
 /* preempt.c */
 bool preempt_at_call(struct thread *t); /* returns true if the thread must wait before its call */
 void preempt_shuffle(struct kernel *k); /* may move another thread to the front of the run queue */
-uint64_t preempt_draw_hold_ns(const struct thread *t, const char *where); /* also counts and traces the hold */
-
-/* atomics.c */
 void atomics_on_turn(struct thread *t); /* call it before a ready thread runs */
 bool atomics_on_trap(struct thread *t); /* returns false if the SIGTRAP is meant for the program */
 void atomics_free(struct host_state *h);
 
-/* registers.c */
-bool registers_get(const struct thread *t, struct registers *r);
-bool registers_set(const struct thread *t, const struct registers *r);
-void syscall_begin(struct thread *t, bool at_entry); /* loads the call at or after which the thread has stopped */
-void syscall_finish(struct thread *t);               /* prepares the thread to continue */
-bool is_interrupted_result(int64_t result);
+/* instructions.c */
+struct instruction {
+    enum {
+        INSTRUCTION_OTHER,
+        INSTRUCTION_ATOMIC, /* it has a lock prefix, or is an xchg with memory */
+        INSTRUCTION_PAUSE,
+        INSTRUCTION_SYSCALL,
+        INSTRUCTION_FLAGS, /* pushf or popf; a single step would leave its trap flag to the program */
+    } kind;
+    /* The address of its operand in memory, or up to 4 bytes less. If it has none, this is 0 or any other address. */
+    uint64_t operand;
+};
 
-/* syscalls.c */
-void syscall_dispatch(struct thread *t); /* runs the handler */
-
-/* filter.c */
-int filters_prepare(struct error *e);
-int filter_install(void); /* in a new process, just before exec */
-
-/* signals.c */
-bool signal_is_deliverable(struct thread *t);       /* like signal_interrupts, also for signals that nobody has noted */
-void signals_check(struct kernel *k, uint8_t host); /* wakes the threads that must handle a new signal */
-void host_note_signal(struct kernel *k, uint8_t host);
-
-/* futex.c */
-void futex_recheck(struct kernel *k, uint8_t host); /* wakes threads whose futex Linux changed when a thread exited */
-
-/* clocks.c */
-int clocks_prepare(struct kernel *k, struct error *e);
-void clocks_free(struct kernel *k);
-void clock_page_update(struct thread *t); /* call it before a thread runs */
-
-/* processor_time.c */
-void processor_charge(struct thread *t, uint64_t ns);
-void processor_on_exit(struct program *p);
-void processor_on_child_wait(struct thread *t); /* call it when Linux has answered wait4 or waitid */
-/* Puts simulated times and overruns into a signal that the thread takes. Returns false if the signal has none. */
-bool signal_complete_info(struct thread *t, siginfo_t *info);
-
-/* timers.c */
-void timer_on_due(struct kernel *k, uint64_t payload);
-void timers_remove(struct program *p, bool by_exec);
-
-/* timerfd.c */
-bool timerfd_answer_io(struct thread *t, int copy, bool writes); /* false if the call is like any other on a pipe */
-
-/* random.c */
-bool is_random_device(const struct statx *status);
-void random_device_read(struct thread *t, int copy);
-
-/* aio.c */
-void aio_on_synced(struct thread *t, int64_t result); /* continues an io_submit */
-
-/* The network; see network.h. */
-struct net *net_new(struct error *e);
-void net_free(struct net *net);
-void network_on_packet(struct kernel *k, uint64_t payload);
-bool network_read_sockets(struct kernel *k); /* reads what programs wrote; true if a blocked thread may now continue */
-void network_flush_loopback(struct kernel *k); /* delivers what the last call wrote to a socket of its own host */
-bool is_tcp_socket(const struct kernel *k, uint64_t inode);
-/* Answers a read or write on a socket if the descriptor itself would not give the answer of TCP or UDP. */
-bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, uint64_t flags);
-
-/* syncs.c */
-void sync_finish(struct thread *t);
-/* Like syscall_execute_as, for a write to the file or its fsync. If the call syncs, the thread then waits. */
-int64_t file_execute_as(struct thread *t, int copy, enum syscall_number call, const uint64_t args[6]);
-int64_t file_execute_write(struct thread *t, int copy); /* the same for the thread's own call */
-void file_on_write(struct thread *t, int copy);         /* handles a write to a regular file */
-
-/* inodes.c */
-struct inodes *inodes_new(struct error *e);
-void inodes_free(struct inodes *s);
-void inodes_on_start(const struct thread *t);       /* call it when the caller has started a program */
-void inodes_update(struct kernel *k, uint8_t host); /* gives the host's time to the files that have changed */
-void inodes_update_for(const struct thread *t);     /* the same before a thread uses times; reports lost changes */
-uint64_t file_number(struct kernel *k, uint8_t host, int fd); /* the inode number that programs see for our `fd` */
-
-/* start.c */
-int namespaces_prepare(struct kernel *k, struct error *e);
-void namespaces_free(struct kernel *k);
-/* Like socket(2), in the network namespace of a host. */
-int host_socket(const struct kernel *k, uint8_t host, int domain, int type, int protocol);
+struct instruction instruction_next(const struct thread *t, const struct registers *r);
+struct instruction instruction_at(const struct thread *t, uint64_t at); /* without a valid operand */
+/* Returns the si_code of the SIGTRAP at which the thread has stopped, and sets *at to its address. */
+int trap_cause(const struct thread *t, uint64_t *at);
 
 /* exec.c */
 extern const bool arch_supported;
 /* Replaces the clocks and sources of randomness of a program that is stopped at the exit of its exec. */
 bool thread_patch_after_exec(struct thread *t);
 bool thread_emulate_rdtsc(struct thread *t); /* emulates rdtsc after SIGSEGV; false for other causes */
-enum guest_function { GUEST_TICKS, GUEST_RANDOM };
-bool patch_function(struct thread *t, uint64_t at, enum guest_function by);
 
-/* patches.c */
-bool patch_executable(struct thread *t); /* also sets is_go */
+/* processes.c */
+#define STATUS_EXITING (PTRACE_EVENT_EXIT << 16 | W_STOPCODE(SIGTRAP)) /* the status of a thread that begins to exit */
+bool continue_exit(pid_t tid);
+void thread_on_exit(struct thread *t);
+void programs_collect_killed(struct kernel *k, uint8_t host);         /* waits for the programs that got SIGKILL */
+void programs_kill(struct kernel *k, uint8_t host, uint32_t numbers); /* like kernel_kill_programs, but not traced */
+
+/* signals.c */
+bool signal_interrupts(struct thread *t); /* whether a pending signal would end a wait of the thread */
+bool signalfd_may_be_ready(struct thread *t);
+void program_note_signal(struct program *p); /* call it after a signal was sent to the program */
+void program_signal(struct program *p, int signal_number);
+bool signal_is_deliverable(struct thread *t);       /* like signal_interrupts, also for signals that nobody has noted */
+void signals_check(struct kernel *k, uint8_t host); /* wakes the threads that must handle a new signal */
+void host_note_signal(struct kernel *k, uint8_t host);
+
+/* ipc.c */
+void futex_recheck(struct kernel *k, uint8_t host); /* wakes threads whose futex Linux changed when a thread exited */
+
+/* clocks.c */
+#define CLOCK_READ_STEP_NS 40
+#define SECONDS_MAX (UINT64_C(1) << 33) /* a longer timeout never expires */
+
+/* Sets of clock ids. A host has no hardware clock, and so no alarm clocks. */
+#define WALL_CLOCKS (1 << CLOCK_REALTIME | 1 << CLOCK_REALTIME_COARSE | 1 << CLOCK_TAI)
+#define MONOTONIC_CLOCKS                                                                                               \
+    (1 << CLOCK_MONOTONIC | 1 << CLOCK_MONOTONIC_RAW | 1 << CLOCK_MONOTONIC_COARSE | 1 << CLOCK_BOOTTIME)
+
+/* Mapped by harrow and by all programs of a host. The assembly code in exec.c relies on this layout. */
+struct clock_page {
+    uint64_t last_ns;        /* the latest reading of the monotonic clock */
+    uint64_t now_ns;         /* simulated time on that clock */
+    uint64_t limit_ns;       /* a later reading needs a system call */
+    uint64_t wall_offset_ns; /* the wall clock minus the monotonic clock */
+};
+
+struct clock {
+    enum time_base base;   /* TIME_NEVER if there is no such clock */
+    pid_t thread, program; /* for TIME_PROCESSOR, one of them is not 0 */
+};
+
+/* A timeout that is NULL gives no deadline. For an invalid one, these two answer the call and return false. */
+bool deadline_read_relative(struct thread *t, uint64_t at, uint64_t unit_ns, struct deadline *out);
+bool deadline_read_absolute(struct thread *t, uint64_t at, enum time_base base, struct deadline *out);
+struct deadline deadline_after(const struct thread *t, uint64_t duration_ns);
+uint64_t deadline_time_ns(const struct kernel *k, uint8_t host, struct deadline d); /* in simulated time, or NEVER */
+bool deadline_has_passed(const struct thread *t);
+void deadline_write_remaining(const struct thread *t, uint64_t at, uint64_t unit_ns); /* a timespec or timeval */
+uint64_t host_time_ns(const struct kernel *k, uint8_t host, enum time_base base); /* never before an earlier reading */
+int clocks_prepare(struct kernel *k, struct error *e);
+void clocks_free(struct kernel *k);
+void clock_page_update(struct thread *t); /* call it before a thread runs */
+struct clock clock_find(const struct thread *t, clockid_t id);
+/* Advances the host's clock for a reading. Returns false if the thread must wait first; its handler then runs again. */
+bool clock_take_reading(struct thread *t, bool of_processor_time);
+/* Converts a timespec or timeval. Returns false if it is invalid. */
+bool time_to_ns(const uint64_t time[2], uint64_t unit_ns, uint64_t *ns);
+bool time_write(const struct thread *t, uint64_t at, uint64_t ns, uint64_t unit_ns); /* does nothing for NULL */
+
+/* processors.c */
+uint64_t all_processors(const struct kernel *k); /* as a mask */
+void processor_charge(struct thread *t, uint64_t ns);
+void processor_on_exit(struct program *p);
+void processor_on_child_wait(struct thread *t); /* call it when Linux has answered wait4 or waitid */
+/* Puts simulated times and overruns into a signal that the thread takes. Returns false if the signal has none. */
+bool signal_complete_info(struct thread *t, siginfo_t *info);
+struct clock processor_clock_find(const struct thread *t, clockid_t id);
+uint64_t processor_clock_ns(const struct kernel *k, struct clock clock);
+
+/* timers.c */
+void timer_on_due(struct kernel *k, uint64_t payload);
+void timers_free(struct kernel *k);
+void timers_remove(struct program *p, bool by_exec);
+bool timerfd_answer_io(struct thread *t, int copy, bool writes); /* false if the call is like any other on a pipe */
+void timers_check_processor_time(struct kernel *k);
+void timers_on_clock_change(struct kernel *k, uint8_t host, bool jumped);
+void timer_complete_signal(struct thread *t, siginfo_t *info);
+
+/* random.c */
+void random_fill(struct kernel *k, uint8_t host, void *to, size_t size);
+bool is_random_device(const struct statx *status);
+void random_device_read(struct thread *t, int copy);
+
+/* stat.c */
+struct inodes *inodes_new(struct error *e);
+void inodes_free(struct inodes *s);
+void inodes_on_start(const struct thread *t);                 /* call it when the caller has started a program */
+void inodes_update(struct kernel *k, uint8_t host);           /* gives the host's time to the files that have changed */
+uint64_t file_number(struct kernel *k, uint8_t host, int fd); /* the inode number that programs see for our `fd` */
+/* Follows the changes of a file that the thread may write, or has created. harrow reaches it through `path`. */
+void inode_watch(const struct thread *t, const char *path, const struct statx *real, bool may_be_new);
+
+struct descriptor_path {
+    char text[32];
+};
+struct descriptor_path descriptor_path(int fd); /* in /proc/self/fd */
+
+/* proc.c */
+/* Replaces the descriptor `fd`, which the thread has just opened, if it is a file of /proc or /sys that we
+ * simulate. Returns the result of the open. */
+int64_t proc_on_open(struct thread *t, int64_t fd, int copy, int flags);
+
+/* io.c */
+/* Returns whether a call that reads from `copy` can go on. Otherwise it blocks, with the socket's timeout if any. */
+bool descriptor_await_input(struct thread *t, int copy);
+struct deadline socket_deadline(const struct thread *t, int copy, int option); /* SO_RCVTIMEO or SO_SNDTIMEO */
+/* Calls `visit` for each buffer of a call that handle_io handles, until it returns false. */
+void io_each_buffer(struct thread *t, bool (*visit)(struct thread *t, uint64_t at, uint64_t size, void *ctx),
+                    void *ctx);
+
+/* syncs.c */
+void sync_finish(struct thread *t);
+/* Like syscall_execute_as, for a write to the file or its fsync. If the call syncs, the thread then waits. */
+int64_t file_execute_as(struct thread *t, int copy, enum syscall_number call, const uint64_t args[6]);
+void file_on_write(struct thread *t, int copy); /* handles a write to a regular file */
+
+/* aio.c */
+void aio_on_synced(struct thread *t, int64_t result); /* continues an io_submit */
+
+/* network.c */
+struct net *net_new(struct error *e);
+void net_free(struct net *net);
+void network_on_packet(struct kernel *k, uint64_t payload);
+bool network_read_sockets(struct kernel *k); /* reads what programs wrote; true if a blocked thread may now continue */
+void network_flush_loopback(struct kernel *k); /* delivers what the last call wrote to a socket of its own host */
+
+/* sockets.c */
+bool is_tcp_socket(const struct kernel *k, uint64_t inode);
+/* Answers a read or write on a socket if the descriptor itself would not give the answer of TCP or UDP. */
+bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, uint64_t flags);
+
+/* The handlers. */
+#define EMULATED(number, name, handler) void handler(struct thread *t);
+#define WATCHED EMULATED
+#define NATIVE(number, name, reason)
+#define UNSUPPORTED(number, name, error)
+#include "harness/kernel/syscalls.def"

@@ -26,8 +26,8 @@ struct io_call {
 };
 
 static struct io_call describe(const struct thread *t) {
-    bool at_position = (int64_t)syscall_arg(t, 3) != -1;
-    uint64_t no_wait = syscall_arg(t, 5) & RWF_NOWAIT ? MSG_DONTWAIT : 0;
+    bool at_position = (int64_t)t->args[3] != -1;
+    uint64_t no_wait = t->args[5] & RWF_NOWAIT ? MSG_DONTWAIT : 0;
     switch (t->call) {
     case CALL_read:
     case CALL_write: return (struct io_call){t->call == CALL_write, BUFFER};
@@ -41,17 +41,17 @@ static struct io_call describe(const struct thread *t) {
     case CALL_pwritev2:
         return (struct io_call){t->call == CALL_pwritev2, VECTOR, at_position ? ON_FILES : ON_ANYTHING, no_wait};
     case CALL_recvfrom:
-    case CALL_sendto: return (struct io_call){t->call == CALL_sendto, BUFFER, ON_SOCKETS, syscall_arg(t, 3)};
+    case CALL_sendto: return (struct io_call){t->call == CALL_sendto, BUFFER, ON_SOCKETS, t->args[3]};
     case CALL_recvmsg:
-    case CALL_sendmsg: return (struct io_call){t->call == CALL_sendmsg, MESSAGE, ON_SOCKETS, syscall_arg(t, 2)};
-    default: return (struct io_call){t->call == CALL_sendmmsg, MESSAGES, ON_SOCKETS, syscall_arg(t, 3)};
+    case CALL_sendmsg: return (struct io_call){t->call == CALL_sendmsg, MESSAGE, ON_SOCKETS, t->args[2]};
+    default: return (struct io_call){t->call == CALL_sendmmsg, MESSAGES, ON_SOCKETS, t->args[3]};
     }
 }
 
 void io_each_buffer(struct thread *t, bool (*visit)(struct thread *t, uint64_t at, uint64_t size, void *ctx),
                     void *ctx) {
     enum layout layout = describe(t).layout;
-    uint64_t at = syscall_arg(t, 1), count = syscall_arg(t, 2);
+    uint64_t at = t->args[1], count = t->args[2];
     struct msghdr message;
     struct iovec buffers[IOV_MAX];
     if (layout == BUFFER) visit(t, at, count, ctx);
@@ -136,7 +136,7 @@ bool descriptor_await_input(struct thread *t, int copy) {
 
 static int64_t transfer_rest(struct thread *t, struct io_call call, struct rest rest, bool is_socket) {
     enum syscall_number socket_call = call.writes ? CALL_sendto : CALL_recvfrom;
-    const uint64_t args[6] = {syscall_arg(t, 0), rest.at, rest.size, call.flags};
+    const uint64_t args[6] = {t->args[0], rest.at, rest.size, call.flags};
     return syscall_execute_as(t, is_socket ? socket_call : CALL_write, args);
 }
 
@@ -160,7 +160,7 @@ static void transfer(struct thread *t, struct io_call call, int copy, int mode, 
 /* A short write to a pipe with room cannot block. Linux executes it without us, which saves a stop. */
 static bool fits_into_pipe(struct thread *t, struct io_call call, int copy, mode_t type) {
     struct pollfd pipe = {.fd = copy, .events = POLLOUT};
-    return S_ISFIFO(type) && call.writes && call.layout == BUFFER && syscall_arg(t, 2) <= PIPE_BUF && !t->wake &&
+    return S_ISFIFO(type) && call.writes && call.layout == BUFFER && t->args[2] <= PIPE_BUF && !t->wake &&
            !t->preemption.steps && descriptors_ready(&pipe, 1) && pipe.revents == POLLOUT;
 }
 
@@ -180,7 +180,6 @@ static void handle_stream(struct thread *t, struct io_call call, int copy, mode_
     /* An ordinary read blocks exactly while its descriptor is not ready, so we need not try it. */
     bool is_ordinary_read = !call.writes && !whole && call.layout != MESSAGES && !(call.flags & MSG_OOB) &&
                             (mode & O_ACCMODE) != O_WRONLY && rest_of(t).size &&
-
                             (is_socket ? !socket_option(copy, SO_ACCEPTCONN) : S_ISFIFO(type));
     if (!is_ordinary_read)
         transfer(t, call, copy, mode, is_socket, whole);
@@ -200,7 +199,7 @@ static bool is_on_disk(mode_t type) {
 
 void handle_io(struct thread *t) {
     struct io_call call = describe(t);
-    uint32_t fd = (uint32_t)syscall_arg(t, 0);
+    uint32_t fd = (uint32_t)t->args[0];
     if (call.writes && (fd == STDOUT_FILENO || fd == STDERR_FILENO) && t->k->line && !t->wake)
         io_each_buffer(t, trace_output, NULL);
     int copy = descriptor_copy(t, fd);
@@ -211,7 +210,7 @@ void handle_io(struct thread *t) {
     if (S_ISFIFO(type) && is_for_any && timerfd_answer_io(t, copy, call.writes)) return;
     if (S_ISSOCK(type) && call.works != ON_FILES && socket_answers_io(t, copy, status.stx_ino, call.writes, call.flags))
         return;
-    call.drops_address = t->call == CALL_sendto && syscall_arg(t, 4) && is_tcp_socket(t->k, status.stx_ino);
+    call.drops_address = t->call == CALL_sendto && t->args[4] && is_tcp_socket(t->k, status.stx_ino);
     if (S_ISREG(type) && call.writes)
         file_on_write(t, copy);
     else if (is_random_device(&status) && !call.writes && call.works != ON_SOCKETS)
@@ -224,8 +223,8 @@ void handle_io(struct thread *t) {
 void handle_splice(struct thread *t) {
     static const short events[2] = {POLLIN, POLLOUT};
     int in = t->call == CALL_sendfile ? 1 : 0, out = t->call == CALL_sendfile ? 0 : t->call == CALL_splice ? 2 : 1;
-    int copies[2] = {descriptor_copy(t, syscall_arg(t, in)), descriptor_copy(t, syscall_arg(t, out))}, modes[2];
-    uint64_t flags = t->call == CALL_sendfile ? 0 : syscall_arg(t, t->call == CALL_splice ? 5 : 3);
+    int copies[2] = {descriptor_copy(t, t->args[in]), descriptor_copy(t, t->args[out])}, modes[2];
+    uint64_t flags = t->call == CALL_sendfile ? 0 : t->args[t->call == CALL_splice ? 5 : 3];
     if (copies[0] < 0 || copies[1] < 0) return;
     struct statx source = file_status(copies[0]);
     if (is_random_device(&source)) { /* as in some versions of Linux; programs then use read */
@@ -235,7 +234,7 @@ void handle_splice(struct thread *t) {
     for (int i = 0; i < 2; i++) modes[i] = fcntl(copies[i], F_GETFL);
     for (int i = 0; i < 2; i++) fcntl(copies[i], F_SETFL, modes[i] | O_NONBLOCK);
     bool to_file = S_ISREG(file_status(copies[1]).stx_mode);
-    int64_t result = to_file ? file_execute_write(t, copies[1]) : syscall_execute(t);
+    int64_t result = to_file ? file_execute_as(t, copies[1], t->call, t->args) : syscall_execute(t);
     for (int i = 0; i < 2; i++) fcntl(copies[i], F_SETFL, modes[i]);
     if (result != -EAGAIN) return;
     int side = is_ready(copies[0], POLLIN); /* the one that stopped the call */

@@ -1,10 +1,9 @@
-/* The event loop. Each step takes the earliest event from a heap, and runs threads until all of them wait again. */
+/* The event loop. Each step takes the earliest event from a heap, and runs threads until all of them wait again.
+ * This file also keeps the trace, and the findings: what the simulation could not do. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "base/clock.h"
 #include "harness/kernel/internal.h"
@@ -77,7 +76,7 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
 
 void kernel_free(struct kernel *k) {
     if (!k) return;
-    for (uint8_t i = 0; i < k->options.hosts; i++) host_kill(k, i);
+    for (uint8_t i = 0; i < k->options.hosts; i++) programs_kill(k, i, ALL_PROGRAMS);
     net_free(k->net);
     for (uint8_t i = 0; i < k->options.hosts; i++) atomics_free(&k->hosts[i]);
     namespaces_free(k);
@@ -85,8 +84,8 @@ void kernel_free(struct kernel *k) {
     inodes_free(k->inodes);
     threads_free(k);
     free(k->findings);
+    timers_free(k);
     clocks_free(k);
-    free(k->timers);
     heap_free(&k->heap);
     free(k);
 }
@@ -184,4 +183,34 @@ uint64_t kernel_cpu_ns(const struct kernel *k) {
 void kernel_trace(struct kernel *k, void (*line)(void *ctx, const char *text), void *ctx) {
     k->line = line;
     k->line_ctx = ctx;
+}
+
+/* Each finding is kept once for each program's name, with a count. */
+void report_finding(const struct thread *t, enum finding_kind kind, const char *format, ...) {
+    struct kernel *k = t->k;
+    struct kernel_finding found = {.kind = kind, .host = t->program->host, .time_ns = k->now_ns, .count = 1};
+    va_list args;
+    va_start(args, format);
+    vsnprintf(found.what, sizeof found.what, format, args);
+    va_end(args);
+    snprintf(found.program, sizeof found.program, "%s", t->program->name);
+    k->halted |= kind == FINDING_STANDSTILL;
+    for (size_t i = 0; i < k->findings_count; i++) {
+        struct kernel_finding *known = &k->findings[i];
+        if (known->kind != kind || strcmp(known->what, found.what) || strcmp(known->program, found.program)) continue;
+        known->count++;
+        return;
+    }
+    trace(k, "%s: %s: %s", history_finding_names[kind], found.program, found.what);
+    ARRAY_ROOM(k->findings, k->findings_count, k->findings_capacity);
+    k->findings[k->findings_count++] = found;
+}
+
+const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count) {
+    *count = k->findings_count;
+    return k->findings;
+}
+
+bool kernel_has_halted(const struct kernel *k) {
+    return k->halted;
 }

@@ -11,11 +11,10 @@
  */
 #pragma once
 
+#include <signal.h>
 #include <sys/types.h>
 
 #include "history/history.h"
-#include <signal.h>
-
 #include "nemesis/fault.h"
 
 #define KERNEL_HOSTS_MAX ENDPOINTS_MAX
@@ -107,8 +106,7 @@ struct stopped_thread { /* a thread that the caller traces, and that is stopped 
 /* Returns the threads of a host, which are stopped during all callbacks. The caller frees the array. */
 struct stopped_thread *kernel_threads(const struct kernel *k, uint8_t host, size_t *count);
 bool kernel_is_running(const struct kernel *k, uint8_t host);
-void kernel_kill(struct kernel *k, uint8_t host); /* kills the host, without calling on_exit */
-/* The same for the main processes whose numbers are in the mask, and their descendants. */
+/* Kills the main processes whose numbers are in the mask, and their descendants, without calling on_exit. */
 void kernel_kill_programs(struct kernel *k, uint8_t host, uint32_t numbers);
 void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal); /* signals a main process */
 /* A host without power forgets its connections, and neither sends nor answers. Switch it off before you kill it. */
@@ -148,8 +146,7 @@ struct kernel_finding { /* something that the simulation could not do */
     char program[32], what[160];
 };
 const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count);
-bool kernel_has_halted(
-    const struct kernel *k); /* after a standstill or an interrupt; kernel_run then returns at once */
+bool kernel_has_halted(const struct kernel *k); /* after a standstill or an interrupt; kernel_run then does nothing */
 
 struct kernel_syscall { /* a row of syscalls.def */
     const char *name;

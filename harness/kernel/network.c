@@ -1,13 +1,27 @@
-/* The events of the simulated network: packets that are due, and sockets to which programs have written. */
-#include "harness/kernel/network.h"
-
+/*
+ * What TCP and UDP share: the events of the simulated network, addresses and routes, and the display of packets.
+ *
+ * Linux judges each address, in the network namespace of its host. The trace and the captures show a packet once when
+ * it is sent, and once when it arrives.
+ */
 #include <errno.h>
+#include <netinet/ip.h>
+#include <netinet/udp.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "harness/kernel/network.h"
+#include "nemesis/capture.h"
+
 #define SOURCE_BITS 2
 #define SOURCE_MASK ((1u << SOURCE_BITS) - 1)
+
+#define EPHEMERAL_FIRST 40000u /* within Linux's default range, which ends at 60999 */
+#define EPHEMERAL_PORTS 21000u
+#define LOOPBACK_FIRST_OCTET 127
+
+#define PAYLOAD_SHOWN_BYTES 80u
 
 struct net *net_new(struct error *e) {
     int epoll_fd = epoll_create1(EPOLL_CLOEXEC);
@@ -127,4 +141,146 @@ void kernel_set_power(struct kernel *k, uint8_t host, bool on) {
         socket_detach(s);
         if (!is_all_on_the_wire(s)) connection_abort(s, 0);
     }
+}
+
+struct address address_of_ipv4(uint32_t s_addr, uint16_t port) {
+    return (struct address){{.s6_addr32 = {0, 0, htonl(0xffff), s_addr}}, port};
+}
+
+static struct address address_from_raw(const struct raw_address *a) {
+    if (a->any.sa_family == AF_INET6) return (struct address){a->v6.sin6_addr, ntohs(a->v6.sin6_port)};
+    return address_of_ipv4(a->v4.sin_addr.s_addr, ntohs(a->v4.sin_port));
+}
+
+struct raw_address address_to_raw(struct address a, int family) {
+    struct raw_address raw = {.storage = {0}, .size = family == AF_INET ? sizeof raw.v4 : sizeof raw.v6};
+    if (family == AF_INET)
+        raw.v4 = (struct sockaddr_in){AF_INET, htons(a.port), {a.ip.s6_addr32[3]}};
+    else
+        raw.v6 = (struct sockaddr_in6){AF_INET6, htons(a.port), .sin6_addr = a.ip};
+    return raw;
+}
+
+struct address address_of_socket(int fd) {
+    struct raw_address raw = {.storage = {0}, .size = sizeof raw.storage};
+    getsockname(fd, &raw.any, &raw.size);
+    return address_from_raw(&raw);
+}
+
+bool address_is_wildcard(struct address a) {
+    return IN6_IS_ADDR_UNSPECIFIED(&a.ip) || (IN6_IS_ADDR_V4MAPPED(&a.ip) && !a.ip.s6_addr32[3]);
+}
+
+int address_read(const struct thread *t, struct raw_address *out) {
+    *out = (struct raw_address){.storage = {0}, .size = (socklen_t)t->args[2]};
+    if (out->size > sizeof out->storage) return EINVAL;
+    return memory_read(t, t->args[1], &out->storage, out->size) ? 0 : EFAULT;
+}
+
+int address_write(const struct thread *t, struct address a, int family) {
+    struct raw_address raw = address_to_raw(a, family);
+    uint64_t at = t->args[1], size_at = t->args[2];
+    int room;
+    if (!memory_read(t, size_at, &room, sizeof room)) return EFAULT;
+    if (room < 0) return EINVAL;
+    size_t size = (socklen_t)room < raw.size ? (size_t)room : raw.size;
+    return memory_write(t, at, &raw, size) && memory_write(t, size_at, &raw.size, sizeof raw.size) ? 0 : EFAULT;
+}
+
+uint16_t ephemeral_port(struct kernel *k, uint8_t host) {
+    return (uint16_t)(EPHEMERAL_FIRST + k->net->ports_used[host]++ % EPHEMERAL_PORTS);
+}
+
+/* Linux would choose a random port. Both families keep the port at the same offset. */
+int address_bind(struct kernel *k, uint8_t host, int fd, struct raw_address a) {
+    bool any_port = !a.v4.sin_port;
+    for (uint32_t tries = 1;; tries++) {
+        if (any_port) a.v4.sin_port = htons(ephemeral_port(k, host));
+        if (bind(fd, &a.any, a.size) == 0) return 0;
+        if (errno != EADDRINUSE || !any_port || tries == EPHEMERAL_PORTS) return errno;
+    }
+}
+
+static uint8_t host_at(const struct socket *s, struct address a) {
+    if (!IN6_IS_ADDR_V4MAPPED(&a.ip)) return IN6_IS_ADDR_LOOPBACK(&a.ip) ? s->host : HOST_NONE;
+    return a.ip.s6_addr[12] == LOOPBACK_FIRST_OCTET ? s->host : kernel_find_host(s->k, a.ip.s6_addr32[3]);
+}
+
+/* Connecting a UDP socket sends nothing, but finds the route and the source address. */
+int address_route(struct socket *s, const struct raw_address *to) {
+    if (to->any.sa_family != s->family) return to->size < sizeof to->v4 ? EINVAL : EAFNOSUPPORT;
+    int fd = host_socket(s->k, s->host, s->family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return ENOBUFS;
+    struct raw_address from = address_to_raw((struct address){s->local.ip}, s->family);
+    if (sockopt_value(s, IPPROTO_IPV6, IPV6_V6ONLY, 0))
+        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){1}, sizeof(int));
+    int error = bind(fd, &from.any, from.size) || connect(fd, &to->any, to->size) ? errno : 0;
+    if (!error) {
+        s->local.ip = address_of_socket(fd).ip;
+        s->remote = address_from_raw(to);
+        if (address_is_wildcard(s->remote)) s->remote.ip = s->local.ip;
+        s->remote_host = host_at(s, s->remote);
+    }
+    close(fd);
+    return error;
+}
+
+struct passage {
+    uint8_t from, to;
+    uint16_t from_port, to_port;
+    const char *what;
+    struct bytes data;
+    uint64_t sent_ns;
+};
+
+static void trace_passage(struct kernel *k, enum packet_event event, struct passage p) {
+    struct host_name from = host_name(k, p.from), to = host_name(k, p.to);
+    struct buffer line = {0};
+    if (event == PACKET_ARRIVES)
+        buffer_printf(&line, "%s:%u gets from %s:%u after %.6f s", to.text, p.to_port, from.text, p.from_port,
+                      (double)(k->now_ns - p.sent_ns) / 1e9);
+    else
+        buffer_printf(&line, "%s:%u %s to %s:%u", from.text, p.from_port, event == PACKET_LOST ? "LOST" : "sends",
+                      p.to == HOST_NONE ? "nobody" : to.text, p.to_port);
+    if (event != PACKET_ARRIVES && p.to != HOST_NONE && p.from != p.to && k->events->describe_link)
+        k->events->describe_link(k->events->ctx, p.from, p.to, &line);
+    buffer_printf(&line, ": %s", p.what);
+    if (p.data.size) buffer_printf(&line, "%zu bytes %08x ", p.data.size, (uint32_t)hash_bytes(p.data, 0));
+    for (size_t i = 0; i < p.data.size && i < PAYLOAD_SHOWN_BYTES; i++)
+        buffer_append(&line, p.data.data[i] >= ' ' && p.data.data[i] <= '~' ? (const char *)&p.data.data[i] : ".", 1);
+    trace(k, "%.*s", (int)line.size, (const char *)line.data);
+    buffer_free(&line);
+}
+
+void observe_packet(const struct socket *s, const struct packet *p, enum packet_event event) {
+    static const char *const names[] = {"SYN", "SYN-ACK", "", "FIN", "RST"};
+    static const uint8_t flags[] = {TH_SYN, TH_SYN | TH_ACK, TH_PUSH | TH_ACK, TH_FIN | TH_ACK, TH_RST | TH_ACK};
+    struct kernel *k = s->k;
+    struct bytes data = bytes_of(p->data, p->size);
+    bool arrives = event == PACKET_ARRIVES;
+    if (k->line)
+        trace_passage(k, event,
+                      (struct passage){s->host, s->remote_host, s->local.port, s->remote.port, names[p->kind], data,
+                                       p->first_sent_ns});
+    if (k->options.capture && !(arrives && s->host == s->remote_host))
+        capture_segment(k->options.capture, arrives ? s->remote_host : s->host, k->now_ns,
+                        (struct segment){s->local.ip, s->remote.ip, s->local.port, s->remote.port, flags[p->kind],
+                                         p->sequence, p->acknowledged, data});
+}
+
+void observe_datagram(struct kernel *k, uint8_t from, uint8_t to, struct bytes packet, uint64_t sent_ns,
+                      enum packet_event event) {
+    struct iphdr ip;
+    struct udphdr udp = {0};
+    if (k->options.capture) capture_ipv4(k->options.capture, event == PACKET_ARRIVES ? to : from, k->now_ns, packet);
+    if (!k->line) return;
+    memcpy(&ip, packet.data, sizeof ip);
+    size_t at = ip.ihl * 4u;
+    bool has_ports = ip.protocol == IPPROTO_UDP && !(ntohs(ip.frag_off) & IP_OFFMASK) && packet.size >= at + sizeof udp;
+    if (has_ports) memcpy(&udp, packet.data + at, sizeof udp);
+    at = ip.protocol == IPPROTO_ICMP ? packet.size : at + (has_ports ? sizeof udp : 0);
+    const char *what = ip.protocol == IPPROTO_ICMP ? "port unreachable" : has_ports ? "UDP, " : "UDP fragment, ";
+    trace_passage(k, event,
+                  (struct passage){from, to, ntohs(udp.source), ntohs(udp.dest), what,
+                                   bytes_of(packet.data + at, packet.size - at), sent_ns});
 }

@@ -1,15 +1,10 @@
 /*
  * Private to the simulated network.
- *   network.c         its events, and hosts without power
- *   sockets.c         creates sockets, and dispatches the calls on them
- *   addresses.c       addresses, routes and ephemeral ports
- *   socket_options.c  the options of TCP sockets
- *   listeners.c       bind, listen and accept
- *   connections.c     connect and shutdown, for programs and for the caller
- *   tcp.c             the packets of a connection
- *   proc_net.c        /proc/net/tcp
- *   observe.c         shows packets in the trace and in captures
- *   udp.c             carries datagrams between hosts
+ *   network.c      its events, addresses and routes; shows packets in the trace and in captures
+ *   sockets.c      creates sockets, dispatches the calls on them, and keeps their options
+ *   connections.c  bind, listen, accept, connect and shutdown
+ *   tcp.c          the packets of a connection
+ *   udp.c          carries datagrams between hosts
  *
  * Real TCP has timers in real time. So a program's TCP socket is one end of a pair of UNIX sockets, and we hold the
  * other: Linux handles read, write, poll and close. A real TCP socket that never gets a packet, the shadow, judges
@@ -125,17 +120,6 @@ enum net_source { NET_SOCKET, NET_KEEPALIVE, NET_DATAGRAM, NET_TAP }; /* what an
 void net_schedule(struct kernel *k, uint64_t time_ns, enum net_source source, uint64_t id);
 void net_watch(struct kernel *k, int operation, int fd, uint32_t events, enum net_source source, uint64_t id);
 bool net_is_reachable(const struct kernel *k, uint8_t host); /* it exists, and has power */
-
-/* sockets.c */
-struct socket *socket_add(struct kernel *k, uint8_t host, int family);
-void socket_attach(struct socket *s, int program_fd, int our_fd); /* the two ends of a pair; it takes our_fd */
-void socket_detach(struct socket *s);                             /* closes our end, and releases the port */
-void socket_hide_room(struct socket *s, int program_fd);          /* the program's end is no longer writable */
-void socket_show_room(struct socket *s);
-int socket_take_error(struct socket *s, int copy);
-void socket_prepare_reset(const struct socket *s); /* the program will get ECONNRESET when we close our end */
-
-/* addresses.c */
 struct address address_of_ipv4(uint32_t s_addr, uint16_t port);
 struct address address_of_socket(int fd);
 bool address_is_wildcard(struct address a);
@@ -146,18 +130,27 @@ int address_write(const struct thread *t, struct address a, int family);
 int address_bind(struct kernel *k, uint8_t host, int fd, struct raw_address a); /* port 0 is a port that repeats */
 int address_route(struct socket *s, const struct raw_address *to);              /* sets the socket's addresses */
 uint16_t ephemeral_port(struct kernel *k, uint8_t host);
+enum packet_event { PACKET_SENT, PACKET_LOST, PACKET_ARRIVES };
+void observe_packet(const struct socket *sender, const struct packet *p, enum packet_event event);
+void observe_datagram(struct kernel *k, uint8_t from, uint8_t to, struct bytes packet, uint64_t sent_ns,
+                      enum packet_event event);
 
-/* socket_options.c */
-int shadow_open(const struct socket *s); /* returns a new shadow with the socket's options, or -1 */
+/* sockets.c */
+struct socket *socket_add(struct kernel *k, uint8_t host, int family);
+struct socket *socket_add_peer(struct socket *client, int family); /* the socket that answers the client's SYN */
+void socket_attach(struct socket *s, int program_fd, int our_fd);  /* the two ends of a pair; it takes our_fd */
+void socket_detach(struct socket *s);                              /* closes our end, and releases the port */
+void socket_hide_room(struct socket *s, int program_fd);           /* the program's end is no longer writable */
+void socket_show_room(struct socket *s);
+int socket_take_error(struct socket *s, int copy);
+void socket_prepare_reset(const struct socket *s); /* the program will get ECONNRESET when we close our end */
+int shadow_open(const struct socket *s);           /* returns a new shadow with the socket's options, or -1 */
 int sockopt_value(const struct socket *s, int level, int name, int otherwise);
 bool option_resets_on_close(const struct socket *s);
 void options_inherit(struct socket *s, const struct socket *listener);
-void options_apply(const struct socket *s, int program_fd); /* those that the UNIX socket implements */
-uint8_t socket_tcp_state(const struct socket *s);           /* TCP_LISTEN and so on */
-void socket_set_option(struct thread *t, struct socket *s, int copy);
-void socket_get_option(struct thread *t, struct socket *s, int copy);
+uint8_t socket_tcp_state(const struct socket *s); /* TCP_LISTEN and so on */
 
-/* listeners.c */
+/* connections.c */
 void socket_bind(struct thread *t, struct socket *s);
 void socket_listen(struct thread *t, struct socket *s, int copy);
 void socket_accept(struct thread *t, struct socket *s, int copy);
@@ -165,8 +158,6 @@ void socket_release_port(struct socket *s);
 /* Gives a new socket to the listener at the client's remote address, and makes the two peers. Returns 0, ECONNREFUSED,
  * or EAGAIN if the backlog is full. If it joins the client's end directly to the server's, we keep no end of either. */
 int listener_admit(struct socket *client);
-
-/* connections.c */
 void socket_connect(struct thread *t, struct socket *s, int copy);
 void socket_shutdown(struct thread *t, struct socket *s, int copy);
 void connection_establish(struct socket *s);
@@ -183,12 +174,6 @@ void tcp_on_arrival(struct socket *s);
 bool tcp_on_ready(struct socket *s, uint32_t events); /* returns whether a writer may now have room */
 void tcp_schedule_keepalive(struct socket *s);
 void tcp_on_keepalive(struct socket *s);
-
-/* observe.c */
-enum packet_event { PACKET_SENT, PACKET_LOST, PACKET_ARRIVES };
-void observe_packet(const struct socket *sender, const struct packet *p, enum packet_event event);
-void observe_datagram(struct kernel *k, uint8_t from, uint8_t to, struct bytes packet, uint64_t sent_ns,
-                      enum packet_event event);
 
 /* udp.c */
 bool is_udp_socket(int fd);

@@ -23,18 +23,18 @@ static struct poll_call describe(const struct thread *t) {
     uint64_t mask_at = 0;
     switch (t->call) {
     case CALL_poll: return (struct poll_call){FAMILY_POLL, 2, 0, false};
-    case CALL_ppoll: return (struct poll_call){FAMILY_POLL, 2, 1, syscall_arg(t, 3)};
+    case CALL_ppoll: return (struct poll_call){FAMILY_POLL, 2, 1, t->args[3]};
     case CALL_select: return (struct poll_call){FAMILY_SELECT, 4, NS_PER_US, false};
     case CALL_pselect6:
-        if (syscall_arg(t, 5)) memory_read(t, syscall_arg(t, 5), &mask_at, sizeof mask_at);
+        if (t->args[5]) memory_read(t, t->args[5], &mask_at, sizeof mask_at);
         return (struct poll_call){FAMILY_SELECT, 4, 1, mask_at};
     case CALL_epoll_wait: return (struct poll_call){FAMILY_EPOLL, 3, 0, false};
-    default: return (struct poll_call){FAMILY_EPOLL, 3, t->call == CALL_epoll_pwait2, syscall_arg(t, 4)};
+    default: return (struct poll_call){FAMILY_EPOLL, 3, t->call == CALL_epoll_pwait2, t->args[4]};
     }
 }
 
 static bool read_deadline(struct thread *t, struct poll_call call) {
-    uint64_t timeout = syscall_arg(t, call.timeout_arg);
+    uint64_t timeout = t->args[call.timeout_arg];
     if (call.unit_ns) return deadline_read_relative(t, timeout, call.unit_ns, &t->deadline);
     if ((int)timeout >= 0) t->deadline = deadline_after(t, go_epoll_timeout_ms(t, (uint32_t)timeout) * NS_PER_MS);
     return true;
@@ -49,13 +49,13 @@ static bool add_descriptor(struct thread *t, uint64_t fd, short events) {
 /* Returns the array of a call of poll, or NULL. The caller frees it. */
 static struct pollfd *read_poll_array(const struct thread *t, uint32_t count) {
     struct pollfd *fds = count <= DESCRIPTORS_MAX ? xcalloc(count + 1, sizeof *fds) : NULL;
-    if (fds && memory_read(t, syscall_arg(t, 0), fds, count * sizeof *fds)) return fds;
+    if (fds && memory_read(t, t->args[0], fds, count * sizeof *fds)) return fds;
     free(fds);
     return NULL;
 }
 
 static bool add_poll_descriptors(struct thread *t) {
-    uint32_t count = (uint32_t)syscall_arg(t, 1);
+    uint32_t count = (uint32_t)t->args[1];
     struct pollfd *fds = read_poll_array(t, count);
     bool valid = fds;
     for (uint32_t i = 0; valid && i < count; i++)
@@ -65,18 +65,18 @@ static bool add_poll_descriptors(struct thread *t) {
 }
 
 static size_t select_set_bytes(const struct thread *t) {
-    uint32_t count = (uint32_t)syscall_arg(t, 0);
+    uint32_t count = (uint32_t)t->args[0];
     return ((count < DESCRIPTORS_MAX ? count : DESCRIPTORS_MAX) + 63) / 64 * sizeof(uint64_t);
 }
 
 static bool add_select_descriptors(struct thread *t) {
     static const short events[SELECT_SETS] = {POLLIN, POLLOUT, POLLPRI};
-    uint32_t count = (uint32_t)syscall_arg(t, 0);
+    uint32_t count = (uint32_t)t->args[0];
     uint8_t *set = xmalloc(select_set_bytes(t) + 1);
     bool valid = count <= DESCRIPTORS_MAX;
     for (int i = 0; valid && i < SELECT_SETS; i++) {
-        if (!syscall_arg(t, i + 1)) continue;
-        valid = memory_read(t, syscall_arg(t, i + 1), set, select_set_bytes(t));
+        if (!t->args[i + 1]) continue;
+        valid = memory_read(t, t->args[i + 1], set, select_set_bytes(t));
         for (uint32_t fd = 0; valid && fd < count; fd++)
             if (set[fd / 8] >> fd % 8 & 1) valid = add_descriptor(t, fd, events[i]);
     }
@@ -87,25 +87,25 @@ static bool add_select_descriptors(struct thread *t) {
 /* Returns false if something may be wrong with the arguments, which Linux would report. */
 static bool add_descriptors(struct thread *t, enum family family) {
     if (family == FAMILY_EPOLL) {
-        uint64_t bit = UINT64_C(1) << syscall_arg(t, 0) % 64;
+        uint64_t bit = UINT64_C(1) << t->args[0] % 64;
         bool is_known = t->program->known_epolls & bit; /* Linux checks each epoll once for us */
         t->program->known_epolls |= bit;
-        return add_descriptor(t, syscall_arg(t, 0), POLLIN) && is_known && (int)syscall_arg(t, 2) > 0;
+        return add_descriptor(t, t->args[0], POLLIN) && is_known && (int)t->args[2] > 0;
     }
     return family == FAMILY_POLL ? add_poll_descriptors(t) : add_select_descriptors(t);
 }
 
 static void return_nothing_ready(struct thread *t, enum family family) {
     if (family == FAMILY_POLL) {
-        uint32_t count = (uint32_t)syscall_arg(t, 1);
+        uint32_t count = (uint32_t)t->args[1];
         struct pollfd *fds = read_poll_array(t, count);
         for (uint32_t i = 0; fds && i < count; i++) fds[i].revents = 0;
-        if (fds) memory_write(t, syscall_arg(t, 0), fds, count * sizeof *fds);
+        if (fds) memory_write(t, t->args[0], fds, count * sizeof *fds);
         free(fds);
     } else if (family == FAMILY_SELECT) {
         uint8_t *empty = xcalloc(select_set_bytes(t) + 1, 1);
         for (int i = 1; i <= SELECT_SETS; i++)
-            if (syscall_arg(t, i)) memory_write(t, syscall_arg(t, i), empty, select_set_bytes(t));
+            if (t->args[i]) memory_write(t, t->args[i], empty, select_set_bytes(t));
         free(empty);
     }
     syscall_return(t, 0);
@@ -138,7 +138,7 @@ static void poll_or_wait(struct thread *t, struct poll_call call) {
     if (ready && call.family == FAMILY_SELECT && !t->preemption.steps && answers_select(t)) return;
     if (ready || !valid || depends_on_signals) {
         uint64_t args[6];
-        syscall_args(t, args);
+        memcpy(args, t->args, sizeof args);
         args[call.timeout_arg] = call.unit_ns ? 0 : UINT64_MAX;
         if (syscall_try(t, args)) return;
         forget_ready_descriptors(t);
@@ -159,5 +159,5 @@ void handle_poll(struct thread *t) {
     else
         poll_or_wait(t, call);
     if (t->answered && call.unit_ns && call.family != FAMILY_EPOLL && !has_throttle_deadline(t))
-        deadline_write_remaining(t, syscall_arg(t, call.timeout_arg), call.unit_ns);
+        deadline_write_remaining(t, t->args[call.timeout_arg], call.unit_ns);
 }

@@ -37,10 +37,10 @@ static bool fill_buffer(struct thread *t, uint64_t at, uint64_t size, void *ctx)
 }
 
 void handle_getrandom(struct thread *t) {
-    uint32_t flags = (uint32_t)syscall_arg(t, 2), exclusive = GRND_RANDOM | GRND_INSECURE;
+    uint32_t flags = (uint32_t)t->args[2], exclusive = GRND_RANDOM | GRND_INSECURE;
     bool is_valid = !(flags & ~(exclusive | GRND_NONBLOCK)) && (flags & exclusive) != exclusive;
     syscall_return(t, is_valid ? 0 : -EINVAL);
-    if (is_valid) fill_buffer(t, syscall_arg(t, 0), syscall_arg(t, 1), NULL);
+    if (is_valid) fill_buffer(t, t->args[0], t->args[1], NULL);
 }
 
 bool is_random_device(const struct statx *status) {

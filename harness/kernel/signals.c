@@ -4,7 +4,6 @@
  */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "harness/kernel/internal.h"
 
@@ -116,7 +115,7 @@ void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal_nu
 
 /* Returns the one program that the call sends its signal to, or NULL if that is not known. */
 static struct program *find_receiver(const struct thread *t) {
-    pid_t pid = (pid_t)syscall_arg(t, 0);
+    pid_t pid = (pid_t)t->args[0];
     if (t->call == CALL_tkill || t->call == CALL_pidfd_send_signal || pid <= 0) return NULL;
     return program_with_pid(t->k, t->program->host, pid);
 }
@@ -125,7 +124,7 @@ void handle_kill(struct thread *t) {
     struct kernel *k = t->k;
     uint8_t host = t->program->host;
     bool to_thread = t->call == CALL_tgkill || t->call == CALL_rt_tgsigqueueinfo;
-    int signal_number = (int)syscall_arg(t, to_thread ? 2 : 1);
+    int signal_number = (int)t->args[to_thread ? 2 : 1];
     if (signal_number == 0) {
         throttle_count_fruitless(t);
         return;
@@ -148,7 +147,7 @@ void handle_kill(struct thread *t) {
 
 void handle_signal_wait(struct thread *t) {
     uint64_t args[6];
-    syscall_args(t, args);
+    memcpy(args, t->args, sizeof args);
     if (t->call == CALL_rt_sigtimedwait) {
         if (!t->wake && !deadline_read_relative(t, args[2], 1, &t->deadline)) return;
         memory_read(t, args[0], &t->awaited_signals, sizeof t->awaited_signals);
@@ -166,7 +165,7 @@ void handle_signal_wait(struct thread *t) {
 
 void handle_signalfd(struct thread *t) {
     uint64_t signals = 0;
-    memory_read(t, syscall_arg(t, 1), &signals, sizeof signals);
+    memory_read(t, t->args[1], &signals, sizeof signals);
     t->program->signalfd_signals |= signals;
     program_note_signal(t->program);
     program_watch_io(t);

@@ -13,7 +13,7 @@
 #include <sys/uio.h>
 #include <sys/wait.h>
 
-#include "harness/kernel/instructions.h"
+#include "harness/kernel/internal.h"
 
 #define ARITHMETIC_FLAGS 0xcd5u /* and the direction flag */
 #define OPERAND_WORDS 2

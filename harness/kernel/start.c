@@ -1,6 +1,6 @@
 /*
- * Starts a program so that it sees the same surroundings in each run: environment, limits, process ids, host name
- * and memory addresses.
+ * Starts a program so that it sees the same surroundings in each run: environment, limits, process ids, host name and
+ * memory addresses.
  *
  * Each host has a network namespace, whose interfaces are there only to be listed: no frame leaves them. Each has its
  * own confinement, too, except that the caller's hosts share one.
@@ -10,7 +10,6 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/personality.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
@@ -18,13 +17,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/program.h"
+#include "base/resources.h"
 #include "harness/kernel/internal.h"
 #include "nemesis/process/process.h"
 
-#include "base/program.h"
-#include "base/resources.h"
-
 #define CONFINE_STEP "confinement"
+
+#define PROBE_SLEEP_S 3600
 
 int namespaces_prepare(struct kernel *k, struct error *e) {
     if (!arch_supported) return error_set(e, "programs in simulated time need an x86-64 processor");
@@ -156,4 +156,45 @@ int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_progra
     *status = pair[0];
     started->status_fd = pair[1];
     return started->pid;
+}
+
+struct probe {
+    struct kernel *k;
+    struct error why;
+    bool over;
+};
+
+static void start_sleep(void *ctx, uint64_t payload) {
+    static const char *const argv[] = {"sleep", "3600", NULL}, *const environment[] = {NULL};
+    struct probe *t = ctx;
+    struct kernel_program p = {
+        .path = "/bin/sleep", .argv = argv, .environment = environment, .directory = "/", .output = STDERR_FILENO};
+    if (kernel_start(t->k, 0, &p, &t->why)) t->over = true;
+}
+
+static bool ignore_idle(void *ctx) {
+    return false;
+}
+
+static void on_sleep_exit(void *ctx, uint8_t host, uint8_t number, int status) {
+    struct probe *t = ctx;
+    t->over = true;
+    if (status != 0 || kernel_now(t->k) / NS_PER_S != PROBE_SLEEP_S)
+        error_set(&t->why, "a program that sleeps for an hour ended after %lu simulated seconds with status %d",
+                  kernel_now(t->k) / NS_PER_S, WEXITSTATUS(status));
+}
+
+/* Tests this machine with a program that sleeps for an hour. */
+const char *kernel_unavailable(void) {
+    static struct probe t;
+    t = (struct probe){0};
+    struct kernel_events events = {.ctx = &t, .on_time = start_sleep, .on_idle = ignore_idle, .on_exit = on_sleep_exit};
+    struct kernel_options o = {.hosts = 1, .folder = "", .events = &events};
+    t.k = kernel_new(&o, &t.why);
+    if (t.k) {
+        kernel_set_timer(t.k, 0, 0);
+        kernel_run(t.k, 2 * PROBE_SLEEP_S * NS_PER_S, &t.over);
+    }
+    kernel_free(t.k);
+    return t.why.text[0] ? t.why.text : NULL;
 }

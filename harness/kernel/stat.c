@@ -1,23 +1,255 @@
-/* The calls that describe a file, a file system or a System V object, or set a file's times. Linux executes them, and
- * we replace whatever in the answer would differ between runs. */
+/*
+ * The calls that describe a file or a file system, or set a file's times. Linux executes them, and we replace whatever
+ * in the answer would differ between runs.
+ *
+ * Linux stamps files with real time, so we keep times of our own, and inotify tells us which files a thread has changed
+ * in its turn. That costs no stop at a write, a rename or the like.
+ *
+ * A file of the machine that the run has not written keeps its times, because caches of compiled code depend on them.
+ * Any other file that we meet for the first time, such as a pipe, gets the current time.
+ */
 #include <errno.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <linux/magic.h>
-#include <stddef.h>
 #include <stdio.h>
-#include <sys/msg.h>
-#include <sys/sem.h>
-#include <sys/shm.h>
+#include <stdlib.h>
+#include <sys/inotify.h>
 #include <sys/statfs.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "harness/kernel/inodes.h"
+#include "harness/kernel/internal.h"
+
+#define FIRST_NUMBER 2000000000u /* above the inode numbers of most disks, and small enough for an int */
+#define FIRST_DEVICE 1000u       /* the minor number of the first place */
+#define MQUEUE_MAGIC 0x19800202
+#define NAME_EVENTS (IN_CREATE | IN_DELETE | IN_MOVE)
+#define STATUS_EVENTS (IN_ATTRIB | IN_MOVE_SELF)
 
 #define DISK_BYTES (UINT64_C(64) << 30) /* the size that programs see; half of it is free */
 #define DISK_FILES (UINT64_C(4) << 20)
 #define MOUNT_ID_FIELDS 0x5000u /* STATX_MNT_ID and STATX_MNT_ID_UNIQUE */
 #define HERE ((uint64_t)AT_FDCWD)
+
+/* The file systems whose device numbers depend on what else is mounted on the machine. */
+static const struct place {
+    const char *path; /* below /proc/PID; NULL stands for the folder of kernel_options */
+    long type;
+    bool is_own; /* only the run creates files there, so their inode numbers repeat */
+} places[] = {
+    {"cwd", FUSE_SUPER_MAGIC, true},   {"cwd", TMPFS_MAGIC, true},
+    {"root/tmp", TMPFS_MAGIC, true},   {"root/dev/shm", TMPFS_MAGIC, true},
+    {NULL, TMPFS_MAGIC, true},         {"root/run", TMPFS_MAGIC},
+    {"root/dev", TMPFS_MAGIC},         {"root/dev/pts", DEVPTS_SUPER_MAGIC},
+    {"root/dev/mqueue", MQUEUE_MAGIC}, {"root/proc", PROC_SUPER_MAGIC},
+    {"root/sys", SYSFS_MAGIC},
+};
+#define PLACES (sizeof places / sizeof *places)
+
+struct inode {
+    uint64_t number;
+    struct statx_timestamp accessed, born, changed, modified;
+};
+
+struct inodes {
+    int watcher;         /* an inotify descriptor */
+    bool has_overflowed; /* it has lost events */
+    struct inode *all;
+    size_t count, capacity;
+    struct map64 by_identity, by_watch; /* indexes into `all` */
+    uint64_t numbers_used;
+    dev_t devices[KERNEL_HOSTS_MAX][PLACES]; /* the real ones, or 0 */
+    uint64_t stamped_ns[KERNEL_HOSTS_MAX];
+};
+
+struct inodes *inodes_new(struct error *e) {
+    int watcher = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+    if (watcher < 0) {
+        error_set(e,
+                  "cannot watch files: %s; each worker needs one instance of inotify, so use fewer --jobs, or raise "
+                  "the sysctl fs.inotify.max_user_instances",
+                  strerror(errno));
+        return NULL;
+    }
+    struct inodes *s = xcalloc(1, sizeof *s);
+    s->watcher = watcher;
+    return s;
+}
+
+void inodes_free(struct inodes *s) {
+    if (!s) return;
+    close(s->watcher);
+    map64_free(&s->by_identity);
+    map64_free(&s->by_watch);
+    free(s->all);
+    free(s);
+}
+
+struct descriptor_path descriptor_path(int fd) {
+    struct descriptor_path path;
+    snprintf(path.text, sizeof path.text, "/proc/self/fd/%d", fd);
+    return path;
+}
+
+/* Two changes in one instant still get different times. */
+static struct statx_timestamp inode_time_now(struct kernel *k, uint8_t host) {
+    uint64_t ns = host_time_ns(k, host, TIME_WALL), *last_ns = &k->inodes->stamped_ns[host];
+    *last_ns = ns = ns <= *last_ns && *last_ns - ns < NS_PER_MS ? *last_ns + 1 : ns;
+    return (struct statx_timestamp){.tv_sec = (int64_t)(ns / NS_PER_S), .tv_nsec = (uint32_t)(ns % NS_PER_S)};
+}
+
+static dev_t device_of(const struct statx *st) {
+    return makedev(st->stx_dev_major, st->stx_dev_minor);
+}
+
+static const struct place *place_of(const struct inodes *s, uint8_t host, const struct statx *real) {
+    for (size_t i = 0; i < PLACES; i++)
+        if (s->devices[host][i] == device_of(real)) return &places[i];
+    return NULL;
+}
+
+/* A file keeps its identity when its disk is mounted again after a power loss. */
+static uint64_t identity_of(const struct inodes *s, uint8_t host, const struct statx *real) {
+    const struct place *place = place_of(s, host, real);
+    uint64_t device = place ? hash_mix(host + 1u, (uint64_t)(place - places)) : hash_u64(device_of(real));
+    return hash_mix(device, real->stx_ino);
+}
+
+static bool is_machine_file(const struct inodes *s, uint8_t host, const struct statx *real) {
+    return !place_of(s, host, real) && real->stx_nlink &&
+           (S_ISREG(real->stx_mode) || S_ISDIR(real->stx_mode) || S_ISLNK(real->stx_mode));
+}
+
+static void renew(struct kernel *k, uint8_t host, struct inode *inode, const struct statx *real, bool keeps_number) {
+    const struct place *place = place_of(k->inodes, host, real);
+    struct statx_timestamp now = inode_time_now(k, host);
+    keeps_number |= place && place->is_own;
+    *inode =
+        (struct inode){keeps_number ? real->stx_ino : FIRST_NUMBER + k->inodes->numbers_used++, now, now, now, now};
+}
+
+/* `real` is what Linux says about the file. The result is valid until the next call. */
+static struct inode *inode_get(struct kernel *k, uint8_t host, const struct statx *real) {
+    struct inodes *s = k->inodes;
+    bool is_new;
+    uint64_t *index = map64_put(&s->by_identity, identity_of(s, host, real), &is_new);
+    if (is_new) {
+        ARRAY_ROOM(s->all, s->count, s->capacity);
+        *index = s->count++;
+        renew(k, host, &s->all[*index], real, is_machine_file(s, host, real));
+    }
+    return &s->all[*index];
+}
+
+uint64_t file_number(struct kernel *k, uint8_t host, int fd) {
+    struct statx st;
+    if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st)) return 0;
+    return inode_get(k, host, &st)->number;
+}
+
+void inode_watch(const struct thread *t, const char *path, const struct statx *real, bool may_be_new) {
+    struct inodes *s = t->k->inodes;
+    int watch =
+        inotify_add_watch(s->watcher, path, STATUS_EVENTS | (S_ISDIR(real->stx_mode) ? NAME_EVENTS : IN_MODIFY));
+    struct inode *inode = inode_get(t->k, t->program->host, real);
+    bool is_new = true; /* Linux reuses inode numbers, but not watches */
+    if (watch >= 0)
+        *map64_put(&s->by_watch, (uint64_t)watch, &is_new) = (uint64_t)(inode - s->all);
+    else if (errno == ENOSPC)
+        report_finding(t, FINDING_NOT_REPEATABLE, "times of files stand still; raise fs.inotify.max_user_watches");
+    if (is_new && may_be_new) renew(t->k, t->program->host, inode, real, false);
+}
+
+void inodes_update(struct kernel *k, uint8_t host) {
+    struct inodes *s = k->inodes;
+    struct statx_timestamp now = {0};
+    _Alignas(struct inotify_event) char events[4096];
+    for (ssize_t size; (size = read(s->watcher, events, sizeof events)) > 0;) {
+        for (const char *at = events; at < events + size;) {
+            const struct inotify_event *event = (const void *)at;
+            const uint64_t *index = map64_get(&s->by_watch, (uint64_t)event->wd);
+            bool modified = event->mask & (IN_MODIFY | NAME_EVENTS);
+            at += sizeof *event + event->len;
+            if (event->mask & IN_Q_OVERFLOW) s->has_overflowed = true;
+            if (!index || !(modified || (event->mask & STATUS_EVENTS && !event->len))) continue;
+            if (!now.tv_sec) now = inode_time_now(k, host);
+            s->all[*index].changed = now;
+            if (modified) s->all[*index].modified = now;
+        }
+    }
+}
+
+/* Call it before a thread uses times. Also reports changes that inotify has lost. */
+static void inodes_update_for(const struct thread *t) {
+    inodes_update(t->k, t->program->host);
+    if (t->k->inodes->has_overflowed)
+        report_finding(t, FINDING_NOT_REPEATABLE, "times of files may be old; raise fs.inotify.max_queued_events");
+}
+
+static void watch_path(const struct thread *t, const char *path, bool may_be_new) {
+    struct statx st;
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st)) return;
+    if (S_ISREG(st.stx_mode) || S_ISDIR(st.stx_mode)) inode_watch(t, path, &st, may_be_new);
+}
+
+static void watch_tree(const struct thread *t, char *top, dev_t device) {
+    FTS *walk = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_XDEV, NULL);
+    for (FTSENT *entry; walk && (entry = fts_read(walk));)
+        if ((entry->fts_info == FTS_D || entry->fts_info == FTS_F) && entry->fts_statp->st_dev == device)
+            watch_path(t, entry->fts_path, false);
+    if (walk) fts_close(walk);
+}
+
+void inodes_on_start(const struct thread *t) {
+    uint8_t host = t->program->host;
+    dev_t *devices = t->k->inodes->devices[host];
+    char path[64];
+    memset(devices, 0, PLACES * sizeof *devices);
+    for (size_t i = 0; i < PLACES; i++) {
+        struct stat st;
+        struct statfs system;
+        snprintf(path, sizeof path, "/proc/%d/%s", t->tid, places[i].path ? places[i].path : "");
+        const char *top = places[i].path ? path : t->k->options.folder;
+        if (stat(top, &st) || statfs(top, &system) || system.f_type != places[i].type) continue;
+        devices[i] = st.st_dev;
+        if (places[i].is_own && places[i].path && !is_caller_host(t->k, host)) watch_tree(t, path, st.st_dev);
+    }
+    snprintf(path, sizeof path, "/proc/%d/fd/%d", t->tid, STDOUT_FILENO);
+    watch_path(t, path, true);
+}
+
+/* Other users of the machine change its folders, such as /run and the one that holds all runs. */
+static void disguise_machine_file(struct statx *st) {
+    if (S_ISDIR(st->stx_mode))
+        st->stx_mtime = st->stx_ctime = st->stx_btime =
+            (struct statx_timestamp){.tv_sec = (int64_t)(KERNEL_WALL_START_NS / NS_PER_S)};
+    st->stx_atime = st->stx_mtime;
+}
+
+/* Turns a real status into a simulated one. */
+static void inode_disguise(struct kernel *k, uint8_t host, struct statx *st) {
+    const struct place *place = place_of(k->inodes, host, st);
+    bool is_own = place && place->is_own;
+    if (is_machine_file(k->inodes, host, st) && !map64_get(&k->inodes->by_identity, identity_of(k->inodes, host, st))) {
+        disguise_machine_file(st);
+    } else {
+        const struct inode *inode = inode_get(k, host, st);
+        st->stx_ino = inode->number;
+        st->stx_atime = inode->accessed;
+        st->stx_btime = inode->born;
+        st->stx_ctime = inode->changed;
+        st->stx_mtime = inode->modified;
+        if (!place) st->stx_blocks = (st->stx_size + 511) / 512; /* a real disk allocates blocks when it likes */
+    }
+    if (S_ISDIR(st->stx_mode) && !is_own) {
+        st->stx_nlink = 1; /* as on file systems that do not count subfolders */
+        st->stx_size = st->stx_blocks = 0;
+    }
+    if (!place) return;
+    st->stx_dev_major = 0;
+    st->stx_dev_minor = FIRST_DEVICE + (uint32_t)(place - places);
+}
 
 static struct statx statx_of(const struct stat *st) {
     return (struct statx){.stx_dev_major = major(st->st_dev),
@@ -36,7 +268,7 @@ static struct timespec timespec_of(struct statx_timestamp time) {
 }
 
 void handle_stat(struct thread *t) {
-    uint64_t at = syscall_arg(t, t->call == CALL_newfstatat ? 2 : 1);
+    uint64_t at = t->args[t->call == CALL_newfstatat ? 2 : 1];
     struct stat st;
     if (syscall_execute(t) || !memory_read(t, at, &st, sizeof st)) return;
     struct statx seen = statx_of(&st);
@@ -56,7 +288,7 @@ void handle_stat(struct thread *t) {
 void handle_statx(struct thread *t) {
     uint64_t args[6];
     struct statx st;
-    syscall_args(t, args);
+    memcpy(args, t->args, sizeof args);
     args[3] |= STATX_BASIC_STATS;
     if (syscall_execute_as(t, CALL_statx, args) || !memory_read(t, args[4], &st, sizeof st)) return;
     inodes_update_for(t);
@@ -69,7 +301,7 @@ void handle_statx(struct thread *t) {
 /* Only a node's faulty disk may have less room, since a fault can fill it. */
 void handle_statfs(struct thread *t) {
     struct statfs st;
-    if (syscall_execute(t) || !memory_read(t, syscall_arg(t, 1), &st, sizeof st)) return;
+    if (syscall_execute(t) || !memory_read(t, t->args[1], &st, sizeof st)) return;
     if (st.f_blocks && st.f_bsize > 0) {
         st.f_blocks = DISK_BYTES / (uint64_t)st.f_bsize;
         if (st.f_type != FUSE_SUPER_MAGIC || st.f_bavail > st.f_blocks / 2) st.f_bavail = st.f_blocks / 2;
@@ -78,7 +310,7 @@ void handle_statfs(struct thread *t) {
         st.f_ffree = DISK_FILES / 2;
     }
     st.f_fsid = (fsid_t){0};
-    memory_write(t, syscall_arg(t, 1), &st, sizeof st);
+    memory_write(t, t->args[1], &st, sizeof st);
 }
 
 /* Executes another call, and keeps the answer of the thread's own. */
@@ -100,7 +332,7 @@ void handle_mkdir(struct thread *t) {
     bool has_folder = t->call == CALL_mkdirat;
     struct statx real;
     if (syscall_execute(t)) return;
-    int copy = copy_of_path(t, has_folder ? syscall_arg(t, 0) : HERE, syscall_arg(t, has_folder), 0, &real);
+    int copy = copy_of_path(t, has_folder ? t->args[0] : HERE, t->args[has_folder], 0, &real);
     if (copy >= 0) inode_watch(t, descriptor_path(copy).text, &real, true);
 }
 
@@ -123,8 +355,8 @@ static void set_time(struct statx_timestamp *time, struct timespec wanted, struc
 
 void handle_utimes(struct thread *t) {
     int path_arg = t->call == CALL_utimensat || t->call == CALL_futimesat;
-    uint64_t folder = path_arg ? syscall_arg(t, 0) : HERE, path = syscall_arg(t, path_arg);
-    bool follows = t->call != CALL_utimensat || !(syscall_arg(t, 3) & AT_SYMLINK_NOFOLLOW);
+    uint64_t folder = path_arg ? t->args[0] : HERE, path = t->args[path_arg];
+    bool follows = t->call != CALL_utimensat || !(t->args[3] & AT_SYMLINK_NOFOLLOW);
     uint8_t host = t->program->host;
     struct timespec times[2];
     struct statx real;
@@ -135,7 +367,7 @@ void handle_utimes(struct thread *t) {
     if (copy < 0) return;
     if (S_ISREG(real.stx_mode)) inode_watch(t, descriptor_path(copy).text, &real, false);
     inodes_update_for(t);
-    read_times(t, syscall_arg(t, path_arg + 1), times);
+    read_times(t, t->args[path_arg + 1], times);
     struct inode *inode = inode_get(t->k, host, &real);
     inode->changed = inode_time_now(t->k, host);
     set_time(&inode->accessed, times[0], inode->changed);
@@ -145,39 +377,17 @@ void handle_utimes(struct thread *t) {
 /* The links in /proc/PID/fd to pipes and sockets contain their inode numbers. */
 void handle_readlink(struct thread *t) {
     int path_arg = t->call == CALL_readlinkat;
-    uint64_t at = syscall_arg(t, path_arg + 1), room = (uint32_t)syscall_arg(t, path_arg + 2);
+    uint64_t at = t->args[path_arg + 1], room = (uint32_t)t->args[path_arg + 2];
     char text[32] = "";
     struct statx real;
     int64_t size = syscall_execute(t);
     if (size <= 0 || size >= (int64_t)sizeof text || !memory_read(t, at, text, (size_t)size)) return;
     if (strncmp(text, "socket:[", 8) && strncmp(text, "pipe:[", 6)) return;
-    int copy = copy_of_path(t, path_arg ? syscall_arg(t, 0) : HERE, syscall_arg(t, path_arg), 0, &real);
+    int copy = copy_of_path(t, path_arg ? t->args[0] : HERE, t->args[path_arg], 0, &real);
     if (copy < 0) return;
     char *number = strchr(text, '[') + 1;
     snprintf(number, sizeof text - (size_t)(number - text), "%llu]",
              (unsigned long long)inode_get(t->k, t->program->host, &real)->number);
     if (strlen(text) < room) room = strlen(text);
     syscall_return(t, memory_write(t, at, text, room) ? (int64_t)room : -EFAULT);
-}
-
-/* The times of System V objects stand still at the start of the run. A time of 0 still means "never". */
-void handle_ipc_status(struct thread *t) {
-    static const size_t times[][3] = {
-        {offsetof(struct shmid_ds, shm_atime), offsetof(struct shmid_ds, shm_dtime),
-         offsetof(struct shmid_ds, shm_ctime)},
-        {offsetof(struct msqid_ds, msg_stime), offsetof(struct msqid_ds, msg_rtime),
-         offsetof(struct msqid_ds, msg_ctime)},
-        {offsetof(struct semid_ds, sem_otime), offsetof(struct semid_ds, sem_ctime),
-         offsetof(struct semid_ds, sem_ctime)},
-    };
-    static const int commands[][2] = {{SHM_STAT, SHM_STAT_ANY}, {MSG_STAT, MSG_STAT_ANY}, {SEM_STAT, SEM_STAT_ANY}};
-    int kind = t->call == CALL_shmctl ? 0 : t->call == CALL_msgctl ? 1 : 2, arg = t->call == CALL_semctl ? 2 : 1;
-    int command = (int)syscall_arg(t, arg);
-    if (command != IPC_STAT && command != commands[kind][0] && command != commands[kind][1]) return;
-    if (syscall_execute(t) < 0) return;
-    for (size_t i = 0; i < 3; i++) {
-        uint64_t at = syscall_arg(t, arg + 1) + times[kind][i], seconds;
-        if (memory_read(t, at, &seconds, sizeof seconds) && seconds)
-            memory_write(t, at, &(uint64_t){KERNEL_WALL_START_NS / NS_PER_S}, sizeof seconds);
-    }
 }

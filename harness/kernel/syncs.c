@@ -70,7 +70,7 @@ void handle_sync(struct thread *t) {
 }
 
 void handle_syncfs(struct thread *t) {
-    int copy = descriptor_copy(t, syscall_arg(t, 0));
+    int copy = descriptor_copy(t, t->args[0]);
     if (copy < 0 || fcntl(copy, F_GETFL) & O_PATH)
         syscall_return(t, -EBADF);
     else
@@ -97,13 +97,11 @@ static size_t find_mappings(const struct thread *t, uint64_t start, uint64_t end
 }
 
 void handle_msync(struct thread *t) {
-    uint64_t start = syscall_arg(t, 0), size = (syscall_arg(t, 1) + 4095) & ~UINT64_C(4095), from = 0, to = 0;
-    size_t mappings = syscall_arg(t, 2) & MS_SYNC && size ? find_mappings(t, start, start + size, &from, &to) : 0;
-    uint64_t args[6];
-    syscall_args(t, args);
+    uint64_t start = t->args[0], size = (t->args[1] + 4095) & ~UINT64_C(4095), from = 0, to = 0;
+    size_t mappings = t->args[2] & MS_SYNC && size ? find_mappings(t, start, start + size, &from, &to) : 0;
     if (mappings > 1) { /* a sync of one file cannot describe several ranges, so this one covers the disk */
-        if (execute_sync(t, CALL_msync, args, 0, 0) == 0) sync_disk(t, true);
-    } else if (mappings && execute_sync(t, CALL_msync, args, from, to) == 0) {
+        if (execute_sync(t, CALL_msync, t->args, 0, 0) == 0) sync_disk(t, true);
+    } else if (mappings && execute_sync(t, CALL_msync, t->args, from, to) == 0) {
         wait_for_disk(t, 0);
     }
 }
@@ -127,31 +125,25 @@ static bool is_open_file(int copy) {
 
 /* On a disk without faults, the sync of a file only takes time, so we save the stop that executing it costs. */
 void handle_fsync(struct thread *t) {
-    if (!disk_of(t) && is_open_file(descriptor_copy(t, syscall_arg(t, 0))))
+    if (!disk_of(t) && is_open_file(descriptor_copy(t, t->args[0])))
         sync_disk(t, false);
     else
-        file_execute_as(t, -1, CALL_fsync, (const uint64_t[6]){syscall_arg(t, 0)});
-}
-
-int64_t file_execute_write(struct thread *t, int copy) {
-    uint64_t args[6];
-    syscall_args(t, args);
-    return file_execute_as(t, copy, t->call, args);
+        file_execute_as(t, -1, CALL_fsync, (const uint64_t[6]){t->args[0]});
 }
 
 void file_on_write(struct thread *t, int copy) {
-    if (write_syncs(copy, t->call, syscall_arg(t, 5))) file_execute_write(t, copy);
+    if (write_syncs(copy, t->call, t->args[5])) file_execute_as(t, copy, t->call, t->args);
 }
 
 void handle_copy_file_range(struct thread *t) {
-    int copy = descriptor_copy(t, syscall_arg(t, 2));
+    int copy = descriptor_copy(t, t->args[2]);
     if (copy >= 0) file_on_write(t, copy);
 }
 
 /* On tmpfs, only grows the length. Zeroing the space that etcd reserves would take a sixth of a run. */
 void handle_fallocate(struct thread *t) {
-    int copy = descriptor_copy(t, syscall_arg(t, 0)), mode = (int)syscall_arg(t, 1);
-    int64_t offset = (int64_t)syscall_arg(t, 2), size = (int64_t)syscall_arg(t, 3);
+    int copy = descriptor_copy(t, t->args[0]), mode = (int)t->args[1];
+    int64_t offset = (int64_t)t->args[2], size = (int64_t)t->args[3];
     struct stat st;
     if (copy < 0 || mode & ~FALLOC_FL_KEEP_SIZE || offset < 0 || size <= 0 || size > INT64_MAX - offset) return;
     if (type_of_filesystem(copy) != TMPFS_MAGIC || (fcntl(copy, F_GETFL) & O_ACCMODE) == O_RDONLY) return;
@@ -159,5 +151,5 @@ void handle_fallocate(struct thread *t) {
     if (mode || offset + size <= st.st_size)
         syscall_return(t, 0);
     else
-        syscall_execute_as(t, CALL_ftruncate, (const uint64_t[6]){syscall_arg(t, 0), (uint64_t)(offset + size)});
+        syscall_execute_as(t, CALL_ftruncate, (const uint64_t[6]){t->args[0], (uint64_t)(offset + size)});
 }

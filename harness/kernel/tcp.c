@@ -138,22 +138,11 @@ static void send_reset(struct socket *s) {
     tcp_send(s, PACKET_RESET);
 }
 
-/* The reset comes from a socket of its own, since the host has none at that port. */
-static void refuse(struct socket *client) {
-    struct socket *s = socket_add(client->k, client->remote_host, client->family);
-    s->local = client->remote;
-    s->remote = client->local;
-    s->remote_host = client->host;
-    s->peer = client;
-    client->peer = s;
-    s->acknowledged = client->next_sequence;
-    send_reset(s);
-}
-
-/* Returns false if the backlog is full; the SYN then gets no answer. */
+/* Returns false if the backlog is full; the SYN then gets no answer. A refusal comes from a socket of its own, since
+ * the host has none at that port. */
 static bool deliver_syn(struct socket *client) {
     int error = listener_admit(client);
-    if (error == ECONNREFUSED) refuse(client);
+    if (error == ECONNREFUSED) send_reset(socket_add_peer(client, client->family));
     if (!error && client->state != SOCKET_CONNECTED) tcp_send(client->peer, PACKET_ACCEPTED);
     return error != EAGAIN;
 }

@@ -1,20 +1,55 @@
 /*
- * Timers, and the calls for those that send a signal: alarm, interval timers and POSIX timers. Linux creates and
- * deletes POSIX timers, so that it checks the arguments and chooses the ids, but its own timers are never armed.
+ * Timers: alarm, interval timers, POSIX timers and timerfds.
+ *
+ * Linux creates and deletes POSIX timers, so that it checks the arguments and chooses the ids, but its own timers are
+ * never armed.
+ *
+ * A timerfd is really a pipe whose other end we hold, so Linux handles poll, dup, fork and close. The pipe has a token
+ * while the timer is readable, and we answer the read that would take it.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <sys/ptrace.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
-#include "harness/kernel/clocks.h"
+#include "harness/kernel/internal.h"
 
 #define SLOT_BITS 24                   /* in the payload of an event */
 #define SIGNAL_GAP_NS (50 * NS_PER_US) /* a shorter period shows only as overruns */
 
-struct timer *timer_add(struct kernel *k, struct timer timer) {
+enum timer_kind { TIMER_FREE, TIMER_INTERVAL, TIMER_POSIX, TIMER_DESCRIPTOR };
+
+struct timer {
+    enum timer_kind kind;
+    uint8_t host;
+    struct clock clock;
+    struct deadline due;
+    uint64_t period_ns;
+    uint64_t event; /* the payload of its current event; earlier events are ignored */
+
+    /* A timer that sends a signal. */
+    struct program *program;
+    int id, signal_number;
+    pid_t receiver; /* a thread, or 0 for the program */
+    union sigval value;
+    bool is_queued; /* the signal was pending when we last looked */
+    uint64_t overruns, delivered_overruns;
+
+    /* A timerfd. */
+    int pipe_fd; /* the end for writing */
+    dev_t device;
+    ino_t inode;
+    uint64_t expiries; /* that nobody has read */
+    bool is_readable, cancel_on_set, canceled;
+};
+
+static struct timer *timer_add(struct kernel *k, struct timer timer) { /* valid until the next call */
     size_t slot = 0;
     while (slot < k->timers_count && k->timers[slot].kind != TIMER_FREE) slot++;
     if (slot == k->timers_count) {
@@ -25,9 +60,14 @@ struct timer *timer_add(struct kernel *k, struct timer timer) {
     return &k->timers[slot];
 }
 
-void timer_free(struct timer *timer) {
+static void timer_free(struct timer *timer) {
     if (timer->kind == TIMER_DESCRIPTOR) close(timer->pipe_fd);
     *timer = (struct timer){TIMER_FREE};
+}
+
+void timers_free(struct kernel *k) {
+    for (size_t i = 0; i < k->timers_count; i++) timer_free(&k->timers[i]);
+    free(k->timers);
 }
 
 void timers_remove(struct program *p, bool by_exec) {
@@ -43,7 +83,7 @@ static void schedule_from(struct kernel *k, struct timer *timer, uint64_t earlie
     event_add(k, time_ns > earliest_ns ? time_ns : earliest_ns, EVENT_TIMER, timer->event);
 }
 
-void timer_schedule(struct kernel *k, struct timer *timer) {
+static void timer_schedule(struct kernel *k, struct timer *timer) {
     schedule_from(k, timer, 0);
 }
 
@@ -51,7 +91,7 @@ static uint64_t time_on(const struct kernel *k, const struct timer *timer, enum 
     return base == TIME_PROCESSOR ? processor_clock_ns(k, timer->clock) : host_time_ns(k, timer->host, base);
 }
 
-uint64_t timer_take_expiries(const struct kernel *k, struct timer *timer) {
+static uint64_t timer_take_expiries(const struct kernel *k, struct timer *timer) { /* moves `due` past the present */
     uint64_t now_ns = timer->due.base ? time_on(k, timer, timer->due.base) : 0;
     if (!timer->due.base || now_ns < timer->due.ns) return 0;
     uint64_t count = timer->period_ns ? (now_ns - timer->due.ns) / timer->period_ns + 1 : 1;
@@ -95,6 +135,20 @@ static void queue_signal(struct timer *timer, uint64_t expiries) {
     else
         syscall(SYS_rt_sigqueueinfo, timer->program->pid, info.si_signo, &info);
     program_note_signal(timer->program);
+}
+
+static bool free_if_closed(struct timer *timer) {
+    bool closed = descriptors_ready(&(struct pollfd){.fd = timer->pipe_fd}, 1);
+    if (closed) timer_free(timer);
+    return closed;
+}
+
+/* Frees a timer that programs have closed. */
+static void timerfd_make_readable(struct kernel *k, struct timer *timer) {
+    const uint64_t token = 1;
+    if (free_if_closed(timer) || timer->is_readable) return;
+    timer->is_readable = write(timer->pipe_fd, &token, sizeof token) > 0;
+    host_request_poll(k, timer->host);
 }
 
 static void expire(struct kernel *k, struct timer *timer) {
@@ -144,7 +198,8 @@ static uint64_t remaining_ns(const struct kernel *k, struct timer timer) {
     return ns > unit_ns_of(&timer) ? ns : unit_ns_of(&timer);
 }
 
-void timer_get(struct thread *t, const struct timer *timer, uint64_t at) {
+/* Answers the call. A setting is an itimerspec or itimerval in the program's memory. */
+static void timer_get(struct thread *t, const struct timer *timer, uint64_t at) {
     uint64_t unit_ns = unit_ns_of(timer);
     bool written = at && time_write(t, at, timer->period_ns, unit_ns) &&
                    time_write(t, at + sizeof(struct timespec), remaining_ns(t->k, *timer), unit_ns);
@@ -160,7 +215,8 @@ static void arm(struct kernel *k, struct timer *timer, uint64_t value_ns, uint64
     timer_schedule(k, timer);
 }
 
-bool timer_set(struct thread *t, struct timer *timer, uint64_t at, uint64_t old_at, bool absolute) {
+/* Answers the call, too. Returns false if the setting is invalid. */
+static bool timer_set(struct thread *t, struct timer *timer, uint64_t at, uint64_t old_at, bool absolute) {
     uint64_t setting[4] = {0}, unit_ns = unit_ns_of(timer), period_ns, value_ns;
     bool is_mapped = (!at && timer->kind == TIMER_INTERVAL) || memory_read(t, at, setting, sizeof setting);
     if (!is_mapped || !time_to_ns(setting, unit_ns, &period_ns) || !time_to_ns(setting + 2, unit_ns, &value_ns)) {
@@ -199,26 +255,26 @@ static struct timer *interval_timer(struct thread *t, int which) {
 void handle_alarm(struct thread *t) {
     struct timer *timer = interval_timer(t, ITIMER_REAL);
     uint64_t left_ns = remaining_ns(t->k, *timer);
-    arm(t->k, timer, (uint32_t)syscall_arg(t, 0) * NS_PER_S, 0, false);
+    arm(t->k, timer, (uint32_t)t->args[0] * NS_PER_S, 0, false);
     syscall_return(t, left_ns && left_ns < NS_PER_S ? 1 : (int64_t)((left_ns + NS_PER_S / 2) / NS_PER_S));
 }
 
 void handle_interval_timer(struct thread *t) {
-    uint32_t which = (uint32_t)syscall_arg(t, 0);
+    uint32_t which = (uint32_t)t->args[0];
     if (which > ITIMER_PROF) return; /* Linux returns EINVAL */
     struct timer *timer = interval_timer(t, (int)which);
     if (t->call == CALL_getitimer)
-        timer_get(t, timer, syscall_arg(t, 1));
+        timer_get(t, timer, t->args[1]);
     else
-        timer_set(t, timer, syscall_arg(t, 1), syscall_arg(t, 2), false);
+        timer_set(t, timer, t->args[1], t->args[2], false);
 }
 
 void handle_timer_create(struct thread *t) {
     struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGALRM};
-    bool has_event = memory_read(t, syscall_arg(t, 1), &event, sizeof event);
+    bool has_event = memory_read(t, t->args[1], &event, sizeof event);
     int id;
-    if (syscall_execute(t) || !memory_read(t, syscall_arg(t, 2), &id, sizeof id)) return;
-    struct timer *timer = add_signal_timer(t, TIMER_POSIX, id, (clockid_t)syscall_arg(t, 0));
+    if (syscall_execute(t) || !memory_read(t, t->args[2], &id, sizeof id)) return;
+    struct timer *timer = add_signal_timer(t, TIMER_POSIX, id, (clockid_t)t->args[0]);
     const struct thread *receiver =
         event.sigev_notify == SIGEV_THREAD_ID ? thread_with_tid(t->program, event._sigev_un._tid) : NULL;
     timer->receiver = receiver ? receiver->tid : 0;
@@ -228,12 +284,12 @@ void handle_timer_create(struct thread *t) {
 }
 
 void handle_posix_timer(struct thread *t) {
-    struct timer *timer = find_timer(t->program, TIMER_POSIX, (int)syscall_arg(t, 0));
-    if (!timer || (t->call == CALL_timer_settime && !syscall_arg(t, 2))) return; /* Linux returns EINVAL */
+    struct timer *timer = find_timer(t->program, TIMER_POSIX, (int)t->args[0]);
+    if (!timer || (t->call == CALL_timer_settime && !t->args[2])) return; /* Linux returns EINVAL */
     if (t->call == CALL_timer_settime)
-        timer_set(t, timer, syscall_arg(t, 2), syscall_arg(t, 3), syscall_arg(t, 1) & TIMER_ABSTIME);
+        timer_set(t, timer, t->args[2], t->args[3], t->args[1] & TIMER_ABSTIME);
     else if (t->call == CALL_timer_gettime)
-        timer_get(t, timer, syscall_arg(t, 1));
+        timer_get(t, timer, t->args[1]);
     else if (t->call == CALL_timer_getoverrun)
         syscall_return(t, delivered_overruns(timer));
     else
@@ -243,4 +299,106 @@ void handle_posix_timer(struct thread *t) {
 void timer_complete_signal(struct thread *t, siginfo_t *info) {
     struct timer *timer = find_timer(t->program, TIMER_POSIX, info->si_timerid);
     if (timer) info->si_overrun = delivered_overruns(timer);
+}
+
+static void reset(struct timer *timer, int copy) {
+    uint64_t token;
+    timer->is_readable =
+        descriptors_ready(&(struct pollfd){.fd = copy, .events = POLLIN}, 1) && read(copy, &token, sizeof token) < 0;
+    timer->expiries = 0;
+    timer->canceled = false;
+}
+
+static struct timer *find_timerfd(const struct kernel *k, int copy) {
+    struct stat st;
+    if (!k->timers_count || fstat(copy, &st)) return NULL;
+    for (size_t i = 0; i < k->timers_count; i++) {
+        struct timer *timer = &k->timers[i];
+        if (timer->kind == TIMER_DESCRIPTOR && timer->inode == st.st_ino && timer->device == st.st_dev) return timer;
+    }
+    return NULL;
+}
+
+void handle_timerfd_create(struct thread *t) {
+    struct kernel *k = t->k;
+    clockid_t id = (clockid_t)t->args[0];
+    uint32_t flags = (uint32_t)t->args[1], ends[2];
+    struct stat st = {0};
+    if ((id != CLOCK_REALTIME && id != CLOCK_MONOTONIC && id != CLOCK_BOOTTIME) ||
+        flags & ~(uint32_t)(TFD_CLOEXEC | TFD_NONBLOCK))
+        return; /* Linux returns the error */
+    for (size_t i = 0; i < k->timers_count; i++)
+        if (k->timers[i].kind == TIMER_DESCRIPTOR) free_if_closed(&k->timers[i]);
+    program_watch_io(t);
+    if (syscall_execute_as(t, CALL_pipe2, (uint64_t[6]){SCRATCH_PAGE, flags}) ||
+        !memory_read(t, SCRATCH_PAGE, ends, sizeof ends))
+        return;
+    int pipe_fd = fcntl(descriptor_copy(t, ends[1]), F_DUPFD_CLOEXEC, 0);
+    syscall_execute_as(t, CALL_close, (uint64_t[6]){ends[1]});
+    if (pipe_fd < 0) {
+        report_finding(t, FINDING_WRONG_ANSWER, "harrow has no descriptor left for a timer");
+    } else {
+        fstat(pipe_fd, &st);
+        timer_add(k, (struct timer){TIMER_DESCRIPTOR, t->program->host, clock_find(t, id), .pipe_fd = pipe_fd,
+                                    .device = st.st_dev, .inode = st.st_ino});
+    }
+    syscall_return(t, ends[0]);
+}
+
+void handle_timerfd(struct thread *t) {
+    int copy = descriptor_copy(t, t->args[0]);
+    struct timer *timer = find_timerfd(t->k, copy);
+    uint32_t flags = (uint32_t)t->args[1], all_flags = TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET;
+    if (!timer) return; /* Linux returns the error */
+    if (t->call == CALL_timerfd_gettime) {
+        timer_get(t, timer, t->args[1]);
+    } else if (flags & ~all_flags) {
+        syscall_return(t, -EINVAL);
+    } else if (timer_set(t, timer, t->args[2], t->args[3], flags & TFD_TIMER_ABSTIME)) {
+        timer->cancel_on_set = flags == all_flags && timer->clock.base == TIME_WALL;
+        if (timer->canceled && timer->cancel_on_set && timer->due.base) syscall_return(t, -ECANCELED);
+        reset(timer, copy);
+        timer->expiries = timer_take_expiries(t->k, timer);
+        if (timer->expiries) timerfd_make_readable(t->k, timer);
+    }
+}
+
+struct result { /* the part of a count that has not been written to the program's buffers */
+    const uint8_t *bytes;
+    uint64_t size;
+};
+
+static bool add_size(struct thread *t, uint64_t at, uint64_t size, void *ctx) {
+    *(uint64_t *)ctx += size;
+    return true;
+}
+
+static bool write_part(struct thread *t, uint64_t at, uint64_t size, void *ctx) {
+    struct result *rest = ctx;
+    if (size > rest->size) size = rest->size;
+    if (!memory_write(t, at, rest->bytes, size)) return false;
+    *rest = (struct result){rest->bytes + size, rest->size - size};
+    return rest->size;
+}
+
+static int64_t read_expiries(struct thread *t, struct timer *timer, int copy) {
+    uint64_t count = timer->expiries + timer_take_expiries(t->k, timer);
+    struct result rest = {(const uint8_t *)&count, sizeof count};
+    bool canceled = timer->canceled;
+    reset(timer, copy);
+    timer_schedule(t->k, timer);
+    if (canceled) return -ECANCELED;
+    io_each_buffer(t, write_part, &rest);
+    return rest.size ? -EFAULT : (int64_t)sizeof count;
+}
+
+bool timerfd_answer_io(struct thread *t, int copy, bool writes) {
+    struct timer *timer = find_timerfd(t->k, copy);
+    uint64_t size = 0;
+    if (!timer) return false;
+    io_each_buffer(t, add_size, &size);
+    bool is_valid = !writes && size >= sizeof timer->expiries;
+    if (is_valid && !timer->is_readable) return false;
+    syscall_return(t, is_valid ? read_expiries(t, timer, copy) : -EINVAL);
+    return true;
 }

@@ -98,8 +98,8 @@ static void bind_if_unbound(struct thread *t, int copy) {
 }
 
 static bool asks_for_timestamps(const struct thread *t) {
-    int name = (int)syscall_arg(t, 2);
-    return t->call == CALL_setsockopt && (int)syscall_arg(t, 1) == SOL_SOCKET &&
+    int name = (int)t->args[2];
+    return t->call == CALL_setsockopt && (int)t->args[1] == SOL_SOCKET &&
            (name == SO_TIMESTAMP || name == SO_TIMESTAMPNS || name == SO_TIMESTAMPING);
 }
 

@@ -90,10 +90,8 @@ void watchdog_on_start(struct kernel *k) {
 }
 
 static bool is_asleep(const struct thread *t) {
-    char text[512];
-    proc_read(t->tid, "stat", text, sizeof text);
-    const char *name_end = strrchr(text, ')');
-    return name_end && (name_end[2] == 'S' || name_end[2] == 'D');
+    char state = proc_state(t->tid);
+    return state == 'S' || state == 'D';
 }
 
 /* Returns the call in which the thread sleeps, and its first argument, or -1. */

@@ -414,7 +414,7 @@ static int peer_client(void) {
 
 static void switch_peer_off(struct kernel *k) {
     kernel_set_power(k, 1, false);
-    kernel_kill(k, 1);
+    kernel_kill_programs(k, 1, ALL_PROGRAMS);
 }
 
 static void reboot_peer(struct kernel *k) {

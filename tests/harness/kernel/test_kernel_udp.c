@@ -110,7 +110,7 @@ static void the_time_of_a_datagram_is_refused(void) {
 
 static void switch_peer_off(struct kernel *k) {
     kernel_set_power(k, 1, false);
-    kernel_kill(k, 1);
+    kernel_kill_programs(k, 1, ALL_PROGRAMS);
 }
 
 static void a_host_without_power_refuses_nothing(void) {

@@ -1,7 +1,5 @@
-/*
- * Opens files. We add O_NONBLOCK to each open and take it away afterwards, so that Linux never waits for the other side
- * of a FIFO or for the holder of a lease. The thread waits in simulated time instead.
- */
+/* Opens files. We add O_NONBLOCK to each open and take it away afterwards, so that Linux never waits for the other
+ * side of a FIFO or for the holder of a lease. The thread waits in simulated time instead. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
@@ -9,7 +7,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "harness/kernel/inodes.h"
+#include "harness/kernel/internal.h"
 
 struct open_call {
     uint64_t folder, path;
@@ -17,8 +15,7 @@ struct open_call {
 };
 
 static bool read_open_call(const struct thread *t, struct open_call *call) {
-    uint64_t a[6];
-    syscall_args(t, a);
+    const uint64_t *a = t->args;
     switch (t->call) {
     case CALL_open: *call = (struct open_call){(uint64_t)AT_FDCWD, a[0], {a[1], a[2]}}; return true;
     case CALL_creat:

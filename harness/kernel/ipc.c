@@ -1,21 +1,30 @@
-/* Emulates futexes completely, because Linux's choice of the thread to wake is not deterministic. A waiting thread has
- * the futex's address in `key`, and the value that it saw in `progress`. */
+/*
+ * The calls with which threads and processes wait for each other: futexes, locks on files, System V objects and message
+ * queues.
+ *
+ * We emulate futexes completely, because Linux's choice of the thread to wake is not deterministic. A waiting thread
+ * has the futex's address in `key`, and the value that it saw in `progress`. Linux executes the other calls, and we try
+ * them again whenever their answer may have changed.
+ */
 #include <errno.h>
 #include <linux/futex.h>
+#include <sys/msg.h>
+#include <sys/sem.h>
+#include <sys/shm.h>
 
 #include "harness/kernel/internal.h"
 
 static int command_of(const struct thread *t) {
-    return (int)syscall_arg(t, 1) & FUTEX_CMD_MASK;
+    return (int)t->args[1] & FUTEX_CMD_MASK;
 }
 
 static uint32_t bits_of(const struct thread *t) {
     bool has_bits = command_of(t) == FUTEX_WAIT_BITSET || command_of(t) == FUTEX_WAKE_BITSET;
-    return has_bits ? (uint32_t)syscall_arg(t, 5) : FUTEX_BITSET_MATCH_ANY;
+    return has_bits ? (uint32_t)t->args[5] : FUTEX_BITSET_MATCH_ANY;
 }
 
 static bool is_private(const struct thread *t) {
-    return syscall_arg(t, 1) & FUTEX_PRIVATE_FLAG;
+    return t->args[1] & FUTEX_PRIVATE_FLAG;
 }
 
 /* Finds out whether two addresses are the same memory, by changing one word for a moment. */
@@ -57,22 +66,22 @@ static int64_t wake_waiters(const struct thread *by, uint64_t address, uint64_t 
 /* Answers the call with an error unless the futex has the expected value. */
 static bool has_value(struct thread *t, uint32_t expected) {
     uint32_t value = 0;
-    bool is_mapped = memory_read(t, syscall_arg(t, 0), &value, sizeof value);
+    bool is_mapped = memory_read(t, t->args[0], &value, sizeof value);
     if (!is_mapped || value != expected) syscall_return(t, is_mapped ? -EAGAIN : -EFAULT);
     return !t->answered;
 }
 
 static void futex_wait(struct thread *t) {
     if (!t->wake) {
-        enum time_base base = syscall_arg(t, 1) & FUTEX_CLOCK_REALTIME ? TIME_WALL : TIME_MONOTONIC;
-        uint64_t timeout_at = syscall_arg(t, 3);
+        enum time_base base = t->args[1] & FUTEX_CLOCK_REALTIME ? TIME_WALL : TIME_MONOTONIC;
+        uint64_t timeout_at = t->args[3];
         if (command_of(t) == FUTEX_WAIT ? !deadline_read_relative(t, timeout_at, 1, &t->deadline)
                                         : !deadline_read_absolute(t, timeout_at, base, &t->deadline))
             return;
         if (deadline_has_passed(t)) throttle_count_fruitless(t);
     }
-    t->key = syscall_arg(t, 0);
-    t->progress = (uint32_t)syscall_arg(t, 2);
+    t->key = t->args[0];
+    t->progress = (uint32_t)t->args[2];
     if (t->wake == WAKE_EVENT || t->wake == WAKE_DEADLINE)
         syscall_return(t, t->wake == WAKE_EVENT ? 0 : -ETIMEDOUT);
     else if (has_value(t, (uint32_t)t->progress))
@@ -82,12 +91,12 @@ static void futex_wait(struct thread *t) {
 /* A waiter in another process may have the second futex at another address. It is woken instead, which programs must
  * tolerate. */
 static void futex_requeue(struct thread *t) {
-    uint64_t from = syscall_arg(t, 0), to = syscall_arg(t, 4);
+    uint64_t from = t->args[0], to = t->args[4];
     uint32_t value = 0;
-    if (command_of(t) == FUTEX_CMP_REQUEUE && !has_value(t, (uint32_t)syscall_arg(t, 5))) return;
-    int64_t woken = wake_waiters(t, from, syscall_arg(t, 2)), moved = 0;
+    if (command_of(t) == FUTEX_CMP_REQUEUE && !has_value(t, (uint32_t)t->args[5])) return;
+    int64_t woken = wake_waiters(t, from, t->args[2]), moved = 0;
     memory_read(t, to, &value, sizeof value);
-    for (struct thread *waiter; moved < (int32_t)syscall_arg(t, 3) && (waiter = first_waiter(t, from)); moved++) {
+    for (struct thread *waiter; moved < (int32_t)t->args[3] && (waiter = first_waiter(t, from)); moved++) {
         waiter->key = to;
         waiter->progress = value;
         if (waiter->program != t->program || to == from) thread_wake(waiter, WAKE_EVENT);
@@ -97,8 +106,8 @@ static void futex_requeue(struct thread *t) {
 
 /* Emulates FUTEX_WAKE_OP, which also changes a second futex and wakes its waiters if the old value passes a test. */
 static void futex_wake_op(struct thread *t) {
-    uint64_t second = syscall_arg(t, 4);
-    uint32_t code = (uint32_t)syscall_arg(t, 5), old = 0;
+    uint64_t second = t->args[4];
+    uint32_t code = (uint32_t)t->args[5], old = 0;
     uint32_t operand = code >> 12 & 0xfff, compared = code & 0xfff;
     if (code >> 28 & FUTEX_OP_OPARG_SHIFT) operand = 1u << (operand & 31);
     if (!memory_read(t, second, &old, sizeof old)) {
@@ -110,19 +119,19 @@ static void futex_wake_op(struct thread *t) {
     memory_write(t, second, &changed, sizeof changed);
     int32_t a = (int32_t)old, b = (int32_t)compared;
     const bool holds[] = {a == b, a != b, (a < b), a <= b, (a > b), a >= b};
-    int64_t woken = wake_waiters(t, syscall_arg(t, 0), syscall_arg(t, 2));
-    if (holds[(code >> 24 & 15) % 6]) woken += wake_waiters(t, second, syscall_arg(t, 3));
+    int64_t woken = wake_waiters(t, t->args[0], t->args[2]);
+    if (holds[(code >> 24 & 15) % 6]) woken += wake_waiters(t, second, t->args[3]);
     syscall_return(t, woken);
 }
 
 void handle_futex(struct thread *t) {
-    uint64_t count = (int32_t)syscall_arg(t, 2) > 0 ? syscall_arg(t, 2) : 1; /* Linux wakes at least one */
-    if (syscall_arg(t, 0) % sizeof(uint32_t) || !bits_of(t)) return;         /* Linux returns EINVAL */
+    uint64_t count = (int32_t)t->args[2] > 0 ? t->args[2] : 1; /* Linux wakes at least one */
+    if (t->args[0] % sizeof(uint32_t) || !bits_of(t)) return;  /* Linux returns EINVAL */
     switch (command_of(t)) {
     case FUTEX_WAIT:
     case FUTEX_WAIT_BITSET: futex_wait(t); break;
     case FUTEX_WAKE:
-    case FUTEX_WAKE_BITSET: syscall_return(t, wake_waiters(t, syscall_arg(t, 0), count)); break;
+    case FUTEX_WAKE_BITSET: syscall_return(t, wake_waiters(t, t->args[0], count)); break;
     case FUTEX_REQUEUE:
     case FUTEX_CMP_REQUEUE: futex_requeue(t); break;
     case FUTEX_WAKE_OP: futex_wake_op(t); break;
@@ -137,5 +146,44 @@ void futex_recheck(struct kernel *k, uint8_t host) {
         uint32_t value;
         if (t->state != THREAD_WAITING || t->wait != WAIT_FUTEX || t->program->host != host || is_private(t)) continue;
         if (memory_read(t, t->key, &value, sizeof value) && value != t->progress) thread_wake(t, WAKE_EVENT);
+    }
+}
+
+void handle_blocking(struct thread *t) {
+    uint64_t args[6];
+    memcpy(args, t->args, sizeof args);
+    bool is_queue = t->call == CALL_mq_timedsend || t->call == CALL_mq_timedreceive;
+    if (t->call == CALL_semtimedop) {
+        if (!t->wake && !deadline_read_relative(t, args[3], 1, &t->deadline)) return;
+        args[3] = 0;
+    } else if (is_queue) {
+        if (!t->wake && !deadline_read_absolute(t, args[4], TIME_WALL, &t->deadline)) return;
+        args[4] = 0;
+    }
+    if (!syscall_try(t, args))
+        syscall_block(t, WAIT_ACTIVITY, is_queue ? -ETIMEDOUT : -EAGAIN);
+    else if (syscall_result(t) == -EAGAIN)
+        throttle_count_fruitless(t);
+}
+
+/* The times of System V objects stand still at the start of the run. A time of 0 still means "never". */
+void handle_ipc_status(struct thread *t) {
+    static const size_t times[][3] = {
+        {offsetof(struct shmid_ds, shm_atime), offsetof(struct shmid_ds, shm_dtime),
+         offsetof(struct shmid_ds, shm_ctime)},
+        {offsetof(struct msqid_ds, msg_stime), offsetof(struct msqid_ds, msg_rtime),
+         offsetof(struct msqid_ds, msg_ctime)},
+        {offsetof(struct semid_ds, sem_otime), offsetof(struct semid_ds, sem_ctime),
+         offsetof(struct semid_ds, sem_ctime)},
+    };
+    static const int commands[][2] = {{SHM_STAT, SHM_STAT_ANY}, {MSG_STAT, MSG_STAT_ANY}, {SEM_STAT, SEM_STAT_ANY}};
+    int kind = t->call == CALL_shmctl ? 0 : t->call == CALL_msgctl ? 1 : 2, arg = t->call == CALL_semctl ? 2 : 1;
+    int command = (int)t->args[arg];
+    if (command != IPC_STAT && command != commands[kind][0] && command != commands[kind][1]) return;
+    if (syscall_execute(t) < 0) return;
+    for (size_t i = 0; i < 3; i++) {
+        uint64_t at = t->args[arg + 1] + times[kind][i], seconds;
+        if (memory_read(t, at, &seconds, sizeof seconds) && seconds)
+            memory_write(t, at, &(uint64_t){KERNEL_WALL_START_NS / NS_PER_S}, sizeof seconds);
     }
 }

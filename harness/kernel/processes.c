@@ -1,7 +1,5 @@
-/*
- * Threads and programs that end. A killed thread stops once more before it closes its files, so we can collect killed
- * threads one by one, in an order that repeats.
- */
+/* Threads and programs that end or are killed, and the calls that wait for a child. A killed thread stops once more
+ * before it closes its files, so we can collect killed threads one by one, in an order that repeats. */
 #include <errno.h>
 #include <sched.h>
 #include <sys/ptrace.h>
@@ -87,12 +85,8 @@ void programs_collect_killed(struct kernel *k, uint8_t host) {
 
 /* A main thread that exits alone stays a zombie, which waitpid does not report. */
 static void await_zombie(pid_t tid) {
-    char text[512];
     continue_exit(tid);
-    for (const char *name_end;; sched_yield()) {
-        proc_read(tid, "stat", text, sizeof text);
-        if (!(name_end = strrchr(text, ')')) || name_end[2] == 'Z') return;
-    }
+    for (char state; (state = proc_state(tid)) && state != 'Z';) sched_yield();
 }
 
 void thread_on_exit(struct thread *t) {
@@ -115,7 +109,7 @@ void thread_on_exit(struct thread *t) {
     programs_collect_killed(k, host);
 }
 
-static void kill_programs(struct kernel *k, uint8_t host, uint32_t numbers) {
+void programs_kill(struct kernel *k, uint8_t host, uint32_t numbers) {
     struct host_state *h = &k->hosts[host];
     for (uint32_t i = 0; i < PROGRAMS_MAX; i++)
         if (numbers >> i & 1) h->main[i] = 0; /* so that on_exit is not called */
@@ -124,18 +118,10 @@ static void kill_programs(struct kernel *k, uint8_t host, uint32_t numbers) {
     programs_collect_killed(k, host);
 }
 
-void host_kill(struct kernel *k, uint8_t host) {
-    kill_programs(k, host, ALL_PROGRAMS);
-}
-
 void kernel_kill_programs(struct kernel *k, uint8_t host, uint32_t numbers) {
     trace(k, "%s%s killed", numbers == ALL_PROGRAMS ? "" : "a program of ", host_name(k, host).text);
-    kill_programs(k, host, numbers);
+    programs_kill(k, host, numbers);
     if (numbers != ALL_PROGRAMS) host_request_poll(k, host); /* the others may wait on its pipes */
-}
-
-void kernel_kill(struct kernel *k, uint8_t host) {
-    kernel_kill_programs(k, host, ALL_PROGRAMS);
 }
 
 void kernel_kill_tool(struct kernel *k, int pid) {
@@ -152,4 +138,12 @@ bool kernel_is_running(const struct kernel *k, uint8_t host) {
     for (uint32_t i = 0; i < PROGRAMS_MAX; i++)
         if (k->hosts[host].main[i]) return true;
     return false;
+}
+
+void handle_child_wait(struct thread *t) {
+    if (t->args[t->call == CALL_wait4 ? 2 : 3] & WNOHANG) throttle_count_fruitless(t);
+    if (!syscall_try(t, t->args))
+        thread_wait(t, WAIT_CHILD);
+    else
+        processor_on_child_wait(t);
 }
