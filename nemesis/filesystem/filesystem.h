@@ -5,7 +5,7 @@
  * syncs, fail reads and writes, corrupt reads, run full, and be slow. docs/disks.md says what each kind of sync covers.
  *
  * It takes the same conditions as the simulator's disk (nemesis/disk.h), but its power loss keeps name changes in
- * order (see names.c). Threads of the calling process serve it; the mount ends with the process or its mount
+ * order (see name_log.c). Threads of the calling process serve it; the mount ends with the process or its mount
  * namespace. The thread that changes conditions must not access files below `mountpoint`.
  */
 #pragma once

@@ -1,15 +1,12 @@
 /*
  * Private to nemesis/filesystem.
- *   filesystem.c  creates the file system, and keeps its condition and counters
- *   session.c     mounts it, and runs its threads
- *   serve.c       answers FUSE requests; folders.c those that list a folder
- *   nodes.c       tracks files and folders
- *   data.c        the undo log of a file's bytes
- *   mapped.c      pages that were changed through mmap
- *   names.c       the undo log of all names
+ *   filesystem.c  creates and mounts the file system, runs its threads, and keeps its condition and counters
+ *   serve.c       answers FUSE requests
+ *   inodes.c      tracks files and folders
+ *   data_log.c    the undo log of a file's bytes, and the pages that were changed through mmap
+ *   name_log.c    the undo log of all names
  *   syncs.c       syncs and writeback
- *   power.c       applies a power loss
- *   offline.c     backups, and damage to stored data
+ *   power.c       applies a power loss; backups, and damage to stored data
  *
  * Lock order, outermost first: names, a node's lock, table, state. No thread sleeps while it holds one. A power loss
  * first stops all threads, and needs no locks.
@@ -58,7 +55,7 @@ struct node { /* a file, folder or link that the kernel knows, or that has unsyn
     bool folder;
     _Atomic bool may_be_mapped; /* it was opened for reading and writing */
     _Atomic bool was_read;      /* during a read fault, since the last filesystem_expire_reads */
-    uint64_t names_synced_by;   /* used by names.c, under the lock `names` */
+    uint64_t names_synced_by;   /* used by name_log.c, under the lock `names` */
     uint64_t lookups;           /* the kernel's lookup count; `table` protects this and the next four members */
     uint32_t references;
     uint32_t opens;
@@ -161,15 +158,11 @@ int filesystem_record_error(struct filesystem *f, int error);
 /* Reserves space for `more` bytes. Returns 0 or ENOSPC. */
 int filesystem_reserve(struct filesystem *f, uint64_t more);
 void filesystem_unreserve(struct filesystem *f, uint64_t less);
-uint64_t total_file_bytes(const struct filesystem *f); /* the trash must be empty */
 void trash_empty(struct filesystem *f);
-
-/* session.c */
-
 int session_open(struct filesystem *f, struct error *e);
 void session_close(struct filesystem *f); /* works even if processes have open files */
 
-/* nodes.c */
+/* inodes.c */
 
 /* Finds or creates the node of an entry, and increments its lookup count. Returns 0 or an errno value. */
 int node_lookup(struct filesystem *f, struct node *folder, const char *name, struct node **out);
@@ -194,7 +187,7 @@ struct proc_path {
 };
 struct proc_path node_path(const struct node *n); /* returns /proc/self/fd/N, by which the file can be reopened */
 
-/* data.c: each int result is 0 or an errno value. */
+/* data_log.c: each int result is 0 or an errno value. */
 
 struct write_request {
     const void *data;
@@ -204,8 +197,6 @@ struct write_request {
     pid_t writer; /* as in struct change */
 };
 int data_write(struct filesystem *f, struct node *n, struct write_request w);
-/* Writes a page, up to the end of the file. Returns whether that changed the file. Needs n->lock. */
-bool data_write_page(struct filesystem *f, struct node *n, const struct page *p);
 int data_resize(struct filesystem *f, struct node *n, uint64_t size);
 int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offset, uint64_t size);
 /* If the thread has just written with O_DSYNC, sets [*from, *to) to the pages of that write. */
@@ -215,18 +206,13 @@ void data_complete_sync(struct filesystem *f, struct node *n, const struct disk_
 /* Undoes the changes that the power loss does not keep, in the backing folder, and records them in *loss. */
 int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate, struct file_loss *loss);
 void data_discard_log(struct node *n); /* discards the undo log without changing the file */
-
-/* mapped.c */
-
 void mapped_write(struct node *n, const void *data, size_t size, uint64_t offset); /* takes pages from Linux */
 ssize_t mapped_read(struct node *n, void *data, size_t size, uint64_t offset);     /* like pread, but sees the pages */
-/* Applies an ordinary change of [from, to) to the pages. NULL stands for zeros. Needs n->lock. */
-void mapped_update(struct node *n, uint64_t from, uint64_t to, const void *data);
 /* Moves the pages in [from, to) to the file and its undo log. Returns how many of them changed the file. */
 size_t mapped_store(struct filesystem *f, struct node *n, uint64_t from, uint64_t to);
 size_t mapped_store_all(struct filesystem *f); /* likewise for all files, including the pages that Linux still has */
 
-/* names.c: each int result is 0 or an errno value. The caller must not hold the lock `names`. */
+/* name_log.c: each int result is 0 or an errno value. The caller must not hold the lock `names`. */
 
 int names_add(struct filesystem *f, struct node *folder, const char *name, const struct new_entry *m,
               struct node **out);
@@ -238,25 +224,9 @@ void names_complete_sync(struct filesystem *f, struct node *n, uint64_t end);
 int names_power_loss(struct filesystem *f, struct disk_crash fate);
 void names_discard_log(struct filesystem *f); /* makes all changes durable */
 
-/* serve.c and folders.c */
-
-static inline struct filesystem *filesystem_of(fuse_req_t request) {
-    return fuse_req_userdata(request);
-}
-void on_opendir(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file);
-void on_readdir(fuse_req_t request, fuse_ino_t number, size_t size, off_t offset, struct fuse_file_info *file);
-void on_releasedir(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file);
-extern const struct fuse_lowlevel_ops serve_ops;
+extern const struct fuse_lowlevel_ops serve_ops; /* serve.c */
 
 /* syncs.c: begins a thread's sync of a file or folder. Returns true if it was captured, and must return at once. */
 bool sync_begin_file(struct filesystem *f, struct node *n, pid_t thread, struct disk_sync *s);
 
 void losses_clear(struct filesystem *f); /* power.c */
-
-/* offline.c */
-
-/* Visits everything below the folder except the trash, sorted by name. Returns 0 or the first errno value. */
-int walk_folder(char *folder, int (*visit)(void *ctx, const FTSENT *entry, const char *below), void *ctx);
-int offline_empty_folder(char *folder); /* keeps the trash folder; returns 0 or an errno value */
-/* Backs up the disk, restores it or flips a bit, as `fate` requests. Returns 0 or an errno value. */
-int offline_apply_changes(struct filesystem *f, struct disk_crash fate);

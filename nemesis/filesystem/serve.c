@@ -1,9 +1,7 @@
-/*
- * Answers FUSE requests, each on a worker thread. A stalled sync or slow call blocks only its own thread and
- * holds no lock. If the caller is killed, the call returns at once, unlike on a real hung disk, so kills always work.
- * The kernel may cache names and attributes indefinitely, since nobody else changes the backing folder. It also caches
- * data, except during read faults. The kernel handles file locks.
- */
+/* Answers FUSE requests, each on a worker thread. A stalled sync or slow call blocks only its own thread and holds
+ * no lock. If the caller is killed, the call returns at once, unlike on a real hung disk, so kills always work. The
+ * kernel may cache names and attributes indefinitely, since nobody else changes the backing folder. It also caches
+ * data, except during read faults. The kernel handles file locks. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -11,13 +9,16 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "nemesis/filesystem/internal.h"
-
 #include "base/clock.h"
+#include "nemesis/filesystem/internal.h"
 
 #define CACHE_TIMEOUT_S 1e9
 #define READ_BYTES_MAX ((size_t)1 << 20)
 #define KILL_POLL_NS (10 * NS_PER_MS) /* how often a waiting request checks whether its process was killed */
+
+static struct filesystem *filesystem_of(fuse_req_t request) {
+    return fuse_req_userdata(request);
+}
 
 /* Returns whether SIGKILL is pending for a thread. Other signals (Go sends many) must not end a stall. */
 static bool is_killed(pid_t thread) {
@@ -321,10 +322,8 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
         fuse_reply_err(request, error);
         return;
     }
-    pthread_mutex_lock(&f->state);
-    f->counters.writes++;
-    f->counters.bytes_written += size;
-    pthread_mutex_unlock(&f->state);
+    filesystem_count(f, &f->counters.writes, 1);
+    filesystem_count(f, &f->counters.bytes_written, size);
     fuse_reply_write(request, size);
 }
 
@@ -354,6 +353,75 @@ static void on_fsync(fuse_req_t request, fuse_ino_t number, int data_only, struc
         if (!error) error = wait_until(f, request, start_ns + s.duration_ns) ? filesystem_end_sync(f, &s) : EIO;
     }
     fuse_reply_err(request, error);
+}
+
+static struct folder_handle *folder_handle_of(const struct fuse_file_info *file) {
+    return (struct folder_handle *)(uintptr_t)file->fh;
+}
+
+static void folder_handle_close(struct filesystem *f, struct folder_handle *h) {
+    pthread_mutex_lock(&f->table);
+    *(h->previous ? &h->previous->next : &f->handles) = h->next;
+    if (h->next) h->next->previous = h->previous;
+    pthread_mutex_unlock(&f->table);
+    closedir(h->stream);
+    free(h);
+}
+
+static void on_opendir(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file) {
+    struct filesystem *f = filesystem_of(request);
+    int fd = openat(node_of(f, number)->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *stream = fd < 0 ? NULL : fdopendir(fd);
+    if (!stream) {
+        fuse_reply_err(request, errno);
+        if (fd >= 0) close(fd);
+        return;
+    }
+    struct folder_handle *h = xcalloc(1, sizeof *h);
+    h->stream = stream;
+    pthread_mutex_lock(&f->table);
+    h->next = f->handles;
+    if (f->handles) f->handles->previous = h;
+    f->handles = h;
+    pthread_mutex_unlock(&f->table);
+    file->fh = (uintptr_t)h;
+    if (fuse_reply_open(request, file) == -ENOENT) folder_handle_close(f, h);
+}
+
+static void on_readdir(fuse_req_t request, fuse_ino_t number, size_t size, off_t offset, struct fuse_file_info *file) {
+    struct filesystem *f = filesystem_of(request);
+    struct folder_handle *h = folder_handle_of(file);
+    bool at_root = node_of(f, number) == f->root;
+    char *answer = xmalloc(size);
+    size_t used = 0;
+    if (offset == 0)
+        rewinddir(h->stream); /* seekdir would show a stale listing */
+    else if (offset != telldir(h->stream))
+        seekdir(h->stream, offset);
+    errno = 0;
+    for (;;) {
+        long before = telldir(h->stream);
+        struct dirent *e = readdir(h->stream);
+        if (!e) break;
+        if (at_root && strcmp(e->d_name, TRASH_NAME) == 0) continue;
+        struct stat st = {.st_ino = e->d_ino, .st_mode = (mode_t)DTTOIF(e->d_type)};
+        size_t need = fuse_add_direntry(request, answer + used, size - used, e->d_name, &st, e->d_off);
+        if (need > size - used) {
+            seekdir(h->stream, before);
+            break;
+        }
+        used += need;
+    }
+    if (errno && used == 0)
+        fuse_reply_err(request, errno);
+    else
+        fuse_reply_buf(request, answer, used);
+    free(answer);
+}
+
+static void on_releasedir(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file) {
+    folder_handle_close(filesystem_of(request), folder_handle_of(file));
+    fuse_reply_err(request, 0);
 }
 
 /* `flush` is not needed, since we buffer nothing. */

@@ -1,4 +1,4 @@
-/* Starts and ends the guard of a confinement (guard.c), sends it requests, and moves programs into its namespaces. */
+/* Starts and ends the guard of a confinement, sends it requests, and moves programs into its namespaces. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -1,8 +1,6 @@
-/*
- * Private to nemesis/process. process.c starts, kills and watches children; syncs.c intercepts their syncs and execs;
- * execs.c stops them at each exec; clock.c patches their clocks; slow.c limits their processor time; confinement.c and
- * guard.c confine them.
- */
+/* Private to nemesis/process. process.c starts, kills and watches children; intercept.c intercepts their syncs and
+ * execs; clock_patch.c patches their clocks; slow.c limits their processor time; confinement.c and
+ * confinement_guard.c confine them. */
 #pragma once
 
 #include <limits.h>
@@ -10,7 +8,7 @@
 
 #include "nemesis/process/process.h"
 
-/* guard.c */
+/* confinement_guard.c */
 #define PRIVATE_FOLDERS 2
 extern const char *const private_folders[PRIVATE_FOLDERS];
 struct setup_result {
@@ -34,12 +32,7 @@ void each_process(const struct process *p, folder_visitor *visit, void *ctx);
 int open_process_folder(pid_t pid);
 uint64_t read_auxv(int folder, uint64_t type);
 
-/* family.c. A child calls family_create, which is async-signal-safe. It returns process.family, or -1. */
-int family_create(void);
-void family_each_process(const struct process *p, folder_visitor *visit, void *ctx);
-bool family_signal(const struct process *p, int signal); /* returns whether any process was left */
-
-/* syncs.c: builds the seccomp filters. Call it in the parent, because libseccomp allocates memory. */
+/* intercept.c: builds the seccomp filters. Call it in the parent, because libseccomp allocates memory. */
 void syncs_build_filter(void);
 /* Installs the filter in the child, between fork and exec; sets no_new_privs if necessary. Returns the listener's
  * descriptor, or -1 with errno set. Async-signal-safe. */
@@ -47,8 +40,6 @@ int syncs_install_filter(bool has_filesystem);
 struct syncs; /* a thread that handles the syncs and execs of one child and its descendants */
 /* Takes ownership of the listener. On failure, returns NULL and sets e. */
 struct syncs *syncs_start(int listener, struct filesystem *filesystem, struct process *p, struct error *e);
-void syncs_set_condition(struct syncs *s, const struct disk_condition *c, uint64_t seed);
-struct disk_counters syncs_counters(const struct syncs *s);
 void syncs_stop(struct syncs *s); /* joins the thread and frees s; the processes must be dead */
 
 #define ADJUSTED_CLOCKS 5 /* the number of clocks adjusted separately: wall, TAI, monotonic, raw, boot time */
@@ -66,7 +57,7 @@ struct clock_slot {
 struct process {
     char *name;                      /* argv[0], for messages; owned */
     struct confinement *confinement; /* or NULL */
-    int family;                      /* see family.c; -1 if the process has its confinement to itself */
+    int family;                      /* see send_family; -1 if it has its confinement to itself */
     pid_t pid;
     int pidfd;
     int status;            /* the status from waitpid; valid if `ended` */
@@ -90,9 +81,5 @@ struct process {
 void slow_set_percent(struct process *p, uint32_t percent);
 void slow_set_paused(struct process *p, bool paused);
 
-/* clock.c: installs the clock stub in a process that is stopped at exec. Returns 0, or -1 with e set. */
+/* clock_patch.c: installs the clock stub in a process that is stopped at exec. Returns 0, or -1 with e set. */
 int clock_patch(const struct process *p, pid_t pid, struct error *e);
-
-/* execs.c: a thread of p's waits to enter execve. Call exec_begin, let it go on, and pass the result to exec_end. */
-bool exec_begin(struct process *p, pid_t thread);
-void exec_end(struct process *p, pid_t thread, bool traced);

@@ -1,10 +1,7 @@
-/*
- * Starts, kills, pauses and watches one child process. harrow has threads, so the child may make only async-signal-safe
- * calls between fork and exec, and all allocation happens before. The child sends errors, and the seccomp listener for
- * its syncs and execs, over a socket pair. End of file on that socket means that exec succeeded.
- */
-#include "nemesis/process/internal.h"
-
+/* Starts, kills, pauses and watches one child process. harrow has threads, so the child may make only
+ * async-signal-safe calls between fork and exec, and all allocation happens before. The child sends errors, and the
+ * seccomp listener for its syncs and execs, over a socket pair. End of file on that socket means that exec
+ * succeeded. */
 #include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,6 +13,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -23,6 +21,7 @@
 #include "base/clock.h"
 #include "base/program.h"
 #include "base/resources.h"
+#include "nemesis/process/internal.h"
 
 #define PASS_FD 3
 #define SPARE_FD_MIN 10         /* above the descriptors that the child sets up */
@@ -149,8 +148,11 @@ static int watch_own_calls(int channel, bool has_filesystem) {
     return failed;
 }
 
+/* A process that shares its confinement with others has a family: its descendants. Process groups and parents do not
+ * tell, because servers call setsid and leave orphans. So the process gets its own copy of the host name's
+ * namespace, which all descendants inherit and none may leave. */
 static int send_family(int channel) {
-    int family = family_create();
+    int family = unshare(CLONE_NEWUTS) ? -1 : open("/proc/self/ns/uts", O_RDONLY | O_CLOEXEC);
     return family < 0 ? -1 : send_descriptor(channel, family);
 }
 
@@ -309,6 +311,50 @@ void process_free(struct process *p) {
 
 static uint64_t duration_ns(struct timeval t) {
     return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_usec * NS_PER_US;
+}
+
+struct family_walk {
+    ino_t family, found;
+    folder_visitor *visit;
+    void *ctx;
+};
+
+static void read_namespace(void *walk, int folder, pid_t id) {
+    struct family_walk *w = walk;
+    struct stat st;
+    if (!w->found && fstatat(folder, "ns/uts", &st, 0) == 0) w->found = st.st_ino;
+}
+
+/* A main thread that has exited has no namespaces, but other threads may still run. */
+static void visit_if_member(void *walk, int folder, pid_t id) {
+    struct family_walk *w = walk;
+    w->found = 0;
+    read_namespace(w, folder, id);
+    if (!w->found)
+        visit_numbered_folders(openat(folder, "task", O_RDONLY | O_DIRECTORY | O_CLOEXEC), 1, read_namespace, w);
+    if (w->found == w->family) w->visit(w->ctx, folder, id);
+}
+
+static void family_each_process(const struct process *p, folder_visitor *visit, void *ctx) {
+    struct stat st;
+    if (fstat(p->family, &st)) return;
+    confinement_each_process(p->confinement, visit_if_member, &(struct family_walk){st.st_ino, 0, visit, ctx});
+}
+
+struct delivery {
+    int signal;
+    bool sent;
+};
+
+static void deliver(void *delivery, int folder, pid_t id) {
+    struct delivery *d = delivery;
+    d->sent |= syscall(SYS_pidfd_send_signal, folder, d->signal, NULL, 0) == 0;
+}
+
+static bool family_signal(const struct process *p, int signal) { /* returns whether any process was left */
+    struct delivery d = {signal, false};
+    family_each_process(p, deliver, &d);
+    return d.sent;
 }
 
 static bool shares_confinement(const struct process *p) {
@@ -489,25 +535,4 @@ uint64_t process_auxv(pid_t pid, uint64_t type) {
     uint64_t value = read_auxv(folder, type);
     close(folder);
     return value;
-}
-
-void process_syncs(struct process *p, const struct disk_condition *c, uint64_t seed) {
-    if (p->syncs) syncs_set_condition(p->syncs, c, seed);
-}
-
-struct disk_counters process_sync_counters(const struct process *p) {
-    return p->syncs ? syncs_counters(p->syncs) : (struct disk_counters){0};
-}
-
-const char *process_syncs_unavailable(void) {
-    static char why[160];
-    syncs_build_filter();
-    pid_t child = fork();
-    if (child == 0) _exit(syncs_install_filter(false) >= 0 ? 0 : errno > 0 && errno < 255 ? errno : 255);
-    int status = 0;
-    while (child > 0 && waitpid(child, &status, 0) == -1 && errno == EINTR) continue;
-    if (child > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) return NULL;
-    snprintf(why, sizeof why, "seccomp user notifications are not allowed here: %s (they need Linux 5.0 or later)",
-             child > 0 && WIFEXITED(status) ? strerror(WEXITSTATUS(status)) : "cannot create a child process");
-    return why;
 }

@@ -1,16 +1,13 @@
 /*
  * Private to nemesis/switch. One lock protects all state. The switch's thread holds it while it is awake, and the
  * owner's thread while it reads or changes something.
- *   switch.c     the ports and the thread
- *   wait.c       whether the thread sleeps or spins, and its priority
- *   forward.c    decides what happens to a frame, queues it and releases it
- *   inject.c     sends frames in batches
- *   remote.c     exchanges frames with the switches of other machines
- *   rules.c      active rules and filters, their evidence, and the log
- *   alter.c      flips bits and repairs checksums
- *   reset.c      resets TCP connections
- *   lateness.c   measures how late frames are released
- *   capture.c    writes pcap files
+ *   switch.c      the ports, the thread, its priority, and whether it sleeps or spins
+ *   forward.c     decides what happens to a frame, queues it and releases it
+ *   send.c        sends frames in batches, and exchanges them with the switches of other machines
+ *   link_rules.c  active rules and filters, their evidence, and the log
+ *   tamper.c      flips bits, and resets TCP connections
+ *   lateness.c    measures how late frames are released
+ *   pcap_files.c  writes the captures
  */
 #pragma once
 
@@ -151,19 +148,10 @@ void switch_lock(struct net_switch *s);           /* takes the lock for the owne
 void switch_unlock(struct net_switch *s);
 void port_close(struct net_switch *s, uint8_t endpoint);
 
-/* wait.c: only for the switch's thread */
-void wait_init_priority(struct net_switch *s);  /* sets the thread's priority */
-void wait_adapt_priority(struct net_switch *s); /* adapts the priority to the traffic; needs the lock */
-/* Waits for events and returns their number. Call it without the lock. last_frame_ns is when the last frame arrived. */
-size_t wait_events(struct net_switch *s, uint64_t last_frame_ns, struct epoll_event *events, size_t max);
-
-/* inject.c */
+/* send.c */
 /* Copies the frame into the batch. First sends the batch if it is full or for another port. */
 void inject_frame(struct net_switch *s, uint8_t to, struct bytes frame, struct send_info departure);
 void inject_flush(struct net_switch *s); /* sends the batch */
-
-/* remote.c */
-bool remote_send(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame); /* false without a tunnel */
 
 /* forward.c */
 void forward_from_port(struct net_switch *s, uint8_t from, int frames_max); /* reads and forwards a port's frames */
@@ -173,7 +161,7 @@ void forward_set_timer(struct net_switch *s); /* sets the timer to the next rele
 void forward_pending_frames(struct net_switch *s);
 void forward_free(struct net_switch *s);
 
-/* rules.c */
+/* link_rules.c */
 void rules_refresh_link(struct net_switch *s, uint8_t from, uint8_t to);
 /* Returns the mask of rules that apply to the frame. Adds the matching filter rules to *c; the first one sets *lane. */
 uint64_t rules_match(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, struct link_condition *c,
@@ -186,19 +174,11 @@ int log_open(struct net_switch *s, struct error *e);
 void log_event(struct net_switch *s, const char *event, const char *format, ...);
 
 #define ETHERNET_HEADER_BYTES 14u
-struct ip_segment { /* the payload of an IPv4 packet, as offsets into the frame */
-    size_t start, payload, end;
-    size_t checksum; /* the offset of the TCP or UDP checksum; 0 for other protocols */
-    bool udp;
-};
 
-/* alter.c: finds the segment of an unfragmented IPv4 frame. Returns false for any other frame. */
-bool segment_find(const uint8_t *frame, size_t size, struct ip_segment *g);
-/* These two flip one bit of an Ethernet frame. They return false and change nothing if no bit is suitable. */
+/* tamper.c. The first two flip one bit of a frame. They return false and change nothing if no bit is suitable. */
 bool flip_bit_fix_checksum(uint8_t *frame, size_t size, struct prng *p); /* flips a payload bit; repairs the checksum */
 bool flip_bit_break_checksum(uint8_t *frame, size_t size, struct prng *p); /* leaves the checksum wrong */
-
-/* reset.c: if the frame belongs to a TCP connection older than reset_ns, sends an RST to both ends and returns true. */
+/* If the frame belongs to a TCP connection older than reset_ns, sends an RST to both ends and returns true. */
 bool reset_if_old(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t reset_ns);
 void reset_note_opening(struct net_switch *s, struct bytes frame); /* if the frame is a SYN, its connection is new */
 
@@ -207,7 +187,7 @@ void lateness_record_frame(struct net_switch *s, bool delayed, uint64_t due_ns);
 void lateness_open_window(struct net_switch *s);                                 /* does nothing if one is open */
 void lateness_close_window(struct net_switch *s);                                /* reads the kernel's drop counters */
 
-/* capture.c */
+/* pcap_files.c */
 int capture_open(struct net_switch *s, struct error *e);
 void capture_frame(struct net_switch *s, uint8_t endpoint, struct bytes frame, uint64_t wall_ns);
 void capture_flush(struct net_switch *s);

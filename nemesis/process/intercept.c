@@ -1,14 +1,16 @@
 /*
- * Intercepts a child's syncs: a seccomp filter passes them to a thread of ours (seccomp_unotify(2)). The filter
- * survives exec and fork. It catches native calls and, on x86-64, 32-bit calls.
+ * Intercepts a child's syncs and execs: a seccomp filter passes them to a thread of ours (seccomp_unotify(2)). The
+ * filter survives exec and fork. It catches native calls and, on x86-64, 32-bit calls.
  *
  * If the child has harrow's file system, only sync and syncfs are caught, which Linux does not pass on to FUSE. They
  * sync that file system. Without one, all calls that sync are caught, except writes with O_SYNC. The thread lets such a
  * call proceed (perhaps after a delay), fails it, or reports success without syncing.
  *
- * Linux allows a process only one listener, so this thread also receives its calls of execve (see execs.c).
- *
  * A stalled call waits in a heap until it is due, so it does not block other calls.
+ *
+ * Linux allows a process only one listener, so the same thread receives its calls of execve. It stops a process before
+ * the first instruction of each program that it executes, to patch its clock and to record the program. A thread is
+ * traced only from the start of its execve to the end, so signals cost nothing extra, and a debugger can attach.
  */
 #include <errno.h>
 #include <linux/filter.h>
@@ -20,14 +22,15 @@
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/ptrace.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
-
-#include "nemesis/process/internal.h"
 
 #include "base/clock.h"
 #include "base/thread.h"
 #include "nemesis/filesystem/filesystem.h"
+#include "nemesis/process/internal.h"
 
 static struct sock_filter code[2][BPF_MAXINSNS];
 static struct sock_fprog programs[2] = {{.filter = code[0]}, {.filter = code[1]}}; /* without and with a file system */
@@ -149,6 +152,41 @@ static enum answer sync_filesystem(struct syncs *s, const struct seccomp_notif *
     return ANSWER_SUCCEED;
 }
 
+/* A thread of p's waits to enter execve. Call this, let the thread go on, and pass the result to exec_end. */
+static bool exec_begin(struct process *p, pid_t thread) {
+    pthread_mutex_lock(&p->exec_lock);
+    if (p->exited_traced) return false;
+    if (ptrace(PTRACE_SEIZE, thread, NULL, PTRACE_O_TRACEEXEC) == 0) return true;
+    if (errno == EPERM) error_set(&p->unpatched, "harrow cannot trace it; allow ptrace, and detach other tracers");
+    return false;
+}
+
+/* Waits for the only tracee of this thread, whose id may change in the exec. Leaves the exit of p to its parent. */
+static bool await_stop(struct process *p, siginfo_t *info) {
+    while (waitid(P_ALL, 0, info, WEXITED | WNOWAIT | __WALL | __WNOTHREAD))
+        if (errno != EINTR) return false;
+    if (info->si_code == CLD_TRAPPED) return true;
+    p->exited_traced = info->si_pid == p->pid;
+    if (!p->exited_traced) waitpid(info->si_pid, NULL, __WALL | WNOHANG);
+    return false;
+}
+
+static void exec_end(struct process *p, pid_t thread, bool traced) {
+    siginfo_t info = {0};
+    /* Makes it stop also if the exec fails. ESRCH means that the exec has already changed its id. */
+    if (traced && ptrace(PTRACE_INTERRUPT, thread, NULL, NULL)) assert(errno == ESRCH);
+    while (traced && await_stop(p, &info)) {
+        int event = info.si_status >> 8;
+        struct error e;
+        if (event == PTRACE_EVENT_EXEC && p->on_exec) p->on_exec(p->ctx, info.si_pid);
+        bool unpatched = event == PTRACE_EVENT_EXEC && p->patch_clock && clock_patch(p, info.si_pid, &e);
+        if (ptrace(PTRACE_DETACH, info.si_pid, NULL, event ? 0 : info.si_status)) continue; /* it was killed */
+        if (unpatched) p->unpatched = e;
+        break;
+    }
+    pthread_mutex_unlock(&p->exec_lock);
+}
+
 static bool is_exec(const struct seccomp_data *call) {
     return call->arch == seccomp_arch_native() && (call->nr == SYS_execve || call->nr == SYS_execveat);
 }
@@ -228,18 +266,21 @@ struct syncs *syncs_start(int listener, struct filesystem *filesystem, struct pr
     return NULL;
 }
 
-void syncs_set_condition(struct syncs *s, const struct disk_condition *c, uint64_t seed) {
+void process_syncs(struct process *p, const struct disk_condition *c, uint64_t seed) {
+    struct syncs *s = p->syncs;
+    if (!s) return;
     pthread_mutex_lock(&s->lock);
     s->condition = *c;
     prng_seed(&s->prng, seed, 0);
     pthread_mutex_unlock(&s->lock);
 }
 
-struct disk_counters syncs_counters(const struct syncs *s) {
-    pthread_mutex_t *lock = (pthread_mutex_t *)(uintptr_t)&s->lock;
-    pthread_mutex_lock(lock);
+struct disk_counters process_sync_counters(const struct process *p) {
+    struct syncs *s = p->syncs;
+    if (!s) return (struct disk_counters){0};
+    pthread_mutex_lock(&s->lock);
     struct disk_counters c = s->counters;
-    pthread_mutex_unlock(lock);
+    pthread_mutex_unlock(&s->lock);
     return c;
 }
 
@@ -248,4 +289,17 @@ void syncs_stop(struct syncs *s) {
     if (write(s->wake, &one, sizeof one) != sizeof one) abort(); /* cannot fail on an eventfd */
     pthread_join(s->thread, NULL);
     syncs_free(s);
+}
+
+const char *process_syncs_unavailable(void) {
+    static char why[160];
+    syncs_build_filter();
+    pid_t child = fork();
+    if (child == 0) _exit(syncs_install_filter(false) >= 0 ? 0 : errno > 0 && errno < 255 ? errno : 255);
+    int status = 0;
+    while (child > 0 && waitpid(child, &status, 0) == -1 && errno == EINTR) continue;
+    if (child > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) return NULL;
+    snprintf(why, sizeof why, "seccomp user notifications are not allowed here: %s (they need Linux 5.0 or later)",
+             child > 0 && WIFEXITED(status) ? strerror(WEXITSTATUS(status)) : "cannot create a child process");
+    return why;
 }
