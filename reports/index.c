@@ -141,5 +141,5 @@ int report_index(const char *folder, const json_t *results, struct error *e) {
     print_trends(&page, rows, count);
     if (failed < count) print_list(&page, folder, rows, count, false);
     free(rows);
-    return page_save(&page, folder, "index.html", e);
+    return page_save(&page, text_printf("%s/index.html", folder), e);
 }

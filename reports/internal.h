@@ -11,6 +11,7 @@
 #define CHART_WIDTH 1120
 #define CHART_LEFT 140
 #define CHART_RIGHT 1104
+#define CHART_TICKS_MAX 10u
 #define CHECK_ROWS_MAX 200u        /* rows of the table of checks */
 #define FAILURES_SHOWN_MAX 5u      /* checks whose operations are shown in full */
 #define OP_ROWS_MAX 100u           /* rows of one table of operations */
@@ -55,11 +56,17 @@ bool script_string(struct buffer *out, struct bytes text, size_t bytes_max);
 const char *csv_field(const char *text);
 /* Takes one code point off the front; U+FFFD (and one byte) where the bytes are not UTF-8. */
 uint32_t utf8_take(struct bytes *b);
-bool character_misleads(
-    uint32_t c); /* invisible, or changes the direction of text; ASCII's controls are not included */
+bool character_misleads(uint32_t c); /* it is invisible or changes the direction of text, and is no ASCII control */
 /* Returns the fault's colour if it has the form "#rrggbb", and otherwise grey, so that it is safe in styles and
  * scripts. */
 const char *fault_colour(const struct history *h, const struct fault_record *f);
+
+/* The micro-operations of a transaction, with what was read if that is known; nil for any other operation. */
+struct value op_micros(const struct history *h, uint32_t op);
+void micro_print(const struct history *h, struct value micro, struct buffer *out); /* "append x 1" */
+void op_print(const struct history *h, uint32_t op, struct buffer *out);           /* plain text: "read k1 -> 3" */
+struct bytes op_text(const struct history *h, uint32_t op);
+const char *node_name(uint8_t node);
 
 uint64_t history_end_ns(const struct history *h); /* the last moment anything was observed; at least 1 ms */
 static inline uint64_t fault_end_ns(const struct fault_record *f, uint64_t end_ns) {
@@ -127,23 +134,21 @@ static inline bool is_shown(const struct view *v, uint64_t start_ns, uint64_t en
     return start_ns <= v->shown.end_ns && end_ns >= v->shown.start_ns;
 }
 
-/* gnuplot.c: each plot is an <svg> ready for the page, or empty, and then `why` says what is missing. */
+/* plots.c: each plot is an <svg> ready for the page, or empty, and then `why` says what is missing. */
 struct plots {
     struct buffer latency, throughput, quantiles, lag;
     struct error why;
 };
 void plots_make(const struct view *v, struct plots *p);
 void plots_free(struct plots *p);
-int lag_plot(const struct view *v, struct plots *out); /* draws nothing if the nodes reported no applied indexes */
 
-/* A plot that gnuplot draws. All plots share one style, save their script and data, and follow the page's colour
- * scheme. */
+/* gnuplot.c. All plots share one style, save their script and data, and follow the page's colour scheme. */
 struct plot {
     const char *name; /* of its files, without suffix: letters, digits and _ */
     int height;
     bool over_time;                       /* gets the page's cursor */
     bool png;                             /* is drawn as NAME.png, too */
-    uint64_t start_ns;                    /* of its time axis */
+    struct span when;                     /* of its time axis */
     struct buffer settings, curves, data; /* what makes it differ from other plots */
     uint64_t least_ns, most_ns;           /* the range of the values passed to plot_ms */
     int width;                            /* 0: CHART_WIDTH */
@@ -157,20 +162,16 @@ void plot_shade(struct plot *p, double from_s, double to_s, const char *colour, 
 const char *plot_name(const char *name); /* replaces unsafe characters of a user's text with '?' */
 /* Writes NAME.gp and NAME.dat into the folder, runs gnuplot, and appends the SVG to `out`. timeout_ms 0 means the
  * default. Returns -1 and sets e if there is no plot. Frees what p holds. */
-int plot_draw(const char *folder, uint64_t timeout_ms, uint64_t end_ns, struct plot *p, struct buffer *out,
-              struct error *e);
-
-/* html.c: the start and end of a page, and a plot or the reason why it is missing. */
-void page_open(struct buffer *out, const char *verdict, const char *name);
-int page_save(struct buffer *page, const char *folder, const char *name, struct error *e); /* closes and frees it */
+int plot_draw(const char *folder, uint64_t timeout_ms, struct plot *p, struct buffer *out, struct error *e);
+void plot_free(struct plot *p);
 void plot_print(struct buffer *out, const struct buffer *svg, const char *title, const struct error *why);
+/* Draws the plot, if it has curves, and appends it to a page, or else the reason why it is missing. Frees it. */
+void plot_show(struct buffer *page, const char *folder, struct plot *p, const char *title, struct error *why);
+const char *time_label(uint64_t ns, uint64_t step_ns);
 
 /* hdr.c: `sorted` has at least one latency; `tag` may be "". */
 void hdr_print_header(struct buffer *out, int64_t start_s);
 void hdr_print_interval(struct buffer *out, const char *tag, struct span when, const uint64_t *sorted, size_t count);
-
-/* Runs `gnuplot -d script` in the folder, and kills it after the timeout. */
-int gnuplot_run(const char *folder, const char *script, uint64_t timeout_ms, struct error *e);
 
 /* style.c */
 struct colour { /* one entry of the palette; plots use the light one, the page maps it back to var(--name) */
@@ -180,44 +181,64 @@ extern const struct colour palette[];
 extern const size_t palette_count;
 const char *palette_light(const char *name);
 const char *palette_curve(uint32_t curve);
-void style_print(struct buffer *out);
-void scripts_print(struct buffer *out);
+void page_open(struct buffer *out, const char *verdict, const char *name);
+int page_save(struct buffer *page, const char *path, struct error *e); /* closes and frees it, and calls texts_free */
 
-/* svg.c: charts over the time of the run share one geometry, so that they line up below each other. */
-double chart_x(const struct view *v, uint64_t ns);
-void chart_open(struct buffer *out, const struct view *v, const char *label, double bottom);
-void chart_row(struct buffer *out, double y, double height, struct bytes label); /* height 0: only the label */
-void chart_time_axis(struct buffer *out, const struct view *v, double bottom);
-const char *time_label(uint64_t ns, uint64_t step_ns);
-
-/* measured.c */
-void late_collect(struct view *v); /* late_free afterwards */
-void late_free(struct view *v);
+/* world_samples.c */
+void late_collect(struct view *v);
 void section_late(struct buffer *out, const struct view *v);
 void section_lost_files(struct buffer *out, const struct view *v);
 void section_findings(struct buffer *out, const struct view *v);
 void section_links(struct buffer *out, const struct view *v);
 
-/* facts.c, ops.c, lanes.c, faults.c, leaders.c, html.c */
-void section_banner(struct buffer *out, const struct view *v);
-void section_facts(struct buffer *out, const struct view *v);
-void section_checks(struct buffer *out, const struct view *v);
+/* counterexample.c */
 void section_failures(struct buffer *out, const struct view *v);
-void section_overlay(struct buffer *page, const struct report_input *runs, size_t count, struct error *why);
-void section_latency(struct buffer *out, const struct view *v, const struct plots *p);
-void section_timeline(struct buffer *out, const struct view *v, const struct plots *p); /* with history and logs */
-void section_source(struct buffer *out, const struct view *v);
-void section_files(struct buffer *out, const struct view *v);
+/* If p is not NULL, the chart marks the operations that are not in its first order. */
+void lane_chart(struct buffer *out, const struct view *v, const uint32_t *ops, uint32_t count, const struct picture *p);
+
+/* timeline_bars.c */
 const char *fault_links_text(const struct view *v, const struct fault_record *f); /* plain text; "" without links */
 const char *nodes_text(uint32_t mask);                                            /* "n1 n3" */
 void fault_table(struct buffer *out, const struct view *v);
-/* If p is not NULL, the chart marks the operations that are not in its first order. */
-void lane_chart(struct buffer *out, const struct view *v, const uint32_t *ops, uint32_t count, const struct picture *p);
-void failure_print(struct buffer *out, const struct view *v, const struct check_result *c);
-
-/* members.c: these print nothing if the members are fixed. */
+/* These two print nothing if the members are fixed. */
 void change_table(struct buffer *out, const struct view *v);
 const char *members_range_text(const struct history *h); /* HTML that follows the number of nodes */
+
+/* The timeline. timeline.c, timeline_bars.c and timeline_lists.c write its frame as HTML and its data as one JSON
+ * object, with times in microseconds; the scripts timeline_*.js draw it. Each part has a limit in bytes, so that a
+ * page stays below 10 MB, and a note says what did not fit. */
+#define TIMELINE_OPS_MAX 110000u
+#define TIMELINE_OPS_BYTES_MAX 4800000u
+#define TIMELINE_TRIES_BYTES_MAX 400000u
+#define TIMELINE_LINES_BYTES_MAX 2000000u
+#define TIMELINE_BARS_BYTES_MAX 300000u /* of each of nodes, members and faults */
+
+struct timeline {
+    const struct view *v;
+    struct buffer *out;  /* the page */
+    struct buffer data;  /* the members of the JSON object, each followed by a comma */
+    struct buffer lists; /* the sections of the history and the logs */
+    bool cut;            /* something did not fit */
+};
+
+static inline unsigned long microseconds(uint64_t ns) {
+    return (unsigned long)(ns / NS_PER_US);
+}
+void section_timeline(struct buffer *out, const struct view *v, const struct plots *p); /* with history and logs */
+/* `title` and `legend` are HTML. */
+void timeline_panel(struct timeline *t, const char *name, const char *title, const char *legend);
+const char *timeline_key(const char *colour, const char *meaning); /* one entry of a legend */
+const char *timeline_outcomes(void);                               /* the legend of operations */
+void timeline_note_cut(struct timeline *t, struct buffer *out, const char *note);
+void timeline_array(struct timeline *t, const char *name, struct buffer *elements); /* each ends with a comma; frees */
+
+/* Each adds its panel, if the run has anything for it, and its data. */
+void timeline_nodes(struct timeline *t);
+void timeline_members(struct timeline *t);
+void timeline_faults(struct timeline *t);
+void timeline_ops(struct timeline *t);
+void timeline_logs(struct timeline *t);
+void timeline_lag(struct timeline *t);
 
 /* opening.c */
 void section_opening(struct buffer *out, const struct view *v);
@@ -225,18 +246,3 @@ void section_opening(struct buffer *out, const struct view *v);
 /* explanation.c */
 void explanation_load(struct view *v); /* also marks the time of the failure in the charts */
 void section_explanation(struct buffer *out, const struct view *v);
-
-/* contrast.c; both need an explanation with the key "contrast" */
-void contrast_text(const json_t *explanation, struct buffer *out);
-void contrast_print(struct buffer *out, const json_t *explanation);
-
-/* picture.c */
-void picture_section(struct buffer *out, const struct view *v, const struct picture *p);
-bool picture_is_left(const struct picture *p, uint32_t op);
-
-/* The micro-operations of a transaction, with what was read if that is known; nil for any other operation. */
-struct value op_micros(const struct history *h, uint32_t op);
-void micro_print(const struct history *h, struct value micro, struct buffer *out); /* "append x 1" */
-void op_print(const struct history *h, uint32_t op, struct buffer *out);           /* plain text: "read k1 -> 3" */
-struct bytes op_text(const struct history *h, uint32_t op);
-const char *node_name(uint8_t node);

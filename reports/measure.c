@@ -1,12 +1,183 @@
-/* What one run comes to, as numbers: throughput, availability, times to recover, latencies, and the cost of each
- * operation. Exact sums over the history; nothing is sampled. */
+/*
+ * Reduces one run to numbers: throughput, availability, times to recover, latencies, and the cost of each operation.
+ * They are exact sums over the history; nothing is sampled.
+ *
+ * Failover: when did the cluster serve again after each fault? The clients may notice that late, because all of them
+ * can be waiting for a node that never answers. Their single tries tell this wait from the cluster's own outage. The
+ * method is described in docs/compare.md, under "Failover".
+ *
+ * Overload in an open loop: when all clients are busy, operations become due but are not sent, and the history lacks
+ * those that are still waiting at the end. They would be the slowest of all, so the latencies include an estimate.
+ */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "reports/compare_internal.h"
 
-#include "base/clock.h"
+#define KEEPING_UP 0.9 /* the share of the due operations that must end in the measured time */
+
+struct failover {           /* after one fault; MEASURE_NEVER for what did not happen in the main phase */
+    uint64_t answered_ns;   /* when the first write that was sent after the fault's start was answered */
+    uint64_t ready_ns;      /* when it would have been answered if no client had waited for its timeout */
+    uint64_t new_leader_ns; /* from the fault's start until a node became the leader, before the next fault */
+};
+
+struct backlog {
+    bool overloaded;
+    double unsent;            /* operations that became due after from_ns and never started; 0 unless overloaded */
+    double first_ns, last_ns; /* the estimated latencies of the first and the last of them */
+};
+
+struct search {
+    const struct measure_input *in;
+    const struct try_record *tries; /* in the order of their ends */
+    uint32_t count;
+    bool writes_only; /* reads may be served throughout, as by the tail of a chain or under a lease */
+};
+
+static bool measure_answered(const struct measure_input *in, uint32_t op) {
+    return in->first_edition ? in->history->status[op] == OP_OK : history_answered(in->history, op);
+}
+
+static int by_end(const void *left, const void *right) {
+    return order_u64(&((const struct try_record *)left)->end_ns, &((const struct try_record *)right)->end_ns);
+}
+
+/* In a history without tries, each answered operation stands for one. */
+static struct try_record *tries_of_operations(const struct measure_input *in, uint32_t *count) {
+    const struct history *h = in->history;
+    struct try_record *tries = xmalloc((h->count + (size_t)1) * sizeof *tries);
+    for (uint32_t op = 0; op < h->count; op++)
+        if (measure_answered(in, op))
+            tries[(*count)++] = (struct try_record){h->invoke_ns[op], h->complete_ns[op], op, h->node[op]};
+    qsort(tries, *count, sizeof *tries, by_end);
+    return tries;
+}
+
+static uint32_t first_ending_after(const struct search *s, uint64_t at_ns) {
+    BISECT(uint32_t, at, 0, s->count, s->tries[at].end_ns < at_ns);
+    return at;
+}
+
+static const struct try_record *first_answer(const struct search *s, uint64_t from_ns) {
+    for (uint32_t i = first_ending_after(s, from_ns); i < s->count && s->tries[i].end_ns < s->in->main_ns; i++) {
+        const struct try_record *t = &s->tries[i];
+        bool telling = !s->writes_only || s->in->history->f[t->op] != OP_READ;
+        if (t->start_ns >= from_ns && t->outcome == TRY_ANSWERED && telling && measure_answered(s->in, t->op)) return t;
+    }
+    return NULL;
+}
+
+/* Returns the first or the last time in `when` at which a node became the leader. */
+static uint64_t elected_ns(const struct history *h, struct span when, bool last) {
+    uint64_t found_ns = MEASURE_NEVER;
+    for (uint32_t i = 0; i < h->samples_count && (last || found_ns == MEASURE_NEVER); i++) {
+        const struct sample *s = &h->samples[i];
+        if (s->kind == SAMPLE_ROLE && s->role == ROLE_LEADER && s->time_ns >= when.start_ns && s->time_ns < when.end_ns)
+            found_ns = s->time_ns;
+    }
+    return found_ns;
+}
+
+/* Returns when `answer` could have been sent at the earliest: after the election, or else after the fault, and after
+ * the last try that its node did not serve. That counts only if a client was then waiting for a timeout. */
+static uint64_t earliest_start_ns(const struct search *s, const struct fault_record *f,
+                                  const struct try_record *answer) {
+    uint64_t at_ns = elected_ns(s->in->history, (struct span){f->start_ns, answer->end_ns}, true);
+    bool waiting = false;
+    if (at_ns == MEASURE_NEVER) at_ns = f->end_ns;
+    for (uint32_t i = first_ending_after(s, at_ns); at_ns < answer->start_ns && i < s->count; i++) {
+        const struct try_record *t = &s->tries[i];
+        if (t->end_ns > answer->start_ns) break;
+        if (t->node == answer->node && t->outcome >= TRY_REFUSED && t->start_ns > at_ns) {
+            at_ns = t->outcome == TRY_REFUSED ? t->end_ns : t->start_ns;
+            waiting = false;
+        } else {
+            waiting |= t->outcome == TRY_TIMEOUT;
+        }
+    }
+    return waiting ? at_ns : answer->start_ns;
+}
+
+static uint64_t next_fault_ns(const struct measure_input *in, uint32_t fault) {
+    const struct history *h = in->history;
+    for (uint32_t i = fault; i < h->faults_count && h->faults[i].start_ns < in->main_ns; i++)
+        if (h->faults[i].start_ns > h->faults[fault].start_ns) return h->faults[i].start_ns;
+    return in->main_ns;
+}
+
+/* One for each fault; the caller frees them. */
+static struct failover *failovers_find(const struct measure_input *in) {
+    const struct history *h = in->history;
+    struct failover *all = xmalloc((h->faults_count + (size_t)1) * sizeof *all);
+    struct search s = {in, h->tries, h->tries_count};
+    struct try_record *derived = s.count ? NULL : tries_of_operations(in, &s.count);
+    if (derived) s.tries = derived;
+    for (uint32_t op = 0; op < h->count && !in->first_edition; op++)
+        s.writes_only |= h->f[op] != OP_READ && !h->final_phase[op];
+    for (uint32_t i = 0; i < h->faults_count; i++) {
+        const struct fault_record *f = &h->faults[i];
+        const struct try_record *t = first_answer(&s, f->start_ns);
+        uint64_t leader_ns = elected_ns(h, (struct span){f->start_ns, next_fault_ns(in, i)}, false);
+        all[i] = (struct failover){MEASURE_NEVER, MEASURE_NEVER, MEASURE_NEVER};
+        if (leader_ns != MEASURE_NEVER) all[i].new_leader_ns = leader_ns - f->start_ns;
+        if (!t) continue;
+        all[i].answered_ns = t->end_ns;
+        all[i].ready_ns = earliest_start_ns(&s, f, t) + (t->end_ns - t->start_ns);
+    }
+    free(derived);
+    return all;
+}
+
+static struct backlog measure_backlog(const struct measure_input *in, uint64_t from_ns) {
+    const struct history *h = in->history;
+    size_t sent = first_at_or_after(h->invoke_ns, h->count, in->main_ns);
+    while (sent && h->final_phase[sent - 1]) sent--;
+    if (sent < 2 || from_ns >= in->main_ns) return (struct backlog){0};
+    uint64_t first_ns = h->intended_ns[0], last_ns = h->intended_ns[sent - 1];
+    double due = 0, ended = 0, open = 0, unsent = 0;
+    for (size_t op = 0; op < sent; op++) {
+        bool is_open = h->status[op] == OP_PENDING || h->complete_ns[op] >= in->main_ns;
+        due += h->intended_ns[op] >= from_ns;
+        ended += !is_open && h->complete_ns[op] >= from_ns;
+        open += is_open;
+    }
+    /* Operations were left waiting if the last one started late. They became due at the rate of the others. */
+    uint64_t unsent_from_ns = last_ns > from_ns ? last_ns : from_ns;
+    double per_ns = last_ns > first_ns ? (double)(sent - 1) / (double)(last_ns - first_ns) : 0;
+    if (h->invoke_ns[sent - 1] > last_ns && open == in->clients)
+        unsent = per_ns * (double)(in->main_ns - unsent_from_ns);
+    struct backlog b = {.overloaded = ended < KEEPING_UP * (due + unsent) && due + unsent - ended > 10};
+    if (!b.overloaded || unsent == 0 || ended == 0) return b;
+    /* The target would go on at the same pace, in the order in which the operations became due. */
+    double service_ns = (double)(in->main_ns - from_ns) / ended;
+    double ahead = open + per_ns * (double)(unsent_from_ns - last_ns);
+    b.unsent = unsent;
+    b.first_ns = (double)(in->main_ns - unsent_from_ns) + ahead * service_ns;
+    b.last_ns = (ahead + unsent) * service_ns;
+    return b;
+}
+
+/* Returns a quantile, by nearest rank, of the sorted latencies together with this share of the unsent operations.
+ * The latencies of the unsent operations are spread evenly between those of the first and the last one. */
+static uint64_t backlog_quantile(const struct backlog *b, double share, const uint64_t *sorted, uint64_t count,
+                                 uint64_t permille) {
+    if (b->unsent == 0) return sorted[(count * permille + 999) / 1000 - 1];
+    double unsent = b->unsent * share, rank = ((double)count + unsent) * (double)permille / 1000;
+    double least = fmin(b->first_ns, b->last_ns), most = fmax(b->first_ns, b->last_ns) + 1;
+    uint64_t low = 0, high = (uint64_t)fmin(fmax(most, (double)sorted[count - 1]), 1e18);
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        double part = fmin(1, fmax(0, ((double)middle - least) / (most - least)));
+        if ((double)first_at_or_after(sorted, count, middle + 1) + part * unsent >= rank)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
+}
 
 struct moment { /* an operation begins or ends */
     uint64_t at_ns;

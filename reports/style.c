@@ -1,8 +1,7 @@
-/* The colours of a report, for light and for dark screens, and its style sheet and scripts (page.css, page.js and
- * picture.js, which are part of the program). */
-#include "reports/internal.h"
-
+/* The look that all pages share: the colours for light and dark screens, and the start and end of a page with its
+ * style sheet and scripts (page.css, page.js and picture.js, which are part of the program). */
 #include "base/embedded.h"
+#include "reports/internal.h"
 
 /* Operations are blue, purple and orange after Okabe and Ito (2008), so that they differ for every kind of eye; they
  * also differ in shape or word wherever they appear. */
@@ -31,7 +30,7 @@ const char *palette_curve(uint32_t curve) {
     return palette_light(text_printf("curve%u", curve % CURVES_MAX));
 }
 
-void style_print(struct buffer *out) {
+static void style_print(struct buffer *out) {
     buffer_printf(out, "<style>\n:root{color-scheme:light dark");
     for (size_t i = 0; i < palette_count; i++) buffer_printf(out, ";--%s:%s", palette[i].name, palette[i].light);
     buffer_printf(out, "}\n@media(prefers-color-scheme:dark){:root{");
@@ -40,8 +39,27 @@ void style_print(struct buffer *out) {
     buffer_printf(out, "}}\n%s</style>\n", embedded_find("reports/page.css")->text);
 }
 
-void scripts_print(struct buffer *out) {
-    buffer_printf(out, "<script>\nconst CHART = {left: %d, right: %d, width: %d};\n%s%s</script>\n", CHART_LEFT,
-                  CHART_RIGHT, CHART_WIDTH, embedded_find("reports/page.js")->text,
+void page_open(struct buffer *out, const char *verdict, const char *name) {
+    /* The policy is the second lock: even if a text slipped through as markup, the page could load nothing. */
+    buffer_printf(out,
+                  "<!DOCTYPE html>\n<html lang=en>\n<head>\n<meta charset=utf-8>\n"
+                  "<meta name=viewport content=\"width=device-width, initial-scale=1\">\n"
+                  "<meta http-equiv=Content-Security-Policy content=\"default-src 'none'; "
+                  "style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:\">\n"
+                  "<title>%s \u00b7 %s \u00b7 harrow</title>\n",
+                  html(verdict), html(name));
+    style_print(out);
+    buffer_printf(out, "</head>\n<body>\n");
+}
+
+int page_save(struct buffer *page, const char *path, struct error *e) {
+    buffer_printf(page, "<footer>Written by harrow %s. This page needs no network.</footer>\n</main>\n",
+                  HARROW_VERSION);
+    buffer_printf(page, "<script>\nconst CHART = {left: %d, right: %d, width: %d};\n%s%s</script>\n</body>\n</html>\n",
+                  CHART_LEFT, CHART_RIGHT, CHART_WIDTH, embedded_find("reports/page.js")->text,
                   embedded_find("reports/picture.js")->text);
+    int failed = file_replace(path, page, e);
+    buffer_free(page);
+    texts_free();
+    return failed;
 }

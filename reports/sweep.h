@@ -61,15 +61,3 @@ const char *sweep_panel_name(const struct sweep *s, uint32_t panel);    /* "node
 const char *sweep_cell(const struct compare_row *row, const struct compared_target *t); /* "2.51*" */
 const char *sweep_knee_text(const struct sweep *s, uint32_t panel, uint32_t target);
 bool sweep_is_key_figure(const struct compare_row *row);
-
-struct sweep_plot {
-    const char *name, *title; /* `name` is that of its files, as in struct plot; `title` is plain text, or NULL */
-    struct compare_row row;
-    bool against_throughput; /* the x axis shows the throughput instead of the parameter */
-    uint32_t panel;
-};
-/* Appends a plot to a page, which puts it inside <div class=curves>. If it cannot be drawn, sets `why`; if `why` is
- * already set, does not try. */
-void sweep_plot(struct buffer *page, const struct sweep *s, const struct sweep_plot *plot, const char *folder,
-                struct error *why);
-void sweep_legend(struct buffer *page, const struct sweep *s); /* a paragraph that explains bands and markers */

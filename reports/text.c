@@ -1,9 +1,9 @@
-/* Text on its way out: escaping, numbers for people, and the atomic write of a file.
+/*
+ * Text for people: escaping, numbers, operations, and the atomic write of a file.
  *
  * Escaping decodes UTF-8 strictly. What a reader could not see or would be fooled by (control characters, bidirectional
- * overrides, broken bytes), and what XML forbids, is replaced by a visible sign. */
-#include "reports/internal.h"
-
+ * overrides, broken bytes), and what XML forbids, is replaced by a visible sign.
+ */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,7 +12,9 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "reports/console.h"
+#include "reports/internal.h"
 
 #define REPLACEMENT 0xFFFDu
 
@@ -175,23 +177,99 @@ const char *fault_colour(const struct history *h, const struct fault_record *f) 
     return good ? (const char *)text.data : "#8a94a3";
 }
 
+const char *node_name(uint8_t node) {
+    return node == NODE_NONE ? "\u2014" : text_printf("n%u", node + 1u);
+}
+
+struct value op_micros(const struct history *h, uint32_t op) {
+    bool read = h->status[op] == OP_OK && h->result[op].kind == VALUE_LIST;
+    struct value list = read ? h->result[op] : h->argument[op];
+    return h->f[op] == OP_TXN && list.kind == VALUE_LIST ? list : VALUE_OF_NIL;
+}
+
+typedef void value_printer(const struct history *h, struct value v, struct buffer *out);
+
+/* Reads of a growing list differ at their ends. Printing all of each would take quadratic time. */
+static void value_print_briefly(const struct history *h, struct value v, struct buffer *out) {
+    enum { HEAD = 2, TAIL = 6 };
+    if (v.kind != VALUE_LIST || v.size <= 2 * (HEAD + TAIL)) {
+        history_value_print(h, v, out);
+        return;
+    }
+    for (uint32_t i = 0; i < v.size; i++) {
+        if (i == HEAD) {
+            buffer_printf(out, ",\u2026 %u more \u2026", v.size - HEAD - TAIL);
+            i = v.size - TAIL;
+        }
+        buffer_printf(out, i ? "," : "[");
+        value_print_briefly(h, h->pool[v.first + i], out);
+    }
+    buffer_printf(out, "]");
+}
+
+static void micro_print_with(value_printer *print, const struct history *h, struct value micro, struct buffer *out) {
+    for (uint32_t i = 0; micro.kind == VALUE_LIST && i < micro.size; i++) {
+        struct value v = h->pool[micro.first + i];
+        if (i) buffer_printf(out, " ");
+        if (v.kind == VALUE_STRING && i < 2) {
+            struct bytes text = history_text_bytes(h, v.string);
+            buffer_append(out, text.data, text.size);
+        } else {
+            print(h, v, out);
+        }
+    }
+}
+
+void micro_print(const struct history *h, struct value micro, struct buffer *out) {
+    micro_print_with(history_value_print, h, micro, out);
+}
+
+static void op_print_with(value_printer *print, const struct history *h, uint32_t op, struct buffer *out) {
+    struct value micros = op_micros(h, op), argument = h->argument[op], result = h->result[op];
+    for (uint32_t i = 0; i < micros.size; i++) {
+        if (i) buffer_printf(out, "; ");
+        micro_print_with(print, h, h->pool[micros.first + i], out);
+    }
+    if (micros.size) return;
+    buffer_printf(out, "%s", history_function_name(h, h->f[op]));
+    if (h->key[op] != NO_STRING) {
+        struct bytes key = history_text_bytes(h, h->key[op]);
+        buffer_printf(out, " ");
+        buffer_append(out, key.data, key.size);
+    }
+    if (argument.kind != VALUE_NIL) {
+        buffer_printf(out, " ");
+        print(h, argument, out);
+    }
+    bool read_nothing = h->status[op] == OP_OK && argument.kind == VALUE_NIL && h->f[op] != OP_DELETE;
+    if (result.kind != VALUE_NIL || read_nothing) {
+        buffer_printf(out, " \u2192 ");
+        print(h, result, out);
+    }
+}
+
+void op_print(const struct history *h, uint32_t op, struct buffer *out) {
+    op_print_with(history_value_print, h, op, out);
+}
+
+void op_print_briefly(const struct history *h, uint32_t op, struct buffer *out) {
+    op_print_with(value_print_briefly, h, op, out);
+}
+
+struct bytes op_text(const struct history *h, uint32_t op) {
+    struct buffer text = {0};
+    op_print(h, op, &text);
+    return text_keep(&text);
+}
+
 int file_replace(const char *path, const struct buffer *content, struct error *e) {
     struct stat there;
     bool as_it_is = lstat(path, &there) == 0 && !S_ISREG(there.st_mode); /* a device, a pipe, a link */
     /* The pid alone is not unique, because a run may have its own PID namespace. */
     char *beside = as_it_is ? xstrdup(path) : xformat("%s.%d-%" PRIu64 ".tmp", path, getpid(), monotonic_ns());
-    FILE *file = fopen(beside, "we");
-    bool written = file && fwrite(content->data, 1, content->size, file) == content->size && fflush(file) == 0;
-    int reason = errno;
-    if (file && fclose(file) && written) {
-        written = false;
-        reason = errno;
-    }
-    if (written && !as_it_is && rename(beside, path)) {
-        written = false;
-        reason = errno;
-    }
-    if (file && !written && !as_it_is) unlink(beside);
+    int failed = file_write(beside, bytes_of(content->data, content->size)) || (!as_it_is && rename(beside, path));
+    if (failed) failed = error_set(e, "cannot write %s: %s", path, strerror(errno));
+    if (failed && !as_it_is) unlink(beside);
     free(beside);
-    return written ? 0 : error_set(e, "cannot write %s: %s", path, strerror(reason));
+    return failed;
 }

@@ -1,5 +1,5 @@
 /* The section "Timeline": its controls, its panels from top to bottom, and the data and scripts that draw them. */
-#include "reports/timeline.h"
+#include "reports/internal.h"
 
 #include "base/embedded.h"
 #include "base/json.h"
@@ -28,25 +28,6 @@ void timeline_array(struct timeline *t, const char *name, struct buffer *element
     if (elements->size) buffer_append(&t->data, elements->data, elements->size - 1);
     buffer_printf(&t->data, "],\n");
     buffer_free(elements);
-}
-
-void bars_add(struct bars *b, const struct view *v, const char *row, struct span when, const char *colour,
-              const char *text) {
-    if (!is_shown(v, when.start_ns, when.end_ns)) return;
-    if (b->json.size > TIMELINE_BARS_BYTES_MAX) {
-        b->left_out++;
-        return;
-    }
-    buffer_printf(&b->json, "[\"%s\",%lu,%lu,\"%s\",", row, microseconds(when.start_ns), microseconds(when.end_ns),
-                  colour);
-    script_string(&b->json, bytes_str(text), VALUE_BYTES_MAX);
-    buffer_printf(&b->json, "],");
-}
-
-void bars_finish(struct bars *b, struct timeline *t, const char *name) {
-    timeline_array(t, name, &b->json);
-    if (b->left_out)
-        timeline_note_cut(t, t->out, text_printf("The last %s bars did not fit.", count_text(b->left_out)));
 }
 
 static void spans_add(struct timeline *t, const char *name, const struct span *spans, uint32_t count) {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "history/logs.h"
-#include "reports/timeline.h"
+#include "reports/internal.h"
 
 #define OFFENDING_MAX 500u
 #define NEAR_OPS 100u       /* on each side of the failure; their texts are not shortened to save room */

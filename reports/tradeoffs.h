@@ -1,5 +1,4 @@
-/* The questions that one asks when choosing a protocol, each answered by a few figures from comparisons (compare.h).
- * tradeoffs.c writes the answers as text, and tradeoffs_page.c as a page. */
+/* The questions that one asks when choosing a protocol, each answered by a few figures from comparisons (compare.h). */
 #pragma once
 
 #include "reports/compare.h"

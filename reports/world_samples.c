@@ -62,12 +62,6 @@ void late_collect(struct view *v) {
     bands_join(v);
 }
 
-void late_free(struct view *v) {
-    free(v->late);
-    v->late = NULL;
-    v->late_count = 0;
-}
-
 static int by_lateness(const void *left, const void *right) {
     const struct late *a = left, *b = right;
     return a->late_ns > b->late_ns ? -1 : a->late_ns < b->late_ns ? 1 : order_u64(left, right);

@@ -1,17 +1,20 @@
 /* The latency report: percentiles of some runs as a whole, over time, and around each fault; for all operations, for
  * each kind and for each region. An operation belongs to the time at which it was due, and its latency counts from
  * then. So a stall shows where it began, and delayed operations are not omitted. */
-#include "reports/internal.h"
-
+#include <math.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "reports/internal.h"
 
 #define INTERVALS_MAX 120u
 #define FAULTS_SHOWN_MAX 40u /* on the page; the CSV has all */
 #define ALL UINT32_MAX
+
+#define OVERLAY_INTERVALS_MAX 60u
+#define STEPS_PER_NINE 16
 
 static const struct {
     uint32_t permille;
@@ -113,38 +116,41 @@ static const char *cell(const struct picked *p, size_t rank) {
     return p->ok ? html_duration(p->ns[rank]) : "\u2013";
 }
 
+static void table_open(struct buffer *page) {
+    buffer_printf(page, "<table><thead><tr><th></th><th class=r>answered</th><th class=r>not answered</th>");
+    for (size_t r = 0; r < RANKS; r++) buffer_printf(page, "<th class=r>%s</th>", ranks[r].name);
+    buffer_printf(page, "</tr></thead><tbody>\n");
+}
+
+static void row_print(struct buffer *page, const char *name_html, struct picked p) {
+    buffer_printf(page, "<tr><td class=k>%s</td><td class=r>%s</td><td class=r>%s</td>", name_html, count_text(p.ok),
+                  count_text(p.not_ok));
+    for (size_t r = 0; r < RANKS; r++) buffer_printf(page, "<td class=r>%s</td>", cell(&p, r));
+    buffer_printf(page, "</tr>\n");
+}
+
 static void whole_run(struct work *w) {
-    buffer_printf(
-        &w->page,
-        "<h3>The whole run</h3><table><thead><tr><th></th><th class=r>answered</th><th class=r>not answered</th>");
-    for (size_t r = 0; r < RANKS; r++) buffer_printf(&w->page, "<th class=r>%s</th>", ranks[r].name);
-    buffer_printf(&w->page, "</tr></thead><tbody>\n");
-    for (const struct group *g = w->groups; g < w->groups + w->groups_count; g++) {
-        struct picked p = pick(w, g, (struct span){0, w->view.end_ns + 1}, "run", ALL);
-        buffer_printf(&w->page, "<tr><td class=k>%s</td><td class=r>%s</td><td class=r>%s</td>", html(g->name),
-                      count_text(p.ok), count_text(p.not_ok));
-        for (size_t r = 0; r < RANKS; r++) buffer_printf(&w->page, "<td class=r>%s</td>", cell(&p, r));
-        buffer_printf(&w->page, "</tr>\n");
-    }
+    buffer_printf(&w->page, "<h3>The whole run</h3>");
+    table_open(&w->page);
+    for (const struct group *g = w->groups; g < w->groups + w->groups_count; g++)
+        row_print(&w->page, html(g->name), pick(w, g, (struct span){0, w->view.end_ns + 1}, "run", ALL));
     buffer_printf(&w->page, "</tbody></table>\n");
 }
 
+static const char *image_links(const struct plot *p) {
+    return text_printf("<a href=\"%s.png\">PNG</a>, <a href=\"%s.svg\">SVG</a>", p->name, p->name);
+}
+
 static void draw(struct work *w, const struct group *g, struct plot *p) {
-    struct buffer svg = {0};
     for (uint32_t r = RANKS; r-- > 0;)
         plot_curve(p,
                    text_printf("\"%s.dat\" using 1:%u with linespoints pt 7 ps 0.2 lw 1.5 lc rgb \"%s\" title \"%s\"",
                                p->name, r + 2, palette_curve(r), ranks[r].name));
     plot_time_axis(p, &w->view);
     plot_latency_axis(p, 'y');
-    plot_draw(w->folder, 0, w->view.end_ns, p, &svg, &w->why);
-    plot_print(
-        &w->page, &svg,
-        text_printf(
-            "Over time: %s <small>faults are shaded; <a href=\"%s.png\">PNG</a>, <a href=\"%s.svg\">SVG</a></small>",
-            html(g->name), p->name, p->name),
-        &w->why);
-    buffer_free(&svg);
+    plot_show(&w->page, w->folder, p,
+              text_printf("Over time: %s <small>faults are shaded; %s</small>", html(g->name), image_links(p)),
+              &w->why);
 }
 
 static void over_time(struct work *w, const struct group *g) {
@@ -219,6 +225,111 @@ static int add_run(struct work *w, const struct report_input *in, struct error *
     return file_replace(text_printf("%s/run%zu.hlog", w->folder, w->number), &w->log, e);
 }
 
+struct overlay {
+    struct plot ranks, over_time;
+    uint64_t end_ns, step_ns;
+    size_t most; /* operations of one run */
+};
+
+/* Returns the sorted latencies of the answered operations that were due in `when`. The caller frees them. */
+static uint64_t *latencies_of(const struct history *h, struct span when, size_t *count) {
+    uint64_t *ns = xmalloc((h->count + (size_t)1) * sizeof *ns);
+    *count = 0;
+    for (uint32_t op = 0; op < h->count; op++)
+        if (!h->final_phase[op] && h->intended_ns[op] >= when.start_ns && h->intended_ns[op] < when.end_ns &&
+            history_answered(h, op))
+            ns[(*count)++] = h->complete_ns[op] - h->intended_ns[op];
+    qsort(ns, *count, sizeof *ns, order_u64);
+    return ns;
+}
+
+static uint64_t at_share(const uint64_t *sorted, size_t count, double share) {
+    return sorted[(size_t)fmax(1, ceil(share * (double)count - 1e-9)) - 1];
+}
+
+static uint64_t main_end_ns(const struct history *h) {
+    uint32_t op = h->count;
+    while (op && h->final_phase[op - 1]) op--;
+    return op ? h->invoke_ns[op - 1] + 1 : 1;
+}
+
+static void add_curve(struct plot *p, uint32_t number, const char *name) {
+    buffer_printf(&p->data, "NaN NaN\n\n\n"); /* a block is never empty */
+    plot_curve(p, text_printf("\"%s.dat\" index %u with lines lw 1.8 lc rgb \"%s\" title \"%s\"", p->name, number,
+                              palette_curve(number), plot_name(name)));
+}
+
+static void add_curves(struct overlay *o, const struct history *h, const uint64_t *sorted, size_t count) {
+    for (int step = 1; count && pow(10, (double)(step - 1) / STEPS_PER_NINE) <= (double)count; step++) {
+        double one_in = pow(10, (double)step / STEPS_PER_NINE);
+        buffer_printf(&o->ranks.data, "%.6g %.6g\n", one_in,
+                      plot_ms(&o->ranks, at_share(sorted, count, 1 - 1 / one_in)));
+    }
+    if (count > o->most) o->most = count;
+    for (uint64_t at_ns = 0; at_ns < o->end_ns; at_ns += o->step_ns) {
+        uint64_t *part = latencies_of(h, (struct span){at_ns, at_ns + o->step_ns}, &count);
+        buffer_printf(&o->over_time.data, count ? "%.6f %.6g\n" : "%.6f NaN\n", seconds(at_ns + o->step_ns / 2),
+                      count ? plot_ms(&o->over_time, at_share(part, count, 0.99)) : 0);
+        free(part);
+    }
+}
+
+static void overlay_add_run(struct buffer *page, struct overlay *o, const struct report_input *in, uint32_t number) {
+    const struct history *h = in->history;
+    const char *name = text_printf("%u %s", number + 1, in->run->target);
+    uint64_t start_ns = history_start_ns(h, main_end_ns(h));
+    size_t count, due = 0;
+    uint64_t *sorted = latencies_of(h, (struct span){start_ns, UINT64_MAX}, &count);
+    for (uint32_t op = 0; op < h->count; op++) due += !h->final_phase[op] && h->intended_ns[op] >= start_ns;
+    struct picked p = {count, due - count};
+    for (size_t r = 0; count && r < RANKS; r++) p.ns[r] = at_share(sorted, count, ranks[r].permille / 1000.0);
+    row_print(page,
+              text_printf("%s <span class=quiet>%s, %s world, seed %lu</span>", html(name), html(in->run->scenario),
+                          html(in->run->world), in->run->seed),
+              p);
+    if (number < CURVES_MAX) {
+        add_curves(o, h, sorted, count);
+        add_curve(&o->ranks, number, name);
+        add_curve(&o->over_time, number, name);
+    }
+    free(sorted);
+}
+
+static void overlay_draw(struct work *w, struct plot *p, const char *title) {
+    plot_latency_axis(p, 'y');
+    plot_show(&w->page, w->folder, p, text_printf("%s <small>%s</small>", title, image_links(p)), &w->why);
+}
+
+/* The first section of a report with several runs: all of them in one table and on the same axes. */
+static void section_overlay(struct work *w, const struct report_input *runs, size_t count) {
+    struct buffer *page = &w->page;
+    struct overlay o = {{"runs_percentiles", 300, .png = true}, {"runs_p99", 260, .over_time = true, .png = true}};
+    for (size_t i = 0; i < count; i++)
+        if (main_end_ns(runs[i].history) > o.end_ns) o.end_ns = main_end_ns(runs[i].history);
+    o.over_time.when.end_ns = o.end_ns;
+    o.step_ns = nice_step(o.end_ns, OVERLAY_INTERVALS_MAX);
+    buffer_printf(&o.ranks.data, "# 1/(1-quantile) latency_ms, one block per run\n");
+    buffer_printf(&o.over_time.data, "# middle_s p99_ms, one block per run\n");
+    buffer_printf(page, "<section id=overlay><h2>All runs <small>the table and the percentiles leave out the start of "
+                        "each run</small></h2><div class=wide>");
+    table_open(page);
+    for (uint32_t i = 0; i < count; i++) overlay_add_run(page, &o, &runs[i], i);
+    buffer_printf(page, "</tbody></table></div>\n");
+    if (count > CURVES_MAX) buffer_printf(page, "<p class=note>The plots show the first %u runs.</p>\n", CURVES_MAX);
+    buffer_printf(&o.ranks.settings,
+                  "set logscale x\nset xrange [1:%zu]\nset xtics (\"p50\" 2, \"p90\" 10, \"p99\" 100, \"p99.9\" 1000, "
+                  "\"p99.99\" 10000, \"p99.999\" 100000)\n",
+                  o.most + 10);
+    buffer_printf(&o.over_time.settings, "set xrange [0:%.9f]\nset xtics format \"%%g s\"\n", seconds(o.end_ns));
+    if (o.most) {
+        overlay_draw(w, &o.ranks, "Latency by percentile");
+        overlay_draw(w, &o.over_time, "p99 over time");
+    }
+    plot_free(&o.ranks);
+    plot_free(&o.over_time);
+    buffer_printf(page, "</section>\n");
+}
+
 int report_latency(const struct report_input *runs, size_t count, struct error *warning, struct error *e) {
     struct work w = {.folder = runs->folder};
     int failed = 0;
@@ -229,11 +340,11 @@ int report_latency(const struct report_input *runs, size_t count, struct error *
     buffer_printf(&w.page,
                   "<main><h1>Latency</h1><p>From the time at which an operation was due until it was answered. "
                   "All figures are in <a href=\"latency.csv\">latency.csv</a>.</p>\n");
-    if (count > 1) section_overlay(&w.page, runs, count, &w.why);
+    if (count > 1) section_overlay(&w, runs, count);
     while (w.number < count && !failed) failed = add_run(&w, &runs[w.number++], e);
     if (*w.why.text) error_set(warning, "plots are missing: %.300s", w.why.text);
     failed = failed || file_replace(text_printf("%s/latency.csv", w.folder), &w.csv, e);
-    failed |= page_save(&w.page, w.folder, "latency.html", e);
+    failed |= page_save(&w.page, text_printf("%s/latency.html", w.folder), e);
     void *const owned[] = {w.csv.data, w.log.data, w.ops, w.due_ns, w.sorted, w.groups};
     for (size_t i = 0; i < sizeof owned / sizeof *owned; i++) free(owned[i]);
     return failed;

@@ -1,16 +1,55 @@
-/* The top of the page: the banner with verdict, reason and replay command; what was run; and the table of checks. */
+/* The page of one run. Its sections come in the order in which a person asks: did it hold, what broke, when, under
+ * which faults, and only then everything else. This file has the banner, the checks, the facts, the latencies, the
+ * scenario's source and the links to other files. */
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/json.h"
 #include "history/failures.h"
 #include "reports/internal.h"
 
-#include <inttypes.h>
-#include <jansson.h>
-#include <stdlib.h>
-
-#include "base/json.h"
+/* A window wider than this share of the run would mark everything, and so nothing. */
+#define WINDOW_PERCENT_MAX 40u
 
 #define OPTIONS_MAX 40u
 #define DURING_MAX 6u
 #define DETAIL_BYTES_MAX 2000u
+
+static void marks_collect(struct view *v) {
+    v->window.start_ns = UINT64_MAX;
+    for (uint32_t i = 0; i < v->culprit->ops_count; i++) {
+        uint32_t op = v->culprit->ops[i];
+        if (op >= v->h->count) continue;
+        uint64_t start = v->h->invoke_ns[op], end = v->h->complete_ns[op] == UINT64_MAX ? start : v->h->complete_ns[op];
+        if (v->marks_count < LANE_OPS_MAX) v->marks[v->marks_count++] = (struct span){start, end};
+        if (start < v->window.start_ns) v->window.start_ns = start;
+        if (end > v->window.end_ns) v->window.end_ns = end;
+    }
+    v->has_window = v->marks_count > 0;
+    if (!v->has_window || (v->window.end_ns - v->window.start_ns) / WINDOW_PERCENT_MAX > v->end_ns / 100) return;
+    v->marks[0] = v->window;
+    v->marks_count = 1;
+}
+
+void view_init(struct view *v, const struct report_input *in) {
+    *v = (struct view){.in = in, .run = in->run, .h = in->history, .end_ns = history_end_ns(in->history)};
+    for (size_t i = 0; i < in->checks_count; i++) {
+        const struct check_result *c = &in->checks[i];
+        if (c->verdict != VERDICT_VALID && (!v->culprit || c->verdict > v->culprit->verdict)) v->culprit = c;
+    }
+    if (v->culprit) marks_collect(v);
+    explanation_load(v);
+    v->shown = in->span.end_ns ? in->span : (struct span){0, v->end_ns};
+    late_collect(v);
+}
+
+void view_free(struct view *v) {
+    free(v->late);
+    json_decref(v->explanation);
+}
 
 static const struct outcome {
     const char *verdict, *title, *sign; /* sign: a path in SVG */
@@ -20,7 +59,7 @@ static const struct outcome {
     {"unknown", "Unknown", "M11 11.5a4 4 0 1 1 5.5 3.7c-1 .5-1.5 1.2-1.5 2.3M15 22v.1"},
 };
 
-static const char *detail(const char *text) {
+static const char *detail_html(const char *text) {
     return html_clip(bytes_str(text_or(text, "")), DETAIL_BYTES_MAX);
 }
 
@@ -46,16 +85,16 @@ static void banner_during(struct buffer *out, const struct view *v) {
                   count ? text_printf("under: <b>%s</b>%s", list, more) : "while no fault was active.");
 }
 
-void section_banner(struct buffer *out, const struct view *v) {
+static void section_banner(struct buffer *out, const struct view *v) {
     const struct run_info *run = v->run;
     const struct outcome *o = outcomes;
     while (o->sign != outcomes[2].sign && strcmp(o->verdict, text_or(run->verdict, "")) != 0) o++;
     const char *why = *o->verdict == 'v' ? "Every check passed." : "No reason was recorded.";
     if (text_or(run->detail, NULL))
-        why = detail(run->detail);
+        why = detail_html(run->detail);
     else if (v->culprit)
         why = text_printf("%s: %s", html(v->culprit->name),
-                          detail(text_or(v->culprit->detail, verdict_name(v->culprit->verdict))));
+                          detail_html(text_or(v->culprit->detail, verdict_name(v->culprit->verdict))));
     buffer_printf(out,
                   "<header class=\"banner %s\"><div class=inside>\n<p class=over>harrow \u00b7 %s \u00b7 %s</p>\n<h1>"
                   "<svg viewBox=\"0 0 30 30\" fill=none stroke=#fff stroke-width=3 stroke-linecap=round "
@@ -161,7 +200,7 @@ static void ops_share(struct buffer *out, const struct history *h) {
     failures_free(&why);
 }
 
-void section_facts(struct buffer *out, const struct view *v) {
+static void section_facts(struct buffer *out, const struct view *v) {
     const struct run_info *run = v->run;
     json_t *options = json_loads(text_or(run->options_json, "{}"), 0, NULL);
     buffer_printf(out, "<section id=run><h2>What was run</h2>\n");
@@ -190,7 +229,7 @@ void section_facts(struct buffer *out, const struct view *v) {
     buffer_printf(out, "</section>\n");
 }
 
-void section_checks(struct buffer *out, const struct view *v) {
+static void section_checks(struct buffer *out, const struct view *v) {
     buffer_printf(out, "<section id=checks><h2>Checks</h2>\n");
     if (v->in->checks_count == 0) {
         buffer_printf(out, "<p class=missing>No check was run, so there is no verdict.</p></section>\n");
@@ -204,10 +243,154 @@ void section_checks(struct buffer *out, const struct view *v) {
         buffer_printf(out,
                       "<tr><td class=t><span class=\"chip %s\">%s</span></td><td class=\"k t\">%s</td><td>%s</td>"
                       "</tr>\n",
-                      verdict, verdict, html_value(text_or(c->name, "unnamed")), detail(c->detail));
+                      verdict, verdict, html_value(text_or(c->name, "unnamed")), detail_html(c->detail));
     }
     buffer_printf(out, "</tbody></table>\n");
     if (v->in->checks_count > CHECK_ROWS_MAX)
         buffer_printf(out, "<p class=more>and %zu more checks</p>\n", v->in->checks_count - CHECK_ROWS_MAX);
     buffer_printf(out, "</section>\n");
+}
+
+static void latency_row(struct buffer *out, const char *name, struct quantiles q) {
+    const uint64_t figures[] = {q.mean_ns, q.p50_ns, q.p90_ns, q.p99_ns, q.p999_ns, q.max_ns};
+    buffer_printf(out, "<tr><td class=k>%s</td><td class=r>%s</td>", html_value(name), count_text(q.count));
+    for (size_t i = 0; i < sizeof figures / sizeof *figures; i++)
+        buffer_printf(out, "<td class=r>%s</td>", duration_text(figures[i]));
+    buffer_printf(out, "</tr>\n");
+}
+
+static void section_latency(struct buffer *out, const struct view *v, const struct plots *p) {
+    const struct history *h = v->h;
+    buffer_printf(out, "<section id=latency><h2>Latency by operation<small>successful operations, measured from the "
+                       "time when each was due</small></h2>\n");
+    struct quantiles all = history_latency(h, UINT16_MAX);
+    if (all.count == 0) {
+        buffer_printf(out, "<p class=missing>No operation succeeded.</p></section>\n");
+        return;
+    }
+    buffer_printf(out, "<div class=wide><table><thead><tr><th>operation</th><th class=r>count</th><th class=r>mean</th>"
+                       "<th class=r>p50</th><th class=r>p90</th><th class=r>p99</th><th class=r>p99.9</th>"
+                       "<th class=r>max</th></tr></thead><tbody>\n");
+    uint32_t shown = 0;
+    for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count && shown < FUNCTION_ROWS_MAX; f++) {
+        struct quantiles q = history_latency(h, (uint16_t)f);
+        if (q.count == 0) continue;
+        latency_row(out, history_function_name(h, (uint16_t)f), q);
+        shown++;
+    }
+    if (shown > 1) latency_row(out, "all", all);
+    buffer_printf(out, "</tbody></table></div>\n");
+    if (p->quantiles.size) {
+        buffer_printf(out, "<h3>By quantile<small>the scale is logarithmic towards 100 %%</small></h3>");
+        buffer_append(out, p->quantiles.data, p->quantiles.size);
+    }
+    buffer_printf(out, "</section>\n");
+}
+
+static void section_source(struct buffer *out, const struct view *v) {
+    const char *source = text_or(v->run->scenario_text, ""), *path = v->run->scenario_path;
+    size_t at = 0, total = strlen(source);
+    if (total == 0) return;
+    buffer_printf(out,
+                  "<section id=scenario><details><summary>The scenario <small class=quiet>%s</small></summary>"
+                  "<pre class=source>",
+                  html_value(path));
+    while (at < total && at < SOURCE_BYTES_MAX) {
+        struct bytes line = bytes_of(source + at, strcspn(source + at, "\n"));
+        /* An empty line keeps its height. */
+        buffer_printf(out, "<span>%s</span>", line.size ? html_clip(line, TEXT_BYTES_MAX) : "&#8203;");
+        at += line.size + 1;
+    }
+    buffer_printf(out, "</pre>");
+    if (at < total) buffer_printf(out, "<p class=more>and %zu more bytes</p>", total - at);
+    buffer_printf(out, "</details></section>\n");
+}
+
+static int visible(const struct dirent *entry) {
+    const char *name = entry->d_name;
+    size_t size = strlen(name);
+    return name[0] != '.' && strcmp(name, "report.html") != 0 && !(size > 4 && strcmp(name + size - 4, ".tmp") == 0);
+}
+
+static const char *link_to(const char *name) {
+    struct buffer out = {0};
+    for (; *name; name++) {
+        bool plain = (*name >= 'a' && *name <= 'z') || (*name >= 'A' && *name <= 'Z') ||
+                     (*name >= '0' && *name <= '9') || strchr("-_.~", *name);
+        buffer_printf(&out, plain ? "%c" : "%%%02X", (unsigned char)*name);
+    }
+    return (const char *)text_keep(&out).data;
+}
+
+static void file_link(struct buffer *out, const char *folder, const char *name) {
+    static const char *const units[] = {"bytes", "KiB", "MiB"};
+    struct stat about;
+    if (stat(text_printf("%s/%s", folder, name), &about) || !(S_ISREG(about.st_mode) || S_ISDIR(about.st_mode))) return;
+    double size = (double)about.st_size;
+    size_t unit = 0;
+    for (; size >= 1024 && unit < 2; unit++) size /= 1024;
+    buffer_printf(out, "<li><a href=\"./%s\">%s</a>", link_to(name), html(name));
+    if (S_ISREG(about.st_mode)) buffer_printf(out, "<small>%.*f %s</small>", unit ? 1 : 0, size, units[unit]);
+    buffer_printf(out, "</li>\n");
+}
+
+static void section_files(struct buffer *out, const struct view *v) {
+    struct dirent **entries = NULL;
+    int count = scandir(v->in->folder, &entries, visible, alphasort);
+    if (count > 0) {
+        buffer_printf(out, "<section id=files><h2>Files of this run</h2><ul class=files>\n");
+        for (int i = 0; i < count && (uint32_t)i < FILES_MAX; i++) file_link(out, v->in->folder, entries[i]->d_name);
+        buffer_printf(out, "</ul>");
+        if ((uint32_t)count > FILES_MAX)
+            buffer_printf(out, "<p class=more>and %u more files</p>", (uint32_t)count - FILES_MAX);
+        buffer_printf(out, "</section>\n");
+    }
+    for (int i = 0; i < count; i++) free(entries[i]);
+    free(entries);
+}
+
+static void page_print(struct buffer *out, const struct view *v, const struct plots *p) {
+    page_open(out, text_or(v->run->verdict, "unknown"), v->run->scenario);
+    section_banner(out, v);
+    buffer_printf(out, "<main>\n");
+    if (v->in->span.end_ns) {
+        section_timeline(out, v, p);
+        return;
+    }
+    section_opening(out, v);
+    section_failures(out, v);
+    section_explanation(out, v);
+    section_timeline(out, v, p);
+    section_checks(out, v);
+    section_facts(out, v);
+    section_lost_files(out, v);
+    section_findings(out, v);
+    section_late(out, v);
+    section_latency(out, v, p);
+    section_links(out, v);
+    section_source(out, v);
+    section_files(out, v);
+}
+
+static int page_write(const struct report_input *in, const char *path, struct error *warning, struct error *e) {
+    struct view v;
+    struct plots plots;
+    struct buffer page = {0};
+    view_init(&v, in);
+    plots_make(&v, &plots);
+    if (plots.why.text[0]) error_set(warning, "plots are missing from %s: %.300s", path, plots.why.text);
+    page_print(&page, &v, &plots);
+    plots_free(&plots);
+    view_free(&v);
+    return page_save(&page, path, e);
+}
+
+int report_html(const struct report_input *in, char *path, size_t path_size, struct error *warning, struct error *e) {
+    assert(in->run && in->history && in->folder && path_size > 0);
+    if (warning) warning->text[0] = 0;
+    size_t length = (size_t)snprintf(path, path_size, "%s/report.html", in->folder);
+    int failed = length < path_size ? page_write(in, path, warning, e)
+                                    : error_set(e, "the path %s/report.html is too long", in->folder);
+    if (failed) path[0] = 0;
+    return failed;
 }
