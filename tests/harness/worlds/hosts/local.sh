@@ -17,7 +17,8 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
-cp -r "$harrow" "$tree"/{scenarios,docs/third-party.md} . # an ordinary user may not be able to read the clone
+# An ordinary user may not be able to read the clone.
+cp -r "$harrow" "$tree"/{scenarios,docs/third-party.md,tests/harness/worlds/hosts/deceived-leader.lua} .
 harrow=$temporary/harrow
 scenarios=$temporary/scenarios
 document=$temporary/third-party.md
@@ -284,8 +285,8 @@ check_user() { # name
     grep -hq '"rule_add"' "$store"/leader-isolation-*/switch.jsonl && ok "$who: the switch logged the cut" ||
         not_ok "$who: the switch logged the cut" "$(ls "$store"/*)"
     check_artifacts "$who" "$(ls -d "$store"/leader-isolation-*)" "$store"
-    run run "$scenarios/stale-reads.lua" --world local --mutant raft/leader-reads-locally --no-invariants --seed 1 \
-        --set rate=1000 --time 30 --out "$store" --no-report
+    run run "$temporary/deceived-leader.lua" --world local --mutant raft/leader-reads-locally --no-invariants --seed 1 \
+        --out "$store" --no-report
     expect_status "$who: stale reads of a planted bug are found in the history" 1
 
     # kill -9 in the middle: the outermost process, as an impatient user does.

@@ -19,6 +19,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../../../testbed.bash"
 
 mkdir -m 777 stores
+install -m 644 "$tree/tests/harness/worlds/hosts/deceived-leader.lua" .
 who=$(id -un)
 
 new_store() { store=$(mktemp -u stores/XXXXXX); }
@@ -150,7 +151,7 @@ if [ "$*" = check ]; then make_hosts 2; else make_hosts 5; fi
 for part in "${@:-check}"; do
     case $part in
     check) check_short_run ;;
-    raft) check_target raft stale-reads --mutant raft/leader-reads-locally --no-invariants --set rate=1000 --time 30 ;;
+    raft) check_target raft deceived-leader.lua --mutant raft/leader-reads-locally --no-invariants ;;
     etcd)
         if command -v etcd >/dev/null; then
             check_target etcd leader-isolation --target etcd:reads=serializable --time 20
