@@ -83,6 +83,8 @@ static void on_ready(struct peer *p, const struct link_message *m) {
     free(p->folder);
     p->folder = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
     h->capabilities &= (uint32_t)message_number(m, "capabilities");
+    if (~h->capabilities & FAULT_FUSE)
+        h->user.world->no_fuse = "a host lacks it; `harrow doctor --hosts` names the host and the cure";
     const char *shortage = json_string_at(m->json, "shortage");
     if (shortage && *shortage) fprintf(stderr, "harrow: host %s: %s\n", p->name, shortage);
 }
@@ -305,6 +307,7 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     requests_install(&r->ops);
     h->ops = &r->ops;
     h->capabilities = UINT32_MAX; /* what all agents can do */
+    user->world->no_fuse = NULL;  /* the controller has no disks */
     uv_timer_init(local_loop(h), &r->tick);
     r->tick.data = r;
     if (start_agents(r, e) == 0 && files_open(r, e) == 0) return h;
