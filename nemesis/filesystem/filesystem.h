@@ -55,6 +55,7 @@ void filesystem_writeback_tick(struct filesystem *f);
 /* Cuts the power: running and later syncs fail with EIO and make nothing durable. Call it before killing the processes,
  * because a process that is killed in a sync dies only when the sync returns. */
 void filesystem_power_off(struct filesystem *f);
+bool filesystem_is_off(struct filesystem *f);
 /* Applies the power loss to unsynced changes, drops the page cache, and restores power. All processes with open files
  * there must be dead. */
 int filesystem_power_loss(struct filesystem *f, struct disk_crash fate, struct error *e);

@@ -203,6 +203,13 @@ void filesystem_power_off(struct filesystem *f) {
     pthread_mutex_unlock(&f->state);
 }
 
+bool filesystem_is_off(struct filesystem *f) {
+    pthread_mutex_lock(&f->state);
+    bool off = f->stopping;
+    pthread_mutex_unlock(&f->state);
+    return off;
+}
+
 int filesystem_power_loss(struct filesystem *f, struct disk_crash fate, struct error *e) {
     filesystem_power_off(f);
     mapped_store_all(f);

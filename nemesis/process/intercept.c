@@ -122,6 +122,8 @@ static void send_answer(struct syncs *s, struct call *c) {
     s->response->error = failed && c->can_fail ? -EIO : 0;
     s->response->flags = c->answer == ANSWER_CONTINUE ? SECCOMP_USER_NOTIF_FLAG_CONTINUE : 0;
     free(c);
+    /* sync cannot report that the power is off. Its caller would acknowledge a lost write before it is killed. */
+    if (failed && s->filesystem && filesystem_is_off(s->filesystem)) return;
     seccomp_notify_respond(s->listener, s->response);
 }
 

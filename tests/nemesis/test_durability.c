@@ -1,5 +1,8 @@
 /* Tests what the syncs and the writeback of the FUSE file system make durable, and its list of lost files. */
 /* Tier: check real-time no-valgrind */
+#include <poll.h>
+
+#include "nemesis/process/process.h"
 #include "tests/nemesis/mounted.h"
 #include "tests/support.h"
 
@@ -68,6 +71,28 @@ static void a_write_with_o_dsync_syncs_only_its_own_pages(void **state) {
     assert_string_equal(data, "");
     assert_string_equal(data + 8192, "yz");
     free(data);
+    teardown(&p);
+}
+
+static void sync_does_not_return_while_the_power_is_off(void **state) {
+    if (process_syncs_unavailable()) skip_because(process_syncs_unavailable());
+    struct place p;
+    struct error e;
+    setup(&p);
+    for (int off = 0; off <= 1; off++) {
+        if (off) filesystem_power_off(p.f);
+        struct process_options o = {.argv = (const char *const[]){"sync", NULL},
+                                    .output = -1,
+                                    .network = -1,
+                                    .pass = -1,
+                                    .watch_syncs = true,
+                                    .filesystem = p.f};
+        struct process *caller = process_start(&o, &e);
+        assert_non_null(caller);
+        struct pollfd ended = {.fd = process_fd(caller), .events = POLLIN};
+        assert_int_equal(poll(&ended, 1, off ? 500 : -1), !off);
+        process_free(caller);
+    }
     teardown(&p);
 }
 
@@ -231,6 +256,7 @@ int main(void) {
         cmocka_unit_test(a_power_loss_lists_the_files_that_it_changed),
         cmocka_unit_test(a_sync_covers_only_what_was_written_before_it_began),
         cmocka_unit_test(a_write_with_o_dsync_syncs_only_its_own_pages),
+        cmocka_unit_test(sync_does_not_return_while_the_power_is_off),
         cmocka_unit_test(it_does_not_matter_when_linux_writes_mapped_pages),
         cmocka_unit_test(writeback_makes_old_changes_durable),
         cmocka_unit_test(with_folder_sync_a_name_needs_a_sync_of_its_own_folder),
