@@ -96,6 +96,7 @@ build_raft_service() {
     GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=${GOCACHE:-$temporary/cache} \
         go build -o bin/raft-kv "$tree/docs/examples/raft-kv.go" || not_ok "raft-kv builds"
     PATH=$PWD/bin:$PATH
+    HARROW_DOCTOR=$temporary/doctor-with-raft-kv.txt # the earlier report does not know the service
 }
 
 [ $# -gt 0 ] || set -- consul etcd hashicorp-raft kubernetes redis-sentinel serf vault
