@@ -43,8 +43,8 @@ void sort_u64(uint64_t *values, size_t count) {
 
 uint32_t rounds(uint32_t full) {
     if (getenv("HARROW_TEST_LONG")) return 20 * full;
-    if (getenv("HARROW_TEST_FULL")) return full;
-    return getenv("HARROW_TEST_QUICK") ? full / 20 + 1 : full / 2;
+    if (getenv("HARROW_TEST_QUICK")) return full / 20 + 1;
+    return getenv("HARROW_TEST_FULL") ? full : full / 2;
 }
 
 int refuse_close_range(void) {
