@@ -16,6 +16,8 @@ reports   history checkers base
 harness   base history checkers nemesis targets reports
 tests     base history checkers nemesis targets reports harness
 '
+# The folders of harness/. Each may include only those after it.
+harness_folders='cli search replay run script worlds kernel'
 protocol_libc='assert.h stdbool.h stddef.h stdint.h string.h'
 # Offered by base/ but not to protocols: whatever allocates.
 protocol_forbidden='x?(malloc|calloc|realloc)|free|xstrdup|xformat|arena_[a-z]+|buffer_[a-z]+|map64_put|heap_push'
@@ -60,6 +62,18 @@ upward_includes() {
             to = $3; sub("/.*", "", to)
             if (!(from in known)) print $1 ": is in no directory of the layers"
             else if (!((from, to) in allowed)) print $1 ":" $2 ": " from "/ may not include " $3
+        }'
+}
+
+upward_includes_in_harness() {
+    awk -v folders="$harness_folders" '
+        BEGIN {for (i = split(folders, folder, " "); i; i--) rank[folder[i]] = i}
+        $1 ~ /^harness\// {
+            split($1, from, "/")
+            split($3, to, "/")
+            if (!(from[2] in rank)) print $1 ": is in none of the folders of harness/"
+            else if (to[1] == "harness" && rank[to[2]] < rank[from[2]])
+                print $1 ":" $2 ": harness/" from[2] "/ may not include " $3
         }'
 }
 
@@ -112,14 +126,16 @@ protocol_reach() {
 
 # Code that runs in the simulator takes the time from the simulator only.
 simulated_clocks() {
-    awk '
-        $3 == "base/clock.h" && $1 ~ /^(base\/|harness\/worlds\/sim\/|nemesis\/[^\/]*$|targets\/(kv|wal|protocols)\/)/ &&
-            $1 != "base/clock.c" {print $1 ":" $2 ": runs in the simulator and may not include " $3}'
+    awk -v simulated='^(base/|harness/worlds/sim/|nemesis/[^/]*$|targets/(kv|wal|protocols)/)' '
+        $3 == "base/clock.h" && $1 != "base/clock.c" && $1 ~ simulated {
+            print $1 ":" $2 ": runs in the simulator and may not include " $3
+        }'
 }
 
 includes=$(quoted_includes .)
 expect_none "layers: quoted includes name files of the tree" "$(unknown_files <<<"$includes")"
 expect_none "layers: includes point to lower layers" "$(upward_includes <<<"$includes")"
+expect_none "layers: includes point down in harness/" "$(upward_includes_in_harness <<<"$includes")"
 expect_none "layers: private headers stay in their directory" "$(private_includes <<<"$includes")"
 expect_none "layers: no includes in circles" "$(circles <<<"$includes")"
 expect_none "layers: protocols see base/ and what is common to all of them" "$(protocol_reach . <<<"$includes")"
@@ -145,6 +161,10 @@ plant targets/protocols/raft/invariants.c '#include <stdlib.h>\nvoid *p = malloc
 plant base/clock.h ''
 plant nemesis/disk.c '#include "base/clock.h"'
 plant nemesis/switch/wait.c '#include "base/clock.h"'
+plant harness/run/run.h '#include "harness/script/script.h"'
+plant harness/script/script.h '#include "base/base.h"'
+plant harness/kernel/tcp.c '#include "harness/run/run.h"'
+plant harness/attic/old.c '#include "base/base.h"'
 plant attic/old.c '#include "base/base.h"'
 
 includes=$(quoted_includes "$temporary")
@@ -152,6 +172,10 @@ expect_found "layers finds an include that is not in the tree" '^checkers/search
     "$(unknown_files <<<"$includes")"
 expect_found "layers finds an include that points up" '^base/base.h:1: ' "$(upward_includes <<<"$includes")"
 expect_found "layers finds a file outside the layers" '^attic/old.c: ' "$(upward_includes <<<"$includes")"
+findings=$(upward_includes_in_harness <<<"$includes")
+expect_found "layers finds an include that points up in harness/" '^harness/kernel/tcp.c:1: ' "$findings"
+expect_found "layers finds a new folder in harness/" '^harness/attic/old.c: ' "$findings"
+expect_none "layers allows includes that point down in harness/" "$(grep '^harness/run' <<<"$findings" || true)"
 expect_found "layers finds an include of a private header" '^checkers/search.c:1: ' "$(private_includes <<<"$includes")"
 expect_found "layers finds a circle of files" 'circle: nemesis/[ab].h' "$(circles <<<"$includes")"
 expect_found "layers finds a circle of folders" 'circle: targets/(kv|wal)/' "$(circles <<<"$includes")"
