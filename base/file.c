@@ -25,8 +25,8 @@ int file_read(const char *path, size_t bytes_max, struct buffer *out) {
 
 int file_write(const char *path, struct bytes content) {
     FILE *out = fopen(path, "we");
-    if (out && content.size) fwrite(content.data, 1, content.size, out);
-    return file_close(out);
+    bool cut = out && content.size && fwrite(content.data, 1, content.size, out) != content.size;
+    return file_close(out) || cut ? -1 : 0;
 }
 
 int file_close(FILE *file) {

@@ -6,8 +6,8 @@
 
 #include "base/base.h"
 
-/* Appends the file to `out`, followed by a NUL that `size` does not count. Stops once it has read more than `bytes_max`,
- * so that the caller can refuse a file that is too large. */
+/* Appends the file to `out`, followed by a NUL that `size` does not count. Stops once it has read more than
+ * `bytes_max`, so that the caller can refuse a file that is too large. */
 int file_read(const char *path, size_t bytes_max, struct buffer *out);
 int file_write(const char *path, struct bytes content);
 /* Closes a stream; fails also if an earlier write to it failed, or if it is NULL. */

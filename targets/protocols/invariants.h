@@ -2,7 +2,8 @@
  * file invariants.c with a `struct invariants`. Its functions track what the replicas do, remember it across crashes,
  * and never rely on a replica's own checks. Unlike protocol code, they may allocate memory.
  *
- * harness/worlds/sim/oracle.c calls them for most events, so each must take constant time, amortized over the log entries. */
+ * harness/worlds/sim/oracle.c calls them for most events, so each must take constant time, amortized over the log
+ * entries. */
 #pragma once
 
 #include "targets/protocols/protocol.h"

@@ -471,15 +471,15 @@ static void a_page_that_cannot_be_put_in_place_leaves_nothing_behind(void **stat
 
 static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
     struct fixture *f = *state;
-    const struct test_case cases[] = {
-        {"calm.lua", "calm", 0.25, CASE_PASSED},
-        {"split.lua", "split", 1.5, CASE_FAILED, "stale read\nof k1\nharrow replay split-1", "split-1/report.html"},
-        {"slow.lua", "slow", 2, CASE_ERROR, "budget spent"},
-        {HOSTILE, HOSTILE "\xef\xbf\xbf", 0, CASE_FAILED, HOSTILE "]]>", HOSTILE},
-        {NULL, NULL, 0, CASE_ERROR},
-    };
+    json_t *split = test_case_json("split.lua", "split", 1.5, CASE_FAILED, "stale read\nof k1\nharrow replay split-1");
+    json_t *hostile = test_case_json(HOSTILE, HOSTILE "\xef\xbf\xbf", 0, CASE_FAILED, HOSTILE "]]>");
+    json_array_append_new(json_object_get(split, "reports"), json_string("split-1/report.html"));
+    json_array_append_new(json_object_get(hostile, "reports"), json_string_nocheck(HOSTILE));
+    json_t *cases = json_pack("[ooooo]", test_case_json("calm.lua", "calm", 0.25, CASE_PASSED, NULL), split,
+                              test_case_json("slow.lua", "slow", 2, CASE_ERROR, "budget spent"), hostile,
+                              test_case_json("", "", 0, CASE_ERROR, NULL));
     char *path = xformat("%s/junit.xml", f->folder);
-    assert_int_equal(report_junit(path, cases, 5, &f->error), 0);
+    assert_int_equal(report_junit(path, cases, &f->error), 0);
     f->page = file_text(path);
     assert_balanced(f->page, false);
     assert_clean_utf8(f->page);
@@ -497,8 +497,9 @@ static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
         free(command);
     }
     char *nowhere = xformat("%s/absent/junit.xml", f->folder);
-    assert_int_equal(report_junit(nowhere, cases, 5, &f->error), -1);
+    assert_int_equal(report_junit(nowhere, cases, &f->error), -1);
     assert_true(has(f->error.text, nowhere));
+    json_decref(cases);
     free(nowhere);
     free(path);
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Hunts find the planted bugs: in the scenario that `harrow mutants` names, and without a scenario. A hunt ends at its
-# first failure, so the wide ranges of seeds cost nothing. tests/harness/script/workloads/workloads.sh hunts the store's bugs.
+# first failure, so the wide ranges of seeds cost nothing. tests/harness/script/workloads/workloads.sh hunts the store's
+# bugs.
 #
 # Tier: ci
 # Tier: nightly rare

@@ -153,7 +153,8 @@ check_more() {
     expect "the default scenario has power losses" [ "$(draws | grep -c power_loss)" -gt 0 ]
     expect_none "and none with --set power=false" "$(draws --set power=false | grep power_loss || true)"
     in_shell 'ulimit -n 1024' doctor
-    expect_says "doctor names a low hard limit" "${out//$'\n'/ }" 'limits +low .*-> the hard limit on open files is 1024'
+    expect_says "doctor names a low hard limit" "${out//$'\n'/ }" \
+        'limits +low .*-> the hard limit on open files is 1024'
     sed 's/^  doc =/  prepare = function() return { commands = { { "true" } } } end, &/' node.lua >prepared.lua
     for home in 'unset HOME' 'export HOME=/proc'; do
         in_shell "unset XDG_CACHE_HOME; $home" run idle.lua --target ./prepared.lua
