@@ -26,6 +26,10 @@ static inline bool accept_message(const struct config *c, uint8_t from, bool dec
 }
 
 /* The members of `struct protocol` that are static functions of the same name in NAME.c. */
-#define PROTOCOL_FUNCTIONS                                                                                             \
-    .state_size = state_size, .effects_needed = effects_needed, .start = start, .step = step, .probe = probe,          \
-    .visit = visit, .check = check
+#define REPLICA_FUNCTIONS                                                                                              \
+    .state_size = state_size, .start = start, .step = step, .probe = probe, .visit = visit, .check = check
+#define PROTOCOL_FUNCTIONS REPLICA_FUNCTIONS, .effects_needed = effects_needed
+/* The same for a protocol whose leader sends its log through flow.h. */
+#define LOG_PROTOCOL_FUNCTIONS                                                                                         \
+    .matched = matched, .orders_all = true, .effects_needed = log_effects_needed,                                      \
+    .scratch_needed = effects_scratch_for_messages, REPLICA_FUNCTIONS

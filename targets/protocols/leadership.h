@@ -5,7 +5,7 @@
  * Many reads share a round, but a read cannot use a round that was sent before it arrived.
  *
  * A `quorum` is a number of places. A protocol whose members change calls leadership_configure instead, and passes
- * QUORUM_OF_MEMBERS. The functions for a change of members are in leadership_change.c. */
+ * QUORUM_OF_MEMBERS. */
 #pragma once
 
 #include "targets/protocols/chunks.h"

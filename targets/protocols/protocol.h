@@ -19,12 +19,13 @@
  *   rules.c          the decisions on which the proof rests, and planted bugs: most of them break one of these
  *   invariants.c     what an outside observer can check; may allocate (invariants.h)
  *   log.c            the log in memory, if the shared log.c does not suit the protocol
- *   election.c, replication.c, transfer.c  election, replication, transfer of leadership
- *   catchup.c        without a leader: how replicas learn what they missed
+ *   election.c       election, and transfer of leadership
+ *   replication.c    how entries reach the replicas, and commit
  *   snapshot.c       taking, sending and receiving snapshots
  *   reads.c          reads that need no log entry
- * Other files are named after the terms of the protocol's paper. The files beside this header are shared:
- * replicated_log.h, batch.h, flow.h and log_invariants.h serve a log that is one sequence, slots.h a redo log. */
+ * A concern that needs few lines shares a file with its neighbour. Other files are named after the terms of the
+ * protocol's paper. The files beside this header are shared: replicated_log.h, batch.h, flow.h and log_invariants.h
+ * serve a log that is one sequence, slots.h a redo log. */
 #pragma once
 
 #include "base/members.h"
@@ -93,6 +94,12 @@ struct entry {
     uint8_t kind;
     struct bytes payload;
 };
+
+/* Reads the payload of an ENTRY_CONFIGURATION. Returns false if it is malformed, or has no voters. */
+static inline bool entry_read_members(struct bytes payload, struct members *m) {
+    struct reader r = {.data = payload.data, .size = payload.size};
+    return members_read(&r, m) && m->voters && r.offset == r.size;
+}
 
 /* What a restart finds on disk. Pointers are valid during start() only. */
 struct durable {

@@ -8,8 +8,18 @@
 #include "targets/protocols/effects.h"
 #include "targets/protocols/log.h"
 
+struct leadership;
+
 /* Call in `start`, after log_init. Only the snapshot counts as committed and applied. */
 void log_restore(struct log *log, const struct config *c, const struct durable *d, struct effects *fx);
+/* For a protocol that also uses leadership.h: sets up both in log_start_memory() bytes, and restores the log. */
+void log_start(struct log *log, struct leadership *lead, const struct config *c, const struct durable *d, void *memory,
+               struct effects *fx);
+size_t log_start_memory(const struct config *c);
+
+/* A meta block that holds a term, and the vote in that term. log_write_vote returns the write number. */
+uint64_t log_write_vote(uint64_t term, uint8_t vote, struct effects *fx);
+void log_read_vote(struct bytes meta, uint64_t *term, uint8_t *vote);
 
 /* Appends an entry and writes it. Returns false if the log is full. */
 bool log_write(struct log *log, uint64_t term, uint8_t kind, uint64_t token, struct bytes payload, struct effects *fx);
@@ -34,6 +44,8 @@ const struct log_item *log_apply_next(struct log *log, struct effects *fx);
 /* `sending`: a live replica is receiving the present snapshot. The next one then waits as long as it can, because it
  * would restart the transfer. */
 bool log_snapshot_due(const struct log *log, const struct config *c, bool sending);
+/* log_snapshot_due, for a replica that may be sending its snapshot through `lead`, which may be NULL. */
+bool log_wants_snapshot(const struct log *log, const struct leadership *lead, const struct config *c, uint64_t now_ns);
 /* Requests a snapshot at `applied`. `header` is the protocol's part, and may be empty. */
 void log_take_snapshot(struct log *log, const struct config *c, struct bytes header, struct effects *fx);
 /* Handles EVENT_SNAPSHOT_TAKEN: compacts the log. Ask log_snapshot_due afterwards: a full log applies nothing more. */
@@ -54,6 +66,7 @@ bool log_on_snapshot_installed(struct log *log, const struct event *ev, uint8_t 
 
 /* The parts of a protocol's `probe`, `visit` and `check` that concern its log. log_probe sets only the indices. */
 void log_probe(const struct log *log, struct probe *out);
+void log_visit_indices(const struct log *log, const struct visitor *v);
 void log_visit_entries(const struct log *log, const struct visitor *v); /* the base and the entries */
 const char *log_check(const struct log *log);
 /* The effects_needed of a step that truncates, fills and applies the log, answers all reads, and sends each replica

@@ -1,6 +1,6 @@
 /* The invariants of protocols that choose one value per slot (slots.h): P1 and P2 of Lamport 2001, section 2.2, and
  * their consequences. A value counts as chosen when a quorum of the disks has accepted it at one
- * ballot: a quorum of the members that govern its slot (configuration_invariants.h). */
+ * ballot: a quorum of the members that govern its slot. */
 #pragma once
 
 #include "targets/protocols/invariants.h"

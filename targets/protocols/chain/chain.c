@@ -40,10 +40,7 @@ void chain_enter_epoch(struct chain_node *r, uint64_t epoch, uint8_t vote, struc
     if (epoch == r->epoch) return;
     r->epoch = epoch;
     r->vote = vote;
-    uint8_t meta[sizeof epoch + 1];
-    memcpy(meta, &epoch, sizeof epoch);
-    meta[sizeof epoch] = vote;
-    r->meta_written = effect_meta(bytes_of(meta, sizeof meta), epoch, vote, fx);
+    r->meta_written = log_write_vote(epoch, vote, fx);
 }
 
 void chain_follow_epoch(struct chain_node *r, uint64_t epoch, uint8_t vote, struct effects *fx) {
@@ -155,25 +152,17 @@ static void step(void *state, const struct event *ev, struct effects *fx) {
 }
 
 static size_t state_size(const struct config *c) {
-    return sizeof(struct chain_node) + log_memory(&c->limits) + read_queue_memory(&c->limits);
+    return sizeof(struct chain_node) + log_start_memory(c);
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
     struct chain_node *r = state;
-    assert(c->limits.inflight_max <= INFLIGHT_MAX);
     STATE_INIT(r, c, &chain_rules_correct, now_ns);
-    uint8_t *memory = (uint8_t *)state + sizeof *r;
-    log_init(&r->log, &c->limits, memory);
-    leadership_init(&r->lead, &c->limits, memory + log_memory(&c->limits));
-    log_restore(&r->log, c, d, fx);
-
-    struct reader meta = {.data = d->meta.data, .size = d->meta.size};
-    r->vote = NODE_NONE;
-    if (d->meta.size) {
-        r->epoch = r->restart_epoch = read_u64(&meta);
-        r->vote = read_u8(&meta);
-        chain_grant_lease(r, mask_of_first(c->nodes)); /* it has forgotten the lease that it may have granted */
-    }
+    log_start(&r->log, &r->lead, c, d, r + 1, fx);
+    log_read_vote(d->meta, &r->epoch, &r->vote);
+    r->restart_epoch = r->epoch;
+    /* A node that restarts has forgotten the lease that it may have granted. */
+    if (d->meta.size) chain_grant_lease(r, mask_of_first(c->nodes));
     chain_follow_epoch(r, r->epoch, r->vote, fx);
     effect_timer(TIMER_TICK, c->heartbeat_ns, fx);
 }
@@ -196,9 +185,7 @@ static void visit(const void *state, const struct visitor *v) {
     v->word(v->ctx, "role", r->role);
     v->word(v->ctx, "chain", order_pack(&r->order));
     v->word(v->ctx, "matched", r->matched);
-    v->word(v->ctx, "commit", r->log.commit);
-    v->word(v->ctx, "applied", r->log.applied);
-    v->word(v->ctx, "snapshot_index", r->log.snapshot_index);
+    log_visit_indices(&r->log, v);
     v->word(v->ctx, "round", r->lead.round);
     log_visit_entries(&r->log, v);
 }
@@ -210,21 +197,14 @@ static const char *check(const void *state) {
     return log_check(&r->log);
 }
 
-static uint32_t effects_needed(const struct config *c) {
-    return log_effects_needed(c);
-}
-
 const struct protocol chain_protocol = {
     .name = "chain",
     .doc = "Chain replication (van Renesse and Schneider 2004); a majority decides each chain",
     .invariants = &chain_invariants,
     .mutants = chain_mutants,
-    .orders_all = true,
     .reads_elsewhere = true,
     .waits_for_all = true,
     .reads_known = 1u << READ_LOG | 1u << READ_INDEX | 1u << READ_LEASE | 1u << READ_LOCAL,
-    .scratch_needed = effects_scratch_for_messages,
-    .matched = matched,
     .describe = chain_message_describe,
-    PROTOCOL_FUNCTIONS,
+    LOG_PROTOCOL_FUNCTIONS,
 };

@@ -2,8 +2,7 @@
  *   chain.c        start, step, epochs, proposals
  *   election.c     how a majority decides an epoch and its chain
  *   master.c       the head detects failures, and shortens and extends the chain; transfer of the head's role
- *   replication.c  updates down the chain, acknowledgements up
- *   snapshot.c     snapshots for a successor that lacks compacted entries
+ *   replication.c  updates and snapshots down the chain, acknowledgements up
  *   reads.c        queries at the tail, and its lease
  *   message.c      the wire
  *   rules.c        the decisions of the proof, and planted bugs that break them */
@@ -115,14 +114,10 @@ void chain_on_hand_over(struct chain_node *r, uint8_t from, struct effects *fx);
 void chain_join(struct chain_node *r, const struct order *order); /* takes its place in this epoch's chain */
 /* Commits, forwards, applies and serves whatever has become possible. */
 void chain_advance(struct chain_node *r, struct effects *fx);
-void chain_forward(struct chain_node *r, uint8_t to, bool even_if_empty, struct effects *fx);
 void chain_links_tick(struct chain_node *r, struct effects *fx);
 void chain_on_update(struct chain_node *r, uint8_t from, const struct chain_message *m, struct effects *fx);
 void chain_on_ack(struct chain_node *r, uint8_t from, const struct chain_message *m, struct effects *fx);
-
-/* snapshot.c */
 void chain_snapshot_if_due(struct chain_node *r, struct effects *fx);
-void chain_send_chunk(struct chain_node *r, uint8_t to, struct effects *fx);
 void chain_on_chunk(struct chain_node *r, uint8_t from, const struct chain_message *m, struct effects *fx);
 void chain_on_chunk_reply(struct chain_node *r, uint8_t from, const struct chain_message *m, struct effects *fx);
 void chain_on_installed(struct chain_node *r, const struct event *ev, struct effects *fx);

@@ -1,42 +1,17 @@
 /* The invariants of epochs and chains; log_invariants.c checks the logs. */
-#include <stdlib.h>
-
 #include "targets/protocols/chain/chain.h"
 #include "targets/protocols/log_invariants.h"
 #include "targets/protocols/quorum.h"
+#include "targets/protocols/replicated_log.h"
 
 struct seen_epoch {
     uint32_t voters[NODES_MAX]; /* by candidate: the votes that are on a disk */
     uint8_t head;               /* the head's number plus one; 0 if there is none yet */
     struct order order;         /* empty until the head has sent it */
 };
-struct chain_observed {
-    struct logs_observed logs;
-    struct seen_epoch *epochs;
-    size_t epochs_capacity;
-};
 
 static struct seen_epoch *epoch_of(const struct observer *o, uint64_t epoch) {
-    struct chain_observed *c = o->state;
-    INDEX_ROOM(c->epochs, epoch, c->epochs_capacity);
-    return &c->epochs[epoch];
-}
-
-static void *create(void) {
-    return xcalloc(1, sizeof(struct chain_observed));
-}
-
-static void destroy(void *state) {
-    struct chain_observed *c = state;
-    logs_observed_free(&c->logs);
-    free(c->epochs);
-    free(c);
-}
-
-static void reset(struct observer *o) {
-    struct chain_observed *c = o->state;
-    logs_observe_reset(o);
-    if (c->epochs) memset(c->epochs, 0, c->epochs_capacity * sizeof *c->epochs);
+    return logs_term_state(o, epoch, sizeof(struct seen_epoch));
 }
 
 static void note_vote(struct observer *o, uint8_t node, struct seen_meta meta) {
@@ -49,12 +24,8 @@ static void durable(struct observer *o, uint8_t node, uint64_t written) {
 }
 
 static void boot(struct observer *o, uint8_t node, const struct durable *d) {
-    struct reader r = {.data = d->meta.data, .size = d->meta.size};
-    struct seen_meta meta = {.vote = NODE_NONE};
-    if (d->meta.size) {
-        meta.term = read_u64(&r);
-        meta.vote = read_u8(&r);
-    }
+    struct seen_meta meta = {0};
+    log_read_vote(d->meta, &meta.term, &meta.vote);
     logs_observe_boot(o, node, d, meta);
     note_vote(o, node, meta);
 }
@@ -124,16 +95,11 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
 }
 
 const struct invariants chain_invariants = {
-    .create = create,
-    .destroy = destroy,
-    .reset = reset,
-    .boot = boot,
+    LOG_INVARIANTS,
+    .create = logs_observe_create,
+    .destroy = logs_observe_destroy,
+    .reset = logs_observe_reset,
     .crash = logs_observe_crash,
-    .effect = effect,
     .durable = durable,
-    .step = step,
-    .committed = logs_observed_committed,
-    .reads_see_commits = true,
-    .ignored = {.kinds = 1u << EFFECT_APPLY | 1u << EFFECT_READ_READY | 1u << EFFECT_RESPOND | 1u << EFFECT_TIMER,
-                .messages = ~(1u << CHAIN_HEARTBEAT | 1u << CHAIN_STATUS | 1u << CHAIN_UPDATE | 1u << CHAIN_ACK)},
+    .ignored.messages = ~(1u << CHAIN_HEARTBEAT | 1u << CHAIN_STATUS | 1u << CHAIN_UPDATE | 1u << CHAIN_ACK),
 };

@@ -1,6 +1,7 @@
 /* Updates go down the chain, and the tail's acknowledgements go up (section 3). A node forwards only what is on its
  * disk, so what the tail has is on every disk of the chain. The entries after log.commit are the paper's Sent list.
- * The tail also forwards to the spares, so that they can extend the chain. */
+ * The tail also forwards to the spares, so that they can extend the chain. A node that lacks compacted entries gets a
+ * snapshot instead. */
 #include "targets/protocols/chain/chain_internal.h"
 
 /* Each link begins with the Sent list, which repairs the chain when a middle node has been removed. */
@@ -23,7 +24,7 @@ static struct log history(const struct chain_node *r) {
 
 /* The tail's acknowledgement tells a node that its successor has an update. The successor must answer by itself only if
  * it is a spare, or may be behind. */
-void chain_forward(struct chain_node *r, uint8_t to, bool even_if_empty, struct effects *fx) {
+static void chain_forward(struct chain_node *r, uint8_t to, bool even_if_empty, struct effects *fx) {
     struct flow *flow = &r->flows[to];
     if (r->waits_for_lease || (!even_if_empty && flow->next > chain_held(r))) return;
     struct log held = history(r);
@@ -38,6 +39,16 @@ void chain_forward(struct chain_node *r, uint8_t to, bool even_if_empty, struct 
                               .commit = r->log.commit,
                               .entries = batch.count,
                               .data = batch.data};
+    chain_send(r, to, &m, fx);
+}
+
+static void chain_send_chunk(struct chain_node *r, uint8_t to, struct effects *fx) {
+    struct sender *s = &r->lead.members[to].snapshot;
+    struct chain_message m = {
+        .kind = CHAIN_SNAPSHOT, .epoch = r->epoch, .order = r->order, .log_epoch = fx->snapshot_term};
+    m.data = chunk_next(s, fx, r->c.limits.message_bytes_max - MESSAGE_FRAME_BYTES, &m.last);
+    m.index = s->index;
+    m.offset = s->offset;
     chain_send(r, to, &m, fx);
 }
 
@@ -124,4 +135,48 @@ void chain_on_ack(struct chain_node *r, uint8_t from, const struct chain_message
     if (raise_commit(r, m->commit)) acknowledge(r, fx);
     chain_advance(r, fx);
     chain_hand_over_if_ready(r, fx);
+}
+
+void chain_snapshot_if_due(struct chain_node *r, struct effects *fx) {
+    if (log_wants_snapshot(&r->log, &r->lead, &r->c, r->now)) log_take_snapshot(&r->log, &r->c, bytes_of(NULL, 0), fx);
+}
+
+void chain_on_chunk_reply(struct chain_node *r, uint8_t from, const struct chain_message *m, struct effects *fx) {
+    struct member *target = &r->lead.members[from];
+    if (!(r->targets >> from & 1) || r->flows[from].state != FLOW_SNAPSHOT || m->index > chain_held(r)) return;
+    target->contact_ns = r->now;
+    if (m->success) {
+        flow_on_installed(&r->flows[from], target, m->index);
+        chain_forward(r, from, true, fx);
+    } else if (chunk_answered(&target->snapshot, fx, m->index, m->answered, m->offset)) {
+        chain_send_chunk(r, from, fx);
+    }
+}
+
+static void answer_chunk(struct chain_node *r, uint8_t to, uint64_t index, bool whole, uint64_t offset,
+                         struct effects *fx) {
+    struct chain_message reply = {.kind = CHAIN_SNAPSHOT_REPLY,
+                                  .success = whole,
+                                  .epoch = r->epoch,
+                                  .index = index,
+                                  .answered = offset,
+                                  .offset = r->log.receiver.offset};
+    chain_send_after(r, 1u << to, &reply, whole ? log_barrier(&r->log, index) : 0, fx);
+}
+
+void chain_on_chunk(struct chain_node *r, uint8_t from, const struct chain_message *m, struct effects *fx) {
+    if (r->log.installing) return;
+    struct chunk chunk = {m->index, m->log_epoch, m->offset, m->data, m->last};
+    if (m->index <= r->matched)
+        answer_chunk(r, from, m->index, true, m->offset, fx);
+    else if (log_receive_chunk(&r->log, from, &chunk, fx))
+        answer_chunk(r, from, m->index, false, m->offset, fx);
+}
+
+void chain_on_installed(struct chain_node *r, const struct event *ev, struct effects *fx) {
+    log_on_snapshot_installed(&r->log, ev, r->head, fx);
+    r->matched = r->log.commit;
+    uint8_t source = order_source(&r->order, r->c.self);
+    if (source != NODE_NONE) answer_chunk(r, source, ev->snapshot.index, true, 0, fx);
+    chain_advance(r, fx);
 }

@@ -1,9 +1,6 @@
 /* The rules on which the proof of chain replication rests, and the planted bugs. Each bug replaces one rule. */
 #include "targets/protocols/chain/chain_internal.h"
 
-/* All versions of a rule have the same parameters, even if they do not use them. */
-#pragma GCC diagnostic ignored "-Wunused-parameter"
-
 static bool is_tail(const struct order *o, uint8_t node) {
     return order_tail(o) == node;
 }

@@ -3,8 +3,7 @@
  *   commit.c        PreAccept, Accept, Commit: phases 1 and 2 (SOSP'13 Figure 2)
  *   recovery.c      explicit prepare and TryPreAccept (SOSP'13 Figure 3, OPODIS'25 Figure 3)
  *   execution.c     strongly connected components of the dependency graph (SOSP'13 4.3.2)
- *   catchup.c       fetching missed commits
- *   snapshot.c      taking, sending and receiving snapshots
+ *   catchup.c       fetching missed commits; taking, sending and receiving snapshots
  *   log.c           instances in memory, their commands, and their records
  *   interference.c  attributes and conflicts
  *   message.c       the wire, and the records
@@ -233,13 +232,9 @@ void execution_advance(struct epaxos *e, uint8_t replica); /* the row's committe
 void catchup_on_tick(struct epaxos *e, struct effects *fx);
 void catchup_on_state(struct epaxos *e, uint8_t from, const struct epaxos_message *m);
 void catchup_on_fetch(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx);
-
-/* snapshot.c */
 void epaxos_maybe_snapshot(struct epaxos *e, struct effects *fx);
 void epaxos_on_snapshot_taken(struct epaxos *e, uint64_t index, struct effects *fx);
 void epaxos_on_offer(struct epaxos *e, uint8_t from, struct effects *fx);
-/* Call when a chunk was lost or overtaken, so that the chunks after it are useless. */
-void epaxos_ask_for_less(struct epaxos *e, struct effects *fx);
 void epaxos_on_request(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx);
 void epaxos_on_chunk(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx);
 void epaxos_on_installed(struct epaxos *e, uint64_t index, struct bytes header, struct effects *fx);

@@ -2,9 +2,6 @@
  * replace one rule. */
 #include "targets/protocols/epaxos/epaxos_internal.h"
 
-/* All versions of a rule have the same parameters, even if they do not use them. */
-#pragma GCC diagnostic ignored "-Wunused-parameter"
-
 uint32_t epaxos_rule_fast_quorum(uint8_t nodes) {
     uint32_t tolerated = nodes - majority_of(nodes), absent = (nodes - tolerated + 1) / 2;
     return nodes - (absent < tolerated ? absent : tolerated);

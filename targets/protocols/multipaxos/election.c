@@ -1,7 +1,8 @@
 /* Both sides of phase 1, which elects a leader (Lamport 2001, section 2.2; for all slots at once: 1998, section 3.1,
  * and 2001, section 3). A replica that hears no leader for a random time first asks whether it could win (the canvass),
  * and then prepares its own ballot. Acceptors report their accepted values page by page. For each slot, the new leader
- * proposes the value with the highest ballot, or a no-op if there is none. */
+ * proposes the value with the highest ballot, or a no-op if there is none. A leader can also hand over, by
+ * asking its successor to start phase 1. */
 #include "targets/protocols/multipaxos/multipaxos_internal.h"
 
 void mp_reset_election_timer(struct multipaxos *p, struct effects *fx) {
@@ -242,4 +243,18 @@ void mp_on_promise(struct multipaxos *p, uint8_t from, const struct multipaxos_m
     }
     p->promises |= 1u << from;
     count_promises(p, fx);
+}
+
+void mp_on_transfer(struct multipaxos *p, uint8_t to, struct effects *fx) {
+    if (p->role == ROLE_LEADER && leadership_transfer(&p->lead, &p->c, to, p->now)) mp_transfer_progress(p, fx);
+}
+
+void mp_hand_over(struct multipaxos *p, struct effects *fx) {
+    sometimes(fx, true, "a leader handed over");
+    struct multipaxos_message m = {.kind = MULTIPAXOS_HANDOVER, .ballot = p->promised};
+    mp_send(p, p->lead.transfer_to, &m, 0, fx);
+}
+
+void mp_transfer_progress(struct multipaxos *p, struct effects *fx) {
+    if (leadership_hands_over(&p->lead, p->slots.top)) mp_hand_over(p, fx);
 }

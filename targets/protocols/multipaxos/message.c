@@ -36,14 +36,9 @@ void multipaxos_entry_write(struct writer *w, uint8_t message_kind, const struct
     write_bytes(w, e->value);
 }
 
-static bool read_configuration(struct bytes value, struct members *m) {
-    struct reader r = {.data = value.data, .size = value.size};
-    return members_read(&r, m) && r.offset == r.size && m->voters;
-}
-
 NEVER_INLINE static bool is_configuration(struct bytes value) {
     struct members m;
-    return read_configuration(value, &m);
+    return entry_read_members(value, &m);
 }
 
 bool multipaxos_entry_next(struct reader *r, uint8_t message_kind, struct multipaxos_entry *e) {
@@ -95,7 +90,7 @@ static void describe_configurations(const struct multipaxos_message *m, struct t
     struct members members;
     char text[MEMBERS_TEXT_MAX];
     while (r.offset < r.size && multipaxos_entry_next(&r, m->kind, &e)) {
-        if (e.kind != ENTRY_CONFIGURATION || !read_configuration(e.value, &members)) continue;
+        if (e.kind != ENTRY_CONFIGURATION || !entry_read_members(e.value, &members)) continue;
         text_add(t, " members=(");
         text_add(t, members_text(&members, text));
         text_add(t, ")");

@@ -1,12 +1,9 @@
 /* The private side of multipaxos: the replica's state and the functions that its files share.
  *   multipaxos.c   start, step, ballots and roles, proposals, application
- *   election.c     phase 1, both sides: canvass, promises, becoming leader
- *   replication.c  the leader's side of phase 2, commit, check of the quorum
- *   acceptor.c     the other side of phase 2
+ *   election.c     phase 1, both sides: canvass, promises, becoming leader; handing over
+ *   replication.c  phase 2, both sides: commit, check of the quorum; reads by a round or a lease
  *   snapshot.c     taking, sending and receiving snapshots
- *   transfer.c     handing over the leadership
  *   membership.c   changes of the members
- *   reads.c        reads by a round or a lease
  *   message.c      the wire
  *   rules.c        the decisions of the proof, and planted bugs that break them
  * Slots and their log are in targets/protocols/slots.h. */
@@ -108,6 +105,9 @@ void mp_become_leader(struct multipaxos *p, struct effects *fx); /* phase 1 is c
 void mp_on_prepare(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx);
 void mp_on_promise(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx);
 void mp_on_own_promise(struct multipaxos *p, struct effects *fx); /* its own promise is durable */
+void mp_on_transfer(struct multipaxos *p, uint8_t to, struct effects *fx);
+void mp_hand_over(struct multipaxos *p, struct effects *fx); /* asks the successor to start phase 1 */
+void mp_transfer_progress(struct multipaxos *p, struct effects *fx);
 
 /* replication.c */
 void mp_lead(struct multipaxos *p, struct effects *fx);
@@ -118,12 +118,11 @@ void mp_new_round(struct multipaxos *p, struct effects *fx); /* a heartbeat to e
 void mp_on_heartbeat_timer(struct multipaxos *p, struct effects *fx);
 void mp_on_accepted(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx);
 void mp_count_own(struct multipaxos *p, struct effects *fx); /* own acceptances that have become durable */
-
-/* acceptor.c */
 void mp_on_accept(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx);
 /* Accepts the sender as leader, and its ballot. Returns false if the ballot is older, or is this replica's own. */
 bool mp_accept_leader(struct multipaxos *p, uint8_t from, uint64_t ballot, struct effects *fx);
 void mp_advance_held(struct multipaxos *p);
+void mp_on_read(struct multipaxos *p, uint64_t token, struct effects *fx);
 
 /* snapshot.c */
 void mp_snapshot_maybe(struct multipaxos *p, struct effects *fx); /* requests a snapshot if one is due */
@@ -150,12 +149,3 @@ const struct members *mp_members(const void *state, uint64_t *index, bool *commi
 
 /* message.c */
 size_t multipaxos_describe(struct bytes message, char *out, size_t capacity);
-
-/* reads.c */
-void mp_on_read(struct multipaxos *p, uint64_t token, struct effects *fx);
-void mp_reads_on_round(struct multipaxos *p, struct effects *fx); /* a round was confirmed, or more is applied */
-
-/* transfer.c */
-void mp_on_transfer(struct multipaxos *p, uint8_t to, struct effects *fx);
-void mp_hand_over(struct multipaxos *p, struct effects *fx); /* asks the successor to start phase 1 */
-void mp_transfer_progress(struct multipaxos *p, struct effects *fx);

@@ -1,6 +1,9 @@
-/* The leader's side of phase 2 (Lamport 2001, sections 2.2 and 3): pipelined accepts for consecutive slots, resending
- * lost ones, the commit point, and stepping down when no quorum answers. Chosen values are sent like all others, under
- * the current ballot, since every later ballot must carry the same value. */
+/* Both sides of phase 2 (Lamport 2001, sections 2.2 and 3). The leader pipelines accepts for consecutive slots, resends
+ * lost ones, advances the commit point, and steps down when no quorum answers. Chosen values are sent like all others,
+ * under the current ballot, since every later ballot must carry the same value. An acceptor takes slots as they come,
+ * and learns from the leader's commit point what is chosen, as far as it holds the leader's values.
+ *
+ * Reads need no slot (Chandra et al. 2007, section 5.2): they share a round of heartbeats, or use a lease. */
 #include "targets/protocols/multipaxos/multipaxos_internal.h"
 
 /* Packs values from `next` on, without a gap; returns how many. */
@@ -42,6 +45,11 @@ void mp_send_accept(struct multipaxos *p, uint8_t to, bool heartbeat, struct eff
     mp_send(p, to, &m, 0, fx);
     peer->next += entries;
     peer->inflight += entries > 0;
+}
+
+/* Call when a round was confirmed, or more is applied. */
+static void mp_reads_on_round(struct multipaxos *p, struct effects *fx) {
+    if (leadership_serve_reads(&p->lead, p->applied, fx)) mp_new_round(p, fx);
 }
 
 void mp_new_round(struct multipaxos *p, struct effects *fx) {
@@ -167,4 +175,91 @@ void mp_on_accepted(struct multipaxos *p, uint8_t from, const struct multipaxos_
     if (p->role != ROLE_LEADER) return;
     if (peer->next <= p->slots.top) mp_send_accept(p, from, false, fx);
     mp_transfer_progress(p, fx);
+}
+
+void mp_on_read(struct multipaxos *p, uint64_t token, struct effects *fx) {
+    if (!leadership_takes_read(&p->lead, &p->c, p->leader, p->applied, token, fx)) return;
+    uint64_t index = p->rules->read_from(p->commit, p->recovered_to);
+    bool leased =
+        p->c.reads == READ_LEASE && p->rules->lease_holds(p->now, p->lead.lease_until_ns) && !p->lead.lease_forbidden;
+    if (leadership_add_read(&p->lead, token, index, leased)) mp_new_round(p, fx);
+    mp_reads_on_round(p, fx);
+}
+
+bool mp_accept_leader(struct multipaxos *p, uint8_t from, uint64_t ballot, struct effects *fx) {
+    if (ballot < p->promised) return false;
+    if (ballot == p->promised && p->role == ROLE_LEADER) {
+        effect_add(fx, EFFECT_FATAL)->reason = "two leaders of one ballot";
+        return false;
+    }
+    if (ballot > p->promised || p->role != ROLE_FOLLOWER || p->leader != from) {
+        uint64_t promise = p->rules->promise_after_accept(p->promised, ballot);
+        if (promise > p->promised) mp_promise(p, promise, fx);
+        mp_become_follower(p, from, fx);
+    } else {
+        mp_reset_election_timer(p, fx);
+    }
+    p->contact_ns = p->now;
+    return true;
+}
+
+/* Amortized O(1): `held` moves forward, and returns to the commit point once for each ballot. */
+void mp_advance_held(struct multipaxos *p) {
+    if (p->held < p->commit) p->held = p->commit;
+    for (;;) {
+        const struct slot *slot = slots_get(&p->slots, p->held + 1);
+        if (!slot || slot->ballot != p->held_ballot || slot->ballot == 0) break;
+        p->held++;
+    }
+    if (p->held_durable < p->slots.base) p->held_durable = p->slots.base;
+    for (; p->held_durable < p->held; p->held_durable++) {
+        const struct slot *slot = slots_get(&p->slots, p->held_durable + 1);
+        if (slot && slot->written > p->durable_written) break;
+    }
+}
+
+static void hold_for(struct multipaxos *p, uint64_t ballot) {
+    if (p->held_ballot == ballot) return;
+    p->held_ballot = ballot;
+    p->held = p->commit;
+    if (p->held_durable > p->held) p->held_durable = p->held;
+}
+
+static uint32_t accept_entries(struct multipaxos *p, const struct multipaxos_message *m, struct effects *fx) {
+    struct reader r = {.data = m->data.data, .size = m->data.size};
+    uint32_t taken = 0;
+    for (; taken < m->entries; taken++) {
+        struct multipaxos_entry e;
+        uint64_t n = m->slot + taken;
+        multipaxos_entry_next(&r, m->kind, &e);
+        const struct slot *slot = slots_get(&p->slots, n);
+        if (n <= p->commit || (slot && slot->ballot == m->ballot)) continue;
+        if (n > p->held + 1 + taken && slots_used(&p->slots) > SLOTS_RESERVED_FROM) break;
+        if (!mp_accept(p, n, m->ballot, e.kind, e.value, fx)) break; /* beyond the window, or no room */
+    }
+    return taken;
+}
+
+void mp_on_accept(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx) {
+    struct multipaxos_message reply = {
+        .kind = MULTIPAXOS_ACCEPTED, .ballot = m->ballot, .slot = m->slot, .round = m->round};
+    if (!mp_accept_leader(p, from, m->ballot, fx)) {
+        reply.ballot = p->promised;
+        if (m->ballot < p->promised) mp_send(p, from, &reply, 0, fx);
+        return;
+    }
+    hold_for(p, m->ballot);
+    /* While installing a snapshot, answer without accepting, so that a slow disk here does not depose the leader. */
+    if (!p->installing) reply.entries = accept_entries(p, m, fx);
+    mp_advance_held(p);
+    uint64_t commit = m->commit < p->held ? m->commit : p->held;
+    if (commit > p->commit && !p->installing) {
+        p->commit = commit;
+        mp_apply(p, fx);
+    }
+    reply.success = true;
+    reply.held = p->held;
+    /* The reply waits until the accepted values are durable. A heartbeat is answered at once, with what is on disk. */
+    reply.index = reply.entries ? p->held : p->held_durable;
+    mp_send(p, from, &reply, reply.entries ? fx->written : 0, fx);
 }

@@ -2,9 +2,6 @@
  * bugs replace one rule. */
 #include "targets/protocols/multipaxos/multipaxos_internal.h"
 
-/* All versions of a rule have the same parameters, even if they do not use them. */
-#pragma GCC diagnostic ignored "-Wunused-parameter"
-
 static uint64_t promise_after_accept(uint64_t promised, uint64_t ballot) {
     return ballot > promised ? ballot : promised;
 }

@@ -2,8 +2,7 @@
  *   paxos.c        start, step, requests, application
  *   proposer.c     both phases for the first slot that is not known to be chosen, and the wait after a refusal
  *   acceptor.c     the other side of both
- *   learner.c      recording chosen values
- *   catchup.c      fetching missed values
+ *   learner.c      recording chosen values, and fetching missed ones
  *   snapshot.c     taking, sending and receiving snapshots
  *   reads.c        reads by asking a quorum
  *   message.c      the wire
@@ -103,8 +102,6 @@ uint64_t px_bound(const struct paxos *p, const struct slot *slot); /* the lowest
 /* learner.c */
 void px_learn(struct paxos *p, uint8_t kind, struct bytes value, struct effects *fx); /* slot commit + 1 */
 void px_on_chosen(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx);
-
-/* catchup.c */
 void px_fetch(struct paxos *p, uint8_t from, struct effects *fx); /* from slot commit + 1 on */
 void px_on_fetch(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx);
 void px_send_chosen(struct paxos *p, uint8_t to, uint64_t from_slot, struct effects *fx);

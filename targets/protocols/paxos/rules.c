@@ -3,9 +3,6 @@
 #include "targets/kv/kv.h"
 #include "targets/protocols/paxos/paxos_internal.h"
 
-/* All versions of a rule have the same parameters, even if they do not use them. */
-#pragma GCC diagnostic ignored "-Wunused-parameter"
-
 static uint64_t bound(uint64_t promised, uint64_t accepted) {
     return promised > accepted ? promised : accepted;
 }

@@ -1,5 +1,5 @@
 /* Elections: randomized timeouts (ATC'14 section 5.2), the pre-vote that keeps a returning node from disturbing a
- * working leader (thesis 9.6), and the votes themselves (5.2, 5.4.1). */
+ * working leader (thesis 9.6), the votes themselves (5.2, 5.4.1), and the transfer of leadership (thesis 3.10). */
 #include "targets/protocols/raft/raft_internal.h"
 
 void election_reset_timer(struct raft *r, struct effects *fx) {
@@ -141,4 +141,18 @@ void election_on_reply(struct raft *r, uint8_t from, const struct raft_message *
     r->votes_mask |= 1u << from;
     r->votes_replies++;
     count_votes(r, fx);
+}
+
+void transfer_on_request(struct raft *r, uint8_t to, struct effects *fx) {
+    if (r->role == ROLE_LEADER && !r->retiring && leadership_transfer(&r->lead, &r->c, to, r->now))
+        transfer_progress(r, fx);
+}
+
+void transfer_progress(struct raft *r, struct effects *fx) {
+    /* A leader that has lost its vote first answers its clients, since it may hear no more commits. */
+    if (r->retiring && r->log.commit < r->log.last) return;
+    if (!leadership_hands_over(&r->lead, r->log.last)) return;
+    sometimes(fx, true, "a leader handed over");
+    struct raft_message m = {.kind = RAFT_TIMEOUT_NOW, .term = r->term};
+    raft_send(r, r->lead.transfer_to, &m, 0, fx);
 }

@@ -1,10 +1,118 @@
-/* The invariants of Raft's elections and quorums; log_invariants.c checks the logs. Names follow Figure 3 of Ongaro and
- * Ousterhout 2014 where it has one. */
+/* The invariants of Raft's elections, quorums and changes of members; log_invariants.c checks the logs. Names follow
+ * Figure 3 of Ongaro and Ousterhout 2014 where it has one. Section numbers are those of Ongaro's thesis. */
 #include <stdlib.h>
 
 #include "targets/protocols/log_invariants.h"
-#include "targets/protocols/raft/membership_invariants.h"
 #include "targets/protocols/raft/raft.h"
+#include "targets/protocols/replicated_log.h"
+
+/* A configuration that some log has had. Its number is its position in `items`; the founders have number 0. */
+struct seen_configuration {
+    struct members members;
+    uint64_t index;
+    uint32_t previous; /* the number of the one before it in that log */
+};
+struct seen_configurations {
+    struct seen_configuration *items;
+    uint32_t count, capacity;
+    struct map64 number_of; /* by the chain of its entry */
+};
+
+static void add_configuration(struct seen_configurations *s, struct seen_configuration seen) {
+    ARRAY_ROOM(s->items, s->count, s->capacity);
+    s->items[s->count++] = seen;
+}
+
+static void seen_configurations_reset(struct seen_configurations *s, uint16_t founders) {
+    s->count = 0;
+    map64_clear(&s->number_of);
+    add_configuration(s, (struct seen_configuration){.members = {.voters = founders}});
+}
+
+static void seen_configurations_free(struct seen_configurations *s) {
+    free(s->items);
+    map64_free(&s->number_of);
+}
+
+/* Returns the number of the configuration in this entry, and adds it if it is new. */
+static uint32_t seen_configurations_note(struct seen_configurations *s, const struct entry *e, uint64_t chain,
+                                         uint32_t previous) {
+    bool fresh;
+    uint64_t *number = map64_put(&s->number_of, chain, &fresh);
+    if (!fresh) return (uint32_t)*number;
+    *number = s->count;
+    struct seen_configuration seen = {.index = e->index, .previous = previous};
+    members_read(&(struct reader){.data = e->payload.data, .size = e->payload.size}, &seen.members);
+    add_configuration(s, seen);
+    return s->count - 1;
+}
+
+/* `latest` is the number of the latest configuration in the node's log. A node that joins does not know the founders,
+ * so only the index is compared for them. */
+static void check_configuration_in_use(struct observer *o, const struct seen_configurations *s, uint8_t node,
+                                       uint32_t latest) {
+    const struct seen_configuration *due = &s->items[latest];
+    if (o->members_index == due->index && (latest == 0 || members_equal(o->members, &due->members))) return;
+    char used[MEMBERS_TEXT_MAX], logged[MEMBERS_TEXT_MAX];
+    invariant_broken(
+        o, "configuration follows the log",
+        "n%u uses the configuration of index %llu (%s), but the latest in its log is that of index %llu (%s)",
+        node + 1u, U(o->members_index), members_text(o->members, used), U(due->index),
+        members_text(&due->members, logged));
+}
+
+static bool votes_in(const struct observer *o, const struct members *m, uint8_t node) {
+    return members_voting(m) >> node & 1 && members_include(m, node, o->incarnation[node]);
+}
+
+/* A node that does not know whether the loss of its vote has committed may still be needed as leader (4.2.2). */
+static void check_winner_votes(struct observer *o, const struct seen_configurations *s, uint8_t node, uint32_t latest) {
+    const struct seen_configuration *c = &s->items[latest];
+    if (votes_in(o, &c->members, node)) return;
+    if (c->index > o->node[node].commit && votes_in(o, &s->items[c->previous].members, node)) return;
+    char text[MEMBERS_TEXT_MAX];
+    invariant_broken(o, "only voters lead", "n%u won an election, but has no vote in its configuration (%s)", node + 1u,
+                     members_text(&c->members, text));
+}
+
+/* A leader has appended `latest`. It has committed up to `commit`, which is an entry of its own term if `own_term`. */
+static void check_new_configuration(struct observer *o, const struct seen_configurations *s, uint8_t node,
+                                    uint32_t latest, uint64_t commit, bool own_term) {
+    const struct seen_configuration *new = &s->items[latest], *old = &s->items[new->previous];
+    char old_text[MEMBERS_TEXT_MAX], new_text[MEMBERS_TEXT_MAX];
+    if (old->index > commit)
+        invariant_broken(o, "one change at a time",
+                         "n%u appended a configuration at index %llu before it had committed the %sone at index %llu",
+                         node + 1u, U(new->index), old->members.outgoing ? "joint " : "", U(old->index));
+    if (!own_term)
+        invariant_broken(o, "commit before a change",
+                         "n%u appended a configuration at index %llu before it had committed an entry of its term",
+                         node + 1u, U(new->index));
+    if (!members_quorums_meet(&old->members, &new->members))
+        invariant_broken(o, "quorums overlap", "n%u went from (%s) to (%s), and two of their quorums share no node",
+                         node + 1u, members_text(&old->members, old_text), members_text(&new->members, new_text));
+}
+
+/* The present input has made a leader raise its term. A later leader, and the successor in a transfer, may be members
+ * that this leader does not know yet (4.2.3). */
+static void check_deposed_by_member(struct observer *o, const struct members *m, uint8_t node) {
+    struct raft_message in;
+    if (!raft_message_decode(o->input, &in) || members_include(m, o->input_from, o->input_incarnation)) return;
+    if (in.kind == RAFT_APPEND_REQUEST || in.kind == RAFT_SNAPSHOT_REQUEST || in.transfer) return;
+    invariant_broken(o, "removed nodes do not disturb",
+                     "n%u stopped leading because of the term %llu of n%u, which is not a member", node + 1u,
+                     U(in.term), o->input_from + 1u);
+}
+
+/* `due` is the configuration at the snapshot's index. */
+static void check_snapshot_header(struct observer *o, const struct seen_configuration *due, uint8_t node,
+                                  struct bytes header) {
+    uint64_t index = read_u64(&(struct reader){.data = header.data, .size = header.size});
+    if (index != due->index)
+        invariant_broken(o, "snapshots hold their configuration",
+                         "n%u saved the configuration of index %llu in a snapshot, instead of that of index %llu",
+                         node + 1u, U(index), U(due->index));
+}
 
 struct raft_observed {
     struct logs_observed logs;
@@ -97,12 +205,8 @@ static void crash(struct observer *o, uint8_t node) {
 }
 
 static void boot(struct observer *o, uint8_t node, const struct durable *d) {
-    struct reader r = {.data = d->meta.data, .size = d->meta.size};
-    struct seen_meta meta = {.vote = NODE_NONE};
-    if (d->meta.size) {
-        meta.term = read_u64(&r);
-        meta.vote = read_u8(&r);
-    }
+    struct seen_meta meta = {0};
+    log_read_vote(d->meta, &meta.term, &meta.vote);
     logs_observe_boot(o, node, d, meta);
 }
 
@@ -233,17 +337,12 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
 }
 
 const struct invariants raft_invariants = {
+    LOG_INVARIANTS,
     .create = create,
     .destroy = destroy,
     .reset = reset,
     .enlist = enlist,
-    .boot = boot,
     .crash = crash,
-    .effect = effect,
     .durable = durable,
-    .step = step,
-    .committed = logs_observed_committed,
-    .reads_see_commits = true,
-    .ignored = {.kinds = 1u << EFFECT_APPLY | 1u << EFFECT_READ_READY | 1u << EFFECT_RESPOND | 1u << EFFECT_TIMER,
-                .messages = ~(1u << RAFT_VOTE_REPLY | 1u << RAFT_APPEND_REPLY | 1u << RAFT_SNAPSHOT_REPLY)},
+    .ignored.messages = ~(1u << RAFT_VOTE_REPLY | 1u << RAFT_APPEND_REPLY | 1u << RAFT_SNAPSHOT_REPLY),
 };

@@ -1,5 +1,5 @@
 /* Changes of members (thesis, chapter 4). A configuration is a log entry, and takes effect when it is appended. The
- * leader appends one at a time; leadership_change.c decides which. */
+ * leader appends one at a time; leadership.c decides which. */
 #include "targets/protocols/raft/raft_internal.h"
 
 const struct raft_configuration *membership_in_use(const struct raft *r) {

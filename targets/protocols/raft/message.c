@@ -47,9 +47,8 @@ bool raft_message_decode(struct bytes b, struct raft_message *m) {
 static void describe_configurations(struct text *t, struct bytes entries) {
     struct reader r = {.data = entries.data, .size = entries.size};
     for (struct entry e; r.offset < r.size && batch_next(&r, &e);) {
-        struct reader payload = {.data = e.payload.data, .size = e.payload.size};
         struct members m;
-        if (e.kind != ENTRY_CONFIGURATION || !members_read(&payload, &m)) continue;
+        if (e.kind != ENTRY_CONFIGURATION || !entry_read_members(e.payload, &m)) continue;
         text_add(t, " configuration");
         text_number(t, " voters=", mask_count(m.voters));
         if (m.outgoing) text_number(t, " outgoing=", mask_count(m.outgoing));

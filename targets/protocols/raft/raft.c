@@ -5,10 +5,7 @@ void raft_write_meta(struct raft *r, uint64_t term, uint8_t vote, struct effects
     assert(term >= r->term);
     r->term = term;
     r->vote = vote;
-    uint8_t meta[sizeof term + 1];
-    memcpy(meta, &term, sizeof term);
-    meta[sizeof term] = vote;
-    r->meta_written = effect_meta(bytes_of(meta, sizeof meta), term, vote, fx);
+    r->meta_written = log_write_vote(term, vote, fx);
 }
 
 void raft_set_role(struct raft *r, uint8_t role, struct effects *fx) {
@@ -148,24 +145,14 @@ static const struct members *members(const void *state, uint64_t *index, bool *c
 }
 
 static size_t state_size(const struct config *c) {
-    return sizeof(struct raft) + log_memory(&c->limits) + read_queue_memory(&c->limits);
+    return sizeof(struct raft) + log_start_memory(c);
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
     struct raft *r = state;
-    assert(c->limits.inflight_max <= INFLIGHT_MAX);
     STATE_INIT(r, c, &raft_rules_correct, now_ns);
-    uint8_t *tail = (uint8_t *)state + sizeof *r;
-    log_init(&r->log, &c->limits, tail);
-    leadership_init(&r->lead, &c->limits, tail + log_memory(&c->limits));
-
-    struct reader meta = {.data = d->meta.data, .size = d->meta.size};
-    r->vote = NODE_NONE;
-    if (d->meta.size) {
-        r->term = read_u64(&meta);
-        r->vote = read_u8(&meta);
-    }
-    log_restore(&r->log, c, d, fx);
+    log_start(&r->log, &r->lead, c, d, r + 1, fx);
+    log_read_vote(d->meta, &r->term, &r->vote);
     membership_load_header(r, d->snapshot_header, fx);
     r->latest = r->as_applied;
     if (!r->rules->forgets_configuration) membership_search_log(r);
@@ -194,9 +181,7 @@ static void visit(const void *state, const struct visitor *v) {
     v->word(v->ctx, "vote", r->vote);
     v->word(v->ctx, "role", r->role);
     v->word(v->ctx, "leader", r->leader);
-    v->word(v->ctx, "commit", r->log.commit);
-    v->word(v->ctx, "applied", r->log.applied);
-    v->word(v->ctx, "snapshot_index", r->log.snapshot_index);
+    log_visit_indices(&r->log, v);
     v->word(v->ctx, "round", r->lead.round);
     log_visit_entries(&r->log, v);
 }
@@ -207,21 +192,14 @@ static const char *check(const void *state) {
     return log_check(&r->log);
 }
 
-static uint32_t effects_needed(const struct config *c) {
-    return log_effects_needed(c);
-}
-
 const struct protocol raft_protocol = {
     .name = "raft",
     .doc = "Raft (Ongaro and Ousterhout 2014) with pre-vote, check-quorum, ReadIndex, leases, snapshots",
     .invariants = &raft_invariants,
     .mutants = raft_mutants,
-    .orders_all = true,
     .reads_known = 1u << READ_LOG | 1u << READ_INDEX | 1u << READ_LEASE | 1u << READ_LOCAL,
-    .scratch_needed = effects_scratch_for_messages,
-    .matched = matched,
     .members = members,
     .change = change,
     .describe = raft_message_describe,
-    PROTOCOL_FUNCTIONS,
+    LOG_PROTOCOL_FUNCTIONS,
 };

@@ -1,12 +1,9 @@
 /* The private side of raft: the replica's state and the functions that its files share.
  *   raft.c         start, step, terms and roles, proposals, application
- *   election.c     pre-vote, votes, becoming leader (ATC'14 section 5.2, thesis 9.6)
- *   replication.c  the leader's side of append (5.3), commit, check-quorum
- *   follower.c     the follower's side of append
+ *   election.c     pre-vote, votes, becoming leader (ATC'14 section 5.2, thesis 9.6), transfer (thesis 3.10)
+ *   replication.c  both sides of append (5.3), commit, check-quorum, ReadIndex and leases (thesis 6.4)
  *   snapshot.c     taking, sending and receiving snapshots (7)
- *   transfer.c     leadership transfer (thesis 3.10)
  *   membership.c   configurations, and changes of members (thesis 4)
- *   reads.c        ReadIndex, leases (thesis 6.4)
  *   message.c      the wire
  *   rules.c        the decisions of the proof, and planted bugs that break them */
 #pragma once
@@ -76,6 +73,8 @@ void election_on_request(struct raft *r, uint8_t from, const struct raft_message
 void election_on_reply(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
 void election_on_persisted(struct raft *r, uint64_t written, struct effects *fx);
 void election_campaign(struct raft *r, bool transfer, struct effects *fx);
+void transfer_on_request(struct raft *r, uint8_t to, struct effects *fx);
+void transfer_progress(struct raft *r, struct effects *fx);
 
 /* replication.c */
 void replication_start(struct raft *r, struct effects *fx);
@@ -83,15 +82,13 @@ void replication_start(struct raft *r, struct effects *fx);
 void replication_send(struct raft *r, uint8_t to, bool heartbeat, struct effects *fx);
 void replication_send_all(struct raft *r, bool heartbeat, struct effects *fx);
 void replication_add_peers(struct raft *r, uint32_t places);
-void replication_new_round(struct raft *r, struct effects *fx); /* a heartbeat to everyone */
 void replication_on_timer(struct raft *r, struct effects *fx);
 void replication_on_append_reply(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
 void replication_advance_commit(struct raft *r, struct effects *fx);
-
-/* follower.c */
 void follower_on_append(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
 /* Accepts the sender as leader, and its term. Returns false if the term is older, or this replica leads it. */
 bool follower_accept_leader(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
+void reads_on_request(struct raft *r, uint64_t token, struct effects *fx);
 
 /* snapshot.c */
 void snapshot_maybe(struct raft *r, struct effects *fx); /* requests a snapshot if one is due */
@@ -120,11 +117,3 @@ static inline struct batch raft_batch(const struct raft_message *m) { /* of an A
     return (struct batch){m->index, m->log_term, m->entries, m->data};
 }
 size_t raft_message_describe(struct bytes message, char *out, size_t capacity);
-
-/* reads.c */
-void reads_on_request(struct raft *r, uint64_t token, struct effects *fx);
-void reads_on_round(struct raft *r, struct effects *fx); /* a round was confirmed, or more is applied */
-
-/* transfer.c */
-void transfer_on_request(struct raft *r, uint8_t to, struct effects *fx);
-void transfer_progress(struct raft *r, struct effects *fx);

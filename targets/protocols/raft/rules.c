@@ -2,9 +2,6 @@
  * replace one rule. */
 #include "targets/protocols/raft/raft_internal.h"
 
-/* All versions of a rule have the same parameters, even if they do not use them. */
-#pragma GCC diagnostic ignored "-Wunused-parameter"
-
 static bool wins(const struct members *m, uint32_t granted_mask, uint32_t replies) {
     return members_is_quorum(m, granted_mask);
 }

@@ -3,9 +3,8 @@
 #include "targets/protocols/raft/raft_internal.h"
 
 void snapshot_maybe(struct raft *r, struct effects *fx) {
-    if (!log_snapshot_due(&r->log, &r->c, false)) return;
-    bool sending = r->role == ROLE_LEADER && leadership_sends_snapshot(&r->lead, &r->c, r->log.snapshot_index, r->now);
-    if (log_snapshot_due(&r->log, &r->c, sending)) log_take_snapshot(&r->log, &r->c, membership_header(r, fx), fx);
+    if (log_wants_snapshot(&r->log, r->role == ROLE_LEADER ? &r->lead : NULL, &r->c, r->now))
+        log_take_snapshot(&r->log, &r->c, membership_header(r, fx), fx);
 }
 
 void snapshot_send_chunk(struct raft *r, uint8_t to, struct effects *fx) {

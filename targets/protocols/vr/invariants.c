@@ -157,17 +157,12 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
 }
 
 const struct invariants vr_invariants = {
+    LOG_INVARIANTS,
     .create = create,
     .destroy = destroy,
     .reset = reset,
-    .boot = boot,
     .crash = crash,
-    .effect = effect,
     .received = received,
     .durable = logs_observe_durable,
-    .step = step,
-    .committed = logs_observed_committed,
-    .reads_see_commits = true,
-    .ignored = {.kinds = 1u << EFFECT_APPLY | 1u << EFFECT_READ_READY | 1u << EFFECT_RESPOND | 1u << EFFECT_TIMER,
-                .messages = 1u << VR_PREPARE | 1u << VR_COMMIT | 1u << VR_NEW_STATE | 1u << VR_CHECKPOINT},
+    .ignored.messages = 1u << VR_PREPARE | 1u << VR_COMMIT | 1u << VR_NEW_STATE | 1u << VR_CHECKPOINT,
 };

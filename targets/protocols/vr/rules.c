@@ -1,9 +1,6 @@
 /* The rules on which the proof of Viewstamped Replication rests, and the planted bugs. Each bug replaces one rule. */
 #include "targets/protocols/vr/vr_internal.h"
 
-/* All versions of a rule have the same parameters, even if they do not use them. */
-#pragma GCC diagnostic ignored "-Wunused-parameter"
-
 static bool is_later(struct viewstamp a, struct viewstamp b) {
     return a.view != b.view ? a.view > b.view : a.op > b.op;
 }

@@ -128,17 +128,13 @@ static void step(void *state, const struct event *ev, struct effects *fx) {
 }
 
 static size_t state_size(const struct config *c) {
-    return sizeof(struct vr) + log_memory(&c->limits) + read_queue_memory(&c->limits);
+    return sizeof(struct vr) + log_start_memory(c);
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
     struct vr *v = state;
-    assert(c->limits.inflight_max <= INFLIGHT_MAX);
     STATE_INIT(v, c, &vr_rules_correct, now_ns);
-    uint8_t *tail = (uint8_t *)state + sizeof *v;
-    log_init(&v->log, &c->limits, tail);
-    leadership_init(&v->lead, &c->limits, tail + log_memory(&c->limits));
-    log_restore(&v->log, c, d, fx);
+    log_start(&v->log, &v->lead, c, d, v + 1, fx);
     v->log.memory_only = c->settings[VR_SETTING_DISK] == VR_DISK_NONE;
 
     struct vr_meta meta = vr_meta_read(d->meta);
@@ -181,9 +177,7 @@ static void visit(const void *state, const struct visitor *to) {
     to->word(to->ctx, "status", v->status);
     to->word(to->ctx, "role", v->role);
     to->word(to->ctx, "suspects", v->suspicion.own);
-    to->word(to->ctx, "commit", v->log.commit);
-    to->word(to->ctx, "applied", v->log.applied);
-    to->word(to->ctx, "snapshot_index", v->log.snapshot_index);
+    log_visit_indices(&v->log, to);
     to->word(to->ctx, "round", v->lead.round);
     for (uint8_t i = 0; i < v->vector.count; i++) to->word(to->ctx, "starts", v->vector.starts[i]);
     log_visit_entries(&v->log, to);

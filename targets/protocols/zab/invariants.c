@@ -1,7 +1,5 @@
 /* The invariants of Zab, after section III of the paper. Integrity, total order and agreement follow from those of
  * every replicated log (log_invariants.h); these add the epochs and primary order. */
-#include <stdlib.h>
-
 #include "targets/protocols/log_invariants.h"
 #include "targets/protocols/quorum.h"
 #include "targets/protocols/zab/zab.h"
@@ -11,35 +9,9 @@ struct seen_epoch {
     uint64_t last, chain;         /* of the initial history */
     uint8_t primary;              /* + 1: the node that made it its current epoch first */
 };
-struct zab_observed {
-    struct logs_observed logs;
-    struct seen_epoch *epochs;
-    size_t epochs_capacity, epochs_used;
-};
 
 static struct seen_epoch *seen_epoch(const struct observer *o, uint64_t epoch) {
-    struct zab_observed *z = o->state;
-    INDEX_ROOM(z->epochs, epoch, z->epochs_capacity);
-    if (epoch >= z->epochs_used) z->epochs_used = epoch + 1;
-    return &z->epochs[epoch];
-}
-
-static void *create(void) {
-    return xcalloc(1, sizeof(struct zab_observed));
-}
-
-static void destroy(void *state) {
-    struct zab_observed *z = state;
-    logs_observed_free(&z->logs);
-    free(z->epochs);
-    free(z);
-}
-
-static void reset(struct observer *o) {
-    struct zab_observed *z = o->state;
-    logs_observe_reset(o);
-    if (z->epochs) memset(z->epochs, 0, z->epochs_used * sizeof *z->epochs);
-    z->epochs_used = 0;
+    return logs_term_state(o, epoch, sizeof(struct seen_epoch));
 }
 
 static struct seen_meta meta_of(struct bytes meta) {
@@ -141,16 +113,11 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
 }
 
 const struct invariants zab_invariants = {
-    .create = create,
-    .destroy = destroy,
-    .reset = reset,
-    .boot = boot,
+    LOG_INVARIANTS,
+    .create = logs_observe_create,
+    .destroy = logs_observe_destroy,
+    .reset = logs_observe_reset,
     .crash = logs_observe_crash,
-    .effect = effect,
     .durable = logs_observe_durable,
-    .step = step,
-    .committed = logs_observed_committed,
-    .reads_see_commits = true,
-    .ignored = {.kinds = 1u << EFFECT_APPLY | 1u << EFFECT_READ_READY | 1u << EFFECT_RESPOND | 1u << EFFECT_TIMER,
-                .messages = ~(1u << ZAB_ACKEPOCH | 1u << ZAB_ACKNEWLEADER | 1u << ZAB_ACK)},
+    .ignored.messages = ~(1u << ZAB_ACKEPOCH | 1u << ZAB_ACKNEWLEADER | 1u << ZAB_ACK),
 };

@@ -1,9 +1,6 @@
 /* The rules on which the proof of Zab rests, and the planted bugs. */
 #include "targets/protocols/zab/zab.h"
 
-/* All versions of a rule have the same parameters, even if they do not use them. */
-#pragma GCC diagnostic ignored "-Wunused-parameter"
-
 static bool more_recent(const struct zab_history *a, const struct zab_history *b) {
     if (a->current_epoch != b->current_epoch) return a->current_epoch > b->current_epoch;
     return a->last.epoch != b->last.epoch ? a->last.epoch > b->last.epoch : a->last.index > b->last.index;

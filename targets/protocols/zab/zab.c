@@ -75,8 +75,8 @@ void zab_commit(struct zab *z, uint64_t index, struct effects *fx) {
         if (z->rules->forgets_synchronized_entries && log->applied >= z->diff_first && log->applied <= z->diff_last)
             log_item(log, log->applied)->kind = ENTRY_NOOP;
     }
-    bool sending = z->state == ZAB_LEADING && leadership_sends_snapshot(&z->lead, &z->c, log->snapshot_index, z->now);
-    if (log_snapshot_due(log, &z->c, sending)) log_take_snapshot(log, &z->c, bytes_of(NULL, 0), fx);
+    if (log_wants_snapshot(log, z->state == ZAB_LEADING ? &z->lead : NULL, &z->c, z->now))
+        log_take_snapshot(log, &z->c, bytes_of(NULL, 0), fx);
     zab_reads_serve(z, fx);
 }
 
@@ -160,17 +160,13 @@ static void step(void *state, const struct event *ev, struct effects *fx) {
 }
 
 static size_t state_size(const struct config *c) {
-    return sizeof(struct zab) + log_memory(&c->limits) + read_queue_memory(&c->limits);
+    return sizeof(struct zab) + log_start_memory(c);
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
     struct zab *z = state;
-    assert(c->limits.inflight_max <= INFLIGHT_MAX);
     STATE_INIT(z, c, &zab_rules_correct, now_ns);
-    uint8_t *tail = (uint8_t *)state + sizeof *z;
-    log_init(&z->log, &c->limits, tail);
-    leadership_init(&z->lead, &c->limits, tail + log_memory(&c->limits));
-    log_restore(&z->log, c, d, fx);
+    log_start(&z->log, &z->lead, c, d, z + 1, fx);
     z->epochs = zab_epochs_decode(d->meta);
     sometimes(fx, z->epochs.current < z->epochs.accepted, "a node restarted between NEWEPOCH and NEWLEADER");
     effect_timer(TIMER_TICK, c->heartbeat_ns, fx);
@@ -199,9 +195,7 @@ static void visit(const void *state, const struct visitor *v) {
     v->word(v->ctx, "phase", z->phase);
     v->word(v->ctx, "leader", z->leader);
     v->word(v->ctx, "vote", z->vote);
-    v->word(v->ctx, "commit", z->log.commit);
-    v->word(v->ctx, "applied", z->log.applied);
-    v->word(v->ctx, "snapshot_index", z->log.snapshot_index);
+    log_visit_indices(&z->log, v);
     log_visit_entries(&z->log, v);
 }
 
@@ -211,10 +205,6 @@ static const char *check(const void *state) {
     if (z->phase == PHASE_BROADCAST && z->epochs.current != z->epochs.accepted)
         return "broadcast is in the current epoch";
     return log_check(&z->log);
-}
-
-static uint32_t effects_needed(const struct config *c) {
-    return log_effects_needed(c);
 }
 
 static uint64_t diffs(const void *state) {
@@ -242,14 +232,11 @@ const struct protocol zab_protocol = {
     .invariants = &zab_invariants,
     .mutants = zab_mutants,
     .counters = counters,
-    .orders_all = true,
     .reads_known = 1u << READ_LOG | 1u << READ_INDEX | 1u << READ_LOCAL,
-    .scratch_needed = effects_scratch_for_messages,
-    .matched = matched,
     .describe = zab_message_describe,
     .settings = {{"reads",
                   "A node serves a read after a sync that a quorum confirms, or at once in the order of the session.",
                   {{"sync"}, {"local", .session_reads = true}}}},
     .reads_elsewhere = true,
-    PROTOCOL_FUNCTIONS,
+    LOG_PROTOCOL_FUNCTIONS,
 };

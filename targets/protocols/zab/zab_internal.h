@@ -1,12 +1,11 @@
 /* The private side of zab: the replica's state and the functions that its files share.
  *   zab.c              start, step, states and phases, application
- *   election.c         fast leader election
+ *   election.c         fast leader election, and the transfer of leadership
  *   discovery.c        phase 1: the new epoch
  *   synchronization.c  phase 2, the leader's side: DIFF, TRUNC or SNAP, and NEWLEADER
  *   broadcast.c        phase 3, the leader's side: proposals, commits, heartbeats
  *   follower.c         the follower's side of phases 2 and 3
  *   reads.c            reads after a sync, and local reads
- *   transfer.c         leadership transfer
  *   message.c          the wire
  *   rules.c            the decisions of the proof, and planted bugs that break them */
 #pragma once
@@ -109,6 +108,9 @@ void zab_election_notify_all(struct zab *z, bool asks, struct effects *fx);
 void zab_election_on_tick(struct zab *z, struct effects *fx);
 void zab_election_on_finalize(struct zab *z, struct effects *fx);
 void zab_election_on_notification(struct zab *z, uint8_t from, const struct zab_message *m, struct effects *fx);
+void zab_transfer_on_request(struct zab *z, uint8_t to);
+void zab_transfer_progress(struct zab *z, struct effects *fx); /* after each step of a transfer */
+void zab_transfer_on_takeover(struct zab *z, uint8_t from, uint64_t epoch, struct effects *fx);
 
 /* discovery.c */
 void zab_discovery_lead(struct zab *z, struct effects *fx);
@@ -146,11 +148,6 @@ void zab_reads_serve(struct zab *z, struct effects *fx); /* a round was confirme
 void zab_reads_on_sync(struct zab *z, uint8_t from, uint64_t sync, struct effects *fx);
 void zab_reads_on_synced(struct zab *z, const struct zab_message *m, struct effects *fx);
 void zab_reads_on_tick(struct zab *z, struct effects *fx); /* of a follower */
-
-/* transfer.c */
-void zab_transfer_on_request(struct zab *z, uint8_t to);
-void zab_transfer_progress(struct zab *z, struct effects *fx); /* after each step of a transfer */
-void zab_transfer_on_takeover(struct zab *z, uint8_t from, uint64_t epoch, struct effects *fx);
 
 /* message.c */
 size_t zab_message_describe(struct bytes message, char *out, size_t capacity);
