@@ -326,8 +326,8 @@ static bool has_primitives(const struct kv_command *c) {
 }
 
 static bool is_well_formed(const struct kv_command *c) {
-    for (uint8_t i = 0; i < c->ops_count; i++)
-        if (c->ops_count > 1 && kv_stands_alone(c->ops[i].f)) return false;
+    for (uint8_t i = 0; c->ops_count > 1 && i < c->ops_count; i++)
+        if (kv_stands_alone(c->ops[i].f)) return false;
     return true;
 }
 

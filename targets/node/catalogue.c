@@ -1,4 +1,4 @@
-/* The tables of catalogue.h. */
+/* Finds protocols and planted bugs by name (catalogue.h), and reads and writes their settings (variant.h). */
 #include "targets/node/catalogue.h"
 
 #include <stdio.h>
@@ -43,29 +43,30 @@ const struct mutant *mutant_at(size_t i) {
     return NULL;
 }
 
+static const struct mutant *find_among(const struct mutant *m, const char *id) {
+    while (m && m->id && strcmp(m->id, id) != 0) m++;
+    return m && m->id ? m : NULL;
+}
+
 const struct mutant *mutant_find(const char *id) {
-    size_t i = 0;
-    while (mutant_at(i) && strcmp(mutant_at(i)->id, id) != 0) i++;
-    return mutant_at(i);
+    const struct mutant *m = find_among(kv_mutants, id);
+    for (size_t k = 0; !m && protocol_at(k); k++) m = find_among(protocol_at(k)->mutants, id);
+    return m;
+}
+
+static bool id_is_of(const char *id, const char *what) {
+    size_t size = strlen(what);
+    return strncmp(id, what, size) == 0 && id[size] == '/';
 }
 
 bool mutant_is_of(const struct mutant *m, const char *what) {
-    size_t size = strlen(what);
-    return strncmp(m->id, what, size) == 0 && m->id[size] == '/';
-}
-
-/* Does it break the store, which all protocols share? */
-static bool is_of_store(const char *id) {
-    return strncmp(id, "store/", strlen("store/")) == 0;
+    return id_is_of(m->id, what);
 }
 
 const struct protocol *protocol_of_mutant(const char *id) {
-    if (is_of_store(id)) return protocol_at(0);
-    for (size_t i = 0; protocol_at(i); i++) {
-        size_t size = strlen(protocol_at(i)->name);
-        if (strncmp(id, protocol_at(i)->name, size) == 0 && id[size] == '/') return protocol_at(i);
-    }
-    return NULL;
+    size_t i = 0;
+    while (protocol_at(i) && !id_is_of(id, "store") && !id_is_of(id, protocol_at(i)->name)) i++;
+    return protocol_at(i);
 }
 
 int target_find(const char *protocol, const char *mutant, const struct protocol **p, const struct mutant **m,
@@ -74,7 +75,7 @@ int target_find(const char *protocol, const char *mutant, const struct protocol 
     *p = protocol_find(protocol);
     *m = correct ? NULL : mutant_find(mutant);
     if (!*p) return error_set(e, "there is no target \"%s\"; `harrow targets` lists them", protocol);
-    if (!correct && (!*m || (!is_of_store(mutant) && protocol_of_mutant(mutant) != *p)))
+    if (!correct && (!*m || (!id_is_of(mutant, "store") && protocol_of_mutant(mutant) != *p)))
         return error_set(e, "there is no mutant \"%s\" of %s; `harrow mutants` lists them", mutant, protocol);
     return 0;
 }
@@ -89,4 +90,64 @@ void protocol_moments(const struct protocol *p, const char *texts[MOMENTS_MAX]) 
         const struct moment *m = __start_harrow_moments[i];
         if (strstr(m->file, folder) || !strstr(m->file, "protocols/")) texts[i] = m->text;
     }
+}
+
+static int refuse_setting(const struct protocol *p, const char *text, struct error *e) {
+    struct buffer known = {0};
+    for (const struct protocol_setting *s = p->settings; s < p->settings + PROTOCOL_SETTINGS_MAX && s->name; s++) {
+        buffer_printf(&known, "%s%s", known.size ? ", " : "", s->name);
+        for (size_t v = 0; v < PROTOCOL_VALUES_MAX && s->values[v].name; v++)
+            buffer_printf(&known, "%c%s", v ? '|' : '=', s->values[v].name);
+    }
+    error_set(e, "%s has no setting %.*s%s%s", p->name, (int)strcspn(text, known.size ? ":" : ":="), text,
+              known.size ? "; it has " : "", known.size ? (char *)known.data : "");
+    buffer_free(&known);
+    return -1;
+}
+
+int variant_set(const struct protocol *p, const char *text, uint8_t settings[PROTOCOL_SETTINGS_MAX], struct error *e) {
+    char known[VARIANT_TEXT_MAX];
+    for (size_t i = 0; i < PROTOCOL_SETTINGS_MAX && p->settings[i].name; i++) {
+        for (uint8_t v = 0; v < PROTOCOL_VALUES_MAX && p->settings[i].values[v].name; v++) {
+            snprintf(known, sizeof known, "%s=%s", p->settings[i].name, p->settings[i].values[v].name);
+            if (!bytes_equal(bytes_str(known), bytes_of(text, strcspn(text, ":")))) continue;
+            settings[i] = v;
+            return 0;
+        }
+    }
+    return refuse_setting(p, text, e);
+}
+
+static int set_after_each_colon(const struct protocol *p, const char *text, uint8_t *settings, struct error *e) {
+    while ((text = strchr(text, ':')))
+        if (variant_set(p, ++text, settings, e)) return -1;
+    return 0;
+}
+
+int variant_parse(const struct protocol *p, const struct mutant *m, const char *spec,
+                  uint8_t settings[PROTOCOL_SETTINGS_MAX], struct error *e) {
+    memset(settings, 0, PROTOCOL_SETTINGS_MAX);
+    if (set_after_each_colon(p, spec, settings, e)) return -1;
+    if (!m || !m->settings) return 0;
+    return variant_set(p, m->settings, settings, e) ? -1 : set_after_each_colon(p, m->settings, settings, e);
+}
+
+const char *variant_text(const struct protocol *p, const uint8_t settings[PROTOCOL_SETTINGS_MAX],
+                         char out[VARIANT_TEXT_MAX]) {
+    snprintf(out, VARIANT_TEXT_MAX, "%s", p->name);
+    for (size_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
+        const struct protocol_setting *s = &p->settings[i];
+        size_t used = strlen(out);
+        if (settings[i]) snprintf(out + used, VARIANT_TEXT_MAX - used, ":%s=%s", s->name, s->values[settings[i]].name);
+    }
+    return out;
+}
+
+struct protocol_value variant_properties(const struct protocol *p, const uint8_t settings[PROTOCOL_SETTINGS_MAX]) {
+    struct protocol_value all = {0};
+    for (size_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
+        all.forgets |= p->settings[i].values[settings[i]].forgets;
+        all.session_reads |= p->settings[i].values[settings[i]].session_reads;
+    }
+    return all;
 }

@@ -129,6 +129,11 @@ bool channel_send(struct channel *c, enum wire_type type, const struct bytes *pa
     return true;
 }
 
+bool channel_send_client_hello(struct channel *c, bool as_visitor) {
+    const uint8_t hello[WIRE_VISITOR_HELLO_BYTES] = {[8] = WIRE_CLIENT, [9] = NODE_NONE}; /* cluster id 0 matches any */
+    return channel_send(c, WIRE_HELLO, &(struct bytes){hello, as_visitor ? sizeof hello : sizeof hello - 1}, 1);
+}
+
 bool channel_send_members(struct channel *c, enum wire_type type, const struct wire_members *m) {
     uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
     return channel_send(c, type, &(struct bytes){payload, wire_members_encode(m, payload)}, 1);
@@ -293,4 +298,12 @@ void channel_hub_init(struct channel_hub *hub, uv_loop_t *loop) {
 void channel_hub_close(struct channel_hub *hub) {
     uv_close((uv_handle_t *)&hub->prepare, NULL);
     buffer_free(&hub->received);
+}
+
+void channel_hub_close_loop(struct channel_hub *hub) {
+    while (hub->open) uv_run(hub->loop, UV_RUN_ONCE);
+    channel_hub_close(hub);
+    uv_run(hub->loop, UV_RUN_DEFAULT);
+    int rc = uv_loop_close(hub->loop);
+    assert(rc == 0);
 }

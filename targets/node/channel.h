@@ -19,6 +19,8 @@ struct channel_hub { /* shared by the channels of one loop; a prepare handle flu
 };
 void channel_hub_init(struct channel_hub *hub, uv_loop_t *loop);
 void channel_hub_close(struct channel_hub *hub); /* after all channels are closed; run the loop once more */
+/* Closes the hub, and then its loop, which the caller owns. All channels and other handles must be closed or closing. */
+void channel_hub_close_loop(struct channel_hub *hub);
 /* Writes the queued data now, for callers that step the loop themselves. */
 void channel_hub_flush(struct channel_hub *hub);
 
@@ -41,6 +43,8 @@ struct channel *channel_connect(struct channel_hub *hub, const struct sockaddr_i
                                 struct error *e); /* returns NULL and sets e on failure */
 /* Returns false and queues nothing if the queue is full or the channel is closing. */
 bool channel_send(struct channel *c, enum wire_type type, const struct bytes *parts, size_t parts_count);
+/* Greets any node of any cluster as a client, or as a visitor (wire.h). */
+bool channel_send_client_hello(struct channel *c, bool as_visitor);
 bool channel_send_members(struct channel *c, enum wire_type type, const struct wire_members *m);
 bool channel_send_change(struct channel *c, uint64_t token, const struct member_change *change);
 int channel_fd(const struct channel *c); /* for socket options; the channel still owns it */

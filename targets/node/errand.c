@@ -12,10 +12,9 @@ enum { QUEUE_BYTES = 4096 };
 
 struct channel *visit_node(struct channel_hub *hub, const struct sockaddr_in *at, const struct channel_events *events,
                            void *ctx, struct error *e) {
-    const uint8_t hello[WIRE_VISITOR_HELLO_BYTES] = {[8] = WIRE_CLIENT, [9] = NODE_NONE};
     struct channel *c = channel_connect(hub, at, QUEUE_BYTES, events, ctx, e);
     if (!c) return NULL;
-    channel_send(c, WIRE_HELLO, &(struct bytes){hello, sizeof hello}, 1);
+    channel_send_client_hello(c, true);
     channel_send(c, WIRE_ASK, NULL, 0);
     return c;
 }

@@ -1,11 +1,11 @@
 /* Private to the node process: its state, and what its files share.
- *   node.c          start, stop, the replica's environment, a full disk
- *   node_peers.c    connections between nodes
- *   node_clients.c  clients, their requests, the control connection
- *   node_members.c  the members, and joining; node_changes.c: requests to change them
- *   node_identity.c which node a data folder belongs to
- *   node_http.c     the HTTP port; node_metrics.c: the metrics
- *   node_log.c      lines of JSON */
+ *   node.c             start, stop, the replica's environment, a full disk
+ *   node_peers.c       connections between nodes
+ *   node_clients.c     clients, their requests, the control connection
+ *   node_members.c     the members, joining, and requests to change them
+ *   node_identity.c    which node a data folder belongs to
+ *   node_http.c        the HTTP port
+ *   node_monitoring.c  metrics and the log */
 #pragma once
 
 #include <jansson.h>
@@ -195,20 +195,28 @@ void members_describe(const struct node *n, bool for_clients, struct wire_member
 bool node_is_out(const struct node *n); /* it knows that it was removed */
 void members_tick(struct node *n);
 void members_close(struct node *n);
-
-/* node_changes.c */
 /* Returns STATUS_OK if the replica may get the change, and otherwise the answer to the client. */
 enum status changes_admit(struct node *n, const struct member_change *change, bool may_lose_quorum, struct error *why);
-void changes_tick(struct node *n);
-void changes_close(struct node *n);
 
-/* node_http.c, node_metrics.c */
+/* node_http.c */
+#define HTTP_REQUEST_BYTES_MAX 8192
+struct http_request {
+    char method[16], path[64];
+    bool from_web_page; /* it has the header Origin, which browsers send with each POST */
+    struct bytes body;
+};
+/* Returns 1 if `text` holds a whole request, 0 if more must come, and -1 with e set if it is invalid. */
+int http_request_parse(const char *text, size_t size, struct http_request *out, struct error *e);
+/* Parse the bodies of POST /join and POST /leave. An empty body leaves *place as it is. */
+int http_join_parse(struct bytes body, struct sockaddr_in *address, bool *as_learner, struct error *e);
+int http_leave_parse(struct bytes body, uint8_t *place, struct error *e);
 int node_http_open(struct node *n, struct error *e);
 void node_http_tick(struct node *n);
 void node_http_close(struct node *n);
-void node_metrics_print(struct node *n, struct buffer *out);
 
-/* node_log.c. Takes ownership of `fields`, which is an object or NULL. */
+/* node_monitoring.c */
+void node_metrics_print(struct node *n, struct buffer *out);
+/* Takes ownership of `fields`, which is an object or NULL. */
 void node_log(struct node *n, enum log_level level, const char *event_type, json_t *fields);
 /* For events that unknown connections can cause. Logs a few lines each second, and then the number left out. */
 void node_log_stranger(struct node *n, enum log_level level, const char *event_type, json_t *fields);

@@ -101,7 +101,7 @@ static void disconnect(struct peer_link *p) {
     p->out = NULL;
 }
 
-/* No message may follow on a connection that has no room for this frame; see node_changes.c. */
+/* No message may follow on a connection that has no room for this frame; see node_members.c. */
 static void send_members(struct peer_link *p) {
     if (!p->out) return;
     struct wire_members m = p->node->known;

@@ -62,7 +62,7 @@ bool recording_begins(struct bytes file, uint64_t *offset);
 /* Returns 1 and advances *offset past the record, 0 at the end, or -1 for a damaged record (e gives its offset). */
 int recording_next(struct bytes file, uint64_t *offset, struct record *out, struct error *e);
 
-/* intercept.c */
+/* recorder.c */
 struct disk_answer { /* the result of a disk call */
     const char *call;
     int status;

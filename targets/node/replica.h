@@ -67,7 +67,6 @@ const char *replica_check(const struct replica *r);                   /* local i
 /* The log entries, meta block and snapshot that replica_start found on disk, for the invariants. */
 const struct durable *replica_recovered(const struct replica *r); /* valid only in env.observe during the start */
 
-/* In names.c. */
 extern const char *const replica_status_names[STATUSES], *const replica_role_names[4]; /* by enum status, enum role */
 /* Describes an effect for traces. Returns false if the effect changes nothing, or the env traces it itself. */
 bool effect_text(const struct protocol *p, const struct effect *e, char *out, size_t size);

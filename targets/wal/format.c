@@ -1,5 +1,5 @@
-/* Coding of the log's files and the transitions of its state; see format_internal.h. */
-#include "targets/wal/format_internal.h"
+/* Coding of the log's files and the transitions of its state; see internal.h. */
+#include "targets/wal/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>

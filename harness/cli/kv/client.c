@@ -1,4 +1,5 @@
-/* The client sends one request at a time on its own event loop, and retries on other nodes. */
+/* The client sends one request at a time on its own event loop, and retries on other nodes. Its routes, which the load
+ * generator uses too, decide which node it asks next. */
 #include "harness/cli/kv/kv_internal.h"
 
 #include <stdlib.h>
@@ -8,6 +9,49 @@
 #include "targets/node/replica.h"
 
 enum { TRY_TIMEOUT_NS = 1000000000, RETRY_PAUSE_NS = 50000000, SEND_QUEUE_BYTES_MAX = 4 << 20 };
+
+static bool same_address(const struct sockaddr_in *a, const struct sockaddr_in *b) {
+    return a->sin_addr.s_addr == b->sin_addr.s_addr && a->sin_port == b->sin_port;
+}
+
+void kv_routes_learn(struct kv_routes *r, struct bytes hello) {
+    struct wire_members said;
+    if (!wire_members_decode(hello, &said) || !said.members.voters || said.index == 0) return;
+    if (said.index < r->index) return;
+    r->index = said.index;
+    r->members = said.members;
+    EACH_PLACE(place, members_all(&r->members)) r->of_member[place] = member_client_address(&r->members.id[place]);
+}
+
+struct sockaddr_in kv_route_address(const struct kv_routes *r, uint32_t route) {
+    return route < NODES_MAX ? r->given[route] : r->of_member[route - NODES_MAX];
+}
+
+uint32_t kv_route_to(const struct kv_routes *r, uint8_t place) {
+    if (!r->index) return place < r->given_count ? place : KV_NO_ROUTE;
+    if (place >= NODES_MAX || !(members_all(&r->members) >> place & 1)) return KV_NO_ROUTE;
+    for (uint32_t route = 0; route < r->given_count; route++)
+        if (same_address(&r->given[route], &r->of_member[place])) return route;
+    return NODES_MAX + (uint32_t)place;
+}
+
+uint32_t kv_routes_list(const struct kv_routes *r, uint32_t out[KV_ROUTES_MAX]) {
+    uint32_t count = 0, listed = 0;
+    EACH_PLACE(place, members_all(&r->members)) {
+        out[count] = kv_route_to(r, (uint8_t)place);
+        listed |= 1u << out[count++];
+    }
+    for (uint32_t route = 0; route < r->given_count; route++)
+        if (!(listed >> route & 1)) out[count++] = route;
+    return count;
+}
+
+uint32_t kv_route_after(const struct kv_routes *r, uint32_t route, uint32_t *turn) {
+    uint32_t all[KV_ROUTES_MAX], count = kv_routes_list(r, all);
+    if (!r->index) return (route + 1) % r->given_count;
+    if (all[*turn % count] == route) ++*turn;
+    return all[(*turn)++ % count];
+}
 
 int kv_cluster_parse(struct kv_cluster *k, const char *text, struct error *e) {
     memset(k, 0, sizeof *k);
@@ -30,10 +74,7 @@ void kv_cluster_close(struct kv_cluster *k) {
     for (uint32_t i = 0; i < KV_ROUTES_MAX; i++)
         if (k->nodes[i].channel) channel_close(k->nodes[i].channel);
     uv_close((uv_handle_t *)&k->timer, NULL);
-    while (k->hub.open) uv_run(&k->loop, UV_RUN_ONCE);
-    channel_hub_close(&k->hub);
-    uv_run(&k->loop, UV_RUN_DEFAULT);
-    uv_loop_close(&k->loop);
+    channel_hub_close_loop(&k->hub);
     buffer_free(&k->reply);
 }
 
@@ -62,10 +103,9 @@ static void on_timeout(uv_timer_t *timer) {
 
 static struct channel *ensure_connected(struct kv_node *n, struct error *e) {
     static const struct channel_events events = {.on_frame = on_frame, .on_close = on_close};
-    const uint8_t hello[10] = {[8] = WIRE_CLIENT, [9] = NODE_NONE}; /* cluster id 0 matches any cluster */
     if (n->channel) return n->channel;
     n->channel = channel_connect(&n->cluster->hub, &n->address, SEND_QUEUE_BYTES_MAX, &events, n, e);
-    if (n->channel) channel_send(n->channel, WIRE_HELLO, &(struct bytes){hello, sizeof hello}, 1);
+    if (n->channel) channel_send_client_hello(n->channel, false);
     return n->channel;
 }
 

@@ -1,10 +1,9 @@
 /* kv: implements `harrow kv`, the command-line client for a running cluster of the bundled store.
  *
- *   client.c  sends one command at a time, and finds the leader
- *   routes.c  follows the members of the cluster
- *   load.c    generates load from many clients
- *   verbs.c   runs single operations, and dispatches the other verbs (subcommands) to their own files
- *   print.c   prints values and errors */
+ *   client.c          sends one command at a time, finds the leader, and follows the members of the cluster
+ *   load_generator.c  generates load from many clients
+ *   verbs.c           runs single operations, and dispatches the other verbs (subcommands) to their own files
+ *   answers.c         prints values and errors */
 #pragma once
 
 #include <netinet/in.h>
@@ -48,7 +47,6 @@ struct kv_options {
     const char *mix;             /* the operations that bench sends: "put", "get" or "mixed" */
     struct kv_load_options load; /* the options of bench; kv_bench fills in `nodes` and `mix` */
 };
-int kv_main(const struct kv_options *c);             /* returns the exit status */
 const char *const *kv_verbs_after(const char *word); /* for completions; the list ends with NULL */
 
 /* The addresses at which a client tries the cluster. Routes below NODES_MAX are those that the user gave. Once the

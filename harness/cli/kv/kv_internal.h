@@ -31,20 +31,5 @@ int kv_parse_positive(const char *text, uint64_t max, uint64_t *out);
 int kv_parse_node(const char *text, uint8_t *place); /* "4" or "n4"; prints any error, and returns an exit status */
 #define KV_MEMBER_USAGE " list | add HOST:PORT [--learner] | promote NODE | remove NODE"
 
-struct kv_op kv_prefix_op(uint8_t f, struct bytes prefix, int64_t number);
-
-#define KV_LEASE_ID_SIZE 13 /* including the null byte */
-struct kept_lease {
-    const char *id;
-    uint64_t margin_ns; /* the lease counts as lost this long before it expires */
-    uint64_t ttl_ns, renew_ns, end_ns;
-    bool renewed, ended; /* whether the last call renewed the lease; whether the store has dropped the lease */
-};
-/* kv_grant creates a lease, and kv_revoke ends a lease. Both return an exit status. */
-int kv_grant(const struct kv_options *c, struct kv_cluster *k, uint64_t ttl_s, char id[KV_LEASE_ID_SIZE]);
-int kv_revoke(const struct kv_options *c, struct kv_cluster *k, const char *id, bool *existed);
-/* Tries once to renew the lease, if renew_ns has passed. Returns false if the lease has ended or is about to. */
-bool kv_renew_lease(struct kv_cluster *k, struct kept_lease *l);
-
 typedef int kv_verb(const struct kv_options *c, struct kv_cluster *k);
 kv_verb kv_bench, kv_lease, kv_lock, kv_member, kv_range, kv_show_status, kv_transfer, kv_txn, kv_watch;

@@ -1,6 +1,6 @@
 /* What comes over the wire or out of a recording is bytes that anyone may have made: frames, payloads, records, HTTP.
  * The first byte chooses; whatever parses must lie within the input, and a frame built from it must parse the same. */
-#include "targets/node/http_request.h"
+#include "targets/node/node_internal.h"
 #include "targets/node/record_internal.h"
 #include "targets/node/wire.h"
 

@@ -2,7 +2,7 @@
  * the model judges. As a disk: the bytes become the files that wal_open finds; it must come back with a status, and a
  * log that it opens must go on to work. Sealed batches are made from the bytes too, since no fuzzer guesses a
  * checksum. */
-#include "targets/wal/format_internal.h"
+#include "targets/wal/internal.h"
 #include "tests/targets/wal/wal_world.h"
 
 #include <stdlib.h>

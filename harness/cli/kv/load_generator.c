@@ -1,21 +1,13 @@
-/* Generates load from many clients on one libuv loop, and records their latencies in a logarithmic histogram. */
-#include "harness/cli/kv/kv.h"
+/* harrow kv bench: generates load from many clients on one libuv loop, and records their latencies in a logarithmic
+ * histogram. */
+#include "harness/cli/kv/kv_internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "history/history.h"
-#include "targets/kv/kv.h"
-#include "targets/node/channel.h"
 
-enum {
-    VALUE_BYTES_MAX = KV_VALUE_BYTES_MAX,
-    SEND_QUEUE_BYTES_MAX = 1 << 20,
-    RETRY_MS = 20,
-    TRY_TIMEOUT_MS = 2000,
-    TICK_MS = 20
-};
+enum { SEND_QUEUE_BYTES_MAX = 1 << 20, RETRY_MS = 20, TRY_TIMEOUT_MS = 2000, TICK_MS = 20 };
 
 struct load;
 struct load_client {
@@ -68,12 +60,10 @@ static void build_command(struct load_client *c) {
 }
 
 static void send_command(struct load_client *c) {
-    uint8_t token[8];
     c->token++;
-    memcpy(token, &c->token, sizeof token);
     c->sent_ns = uv_hrtime();
     c->retry_ns = 0;
-    struct bytes parts[] = {bytes_of(token, sizeof token), bytes_of(c->command.data, c->command.size)};
+    struct bytes parts[] = {bytes_of(&c->token, sizeof c->token), bytes_of(c->command.data, c->command.size)};
     c->waiting = channel_send(c->channel, WIRE_REQUEST, parts, 2);
     if (!c->waiting) c->retry_ns = c->sent_ns + RETRY_MS * NS_PER_MS;
 }
@@ -106,12 +96,11 @@ static void switch_node(struct load_client *c, uint32_t node, uint64_t pause_ns)
 
 static void on_reply(struct load_client *c, struct bytes payload) {
     struct load *l = c->load;
-    struct reader r = {.data = payload.data, .size = payload.size};
-    uint64_t token = read_u64(&r), now = uv_hrtime();
-    uint8_t status = read_u8(&r), leader = read_u8(&r);
-    if (r.failed || token != c->token || !c->waiting) return;
+    struct wire_reply r;
+    uint64_t now = uv_hrtime();
+    if (!wire_reply_decode(payload, &r) || r.token != c->token || !c->waiting) return;
     c->waiting = false;
-    if (status == STATUS_OK) {
+    if (r.status == STATUS_OK) {
         l->out->ok++;
         c->turn = 0;
         histogram_add(l->latencies, now - c->started_ns);
@@ -119,8 +108,8 @@ static void on_reply(struct load_client *c, struct bytes payload) {
         return;
     }
     l->out->refused++;
-    uint32_t hint = kv_route_to(&l->routes, leader);
-    if (status != STATUS_NOT_LEADER) {
+    uint32_t hint = kv_route_to(&l->routes, r.leader);
+    if (r.status != STATUS_NOT_LEADER) {
         c->retry_ns = now + RETRY_MS * NS_PER_MS;
     } else if (hint != KV_NO_ROUTE && hint != c->node) {
         if (c->served_other) swap_channels(c); /* there was no spare channel, and this one becomes it */
@@ -139,10 +128,7 @@ static void on_connect(void *ctx, struct channel *channel) {
     struct load_client *c = ctx;
     c->connected = true;
     c->load->out->connects++;
-    uint8_t hello[10] = {0}; /* cluster id 0 matches any cluster */
-    hello[8] = WIRE_CLIENT;
-    hello[9] = NODE_NONE;
-    channel_send(channel, WIRE_HELLO, &(struct bytes){hello, sizeof hello}, 1);
+    channel_send_client_hello(channel, false);
     if (c->started_ns)
         send_command(c); /* retry the current operation */
     else
@@ -217,8 +203,8 @@ static int check_options(const struct kv_load_options *o, struct error *e) {
         return error_set(e, "the benchmark supports 1 to %d nodes, not %zu", NODES_MAX, o->nodes_count);
     if (o->clients == 0 || o->clients > KV_LOAD_CLIENTS_MAX)
         return error_set(e, "the benchmark supports 1 to %d clients, not %u", KV_LOAD_CLIENTS_MAX, o->clients);
-    if (o->keys == 0 || o->value_bytes > VALUE_BYTES_MAX)
-        return error_set(e, "the benchmark needs at least one key, and values of at most %d bytes", VALUE_BYTES_MAX);
+    if (o->keys == 0 || o->value_bytes > KV_VALUE_BYTES_MAX)
+        return error_set(e, "the benchmark needs at least one key, and values of at most %d bytes", KV_VALUE_BYTES_MAX);
     return 0;
 }
 
@@ -258,11 +244,7 @@ int kv_load_run(const struct kv_load_options *o, struct kv_load_result *out, str
     out->p999_ns = histogram_quantile(l.latencies, 999);
     out->max_ns = l.latencies->max;
     uv_close((uv_handle_t *)&l.tick, NULL);
-    while (l.hub.open) uv_run(&l.loop, UV_RUN_ONCE);
-    channel_hub_close(&l.hub);
-    uv_run(&l.loop, UV_RUN_DEFAULT);
-    int rc = uv_loop_close(&l.loop);
-    assert(rc == 0);
+    channel_hub_close_loop(&l.hub);
     for (uint32_t i = 0; i < o->clients; i++) buffer_free(&l.clients[i].command);
     free(l.clients);
     free(l.latencies);
@@ -270,4 +252,44 @@ int kv_load_run(const struct kv_load_options *o, struct kv_load_result *out, str
     if (out->connects) return 0;
     *e = l.error;
     return -1;
+}
+
+static void print_load(const struct kv_options *c, const struct kv_load_options *o, const struct kv_load_result *r) {
+    double seconds = (double)r->elapsed_ns / 1e9, rate = (double)r->ok / seconds;
+    double client_us = r->ok ? (double)r->processor_ns / 1e3 / (double)r->ok : 0;
+    if (c->json) {
+        kv_print_json(c,
+                      json_pack("{s:I, s:f, s:I, s:f, s:I, s:I, s:f, s:f, s:f, s:f, s:f, s:f}", "clients",
+                                (json_int_t)o->clients, "seconds", seconds, "ok", (json_int_t)r->ok, "ops_per_second",
+                                rate, "refused", (json_int_t)r->refused, "lost", (json_int_t)r->lost, "p50_ms",
+                                (double)r->p50_ns / 1e6, "p90_ms", (double)r->p90_ns / 1e6, "p99_ms",
+                                (double)r->p99_ns / 1e6, "p999_ms", (double)r->p999_ns / 1e6, "max_ms",
+                                (double)r->max_ns / 1e6, "client_us_per_op", client_us));
+        return;
+    }
+    printf("%u client%s, %.1f s: %lu operations, %.0f per second", o->clients, plural(o->clients), seconds, r->ok,
+           rate);
+    printf("; %lu refused, %lu without an answer\n", r->refused, r->lost);
+    printf("latency p50 %.3f ms, p90 %.3f ms, p99 %.3f ms, p99.9 %.3f ms, max %.3f ms\n", (double)r->p50_ns / 1e6,
+           (double)r->p90_ns / 1e6, (double)r->p99_ns / 1e6, (double)r->p999_ns / 1e6, (double)r->max_ns / 1e6);
+    printf("the clients used %.2f us of CPU time per operation\n", client_us);
+}
+
+int kv_bench(const struct kv_options *c, struct kv_cluster *k) {
+    struct kv_load_options o = c->load;
+    o.nodes = k->routes.given;
+    o.nodes_count = k->routes.given_count;
+    const char *mix = c->mix;
+    if (strcmp(mix, "put") != 0 && strcmp(mix, "get") != 0 && strcmp(mix, "mixed") != 0)
+        return kv_usage("--mix cannot be \"%s\"; use put, get or mixed", mix);
+    o.mix = strcmp(mix, "put") == 0 ? KV_LOAD_PUT : strcmp(mix, "get") == 0 ? KV_LOAD_GET : KV_LOAD_MIXED;
+    catch_interrupts();
+    struct kv_load_result r;
+    struct error e = {{0}};
+    if (kv_load_run(&o, &r, &e)) {
+        fprintf(stderr, "harrow kv: %s\n", e.text);
+        return EXIT_UNKNOWN;
+    }
+    print_load(c, &o, &r);
+    return r.ok ? EXIT_VALID : EXIT_UNKNOWN;
 }
