@@ -187,7 +187,7 @@ $(BUILD)/obj/gen/%.o: $(BUILD)/gen/%.c $(BUILD)/flags
 	$(compile_one)
 
 $(dissector): targets/node/dissector.lua $(wildcard targets/protocols/*/wireshark.lua) base/operations.def \
-		targets/kv/primitives.def
+		targets/kv/primitives.def $(wildcard targets/protocols/*/messages.def)
 	$(call say,GEN)
 	$(Q)mkdir -p $(@D) && printf '%s\n' 'local operations = {' '#include "base/operations.def"' \
 		'#include "targets/kv/primitives.def"' '}' | \
@@ -195,6 +195,8 @@ $(dissector): targets/node/dissector.lua $(wildcard targets/protocols/*/wireshar
 		'-DOPERATION(constant,recorded,name,alias,command,code,argument,effect)=[code]={command,#argument},' \
 		'-DPRIMITIVE(constant,name,code,argument)=[code]={(#constant):lower(),#argument},' - | \
 		cat - $(filter %.lua,$^) >$@
+	$(Q)for table in $(filter %/messages.def,$^); do \
+		echo "add_table('$$(basename $$(dirname $$table))', [=[" && cat $$table && echo ']=])' || exit; done >>$@
 
 $(embedded): base/embed.sh $(embedded_files) $(BUILD)/files
 	$(call say,EMBED)

@@ -19,7 +19,7 @@ struct channel_hub { /* shared by the channels of one loop; a prepare handle flu
 };
 void channel_hub_init(struct channel_hub *hub, uv_loop_t *loop);
 void channel_hub_close(struct channel_hub *hub); /* after all channels are closed; run the loop once more */
-/* Closes the hub, and then its loop, which the caller owns. All channels and other handles must be closed or closing. */
+/* Closes the hub, and then its loop. All channels and other handles of the loop must be closed or closing. */
 void channel_hub_close_loop(struct channel_hub *hub);
 /* Writes the queued data now, for callers that step the loop themselves. */
 void channel_hub_flush(struct channel_hub *hub);

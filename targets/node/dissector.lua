@@ -1,7 +1,7 @@
 -- A Wireshark dissector of harrow's wire protocol (targets/node/wire.h): frames over TCP, and the commands and results
--- of the store (targets/kv/codec.c). The messages of each protocol are in targets/protocols/*/wireshark.lua, which the
--- build appends to this file. Checksums are shown, not verified. It decodes the usual ports of harrow, and other ports
--- where a segment starts with the magic number:
+-- of the store (targets/kv/codec.c). The build appends the files wireshark.lua and messages.def of each protocol.
+-- Checksums are shown, not verified. It decodes the usual ports of harrow, and other ports where a segment starts with
+-- the magic number:
 --
 --     wireshark -X lua_script:build/wireshark.lua capture.pcap
 --
@@ -123,8 +123,8 @@ function Cursor:bytes(field, tree)
   return part, size
 end
 
-local function node_name(number)
-  return number == NODE_NONE and "none" or "n" .. (number + 1)
+local function node_name(node)
+  return node == NODE_NONE and "none" or "n" .. (node + 1)
 end
 
 function Cursor:node(field)
@@ -203,10 +203,10 @@ local function kv_result(c)
 end
 
 -- Messages of the nodes: each targets/protocols/NAME/wireshark.lua adds a function messages.NAME(cursor), which shows a
--- message and returns its line for the list of packets.
+-- message and returns its line for the list of packets. If the protocol has a messages.def, add_table makes it.
 local messages = {}
 
--- The beginning of each message. Returns its kind, its flags, and the layout of its kind.
+-- For a protocol without a messages.def: the beginning of a message. Returns its kind, its flags, and its layout.
 local function begin(c, kinds, layouts)
   local kind, flags = c:u8(kinds), c:u8(f.flags)
   return kind, flags, layouts[kind] or error("a message of an unknown kind", 0)
@@ -215,14 +215,15 @@ end
 -- Ballots hold the number of a node in their last four bits.
 local function ballot_name(ballot) return tostring(ballot:rshift(4)) .. ".n" .. (ballot:band(15):tonumber() + 1) end
 
--- Fields of the message `layout`, their texts for the list joined.
-local function numbers(c, layout)
+local function number(c, field, name)
+  local value = c:u64(field)
+  return " " .. name .. " " .. ((name == "ballot" or name == "accepted") and ballot_name(value) or tostring(value))
+end
+
+-- Shows the 64-bit fields with these names. Returns their texts for the list.
+local function numbers(c, names)
   local text = ""
-  for _, name in ipairs(layout) do
-    local value = c:u64(f[name])
-    local is_ballot = name == "ballot" or name == "accepted"
-    text = text .. " " .. name .. " " .. (is_ballot and ballot_name(value) or tostring(value))
-  end
+  for _, name in ipairs(names) do text = text .. number(c, f[name], name) end
   return text
 end
 
@@ -269,6 +270,82 @@ local function show_entries(c, count, layout, show)
 end
 
 local function show_command(range, tree) return kv_command(cursor(range, tree)) end
+
+-- By the types of targets/protocols/messages.h: shows a field, and may return its text for the list.
+local read_field = {
+  U8 = function(c, field) c:u8(field) end,
+  U16 = function(c, field) c:u16(field) end,
+  U32 = function(c, field, name) return " " .. name .. " " .. c:u32(field) end,
+  U64 = number,
+  BYTES = function(c) c:bytes(f.data) end,
+  COUNT = function(c, field, name)
+    c.count = c:u32(field)
+    return ", " .. c.count .. " " .. name
+  end,
+  ENTRIES = function(c)
+    local entry = c.style.entry or {}
+    return show_entries(c, c.count, entry[c.kind] or entry, c.style.command or show_command)
+  end,
+}
+
+-- A name stands for the field f.PROTOCOL_NAME, or else f.NAME. A number that has neither gets a new field.
+local function field_of(protocol, type, name)
+  local key, bits = protocol .. "_" .. name, type:match("^U(%d+)$")
+  if bits and not f[key] and not f[name] then
+    local label = name:gsub("_", " "):gsub("^.", string.upper)
+    add_fields({ [key] = ProtoField["uint" .. bits]("harrow." .. protocol .. "." .. name, label) })
+  end
+  return f[key] or f[name]
+end
+
+local function parse_fields(protocol, style, kind, text)
+  local parts, names, read = {}, style.names or {}, style.read or {}
+  for type, member in text:gmatch("(%u[%u%d_]*)%(([%w_.]+)%)") do
+    local name = names[kind .. " " .. member] or names[member] or member
+    local field, reader = field_of(protocol, type, name), read[name] or read[type] or read_field[type]
+    parts[#parts + 1] = { type = type, name = name, field = field, read = reader }
+  end
+  return parts
+end
+
+local function show_fields(c, parts)
+  local text = ""
+  for _, part in ipairs(parts) do text = text .. (part.read(c, part.field, part.name) or "") end
+  return text
+end
+
+-- Makes messages.PROTOCOL from the text of its messages.def. The build adds a call for each such file. Until then,
+-- messages.PROTOCOL is a table of options:
+--   header   the fields between the flags and those of the kind, written as in messages.def
+--   flags    the fields that show the byte of flags
+--   words    by the position of a flag, from 1: its word in the list of packets
+--   entry    the names of the numbers before each entry's kind, or such lists by the kind of message
+--   command  shows the payload of an entry that holds a command
+--   names    other names for kinds, for members, and for the member of one kind, as in "KIND member"
+--   read     by name or type: functions like those of read_field
+local function add_table(protocol, text) -- luacheck: ignore 211
+  local style, kinds, layouts = messages[protocol] or {}, {}, {}
+  for row in text:gmatch("\nMESSAGE(%b())") do
+    local code, kind = row:match("(%d+),%s*%w+_([%w_]+)")
+    kinds[tonumber(code)] = style.names and style.names[kind] or kind
+    layouts[tonumber(code)] = parse_fields(protocol, style, kind, row)
+  end
+  local header = parse_fields(protocol, style, "", style.header or "")
+  local kind_field = ProtoField.uint8("harrow." .. protocol .. ".kind", "Kind", base.DEC, kinds)
+  add_fields({ [protocol .. "_kind"] = kind_field })
+  messages[protocol] = function(c)
+    local code, flags = c:u8(kind_field), c:take(1)
+    for _, field in ipairs(style.flags or { f.flags }) do c.tree:add(field, flags) end
+    c.layout = layouts[code] or error("a message of an unknown kind", 0)
+    c.style, c.kind, c.flags = style, kinds[code], flags:uint()
+    local line = c.kind .. show_fields(c, header) .. show_fields(c, c.layout)
+    for position = 1, 8 do
+      local word = style.words and style.words[position]
+      if word and math.floor(c.flags / 2 ^ (position - 1)) % 2 == 1 then line = line .. " " .. word end
+    end
+    return line
+  end
+end
 
 harrow.prefs.protocol = Pref.string("Protocol", "raft", "Protocol to assume if a connection's HELLO was not captured")
 

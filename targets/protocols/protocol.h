@@ -14,8 +14,9 @@
  *   NAME.h           the public part: messages, records, the table of rules
  *   NAME_internal.h  the replica's state, and what its files share
  *   NAME.c           start, step, proposals, application; the struct protocol
- *   message.c        the messages on the wire, and as lines of text
- *   wireshark.lua    the messages in Wireshark
+ *   messages.def     the kinds of messages and their fields (messages.h)
+ *   message.c        their header, their checks, and their lines in traces
+ *   wireshark.lua    how Wireshark shows them
  *   rules.c          the decisions on which the proof rests, and planted bugs: most of them break one of these
  *   invariants.c     what an outside observer can check; may allocate (invariants.h)
  *   log.c            the log in memory, if the shared log.c does not suit the protocol

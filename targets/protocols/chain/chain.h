@@ -35,17 +35,8 @@ static inline uint32_t order_mask(const struct order *o) {
 uint64_t order_pack(const struct order *o);
 
 enum chain_message_kind {
-    CHAIN_VOTE_REQUEST = 1, /* proposes a chain for an epoch; also pre-vote, by flag */
-    CHAIN_VOTE_REPLY,
-    CHAIN_HEARTBEAT, /* from the head to all */
-    CHAIN_STATUS,    /* its answer */
-    CHAIN_UPDATE,    /* entries for the successor; without entries it reveals lost ones */
-    CHAIN_ACK,
-    CHAIN_SNAPSHOT, /* one chunk */
-    CHAIN_SNAPSHOT_REPLY,
-    CHAIN_CONFIRM, /* the tail asks whether its epoch is still the latest */
-    CHAIN_CONFIRMED,
-    CHAIN_HAND_OVER, /* the head asks a node to take its place */
+#define MESSAGE(code, constant, ...) constant = code,
+#include "targets/protocols/chain/messages.def"
 };
 
 struct chain_message {

@@ -85,7 +85,6 @@ static void on_message(struct epaxos *e, uint8_t from, struct bytes bytes, struc
     case EPAXOS_SNAPSHOT_OFFER: epaxos_on_offer(e, from, fx); break;
     case EPAXOS_SNAPSHOT_REQUEST: epaxos_on_request(e, from, &m, fx); break;
     case EPAXOS_SNAPSHOT_CHUNK: epaxos_on_chunk(e, from, &m, fx); break;
-    case EPAXOS_KIND_END: break;
     }
 }
 

@@ -48,25 +48,11 @@ enum epaxos_status {
 };
 
 enum epaxos_message_kind {
-    EPAXOS_PREACCEPT = 1,
-    EPAXOS_PREACCEPT_REPLY,
-    EPAXOS_ACCEPT,
-    EPAXOS_ACCEPT_REPLY,
-    EPAXOS_COMMIT,
-    EPAXOS_PREPARE, /* explicit prepare: recovery of an instance */
-    EPAXOS_PREPARE_REPLY,
-    EPAXOS_TRY_PREACCEPT,
-    EPAXOS_TRY_PREACCEPT_REPLY,
-    EPAXOS_WAITING, /* a recovery waits for another one, and reports its `count` of pre-accepts */
-    EPAXOS_STATE,   /* how far a replica has executed */
-    EPAXOS_FETCH,   /* requests `count` commits, starting at an instance */
-    EPAXOS_SNAPSHOT_OFFER,
-    EPAXOS_SNAPSHOT_REQUEST,
-    EPAXOS_SNAPSHOT_CHUNK,
-    EPAXOS_KIND_END,
+#define MESSAGE(code, constant, ...) constant = code,
+#include "targets/protocols/epaxos/messages.def"
 };
 
-/* message.c lists the fields of each kind. All others are zero. */
+/* messages.def lists the fields of each kind. All others are zero. */
 struct epaxos_message {
     uint8_t kind;
     bool original;  /* attributes are still those of the command leader */

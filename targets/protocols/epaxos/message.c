@@ -1,68 +1,23 @@
-/* The encoding of EPaxos messages (kind, flags, then the fields of that kind, little-endian), log records and snapshot
- * headers. The input is untrusted, so decoding rejects replicas and numbers that are out of range. */
-#include "base/codec.h"
+/* The encoding of EPaxos messages (kind, flags, then the fields in messages.def), log records and snapshot headers. The
+ * input is untrusted, so decoding rejects replicas and numbers that are out of range. */
 #include "targets/protocols/epaxos/epaxos_internal.h"
+#include "targets/protocols/messages.h"
 
-enum {
-    HAS_ID = 1,
-    HAS_BALLOT = 2,
-    HAS_AT = 4,
-    HAS_COMMAND = 8,
-    HAS_ACCEPTED = 16, /* accepted, status */
-    HAS_LEADERS = 32,
-    HAS_COUNT = 64,
-    HAS_VECTOR = 128,
-    HAS_FLOOR = 256,
-    HAS_INDEX = 512,
-    HAS_DATA = 1024,
-};
-static const uint16_t fields[EPAXOS_KIND_END] = {
-    [EPAXOS_PREACCEPT] = HAS_ID | HAS_AT | HAS_COMMAND,
-    [EPAXOS_PREACCEPT_REPLY] = HAS_ID | HAS_BALLOT | HAS_AT,
-    [EPAXOS_ACCEPT] = HAS_ID | HAS_BALLOT | HAS_AT | HAS_COMMAND,
-    [EPAXOS_ACCEPT_REPLY] = HAS_ID | HAS_BALLOT,
-    [EPAXOS_COMMIT] = HAS_ID | HAS_AT | HAS_COMMAND,
-    [EPAXOS_PREPARE] = HAS_ID | HAS_BALLOT,
-    [EPAXOS_PREPARE_REPLY] = HAS_ID | HAS_BALLOT | HAS_ACCEPTED | HAS_AT | HAS_COMMAND,
-    [EPAXOS_TRY_PREACCEPT] = HAS_ID | HAS_BALLOT | HAS_AT | HAS_COMMAND,
-    [EPAXOS_TRY_PREACCEPT_REPLY] = HAS_ID | HAS_BALLOT | HAS_LEADERS,
-    [EPAXOS_WAITING] = HAS_ID | HAS_COUNT,
-    [EPAXOS_STATE] = HAS_VECTOR | HAS_FLOOR,
-    [EPAXOS_FETCH] = HAS_ID | HAS_COUNT,
-    [EPAXOS_SNAPSHOT_OFFER] = HAS_INDEX,
-    [EPAXOS_SNAPSHOT_REQUEST] = HAS_COUNT | HAS_INDEX | HAS_VECTOR,
-    [EPAXOS_SNAPSHOT_CHUNK] = HAS_COUNT | HAS_VECTOR | HAS_INDEX | HAS_DATA,
-};
-CODEC code_id(struct codec *c, struct epaxos_id *id) {
-    code_u8(c, &id->replica);
-    code_u32(c, &id->number);
-}
-
-CODEC code_attributes(struct codec *c, struct epaxos_attributes *at, uint8_t nodes) {
-    code_u64(c, &at->seq);
-    code_numbers(c, at->deps, nodes);
-}
+/* The groups of fields in messages.def. */
+#define ID(member) U8(member.replica) U32(member.number)
+#define ATTRIBUTES(member) U64(member.seq) PER_NODE(member.deps)
+#define COMMAND(member) U8(entry_kind) BYTES(member)
 
 CODEC code_message(struct codec *c, struct epaxos_message *m, uint8_t nodes) {
     code_u8(c, &m->kind);
     code_flags(c, &m->original, &m->refused, &m->conflict, &m->committed, &m->outvoted, &m->last, &m->executed,
                &m->at.has_weak);
     if (m->at.has_weak) code_numbers(c, m->at.weak, nodes);
-    uint32_t has = m->kind < EPAXOS_KIND_END ? fields[m->kind] : 0;
-    if (has & HAS_ID) code_id(c, &m->id);
-    if (has & HAS_BALLOT) code_u32(c, &m->ballot);
-    if (has & HAS_ACCEPTED) {
-        code_u8(c, &m->status);
-        code_u32(c, &m->accepted);
+    switch (m->kind) {
+#define MESSAGE MESSAGE_CASE
+#include "targets/protocols/epaxos/messages.def"
+    default: c->in.failed = true;
     }
-    if (has & HAS_AT) code_attributes(c, &m->at, nodes);
-    if (has & HAS_LEADERS) code_u16(c, &m->leaders);
-    if (has & HAS_COUNT) code_u32(c, &m->count);
-    if (has & HAS_VECTOR) code_numbers(c, m->vector, nodes);
-    if (has & HAS_FLOOR) code_numbers(c, m->floor, nodes);
-    if (has & HAS_INDEX) code_u64s(c, &m->index, &m->offset);
-    if (has & HAS_COMMAND) code_u8(c, &m->entry_kind);
-    if (has & (HAS_COMMAND | HAS_DATA)) code_bytes(c, &m->data);
 }
 
 size_t epaxos_message_encode(const struct epaxos_message *m, uint8_t nodes, uint8_t *out, size_t capacity) {
@@ -86,13 +41,11 @@ static bool ballot_is_sane(uint32_t ballot, uint8_t nodes) {
 }
 
 static bool message_is_sane(const struct epaxos_message *m, uint8_t nodes) {
-    uint32_t has = fields[m->kind];
-    if ((has & HAS_ID) && !id_is_sane(m->id, nodes)) return false;
+    bool has_id = m->kind != EPAXOS_STATE && m->kind < EPAXOS_SNAPSHOT_OFFER;
+    if (has_id && !(id_is_sane(m->id, nodes) && numbers_are_sane(m->at.deps, nodes))) return false;
+    if (!has_id && !(numbers_are_sane(m->vector, nodes) && numbers_are_sane(m->floor, nodes))) return false;
     if (!ballot_is_sane(m->ballot, nodes) || !ballot_is_sane(m->accepted, nodes)) return false;
-    if ((has & HAS_AT) && !numbers_are_sane(m->at.deps, nodes)) return false;
     if (m->at.has_weak && !numbers_are_sane(m->at.weak, nodes)) return false;
-    if ((has & HAS_VECTOR) && !numbers_are_sane(m->vector, nodes)) return false;
-    if ((has & HAS_FLOOR) && !numbers_are_sane(m->floor, nodes)) return false;
     if (m->status > EPAXOS_ACCEPTED || (m->entry_kind != ENTRY_COMMAND && m->entry_kind != ENTRY_NOOP)) return false;
     return (m->at.seq | m->index | m->offset) <= UINT64_MAX >> 2 && m->count <= UINT32_MAX >> 1;
 }
@@ -101,7 +54,7 @@ bool epaxos_message_decode(struct bytes b, uint8_t nodes, struct epaxos_message 
     struct codec c = codec_reader(b);
     memset(m, 0, sizeof *m);
     code_message(&c, m, nodes);
-    return codec_read_all(&c) && m->kind > 0 && m->kind < EPAXOS_KIND_END && message_is_sane(m, nodes);
+    return codec_read_all(&c) && message_is_sane(m, nodes);
 }
 
 static uint8_t nodes_of(struct bytes message) {
@@ -112,9 +65,10 @@ static uint8_t nodes_of(struct bytes message) {
 }
 
 size_t epaxos_message_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {"?",        "preaccept?", "preaccept", "accept?", "accept",  "commit",
-                                        "prepare?", "prepare",    "try?",      "try",     "waiting", "state",
-                                        "fetch?",   "snapshot!",  "snapshot?", "snapshot"};
+    static const char *const names[] = {
+#define MESSAGE MESSAGE_NAME
+#include "targets/protocols/epaxos/messages.def"
+    };
     struct epaxos_message m;
     struct text t = {.out = out, .capacity = capacity};
     uint8_t nodes = nodes_of(message);
@@ -135,14 +89,16 @@ size_t epaxos_message_describe(struct bytes message, char *out, size_t capacity)
 }
 
 CODEC code_record(struct codec *c, struct epaxos_record *rec, uint8_t nodes) {
-    code_id(c, &rec->id);
+    code_u8(c, &rec->id.replica);
+    code_u32(c, &rec->id.number);
     code_u8(c, &rec->status);
     code_u8(c, &rec->entry_kind);
     code_flags(c, &rec->original, &rec->fast, &rec->has_command, &rec->knows_leader, &rec->at.has_weak);
     if (rec->at.has_weak) code_numbers(c, rec->at.weak, nodes);
     code_u32(c, &rec->promised);
     code_u32(c, &rec->accepted);
-    code_attributes(c, &rec->at, nodes);
+    code_u64(c, &rec->at.seq);
+    code_numbers(c, rec->at.deps, nodes);
     code_numbers(c, rec->leader_deps, nodes);
     code_bytes(c, &rec->command);
 }

@@ -1,6 +1,6 @@
-/* The encoding of Multi-Paxos messages: kind, flags, ballot, then the fields of that kind, little-endian. The input is
- * untrusted, so decoding rejects numbers that could overflow a computation. */
-#include "base/codec.h"
+/* The encoding of Multi-Paxos messages: kind, flags, ballot, then the fields in messages.def. The input is untrusted,
+ * so decoding rejects numbers that could overflow a computation. */
+#include "targets/protocols/messages.h"
 #include "targets/protocols/multipaxos/multipaxos_internal.h"
 
 CODEC code(struct codec *c, struct multipaxos_message *m) {
@@ -8,17 +8,10 @@ CODEC code(struct codec *c, struct multipaxos_message *m) {
     code_flags(c, &m->canvass, &m->handover, &m->success, &m->last);
     code_u64(c, &m->ballot);
     switch (m->kind) {
-    case MULTIPAXOS_PREPARE: code_u64(c, &m->slot); break;
-    case MULTIPAXOS_PROMISE: code_u64s(c, &m->slot, &m->index); break;
-    case MULTIPAXOS_ACCEPT: code_u64s(c, &m->slot, &m->commit, &m->round); break;
-    case MULTIPAXOS_ACCEPTED: code_u64s(c, &m->slot, &m->index, &m->held, &m->round); break;
-    case MULTIPAXOS_SNAPSHOT:
-    case MULTIPAXOS_SNAPSHOT_REPLY: code_u64s(c, &m->index, &m->answered, &m->offset); break;
-    default: /* HANDOVER has no other fields */ break;
+#define MESSAGE MESSAGE_CASE
+#include "targets/protocols/multipaxos/messages.def"
+    default: c->in.failed = true;
     }
-    bool has_entries = m->kind == MULTIPAXOS_PROMISE || m->kind == MULTIPAXOS_ACCEPT;
-    if (has_entries || m->kind == MULTIPAXOS_ACCEPTED) code_u32(c, &m->entries);
-    if (has_entries || m->kind == MULTIPAXOS_SNAPSHOT) code_bytes(c, &m->data);
 }
 
 size_t multipaxos_encode(const struct multipaxos_message *m, uint8_t *out, size_t capacity) {
@@ -72,7 +65,7 @@ bool multipaxos_decode(struct bytes b, struct multipaxos_message *m) {
     code(&c, m);
     uint64_t all = m->ballot | m->slot | m->index | m->held | m->commit | m->round | m->offset | m->answered;
     if (m->ballot == 0 || all > UINT64_MAX >> 2) return false; /* no run reaches 2^62 of anything */
-    if (!codec_read_all(&c) || m->kind == 0 || m->kind > MULTIPAXOS_HANDOVER) return false;
+    if (!codec_read_all(&c)) return false;
     switch (m->kind) {
     case MULTIPAXOS_PREPARE: return m->slot > 0;
     case MULTIPAXOS_PROMISE:
@@ -98,8 +91,10 @@ static void describe_configurations(const struct multipaxos_message *m, struct t
 }
 
 size_t multipaxos_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {"?",        "prepare",  "promise",        "accept",
-                                        "accepted", "snapshot", "snapshot-reply", "handover"};
+    static const char *const names[] = {
+#define MESSAGE MESSAGE_NAME
+#include "targets/protocols/multipaxos/messages.def"
+    };
     struct multipaxos_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!multipaxos_decode(message, &m)) return text_end(&t, "undecodable");

@@ -10,13 +10,8 @@
 #include "targets/protocols/protocol.h"
 
 enum multipaxos_message_kind {
-    MULTIPAXOS_PREPARE = 1, /* phase 1a; a canvass, by flag */
-    MULTIPAXOS_PROMISE,     /* one page of phase 1b */
-    MULTIPAXOS_ACCEPT,      /* 2a, for consecutive slots; a heartbeat, when empty */
-    MULTIPAXOS_ACCEPTED,    /* 2b */
-    MULTIPAXOS_SNAPSHOT,    /* one chunk */
-    MULTIPAXOS_SNAPSHOT_REPLY,
-    MULTIPAXOS_HANDOVER, /* the leader asks a follower to start phase 1 */
+#define MESSAGE(code, constant, ...) constant = code,
+#include "targets/protocols/multipaxos/messages.def"
 };
 
 struct multipaxos_message {

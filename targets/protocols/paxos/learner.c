@@ -1,6 +1,6 @@
 /* The learner (Lamport 2001, section 2.3) records chosen values in the order of their slots. A proposer broadcasts each
- * value that it gets chosen, and all replicas periodically broadcast their commit points. One that is behind fetches the
- * missing values, or a snapshot if they are compacted. */
+ * value that it gets chosen, and all replicas periodically broadcast their commit points. One that is behind fetches
+ * the missing values, or a snapshot if they are compacted. */
 #include "targets/protocols/paxos/paxos_internal.h"
 
 static void write_meta(const struct paxos *p, struct effects *fx) {

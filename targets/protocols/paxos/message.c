@@ -1,6 +1,6 @@
-/* The encoding of Basic Paxos messages: kind, flags, value kind, slot, then the fields of that kind, little-endian. The
- * input is untrusted, so decoding rejects numbers that could overflow a computation. */
-#include "base/codec.h"
+/* The encoding of Basic Paxos messages: kind, flags, value kind, slot, then the fields in messages.def. The input is
+ * untrusted, so decoding rejects numbers that could overflow a computation. */
+#include "targets/protocols/messages.h"
 #include "targets/protocols/paxos/paxos_internal.h"
 
 CODEC code(struct codec *c, struct paxos_message *m) {
@@ -9,19 +9,10 @@ CODEC code(struct codec *c, struct paxos_message *m) {
     code_u8(c, &m->value_kind);
     code_u64(c, &m->slot);
     switch (m->kind) {
-    case PAXOS_PROMISE: code_u64s(c, &m->ballot, &m->accepted); break;
-    case PAXOS_CHOSEN:
-        code_u64(c, &m->commit);
-        code_u32(c, &m->values);
-        break;
-    case PAXOS_FETCH: code_u64(c, &m->offset); break;
-    case PAXOS_SNAPSHOT: code_u64s(c, &m->ballot, &m->offset); break;
-    case PAXOS_READ:
-    case PAXOS_READ_REPLY: code_u64(c, &m->round); break;
-    default: code_u64(c, &m->ballot); break;
+#define MESSAGE MESSAGE_CASE
+#include "targets/protocols/paxos/messages.def"
+    default: c->in.failed = true;
     }
-    if (m->kind == PAXOS_PROMISE || m->kind == PAXOS_ACCEPT || m->kind == PAXOS_CHOSEN || m->kind == PAXOS_SNAPSHOT)
-        code_bytes(c, &m->data);
 }
 
 size_t paxos_encode(const struct paxos_message *m, uint8_t *out, size_t capacity) {
@@ -62,7 +53,7 @@ bool paxos_decode(struct bytes b, struct paxos_message *m) {
     code(&c, m);
     uint64_t all = m->slot | m->ballot | m->accepted | m->commit | m->round | m->offset;
     if (all > UINT64_MAX >> 3) return false; /* no run reaches 2^61 of anything: all ballots are below BALLOT_CHOSEN */
-    if (!codec_read_all(&c) || m->kind == 0 || m->kind > PAXOS_READ_REPLY) return false;
+    if (!codec_read_all(&c)) return false;
     switch (m->kind) {
     case PAXOS_PREPARE:
     case PAXOS_ACCEPTED: return m->slot > 0 && m->ballot > 0;
@@ -77,8 +68,10 @@ bool paxos_decode(struct bytes b, struct paxos_message *m) {
 }
 
 size_t paxos_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {"?",      "prepare", "promise",  "accept", "accepted",
-                                        "chosen", "fetch",   "snapshot", "ask",    "tell"};
+    static const char *const names[] = {
+#define MESSAGE MESSAGE_NAME
+#include "targets/protocols/paxos/messages.def"
+    };
     struct paxos_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!paxos_decode(message, &m)) return text_end(&t, "undecodable");

@@ -10,15 +10,8 @@
 #include "targets/protocols/protocol.h"
 
 enum paxos_message_kind {
-    PAXOS_PREPARE = 1, /* phase 1a */
-    PAXOS_PROMISE,     /* 1b, with what was accepted */
-    PAXOS_ACCEPT,      /* 2a */
-    PAXOS_ACCEPTED,    /* 2b */
-    PAXOS_CHOSEN,      /* chosen values of consecutive slots; if empty, only the sender's commit point */
-    PAXOS_FETCH,       /* requests chosen values, or a snapshot chunk if they were compacted */
-    PAXOS_SNAPSHOT,    /* one chunk */
-    PAXOS_READ,        /* for a read: asks for the last slot with an accepted value */
-    PAXOS_READ_REPLY,
+#define MESSAGE(code, constant, ...) constant = code,
+#include "targets/protocols/paxos/messages.def"
 };
 
 #define PAXOS_BATCH_MAX 1024 /* commands in one value */

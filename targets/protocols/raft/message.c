@@ -1,27 +1,16 @@
-/* The encoding of Raft's messages: kind, flags, term, then the fields of that kind, little-endian. The input is
- * untrusted, so decoding rejects numbers that could overflow an index computation. */
-#include "base/codec.h"
+/* The encoding of Raft's messages: kind, flags, term, then the fields in messages.def. The input is untrusted, so
+ * decoding rejects numbers that could overflow an index computation. */
+#include "targets/protocols/messages.h"
 #include "targets/protocols/raft/raft_internal.h"
 
 CODEC code(struct codec *c, struct raft_message *m) {
     code_u8(c, &m->kind);
     code_flags(c, &m->pre_vote, &m->transfer, &m->success, &m->last);
     code_u64(c, &m->term);
-    if (c->in.failed) return;
     switch (m->kind) {
-    case RAFT_VOTE_REQUEST: code_u64s(c, &m->index, &m->log_term); break;
-    case RAFT_APPEND_REQUEST:
-        code_u64s(c, &m->index, &m->log_term, &m->commit, &m->round);
-        code_u32(c, &m->entries);
-        code_bytes(c, &m->data);
-        break;
-    case RAFT_APPEND_REPLY: code_u64s(c, &m->index, &m->log_term, &m->round, &m->rejected); break;
-    case RAFT_SNAPSHOT_REQUEST:
-        code_u64s(c, &m->index, &m->log_term, &m->offset);
-        code_bytes(c, &m->data);
-        break;
-    case RAFT_SNAPSHOT_REPLY: code_u64s(c, &m->index, &m->offset, &m->rejected); break;
-    default: /* VOTE_REPLY and TIMEOUT_NOW have no other fields */ break;
+#define MESSAGE MESSAGE_CASE
+#include "targets/protocols/raft/messages.def"
+    default: c->in.failed = true;
     }
 }
 
@@ -37,7 +26,7 @@ bool raft_message_decode(struct bytes b, struct raft_message *m) {
     code(&c, m);
     uint64_t all = m->term | m->index | m->log_term | m->commit | m->round | m->rejected | m->offset;
     if (m->term == 0 || all > UINT64_MAX >> 2) return false; /* no run reaches 2^62 of anything */
-    if (!codec_read_all(&c) || m->kind == 0 || m->kind > RAFT_TIMEOUT_NOW) return false;
+    if (!codec_read_all(&c)) return false;
     if (m->kind == RAFT_SNAPSHOT_REQUEST) return m->index > 0 && m->log_term > 0 && m->log_term <= m->term;
     if (m->kind != RAFT_APPEND_REQUEST) return true;
     struct batch batch = raft_batch(m);
@@ -57,8 +46,10 @@ static void describe_configurations(struct text *t, struct bytes entries) {
 }
 
 size_t raft_message_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {"?",      "vote?",     "vote",     "append?",
-                                        "append", "snapshot?", "snapshot", "timeout-now"};
+    static const char *const names[] = {
+#define MESSAGE MESSAGE_NAME
+#include "targets/protocols/raft/messages.def"
+    };
     struct raft_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!raft_message_decode(message, &m)) return text_end(&t, "undecodable");

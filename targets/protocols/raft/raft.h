@@ -10,13 +10,8 @@
 #include "targets/protocols/protocol.h"
 
 enum raft_message_kind {
-    RAFT_VOTE_REQUEST = 1, /* also pre-vote, by flag */
-    RAFT_VOTE_REPLY,
-    RAFT_APPEND_REQUEST, /* also heartbeat, when empty */
-    RAFT_APPEND_REPLY,
-    RAFT_SNAPSHOT_REQUEST, /* one chunk */
-    RAFT_SNAPSHOT_REPLY,
-    RAFT_TIMEOUT_NOW, /* leadership transfer */
+#define MESSAGE(code, constant, ...) constant = code,
+#include "targets/protocols/raft/messages.def"
 };
 
 struct raft_message {

@@ -1,6 +1,6 @@
-/* The encoding of VR's messages: kind, flags, view, crash vector, then the fields of that kind, little-endian. The
- * input is untrusted, so decoding rejects numbers that could overflow an index computation. */
-#include "base/codec.h"
+/* The encoding of VR's messages: kind, flags, view, crash vector, then the fields in messages.def. The input is
+ * untrusted, so decoding rejects numbers that could overflow an index computation. */
+#include "targets/protocols/messages.h"
 #include "targets/protocols/text.h"
 #include "targets/protocols/vr/vr_internal.h"
 
@@ -15,23 +15,10 @@ CODEC code(struct codec *c, struct vr_message *m) {
     code_u8(c, &m->vector.count);
     if (c->in.failed || m->vector.count > NODES_MAX) return;
     code_numbers(c, m->vector.starts, m->vector.count);
-    if (has_batch(m->kind)) {
-        code_u64s(c, &m->batch.prev_index, &m->batch.prev_term, &m->commit,
-                  m->kind == VR_NEW_STATE ? &m->op : &m->round);
-        code_u32(c, &m->batch.count);
-        code_bytes(c, &m->batch.data);
-    }
     switch (m->kind) {
-    case VR_PREPARE_OK: code_u64s(c, &m->op, &m->round); break;
-    case VR_SUSPECT: code_u8(c, &m->successor); break;
-    case VR_DO_VIEW_CHANGE:
-    case VR_RECOVERY_RESPONSE: code_u64s(c, &m->stamp.op, &m->stamp.view); break;
-    case VR_GET_STATE: code_u64s(c, &m->stamp.op, &m->stamp.view, &m->op, &m->snapshot, &m->offset); break;
-    case VR_CHECKPOINT:
-        code_u64s(c, &m->stamp.op, &m->stamp.view, &m->offset);
-        code_bytes(c, &m->chunk);
-        break;
-    default: break;
+#define MESSAGE MESSAGE_CASE
+#include "targets/protocols/vr/messages.def"
+    default: c->in.failed = true;
     }
 }
 
@@ -47,8 +34,7 @@ bool vr_message_decode(struct bytes b, struct vr_message *m) {
     code(&c, m);
     uint64_t all = m->view | m->batch.prev_index | m->commit | m->round | m->stamp.op | m->op | m->snapshot | m->offset;
     if (all > UINT64_MAX >> 2) return false; /* no run reaches 2^62 of anything */
-    if (!codec_read_all(&c) || m->kind == 0 || m->kind > VR_RECOVERY_RESPONSE || m->vector.count > NODES_MAX)
-        return false;
+    if (!codec_read_all(&c) || m->vector.count > NODES_MAX) return false;
     if (m->view == 0) return m->kind == VR_SUSPECT || m->kind == VR_RECOVERY;
     if (m->stamp.view > m->view || m->batch.prev_term > m->view) return false;
     if (m->kind == VR_CHECKPOINT) return m->stamp.op > 0 && m->stamp.view > 0;
@@ -57,8 +43,9 @@ bool vr_message_decode(struct bytes b, struct vr_message *m) {
 
 size_t vr_message_describe(struct bytes message, char *out, size_t capacity) {
     static const char *const names[] = {
-        "?",          "prepare",   "prepare-ok", "commit",     "suspect",  "start-view-change", "do-view-change",
-        "start-view", "get-state", "new-state",  "checkpoint", "recovery", "recovery-response"};
+#define MESSAGE MESSAGE_NAME
+#include "targets/protocols/vr/messages.def"
+    };
     struct vr_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!vr_message_decode(message, &m)) return text_end(&t, "undecodable");

@@ -11,18 +11,8 @@ enum { VR_SETTING_DISK };           /* the rows of vr_protocol.settings */
 enum { VR_DISK_LOG, VR_DISK_NONE }; /* the values of that row */
 
 enum vr_message_kind {
-    VR_PREPARE = 1,
-    VR_PREPARE_OK,
-    VR_COMMIT,  /* a PREPARE without entries: the heartbeat */
-    VR_SUSPECT, /* the sender wants a new view, but promises nothing */
-    VR_START_VIEW_CHANGE,
-    VR_DO_VIEW_CHANGE,
-    VR_START_VIEW, /* the first PREPARE of a view */
-    VR_GET_STATE,
-    VR_NEW_STATE,
-    VR_CHECKPOINT, /* one chunk of a snapshot, in place of a NEW_STATE */
-    VR_RECOVERY,
-    VR_RECOVERY_RESPONSE,
+#define MESSAGE(code, constant, ...) constant = code,
+#include "targets/protocols/vr/messages.def"
 };
 
 /* Identifies a log entry. Each view begins with a no-op, so the view of a log's last entry is its last normal view. */

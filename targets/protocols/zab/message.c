@@ -1,49 +1,17 @@
-/* The encoding of Zab's messages: kind, flags, epoch, then the fields of that kind, little-endian. The input is
- * untrusted, so decoding rejects numbers that could overflow an index computation. */
-#include "base/codec.h"
+/* The encoding of Zab's messages: kind, flags, epoch, then the fields in messages.def. The input is untrusted, so
+ * decoding rejects numbers that could overflow an index computation. */
+#include "targets/protocols/messages.h"
 #include "targets/protocols/text.h"
 #include "targets/protocols/zab/zab_internal.h"
-
-CODEC code_history(struct codec *c, struct zab_history *h) {
-    code_u64s(c, &h->current_epoch, &h->last.epoch, &h->last.index);
-}
 
 CODEC code(struct codec *c, struct zab_message *m) {
     code_u8(c, &m->kind);
     code_flags(c, &m->asks, &m->stands, &m->promised, &m->last, &m->gap, &m->established);
     code_u64(c, &m->epoch);
-    if (c->in.failed) return;
     switch (m->kind) {
-    case ZAB_NOTIFICATION:
-        code_history(c, &m->history);
-        code_u64s(c, &m->failures, &m->clock_ns, &m->echo_ns);
-        code_u8(c, &m->state);
-        code_u8(c, &m->vote);
-        break;
-    case ZAB_ACKEPOCH: code_history(c, &m->history); break;
-    case ZAB_DIFF:
-    case ZAB_PROPOSAL:
-    case ZAB_PING:
-        code_u64s(c, &m->batch.prev_term, &m->batch.prev_index, &m->commit, &m->round);
-        code_u32(c, &m->batch.count);
-        code_bytes(c, &m->batch.data);
-        break;
-    case ZAB_TRUNC:
-        code_history(c, &m->history);
-        code_u64s(c, &m->zxid.epoch, &m->zxid.index);
-        break;
-    case ZAB_SNAP:
-        code_u64s(c, &m->zxid.epoch, &m->zxid.index, &m->offset);
-        code_bytes(c, &m->data);
-        break;
-    case ZAB_ACKSNAP: code_u64s(c, &m->zxid.index, &m->offset, &m->answered); break;
-    case ZAB_NEWLEADER:
-    case ZAB_ACKNEWLEADER: code_u64(c, &m->zxid.index); break;
-    case ZAB_ACK: code_u64s(c, &m->zxid.epoch, &m->zxid.index, &m->round, &m->answered); break;
-    case ZAB_COMMIT: code_u64(c, &m->commit); break;
-    case ZAB_SYNC: code_u64(c, &m->round); break;
-    case ZAB_SYNCED: code_u64s(c, &m->round, &m->commit); break;
-    default: /* FOLLOWERINFO, NEWEPOCH and TAKEOVER have no other fields */ break;
+#define MESSAGE MESSAGE_CASE
+#include "targets/protocols/zab/messages.def"
+    default: c->in.failed = true;
     }
 }
 
@@ -57,7 +25,7 @@ bool zab_message_decode(struct bytes b, struct zab_message *m) {
     struct codec c = codec_reader(b);
     memset(m, 0, sizeof *m);
     code(&c, m);
-    if (!codec_read_all(&c) || m->kind == 0 || m->kind > ZAB_SYNCED || m->state > ZAB_LEADING) return false;
+    if (!codec_read_all(&c) || m->state > ZAB_LEADING) return false;
     uint64_t all = m->epoch | m->zxid.index | m->history.last.index | m->batch.prev_index | m->commit | m->round |
                    m->offset | m->answered;
     if (all > UINT64_MAX >> 2) return false; /* no run reaches 2^62 of anything */
@@ -97,8 +65,9 @@ static void describe_fields(struct text *t, const struct zab_message *m) {
 
 size_t zab_message_describe(struct bytes message, char *out, size_t capacity) {
     static const char *const names[] = {
-        "?",         "notification", "followerinfo", "newepoch", "ackepoch", "diff", "trunc",    "snap", "acksnap",
-        "newleader", "acknewleader", "proposal",     "ack",      "commit",   "ping", "takeover", "sync", "synced"};
+#define MESSAGE MESSAGE_NAME
+#include "targets/protocols/zab/messages.def"
+    };
     struct zab_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!zab_message_decode(message, &m)) return text_end(&t, "undecodable");

@@ -9,23 +9,8 @@
 #include "targets/protocols/batch.h"
 
 enum zab_message_kind {
-    ZAB_NOTIFICATION = 1, /* a vote */
-    ZAB_FOLLOWERINFO,     /* CEPOCH in the paper */
-    ZAB_NEWEPOCH,
-    ZAB_ACKEPOCH, /* says where the follower's history ends; also the answer to TRUNC and to a whole snapshot */
-    ZAB_DIFF,     /* proposals for a follower that is not synchronized yet */
-    ZAB_TRUNC,
-    ZAB_SNAP, /* one chunk */
-    ZAB_ACKSNAP,
-    ZAB_NEWLEADER,
-    ZAB_ACKNEWLEADER,
-    ZAB_PROPOSAL,
-    ZAB_ACK, /* of DIFF, PROPOSAL and PING */
-    ZAB_COMMIT,
-    ZAB_PING,
-    ZAB_TAKEOVER, /* leadership transfer, which ZooKeeper lacks */
-    ZAB_SYNC,     /* a follower asks how much it must apply before it serves its reads */
-    ZAB_SYNCED,
+#define MESSAGE(code, constant, ...) constant = code,
+#include "targets/protocols/zab/messages.def"
 };
 
 enum zab_state { ZAB_LOOKING, ZAB_FOLLOWING, ZAB_LEADING };

@@ -1,5 +1,5 @@
-/* What Wireshark shows of the store's commands and results: every operation and every status by its name. The capture
- * is made here, without a network. */
+/* What Wireshark shows of the store's commands and results: every operation and every status by its name, and every
+ * kind of message. The capture is made here, without a network. */
 /* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,7 +11,13 @@
 
 #include "targets/kv/kv.h"
 #include "targets/node/wire.h"
+#include "targets/protocols/chain/chain.h"
+#include "targets/protocols/epaxos/epaxos.h"
+#include "targets/protocols/multipaxos/multipaxos.h"
+#include "targets/protocols/paxos/paxos.h"
 #include "targets/protocols/raft/raft.h"
+#include "targets/protocols/vr/vr.h"
+#include "targets/protocols/zab/zab.h"
 #include "tests/support.h"
 
 #define LINK_RAW_IP 101u
@@ -143,13 +149,48 @@ static const struct {
 static const char *const statuses[] = {"ok",    "cas mismatch", "wrong type", "too large",   "no session",
                                        "stale", "bad command",  "no lease",   "unsupported", "compacted"};
 
-static void wireshark_shows_operations_and_results_by_name(void **state) {
+static struct capture begin_capture(char *path) {
     static const uint32_t header[] = {0xa1b2c3d4, 4 << 16 | 2, 0, 0, 1 << 16, LINK_RAW_IP};
-    char path[] = "/tmp/harrow-dissector-XXXXXX", out[4096];
     struct capture c = {.file = fdopen(mkstemp(path), "wb"), .sequence = 1};
-    struct buffer expected = {0};
     assert_non_null(c.file);
     assert_int_equal(fwrite(header, sizeof header, 1, c.file), 1);
+    return c;
+}
+
+/* Adds a HELLO of the protocol, and a message of each kind up to `last`. */
+#define ADD_EACH_KIND(c, protocol, last, size)                                                                         \
+    do {                                                                                                               \
+        static const uint8_t hello[10] = {[9] = 1};                                                                    \
+        uint8_t out[256];                                                                                              \
+        add_frame(c, WIRE_HELLO, bytes_of(hello, sizeof hello), bytes_str(#protocol));                                 \
+        for (struct protocol##_message m = {.kind = 1}; m.kind <= last; m.kind++)                                      \
+            add_frame(c, WIRE_MESSAGE, bytes_of(out, size), bytes_str(""));                                            \
+    } while (0)
+
+/* Wireshark and the encoder read messages.def separately. If they disagree, a message ends too early or too late. */
+static void check_each_kind_of_message(void) {
+    char path[] = "/tmp/harrow-dissector-XXXXXX", shown[8192];
+    struct capture c = begin_capture(path);
+    ADD_EACH_KIND(&c, raft, RAFT_TIMEOUT_NOW, raft_message_encode(&m, out, sizeof out));
+    ADD_EACH_KIND(&c, multipaxos, MULTIPAXOS_HANDOVER, multipaxos_encode(&m, out, sizeof out));
+    ADD_EACH_KIND(&c, paxos, PAXOS_READ_REPLY, paxos_encode(&m, out, sizeof out));
+    ADD_EACH_KIND(&c, epaxos, EPAXOS_SNAPSHOT_CHUNK, epaxos_message_encode(&m, 3, out, sizeof out));
+    ADD_EACH_KIND(&c, vr, VR_RECOVERY_RESPONSE, vr_message_encode(&m, out, sizeof out));
+    ADD_EACH_KIND(&c, chain, CHAIN_HAND_OVER, chain_message_encode(&m, out, sizeof out));
+    ADD_EACH_KIND(&c, zab, ZAB_SYNCED, zab_message_encode(&m, out, sizeof out));
+    fclose(c.file);
+    assert_true(dissects(path, "harrow", "_ws.col.Info", shown, sizeof shown));
+    unlink(path);
+    assert_null(strstr(shown, "malformed"));
+    assert_non_null(strstr(shown, "MESSAGE NEW_STATE view 0 index 0 log_view 0 commit 0 last_index 0, 0 entries\n"));
+    assert_non_null(strstr(shown, "MESSAGE STATE executed 0 0 0\n"));
+    assert_non_null(strstr(shown, "MESSAGE SYNCED accepted_epoch 0 round 0 commit 0\n"));
+}
+
+static void wireshark_shows_operations_and_results_by_name(void **state) {
+    char path[] = "/tmp/harrow-dissector-XXXXXX", out[4096];
+    struct capture c = begin_capture(path);
+    struct buffer expected = {0};
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
         add_request(&c, &requests[i].op);
         buffer_printf(&expected, "REQUEST %s\n", requests[i].shown);
@@ -170,6 +211,7 @@ static void wireshark_shows_operations_and_results_by_name(void **state) {
     if (there) assert_string_equal(out, (const char *)expected.data);
     if (there) assert_true(dissects(path, "harrow.kv.version", "harrow.kv.version", out, sizeof out));
     if (there) assert_string_equal(out, "3\n");
+    if (there) check_each_kind_of_message();
     buffer_free(&expected);
     unlink(path);
     if (!there) skip_because("tshark is not installed");
