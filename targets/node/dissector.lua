@@ -88,6 +88,8 @@ add_fields({
   version = ProtoField.uint64("harrow.kv.version", "Version"),
   lease = ProtoField.uint64("harrow.kv.lease", "Lease", base.HEX),
 })
+local shared_fields = {} -- those above, without the ones that protocols add
+for name, field in pairs(f) do shared_fields[name] = field end
 
 local malformed = ProtoExpert.new("harrow.malformed", "Malformed", expert.group.MALFORMED, expert.severity.ERROR)
 harrow.experts = { malformed }
@@ -288,14 +290,14 @@ local read_field = {
   end,
 }
 
--- A name stands for the field f.PROTOCOL_NAME, or else f.NAME. A number that has neither gets a new field.
+-- A name stands for the field f.PROTOCOL_NAME, or else a shared one. A number that has neither gets a new field.
 local function field_of(protocol, type, name)
   local key, bits = protocol .. "_" .. name, type:match("^U(%d+)$")
-  if bits and not f[key] and not f[name] then
+  if bits and not f[key] and not shared_fields[name] then
     local label = name:gsub("_", " "):gsub("^.", string.upper)
     add_fields({ [key] = ProtoField["uint" .. bits]("harrow." .. protocol .. "." .. name, label) })
   end
-  return f[key] or f[name]
+  return f[key] or shared_fields[name]
 end
 
 local function parse_fields(protocol, style, kind, text)
