@@ -1,5 +1,7 @@
-/* Builds tables from the rows of faults.def, and combines the conditions of overlapping faults. */
+/* Builds tables from the rows of faults.def, finds what a fault affects, and combines overlapping faults. */
 #include "nemesis/fault.h"
+
+#include <stdio.h>
 
 const struct fault_kind_row fault_kinds[FAULT_KINDS] = {
 #define FAULT_KIND(constant, name, colour, sentence) {name, colour, sentence},
@@ -7,9 +9,17 @@ const struct fault_kind_row fault_kinds[FAULT_KINDS] = {
 };
 
 const struct fault_field fault_fields[] = {
-#define FAULT_FIELD(kind, member, name, unit, low, high, combination, needs, sentence)                                 \
-    {FAULT_##kind, FAULT_##unit, name, sentence, offsetof(struct fault_spec, member), sizeof(FAULT_TYPE_##unit),       \
-     low,          high},
+#define FAULT_FIELD(kinds, member, name, unit, low, high, combination, needs, sentence)                                \
+    {kinds,                                                                                                            \
+     needs,                                                                                                            \
+     FAULT_##unit,                                                                                                     \
+     COMBINES_##combination,                                                                                           \
+     name,                                                                                                             \
+     sentence,                                                                                                         \
+     offsetof(struct fault_spec, member),                                                                              \
+     sizeof(FAULT_TYPE_##unit),                                                                                        \
+     low,                                                                                                              \
+     high},
 #include "nemesis/faults.def"
 };
 const size_t fault_fields_count = sizeof fault_fields / sizeof *fault_fields;
@@ -17,7 +27,7 @@ const size_t fault_fields_count = sizeof fault_fields / sizeof *fault_fields;
 /* Copies a field of any size into the low bytes of the result; harrow runs on little-endian machines only. */
 int64_t fault_field_get(const struct fault_field *row, const struct fault_spec *spec) {
     int64_t value = 0;
-    memcpy(&value, (const char *)spec + row->offset, row->size);
+    if (row->kinds >> spec->kind & 1) memcpy(&value, (const char *)spec + row->offset, row->size);
     return row->unit == FAULT_DRIFT ? (int32_t)value : value;
 }
 
@@ -25,7 +35,17 @@ void fault_field_set(const struct fault_field *row, struct fault_spec *spec, int
     memcpy((char *)spec + row->offset, &value, row->size);
 }
 
-static void field_print(const struct fault_field *row, int64_t value, struct buffer *out) {
+struct node_names node_names_of(uint32_t mask) {
+    struct node_names names = {""};
+    for (size_t size = 0; mask; mask &= mask - 1)
+        size += (size_t)snprintf(names.text + size, sizeof names.text - size, "%sn%d", size ? " " : "",
+                                 __builtin_ctz(mask) + 1);
+    return names;
+}
+
+static void field_print(const struct fault_field *row, const struct fault_spec *spec, struct buffer *out) {
+    int64_t value = fault_field_get(row, spec);
+    if (!value) return;
     buffer_printf(out, "%s%s", out->size ? ", " : "", row->name);
     switch (row->unit) {
     case FAULT_SWITCH:
@@ -33,21 +53,14 @@ static void field_print(const struct fault_field *row, int64_t value, struct buf
     case FAULT_SHARE: buffer_printf(out, " %g%%", (double)value * 100 / PPM); break;
     case FAULT_SECONDS:
     case FAULT_OFFSET: buffer_printf(out, " %.4g s", (double)value / 1e9); break;
-    case FAULT_NODES:
-        for (; value; value &= value - 1) buffer_printf(out, " n%d", __builtin_ctzll((uint64_t)value) + 1);
-        break;
+    case FAULT_NODES: buffer_printf(out, " %s", node_names_of((uint32_t)value).text); break;
+    case FAULT_TEXT: buffer_printf(out, " %s", (const char *)spec + row->offset); break;
     default: buffer_printf(out, " %ld", value);
     }
 }
 
 void fault_parameters_print(const struct fault_spec *spec, struct buffer *out) {
-    const char *const texts[][2] = {
-        {"message", spec->message}, {"filter", spec->filter}, {"program", spec->program}, {"settings", spec->settings}};
-    for (const struct fault_field *row = fault_fields; row < fault_fields + fault_fields_count; row++)
-        if (row->kind == spec->kind && fault_field_get(row, spec)) field_print(row, fault_field_get(row, spec), out);
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        if (*texts[i][1]) buffer_printf(out, "%s%s %s", out->size ? ", " : "", texts[i][0], texts[i][1]);
-    if (spec->nth) buffer_printf(out, ", nth %u", spec->nth);
+    EACH_FAULT_FIELD(row) field_print(row, spec, out);
 }
 
 int fault_kind_find(const char *name) {
@@ -58,12 +71,8 @@ int fault_kind_find(const char *name) {
 
 uint32_t fault_needs(const struct fault_spec *spec) {
     uint32_t needs = 1u << spec->kind;
-    if (spec->kind == FAULT_LINK && spec->filter[0]) needs |= FAULT_LINK_FILTERS;
-    if (spec->message[0]) needs |= FAULT_AIMED;
-    if (spec->settings[0]) needs |= FAULT_SETTINGS;
-#define FAULT_FIELD(field_kind, member, name, unit, low, high, combination, field_needs, sentence)                     \
-    if (spec->kind == FAULT_##field_kind && spec->member) needs |= field_needs;
-#include "nemesis/faults.def"
+    EACH_FAULT_FIELD(row)
+        if (row->needs && fault_field_get(row, spec)) needs |= row->needs;
     return needs;
 }
 
@@ -80,6 +89,28 @@ const char *fault_capability(uint32_t needs) {
     if (__builtin_ctz(needs) == FAULT_PREEMPT)
         return "preempt faults (these need a third-party system in simulated time)";
     return names[__builtin_ctz(needs)];
+}
+
+struct fault_scope fault_scope_of(const struct fault_spec *spec) {
+    struct fault_scope scope = {.nodes = spec->nodes, .pauses = spec->kind == FAULT_PAUSE && !spec->program[0]};
+    scope.changes_members = spec->kind == FAULT_MEMBERS;
+    if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
+    if (spec->kind != FAULT_LINK) return scope;
+    memcpy(scope.links, spec->links, sizeof scope.links);
+    scope.cuts = (spec->link.cut || spec->link.hold) && !spec->filter[0] && !spec->message[0] && !spec->nth;
+    return scope;
+}
+
+void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[RUN_NODES_MAX]) {
+    uint32_t reach[RUN_NODES_MAX], all = (1u << nodes) - 1;
+    for (uint32_t i = 0; i < nodes; i++) reach[i] = (all & ~cut[i]) | 1u << i;
+    for (uint32_t via = 0; via < nodes; via++) /* the transitive closure */
+        for (uint32_t i = 0; i < nodes; i++)
+            if (reach[i] >> via & 1) reach[i] |= reach[via];
+    for (uint32_t i = 0; i < nodes; i++) {
+        sides[i] = 0;
+        for (uint32_t j = 0; j < nodes; j++) sides[i] |= (reach[i] >> j & reach[j] >> i & 1) << j;
+    }
 }
 
 /* Each macro combines two values of a field; the `combination` column of faults.def selects the macro. */
@@ -106,7 +137,7 @@ struct link_condition link_condition_add(struct link_condition a, struct link_co
 }
 
 void link_condition_begin(struct link_condition *c, uint64_t now_ns) {
-    for (const struct fault_field *row = fault_fields; row < fault_fields + fault_fields_count; row++) {
+    EACH_FAULT_FIELD(row) {
         if (row->unit != FAULT_MOMENT) continue;
         uint64_t *moment = (uint64_t *)(void *)((char *)c + row->offset - offsetof(struct fault_spec, link));
         if (*moment) *moment = now_ns ? now_ns : 1;

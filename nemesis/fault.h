@@ -50,6 +50,7 @@ enum fault_kind {
 #define FAULT_TYPE_BYTES uint64_t
 #define FAULT_TYPE_NODES uint32_t  /* a mask; scripts give a list */
 #define FAULT_TYPE_MOMENT uint64_t /* when the fault began, on the network's clock; scripts give true */
+#define FAULT_TYPE_TEXT char       /* the first character of an array */
 
 /* These structs hold the parameters of the kinds of faults. A condition whose fields are all zero
  * is healthy. faults.def describes each field. */
@@ -87,13 +88,9 @@ struct fault_spec {
     uint32_t nodes;                /* mask of the affected nodes; unused for LINK and MEMBERS */
     uint32_t links[ENDPOINTS_MAX]; /* LINK: mask of receivers per sender */
     struct link_condition link;
-    bool corrupt_regardless;        /* LINK: apply corrupt_ppm even if the target relies on the kernel's checksums */
-    char filter[FAULT_FILTER_MAX];  /* LINK: only frames that match this tcpdump expression; "": all */
-    char message[MESSAGE_NAME_MAX]; /* LINK: affects only this type of message; "": all */
-    uint32_t nth;                   /* LINK: only the nth such message since the fault began, from 1; 0: all */
-    char program[PROGRAM_NAME_MAX]; /* KILL, PAUSE: affects only the program of this name; "": all */
-    /* KILL: from now on, the nodes start with these settings of the target, as in "bin=/opt/etcd:pre_vote=true". */
-    char settings[FAULT_SETTINGS_MAX];
+#define AIM_FIELD(kinds, member, unit, ...) FAULT_TYPE_##unit member;
+#define TEXT_FIELD(kinds, member, size, ...) char member[size];
+#include "nemesis/faults.def"
     struct kill_condition kill;
     struct clock_condition clock;
     struct disk_condition disk;
@@ -108,7 +105,7 @@ struct fault_kind_row {
     const char *name, *colour, *sentence;
 };
 struct fault_field {
-    enum fault_kind kind;
+    uint32_t kinds, needs; /* masks of the kinds that have the field, and of the capabilities that it needs */
     enum {
         FAULT_SWITCH,
         FAULT_SHARE,
@@ -118,15 +115,28 @@ struct fault_field {
         FAULT_DRIFT,
         FAULT_BYTES,
         FAULT_NODES,
-        FAULT_MOMENT
+        FAULT_MOMENT,
+        FAULT_TEXT
     } unit;
+    enum {
+        COMBINES_OWN,
+        COMBINES_AIM,
+        COMBINES_ANY,
+        COMBINES_CHANCE,
+        COMBINES_SUM,
+        COMBINES_LEAST,
+        COMBINES_LATEST
+    } how;
     const char *name, *sentence;
     size_t offset, size; /* the field's position and size in struct fault_spec */
-    double low, high;
+    double low, high;    /* for a text, `high` is the size of its array */
 };
 extern const struct fault_kind_row fault_kinds[FAULT_KINDS];
 extern const struct fault_field fault_fields[];
 extern const size_t fault_fields_count;
+#define EACH_FAULT_FIELD(row)                                                                                          \
+    for (const struct fault_field *row = fault_fields; row < fault_fields + fault_fields_count; row++)
+/* Returns 0 if the field is not set, or does not belong to this kind of fault. */
 int64_t fault_field_get(const struct fault_field *row, const struct fault_spec *spec);
 void fault_field_set(const struct fault_field *row, struct fault_spec *spec, int64_t value);
 /* Appends the fields that are set, as in "delay 0.3 s, message vote". */
@@ -135,6 +145,23 @@ int fault_kind_find(const char *name); /* returns the kind with this name, or -1
 /* Returns the capability mask that a world needs for this fault. */
 uint32_t fault_needs(const struct fault_spec *spec);
 const char *fault_capability(uint32_t needs); /* returns the name of the lowest capability in the mask */
+
+struct fault_scope {               /* the nodes and links that a fault affects */
+    uint32_t nodes;                /* mask of the affected nodes */
+    uint32_t links[ENDPOINTS_MAX]; /* for each sender, the mask of the affected receivers */
+    bool pauses;                   /* the nodes do not run */
+    bool cuts;                     /* the links drop or hold all traffic */
+    bool changes_members;          /* the nodes join, leave or get another role */
+};
+struct fault_scope fault_scope_of(const struct fault_spec *spec);
+/* Sets sides[n] to the mask of the nodes that node n reaches and that reach n, directly or through other nodes.
+ * cut[n] is the mask of the nodes that receive nothing from n. */
+void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[RUN_NODES_MAX]);
+
+struct node_names { /* a set of nodes as text, such as "n1 n2 n5" */
+    char text[4 * RUN_NODES_MAX + 1];
+};
+struct node_names node_names_of(uint32_t mask);
 
 /*
  * What a fault really did, as the world measured it.

@@ -27,16 +27,17 @@ const struct option_row node_options[] = {
     [NODE_OPTIONS] = {0},
 };
 
+/* These convert the number of an option to the type of its member, for each unit in settings.def. */
+#define FROM_NUMBER(number) (uint32_t)(number)
+#define FROM_MILLISECONDS(number) (number) * NS_PER_MS
+#define FROM_READ_MODE(number) (enum read_mode)(number)
+
 int command_node(struct cli *c) {
-    uint64_t election_ms = cli_number(c, NODE_ELECTION_TIMEOUT, 300), heartbeat_ms = cli_number(c, NODE_HEARTBEAT, 50);
     struct error e = {{0}};
     if (!c->given[NODE_ID] || !c->given[NODE_PEERS] == !c->given[NODE_LISTEN] || !c->given[NODE_DATA])
         return cli_usage(c, "harrow node needs --id N, --data DIR, and either --peers HOST:PORT,... to found a cluster "
                             "or --listen HOST:PORT to join one; see `harrow help node`");
     if (c->given[NODE_INCARNATION] && !c->given[NODE_CONTROL]) return cli_usage(c, "--incarnation needs --control");
-    if (heartbeat_ms >= election_ms)
-        return cli_usage(c, "--heartbeat %d must be less than --election-timeout %d", (int)heartbeat_ms,
-                         (int)election_ms);
     struct node_options o = {
         .self = (uint8_t)(c->number[NODE_ID] - 1),
         .metrics_port = (uint16_t)c->number[NODE_METRICS],
@@ -44,18 +45,17 @@ int command_node(struct cli *c) {
         .cluster = cli_text(c, NODE_CLUSTER, NODE_CLUSTER_DEFAULT),
         .as_learner = c->given[NODE_LEARNER] != NULL,
         .incarnation = (uint32_t)c->number[NODE_INCARNATION],
-        .election_timeout_ns = election_ms * NS_PER_MS,
-        .heartbeat_ns = heartbeat_ms * NS_PER_MS,
-        .reads = (enum read_mode)cli_number(c, NODE_READS, READ_INDEX),
-        .clock_drift_ppm_max = (uint32_t)c->number[NODE_CLOCK_DRIFT],
-        .snapshot_entries = (uint32_t)cli_number(c, NODE_SNAPSHOT_ENTRIES, 10000),
-        .message_bytes = (uint32_t)cli_number(c, NODE_MESSAGE_BYTES, 128 << 10),
+#define NODE_OPTION(name, member, unit, standard, ...) .member = FROM_##unit(cli_number(c, NODE_##name, standard)),
+#include "harness/worlds/settings.def"
         .seed = cli_number(c, NODE_SEED, cli_random_seed()),
         .control = c->given[NODE_CONTROL] ? (int)c->number[NODE_CONTROL] : -1,
         .record = c->given[NODE_RECORD],
         .record_bytes_max = cli_number(c, NODE_RECORD_MAX, 1024) << 20,
         .log_level = (enum log_level)cli_number(c, NODE_LOG_LEVEL, LOG_INFO),
     };
+    if (o.heartbeat_ns >= o.election_timeout_ns)
+        return cli_usage(c, "--heartbeat %lu must be less than --election-timeout %lu", o.heartbeat_ns / NS_PER_MS,
+                         o.election_timeout_ns / NS_PER_MS);
     struct node_addresses a = {c->given[NODE_PEERS], c->given[NODE_LISTEN], c->given[NODE_CLIENTS],
                                c->given[NODE_JOIN]};
     const char *variant = cli_text(c, NODE_PROTOCOL, NODE_PROTOCOL_DEFAULT);

@@ -2,7 +2,7 @@
  *
  * At one instant, the loop handles all completions before it starts new operations. So a generator knows everything
  * that has ended when it decides what comes next. */
-#include "harness/run/run_internal.h"
+#include "harness/run/internal.h"
 
 #include <stdlib.h>
 
@@ -34,10 +34,10 @@ static bool halt_loop(struct runner *r, enum halt why) {
 static struct gen_context make_gen_context(const struct runner *r) {
     return (struct gen_context){
         .now_ns = now_ns(r),
-        .clients = r->clients,
-        .busy = r->busy,
-        .process = r->process,
-        .free_clients = r->clients_free,
+        .clients = r->loop.clients,
+        .busy = r->loop.busy,
+        .process = r->loop.process,
+        .free_clients = r->loop.clients_free,
         .history = r->history,
     };
 }
@@ -54,8 +54,8 @@ static bool notify_generator(struct runner *r, uint32_t op, uint32_t client, boo
         .status = (enum op_status)h->status[op],
         .value = completion && h->status[op] == OP_OK ? h->result[op] : h->argument[op],
     };
-    if (!r->generator || !r->generator->ops->update) return true;
-    if (r->generator->ops->update(r->generator, &c, &ev, &r->failure)) return halt_loop(r, HALT_SCRIPT);
+    if (!r->loop.generator || !r->loop.generator->ops->update) return true;
+    if (r->loop.generator->ops->update(r->loop.generator, &c, &ev, &r->failure)) return halt_loop(r, HALT_SCRIPT);
     return true;
 }
 
@@ -90,7 +90,7 @@ bool is_for_one_node(const struct runner *r, uint32_t key) {
 }
 
 static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {
-    bool anywhere = r->final_phase && !is_for_one_node(r, key);
+    bool anywhere = r->loop.final_phase && !is_for_one_node(r, key);
     struct world_op w = {.op = op, .f = f, .key = key, .argument = argument, .anywhere = anywhere};
     uint8_t node = r->world->ops->submit(r->world, client, &w);
     requests_sent(r, client, &w, node);
@@ -111,15 +111,15 @@ static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const st
     struct gen_answer answer = {0};
     if (step) answer = (struct gen_answer){step->status, step->result, step->error, (uint8_t)step->error_kind};
     struct gen_step next = {.kind = STEP_END};
-    struct generator *g = r->recipe[client];
+    struct generator *g = r->loop.client[client].recipe;
     if (g->ops->step(g, &c, client, step ? &answer : NULL, &next, &r->failure)) return halt_loop(r, HALT_SCRIPT);
     if (next.kind == STEP_TRANSACTION) submit_op(r, client, op, OP_TXN, NO_STRING, next.argument);
     if (next.kind == STEP_PAUSE) {
-        r->paused[client] = op;
+        r->loop.client[client].paused = op;
         r->world->ops->wake_at(r->world, c.now_ns + next.pause_ns, RECIPE_TAG | client);
     }
     if (next.kind != STEP_END) return true;
-    r->recipe[client] = NULL;
+    r->loop.client[client].recipe = NULL;
     bool passed_on = step && step->error == next.answer.error; /* the recipe kept the error of its last step */
     const struct gen_answer *a = &next.answer;
     enum error_kind kind = passed_on ? step->error_kind : error_kind_of(history_text(r->history, a->error));
@@ -134,62 +134,63 @@ static bool target_implements(const struct runner *r, uint16_t f) {
 
 /* Returns the time from which an operation's latency counts. A wait for the client's program is not the system's. */
 static uint64_t latency_start_ns(const struct runner *r, const struct gen_op *g, uint64_t now) {
-    struct client_start s = r->starts[g->client];
+    const struct loop_client *c = &r->loop.client[g->client];
     uint64_t due_ns = g->intended_ns < now ? g->intended_ns : now;
-    return due_ns >= s.to_ns ? due_ns : due_ns + s.to_ns - (due_ns > s.from_ns ? due_ns : s.from_ns);
+    return due_ns >= c->started_ns ? due_ns
+                                   : due_ns + c->started_ns - (due_ns > c->starting_ns ? due_ns : c->starting_ns);
 }
 
 /* Takes the next operation from the generator, records it and starts it. */
 static bool issue_op(struct runner *r) {
     struct gen_context c = make_gen_context(r);
     struct gen_op g = {.key = NO_STRING, .intended_ns = c.now_ns};
-    if (r->generator->ops->take(r->generator, &c, &g, &r->failure)) return halt_loop(r, HALT_SCRIPT);
-    if (g.client >= r->clients || r->busy[g.client]) {
+    if (r->loop.generator->ops->take(r->loop.generator, &c, &g, &r->failure)) return halt_loop(r, HALT_SCRIPT);
+    if (g.client >= r->loop.clients || r->loop.busy[g.client]) {
         error_set(&r->failure, "%s: the workload assigned an operation to client %u, which %s",
-                  r->options->scenario_name, g.client, g.client < r->clients ? "is busy" : "does not exist");
+                  r->options->scenario_name, g.client, g.client < r->loop.clients ? "is busy" : "does not exist");
         return halt_loop(r, HALT_BROKEN);
     }
     if (g.composite && target_implements(r, g.f)) g.composite = false;
     if (loop_check_function(r, g.composite ? OP_TXN : g.f, &r->failure)) return halt_loop(r, HALT_SCRIPT);
     uint64_t intended_ns = latency_start_ns(r, &g, c.now_ns);
     uint16_t recorded = g.f < OP_CUSTOM ? known_operations[g.f].recorded : g.f;
-    uint32_t op =
-        history_invoke(r->history, c.now_ns, intended_ns, r->process[g.client], NODE_NONE, recorded, g.key, g.argument);
-    r->history->final_phase[op] = r->final_phase;
+    uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->loop.process[g.client], NODE_NONE, recorded,
+                                 g.key, g.argument);
+    r->history->final_phase[op] = r->loop.final_phase;
     if (r->world->trace) trace_invocation(r, op, g.client);
-    ARRAY_ROOM(r->error_kinds, op, r->error_kinds_capacity);
-    r->error_kinds[op] = ERROR_OTHER;
-    r->busy[g.client] = 1;
-    r->clients_free--;
+    ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
+    r->seen.error_kinds[op] = ERROR_OTHER;
+    r->loop.busy[g.client] = 1;
+    r->loop.clients_free--;
     if (!g.composite) {
         submit_op(r, g.client, op, g.f, g.key, g.argument);
         stop_at_operation(r, op, false);
         return notify_generator(r, op, g.client, false);
     }
-    r->recipe[g.client] = r->generator;
+    r->loop.client[g.client].recipe = r->loop.generator;
     stop_at_operation(r, op, false);
     return notify_generator(r, op, g.client, false) && recipe_step(r, g.client, op, NULL);
 }
 
 static void set_timer(struct runner *r, uint64_t due_ns) {
-    if (due_ns >= r->timer_ns) return;
-    r->timer_ns = due_ns;
+    if (due_ns >= r->loop.timer_ns) return;
+    r->loop.timer_ns = due_ns;
     r->world->ops->wake_at(r->world, due_ns, TAG_TIMER);
 }
 
 static void finish_if_idle(struct runner *r) {
-    if (r->generator_done && r->clients_free == r->clients) halt_loop(r, HALT_DONE);
+    if (r->loop.generator_done && r->loop.clients_free == r->loop.clients) halt_loop(r, HALT_DONE);
 }
 
 static bool detect_endless_loop(struct runner *r);
 
 /* Starts all operations that are due. If no client is free, the next completion calls this again. */
 static void issue_due_operations(struct runner *r) {
-    if (now_ns(r) >= r->until_ns) return;
-    while (r->generator && !r->generator_done && r->halt == HALT_NONE && r->clients_free > 0) {
+    if (now_ns(r) >= r->loop.until_ns) return;
+    while (r->loop.generator && !r->loop.generator_done && r->halt == HALT_NONE && r->loop.clients_free > 0) {
         struct gen_context c = make_gen_context(r);
         uint64_t due_ns = c.now_ns;
-        switch (r->generator->ops->peek(r->generator, &c, &due_ns, &r->failure)) {
+        switch (r->loop.generator->ops->peek(r->loop.generator, &c, &due_ns, &r->failure)) {
         case GEN_READY:
             if (due_ns > c.now_ns) {
                 set_timer(r, due_ns);
@@ -199,7 +200,7 @@ static void issue_due_operations(struct runner *r) {
             break;
         case GEN_PENDING: return;
         case GEN_DONE:
-            r->generator_done = true;
+            r->loop.generator_done = true;
             finish_if_idle(r);
             return;
         case GEN_FAILED: halt_loop(r, HALT_SCRIPT); return;
@@ -208,8 +209,8 @@ static void issue_due_operations(struct runner *r) {
 }
 
 static void schedule_issue(struct runner *r) {
-    if (r->issue_pending || !r->generator || r->generator_done) return;
-    r->issue_pending = true;
+    if (r->loop.issue_pending || !r->loop.generator || r->loop.generator_done) return;
+    r->loop.issue_pending = true;
     r->world->ops->wake_at(r->world, now_ns(r), TAG_ISSUE_NOW);
 }
 
@@ -217,11 +218,11 @@ static void end_operation(struct runner *r, const struct completion *c) {
     struct history *h = r->history;
     history_complete(h, c->op, now_ns(r), c->status, c->result, c->error);
     stop_at_operation(r, c->op, true);
-    r->error_kinds[c->op] = (uint8_t)c->error_kind;
-    r->busy[c->client] = 0;
-    r->clients_free++;
+    r->seen.error_kinds[c->op] = (uint8_t)c->error_kind;
+    r->loop.busy[c->client] = 0;
+    r->loop.clients_free++;
     /* After an unknown outcome, the client continues as a new process. */
-    if (c->status == OP_INFO) r->process[c->client] += r->clients;
+    if (c->status == OP_INFO) r->loop.process[c->client] += r->loop.clients;
     if (r->halt != HALT_NONE || !notify_generator(r, c->op, c->client, true)) return;
     schedule_issue(r);
     finish_if_idle(r);
@@ -229,37 +230,37 @@ static void end_operation(struct runner *r, const struct completion *c) {
 
 static void on_complete(void *ctx, const struct completion *c) {
     struct runner *r = ctx;
-    assert(c->client < r->clients && r->busy[c->client]);
-    if (r->probing) {
-        r->probe = *c;
-        r->busy[c->client] = 0;
-        r->clients_free++;
+    assert(c->client < r->loop.clients && r->loop.busy[c->client]);
+    if (r->loop.probing) {
+        r->loop.probe = *c;
+        r->loop.busy[c->client] = 0;
+        r->loop.clients_free++;
         finish_if_idle(r);
         return;
     }
-    assert(c->op < r->history->count && r->history->process[c->op] == r->process[c->client]);
+    assert(c->op < r->history->count && r->history->process[c->op] == r->loop.process[c->client]);
     requests_ended(r, c);
-    if (r->recipe[c->client])
+    if (r->loop.client[c->client].recipe)
         recipe_step(r, c->client, c->op, c);
     else
         end_operation(r, c);
 }
 
 static bool end_client_start(struct runner *r, uint32_t client) {
-    if (r->starts[client].to_ns != UINT64_MAX) return false;
-    r->starts[client].to_ns = now_ns(r);
-    r->busy[client] = 0;
-    r->clients_free++;
+    if (r->loop.client[client].started_ns != UINT64_MAX) return false;
+    r->loop.client[client].started_ns = now_ns(r);
+    r->loop.busy[client] = 0;
+    r->loop.clients_free++;
     return true;
 }
 
 /* In the main phase, a client gets no operation while its program starts. The later phases measure no latency. */
 static void on_client_start(void *ctx, uint32_t client, bool begins) {
     struct runner *r = ctx;
-    if (begins && r->generator && !r->final_phase && !r->busy[client]) {
-        r->starts[client] = (struct client_start){now_ns(r), UINT64_MAX};
-        r->busy[client] = 1;
-        r->clients_free--;
+    if (begins && r->loop.generator && !r->loop.final_phase && !r->loop.busy[client]) {
+        r->loop.client[client] = (struct loop_client){.starting_ns = now_ns(r), .started_ns = UINT64_MAX};
+        r->loop.busy[client] = 1;
+        r->loop.clients_free--;
     } else if (!begins && end_client_start(r, client)) {
         schedule_issue(r);
         finish_if_idle(r);
@@ -270,13 +271,13 @@ static void do_periodic_work(struct runner *r);
 
 static bool detect_endless_loop(struct runner *r) {
     uint64_t now = now_ns(r);
-    if (now != r->stuck_ns) {
-        r->stuck_ns = now;
-        r->stuck_count = 0;
+    if (now != r->loop.stuck_ns) {
+        r->loop.stuck_ns = now;
+        r->loop.stuck_count = 0;
     }
-    if (++r->stuck_count % WAKES_BETWEEN_TICKS == 0) do_periodic_work(r);
+    if (++r->loop.stuck_count % WAKES_BETWEEN_TICKS == 0) do_periodic_work(r);
     r->world->stopping |= r->halt != HALT_NONE;
-    if (r->stuck_count <= WAKES_PER_INSTANT_MAX) return false;
+    if (r->loop.stuck_count <= WAKES_PER_INSTANT_MAX) return false;
     error_set(&r->failure, "%s: time does not advance after %.3f s, because an endless loop never waits; let it sleep",
               r->options->scenario_name, (double)now / 1e9);
     halt_loop(r, HALT_SCRIPT);
@@ -285,24 +286,29 @@ static bool detect_endless_loop(struct runner *r) {
 
 static void on_wake(void *ctx, uint64_t tag) {
     struct runner *r = ctx;
-    if (tag == TAG_ISSUE_NOW) r->issue_pending = false;
+    if (tag == TAG_ISSUE_NOW) r->loop.issue_pending = false;
     if (r->halt != HALT_NONE || detect_endless_loop(r)) return;
+    if (tag == MEMBERS_TAG) {
+        membership_step(runner_membership(r));
+        return;
+    }
     if (tag & SCRIPT_TAG) {
         if (script_wake(r->script, tag, &r->failure)) halt_loop(r, HALT_SCRIPT);
         return;
     }
     if (tag & RECIPE_TAG) {
         uint32_t client = (uint32_t)tag;
-        recipe_step(r, client, r->paused[client], &(struct completion){.status = OP_OK, .error = NO_STRING});
+        recipe_step(r, client, r->loop.client[client].paused,
+                    &(struct completion){.status = OP_OK, .error = NO_STRING});
         return;
     }
-    if (tag == TAG_TIMER && now_ns(r) >= r->timer_ns) r->timer_ns = UINT64_MAX;
+    if (tag == TAG_TIMER && now_ns(r) >= r->loop.timer_ns) r->loop.timer_ns = UINT64_MAX;
     issue_due_operations(r);
 }
 
 static void on_no_effect(void *ctx, uint8_t node, const char *why) {
     struct runner *r = ctx;
-    if (!r->no_effect) r->no_effect = xformat("n%u: %s", node + 1u, why);
+    if (!r->seen.no_effect) r->seen.no_effect = xformat("n%u: %s", node + 1u, why);
 }
 
 static void on_change_answer(void *ctx, uint64_t tag, enum change_answer answer, const char *text) {
@@ -320,24 +326,25 @@ struct world_caller loop_caller(struct runner *r) {
                                  .on_change_answer = on_change_answer};
 }
 
+void loop_free(struct loop *l) {
+    free(l->busy);
+    free(l->process);
+    free(l->client);
+}
+
 void loop_reset(struct runner *r, uint32_t clients) {
     assert(clients > 0 && clients <= CLIENTS_MAX);
-    r->busy = xrealloc(r->busy, clients);
-    r->process = xrealloc(r->process, clients * sizeof *r->process);
-    r->recipe = xrealloc(r->recipe, clients * sizeof *r->recipe);
-    r->paused = xrealloc(r->paused, clients * sizeof *r->paused);
-    r->starts = xrealloc(r->starts, clients * sizeof *r->starts);
-    memset(r->starts, 0, clients * sizeof *r->starts);
-    memset(r->busy, 0, clients);
-    memset(r->recipe, 0, clients * sizeof *r->recipe);
-    for (uint32_t i = 0; i < clients; i++) r->process[i] = i;
-    r->clients = r->clients_free = clients;
-    r->generator = NULL;
-    r->generator_done = r->final_phase = r->issue_pending = r->probing = false;
-    requests_reset(&r->requests, clients);
-    memset(&r->observed, 0, sizeof r->observed);
-    r->timer_ns = r->stuck_ns = UINT64_MAX;
-    r->stuck_count = 0;
+    loop_free(&r->loop);
+    r->loop = (struct loop){.clients = clients,
+                            .clients_free = clients,
+                            .busy = xcalloc(clients, 1),
+                            .process = xcalloc(clients, sizeof *r->loop.process),
+                            .client = xcalloc(clients, sizeof *r->loop.client),
+                            .timer_ns = UINT64_MAX,
+                            .stuck_ns = UINT64_MAX,
+                            .wall_tick_ns = r->record.wall_start_ns};
+    for (uint32_t i = 0; i < clients; i++) r->loop.process[i] = i;
+    observations_reset(&r->seen, clients);
     r->halt = HALT_NONE;
     r->failure.text[0] = 0;
 }
@@ -356,8 +363,8 @@ static void check_interrupts(struct runner *r) {
 static void do_periodic_work(struct runner *r) {
     const struct run_options *o = r->options;
     check_interrupts(r);
-    if (clock_ns(CLOCK_MONOTONIC_COARSE) < r->wall_tick_ns + TICK_WALL_NS) return;
-    r->wall_tick_ns = monotonic_ns();
+    if (clock_ns(CLOCK_MONOTONIC_COARSE) < r->loop.wall_tick_ns + TICK_WALL_NS) return;
+    r->loop.wall_tick_ns = monotonic_ns();
     if (o->progress) {
         double fraction = (double)now_ns(r) / (double)(r->time_ns ? r->time_ns : 1);
         o->progress(o->progress_ctx, fraction < 1 ? fraction : 1, r->history);
@@ -392,7 +399,7 @@ static void advance_world(struct runner *r, uint64_t until_ns) {
 static uint64_t branch_if_due(struct runner *r, uint64_t end_ns) {
     const struct run_options *o = r->options;
     if (now_ns(r) < o->branch_ns) return o->branch_ns < end_ns ? o->branch_ns : end_ns;
-    r->branched = true;
+    r->loop.branched = true;
     r->world->ops->reseed(r->world, o->branch_seed);
     if (!o->branch_keeps_script) script_reseed(r->script, o->branch_seed);
     return end_ns;
@@ -405,29 +412,29 @@ static void watch_start(struct runner *r) {
     bool faulty = h->faults_count && h->faults[h->faults_count - 1].start_ns >= end_ns;
     if (h->count == 0 || now >= r->time_ns || (!faulty && end_ns + WORLD_SLICE_NS > now)) return;
     r->warmup_ns = faulty ? end_ns : now;
-    r->world->ops->counters(r->world, &r->counted_before);
+    r->world->ops->counters(r->world, &r->seen.counted_before);
 }
 
 /* Runs one slice of the world's time. If the warm-up ends within the slice, stops there and reads the counters. */
 static void run_slice(struct runner *r, uint64_t until_ns) {
     uint64_t from_ns = now_ns(r), end_ns = from_ns + WORLD_SLICE_NS, warm_ns = r->options->warmup_ns;
     if (from_ns < warm_ns && warm_ns < end_ns) end_ns = warm_ns;
-    if (r->options->branch_seed && !r->branched) end_ns = branch_if_due(r, end_ns);
+    if (r->options->branch_seed && !r->loop.branched) end_ns = branch_if_due(r, end_ns);
     const struct stops *stops = r->options->stops;
     if (stops && from_ns < stops->time_ns && stops->time_ns < end_ns) end_ns = stops->time_ns;
     advance_world(r, end_ns < until_ns ? end_ns : until_ns);
     if (stops && stops->on_time && now_ns(r) >= stops->time_ns) stops->on_time(stops->ctx);
-    if (from_ns < warm_ns && warm_ns <= now_ns(r)) r->world->ops->counters(r->world, &r->counted_before);
+    if (from_ns < warm_ns && warm_ns <= now_ns(r)) r->world->ops->counters(r->world, &r->seen.counted_before);
     if (r->warmup_ns == UINT64_MAX && !r->main_end_ns) watch_start(r);
 }
 
 void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool drain) {
     if (runner_stopped(r)) return;
     r->halt = HALT_NONE;
-    r->until_ns = until_ns;
-    r->generator = g;
-    r->generator_done = g ? false : drain;
-    if (!g && drain && r->clients_free == r->clients) {
+    r->loop.until_ns = until_ns;
+    r->loop.generator = g;
+    r->loop.generator_done = g ? false : drain;
+    if (!g && drain && r->loop.clients_free == r->loop.clients) {
         r->halt = HALT_DONE;
         return;
     }
@@ -437,16 +444,16 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
         sample_nodes(r);
         do_periodic_work(r);
     }
-    r->generator = NULL;
-    for (uint32_t client = 0; g && client < r->clients; client++) end_client_start(r, client);
+    r->loop.generator = NULL;
+    for (uint32_t client = 0; g && client < r->loop.clients; client++) end_client_start(r, client);
 }
 
 void loop_probe(struct runner *r, struct world_op op) {
-    assert(r->clients_free == r->clients);
+    assert(r->loop.clients_free == r->loop.clients);
     op.op = r->history->count;
-    r->probing = true;
-    r->busy[0] = 1;
-    r->clients_free--;
+    r->loop.probing = true;
+    r->loop.busy[0] = 1;
+    r->loop.clients_free--;
     r->world->ops->submit(r->world, 0, &op);
     loop_run(r, NULL, UINT64_MAX, true);
 }

@@ -1,13 +1,9 @@
 /* The end of a run with changes of the members: waits until they have settled, and makes the check "members". */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include "history/members.h"
 
 #define MEMBERS_POLL_NS (100 * NS_PER_MS)
-
-struct membership *runner_membership(const struct runner *r) {
-    return r->script ? script_membership(r->script) : NULL;
-}
 
 static uint64_t settle_limit_ns(const struct runner *r) {
     return r->recovery.allowed_ns > CHANGE_TIMEOUT_NS ? r->recovery.allowed_ns : CHANGE_TIMEOUT_NS;
@@ -19,9 +15,9 @@ static void await_settled(struct runner *r, struct membership *m) {
     while (!runner_stopped(r)) {
         membership_step(m);
         struct membership_state state = membership_state(m);
-        r->members.from_ns = state.progress_ns > start_ns ? state.progress_ns : start_ns;
-        r->members.until_ns = now_ns(r);
-        if (state.progress == MEMBERS_SETTLED || now_ns(r) - r->members.from_ns >= limit_ns) return;
+        r->recovery.members.from_ns = state.progress_ns > start_ns ? state.progress_ns : start_ns;
+        r->recovery.members.until_ns = now_ns(r);
+        if (state.progress == MEMBERS_SETTLED || now_ns(r) - r->recovery.members.from_ns >= limit_ns) return;
         if (now_ns(r) - start_ns >= NODES_MAX * limit_ns) return; /* the members never stop changing */
         loop_run(r, NULL, now_ns(r) + MEMBERS_POLL_NS, false);
     }
@@ -29,7 +25,6 @@ static void await_settled(struct runner *r, struct membership *m) {
 
 void members_settle(struct runner *r) {
     struct membership *m = runner_membership(r);
-    memset(&r->members, 0, sizeof r->members);
     if (!m) return;
     if (membership_state(m).changes && r->recovery.recovered) {
         uint64_t healthy_ns = now_ns(r);
@@ -37,7 +32,7 @@ void members_settle(struct runner *r) {
         if (now_ns(r) > healthy_ns && !runner_stopped(r)) recovery_await_again(r);
         if (!runner_stopped(r)) membership_step(m);
     }
-    r->members.state = membership_state(m);
+    r->recovery.members.state = membership_state(m);
     membership_stop(m);
 }
 
@@ -79,7 +74,7 @@ static void append_outcomes(const struct runner *r, struct check_result *out) {
 
 struct check_result members_check(const struct runner *r, const struct lateness *late) {
     static const char name[] = "members";
-    const struct membership_state *s = &r->members.state;
+    const struct membership_state *s = &r->recovery.members.state;
     char text[MEMBERS_TEXT_MAX];
     if (!s->changes) return NOTHING_TO_REPORT;
     if (*s->conflict && r->target->transparent && r->options->invariants)
@@ -94,13 +89,13 @@ struct check_result members_check(const struct runner *r, const struct lateness 
         EACH_PLACE(node, p.dead & members_all(&last)) detail_append(&out, "; n%u is dead", node + 1);
         return out;
     }
-    uint64_t waited_ns = r->members.until_ns - r->members.from_ns;
+    uint64_t waited_ns = r->recovery.members.until_ns - r->recovery.members.from_ns;
     if (waited_ns < settle_limit_ns(r))
         return check_result_new(name, VERDICT_UNKNOWN, "the run ended before the members could settle");
     struct check_result out = check_result_new(name, s->progress == MEMBERS_STUCK ? VERDICT_INVALID : VERDICT_UNKNOWN,
                                                "%s, after %.1f s in a healthy cluster", s->problem, seconds(waited_ns));
     if (out.verdict == VERDICT_INVALID &&
-        2 * lateness_between(late, r->members.from_ns, r->members.until_ns) > waited_ns)
+        2 * lateness_between(late, r->recovery.members.from_ns, r->recovery.members.until_ns) > waited_ns)
         downgrade_to_unknown(&out, xformat("%s; use a less busy machine", late->cause));
     return out;
 }

@@ -1,12 +1,12 @@
 /* Samples the nodes' applied indices during a run, and the roles of third-party nodes, which do not report changes by
  * themselves. Sampling adds no event to the world, so it cannot change a simulated run. */
-#include "harness/run/run_internal.h"
+#include "harness/run/internal.h"
 
 #define SAMPLE_PERIOD_NS (100 * NS_PER_MS)
 #define SAMPLES_MAX 6000u /* a long run is sampled less often */
 
 static void sample_role(struct runner *r, uint8_t node, struct node_status status) {
-    struct sample *last = &r->observed.roles[node];
+    struct sample *last = &r->seen.roles[node];
     struct sample now = {.kind = SAMPLE_ROLE, .node = node, .role = status.role, .term = status.term};
     if (r->world->ops->leader(r->world) == node) now.role = ROLE_LEADER;
     if (now.term == 0) now.term = last->term; /* the node did not answer */
@@ -26,8 +26,8 @@ static bool needs_applied_indices(const struct runner *r) {
 
 void sample_nodes(struct runner *r) {
     uint64_t applied[RUN_NODES_MAX], now = now_ns(r), period_ns = r->time_ns / SAMPLES_MAX;
-    bool indices = now >= r->observed.next_ns && !r->final_phase && needs_applied_indices(r), any = false;
-    if (r->script) script_watch_transfer(r->script);
+    bool indices = now >= r->seen.next_sample_ns && !r->loop.final_phase && needs_applied_indices(r), any = false;
+    injector_watch_transfer(&r->injector);
     if (!indices && r->target->transparent) return;
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
         struct node_status status = r->world->ops->node_status(r->world, node);
@@ -41,7 +41,7 @@ void sample_nodes(struct runner *r) {
     }
     if (!indices || !any) return;
     history_add_applied(r->history, now, applied, r->scenario->world.nodes);
-    r->observed.next_ns = now + (period_ns > SAMPLE_PERIOD_NS ? period_ns : SAMPLE_PERIOD_NS);
+    r->seen.next_sample_ns = now + (period_ns > SAMPLE_PERIOD_NS ? period_ns : SAMPLE_PERIOD_NS);
 }
 
 void trace_invocation(const struct runner *r, uint32_t op, uint32_t client) {

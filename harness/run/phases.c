@@ -1,6 +1,6 @@
 /* The phases that run inside the world: main, heal, settle, final reads and probes. A violated invariant, a failing
  * script or an interrupt ends them all, and harrow judges what it has recorded so far. */
-#include "harness/run/run_internal.h"
+#include "harness/run/internal.h"
 
 #include <stdlib.h>
 
@@ -67,12 +67,12 @@ static bool reads_worked_earlier(const struct history *h) {
 }
 
 static void run_final_reads(struct runner *r) {
-    struct generator *g = r->final_reads;
+    struct generator *g = r->scenario->final_reads;
     if (!g) return;
     struct read_retries a = {.base = {&retry_ops}, .runner = r};
     uint32_t tries = 0;
     uint64_t from_ns = now_ns(r);
-    r->final_phase = true;
+    r->loop.final_phase = true;
     while (g && tries < FINAL_READ_TRIES && now_ns(r) <= from_ns + FINAL_RETRY_NS && !runner_stopped(r)) {
         uint32_t first = r->history->count;
         tries++;
@@ -119,18 +119,19 @@ static struct world_counters counted_since(struct world_counters before, struct 
 }
 
 void phases_run(struct runner *r) {
-    r->counted_before = read_counters(r);
-    loop_run(r, r->workload, r->time_ns, false);
+    r->seen.counted_before = read_counters(r);
+    loop_run(r, r->scenario->workload, r->time_ns, false);
     r->main_end_ns = now_ns(r);
-    r->counters = counted_since(r->counted_before, read_counters(r));
-    if (r->script) script_end_faults(r->script);
+    r->seen.counters = counted_since(r->seen.counted_before, read_counters(r));
+    if (r->script) script_stop(r->script);
+    injector_heal(&r->injector);
     if (!runner_stopped(r)) recovery_await(r);
     members_settle(r);
     if (!runner_stopped(r)) run_final_reads(r);
-    r->recorded.time_ns = now_ns(r);
-    r->recorded.messages = r->world->messages;
-    r->recorded.events = r->world->events;
-    r->recorded.trace_hash = r->world->trace_hash;
-    if (!runner_stopped(r) && r->recovery.recovered && r->clients_free == r->clients) run_all_probes(r);
+    r->seen.final.time_ns = now_ns(r);
+    r->seen.final.messages = r->world->messages;
+    r->seen.final.events = r->world->events;
+    r->seen.final.trace_hash = r->world->trace_hash;
+    if (!runner_stopped(r) && r->recovery.recovered && r->loop.clients_free == r->loop.clients) run_all_probes(r);
     if (!runner_stopped(r)) digests_compare(r);
 }

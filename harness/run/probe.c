@@ -1,7 +1,7 @@
 /* The last part of the check `recovers`: each kind of request that the workload made must be served again, through
  * every node that should serve it. Probes follow the final reads and are not recorded, so no other check sees them or
  * what they change. docs/service.md describes the rules. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -89,7 +89,7 @@ static bool try_request(struct runner *r, struct world_op op, uint8_t node, bool
     op.anywhere = any_node;
     op.through = (uint8_t)(node + 1);
     loop_probe(r, op);
-    return !runner_stopped(r) && request_was_served(&r->probe);
+    return !runner_stopped(r) && request_was_served(&r->loop.probe);
 }
 
 static uint8_t next_live_node(const struct runner *r, uint8_t node) {
@@ -115,7 +115,7 @@ static bool retry_until_served(struct prober *p, struct world_op op, const char 
         loop_run(r, NULL, now_ns(r) + PROBE_RETRY_NS, false);
     }
     v->probe_failed = true;
-    if (r->world->partial_order && r->probe.error_kind == ERROR_NO_SESSION) {
+    if (r->world->partial_order && r->loop.probe.error_kind == ERROR_NO_SESSION) {
         snprintf(
             v->undecided, sizeof v->undecided,
             "writes could not be tried again: the run has used up the store's %u sessions, which do not expire with "
@@ -126,7 +126,7 @@ static bool retry_until_served(struct prober *p, struct world_op op, const char 
     char through[16] = "any node";
     if (!any_node) snprintf(through, sizeof through, "n%u", node + 1u);
     recovery_set_problem(v, "no %s succeeds through %s", name, through);
-    recovery_add_detail(v, "; the last try: %s", history_text(r->history, r->probe.error));
+    recovery_add_detail(v, "; the last try: %s", history_text(r->history, r->loop.probe.error));
     recovery_fail(r, from_ns);
     return false;
 }
@@ -163,7 +163,7 @@ static bool has_distant_nodes(const struct runner *r) {
 /* Returns true if every node must serve this kind of request. Bundled nodes serve or redirect. A third-party system may
  * serve only at its leader, so all its nodes must serve only if a majority did before the first fault. */
 static bool all_nodes_serve(const struct runner *r, const struct request_kind *k) {
-    uint32_t serving = (uint32_t)__builtin_popcount(r->requests.serving[k->class]);
+    uint32_t serving = (uint32_t)__builtin_popcount(r->seen.requests.serving[k->class]);
     const struct world_config *w = &r->scenario->world;
     if (has_distant_nodes(r)) return false;
     return r->target->known_store || (2 * serving > w->nodes - w->spares && !r->scenario->leader_nodes);
@@ -182,7 +182,7 @@ static enum probe_outcome probe_custom(struct prober *p, const struct request_ki
     if (h->faults_count == 0 || k->ended_ns > h->faults[h->faults_count - 1].start_ns) return PROBE_SKIPPED;
     snprintf(r->recovery.undecided, sizeof r->recovery.undecided,
              "no %s has succeeded since the last fault began, and repeating one that had succeeded gives: %s", name,
-             history_text(h, r->probe.error));
+             history_text(h, r->loop.probe.error));
     return PROBE_SKIPPED;
 }
 
@@ -216,8 +216,8 @@ void run_all_probes(struct runner *r) {
     static const char *const parts[] = {"compare", "else", "revision"}; /* steps that do nothing by themselves */
     struct recovery *v = &r->recovery;
     struct prober p = {.r = r};
-    for (size_t i = 0; i < r->requests.kinds_count; i++) {
-        const struct request_kind *k = &r->requests.kinds[i];
+    for (size_t i = 0; i < r->seen.requests.kinds_count; i++) {
+        const struct request_kind *k = &r->seen.requests.kinds[i];
         const char *name =
             k->step == NO_STRING ? history_function_name(r->history, k->f) : history_text(r->history, k->step);
         if (name_is_in(name, parts, sizeof parts / sizeof *parts)) continue;

@@ -1,6 +1,6 @@
 /* Stores a run in the run database: its row at the start, its operations periodically, and its checks and report at the
  * end. A failure to store does not end the run, but makes its verdict unknown. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -89,24 +89,25 @@ static struct run_info make_run_row(const struct runner *r) {
 }
 
 static void forget_row(struct runner *r) {
-    run_info_free(&r->info);
-    r->info = (struct run_info){0};
+    run_info_free(&r->record.info);
+    r->record.info = (struct run_info){0};
 }
 
 void record_begin(struct runner *r) {
-    if (r->info.run) return;
-    r->rundb_failure.text[0] = 0;
+    if (r->record.info.run) return;
+    r->record.failure.text[0] = 0;
     if (!r->options->rundb) return;
-    r->info = make_run_row(r);
-    if (rundb_begin(r->options->rundb, &r->info, &r->rundb_failure)) forget_row(r);
+    r->record.info = make_run_row(r);
+    if (rundb_begin(r->options->rundb, &r->record.info, &r->record.failure)) forget_row(r);
 }
 
 void record_progress(struct runner *r) {
-    if (!r->info.run || r->rundb_failure.text[0]) return;
+    if (!r->record.info.run || r->record.failure.text[0]) return;
     uint64_t wall = monotonic_ns();
-    if (wall - r->wall_stored_ns < STORE_INTERVAL_NS) return;
-    r->wall_stored_ns = wall;
-    (void)rundb_progress(r->options->rundb, r->info.run, r->history, &r->rundb_failure); /* record_finish retries */
+    if (wall - r->record.wall_stored_ns < STORE_INTERVAL_NS) return;
+    r->record.wall_stored_ns = wall;
+    (void)rundb_progress(r->options->rundb, r->record.info.run, r->history,
+                         &r->record.failure); /* record_finish retries */
 }
 
 static void replace_string(char **text, const char *with) {
@@ -115,57 +116,57 @@ static void replace_string(char **text, const char *with) {
 }
 
 static void finish_row(struct runner *r, const char *state, const char *verdict, const char *detail) {
-    replace_string(&r->info.state, state);
-    replace_string(&r->info.verdict, verdict);
-    replace_string(&r->info.detail, detail);
-    r->info.wall_seconds = (double)(monotonic_ns() - r->wall_start_ns) / 1e9;
+    replace_string(&r->record.info.state, state);
+    replace_string(&r->record.info.verdict, verdict);
+    replace_string(&r->record.info.detail, detail);
+    r->record.info.wall_seconds = (double)(monotonic_ns() - r->record.wall_start_ns) / 1e9;
 }
 
 static void write_report(struct runner *r, struct run_result *out) {
     struct error warning = {{0}}, e = {{0}};
     char folder[4096];
     if (out->verdict == VERDICT_INVALID && r->options->explain &&
-        rundb_run_folder(r->options->rundb, r->info.run, folder, sizeof folder, &e) == 0)
+        rundb_run_folder(r->options->rundb, r->record.info.run, folder, sizeof folder, &e) == 0)
         r->options->explain(r->options, out, r->history, folder);
-    if (run_write_report(r->options->rundb, &r->info, r->history, out->checks, out->checks_count, out->report_path,
-                         sizeof out->report_path, &warning, &e))
+    if (run_write_report(r->options->rundb, &r->record.info, r->history, out->checks, out->checks_count,
+                         out->report_path, sizeof out->report_path, &warning, &e))
         snprintf(out->warning, sizeof out->warning, "cannot write the report: %.480s", e.text);
     else
         snprintf(out->warning, sizeof out->warning, "%s", warning.text);
 }
 
 void record_finish(struct runner *r, struct run_result *out) {
-    if (!r->info.run) {
-        if (r->rundb_failure.text[0]) judge_add_unknown(out, "stored", r->rundb_failure.text);
+    if (!r->record.info.run) {
+        if (r->record.failure.text[0]) judge_add_unknown(out, "stored", r->record.failure.text);
         return;
     }
     finish_row(r, "done", verdict_name(out->verdict), out->why);
-    r->info.virtual_seconds = out->virtual_seconds;
-    r->info.events = out->events;
-    r->info.trace_hash = out->trace_hash;
-    r->info.ops_ok = out->ops_ok;
-    r->info.ops_fail = out->ops_fail;
-    r->info.ops_info = out->ops_info;
-    r->info.faults = out->faults;
+    r->record.info.virtual_seconds = out->virtual_seconds;
+    r->record.info.events = out->events;
+    r->record.info.trace_hash = out->trace_hash;
+    r->record.info.ops_ok = out->ops_ok;
+    r->record.info.ops_fail = out->ops_fail;
+    r->record.info.ops_info = out->ops_info;
+    r->record.info.faults = out->faults;
     struct error e = {{0}};
     /* This write includes everything that an earlier one may have failed to store, so only its result matters. */
     struct check_row *rows = run_check_rows(out->checks, out->checks_count);
-    int failed = rundb_finish(r->options->rundb, &r->info, r->history, rows, out->checks_count, &e);
+    int failed = rundb_finish(r->options->rundb, &r->record.info, r->history, rows, out->checks_count, &e);
     check_rows_free(rows, out->checks_count);
     if (failed) {
         judge_add_unknown(out, "stored", e.text);
         finish_row(r, "done", verdict_name(out->verdict), out->why); /* the report shows the updated row */
     }
-    snprintf(out->run_id, sizeof out->run_id, "%s", r->info.run);
+    snprintf(out->run_id, sizeof out->run_id, "%s", r->record.info.run);
     const volatile sig_atomic_t *interrupted = r->options->interrupted;
     if (r->options->report && (!interrupted || *interrupted < 2)) write_report(r, out);
     forget_row(r);
 }
 
 void record_failed(struct runner *r, const char *detail) {
-    if (!r->info.run) return;
+    if (!r->record.info.run) return;
     finish_row(r, "failed", "unknown", detail);
     struct error ignored; /* `detail` is the error to report */
-    (void)rundb_finish(r->options->rundb, &r->info, r->history, NULL, 0, &ignored);
+    (void)rundb_finish(r->options->rundb, &r->record.info, r->history, NULL, 0, &ignored);
     forget_row(r);
 }

@@ -1,5 +1,5 @@
 /* Waits until the cluster is healthy after the faults, and records what is wrong if it is not. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -171,7 +171,7 @@ void recovery_await_again(struct runner *r) {
     for (;;) {
         if (runner_membership(r)) membership_step(runner_membership(r));
         uint64_t now = now_ns(r), after_ns = now - v->from_ns;
-        bool idle = r->clients_free == r->clients, healthy = is_healthy(r, v, true);
+        bool idle = r->loop.clients_free == r->loop.clients, healthy = is_healthy(r, v, true);
         if (!v->recovered) v->until_ns = now;
         /* --no-invariants does not require equal states, but harrow still waits for them to keep the same schedule. */
         bool client_view_only = !r->options->invariants;
@@ -181,7 +181,7 @@ void recovery_await_again(struct runner *r) {
         if (recovery_timed_out(r, v->from_ns) && (!v->recovered || (client_view_only && idle))) return;
         if (after_ns >= SETTLE_LATE_FACTOR * v->allowed_ns + DRAIN_MAX_NS) {
             if (idle) return;
-            error_set(&r->failure, "some operations never ended (%u)", r->clients - r->clients_free);
+            error_set(&r->failure, "some operations never ended (%u)", r->loop.clients - r->loop.clients_free);
             r->halt = HALT_BROKEN;
             return;
         }

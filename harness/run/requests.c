@@ -1,6 +1,6 @@
 /* Tracks the requests that a run sends to its target: a log for the service checks, and an example of each kind for the
  * probes. */
-#include "harness/run/run_internal.h"
+#include "harness/run/internal.h"
 
 #include <stdlib.h>
 
@@ -48,7 +48,7 @@ static struct request_kind *find_or_add_kind(struct requests *q, const struct hi
 /* Saves the request as the example of its kind, and returns its class. Served requests take precedence as examples. */
 static enum request_class save_example(struct runner *r, const struct world_op *op, uint32_t step,
                                        struct value argument, bool served) {
-    struct request_kind *k = find_or_add_kind(&r->requests, r->history, op->f, step);
+    struct request_kind *k = find_or_add_kind(&r->seen.requests, r->history, op->f, step);
     if (r->history->f[op->op] == OP_TXN && op->op < k->first_txn) k->first_txn = op->op;
     if (served || !k->served) {
         k->key = op->key;
@@ -79,29 +79,40 @@ bool request_was_served(const struct completion *c) {
 bool operation_was_served(const struct runner *r, uint32_t op) {
     const struct history *h = r->history;
     return request_was_served(
-        &(struct completion){.status = h->status[op], .result = h->result[op], .error_kind = r->error_kinds[op]});
+        &(struct completion){.status = h->status[op], .result = h->result[op], .error_kind = r->seen.error_kinds[op]});
 }
 
 bool runner_has_sent(const struct runner *r, uint16_t f) {
-    return r->requests.functions >> f & 1;
+    return r->seen.requests.functions >> f & 1;
 }
 
-void requests_reset(struct requests *q, uint32_t clients) {
+/* Keeps the arrays, since a hunt makes many runs. */
+void observations_reset(struct observations *o, uint32_t clients) {
+    struct requests *q = &o->requests;
     q->open = xrealloc(q->open, clients * sizeof *q->open);
-    q->count = q->kinds_count = q->functions = 0;
+    o->exits_count = o->next_sample_ns = q->count = q->kinds_count = q->functions = 0;
     ARRAY_ROOM(q->log, q->count, q->capacity); /* allocates now, so that loops never start at NULL */
     ARRAY_ROOM(q->kinds, q->kinds_count, q->kinds_capacity);
     memset(q->serving, 0, sizeof q->serving);
+    memset(o->roles, 0, sizeof o->roles);
+    map64_free(&o->terms.leaders);
+    o->terms = (struct terms){0};
+    free(o->no_effect);
+    o->no_effect = NULL;
 }
 
-void requests_free(struct requests *q) {
-    free(q->open);
-    free(q->log);
-    free(q->kinds);
+void observations_free(struct observations *o) {
+    free(o->requests.open);
+    free(o->requests.log);
+    free(o->requests.kinds);
+    map64_free(&o->terms.leaders);
+    free(o->exits);
+    free(o->error_kinds);
+    free(o->no_effect);
 }
 
 void requests_sent(struct runner *r, uint32_t client, const struct world_op *op, uint8_t node) {
-    struct requests *q = &r->requests;
+    struct requests *q = &r->seen.requests;
     if (op->f < OP_CUSTOM) q->functions |= 1u << op->f;
     q->open[client] = (struct open_request){*op, q->count};
     ARRAY_ROOM(q->log, q->count, q->capacity);
@@ -109,7 +120,7 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
 }
 
 void requests_ended(struct runner *r, const struct completion *c) {
-    struct requests *q = &r->requests;
+    struct requests *q = &r->seen.requests;
     struct request *logged = &q->log[q->open[c->client].index];
     logged->ended_ns = now_ns(r);
     logged->last_node = c->node;

@@ -1,5 +1,5 @@
 /* The result of a run: its counts, its JSON, and the command that runs it again. */
-#include "harness/run/run_internal.h"
+#include "harness/run/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,15 +36,15 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->hosts = json_incref(r->world->hosts);
     out->links = json_incref(r->world->links);
     out->faults = h->faults_count;
-    out->events = r->recorded.events;
+    out->events = r->seen.final.events;
     out->time_ns = r->time_ns;
     out->world = r->scenario->world;
     out->warmup_ns = r->warmup_ns < UINT64_MAX ? r->warmup_ns : 0;
-    out->trace_hash = r->recorded.trace_hash;
-    out->virtual_seconds = (double)r->recorded.time_ns / 1e9;
+    out->trace_hash = r->seen.final.trace_hash;
+    out->virtual_seconds = (double)r->seen.final.time_ns / 1e9;
     out->main_ns = r->main_end_ns;
-    out->counters = r->counters;
-    out->messages = r->recorded.messages;
+    out->counters = r->seen.counters;
+    out->messages = r->seen.final.messages;
     out->spares = r->scenario->world.spares;
     out->nodes = r->scenario->world.nodes - out->spares;
     out->regions = r->scenario->world.regions;

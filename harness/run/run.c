@@ -1,6 +1,6 @@
 /* The runner: loads the scenario, prepares the world, runs the phases, and judges and stores the result. It reuses the
  * world and the history, since a hunt makes thousands of runs a minute. The Lua state is new each time. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,16 +48,8 @@ void runner_free(struct runner *r) {
     if (!r) return;
     free_world(r);
     history_free(r->history);
-    free(r->busy);
-    free(r->process);
-    free(r->recipe);
-    free(r->paused);
-    free(r->starts);
-    free(r->error_kinds);
-    free(r->no_effect);
-    requests_free(&r->requests);
-    free(r->exits);
-    map64_free(&r->terms.leaders);
+    loop_free(&r->loop);
+    observations_free(&r->seen);
     free(r->folder);
     free(r);
 }
@@ -84,8 +76,6 @@ static int prepare_world(struct runner *r, struct error *e) {
     c.seed = o->seed;
     c.invariants = o->invariants;
     c.skip_hash = o->skip_hash;
-    if (c.clients == 0 || c.clients > CLIENTS_MAX)
-        return error_set(e, "%s: %u clients are not supported; use 1 to %u", o->scenario_name, c.clients, CLIENTS_MAX);
     c.folder = r->folder;
     c.disks_folder = o->disks_folder;
     c.hosts = o->hosts;
@@ -166,10 +156,10 @@ static int choose_world(struct runner *r, struct error *e) {
 static int make_folder(struct runner *r, struct error *e) {
     char path[512];
     record_begin(r);
-    if (r->rundb_failure.text[0]) return error_set(e, "%s", r->rundb_failure.text);
-    if (!r->info.run)
+    if (r->record.failure.text[0]) return error_set(e, "%s", r->record.failure.text);
+    if (!r->record.info.run)
         return error_set(e, "the local world needs a run database, whose folder takes the data and logs of its nodes");
-    if (rundb_run_folder(r->options->rundb, r->info.run, path, sizeof path, e)) return -1;
+    if (rundb_run_folder(r->options->rundb, r->record.info.run, path, sizeof path, e)) return -1;
     char *absolute = realpath(path, NULL);
     r->folder = absolute ? absolute : xstrdup(path);
     return 0;
@@ -180,7 +170,7 @@ static int check_workload(const struct runner *r, struct error *e) {
     if (scenario_needs_program(r->scenario) && !r->target->is_program)
         return error_set(e, "%s needs a node program, which %s is not; give one, as in --target ./node.py",
                          r->options->scenario_name, r->options->target);
-    const struct generator *const generators[] = {r->workload, r->final_reads};
+    const struct generator *const generators[] = {r->scenario->workload, r->scenario->final_reads};
     for (size_t i = 0; i < 2; i++) {
         const struct generator *g = generators[i];
         uint32_t functions = g && g->ops->functions ? g->ops->functions(g) : 0;
@@ -217,14 +207,11 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,
-                                .without = o->without,
-                                .leave_out = o->leave_out,
                                 .supports = supports_feature,
                                 .outline = outline_nodes,
                                 .target = o,
                                 .moments = moments,
-                                .moments_count = moments_count,
-                                .journal = o->journal};
+                                .moments_count = moments_count};
     return script_load(o->scenario_name, o->scenario_text, &so, e);
 }
 
@@ -243,30 +230,27 @@ static int prepare_run(struct runner *r, struct error *e) {
         return error_set(
             e, "%s restores one node's backup on all nodes, which harrow cannot do across hosts; remove --hosts",
             o->scenario_name);
-    r->workload = r->scenario->workload;
-    r->final_reads = r->scenario->final_reads;
+    uint32_t clients = r->scenario->world.clients;
+    if (clients == 0 || clients > CLIENTS_MAX)
+        return error_set(e, "%s: %u clients are not supported; use 1 to %u", o->scenario_name, clients, CLIENTS_MAX);
+    loop_reset(r, clients);
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;
     history_clear(r->history);
     r->history->keeps_tries = o->keeps_tries || o->measured || o->rundb || o->on_log_line;
     r->warmup_ns = o->measured && !o->warmup_ns ? UINT64_MAX : o->warmup_ns;
-    r->exits_count = 0;
-    map64_free(&r->terms.leaders);
-    r->terms = (struct terms){0};
-    free(r->no_effect);
-    r->no_effect = NULL;
     bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->pcap) && o->rundb);
     if (has_folder && make_folder(r, e)) return -1;
     if (prepare_world(r, e) || check_workload(r, e)) return -1;
-    loop_reset(r, r->scenario->world.clients);
     r->recovery = (struct recovery){0};
     r->main_end_ns = r->interrupted_ns = 0;
     r->world->trace = o->trace_line ? o->trace_line : o->pcap && r->maker == &sim_maker ? ignore_line : NULL;
     r->world->note = o->trace_note;
     r->world->on_late_packet = o->on_late_packet;
-    r->branched = false;
     r->world->trace_ctx = o->trace_ctx;
-    if (script_start(r->script, r->world, r->history, e) == 0) return 0;
-    script_end_faults(r->script);
+    injector_start(&r->injector, o, r->scenario, r->world, r->history);
+    r->injector.forgets = r->target->forgets;
+    if (script_start(r->script, &r->injector.base, e) == 0) return 0;
+    injector_heal(&r->injector);
     return -1;
 }
 
@@ -286,10 +270,10 @@ static void clean_up_run(struct runner *r, bool failed) {
     if (r->world) r->world->discards_disks = !failed && !r->options->keep_disks;
     if (!r->maker->reset || r->options->pcap) free_world(r); /* which closes the captures */
     if (r->maker == &local_maker && !failed && !r->options->keep_disks) remove_disks(r);
-    if (r->script) script_free(r->script);
+    injector_free(&r->injector);
+    script_free(r->script);
     r->script = NULL;
     r->scenario = NULL;
-    r->workload = r->final_reads = NULL;
     r->options = NULL;
 }
 
@@ -324,7 +308,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     free(r->folder);
     r->folder = NULL;
     r->options = o;
-    r->wall_start_ns = r->wall_tick_ns = r->wall_stored_ns = monotonic_ns();
+    r->record.wall_start_ns = r->record.wall_stored_ns = monotonic_ns();
     int status = STATUS_BAD_SCENARIO;
     if (prepare_run(r, e)) goto out;
     record_begin(r);
@@ -336,7 +320,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     }
     if (r->world->ops->add_final_samples) r->world->ops->add_final_samples(r->world);
     judge_run(r, out);
-    out->wall_seconds = (double)(monotonic_ns() - r->wall_start_ns) / 1e9;
+    out->wall_seconds = (double)(monotonic_ns() - r->record.wall_start_ns) / 1e9;
     record_finish(r, out);
     warn_of_leak(out);
     add_warning(out, r->world->notice);

@@ -18,6 +18,25 @@
 
 struct run_result;
 
+/* One action of a nemesis. The journal lists these events in the order of their start. */
+struct journal_event {
+    struct fault_spec spec;
+    bool transfer;            /* the event is a transfer of leadership to spec.nodes, not a fault */
+    uint64_t at_ns, lasts_ns; /* lasts_ns is UINT64_MAX if the fault lasts until the main phase ends */
+    char moment[128];         /* the protocol moment that the nemesis awaited from at_ns on, or "" */
+    uint8_t moment_node;
+    uint64_t waited_ns;
+};
+struct journal {
+    struct journal_event *events; /* the owner of the journal frees this array */
+    size_t count, capacity;
+};
+
+struct fault_choice { /* selects faults by their index in the history; all zero: none */
+    bool (*has)(const void *ctx, uint32_t fault);
+    const void *ctx;
+};
+
 struct run_options {
     const char *scenario_name; /* names the scenario in messages and the run database */
     struct bytes scenario_text;
@@ -32,7 +51,7 @@ struct run_options {
     size_t sets_count;
     bool invariants;          /* check invariants during the run; --no-invariants clears it */
     bool skip_hash;           /* as in world_config */
-    uint32_t without;         /* mask of enum fault_kind: faults to skip, for shrinking */
+    uint32_t without;         /* mask of enum fault_kind: faults that are recorded, but not injected */
     bool pcap, record;        /* as in world_config */
     bool keep_disks;          /* keep the nodes' data even if the run is not invalid */
     uint32_t pcap_snap_bytes; /* bytes to capture of each frame; 0: the headers and a little more */
@@ -50,7 +69,7 @@ struct run_options {
     struct journal *journal;         /* records the actions of the nemeses; may be NULL */
     uint64_t branch_ns, branch_seed; /* if branch_seed is not 0, it replaces the seed at time branch_ns */
     bool branch_keeps_script;        /* but only for the world: the nemeses and the workload draw as before */
-    struct fault_choice leave_out;   /* as in script_options */
+    struct fault_choice leave_out;   /* single faults that are skipped as well */
     /* Called for an invalid run before its report is written into the folder; may be NULL. */
     void (*explain)(const struct run_options *o, const struct run_result *r, const struct history *h,
                     const char *folder);

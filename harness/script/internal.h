@@ -32,16 +32,7 @@ struct nemesis {
     bool started, sleeping;
     uint64_t resumed_ns; /* when the nemesis was last resumed */
     uint32_t resumes;    /* how often the nemesis was resumed without time advancing */
-    const char *moment;  /* the protocol moment that the nemesis awaits or was just woken by, or NULL */
-    uint8_t moment_node;
-    uint64_t waiting_since_ns;
-};
-
-struct active_fault {
-    uint32_t world_id; /* 0 if the fault is only recorded, because of options.without */
-    uint32_t record;   /* index in the history's faults */
-    size_t event;      /* index in the journal */
-    uint32_t crashed;  /* the nodes that it kills or powers off */
+    struct awaited_moment moment;
 };
 
 struct lua_generator {
@@ -59,14 +50,7 @@ struct needs {
     uint32_t possible, certain;
 };
 
-struct script {
-    lua_State *L;
-    const char *name;       /* the file name in harrow's messages */
-    const char *chunk;      /* "@name", Lua's name of the source */
-    const char *short_name; /* the file name in Lua's messages, which shorten long names */
-    struct bytes text;      /* valid only while loading */
-    struct arena arena;     /* holds the strings of the scenario */
-
+struct script_limits { /* what the sandbox enforces */
     struct allocator *allocator;
     size_t memory_max;
     bool memory_refused, string_refused;
@@ -79,56 +63,66 @@ struct script {
     /* A shipped scenario without --set has no endless loop, so its instructions are not counted. Counting would cost
      * a third more processor instructions in a scenario with a Lua workload. */
     bool shipped;
+};
 
+struct script_loading {                   /* what loading takes and collects */
     const struct script_options *options; /* valid only while loading */
     bool *sets_used;                      /* for each element of options->sets, whether the scenario used it */
     json_t *params;                       /* the names and values that the scenario declared with param() */
-
-    uint64_t seed;
-    struct prng *random; /* the stream that random numbers currently come from */
-    struct prng load_prng, check_prng, between_prng;
-    struct between *betweens; /* the results of between() while loading */
+    struct needs needs;                   /* collects scenario.needs while the text is compiled and run */
+    struct prng prng, between_prng;
+    struct between *betweens; /* the results of between() */
     size_t betweens_count, betweens_capacity;
-    bool reseeded;
-    struct journal *journal;
+};
+
+struct script_workload {
+    bool is_lua;
+    struct workload_config config;           /* of a workload in C */
+    struct lua_generator main, final;        /* of a workload in Lua */
+    const char *checks[WORKLOAD_CHECKS_MAX]; /* the default checks of a workload in Lua; unused entries are NULL */
+    struct generator *listed;                /* generates the field `operations`, or NULL */
+};
+
+struct script_nemeses {
+    int functions_ref; /* registry reference of the scenario's list of nemesis functions */
+    struct nemesis slots[NEMESES_MAX];
+    uint32_t count, started;
+    struct nemesis *running; /* or NULL */
+    bool stopped, reseeded;
     struct script_expectations expectations;
     json_t *pending_events; /* a set: the names of the timeline events that have not begun yet */
+};
 
-    struct scenario scenario;
-    struct needs needs; /* collects scenario.needs while the text is compiled and run */
+struct script_prints {
+    uint32_t count, early_count;
+    struct bytes early[EARLY_PRINTS_MAX]; /* lines that were printed before the history existed */
+};
+
+struct script {
+    lua_State *L;
+    const char *name;       /* the file name in harrow's messages */
+    const char *chunk;      /* "@name", Lua's name of the source */
+    const char *short_name; /* the file name in Lua's messages, which shorten long names */
+    struct bytes text;      /* valid only while loading */
+    struct arena arena;     /* holds the strings of the scenario */
+    uint64_t seed;
+    struct prng *random; /* the stream that random numbers currently come from */
     bool loaded;
-    int nemeses_ref; /* registry reference of the list of nemesis functions */
-    int checks_ref;  /* registry reference of the list of check functions and models */
-    struct workload_config workload_config;
-    bool workload_is_lua;
-    struct generator *operation_list;                 /* generates the field `operations`, or NULL */
-    const char *workload_checks[WORKLOAD_CHECKS_MAX]; /* default checks of a Lua workload; unused entries are NULL */
-    struct lua_generator lua_workload, lua_final;
+    struct scenario scenario;
 
+    struct script_limits limits;
+    struct script_loading load;
+    struct script_workload workload;
+    struct script_nemeses nemeses;
+    struct script_prints prints;
+
+    struct script_cluster *cluster; /* NULL before script_start, like its world and its history */
     struct world *world;
     struct history *history;
-    struct membership *membership; /* or NULL */
-    struct nemesis nemeses[NEMESES_MAX];
-    uint32_t nemeses_count, nemeses_started;
-    struct nemesis *running; /* or NULL */
-    bool ended;
-    uint32_t prints_count, early_prints_count;
-    struct bytes early_prints[EARLY_PRINTS_MAX]; /* lines that were printed before the history existed */
-    uint32_t without;                            /* copy of options->without */
-    struct fault_choice leave_out;               /* copy of options->leave_out */
-    bool forgets;                                /* as in struct target */
-    struct spared_nodes spared;
-    struct active_fault *faults;
-    size_t faults_count, faults_capacity;
-    struct fault_scope *scopes; /* the nodes and links that each fault of the history affects */
-    size_t scopes_capacity;
-    struct {
-        uint8_t from, to;
-        uint64_t until_ns; /* when to stop waiting for the new leader; 0 if no transfer is pending */
-    } transfer;
-    struct exit_cause *exit_causes; /* the faults so far that can explain an exit */
-    size_t exit_causes_count, exit_causes_capacity;
+
+    int checks_ref;                        /* registry reference of the list of check functions and models */
     const struct history *checked_history; /* set while a Lua check runs */
+    struct prng check_prng;
 };
 
 static inline struct script *script_of(lua_State *L) {

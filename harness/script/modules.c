@@ -60,7 +60,7 @@ void modules_compile(lua_State *L, struct bytes text) {
         lua_error(L);
     }
     load_chunk(L, text.data, text.size, s->chunk, "t");
-    s->needs = source_needs(text);
+    s->load.needs = source_needs(text);
 }
 
 void modules_compile_cached(lua_State *L, struct bytes text) {
@@ -73,10 +73,10 @@ void modules_compile_cached(lua_State *L, struct bytes text) {
         last_compiled.text.size = last_compiled.code.size = 0;
         buffer_append(&last_compiled.text, text.data, text.size);
         lua_dump(L, append_bytecode, &last_compiled.code, 0);
-        last_compiled.needs = s->needs;
+        last_compiled.needs = s->load.needs;
     } else {
         load_chunk(L, last_compiled.code.data, last_compiled.code.size, s->chunk, "b");
-        s->needs = last_compiled.needs;
+        s->load.needs = last_compiled.needs;
     }
 }
 
@@ -85,8 +85,8 @@ static void compile_required(lua_State *L, const char *chunk, struct bytes text)
     struct error e;
     if (source_check(chunk + 1, text, &e)) luaL_error(L, "%s", e.text);
     load_chunk(L, text.data, text.size, chunk, "t");
-    s->needs.possible |= source_needs(text).possible;
-    s->expectations.written |= source_calls(text, "expect") && !source_calls(text, "function expect");
+    s->load.needs.possible |= source_needs(text).possible;
+    s->nemeses.expectations.written |= source_calls(text, "expect") && !source_calls(text, "function expect");
 }
 
 /* The faults that a scenario names must be known before the run starts, so it cannot require a file later. */
@@ -102,7 +102,6 @@ static void push_core_table(lua_State *L) {
     lua_pop(L, 1);
     lua_newtable(L);
     cluster_open_core(L);
-    members_open_core(L);
     helpers_open_core(L);
     moments_open_core(L);
     generators_open_core(L);

@@ -66,27 +66,23 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
     struct script *s = xcalloc(1, sizeof *s);
     struct error ignored;
     if (!e) e = &ignored;
-    s->options = o ? o : &defaults;
-    s->seed = s->options->seed;
-    s->without = s->options->without;
-    s->leave_out = s->options->leave_out;
-    s->forgets = s->options->supports && s->options->supports(s->options->target, "forgets");
+    s->load.options = o ? o : &defaults;
+    s->seed = s->load.options->seed;
     s->name = arena_copy(&s->arena, name, strlen(name) + 1);
     s->scenario.name = s->name;
     s->text = text;
     const struct embedded_file *own = find_shipped(name);
-    s->shipped = own && bytes_equal(text, bytes_of(own->text, own->size)) && s->options->sets_count == 0;
-    s->params = json_object();
-    s->sets_used = xcalloc(s->options->sets_count + 1, sizeof *s->sets_used);
-    prng_seed(&s->load_prng, s->seed, STREAM_LOAD);
-    prng_seed(&s->between_prng, s->seed, STREAM_BETWEEN);
-    s->journal = s->options->journal;
+    s->limits.shipped = own && bytes_equal(text, bytes_of(own->text, own->size)) && s->load.options->sets_count == 0;
+    s->load.params = json_object();
+    s->load.sets_used = xcalloc(s->load.options->sets_count + 1, sizeof *s->load.sets_used);
+    prng_seed(&s->load.prng, s->seed, STREAM_LOAD);
+    prng_seed(&s->load.between_prng, s->seed, STREAM_BETWEEN);
     struct error encoding;
     int failed = lua_source(&s->text, &encoding) ? error_set(e, "%s %s", name, encoding.text) : 0;
-    failed = failed || sandbox_open(s, open_globals, e) || script_protect(s, &s->load_prng, body, NULL, e);
-    free(s->sets_used);
-    s->sets_used = NULL;
-    s->options = NULL;
+    failed = failed || sandbox_open(s, open_globals, e) || script_protect(s, &s->load.prng, body, NULL, e);
+    free(s->load.sets_used);
+    s->load.sets_used = NULL;
+    s->load.options = NULL;
     s->text = (struct bytes){0};
     s->loaded = true;
     if (!failed) return s;
@@ -107,13 +103,9 @@ void script_free(struct script *s) {
     if (c->final_reads && c->final_reads->ops->free) c->final_reads->ops->free(c->final_reads);
     allocator_close(s);
     arena_free(&s->arena);
-    json_decref(s->params);
-    membership_free(s->membership);
-    free(s->faults);
-    free(s->scopes);
-    free(s->exit_causes);
-    free(s->betweens);
-    json_decref(s->pending_events);
+    json_decref(s->load.params);
+    free(s->load.betweens);
+    json_decref(s->nemeses.pending_events);
     free(s);
 }
 
@@ -122,15 +114,15 @@ const struct scenario *script_scenario(const struct script *s) {
 }
 
 bool script_uses_up(const struct script *s, const char *parameter) {
-    return s->scenario.drawn && json_object_get(s->params, parameter) && strcmp(parameter, "known_bugs") != 0;
+    return s->scenario.drawn && json_object_get(s->load.params, parameter) && strcmp(parameter, "known_bugs") != 0;
 }
 
 void script_reseed(struct script *s, uint64_t seed) {
     s->seed = seed;
-    s->reseeded = true;
-    for (uint32_t i = 0; i < s->nemeses_count; i++) prng_seed(&s->nemeses[i].prng, seed, STREAM_NEMESIS + i);
-    prng_seed(&s->lua_workload.prng, seed, STREAM_GENERATOR);
-    if (!s->workload_is_lua && !s->operation_list) workload_reseed(s->scenario.workload, seed);
+    s->nemeses.reseeded = true;
+    for (uint32_t i = 0; i < s->nemeses.count; i++) prng_seed(&s->nemeses.slots[i].prng, seed, STREAM_NEMESIS + i);
+    prng_seed(&s->workload.main.prng, seed, STREAM_GENERATOR);
+    if (!s->workload.is_lua && !s->workload.listed) workload_reseed(s->scenario.workload, seed);
 }
 
 static int read_whole_file(FILE *file, struct buffer *out) {

@@ -6,45 +6,23 @@
 #pragma once
 
 #include "checkers/checkers.h"
-#include "harness/run/judge/service/service.h"
-#include "harness/script/settings.h"
 #include "harness/script/workloads/generator.h"
-#include "harness/worlds/world.h"
+#include "harness/worlds/settings.h"
 
 struct membership;
 struct script;
+struct third_party_outline;
 
 struct script_set { /* --set K=V */
     const char *key, *value;
-};
-/* One action of a nemesis. The journal lists these events in the order of their start. */
-struct journal_event {
-    struct fault_spec spec;
-    bool transfer;            /* the event is a transfer of leadership to spec.nodes, not a fault */
-    uint64_t at_ns, lasts_ns; /* lasts_ns is UINT64_MAX if the fault lasts until the main phase ends */
-    char moment[128];         /* the protocol moment that the nemesis awaited from at_ns on, or "" */
-    uint8_t moment_node;
-    uint64_t waited_ns;
-};
-struct journal {
-    struct journal_event *events; /* the owner of the journal frees this array */
-    size_t count, capacity;
-};
-
-struct third_party_outline;
-struct fault_choice { /* selects faults by their index in the history; all zero: none */
-    bool (*has)(const void *ctx, uint32_t fault);
-    const void *ctx;
 };
 
 struct script_options {
     uint64_t seed;
     const struct script_set *sets;
     size_t sets_count;
-    uint32_t without;              /* mask of fault kinds that are recorded, but not injected */
-    struct fault_choice leave_out; /* single faults that are treated in the same way */
-    uint64_t instructions_max;     /* limit for each entry into Lua; 0 means 50 million */
-    size_t memory_bytes_max;       /* limit of Lua's memory; 0 means 256 MiB */
+    uint64_t instructions_max; /* limit for each entry into Lua; 0 means 50 million */
+    size_t memory_bytes_max;   /* limit of Lua's memory; 0 means 256 MiB */
     /* Returns whether the target supports `what`: an operation, or "order" (a total order of all changes). If this
      * pointer is NULL, the target supports everything. */
     bool (*supports)(const void *target, const char *what);
@@ -54,8 +32,34 @@ struct script_options {
     const void *target;
     const char *const *moments; /* the names of the target's moments; an element may be NULL */
     size_t moments_count;
-    struct journal *journal; /* receives what the nemeses do; may be NULL */
 };
+
+enum service_kind {
+    SERVICE_NEW_LEADER,
+    SERVICE_STABLE_LEADER,
+    SERVICE_MAJORITY_SERVES,
+    SERVICE_MINORITY_REFUSES,
+    SERVICE_LAG,
+    SERVICE_CATCHES_UP,
+    SERVICE_LATENCY,
+    SERVICE_THROUGHPUT,
+    SERVICE_SUCCESS,
+    SERVICE_MESSAGES,
+    SERVICE_KINDS
+};
+enum service_when { WHEN_ALWAYS, WHEN_BEFORE, WHEN_DURING, WHEN_AFTER, WHEN_COUNT };
+
+struct service_check { /* a check of how the cluster serves under faults (docs/service.md) */
+    enum service_kind kind;
+    bool optional;      /* skip the check if the target promises no failover time */
+    uint64_t limit_ns;  /* the scenario's `within` or `p99`; 0 derives the limit from the target's failover time */
+    uint32_t most;      /* the upper limit: elections for STABLE_LEADER, log entries for LAG */
+    uint32_t per_fault; /* STABLE_LEADER allows this many more elections for each fault */
+    double least;       /* the lower limit: operations a second for THROUGHPUT, share of requests for SUCCESS */
+    double per_op;      /* the upper limit for MESSAGES */
+    enum service_when when;
+};
+const char *service_name(enum service_kind kind);
 
 struct scenario_check {
     enum {
@@ -95,7 +99,6 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     size_t checks_count;
     struct expectation *expectations;
     size_t expectations_count;
-    uint64_t longest_delay_ns;                /* the longest delay of a link or disk among the faults so far */
     const char *options_json;                 /* the values of all parameters, for the report */
     struct generator *workload, *final_reads; /* final_reads may be NULL */
     uint32_t nemeses;                         /* number of nemeses at the start of the run */
@@ -117,38 +120,56 @@ struct script *script_load(const char *name, struct bytes text, const struct scr
 void script_free(struct script *s);
 const struct scenario *script_scenario(const struct script *s);
 
-/* Starts the nemeses in a world; they record their faults in the history. The wake-ups that they request from the world
- * have SCRIPT_TAG set in their tag. The caller passes those tags to script_wake. */
+struct awaited_moment { /* the moment of the target that a nemesis awaits, or that has just woken it */
+    const char *name;   /* NULL if there is none */
+    uint8_t node;
+    uint64_t since_ns;
+};
+
+struct fault_request {
+    struct fault_spec spec;
+    const char *name, *detail, *colour; /* for the history */
+    struct awaited_moment moment;
+};
+#define FAULT_COLOUR_DEFAULT "#888888"
+
+/* The cluster as the nemeses see it; the run provides it. Nemeses read the world and wait in it, but they change it
+ * only through these functions. A fault is named by its index in the history. */
+struct script_cluster {
+    struct world *world;
+    struct history *history;
+    struct membership *membership; /* NULL if the run has neither spare places nor changes of the members */
+    struct fault_scope *scopes;    /* one for each fault of the history */
+    bool skips_changes;            /* the run may record a change of the members without making it */
+    int (*begin)(struct script_cluster *c, struct fault_request request, uint32_t *fault, struct error *e);
+    /* Returns false if the fault is not active. Otherwise sets how often it had an effect. */
+    bool (*end)(struct script_cluster *c, uint32_t fault, uint64_t *affected);
+    /* Asks for node `to` to become leader, and returns whether the request was made. */
+    bool (*transfer)(struct script_cluster *c, uint8_t to, bool is_fault, struct awaited_moment moment);
+};
+
+/* Starts the nemeses. The wake-ups that they request from the world have SCRIPT_TAG set in their tag. The caller passes
+ * those tags to script_wake. */
 #define SCRIPT_TAG (UINT64_C(1) << 63)
-int script_start(struct script *s, struct world *w, struct history *h, struct error *e);
+int script_start(struct script *s, struct script_cluster *cluster, struct error *e);
 int script_wake(struct script *s, uint64_t tag, struct error *e);
-/* Stops all nemeses and ends all active faults. May be called more than once, and after an error. */
-void script_end_faults(struct script *s);
-struct script_expectations { /* the results of the scenario's calls of expect() */
-    bool written;            /* the text of the scenario calls expect() */
+void script_stop(struct script *s); /* stops all nemeses; the caller ends their faults */
+struct script_expectations {        /* the results of the scenario's calls of expect() */
+    bool written;                   /* the text of the scenario calls expect() */
     uint64_t stated, held, failed;
     char failure[400]; /* describes the first failed expectation, which lasted from began_ns to failed_ns */
     uint64_t began_ns, failed_ns;
 };
 const struct script_expectations *script_expectations(const struct script *s);
-const struct fault_scope *script_fault_scopes(const struct script *s); /* indexed like the history's faults */
-/* Returns what carries out the changes of members, or NULL if the run has neither spare places nor changes. */
-struct membership *script_membership(const struct script *s);
-/* Records a requested transfer of leadership as a fault once the new leader is in place. Must be called regularly. */
-void script_watch_transfer(struct script *s);
 /* Makes nemeses and workload use this seed from now on, and delays the events of timelines by a random time. */
 void script_reseed(struct script *s, uint64_t seed);
 const char *script_missed_event(const struct script *s); /* names the first timeline event not yet begun, or NULL */
 const char *script_unfinished(const struct script *s);   /* names an operator's procedure that has not ended, or NULL */
-/* Returns the name of a fault that explains the exit of a node, or NULL. */
-const char *script_explain_exit(const struct script *s, const struct node_exit *x);
 /* Returns the scenario's text with drawn() and between() replaced by their results, or NULL if it uses neither or calls
  * between() in a loop or in a required file. `text` is the content of its file. The caller frees the result. */
 char *script_drawn_text(const struct script *s, struct bytes text);
 /* Returns whether the text of drawn() already reflects this --set, so that a rerun of the text must omit it. */
 bool script_uses_up(const struct script *s, const char *parameter);
-const struct world_config *script_default_world(void);
-extern const double measured_costs[COSTS]; /* the preset "measured", in seconds */
 /* Runs the Lua check of that index on the finished history. */
 void script_check(struct script *s, int lua_index, const struct history *h, struct check_result *out);
 
@@ -167,8 +188,9 @@ int script_map_history(const char *name, struct bytes text, struct history *h, s
  * frees *name and *text. */
 int script_find(const char *argument, char **name, struct bytes *text, struct error *e);
 
-struct spared_nodes { /* of a target that forgets its state, and tolerates crashes of only a minority */
-    uint32_t faults;  /* the crashes that left out some of their nodes */
-    bool too_wide;    /* one of them alone asked for more than a minority */
+struct leadership {                /* a time in which a node reported that it was the leader */
+    uint64_t from_ns, to_ns, term; /* to_ns is UINT64_MAX if it led to the end */
+    uint8_t node;
 };
-struct spared_nodes script_spared(const struct script *s);
+/* Returns all leaderships in the history, sorted by from_ns. The caller frees the array. */
+struct leadership *leaderships_of(const struct history *h, size_t *count);

@@ -154,7 +154,8 @@ static void the_docs_have_a_line_for_each_row_of_the_table(void **state) {
     for (size_t i = 0; i < fault_fields_count; i++) {
         const struct fault_field *row = &fault_fields[i];
         char *field = xformat(" `%s`", row->name);
-        expect_row(text, fault_kinds[row->kind].name, field, row->sentence);
+        for (size_t kind = 0; kind < FAULT_KINDS; kind++)
+            if (row->kinds >> kind & 1) expect_row(text, fault_kinds[kind].name, field, row->sentence);
         free(field);
     }
 }

@@ -51,7 +51,7 @@ static void expect_failure(const char *line, const char *message) {
     if (!s) fail_msg("%s", e.text);
     struct quiet_world *w = quiet_world_new(5);
     struct history *h = history_new();
-    if (script_start(s, &w->base, h, &e) == 0 && quiet_world_run(w, s, 20 * NS_PER_S, &e) == 0)
+    if (quiet_world_start(w, s, h, &e) == 0 && quiet_world_run(w, s, 20 * NS_PER_S, &e) == 0)
         fail_msg("no error for %s", line);
     assert_string_equal(e.text, message);
     script_free(s);

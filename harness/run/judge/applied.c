@@ -1,7 +1,7 @@
 /* The check "settings" lists the scenario's settings that this world or target does not apply. That is normal, since a
  * scenario is written for every world. But if the command line asked for such a setting, the run did not test what the
  * user wanted, and is unknown. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 
@@ -35,57 +35,55 @@ static const char *why_snapshot_entries_capped(const struct world_config *w, boo
     return w->snapshot_entries > REPLICA_SNAPSHOT_ENTRIES_MAX ? "it can be at most 16384" : NULL;
 }
 
-/* Returns NULL if the setting is applied. The switch has no default, so the compiler flags each new setting. */
+static bool in_simulator(const struct runner *r) {
+    return r->target->protocol && !r->world->real_time;
+}
+
+/* The next two functions return NULL if the setting is applied. */
+static const char *why_out_of_scope(const struct runner *r, enum setting_scope scope) {
+    bool bundled = r->target->protocol, simulator = in_simulator(r);
+    const char *only_simulator = simulator ? NULL : "only for bundled protocols in the simulator";
+    switch (scope) {
+    case SCOPE_BUNDLED: return bundled ? NULL : own_configuration;
+    case SCOPE_SIMULATOR: return only_simulator;
+    case SCOPE_COSTS: return world_has_costs(&r->scenario->world) ? only_simulator : NULL;
+    case SCOPE_FUSE:
+        if (simulator) return "the simulator of the bundled protocols has its own disks";
+        return r->world->capabilities & FAULT_WHOLE_DISKS ? NULL : "it needs FUSE; see `harrow doctor`";
+    case SCOPE_KERNEL: return bundled || r->world->real_time ? "only for third-party systems in simulated time" : NULL;
+    case SCOPE_NODE_PROGRAMS: return r->target->is_program ? NULL : "only for node programs";
+    case SCOPE_EVERYWHERE:
+    case SCOPE_VARIES: break;
+    }
+    return NULL;
+}
+
 static const char *why_not_applied(const struct runner *r, enum setting_id id,
                                    const struct third_party_changed_timeouts *changed) {
     const struct scenario *s = r->scenario;
     const struct world_config *w = &s->world;
     const struct protocol *p = r->target->protocol;
-    bool simulator = p && !r->world->real_time;
-    const char *only_simulator = simulator ? NULL : "only for bundled protocols in the simulator";
-    const char *no_latency = simulator && w->latency_ns == 0 && w->regions.count == 0
+    const char *out_of_scope = why_out_of_scope(r, script_settings[id].scope);
+    const char *no_latency = in_simulator(r) && w->latency_ns == 0 && w->regions.count == 0
                                  ? "the simulator needs a latency above 0, and uses its default network"
                                  : NULL;
-    const char *no_fuse = r->world->capabilities & FAULT_WHOLE_DISKS ? NULL : "it needs FUSE; see `harrow doctor`";
+    if (out_of_scope) return out_of_scope;
     switch (id) {
     case SETTING_TIME: return r->time_ns == s->time_ns ? NULL : "--time replaces it";
-    case SETTING_STABLE:
-    case SETTING_LOG_ENTRIES: return only_simulator;
-    case SETTING_COSTS:
-    case SETTING_MESSAGE_COST:
-    case SETTING_BYTE_COST:
-    case SETTING_SYNC_COST:
-    case SETTING_READ_COST:
-    case SETTING_WRITE_COST:
-    case SETTING_APPLY_COST: return world_has_costs(w) ? only_simulator : NULL;
-    case SETTING_READS: return p ? why_read_mode_ignored(r->target, w->reads) : own_configuration;
+    case SETTING_READS: return why_read_mode_ignored(r->target, w->reads);
     case SETTING_LEADER:
         if (!s->leader_nodes || r->target->transfers) return NULL;
         if (p) return p->leaderless ? "the protocol has no leader" : "the protocol cannot transfer leadership";
         return "the target file has no transfer";
-    case SETTING_SYNC: return r->world->real_time ? no_fuse : NULL;
-    case SETTING_WRITEBACK:
-    case SETTING_FOLDER_SYNC: return simulator ? "the simulator of the bundled protocols has its own disks" : no_fuse;
-    case SETTING_PROCESSORS: return p || r->world->real_time ? "only for third-party systems in simulated time" : NULL;
-    case SETTING_TOPOLOGY: return r->target->is_program ? NULL : "only for node programs";
+    case SETTING_SYNC: return r->world->real_time ? why_out_of_scope(r, SCOPE_FUSE) : NULL;
     case SETTING_ELECTION_TIMEOUT: return why_timeout_changed(r, w->election_timeout_ns, changed->election_timeout);
     case SETTING_HEARTBEAT: return why_timeout_changed(r, w->heartbeat_ns, changed->heartbeat);
-    case SETTING_SNAPSHOT_ENTRIES: return p ? why_snapshot_entries_capped(w, simulator) : own_configuration;
-    case SETTING_CLOCK_DRIFT_PPM:
-    case SETTING_MESSAGE_BYTES: return p ? NULL : own_configuration;
+    case SETTING_SNAPSHOT_ENTRIES: return why_snapshot_entries_capped(w, in_simulator(r));
     case SETTING_TRY_TIMEOUT: return p ? NULL : "a client of a third-party system waits for its node until the timeout";
     case SETTING_TRACEPARENT: return p && w->traceparent ? "clients of the bundled protocols do not use HTTP" : NULL;
     case SETTING_LATENCY: return w->regions.count ? "the regions have their own latencies" : no_latency;
     case SETTING_JITTER: return w->jitter_ns ? no_latency : NULL;
-    case SETTING_NODES:
-    case SETTING_SPARES:
-    case SETTING_SETTLE:
-    case SETTING_MIN_OPS:
-    case SETTING_TIMEOUT:
-    case SETTING_PINNED:
-    case SETTING_BANDWIDTH:
-    case SETTING_REGIONS:
-    case SETTINGS_COUNT: break;
+    default: assert(script_settings[id].scope != SCOPE_VARIES);
     }
     return NULL;
 }

@@ -1,6 +1,6 @@
 /* Finds causes of a failure outside the system under test: absurd settings, a problem of the machine, or a bug in the
  * target file. Each cause is listed before all other checks, and the violations that it can explain become unknown. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 
@@ -43,7 +43,8 @@ static struct duration_setting find_overlong_setting(const struct runner *r) {
     for (uint32_t op = 0; op < r->history->count; op++) worked |= r->history->status[op] == OP_OK;
     for (size_t i = 0; i < sizeof settings / sizeof *settings && !worked; i++)
         if (settings[i].ns >= NS_PER_S && settings[i].ns > settings[i].limit_ns) return settings[i];
-    return (struct duration_setting){s->longest_delay_ns > s->settle_ns ? "a delay" : NULL, s->longest_delay_ns};
+    uint64_t delay_ns = r->injector.longest_delay_ns;
+    return (struct duration_setting){delay_ns > s->settle_ns ? "a delay" : NULL, delay_ns};
 }
 
 static void blame_settings(const struct runner *r, struct check_list *c) {
@@ -81,7 +82,7 @@ static void blame_costs(const struct runner *r, struct check_list *c) {
 }
 
 static void blame_forced_change(const struct runner *r, struct check_list *c) {
-    if (!r->members.state.quorum_lost || r->recovery.recovered) return;
+    if (!r->recovery.members.state.quorum_lost || r->recovery.recovered) return;
     add_cause(c,
               check_result_new("settings", VERDICT_UNKNOWN,
                                "a change with force = true left no majority of the voters alive"),
@@ -92,9 +93,10 @@ static void blame_forced_change(const struct runner *r, struct check_list *c) {
 static const char *target_file_error(const struct runner *r) {
     const struct history *h = r->history;
     for (uint32_t op = 0; op < h->count; op++)
-        if (r->error_kinds[op] == ERROR_TARGET_FILE) return history_text(h, h->error[op]);
-    return r->recovery.probe_failed && r->probe.error_kind == ERROR_TARGET_FILE ? history_text(h, r->probe.error)
-                                                                                : NULL;
+        if (r->seen.error_kinds[op] == ERROR_TARGET_FILE) return history_text(h, h->error[op]);
+    return r->recovery.probe_failed && r->loop.probe.error_kind == ERROR_TARGET_FILE
+               ? history_text(h, r->loop.probe.error)
+               : NULL;
 }
 
 /* Returns true if a third-party system served no operation and no node died. The system may then be set up wrongly, for

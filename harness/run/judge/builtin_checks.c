@@ -1,5 +1,5 @@
 /* The checks that run even if the scenario does not list them: invariants, recovers, expectations, load and faults. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 
@@ -69,7 +69,7 @@ struct check_result expectations_check(const struct runner *r, const struct late
  * in which every append failed would otherwise look as if appends work. */
 static void describe_unanswered(const struct runner *r, struct buffer *text) {
     const struct history *h = r->history;
-    const struct requests *q = &r->requests;
+    const struct requests *q = &r->seen.requests;
     uint32_t tried[OP_CUSTOM + 256] = {0};
     bool answered[OP_CUSTOM + 256] = {false};
     for (uint32_t op = 0; op < h->count; op++) {
@@ -115,7 +115,7 @@ static bool is_between_nodes(const struct runner *r, const struct fault_scope *s
 
 /* Node programs may need no messages to each other, as when they use a service. Then link faults are idle. */
 static void check_effects(const struct runner *r, struct check_result *out) {
-    if (!r->target->is_program || r->recorded.messages.peers || !r->history->faults_count) {
+    if (!r->target->is_program || r->seen.final.messages.peers || !r->history->faults_count) {
         check_faults(r->history, out);
         return;
     }
@@ -123,7 +123,7 @@ static void check_effects(const struct runner *r, struct check_result *out) {
     others.faults = xmalloc(others.faults_count * sizeof *others.faults);
     others.faults_count = 0;
     for (uint32_t i = 0; i < r->history->faults_count; i++)
-        if (!is_between_nodes(r, &script_fault_scopes(r->script)[i]))
+        if (!is_between_nodes(r, &r->injector.base.scopes[i]))
             others.faults[others.faults_count++] = r->history->faults[i];
     if (others.faults_count)
         check_faults(&others, out);
@@ -162,14 +162,14 @@ struct check_result faults_check(const struct runner *r) {
                           "; the target file has no `leader` or `status`, so a nemesis waits for a leader in vain");
     } else {
         check_effects(r, &out);
-        if (out.verdict == VERDICT_UNKNOWN && r->no_effect) detail_append(&out, "; %s", r->no_effect);
+        if (out.verdict == VERDICT_UNKNOWN && r->seen.no_effect) detail_append(&out, "; %s", r->seen.no_effect);
     }
     return out;
 }
 
 /* A drawn scenario asks for any crash, whatever the target. A written one was meant to test what it says. */
 struct check_result crashes_check(const struct runner *r) {
-    struct spared_nodes spared = r->script ? script_spared(r->script) : (struct spared_nodes){0};
+    struct spared_nodes spared = r->injector.spared;
     if (!spared.faults) return NOTHING_TO_REPORT;
     uint32_t nodes = r->scenario->world.nodes;
     bool untested = spared.too_wide && !r->scenario->drawn;

@@ -1,5 +1,5 @@
 /* What the simulated kernel could not do in a run: the findings as JSON and as text, and the check "simulator". */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 

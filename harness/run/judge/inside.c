@@ -1,6 +1,6 @@
 /* The checks of what third-party nodes say about themselves: their logs, assertions, terms and digests. The first three
  * are listed only if they have something to report. See docs/inside.md. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdio.h>
 
@@ -23,7 +23,7 @@ static const struct node_failure *first_of_kind(const struct world *w, enum fail
 /* A failure in the log is excused whenever an exit at that time would be. */
 static const char *explain_line(const struct runner *r, const struct node_failure *f) {
     struct node_exit x = {.time_ns = f->time_ns, .node = f->node, .starting = f->starting};
-    const char *fault = r->script ? script_explain_exit(r->script, &x) : NULL;
+    const char *fault = injector_explain_exit(&r->injector, &x);
     if (fault || f->kind != FAILURE_PANIC) return fault;
     if (members_were_removing(r, f->node, f->time_ns)) return "its removal";
     return f->stopping ? "SIGTERM" : r->target->may_exit ? "may_exit" : NULL;
@@ -56,7 +56,7 @@ struct check_result assertions_check(const struct runner *r) {
 }
 
 void terms_observe(struct runner *r, uint8_t node, uint64_t term) {
-    struct terms *t = &r->terms;
+    struct terms *t = &r->seen.terms;
     bool is_new;
     if (!term || t->conflict[0]) return;
     uint64_t *leader = map64_put(&t->leaders, term ^ (uint64_t)r->world->restores << 48, &is_new);
@@ -68,7 +68,7 @@ void terms_observe(struct runner *r, uint8_t node, uint64_t term) {
 }
 
 struct check_result terms_check(const struct runner *r) {
-    const struct terms *t = &r->terms;
+    const struct terms *t = &r->seen.terms;
     if (!r->options->invariants || !r->target->promises.exact_terms) return NOTHING_TO_REPORT;
     if (t->conflict[0]) return check_result_new("terms", VERDICT_INVALID, "%s", t->conflict);
     if (t->count == 0)

@@ -1,6 +1,6 @@
 /* Runs all checks on the finished history and merges their verdicts: invalid beats unknown, and unknown beats valid.
  * The first check with the worst verdict becomes the reason of the run, so causes are listed before their effects. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <ctype.h>
 #include <stdarg.h>

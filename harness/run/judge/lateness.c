@@ -1,7 +1,7 @@
 /* Excuses violations that a slow machine caused. A world in real time records the windows of 0.1 s in which harrow was
  * late or a node waited for a processor. A time limit counts as violated only if it is also violated on a clock that
  * stops during those windows. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Excuses violations that too few clients caused. In an open loop, latency counts from when an operation was due, so it
  * includes the wait for a free client. The system is to blame for that wait if it answered slowly, and harrow is to
  * blame if it had too few clients. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 
@@ -94,7 +94,7 @@ char *overload_excuse(const struct runner *r, const struct scenario_check *k, co
     if (!(throughput ? clients_limited_throughput(r) : clients_caused_delay(r, k, late))) return NULL;
     return xformat("all of harrow's clients (%u) were busy, so operations started up to %.3g s late, and the limit may "
                    "be met without that wait; use more clients or a lower rate",
-                   r->clients, (double)longest_wait_ns(r->history) / 1e9);
+                   r->loop.clients, (double)longest_wait_ns(r->history) / 1e9);
 }
 
 /* Returns the node whose processor worked longest between two readings. */
@@ -110,9 +110,9 @@ static uint8_t busiest_node(const struct world_counters *from, const struct worl
 }
 
 uint8_t overloaded_after_faults(const struct runner *r) {
-    struct world_counters main_end = r->counters, now;
+    struct world_counters main_end = r->seen.counters, now;
     uint64_t busy_ns;
-    for (size_t i = 0; i < RUN_NODES_MAX; i++) main_end.node[i].busy_ns += r->counted_before.node[i].busy_ns;
+    for (size_t i = 0; i < RUN_NODES_MAX; i++) main_end.node[i].busy_ns += r->seen.counted_before.node[i].busy_ns;
     r->world->ops->counters(r->world, &now);
     uint8_t node = busiest_node(&main_end, &now, &busy_ns);
     return busy_ns > (world_now_ns(r->world) - r->main_end_ns) / 2 ? node : NODE_NONE;
@@ -120,7 +120,7 @@ uint8_t overloaded_after_faults(const struct runner *r) {
 
 void overload_note(const struct runner *r, struct check_result *load) {
     uint64_t busy_ns, from_ns = r->options->warmup_ns;
-    uint8_t node = busiest_node(&(struct world_counters){0}, &r->counters, &busy_ns);
+    uint8_t node = busiest_node(&(struct world_counters){0}, &r->seen.counters, &busy_ns);
     if (busy_ns && r->main_end_ns > from_ns)
         detail_append(load, "; n%u had the busiest processor, at %.0f %%", node + 1u,
                       100.0 * (double)busy_ns / (double)(r->main_end_ns - from_ns));

@@ -1,6 +1,6 @@
 /* Handles checks that ask for more than a system promises. A violated check runs again against the system's
  * actual promise. If the system violates its promise too, harrow reports that violation. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* Runs the checks that a scenario lists, and reviews their violations for causes outside the system under test. */
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 
@@ -28,16 +28,16 @@ static uint64_t failover_ns(const struct runner *r) {
 struct service_record service_record_of(const struct runner *r) {
     const struct world_config *w = &r->scenario->world;
     return (struct service_record){.history = r->history,
-                                   .scopes = r->script ? script_fault_scopes(r->script) : NULL,
-                                   .requests = r->requests.log,
-                                   .requests_count = r->requests.count,
+                                   .scopes = r->injector.base.scopes,
+                                   .requests = r->seen.requests.log,
+                                   .requests_count = r->seen.requests.count,
                                    .nodes = w->nodes,
                                    .endpoints = regions_endpoints(&w->regions, w->nodes),
                                    .end_ns = r->main_end_ns,
                                    .failover_ns = failover_ns(r),
                                    .several_leaders = r->target->several_leaders,
                                    .retry_ns = client_try_timeout_ns(r),
-                                   .messages = r->recorded.messages};
+                                   .messages = r->seen.final.messages};
 }
 
 void judge_timed_check(const struct service_record *s, const struct scenario_check *k, struct check_result *out) {

@@ -115,7 +115,8 @@ static int view_ops(lua_State *L) {
 /* Returns the mask of the places that were no members at that time. */
 static uint32_t non_members_at(lua_State *L, const struct history *h, uint64_t time_ns) {
     struct members members = {0};
-    uint32_t count = script_of(L)->membership ? h->samples_count : 0;
+    const struct script_cluster *cluster = script_of(L)->cluster;
+    uint32_t count = cluster && cluster->membership ? h->samples_count : 0;
     script_charge(L, count);
     while (count-- &&
            !(h->samples[count].time_ns <= time_ns && history_sample_members(h, &h->samples[count], &members)))
@@ -141,7 +142,7 @@ static void push_partition_sides(lua_State *L, const uint32_t *links, uint32_t n
 static const struct fault_scope *checked_fault_scope(lua_State *L, uint32_t fault) {
     static const struct fault_scope none;
     const struct script *s = script_of(L);
-    return s->checked_history == s->history && s->scopes ? &s->scopes[fault] : &none;
+    return s->checked_history == s->history && s->cluster->scopes ? &s->cluster->scopes[fault] : &none;
 }
 
 /* history:sides(time): returns the groups of nodes into which the network is partitioned at that time. */
@@ -157,6 +158,23 @@ static int view_sides(lua_State *L) {
     }
     push_partition_sides(L, cut, non_members_at(L, h, time_ns));
     return 1;
+}
+
+struct leadership *leaderships_of(const struct history *h, size_t *count) {
+    struct leadership *all = NULL;
+    size_t capacity = 0, open[RUN_NODES_MAX] = {0}; /* for each node that leads, its index in `all` plus one */
+    *count = 0;
+    for (uint32_t i = 0; i < h->samples_count; i++) {
+        const struct sample *s = &h->samples[i];
+        if (s->node >= RUN_NODES_MAX || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
+        if (open[s->node]) all[open[s->node] - 1].to_ns = s->time_ns;
+        open[s->node] = 0;
+        if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER) continue;
+        ARRAY_ROOM(all, *count, capacity);
+        all[*count] = (struct leadership){s->time_ns, UINT64_MAX, s->term, s->node};
+        open[s->node] = ++*count;
+    }
+    return all;
 }
 
 static int push_leaderships(lua_State *L) {

@@ -95,7 +95,7 @@ static void collect_states(lua_State *L, struct lua_model *m, int first) {
         uint32_t id = intern_text(m->states, &m->text);
         if (m->next.size == 0) m->step_start_bytes = m->states->strings.arena.held_bytes;
         buffer_append(&m->next, &id, sizeof id);
-        if (m->states->strings.arena.held_bytes - m->step_start_bytes + m->next.size > m->script->memory_max)
+        if (m->states->strings.arena.held_bytes - m->step_start_bytes + m->next.size > m->script->limits.memory_max)
             script_fail_at(L, 0, "the possible states after one step need too much memory");
     }
 }
@@ -186,8 +186,9 @@ static int model_initial_state(void *context, uint64_t deadline_ns, uint64_t mem
                                struct error *e) {
     struct lua_model *m = context;
     struct script *s = m->script;
-    s->deadline_ns = deadline_ns;
-    if (s->memory_max > memory_bytes_max / MEMORY_DIVISOR) s->memory_max = (size_t)(memory_bytes_max / MEMORY_DIVISOR);
+    s->limits.deadline_ns = deadline_ns;
+    if (s->limits.memory_max > memory_bytes_max / MEMORY_DIVISOR)
+        s->limits.memory_max = (size_t)(memory_bytes_max / MEMORY_DIVISOR);
     struct model_call call = {0};
     int failed = call_model(m, init_protected, &call, e);
     *state = call.next;
@@ -236,9 +237,9 @@ static uint64_t intern_table_bytes(const struct history *texts) {
 /* Returns the model's memory use. Counts Lua's whole allowance as used, so that the search leaves that much free. */
 static uint64_t model_memory_bytes(void *context) {
     const struct lua_model *m = context;
-    size_t text_max = m->script->memory_max < STATE_BYTES_MAX ? m->script->memory_max : STATE_BYTES_MAX;
+    size_t text_max = m->script->limits.memory_max < STATE_BYTES_MAX ? m->script->limits.memory_max : STATE_BYTES_MAX;
     return intern_table_bytes(m->states) + intern_table_bytes(m->partitions) + m->text.capacity + m->next.capacity +
-           text_max + m->script->memory_max;
+           text_max + m->script->limits.memory_max;
 }
 
 void model_check_table(lua_State *L, int at, const char *what) {
@@ -298,7 +299,7 @@ void script_check_model(struct script *s, int lua_index, const struct history *h
                                   .memory_bytes = model_memory_bytes};
     struct model_call call = {0};
     struct error e = {""};
-    size_t memory_max = s->memory_max;
+    size_t memory_max = s->limits.memory_max;
     if (call_model(&m, read_optional_fields_protected, &call, &e)) {
         *out = (struct check_result){.name = xstrdup("linearizable"), .verdict = VERDICT_UNKNOWN};
         out->detail = xstrdup(e.text);
@@ -307,8 +308,8 @@ void script_check_model(struct script *s, int lua_index, const struct history *h
         /* The extra results may be an accident, as in `return true, text:gsub(...)`. */
         if (m.branched) result_caveat(out, "the model returned several states, and each counts as possible");
     }
-    s->memory_max = memory_max;
-    s->deadline_ns = 0;
+    s->limits.memory_max = memory_max;
+    s->limits.deadline_ns = 0;
     history_free(m.states);
     history_free(m.partitions);
     buffer_free(&m.text);

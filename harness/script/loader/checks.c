@@ -195,14 +195,14 @@ static void add_check_named(struct script *s, const char *name) {
 
 /* Adds the workload's default checks, for a scenario that lists none. */
 static void add_default_checks(struct script *s) {
-    if (!s->workload_is_lua) {
+    if (!s->workload.is_lua) {
         add_check_named(s,
-                        s->workload_config.registers ? "rw-register" : workload_kinds[s->workload_config.kind].check);
+                        s->workload.config.registers ? "rw-register" : workload_kinds[s->workload.config.kind].check);
         return;
     }
-    if (!s->workload_checks[0]) s->workload_checks[0] = "linearizable";
-    for (uint32_t i = 0; i < WORKLOAD_CHECKS_MAX && s->workload_checks[i]; i++)
-        add_check_named(s, s->workload_checks[i]);
+    if (!s->workload.checks[0]) s->workload.checks[0] = "linearizable";
+    for (uint32_t i = 0; i < WORKLOAD_CHECKS_MAX && s->workload.checks[i]; i++)
+        add_check_named(s, s->workload.checks[i]);
 }
 
 /* Pops an element of `checks` and adds it. A workload such as append() stands for the check of the same name. */

@@ -16,7 +16,7 @@ static int draw_between(lua_State *L) {
     bool whole = lua_isinteger(L, 1) && lua_isinteger(L, 2);
     uint64_t low = (uint64_t)(whole ? lua_tointeger(L, 1) : seconds_argument(L, 1, "between", -SECONDS_MAX));
     uint64_t high = (uint64_t)(whole ? lua_tointeger(L, 2) : seconds_argument(L, 2, "between", -SECONDS_MAX));
-    int64_t drawn = (int64_t)(low + prng_between(s->loaded ? s->random : &s->between_prng, 0, high - low));
+    int64_t drawn = (int64_t)(low + prng_between(s->loaded ? s->random : &s->load.between_prng, 0, high - low));
     if (whole)
         lua_pushinteger(L, drawn);
     else
@@ -24,8 +24,8 @@ static int draw_between(lua_State *L) {
     if (s->loaded) return 1;
     const char *text = text_of(L, lua_gettop(L));
     struct script_place at = script_place(s, L);
-    ARRAY_ROOM(s->betweens, s->betweens_count, s->betweens_capacity);
-    s->betweens[s->betweens_count++] =
+    ARRAY_ROOM(s->load.betweens, s->load.betweens_count, s->load.betweens_capacity);
+    s->load.betweens[s->load.betweens_count++] =
         (struct between){at.required ? 0 : at.line, arena_copy(&s->arena, text, strlen(text) + 1)};
     lua_pop(L, 1);
     return 1;
@@ -40,8 +40,8 @@ static int run_drawn_text(lua_State *L) {
         script_fail(L, "drawn: can be called only once, while the scenario is being loaded");
     s->scenario.drawn = arena_copy(&s->arena, text, size + 1);
     s->text = bytes_of(s->scenario.drawn, size);
-    prng_seed(&s->load_prng, s->seed, STREAM_LOAD); /* reseeded, so the text behaves as if loaded from a file */
-    prng_seed(&s->between_prng, s->seed, STREAM_BETWEEN);
+    prng_seed(&s->load.prng, s->seed, STREAM_LOAD); /* reseeded, so the text behaves as if loaded from a file */
+    prng_seed(&s->load.between_prng, s->seed, STREAM_BETWEEN);
     modules_compile(L, s->text);
     lua_call(L, 0, 1);
     return 1;
@@ -63,19 +63,21 @@ static size_t between_length(const uint8_t *at, const uint8_t *end) {
 
 char *script_drawn_text(const struct script *s, struct bytes text) {
     if (s->scenario.drawn) return xstrdup(s->scenario.drawn);
-    if (s->betweens_count == 0) return NULL;
+    if (s->load.betweens_count == 0) return NULL;
     struct buffer out = {0};
     size_t next = 0, skip = 0;
     int line = 1;
     for (const uint8_t *at = text.data, *end = at + text.size; at < end; line += *at++ == '\n') {
-        if (!skip && next < s->betweens_count && s->betweens[next].line == line && (skip = between_length(at, end)))
-            buffer_printf(&out, s->betweens[next].value[0] == '-' ? "(%s)" : "%s", s->betweens[next].value), next++;
+        if (!skip && next < s->load.betweens_count && s->load.betweens[next].line == line &&
+            (skip = between_length(at, end)))
+            buffer_printf(&out, s->load.betweens[next].value[0] == '-' ? "(%s)" : "%s", s->load.betweens[next].value),
+                next++;
         if (skip)
             skip--;
         else
             buffer_append(&out, at, 1);
     }
     buffer_append(&out, "", 1);
-    if (next < s->betweens_count) buffer_free(&out); /* a call in a loop has no single value */
-    return next < s->betweens_count ? NULL : (char *)out.data;
+    if (next < s->load.betweens_count) buffer_free(&out); /* a call in a loop has no single value */
+    return next < s->load.betweens_count ? NULL : (char *)out.data;
 }

@@ -15,8 +15,6 @@ void scenario_read(lua_State *L); /* reads the returned table, which is on top, 
 void workload_read(struct fields *scenario);
 void checks_read(struct fields *scenario);
 void world_settings_read(struct fields *scenario, struct world_config *w); /* also fills scenario.settings */
-/* Reads network.regions, which is on top. The numbers of nodes and clients must already be set. */
-void regions_read(struct fields *network, struct world_config *w);
 struct scenario_check *checks_push_new(lua_State *L, uint32_t kind, const char *name);
 /* Checks the options after the name of an existing check, and returns a lasting copy with the check's main name. */
 const char *checks_keep_model(lua_State *L, const char *model, const char *consistency);

@@ -9,16 +9,16 @@
 
 static const char *take_set_option(struct script *s, const char *name) {
     const char *value = NULL;
-    for (size_t i = 0; i < s->options->sets_count; i++) {
-        if (strcmp(s->options->sets[i].key, name) != 0) continue;
-        s->sets_used[i] = true;
-        value = s->options->sets[i].value; /* the last --set of a name wins */
+    for (size_t i = 0; i < s->load.options->sets_count; i++) {
+        if (strcmp(s->load.options->sets[i].key, name) != 0) continue;
+        s->load.sets_used[i] = true;
+        value = s->load.options->sets[i].value; /* the last --set of a name wins */
     }
     return value;
 }
 
 const char *params_take_override(struct script *s, const char *name) {
-    return json_object_get(s->params, name) ? NULL : take_set_option(s, name);
+    return json_object_get(s->load.params, name) ? NULL : take_set_option(s, name);
 }
 
 /* Replaces the default at stack index 2 by the value of --set, converted to the type of the default. */
@@ -63,7 +63,7 @@ static int declare_param(lua_State *L) {
     }
     const char *text = take_set_option(s, name);
     if (text) override_param(L, name, text);
-    if (!json_object_get(s->params, name)) json_object_set_new(s->params, name, param_to_json(L, 2));
+    if (!json_object_get(s->load.params, name)) json_object_set_new(s->load.params, name, param_to_json(L, 2));
     lua_settop(L, 2);
     return 1;
 }
@@ -73,7 +73,7 @@ static int target_supports(lua_State *L) {
     struct script *s = script_of(L);
     const char *what = luaL_checkstring(L, 1);
     if (s->loaded) script_fail(L, "supports: can only be called while the scenario is being loaded");
-    lua_pushboolean(L, !s->options->supports || s->options->supports(s->options->target, what));
+    lua_pushboolean(L, !s->load.options->supports || s->load.options->supports(s->load.options->target, what));
     return 1;
 }
 
@@ -85,7 +85,7 @@ static int describe_nodes(lua_State *L) {
     lua_Integer size = lua_tointeger(L, 1);
     lua_pushnil(L);
     if (size < 1 || size > NODES_MAX) return 1;
-    if (s->options->outline && !s->options->outline(s->options->target, (uint32_t)size, nodes)) return 1;
+    if (s->load.options->outline && !s->load.options->outline(s->load.options->target, (uint32_t)size, nodes)) return 1;
     lua_newtable(L);
     for (const struct third_party_outline *n = nodes; n < nodes + size; n++) {
         lua_newtable(L);
@@ -111,12 +111,12 @@ void params_open(lua_State *L) {
 /* Stores the text of a --set in the setting's field of the scenario's table, as a number or boolean if possible.
  * The value is later validated as if the scenario had written it. */
 static void override_field(lua_State *L, int table, const struct setting_row *row, const char *text) {
-    int top = lua_gettop(L), type = row->outer ? lua_getfield(L, table, row->outer) : LUA_TNIL;
+    int top = lua_gettop(L), type = row->table ? lua_getfield(L, table, row->table) : LUA_TNIL;
     if (type == LUA_TTABLE || type == LUA_TNIL) { /* any other type is reported when the table is read */
-        if (!row->outer)
+        if (!row->table)
             lua_pushvalue(L, table);
         else
-            luaL_getsubtable(L, table, row->outer);
+            luaL_getsubtable(L, table, row->table);
         if (strcmp(text, "true") == 0 || strcmp(text, "false") == 0)
             lua_pushboolean(L, *text == 't');
         else if (!lua_stringtonumber(L, text))
@@ -127,8 +127,8 @@ static void override_field(lua_State *L, int table, const struct setting_row *ro
 }
 
 void params_override_settings(lua_State *L, int table) {
-    for (const struct setting_row *row = script_settings; row < script_settings + SETTINGS_COUNT; row++) {
-        const char *text = row->settable ? params_take_override(script_of(L), row->name) : NULL;
+    EACH_SETTING(row) {
+        const char *text = row->not_settable ? NULL : params_take_override(script_of(L), row->name);
         if (text) override_field(L, table, row, text);
     }
 }
@@ -141,19 +141,19 @@ static void refuse_unused_set_options(lua_State *L) {
     const char *known_bugs = take_set_option(s, "known_bugs");
     if (known_bugs && strcmp(known_bugs, "find") != 0 && strcmp(known_bugs, "avoid") != 0)
         script_fail_at(L, 0, "--set known_bugs=%s: expected find or avoid", known_bugs);
-    for (void *at = json_object_iter(s->params); at && count < 250; at = json_object_iter_next(s->params, at))
+    for (void *at = json_object_iter(s->load.params); at && count < 250; at = json_object_iter_next(s->load.params, at))
         names[count++] = json_object_iter_key(at);
-    for (size_t i = 0; i < SETTINGS_COUNT; i++)
-        if (script_settings[i].settable) names[count++] = script_settings[i].name;
+    EACH_SETTING(row)
+        if (!row->not_settable) names[count++] = row->name;
     names[count++] = "clients";
-    if (!s->workload_is_lua) {
+    if (!s->workload.is_lua) {
         static const char *const of_workload[] = {"rate", "keys", "start", "read_share", "conflict"};
         for (size_t i = 0; i < sizeof of_workload / sizeof *of_workload; i++)
-            if (!json_object_get(s->params, of_workload[i])) names[count++] = of_workload[i];
+            if (!json_object_get(s->load.params, of_workload[i])) names[count++] = of_workload[i];
     }
-    for (size_t i = 0; i < s->options->sets_count; i++) {
-        if (s->sets_used[i]) continue;
-        const char *key = s->options->sets[i].key, *nearest = nearest_name(key, names, count);
+    for (size_t i = 0; i < s->load.options->sets_count; i++) {
+        if (s->load.sets_used[i]) continue;
+        const char *key = s->load.options->sets[i].key, *nearest = nearest_name(key, names, count);
         const char *list = join_names(L, names, count);
         if (nearest) {
             script_fail_at(L, 0, "--set %s: there is no such parameter; did you mean '%s'? The parameters are: %s", key,
@@ -169,12 +169,12 @@ void params_finish(lua_State *L) {
     struct scenario *out = &s->scenario;
     json_t *all = json_pack("{s:I, s:o, s:I}", "nodes", (json_int_t)(out->world.nodes - out->world.spares), "time",
                             json_number_of(ns_to_seconds(out->time_ns)), "clients", (json_int_t)out->world.clients);
-    if (!s->workload_is_lua) {
-        json_object_set_new(all, "rate", json_number_of(s->workload_config.rate_hz_milli / 1000.0));
-        json_object_set_new(all, "keys", json_integer(s->workload_config.keys));
+    if (!s->workload.is_lua) {
+        json_object_set_new(all, "rate", json_number_of(s->workload.config.rate_hz_milli / 1000.0));
+        json_object_set_new(all, "keys", json_integer(s->workload.config.keys));
     }
     if (out->world.spares) json_object_set_new(all, "spares", json_integer(out->world.spares));
-    json_object_update(all, s->params);
+    json_object_update(all, s->load.params);
     char *text = shorten_json_numbers(json_dumps(all, JSON_COMPACT));
     out->options_json = arena_copy(&s->arena, text, strlen(text) + 1);
     free(text);

@@ -51,7 +51,7 @@ static void read_nemeses(struct fields *f) {
         }
     }
     s->scenario.nemeses = count;
-    s->nemeses_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    s->nemeses.functions_ref = luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
 /* Reads the field `expect`, which is one table or a list of tables. */
@@ -85,9 +85,9 @@ static void read_expectations(struct fields *outer, struct scenario *out) {
 /* Raises an error for a field that belongs in a nested table or on the command line. */
 static void refuse_misplaced_fields(const struct fields *f) {
     static const char *const options[] = {"target", "seed", "world", "mutant"};
-    for (const struct setting_row *o = script_settings; o < script_settings + SETTINGS_COUNT; o++) {
-        if (lua_getfield(f->L, f->table, o->name) != LUA_TNIL && o->outer)
-            fields_fail(f, o->name, "%s belongs in %s; write %s = { %s = ... }", o->name, o->outer, o->outer, o->name);
+    EACH_SETTING(o) {
+        if (lua_getfield(f->L, f->table, o->name) != LUA_TNIL && o->table)
+            fields_fail(f, o->name, "%s belongs in %s; write %s = { %s = ... }", o->name, o->table, o->table, o->name);
         lua_pop(f->L, 1);
     }
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
@@ -98,7 +98,7 @@ static void refuse_misplaced_fields(const struct fields *f) {
 }
 
 static void read_nodes(struct fields *f, struct world_config *w) {
-    const struct script_options *o = script_of(f->L)->options;
+    const struct script_options *o = script_of(f->L)->load.options;
     bool is_program = o->supports && o->supports(o->target, "maelstrom");
     fields_count(f, "nodes", 1, is_program ? RUN_NODES_MAX : NODES_MAX, &w->nodes);
 }
@@ -107,8 +107,8 @@ static void read_nodes(struct fields *f, struct world_config *w) {
 static void read_spares(struct fields *f, struct world_config *w) {
     uint32_t room = w->nodes < NODES_MAX ? NODES_MAX - w->nodes : 0;
     const struct script *s = script_of(f->L);
-    bool can_change = !s->options->supports || s->options->supports(s->options->target, "membership");
-    if (can_change && (s->needs.possible | s->needs.certain) >> FAULT_MEMBERS & 1)
+    bool can_change = !s->load.options->supports || s->load.options->supports(s->load.options->target, "membership");
+    if (can_change && (s->load.needs.possible | s->load.needs.certain) >> FAULT_MEMBERS & 1)
         w->spares = room < SPARES_DEFAULT ? room : SPARES_DEFAULT;
     if (fields_count(f, "spares", 0, NODES_MAX - 1, &w->spares) && w->spares > room)
         fields_fail(f, "spares", "spares: there are %d places, so %u nodes leave room for at most %u spares", NODES_MAX,
@@ -140,7 +140,7 @@ void scenario_read(lua_State *L) {
     fields_count(&f, "min_ops", 0, 1000000000, &out->min_ops);
     workload_read(&f);
     operations_read(&f);
-    out->rate_unused = s->operation_list && params_take_override(s, "rate");
+    out->rate_unused = s->workload.listed && params_take_override(s, "rate");
     fields_boolean(&f, "stable", &out->world.stable);
     read_nemeses(&f);
     checks_read(&f);
@@ -150,7 +150,7 @@ void scenario_read(lua_State *L) {
     refuse_misplaced_fields(&f);
     fields_end(&f);
     params_finish(L);
-    out->needs = s->needs.possible | s->needs.certain;
-    out->certain_needs = s->needs.certain;
-    s->expectations.written |= source_calls(s->text, "expect") && !source_calls(s->text, "function expect");
+    out->needs = s->load.needs.possible | s->load.needs.certain;
+    out->certain_needs = s->load.needs.certain;
+    s->nemeses.expectations.written |= source_calls(s->text, "expect") && !source_calls(s->text, "function expect");
 }

@@ -1,21 +1,126 @@
-/* The tables `network`, `cluster` and `client` of a scenario, and their defaults. */
+/* Reads the tables `network`, `cluster` and `client` of a scenario, as the rows of settings.def describe them. */
 #include "harness/script/loader/loader.h"
 
+#include <ctype.h>
 #include <math.h>
 
-#define TIMEOUT_MAX_S 3600.0
 #define LINUX_WRITEBACK_NS (30 * NS_PER_S) /* the default of vm.dirty_expire_centisecs */
 
-const struct setting_row script_settings[SETTINGS_COUNT] = {
-#define SETTING(constant, name, outer, settable) {name, outer, settable},
-#include "harness/script/settings.def"
-};
+static void read_region_names(struct fields *f, struct regions *r) {
+    lua_State *L = f->L;
+    if (!fields_table(f, "names")) fields_fail(f, "names", "names is missing; it is the list of region names");
+    size_t count = lua_rawlen(L, -1);
+    if (count < 1 || count > REGIONS_MAX) fields_fail(f, "names", "names must list 1 to %d regions", REGIONS_MAX);
+    for (r->count = 0; r->count < count; r->count++) {
+        lua_rawgeti(L, -1, r->count + 1);
+        const char *name = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : "";
+        size_t size = strlen(name);
+        bool valid = size > 0 && size < REGION_NAME_MAX && strcmp(name, "any") != 0;
+        for (size_t i = 0; i < size; i++) valid = valid && (isalnum((unsigned char)name[i]) || strchr("-_", name[i]));
+        for (uint32_t i = 0; i < r->count; i++) valid = valid && strcmp(r->name[i], name) != 0;
+        if (!valid) {
+            fields_fail(
+                f, "names",
+                "names: %s cannot be the name of a region; names are unique and consist of letters, digits, - and _",
+                text_of(L, -1));
+        }
+        memcpy(r->name[r->count], name, size + 1);
+        lua_pop(L, 1);
+    }
+    lua_pop(L, 1);
+}
 
-const char *const topology_names[TOPOLOGIES] = {"", "grid", "line", "total", "tree", "tree2", "tree3", "tree4"};
+/* Pops the name of a region, or its number from 1, and returns its index. */
+static uint8_t pop_region(const struct fields *f, const char *field, const struct regions *r) {
+    lua_State *L = f->L;
+    lua_Integer number = lua_type(L, -1) == LUA_TNUMBER ? lua_tointeger(L, -1) : 0;
+    for (uint32_t i = 0; i < r->count && lua_type(L, -1) == LUA_TSTRING; i++)
+        if (strcmp(r->name[i], lua_tostring(L, -1)) == 0) number = (lua_Integer)i + 1;
+    if (number < 1 || number > r->count) fields_fail(f, field, "%s: there is no region %s", field, text_of(L, -1));
+    lua_pop(L, 1);
+    return (uint8_t)(number - 1);
+}
 
-/* In seconds, from `harrow bench costs`; docs/costs.md names the machine. */
-const double measured_costs[COSTS] = {[COST_MESSAGE] = 7.2e-6, [COST_BYTE] = 2.1e-9,  [COST_SYNC] = 190e-6,
-                                      [COST_READ] = 2.9e-6,    [COST_WRITE] = 6.3e-6, [COST_APPLY] = 3.4e-6};
+/* Spare places that the list leaves out repeat the regions of the first nodes. */
+static void read_placement(struct fields *f, struct regions *r, uint32_t nodes, uint32_t places) {
+    lua_State *L = f->L;
+    if (!fields_table(f, "placement"))
+        fields_fail(f, "placement", "placement is missing; it lists the region of each node");
+    size_t listed = lua_rawlen(L, -1);
+    if (listed < nodes || listed > places) {
+        fields_fail(f, "placement", "placement must list one region for each of the %u nodes, but it has %llu", nodes,
+                    (unsigned long long)listed);
+    }
+    for (uint32_t i = 0; i < places; i++) {
+        lua_rawgeti(L, -1, (i < listed ? i : i % nodes) + 1);
+        r->of_node[i] = pop_region(f, "placement", r);
+    }
+    lua_pop(L, 1);
+}
+
+/* Reads the table on top, which maps the names of regions to numbers of clients. */
+static void read_client_counts(struct fields *outer, struct regions *r, uint32_t clients) {
+    struct fields f = fields_within(outer, NULL, "network.regions.clients");
+    f.outer = "network";
+    int64_t sum = 0;
+    for (uint32_t i = 0; i < r->count; i++) {
+        r->clients[i] = 0;
+        fields_count(&f, r->name[i], 0, clients, &r->clients[i]);
+        sum += r->clients[i];
+    }
+    fields_end(&f);
+    if (sum != clients)
+        fields_fail(outer, "clients", "clients: the scenario has %u clients, but the regions have %lld in total",
+                    clients, (long long)sum);
+}
+
+static void read_client_placement(struct fields *f, struct regions *r, uint32_t clients) {
+    for (uint32_t i = 0; i < r->count; i++) r->clients[i] = clients / r->count + (i < clients % r->count);
+    if (!fields_any(f, "clients")) return;
+    if (lua_istable(f->L, -1)) {
+        read_client_counts(f, r, clients);
+        lua_pop(f->L, 1);
+        return;
+    }
+    uint8_t all = pop_region(f, "clients", r);
+    for (uint32_t i = 0; i < r->count; i++) r->clients[i] = i == all ? clients : 0;
+}
+
+static void read_rtt(struct fields *f, struct regions *r) {
+    lua_State *L = f->L;
+    if (!fields_table(f, "rtt")) {
+        fields_fail(f, "rtt",
+                    "rtt is missing; it has one row per region, with the round-trip time in seconds to each region");
+    }
+    int at = lua_gettop(L);
+    if (lua_rawlen(L, at) != r->count) fields_fail(f, "rtt", "rtt needs one row for each of the %u regions", r->count);
+    for (uint32_t from = 0; from < r->count; from++) {
+        lua_rawgeti(L, at, from + 1);
+        if (!lua_istable(L, -1) || lua_rawlen(L, -1) != r->count) {
+            fields_fail(f, "rtt", "rtt: row %u must have %u numbers", from + 1, r->count);
+        }
+        for (uint32_t to = 0; to < r->count; to++)
+            r->one_way_ns[from][to] = fields_list_seconds(f, "rtt", lua_gettop(L), to + 1) / 2;
+        lua_pop(L, 1);
+    }
+    lua_pop(L, 1);
+}
+
+/* The numbers of nodes and clients must already be set. */
+static void read_regions(struct fields *network, struct world_config *w) {
+    if (!fields_table(network, "regions")) return;
+    struct fields f = fields_within(network, NULL, "network.regions");
+    f.outer = "network"; /* errors report the line of `network` */
+    read_region_names(&f, &w->regions);
+    if (w->nodes + w->regions.count > ENDPOINTS_MAX)
+        fields_fail(&f, "names", "names: a run has at most %d nodes and regions in all, not %u nodes and %u regions",
+                    ENDPOINTS_MAX, w->nodes, w->regions.count);
+    read_placement(&f, &w->regions, w->nodes - w->spares, w->nodes);
+    read_client_placement(&f, &w->regions, w->clients);
+    read_rtt(&f, &w->regions);
+    fields_end(&f);
+    lua_pop(f.L, 1);
+}
 
 /* Hashes the value on top. nil and false give 0, and all tables have the same hash. */
 static uint64_t value_hash(lua_State *L) {
@@ -27,11 +132,12 @@ static uint64_t value_hash(lua_State *L) {
 
 static void hash_given_settings(lua_State *L, int table) {
     int top = lua_gettop(L);
-    for (size_t i = 0; i < SETTINGS_COUNT; i++, lua_settop(L, top)) {
-        const struct setting_row *row = &script_settings[i];
-        if (row->outer && lua_getfield(L, table, row->outer) != LUA_TTABLE) continue;
-        lua_getfield(L, row->outer ? -1 : table, row->name);
-        script_of(L)->scenario.settings[i] = value_hash(L);
+    EACH_SETTING(row) {
+        if (!row->table || lua_getfield(L, table, row->table) == LUA_TTABLE) {
+            lua_getfield(L, row->table ? -1 : table, row->name);
+            script_of(L)->scenario.settings[row->id] = value_hash(L);
+        }
+        lua_settop(L, top);
     }
 }
 
@@ -49,7 +155,6 @@ static void read_sync_time(struct fields *f, struct world_config *w) {
     if (!lua_istable(f->L, at) || lua_rawlen(f->L, at) != 2) {
         fields_fail(f, "sync", "sync must be a number of seconds, or a range { minimum, maximum }");
     }
-    w->sync_given = true;
     w->sync_min_ns = fields_list_seconds(f, "sync", at, 1);
     w->sync_max_ns = fields_list_seconds(f, "sync", at, 2);
     if (w->sync_min_ns > w->sync_max_ns) fields_fail(f, "sync", "sync: the first number is greater than the second");
@@ -57,16 +162,16 @@ static void read_sync_time(struct fields *f, struct world_config *w) {
 }
 
 /* Reads `writeback`, which is a number of seconds, true or false. */
-static void read_writeback(struct fields *f, struct world_config *w) {
+static void read_writeback(struct fields *f, const struct setting_row *row, struct world_config *w) {
     if (!fields_any(f, "writeback")) return;
     double seconds = lua_type(f->L, -1) == LUA_TNUMBER ? lua_tonumber(f->L, -1) : 0;
     if (lua_isboolean(f->L, -1))
         w->writeback_ns = lua_toboolean(f->L, -1) ? LINUX_WRITEBACK_NS : 0;
-    else if (seconds >= 0.1 && seconds <= TIMEOUT_MAX_S)
+    else if (seconds >= row->low && seconds <= row->high)
         w->writeback_ns = (uint64_t)(seconds * 1e3 + 0.5) * NS_PER_MS;
     else
-        fields_fail(f, "writeback", "writeback must be true, false, or from 0.1 to 3600 seconds, not %s",
-                    describe_value(f->L, -1));
+        fields_fail(f, "writeback", "writeback must be true, false, or from %g to %g seconds, not %s", row->low,
+                    row->high, describe_value(f->L, -1));
     lua_pop(f->L, 1);
 }
 
@@ -92,135 +197,106 @@ static uint32_t read_leader(struct fields *f, const struct world_config *w) {
     return mask;
 }
 
-/* Reads the preset, and then the costs that replace its values. */
-static void read_costs(struct fields *f, struct world_config *w) {
-    static_assert(SETTING_APPLY_COST - SETTING_MESSAGE_COST == COSTS - 1, "each cost has a setting");
+static void read_preset(struct fields *f, struct world_config *w) {
     static const char *const presets[] = {"none", "measured"};
     size_t preset = 0;
     fields_choice(f, "costs", presets, 2, &preset);
-    for (size_t i = 0; i < COSTS; i++) {
-        const char *name = script_settings[SETTING_MESSAGE_COST + i].name;
-        double seconds = preset ? measured_costs[i] : 0, most = i == COST_BYTE ? 1e-4 : 0.5;
-        if (fields_number(f, name, 0, HUGE_VAL, &seconds) && seconds > most)
-            fields_fail(f, name, "%s = %g means %g seconds, but it can be at most %g; a microsecond is 1e-6", name,
-                        seconds, seconds, most);
-        w->costs_ps[i] = (uint64_t)(seconds * 1e12 + 0.5);
-    }
+    for (size_t i = 0; i < COSTS && preset; i++) w->costs_ps[i] = (uint64_t)(measured_costs[i] * 1e12 + 0.5);
 }
 
-static void read_cluster(struct fields *outer, struct world_config *w) {
-    if (!fields_table(outer, "cluster")) return;
-    struct fields f = fields_within(outer, "cluster", "cluster");
-    size_t mode = w->reads, topology;
-    fields_choice(&f, "reads", read_mode_names, 4, &mode);
-    w->timeouts_given = fields_seconds(&f, "election_timeout", 0.001, TIMEOUT_MAX_S, &w->election_timeout_ns);
-    w->timeouts_given |= fields_seconds(&f, "heartbeat", 0.0001, TIMEOUT_MAX_S, &w->heartbeat_ns);
-    fields_count(&f, "clock_drift_ppm", 0, 500000, &w->clock_drift_ppm_max);
-    fields_count(&f, "snapshot_entries", 1, 1000000000, &w->snapshot_entries);
-    w->message_bytes_given = fields_count(&f, "message_bytes", 512, 16384, &w->message_bytes);
-    if (fields_count(&f, "log_entries", 256, 8192, &w->log_entries) && (w->log_entries & (w->log_entries - 1)))
-        fields_fail(&f, "log_entries", "log_entries must be a power of two, such as 256 or 1024");
-    read_sync_time(&f, w);
-    read_costs(&f, w);
-    read_writeback(&f, w);
-    fields_boolean(&f, "folder_sync", &w->folder_sync);
-    fields_count(&f, "processors", 1, 64, &w->processors);
-    if (fields_choice(&f, "topology", topology_names + 1, TOPOLOGIES - 1, &topology))
-        w->topology = (enum topology)(topology + 1);
-    script_of(f.L)->scenario.leader_nodes = read_leader(&f, w);
-    fields_end(&f);
-    if (w->heartbeat_ns >= w->election_timeout_ns) {
-        fields_fail(&f, "heartbeat",
-                    "the heartbeat must be shorter than the election timeout; a fifth of it is a good value");
-    }
-    w->reads = (enum read_mode)mode;
-    lua_pop(f.L, 1);
+static void read_cost(struct fields *f, const struct setting_row *row, struct world_config *w) {
+    double seconds;
+    if (!fields_number(f, row->name, row->low, HUGE_VAL, &seconds)) return;
+    if (seconds > row->high)
+        fields_fail(f, row->name, "%s = %g means %g seconds, but it can be at most %g; a microsecond is 1e-6",
+                    row->name, seconds, seconds, row->high);
+    setting_set(row, w, (uint64_t)(seconds * 1e12 + 0.5));
 }
 
-static void read_client(struct fields *outer, struct world_config *w) {
-    if (!fields_table(outer, "client")) return;
-    struct fields f = fields_within(outer, "client", "client");
-    fields_seconds(&f, "timeout", 0.001, TIMEOUT_MAX_S, &w->op_timeout_ns);
-    bool has_try = fields_seconds(&f, "try_timeout", 0.001, TIMEOUT_MAX_S, &w->try_timeout_ns);
-    fields_boolean(&f, "traceparent", &w->traceparent);
-    if (fields_any(&f, "pinned")) {
-        w->clients_stay_on_side = lua_type(f.L, -1) == LUA_TSTRING && strcmp(lua_tostring(f.L, -1), "side") == 0;
-        if (!w->clients_stay_on_side && !lua_isboolean(f.L, -1))
-            fields_fail(&f, "pinned", "pinned must be true, false or \"side\", not %s", describe_value(f.L, -1));
-        w->clients_pinned = !w->clients_stay_on_side && lua_toboolean(f.L, -1);
-        lua_pop(f.L, 1);
-    }
-    fields_end(&f);
-    if (w->try_timeout_ns > w->op_timeout_ns) {
-        if (has_try) fields_fail(&f, "try_timeout", "try_timeout is longer than the timeout of the whole operation");
-        w->try_timeout_ns = w->op_timeout_ns;
-    }
-    lua_pop(f.L, 1);
+static void read_pinned(struct fields *f, struct world_config *w) {
+    if (!fields_any(f, "pinned")) return;
+    w->clients_stay_on_side = lua_type(f->L, -1) == LUA_TSTRING && strcmp(lua_tostring(f->L, -1), "side") == 0;
+    if (!w->clients_stay_on_side && !lua_isboolean(f->L, -1))
+        fields_fail(f, "pinned", "pinned must be true, false or \"side\", not %s", describe_value(f->L, -1));
+    w->clients_pinned = !w->clients_stay_on_side && lua_toboolean(f->L, -1);
+    lua_pop(f->L, 1);
 }
 
-static void read_bandwidth(struct fields *f, struct world_config *w) {
+static void read_bandwidth(struct fields *f, const struct setting_row *row, struct world_config *w) {
     double rate = 0;
-    if (fields_number(f, "bandwidth", 0, 1e12, &rate) && rate > 0 && rate < 10000)
+    if (fields_number(f, "bandwidth", 0, row->high, &rate) && rate > 0 && rate < row->low)
         fields_fail(f, "bandwidth",
-                    "bandwidth = %g means bytes per second, and must be at least 10000; for %g Mbit/s, write %g", rate,
-                    rate, rate * 125000);
+                    "bandwidth = %g means bytes per second, and must be at least %g; for %g Mbit/s, write %g", rate,
+                    row->low, rate, rate * 125000);
     w->bandwidth = (uint64_t)rate;
 }
 
-static void read_network(struct fields *outer, struct world_config *w) {
-    if (!fields_table(outer, "network")) return;
-    struct fields f = fields_within(outer, "network", "network");
-    bool has_jitter = fields_seconds(&f, "jitter", 0, TIMEOUT_MAX_S, &w->jitter_ns);
-    w->network_given = fields_seconds(&f, "latency", 0, TIMEOUT_MAX_S, &w->latency_ns) || has_jitter;
-    read_bandwidth(&f, w);
-    if (fields_table(&f, "regions")) {
-        regions_read(&f, w);
-        lua_pop(f.L, 1);
+static void read_setting(struct fields *f, const struct setting_row *row, struct world_config *w) {
+    void *member = (char *)w + row->offset;
+    uint32_t low = (uint32_t)row->low;
+    size_t choice;
+    switch (row->form) {
+    case FORM_SWITCH: fields_boolean(f, row->name, member); break;
+    case FORM_COUNT: fields_count(f, row->name, low, (uint32_t)row->high, member); break;
+    case FORM_CHOICE:
+        if (fields_choice(f, row->name, row->choices + low, (size_t)row->high - low + 1, &choice))
+            setting_set(row, w, low + choice);
+        break;
+    case FORM_SECONDS: fields_seconds(f, row->name, row->low, row->high, member); break;
+    case FORM_COST: read_cost(f, row, w); break;
+    case FORM_SYNC: read_sync_time(f, w); break;
+    case FORM_WRITEBACK: read_writeback(f, row, w); break;
+    case FORM_PINNED: read_pinned(f, w); break;
+    case FORM_BANDWIDTH: read_bandwidth(f, row, w); break;
+    case FORM_LEADER: script_of(f->L)->scenario.leader_nodes = read_leader(f, w); break;
+    case FORM_PRESET: read_preset(f, w); break;
+    case FORM_REGIONS: read_regions(f, w); break;
+    case FORM_OWN: break;
     }
+}
+
+/* Reads one table of settings, if the scenario has it. The result serves only for reporting errors. */
+static struct fields read_table(struct fields *scenario, const char *table, struct world_config *w) {
+    bool present = fields_table(scenario, table);
+    struct fields f = fields_within(scenario, table, table);
+    if (!present) return f;
+    EACH_SETTING(row)
+        if (setting_is_in(row, table)) read_setting(&f, row, w);
     fields_end(&f);
-    if (!has_jitter && w->jitter_ns > w->latency_ns) w->jitter_ns = w->latency_ns;
     lua_pop(f.L, 1);
+    return f;
 }
 
 /* Refuses a latency that was obviously meant in milliseconds. The check "settings" reports milder cases after the
  * run. */
-static void refuse_latency_in_ms(const struct fields *outer, const struct world_config *w) {
+static void refuse_latency_in_ms(const struct fields *network, const struct world_config *w) {
     if (w->regions.count || w->latency_ns < NS_PER_S || 2 * w->latency_ns <= w->op_timeout_ns + 2 * w->jitter_ns)
         return;
-    struct fields f = fields_within(outer, "network", "network");
     double time = ns_to_seconds(w->latency_ns);
-    fields_fail(&f, "latency",
+    fields_fail(network, "latency",
                 "latency = %g means %g seconds, so every request would time out; for %g milliseconds, write %g", time,
                 time, time, time / 1000);
 }
 
-/* The defaults model a local network with half a millisecond one way, and the sync times of a small SSD. */
-static const struct world_config default_world = {.target = "raft",
-                                                  .mutant = "",
-                                                  .nodes = 5,
-                                                  .clients = 10,
-                                                  .invariants = true,
-                                                  .reads = READ_INDEX,
-                                                  .op_timeout_ns = 5 * NS_PER_S,
-                                                  .try_timeout_ns = NS_PER_S,
-                                                  .election_timeout_ns = 300 * NS_PER_MS,
-                                                  .heartbeat_ns = 50 * NS_PER_MS,
-                                                  .clock_drift_ppm_max = 50000,
-                                                  .snapshot_entries = 500,
-                                                  .message_bytes = 16384,
-                                                  .latency_ns = 500 * NS_PER_US,
-                                                  .jitter_ns = 200 * NS_PER_US,
-                                                  .sync_min_ns = 200 * NS_PER_US,
-                                                  .sync_max_ns = 2 * NS_PER_MS};
-
-const struct world_config *script_default_world(void) {
-    return &default_world;
-}
-
 void world_settings_read(struct fields *scenario, struct world_config *w) {
-    read_network(scenario, w); /* first, because cluster.leader may name a region */
-    read_cluster(scenario, w);
-    read_client(scenario, w);
-    refuse_latency_in_ms(scenario, w);
+    const uint64_t *given = script_of(scenario->L)->scenario.settings;
+    struct fields network = read_table(scenario, "network", w); /* first, because cluster.leader may name a region */
+    struct fields cluster = read_table(scenario, "cluster", w);
+    struct fields client = read_table(scenario, "client", w);
     hash_given_settings(scenario->L, scenario->table);
+    w->network_given = given[SETTING_LATENCY] || given[SETTING_JITTER];
+    w->timeouts_given = given[SETTING_ELECTION_TIMEOUT] || given[SETTING_HEARTBEAT];
+    w->sync_given = given[SETTING_SYNC];
+    w->message_bytes_given = given[SETTING_MESSAGE_BYTES];
+
+    if (!given[SETTING_JITTER] && w->jitter_ns > w->latency_ns) w->jitter_ns = w->latency_ns;
+    if (!given[SETTING_TRY_TIMEOUT] && w->try_timeout_ns > w->op_timeout_ns) w->try_timeout_ns = w->op_timeout_ns;
+    if (w->log_entries & (w->log_entries - 1))
+        fields_fail(&cluster, "log_entries", "log_entries must be a power of two, such as 256 or 1024");
+    if (w->heartbeat_ns >= w->election_timeout_ns)
+        fields_fail(&cluster, "heartbeat",
+                    "the heartbeat must be shorter than the election timeout; a fifth of it is a good value");
+    if (w->try_timeout_ns > w->op_timeout_ns)
+        fields_fail(&client, "try_timeout", "try_timeout is longer than the timeout of the whole operation");
+    refuse_latency_in_ms(&network, w);
 }

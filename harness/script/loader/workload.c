@@ -137,7 +137,7 @@ static void set_read_share(lua_State *L, struct workload_config *c, double share
 
 static void read_c_workload(struct fields *f, const struct workload_config *w, uint32_t clients, bool clients_given) {
     struct script *s = script_of(f->L);
-    struct workload_config *c = &s->workload_config;
+    struct workload_config *c = &s->workload.config;
     double value;
     *c = *w;
     s->scenario.workload_config = c;
@@ -167,7 +167,7 @@ static void save_default_checks(lua_State *L) {
         lua_rawgeti(L, -1, i + 1);
         const struct checker *c = lua_type(L, -1) == LUA_TSTRING ? checker_find(lua_tostring(L, -1)) : NULL;
         if (!c) script_fail(L, "generator: there is no check %s; `harrow models` lists them", describe_value(L, -1));
-        s->workload_checks[i] = checks_keep_model(L, lua_tostring(L, -1), NULL);
+        s->workload.checks[i] = checks_keep_model(L, lua_tostring(L, -1), NULL);
         lua_pop(L, 1);
     }
 }
@@ -191,7 +191,7 @@ static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_pop(L, 1);
     int generator = value + 2;
     s->scenario.world.clients = (uint32_t)lua_tointeger(L, generator + 1);
-    s->workload_is_lua = true;
+    s->workload.is_lua = true;
     if (lua_istable(L, generator + 3)) {
         s->scenario.own_recipes = !s->scenario.workload_source;
         lua_getfield(L, generator + 3, "ordered");
@@ -201,11 +201,11 @@ static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     if (!lua_isnil(L, generator + 2)) {
         lua_pushvalue(L, generator + 2);
         lua_pushvalue(L, generator + 3);
-        generators_wrap(L, &s->lua_final, STREAM_FINAL);
+        generators_wrap(L, &s->workload.final, STREAM_FINAL);
     }
     lua_pushvalue(L, generator);
     lua_pushvalue(L, generator + 3);
-    generators_wrap(L, &s->lua_workload, STREAM_GENERATOR);
+    generators_wrap(L, &s->workload.main, STREAM_GENERATOR);
     lua_settop(L, value);
 }
 

@@ -1,10 +1,7 @@
 /* The functions with which the Lua library in nemesis/ acts on a cluster: begin and end faults, transfer leadership,
- * query status. Nodes are numbered from 1 in Lua and from 0 in C. The numbers after the last node stand for the
- * clients of each region. */
+ * query status and members. Nodes are numbered from 1 in Lua and from 0 in C. The numbers after the last node stand for
+ * the clients of each region. */
 #include "harness/script/runtime/runtime.h"
-
-#define TRANSFER_TIMEOUT_NS (2 * NS_PER_S) /* a transfer must take effect within this time plus an election timeout */
-#define DEFAULT_COLOUR "#888888"
 
 static struct world *world_of(lua_State *L) {
     struct script *s = script_of(L);
@@ -45,27 +42,10 @@ uint32_t cluster_nodes_field(struct fields *f) {
 }
 
 static void read_text_field(struct fields *f, const char *field, char *out, size_t size) {
-    const char *text = "";
-    fields_string(f, field, &text);
+    const char *text;
+    if (!fields_string(f, field, &text)) return;
     if (strlen(text) >= size) fields_fail(f, field, "%s must be shorter than %zu characters", field, size);
     memcpy(out, text, strlen(text) + 1);
-}
-
-/* Appends an event to the journal, if there is a journal, and returns the event's index. */
-static size_t append_journal_event(struct script *s, const struct fault_spec *spec, bool transfer) {
-    struct journal *j = s->journal;
-    const struct nemesis *n = s->running;
-    if (!j) return 0;
-    ARRAY_ROOM(j->events, j->count, j->capacity);
-    struct journal_event *e = &j->events[j->count];
-    *e = (struct journal_event){*spec, transfer, .at_ns = world_now_ns(s->world), .lasts_ns = UINT64_MAX};
-    if (n && n->moment) {
-        snprintf(e->moment, sizeof e->moment, "%s", n->moment);
-        e->moment_node = n->moment_node;
-        e->waited_ns = e->at_ns - n->waiting_since_ns;
-        e->at_ns = n->waiting_since_ns;
-    }
-    return j->count++;
 }
 
 /* Reads the field that a row of faults.def describes into spec, in the unit that fault.h defines. */
@@ -75,6 +55,7 @@ static void read_fault_field(struct fields *f, const struct fault_field *row, st
     int64_t whole;
     bool now = false;
     switch (row->unit) {
+    case FAULT_TEXT: read_text_field(f, row->name, out, (size_t)row->high); break;
     case FAULT_SWITCH: fields_boolean(f, row->name, out); break;
     case FAULT_SHARE:
         if (fields_number(f, row->name, row->low, row->high, &number))
@@ -97,101 +78,8 @@ static void read_fault_field(struct fields *f, const struct fault_field *row, st
     }
 }
 
-static void describe_fault(struct fault_record *f, const struct fault_spec *spec, const struct fault_scope *scope) {
-    _Static_assert(sizeof f->links == sizeof scope->links, "a record has room for all links");
-    struct buffer text = {0};
-    f->nodes = scope->nodes;
-    memcpy(f->links, scope->links, sizeof f->links);
-    fault_parameters_print(spec, &text);
-    size_t room = sizeof f->parameters - sizeof "...";
-    if (text.size)
-        snprintf(f->parameters, sizeof f->parameters, "%.*s%s", (int)room, text.data, text.size > room ? "..." : "");
-    buffer_free(&text);
-}
-
-/* `spec` is NULL for a transfer, and for a fault that was left out. */
-static uint32_t record_fault(struct script *s, const char *name, const char *detail, const char *colour,
-                             const struct fault_spec *spec) {
-    uint32_t record = history_fault_start(s->history, world_now_ns(s->world), name, detail, colour);
-    ARRAY_ROOM(s->scopes, record, s->scopes_capacity);
-    s->scopes[record] = spec ? fault_scope_of(spec) : (struct fault_scope){0};
-    if (spec && s->history->keeps_tries) describe_fault(&s->history->faults[record], spec, &s->scopes[record]);
-    return record;
-}
-
-const struct fault_scope *script_fault_scopes(const struct script *s) {
-    return s->scopes;
-}
-
-static void update_partition_sides(struct script *s) {
-    uint32_t nodes = s->scenario.world.nodes, cut[RUN_NODES_MAX] = {0}, sides[RUN_NODES_MAX];
-    if (!s->scenario.world.clients_stay_on_side && !s->membership) return;
-    for (size_t i = 0; i < s->faults_count; i++) {
-        const struct fault_scope *scope = &s->scopes[s->faults[i].record];
-        for (uint32_t node = 0; node < nodes && scope->cuts; node++) cut[node] |= scope->links[node];
-    }
-    if (s->membership) membership_set_cuts(s->membership, cut);
-    if (!s->scenario.world.clients_stay_on_side) return;
-    EACH_PLACE(node, s->world->non_members) cut[node] = UINT32_MAX; /* they do not connect two sides */
-    sides_of(nodes, cut, sides);
-    for (uint32_t node = 0; node < nodes; node++)
-        s->world->other_sides[node] = s->world->non_members >> node & 1 ? 0 : ~sides[node] & ~s->world->non_members;
-}
-
-/* A change is not among the active faults: it ends by itself, and cannot be lifted. */
-static int begin_change(lua_State *L, const struct fault_spec *spec, const char *name, const char *detail,
-                        const char *colour) {
-    struct script *s = script_of(L);
-    char what[MEMBERS_TEXT_MAX];
-    members_prepare_change(L, name, &spec->change);
-    update_partition_sides(s);
-    uint32_t record = record_fault(s, name, *detail ? detail : change_text(&spec->change, what), colour, spec);
-    append_journal_event(s, spec, false);
-    membership_begin(s->membership, &spec->change, record);
-    lua_pushinteger(L, record);
-    return 1;
-}
-
-/* With changes of the members, a scenario cannot know which nodes it may destroy. So this is not an error. */
-static bool would_destroy_quorum(const struct script *s, const struct fault_spec *spec, const char *name) {
-    if (spec->kind != FAULT_KILL || !spec->kill.forever || !spec->nodes || !s->membership) return false;
-    if (membership_may_destroy(s->membership, spec->nodes)) return false;
-    world_no_effect(s->world, (uint8_t)__builtin_ctz(spec->nodes), name,
-                    "only a minority of the voters can be killed permanently");
-    return true;
-}
-
-/* Nodes that forget their state in a crash tolerate only a minority that is down or recovering. Takes the nodes beyond
- * that out of a crash, and returns whether there were any. */
-static bool spare_majority(struct script *s, struct fault_spec *spec) {
-    if (!s->forgets || (spec->kind != FAULT_KILL && spec->kind != FAULT_POWER)) return false;
-    uint32_t nodes = s->scenario.world.nodes, tolerated = (nodes - 1) / 2, failed = 0, wanted = spec->nodes;
-    for (uint8_t node = 0; node < nodes; node++) {
-        struct node_status status = s->world->ops->node_status(s->world, node);
-        if (!status.up || status.recovering) failed |= 1u << node;
-    }
-    for (size_t i = 0; i < s->faults_count; i++) failed |= s->faults[i].crashed; /* they may still be shutting down */
-    for (uint32_t i = 0; i < nodes; i++) {
-        uint32_t node = (i + s->spared.faults) % nodes; /* not always the same nodes */
-        if (!(wanted >> node & 1)) continue;
-        if ((uint32_t)__builtin_popcount(failed | 1u << node) <= tolerated)
-            failed |= 1u << node;
-        else
-            spec->nodes &= ~(1u << node);
-    }
-    s->spared.faults += spec->nodes != wanted;
-    s->spared.too_wide |= (uint32_t)__builtin_popcount(wanted) > tolerated;
-    return spec->nodes != wanted;
-}
-
-static const char *node_names(uint32_t nodes, char *out, size_t size) {
-    size_t used = 0;
-    EACH_PLACE(node, nodes) used += (size_t)snprintf(out + used, size - used, "%sn%u", used ? " " : "", node + 1u);
-    return used ? out : "no node";
-}
-
-struct spared_nodes script_spared(const struct script *s) {
-    return s->spared;
+static struct awaited_moment moment_of_caller(const struct script *s) {
+    return s->nemeses.running ? s->nemeses.running->moment : (struct awaited_moment){0};
 }
 
 /* begin { kind =, name =, nodes = or links =, ... }: injects a fault, and returns its index in the history. */
@@ -201,78 +89,41 @@ static int core_begin_fault(lua_State *L) {
 #include "nemesis/faults.def"
     };
     struct script *s = script_of(L);
-    struct world *w = world_of(L);
-    uint32_t nodes = s->scenario.world.nodes;
-    struct fault_spec spec = {.slow_percent = 50, .preempt.hold_max_ns = 3 * NS_PER_MS};
-    const char *name = "fault", *detail = "", *colour = DEFAULT_COLOUR;
+    const struct world_config *w = &s->scenario.world;
+    struct fault_request r = {{.slow_percent = 50, .preempt.hold_max_ns = 3 * NS_PER_MS},
+                              "fault",
+                              "",
+                              FAULT_COLOUR_DEFAULT,
+                              moment_of_caller(s)};
     struct fields f = fields_of(L, 1, "fault");
-    size_t kind = FAULT_KINDS;
+    size_t kind;
+    world_of(L);
     fields_scan(&f);
-    fields_string(&f, "name", &name);
-    f.what = name;
-    fields_string(&f, "detail", &detail);
-    fields_string(&f, "colour", &colour);
-    if (!fields_choice(&f, "kind", kinds, FAULT_KINDS, &kind)) script_fail(L, "%s: the kind of fault is missing", name);
-    spec.kind = (enum fault_kind)kind;
-    spec.nodes = cluster_nodes_field(&f);
-    read_links(&f, &spec, regions_endpoints(&s->scenario.world.regions, nodes));
-    read_text_field(&f, "filter", spec.filter, sizeof spec.filter);
-    read_text_field(&f, "message", spec.message, sizeof spec.message);
-    read_text_field(&f, "program", spec.program, sizeof spec.program);
-    read_text_field(&f, "settings", spec.settings, sizeof spec.settings);
-    fields_count(&f, "nth", 1, UINT32_MAX, &spec.nth);
-    fields_boolean(&f, "corrupt_regardless", &spec.corrupt_regardless);
-    for (size_t i = 0; i < fault_fields_count && f.unread; i++) read_fault_field(&f, &fault_fields[i], &spec);
+    fields_string(&f, "name", &r.name);
+    f.what = r.name;
+    fields_string(&f, "detail", &r.detail);
+    fields_string(&f, "colour", &r.colour);
+    if (!fields_choice(&f, "kind", kinds, FAULT_KINDS, &kind))
+        script_fail(L, "%s: the kind of fault is missing", r.name);
+    r.spec.kind = (enum fault_kind)kind;
+    r.spec.nodes = cluster_nodes_field(&f);
+    read_links(&f, &r.spec, regions_endpoints(&w->regions, w->nodes));
+    for (size_t i = 0; i < fault_fields_count && f.unread; i++) read_fault_field(&f, &fault_fields[i], &r.spec);
     fields_end(&f);
-    ARRAY_ROOM(s->faults, s->faults_count, s->faults_capacity);
-    struct error e = {""};
-    char names[4 * RUN_NODES_MAX + 1];
-    bool unwanted =
-        s->without >> kind & 1 || (s->leave_out.has && s->leave_out.has(s->leave_out.ctx, s->history->faults_count));
-    bool spared = !unwanted && spare_majority(s, &spec);
-    if (spared) detail = node_names(spec.nodes, names, sizeof names);
-    bool left_out = unwanted || (spared && !spec.nodes) || would_destroy_quorum(s, &spec, name);
-    if (spec.kind == FAULT_MEMBERS && !left_out) return begin_change(L, &spec, name, detail, colour);
-    uint32_t id = left_out ? 0 : w->ops->fault_begin(w, &spec, &e);
-    if (!id && !left_out) script_fail(L, "%s: %s", name, e.text);
-    uint64_t delay_ns = spec.link.delay_ns + spec.disk.sync_stall_ns + spec.disk.io_delay_ns;
-    if (id && delay_ns > s->scenario.longest_delay_ns) s->scenario.longest_delay_ns = delay_ns;
-    uint32_t record = record_fault(s, name, detail, colour, id ? &spec : NULL);
-    s->faults[s->faults_count++] = (struct active_fault){id, record, id ? append_journal_event(s, &spec, false) : 0};
-    if (id && (spec.kind == FAULT_KILL || spec.kind == FAULT_POWER))
-        s->faults[s->faults_count - 1].crashed = spec.nodes;
-    if (id) exits_add_cause(s, &spec, record);
-    if (id && spec.kind == FAULT_KILL && spec.kill.forever) w->dead |= spec.nodes & ~w->vacant;
-    if (id && spec.crash.restore_from) w->restores++;
-    update_partition_sides(s);
-    if (spec.kind == FAULT_MEMBERS) cluster_end_fault(s, s->faults_count - 1);
-    lua_pushinteger(L, record);
+    struct error e;
+    uint32_t fault;
+    if (s->cluster->begin(s->cluster, r, &fault, &e)) script_fail(L, "%s: %s", r.name, e.text);
+    lua_pushinteger(L, fault);
     return 1;
 }
 
-uint64_t cluster_end_fault(struct script *s, size_t at) {
-    struct active_fault fault = s->faults[at];
-    memmove(&s->faults[at], &s->faults[at + 1], (--s->faults_count - at) * sizeof *s->faults);
-    struct fault_evidence evidence = {0};
-    if (fault.world_id) evidence = s->world->ops->fault_end(s->world, fault.world_id);
-    if (s->journal && fault.world_id && !s->ended) {
-        struct journal_event *event = &s->journal->events[fault.event];
-        event->lasts_ns = world_now_ns(s->world) - event->at_ns - event->waited_ns;
-    }
-    history_fault_end(s->history, fault.record, world_now_ns(s->world), evidence.affected, evidence.offered);
-    update_partition_sides(s);
-    return evidence.affected;
-}
-
+/* finish(id): ends a fault. Returns how often it had an effect, or nothing if it had ended already. */
 static int core_finish_fault(lua_State *L) {
-    struct script *s = script_of(L);
-    lua_Integer record = luaL_checkinteger(L, 1);
-    for (size_t i = 0; i < s->faults_count; i++) {
-        if (s->faults[i].record != record) continue;
-        lua_pushinteger(L, (lua_Integer)cluster_end_fault(s, i));
-        return 1;
-    }
-    return 0;
+    struct script_cluster *c = script_of(L)->cluster;
+    uint64_t affected;
+    if (!c->end(c, (uint32_t)luaL_checkinteger(L, 1), &affected)) return 0;
+    lua_pushinteger(L, (lua_Integer)affected);
+    return 1;
 }
 
 static int core_leader(lua_State *L) {
@@ -316,28 +167,9 @@ static uint8_t node_argument(lua_State *L, int at) {
 /* transfer(to, is_fault): asks for node `to` to become leader. Returns whether the request was made. */
 static int core_transfer_leadership(lua_State *L) {
     struct script *s = script_of(L);
-    struct world *w = world_of(L);
-    uint8_t to = node_argument(L, 1), from = w->ops->leader(w);
-    bool asked = w->ops->transfer && w->ops->transfer(w, to);
-    if (asked) append_journal_event(s, &(struct fault_spec){.kind = FAULT_KINDS, .nodes = 1u << to}, true);
-    if (asked && from != to && lua_toboolean(L, 2)) {
-        s->transfer.from = from;
-        s->transfer.to = to;
-        s->transfer.until_ns = world_now_ns(w) + TRANSFER_TIMEOUT_NS + s->scenario.world.election_timeout_ns;
-    }
-    lua_pushboolean(L, asked);
+    world_of(L);
+    lua_pushboolean(L, s->cluster->transfer(s->cluster, node_argument(L, 1), lua_toboolean(L, 2), moment_of_caller(s)));
     return 1;
-}
-
-void script_watch_transfer(struct script *s) {
-    char detail[16];
-    if (!s->transfer.until_ns) return;
-    uint64_t now_ns = world_now_ns(s->world);
-    if (now_ns > s->transfer.until_ns || s->ended || s->world->ops->leader(s->world) != s->transfer.to) return;
-    s->transfer.until_ns = 0;
-    snprintf(detail, sizeof detail, "n%u -> n%u", s->transfer.from + 1u, s->transfer.to + 1u);
-    uint32_t record = record_fault(s, "transfer", detail, DEFAULT_COLOUR, NULL);
-    history_fault_end(s->history, record, world_now_ns(s->world), 1, 1);
 }
 
 static int core_node_status(lua_State *L) {
@@ -357,11 +189,61 @@ static int core_node_status(lua_State *L) {
     return 1;
 }
 
+/* change(id): returns the outcome and its reason, or nothing while the change is pending. */
+static int core_change(lua_State *L) {
+    const struct script_cluster *c = script_of(L)->cluster;
+    lua_Integer fault = luaL_checkinteger(L, 1);
+    enum change_outcome outcome = OUTCOME_REFUSED;
+    const char *reason = "--without skips it";
+    bool known = c->membership && membership_outcome(c->membership, (uint32_t)fault, &outcome, &reason);
+    if (!known && !c->skips_changes) script_fail(L, "this fault is not a change of the members");
+    if (outcome == OUTCOME_PENDING) return 0;
+    lua_pushstring(L, change_outcome_names[outcome]);
+    lua_pushstring(L, reason);
+    return 2;
+}
+
+static void set_nodes(lua_State *L, const char *field, uint32_t mask) {
+    nodes_to_lua(L, mask);
+    lua_setfield(L, -2, field);
+}
+
+/* members(): returns the lists of struct places. */
+static int core_members(lua_State *L) {
+    const struct script *s = script_of(L);
+    const struct world_config *c = &s->scenario.world;
+    struct places p = {.voters = first_nodes(c->nodes - c->spares), .dead = s->world ? s->world->dead : 0};
+    p.vacant = first_nodes(c->nodes) & ~p.voters;
+    if (s->cluster && s->cluster->membership) p = membership_places(s->cluster->membership);
+    lua_createtable(L, 0, 6);
+    set_nodes(L, "voters", p.voters);
+    set_nodes(L, "outgoing", p.outgoing);
+    set_nodes(L, "learners", p.learners);
+    set_nodes(L, "vacant", p.vacant);
+    set_nodes(L, "running", p.running);
+    set_nodes(L, "dead", p.dead);
+    return 1;
+}
+
+/* fixed(): returns whether the target cannot change its members. */
+static int core_fixed(lua_State *L) {
+    const struct script *s = script_of(L);
+    lua_pushboolean(L, s->world && !s->world->membership);
+    return 1;
+}
+
 void cluster_open_core(lua_State *L) {
-    static const luaL_Reg functions[] = {{"begin", core_begin_fault},  {"finish", core_finish_fault},
-                                         {"leader", core_leader},      {"transfer", core_transfer_leadership},
-                                         {"status", core_node_status}, {"peers", core_peers},
-                                         {"leaders", core_leaders},    {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"begin", core_begin_fault},
+                                         {"finish", core_finish_fault},
+                                         {"leader", core_leader},
+                                         {"transfer", core_transfer_leadership},
+                                         {"status", core_node_status},
+                                         {"peers", core_peers},
+                                         {"leaders", core_leaders},
+                                         {"change", core_change},
+                                         {"members", core_members},
+                                         {"fixed", core_fixed},
+                                         {NULL, NULL}};
     luaL_setfuncs(L, functions, 0);
     lua_createtable(L, 0, FAULT_KINDS); /* core.colours maps each fault kind to its colour */
     for (size_t i = 0; i < FAULT_KINDS; i++) set_string(L, fault_kinds[i].name, fault_kinds[i].colour);

@@ -10,7 +10,7 @@ enum expect_argument { TEXT = 1, CONDITION, WITHIN, BEGAN }; /* stack indexes; t
 
 static int record_expectation(lua_State *L, bool holds) {
     struct script *s = script_of(L);
-    struct script_expectations *x = &s->expectations;
+    struct script_expectations *x = &s->nemeses.expectations;
     uint64_t began_ns = (uint64_t)lua_tointeger(L, BEGAN), now_ns = world_now_ns(s->world);
     x->held += holds;
     if (!holds && x->failed++ == 0) {
@@ -53,7 +53,7 @@ static int start_expectation(lua_State *L) {
     struct script *s = script_of(L);
     if (lua_type(L, TEXT) != LUA_TSTRING || lua_isnone(L, CONDITION))
         script_fail(L, "expect: write a text and a condition, as in expect(\"n1 leads\", cluster:leader() == 1)");
-    if (!s->running) script_fail(L, "expect can only be called while a nemesis runs");
+    if (!s->nemeses.running) script_fail(L, "expect can only be called while a nemesis runs");
     bool waits = !lua_isnoneornil(L, WITHIN);
     if (waits && !lua_isfunction(L, CONDITION))
         script_fail(L, "expect: to wait for a condition, give it as a function: function() return ... end");
@@ -61,7 +61,7 @@ static int start_expectation(lua_State *L) {
     lua_settop(L, CONDITION);
     lua_pushinteger(L, within_ns);
     lua_pushinteger(L, (lua_Integer)world_now_ns(s->world));
-    s->expectations.stated++;
+    s->nemeses.expectations.stated++;
     return evaluate_condition(L, LUA_OK, 0);
 }
 
@@ -71,5 +71,5 @@ void expect_open(lua_State *L) {
 }
 
 const struct script_expectations *script_expectations(const struct script *s) {
-    return &s->expectations;
+    return &s->nemeses.expectations;
 }

@@ -225,12 +225,12 @@ void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream s
 }
 
 void generators_start(struct script *s) {
-    if (s->workload_is_lua) {
-        s->scenario.workload = s->operation_list ? s->operation_list : &s->lua_workload.base;
-        s->scenario.final_reads = s->lua_final.script ? &s->lua_final.base : NULL;
+    if (s->workload.is_lua) {
+        s->scenario.workload = s->workload.listed ? s->workload.listed : &s->workload.main.base;
+        s->scenario.final_reads = s->workload.final.script ? &s->workload.final.base : NULL;
     } else {
-        s->scenario.workload = s->operation_list ? s->operation_list : workload_new(&s->workload_config, s->seed);
-        s->scenario.final_reads = workload_final_reads(&s->workload_config);
+        s->scenario.workload = s->workload.listed ? s->workload.listed : workload_new(&s->workload.config, s->seed);
+        s->scenario.final_reads = workload_final_reads(&s->workload.config);
     }
 }
 

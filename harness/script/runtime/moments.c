@@ -26,10 +26,10 @@ static int compare_strings(const void *a, const void *b) {
 static int list_moments(lua_State *L) {
     struct script *s = script_of(L);
     if (s->loaded) script_fail(L, "moments: can only be called while the scenario is being loaded");
-    const char **texts = lua_newuserdatauv(L, s->options->moments_count * sizeof *texts, 0);
+    const char **texts = lua_newuserdatauv(L, s->load.options->moments_count * sizeof *texts, 0);
     size_t count = 0;
-    for (size_t i = 0; i < s->options->moments_count; i++)
-        if (s->options->moments[i]) texts[count++] = s->options->moments[i];
+    for (size_t i = 0; i < s->load.options->moments_count; i++)
+        if (s->load.options->moments[i]) texts[count++] = s->load.options->moments[i];
     qsort(texts, count, sizeof *texts, compare_strings);
     lua_createtable(L, (int)count, 0);
     for (size_t i = 0; i < count; i++) {
@@ -45,7 +45,7 @@ void moments_open(lua_State *L) {
 }
 
 static int finish_await(lua_State *L, int status, lua_KContext context) {
-    lua_pushinteger(L, script_of(L)->running->moment_node + 1);
+    lua_pushinteger(L, script_of(L)->nemeses.running->moment.node + 1);
     return 1;
 }
 
@@ -55,13 +55,14 @@ static int core_await(lua_State *L) {
     struct nemesis *n = nemesis_about_to_wait(L, "await");
     struct fields f = fields_of(L, 1, "await");
     struct error e;
-    if (!fields_string(&f, "moment", &n->moment)) script_fail(L, "await: name a moment; `harrow moments` lists them");
+    if (!fields_string(&f, "moment", &n->moment.name))
+        script_fail(L, "await: name a moment; `harrow moments` lists them");
     if (!(s->world->capabilities & FAULT_MOMENTS))
         script_fail(L, "this world has no %s", fault_capability(FAULT_MOMENTS));
-    if (s->world->ops->wake_at_moment(s->world, n->moment, cluster_nodes_field(&f),
-                                      SCRIPT_TAG | (uint64_t)(n - s->nemeses), &e))
+    if (s->world->ops->wake_at_moment(s->world, n->moment.name, cluster_nodes_field(&f),
+                                      SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots), &e))
         script_fail(L, "%s", e.text);
-    n->waiting_since_ns = world_now_ns(s->world);
+    n->moment.since_ns = world_now_ns(s->world);
     n->sleeping = true;
     return lua_yieldk(L, 0, 0, finish_await);
 }
@@ -69,8 +70,8 @@ static int core_await(lua_State *L) {
 /* need(kind, message, moment): adds a fault kind, and what it is aimed at, to what the world must support. */
 static int core_need(lua_State *L) {
     int kind = fault_kind_find(luaL_optstring(L, 1, ""));
-    script_of(L)->needs.certain |= (kind < 0 ? 0 : 1u << kind) | (lua_toboolean(L, 2) ? FAULT_AIMED : 0) |
-                                   (lua_toboolean(L, 3) ? FAULT_MOMENTS : 0);
+    script_of(L)->load.needs.certain |= (kind < 0 ? 0 : 1u << kind) | (lua_toboolean(L, 2) ? FAULT_AIMED : 0) |
+                                        (lua_toboolean(L, 3) ? FAULT_MOMENTS : 0);
     return 0;
 }
 
@@ -78,11 +79,12 @@ static int core_need(lua_State *L) {
  * expect(name, ended, true) does the same for an operator's procedure. */
 static int core_expect(lua_State *L) {
     struct script *s = script_of(L);
-    if (!s->pending_events) s->pending_events = json_object();
+    if (!s->nemeses.pending_events) s->nemeses.pending_events = json_object();
     if (lua_toboolean(L, 2))
-        json_object_del(s->pending_events, luaL_checkstring(L, 1));
+        json_object_del(s->nemeses.pending_events, luaL_checkstring(L, 1));
     else
-        json_object_set_new_nocheck(s->pending_events, luaL_checkstring(L, 1), json_boolean(lua_toboolean(L, 3)));
+        json_object_set_new_nocheck(s->nemeses.pending_events, luaL_checkstring(L, 1),
+                                    json_boolean(lua_toboolean(L, 3)));
     return 0;
 }
 
@@ -93,18 +95,18 @@ static const char *first_pending(json_t *all, bool procedure) {
 }
 
 const char *script_missed_event(const struct script *s) {
-    return first_pending(s->pending_events, false);
+    return first_pending(s->nemeses.pending_events, false);
 }
 
 const char *script_unfinished(const struct script *s) {
-    return first_pending(s->pending_events, true);
+    return first_pending(s->nemeses.pending_events, true);
 }
 
 /* jitter(): returns a random delay in seconds for an event of a timeline; 0 before script_reseed. */
 static int core_jitter(lua_State *L) {
     struct script *s = script_of(L);
-    lua_pushnumber(L,
-                   s->reseeded ? ns_to_seconds(prng_below(s->random, 2 * s->scenario.world.election_timeout_ns)) : 0);
+    lua_pushnumber(
+        L, s->nemeses.reseeded ? ns_to_seconds(prng_below(s->random, 2 * s->scenario.world.election_timeout_ns)) : 0);
     return 1;
 }
 

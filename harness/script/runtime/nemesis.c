@@ -8,21 +8,21 @@ static const char cluster_module[] = "nemesis/cluster.lua";
 
 static struct nemesis *running_nemesis(lua_State *L, const char *what) {
     struct script *s = script_of(L);
-    if (!s->running) script_fail(L, "%s can only be called while a nemesis runs", what);
-    return s->running;
+    if (!s->nemeses.running) script_fail(L, "%s can only be called while a nemesis runs", what);
+    return s->nemeses.running;
 }
 
 struct nemesis *nemesis_about_to_wait(lua_State *L, const char *what) {
     struct nemesis *n = running_nemesis(L, what);
     if (n->co != L) script_fail(L, "%s cannot be called in a coroutine; call it in the nemesis itself", what);
-    n->moment = NULL;
+    n->moment.name = NULL;
     return n;
 }
 
 void nemesis_wake_at(lua_State *L, const char *what, uint64_t at_ns) {
     struct script *s = script_of(L);
     struct nemesis *n = nemesis_about_to_wait(L, what);
-    s->world->ops->wake_at(s->world, at_ns, SCRIPT_TAG | (uint64_t)(n - s->nemeses));
+    s->world->ops->wake_at(s->world, at_ns, SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots));
     n->sleeping = true;
 }
 
@@ -41,11 +41,11 @@ static int nemesis_now(lua_State *L) {
 
 static struct nemesis *find_free_nemesis_slot(lua_State *L) {
     struct script *s = script_of(L);
-    for (uint32_t i = 0; i < s->nemeses_count; i++) {
-        if (s->nemeses[i].co_ref == LUA_NOREF) return &s->nemeses[i];
+    for (uint32_t i = 0; i < s->nemeses.count; i++) {
+        if (s->nemeses.slots[i].co_ref == LUA_NOREF) return &s->nemeses.slots[i];
     }
-    if (s->nemeses_count == NEMESES_MAX) script_fail(L, "more than %u nemeses run at the same time", NEMESES_MAX);
-    return &s->nemeses[s->nemeses_count++];
+    if (s->nemeses.count == NEMESES_MAX) script_fail(L, "more than %u nemeses run at the same time", NEMESES_MAX);
+    return &s->nemeses.slots[s->nemeses.count++];
 }
 
 /* Pushes the list of regions: { { name =, nodes = { ... } }, ... }. */
@@ -75,15 +75,15 @@ static void start_nemesis(lua_State *L) {
     lua_pushinteger(L, s->scenario.world.clock_drift_ppm_max);
     push_regions(L, &s->scenario.world);
     lua_pushinteger(L, s->scenario.world.spares);
-    lua_pushinteger(L, n - s->nemeses + 1);
+    lua_pushinteger(L, n - s->nemeses.slots + 1);
     lua_call(L, 5, 1);
     mistakes_remember_methods(L);
     lua_xmove(L, co, 2);
     int co_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     *n = (struct nemesis){.co = co, .co_ref = co_ref};
-    prng_seed(&n->prng, s->seed, STREAM_NEMESIS + s->nemeses_started++);
+    prng_seed(&n->prng, s->seed, STREAM_NEMESIS + s->nemeses.started++);
     lua_pop(L, 1);
-    s->world->ops->wake_at(s->world, world_now_ns(s->world), SCRIPT_TAG | (uint64_t)(n - s->nemeses));
+    s->world->ops->wake_at(s->world, world_now_ns(s->world), SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots));
 }
 
 static int nemesis_spawn(lua_State *L) {
@@ -114,7 +114,7 @@ static void start_leader_keeper(lua_State *L) {
 
 static int start_nemeses_protected(lua_State *L) {
     struct script *s = script_of(L);
-    lua_rawgeti(L, LUA_REGISTRYINDEX, s->nemeses_ref);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, s->nemeses.functions_ref);
     for (uint32_t i = 1; i <= s->scenario.nemeses; i++) {
         lua_rawgeti(L, -1, i);
         start_nemesis(L);
@@ -123,21 +123,19 @@ static int start_nemeses_protected(lua_State *L) {
     return 0;
 }
 
-int script_start(struct script *s, struct world *w, struct history *h, struct error *e) {
+int script_start(struct script *s, struct script_cluster *cluster, struct error *e) {
     assert(!s->world);
-    s->world = w;
-    s->history = h;
-    w->restores = 0;
-    memset(w->other_sides, 0, sizeof w->other_sides);
-    if (s->scenario.world.spares || s->scenario.needs >> FAULT_MEMBERS & 1) members_start(s);
-    uint64_t now_ns = world_now_ns(w);
-    for (uint32_t i = 0; i < s->early_prints_count; i++) {
+    struct history *h = s->history = cluster->history;
+    s->world = cluster->world;
+    s->cluster = cluster;
+    uint64_t now_ns = world_now_ns(s->world);
+    for (uint32_t i = 0; i < s->prints.early_count; i++) {
         history_sample(h, (struct sample){.time_ns = now_ns,
                                           .kind = SAMPLE_LOG,
                                           .node = NODE_NONE,
-                                          .text = history_intern_bytes(h, s->early_prints[i])});
+                                          .text = history_intern_bytes(h, s->prints.early[i])});
     }
-    return script_protect(s, &s->load_prng, start_nemeses_protected, NULL, e);
+    return script_protect(s, &s->load.prng, start_nemeses_protected, NULL, e);
 }
 
 /* Counts a resume, and returns whether the nemesis was resumed too often without simulated time advancing. */
@@ -149,25 +147,21 @@ static bool loops_without_sleeping(struct nemesis *n, uint64_t now_ns) {
 
 int script_wake(struct script *s, uint64_t tag, struct error *e) {
     assert(tag & SCRIPT_TAG);
-    if (tag & MEMBERS_TAG) {
-        membership_step(s->membership);
-        return 0;
-    }
     uint32_t number = (uint32_t)tag;
-    if (s->ended || number >= s->nemeses_count || s->nemeses[number].co_ref == LUA_NOREF) return 0;
-    struct nemesis *n = &s->nemeses[number];
+    if (s->nemeses.stopped || number >= s->nemeses.count || s->nemeses.slots[number].co_ref == LUA_NOREF) return 0;
+    struct nemesis *n = &s->nemeses.slots[number];
     if (loops_without_sleeping(n, world_now_ns(s->world))) {
         lua_pushliteral(n->co, "the nemesis loops without sleeping, so time cannot advance: add sleep(SECONDS)");
         return script_error_of_thread(s, n->co, LUA_ERRRUN, e);
     }
     script_enter(s, &n->prng);
-    s->running = n;
+    s->nemeses.running = n;
     n->sleeping = false;
-    n->moment_node = (uint8_t)(tag >> WAKE_NODE_SHIFT);
+    n->moment.node = (uint8_t)(tag >> WAKE_NODE_SHIFT);
     int count, status = lua_resume(n->co, s->L, n->started ? 0 : 1, &count);
-    s->running = NULL;
+    s->nemeses.running = NULL;
     n->started = true;
-    if (status == LUA_YIELD && !s->exhausted) {
+    if (status == LUA_YIELD && !s->limits.exhausted) {
         lua_pop(n->co, count);
         if (n->sleeping) return 0;
         lua_pushliteral(n->co, "coroutine.yield cannot pause a nemesis; use sleep(seconds)");
@@ -177,14 +171,12 @@ int script_wake(struct script *s, uint64_t tag, struct error *e) {
                                "FAULT }, or call cluster:during(FAULT, SECONDS) in the nemesis");
         status = LUA_ERRRUN;
     }
-    int result = status == LUA_OK && !s->exhausted ? 0 : script_error_of_thread(s, n->co, status, e);
+    int result = status == LUA_OK && !s->limits.exhausted ? 0 : script_error_of_thread(s, n->co, status, e);
     luaL_unref(s->L, LUA_REGISTRYINDEX, n->co_ref);
     n->co_ref = LUA_NOREF;
     return result;
 }
 
-void script_end_faults(struct script *s) {
-    s->ended = true;
-    while (s->faults_count) cluster_end_fault(s, s->faults_count - 1);
-    if (s->membership) membership_heal(s->membership);
+void script_stop(struct script *s) {
+    s->nemeses.stopped = true;
 }

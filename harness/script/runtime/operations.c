@@ -34,8 +34,8 @@ static int take_protected(lua_State *L) {
     struct operation_list *l = lua_touserdata(L, 1);
     lua_rawgeti(L, LUA_REGISTRYINDEX, l->list);
     lua_rawgeti(L, 2, l->next + 1);
-    if (l->script->workload_is_lua) {
-        generators_push_driver(L, &l->script->lua_workload, "adopt");
+    if (l->script->workload.is_lua) {
+        generators_push_driver(L, &l->script->workload.main, "adopt");
         lua_pushvalue(L, 3);
         lua_pushinteger(L, l->context->process[l->ops[l->next].client]);
         lua_call(L, 2, 0);
@@ -51,12 +51,12 @@ static int list_take(struct generator *g, const struct gen_context *c, struct ge
     l->ops[l->next].taken = true;
     l->context = c;
     l->out = op;
-    return script_protect(l->script, &l->script->load_prng, take_protected, l, e);
+    return script_protect(l->script, &l->script->load.prng, take_protected, l, e);
 }
 
 static int list_step(struct generator *g, const struct gen_context *c, uint32_t client, const struct gen_answer *answer,
                      struct gen_step *next, struct error *e) {
-    struct generator *workload = &((struct operation_list *)g)->script->lua_workload.base;
+    struct generator *workload = &((struct operation_list *)g)->script->workload.main.base;
     return workload->ops->step(workload, c, client, answer, next, e);
 }
 
@@ -96,5 +96,5 @@ void operations_read(struct fields *scenario) {
                         "operation %u is earlier than the one before it; sort them by their time", i + 1);
     }
     l->list = luaL_ref(L, LUA_REGISTRYINDEX);
-    s->operation_list = &l->base;
+    s->workload.listed = &l->base;
 }

@@ -10,7 +10,6 @@ void expect_open(lua_State *L);
 void moments_open(lua_State *L);
 /* Each adds functions to the table `core` on top, which only library modules receive. */
 void cluster_open_core(lua_State *L);
-void members_open_core(lua_State *L);
 void helpers_open_core(lua_State *L);
 void moments_open_core(lua_State *L);
 void generators_open_core(lua_State *L);
@@ -19,13 +18,6 @@ void generators_open_core(lua_State *L);
 struct nemesis *nemesis_about_to_wait(lua_State *L, const char *what);
 void nemesis_wake_at(lua_State *L, const char *what, uint64_t at_ns); /* sets a wake-up; the caller must then yield */
 uint32_t cluster_nodes_field(struct fields *f);                       /* reads the field `nodes` as a mask */
-uint64_t cluster_end_fault(struct script *s, size_t index);           /* returns the fault's `affected` count */
-#define MEMBERS_TAG (UINT64_C(1) << 61) /* with SCRIPT_TAG: a wake-up for script.membership */
-void members_start(struct script *s);   /* creates script.membership, if the world can change its members */
-/* Raises an error unless the change can begin. */
-void members_prepare_change(lua_State *L, const char *name, const struct change_condition *wanted);
-/* Remembers a fault that has begun, if it can explain the exit of a node. */
-void exits_add_cause(struct script *s, const struct fault_spec *spec, uint32_t record);
 
 void generators_start(struct script *s); /* sets scenario.workload and scenario.final_reads */
 /* Pops the recipes (or nil) and then a Lua generator, and initializes g with both. */

@@ -64,21 +64,21 @@ static void block_free(struct allocator *a, void *block, size_t class) {
 static bool charge_allocation(struct script *s, const void *old, size_t old_size, size_t old_bytes, size_t size) {
     if (size <= old_bytes) return true;
     if (!old && old_size == LUA_TSTRING && size > SCRIPT_STRING_BYTES_MAX + 64) {
-        s->string_refused = true;
+        s->limits.string_refused = true;
         return false;
     }
-    if (s->memory_max < s->allocator->usage.memory_used ||
-        size - old_bytes > s->memory_max - s->allocator->usage.memory_used) {
-        s->memory_refused = true;
+    if (s->limits.memory_max < s->limits.allocator->usage.memory_used ||
+        size - old_bytes > s->limits.memory_max - s->limits.allocator->usage.memory_used) {
+        s->limits.memory_refused = true;
         return false;
     }
-    s->budget -= (int64_t)(size / BYTES_PER_INSTRUCTION);
+    s->limits.budget -= (int64_t)(size / BYTES_PER_INSTRUCTION);
     return true;
 }
 
 static void *allocate_for_lua(void *context, void *old, size_t old_size, size_t size) {
     struct script *s = context;
-    struct allocator *a = s->allocator;
+    struct allocator *a = s->limits.allocator;
     size_t old_bytes = old ? old_size : 0;
     if (size == 0) {
         if (old_bytes) block_free(a, old, size_class_of(old_bytes));
@@ -92,7 +92,7 @@ static void *allocate_for_lua(void *context, void *old, size_t old_size, size_t 
         block = block_alloc(a, class);
         if (!block) {
             if (size <= old_bytes) return old; /* Lua relies on shrinking to succeed */
-            s->memory_refused = true;
+            s->limits.memory_refused = true;
             return NULL;
         }
         if (old_bytes) {
@@ -121,16 +121,16 @@ static void allocator_free(struct allocator *a) {
 
 lua_State *allocator_open(struct script *s) {
     /* Reserve twice the limit, because rounding up to a size class can almost double a block. */
-    size_t reserved = 2 * s->memory_max + MAPPING_SLACK_BYTES;
+    size_t reserved = 2 * s->limits.memory_max + MAPPING_SLACK_BYTES;
     struct allocator *a =
         cached_allocator && cached_allocator->reserved >= reserved ? cached_allocator : allocator_new(reserved);
     if (a == cached_allocator) cached_allocator = NULL;
-    s->allocator = a;
-    if (a->snapshot.size && a->snapshot_usage.memory_used <= s->memory_max) {
+    s->limits.allocator = a;
+    if (a->snapshot.size && a->snapshot_usage.memory_used <= s->limits.memory_max) {
         memcpy(a->base, a->snapshot.data, a->snapshot.size);
         a->usage = a->snapshot_usage;
         lua_setallocf(a->L, allocate_for_lua, s);
-        s->restored = true;
+        s->limits.restored = true;
         return a->L;
     }
     a->usage = (struct heap_usage){0};
@@ -143,15 +143,15 @@ lua_State *allocator_open(struct script *s) {
 }
 
 void allocator_save(struct script *s) {
-    struct allocator *a = s->allocator;
+    struct allocator *a = s->limits.allocator;
     a->snapshot_usage = a->usage;
     a->snapshot.size = 0;
     buffer_append(&a->snapshot, a->base, a->usage.high_water);
 }
 
 void allocator_close(struct script *s) {
-    struct allocator *a = s->allocator;
-    s->allocator = NULL;
+    struct allocator *a = s->limits.allocator;
+    s->limits.allocator = NULL;
     if (!a) return;
     size_t kept = (a->snapshot.size > RETAINED_BYTES_MAX ? a->snapshot.size : RETAINED_BYTES_MAX) & ~(size_t)0xffff;
     if (a->usage.high_water > kept) madvise(a->base + kept, a->usage.high_water - kept, MADV_DONTNEED);

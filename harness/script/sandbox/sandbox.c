@@ -46,10 +46,10 @@ static void format_error_with_line(struct script *s, lua_State *L, const char *m
 }
 
 static const char *format_memory_error(const struct script *s, char *out, size_t size) {
-    if (s->string_refused && !s->memory_refused) {
+    if (s->limits.string_refused && !s->limits.memory_refused) {
         snprintf(out, size, "a string is longer than the limit of %zu bytes", SCRIPT_STRING_BYTES_MAX);
     } else {
-        snprintf(out, size, "the script uses more than the limit of %zu bytes of memory", s->memory_max);
+        snprintf(out, size, "the script uses more than the limit of %zu bytes of memory", s->limits.memory_max);
     }
     return out;
 }
@@ -63,7 +63,7 @@ static const char *error_message_on_top(lua_State *L, char *out, size_t size) {
 
 int script_error_of_thread(struct script *s, lua_State *co, int status, struct error *e) {
     char text[sizeof e->text], scratch[160];
-    if (s->exhausted) return error_set(e, "%s", s->exhausted_text);
+    if (s->limits.exhausted) return error_set(e, "%s", s->limits.exhausted_text);
     const char *message = status == LUA_ERRMEM ? format_memory_error(s, scratch, sizeof scratch)
                                                : error_message_on_top(co, scratch, sizeof scratch);
     format_error_with_line(s, co, message, text, sizeof text);
@@ -87,8 +87,8 @@ int script_protect(struct script *s, struct prng *random, lua_CFunction body, vo
     lua_pushlightuserdata(L, arg);
     int status = lua_pcall(L, 1, 0, base + 1), result = 0;
     char scratch[160];
-    if (s->exhausted) {
-        result = error_set(e, "%s", s->exhausted_text);
+    if (s->limits.exhausted) {
+        result = error_set(e, "%s", s->limits.exhausted_text);
     } else if (status == LUA_ERRMEM) {
         result = error_set(e, "%s: %s", s->name, format_memory_error(s, scratch, sizeof scratch));
     } else if (status != LUA_OK) {
@@ -128,45 +128,46 @@ static void instruction_count_hook(lua_State *L, lua_Debug *frame);
 
 /* Only models have a deadline, because the rest of a scenario must not depend on real time. */
 static bool is_past_deadline(const struct script *s) {
-    return s->deadline_ns && monotonic_ns() > s->deadline_ns;
+    return s->limits.deadline_ns && monotonic_ns() > s->limits.deadline_ns;
 }
 
 /* Raises the error for a used-up budget or deadline. Every later instruction raises it again, to defeat pcall. */
 _Noreturn static void raise_limit_error(lua_State *L) {
     struct script *s = script_of(L);
     struct script_place at = script_place(s, L);
-    if (!s->exhausted && s->budget >= 0) {
-        snprintf(s->exhausted_text, sizeof s->exhausted_text, "%s:%d: the time limit was reached here", at.file,
-                 at.line);
-    } else if (!s->exhausted) {
-        snprintf(s->exhausted_text, sizeof s->exhausted_text,
+    if (!s->limits.exhausted && s->limits.budget >= 0) {
+        snprintf(s->limits.exhausted_text, sizeof s->limits.exhausted_text, "%s:%d: the time limit was reached here",
+                 at.file, at.line);
+    } else if (!s->limits.exhausted) {
+        snprintf(s->limits.exhausted_text, sizeof s->limits.exhausted_text,
                  "%s:%d: executed more than %llu instructions without a pause; is this an endless loop?", at.file,
-                 at.line, (unsigned long long)s->instructions_max);
+                 at.line, (unsigned long long)s->limits.instructions_max);
     }
-    s->exhausted = true;
+    s->limits.exhausted = true;
     lua_sethook(L, instruction_count_hook, LUA_MASKCOUNT, 1);
-    lua_pushstring(L, s->exhausted_text);
+    lua_pushstring(L, s->limits.exhausted_text);
     lua_error(L);
     abort();
 }
 
 static void instruction_count_hook(lua_State *L, lua_Debug *frame) {
     struct script *s = script_of(L);
-    s->budget -= INSTRUCTIONS_PER_HOOK;
-    if (s->exhausted || s->budget < 0 || is_past_deadline(s)) raise_limit_error(L);
+    s->limits.budget -= INSTRUCTIONS_PER_HOOK;
+    if (s->limits.exhausted || s->limits.budget < 0 || is_past_deadline(s)) raise_limit_error(L);
 }
 
 void script_charge(lua_State *L, uint64_t instructions) {
     struct script *s = script_of(L);
-    s->budget -= instructions > INT64_MAX / 4 ? INT64_MAX / 4 : (int64_t)instructions;
-    if (s->exhausted || s->budget < 0) raise_limit_error(L);
+    s->limits.budget -= instructions > INT64_MAX / 4 ? INT64_MAX / 4 : (int64_t)instructions;
+    if (s->limits.exhausted || s->limits.budget < 0) raise_limit_error(L);
 }
 
 void script_enter(struct script *s, struct prng *random) {
-    s->budget = (int64_t)s->instructions_max;
-    s->exhausted = s->memory_refused = s->string_refused = false;
+    s->limits.budget = (int64_t)s->limits.instructions_max;
+    s->limits.exhausted = s->limits.memory_refused = s->limits.string_refused = false;
     s->random = random;
-    lua_sethook(s->L, instruction_count_hook, s->shipped && !s->deadline_ns ? 0 : LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK);
+    lua_sethook(s->L, instruction_count_hook, s->limits.shipped && !s->limits.deadline_ns ? 0 : LUA_MASKCOUNT,
+                INSTRUCTIONS_PER_HOOK);
 }
 
 void script_wrap(lua_State *L, const luaL_Reg *functions) {
@@ -354,9 +355,9 @@ static const char *shorten_file_name(struct script *s, const char *name) {
 }
 
 int sandbox_open(struct script *s, void (*open_globals)(lua_State *L), struct error *e) {
-    const struct script_options *o = s->options;
-    s->instructions_max = o->instructions_max ? o->instructions_max : INSTRUCTIONS_MAX_DEFAULT;
-    s->memory_max = o->memory_bytes_max ? o->memory_bytes_max : MEMORY_MAX_DEFAULT;
+    const struct script_options *o = s->load.options;
+    s->limits.instructions_max = o->instructions_max ? o->instructions_max : INSTRUCTIONS_MAX_DEFAULT;
+    s->limits.memory_max = o->memory_bytes_max ? o->memory_bytes_max : MEMORY_MAX_DEFAULT;
     size_t size = strlen(s->name);
     char *chunk = arena_alloc(&s->arena, size + 2);
     chunk[0] = '@';
@@ -364,11 +365,11 @@ int sandbox_open(struct script *s, void (*open_globals)(lua_State *L), struct er
     s->chunk = chunk;
     s->short_name = shorten_file_name(s, s->name);
     s->L = allocator_open(s);
-    if (!s->L) return error_set(e, "%s: a script needs more than %zu bytes of memory", s->name, s->memory_max);
+    if (!s->L) return error_set(e, "%s: a script needs more than %zu bytes of memory", s->name, s->limits.memory_max);
     *(struct script **)lua_getextraspace(s->L) = s;
-    if (s->restored) return 0;
+    if (s->limits.restored) return 0;
     lua_atpanic(s->L, on_panic);
-    if (script_protect(s, &s->load_prng, open_all_libraries, &open_globals, e)) return -1;
+    if (script_protect(s, &s->load.prng, open_all_libraries, &open_globals, e)) return -1;
     static bool compiled; /* save from the second state on: the first contains garbage from compiling the modules */
     if (compiled) allocator_save(s);
     compiled = true;

@@ -49,7 +49,7 @@ struct record_type {
 /* Makes reading an unknown field of the top table an error. Otherwise a misspelt field could make a check pass. */
 void script_restrict_fields(lua_State *L, const struct record_type *type);
 
-/* Returns the saved state if there is one (and sets s->restored), else an empty state, or NULL if memory is short. */
+/* Returns the saved state if there is one (and sets s->limits.restored), else an empty state, or NULL if memory is short. */
 lua_State *allocator_open(struct script *s);
 void allocator_save(struct script *s);  /* takes the snapshot that allocator_open restores */
 void allocator_close(struct script *s); /* discards the state without lua_close: no object has a finalizer */

@@ -47,10 +47,10 @@ static int record_print(lua_State *L) {
     const char *text = lua_tolstring(L, -1, &size);
     script_charge(L, 1000);
     bool running = s->history && s->world;
-    uint32_t lines = running ? s->prints_count : s->early_prints_count,
+    uint32_t lines = running ? s->prints.count : s->prints.early_count,
              lines_max = running ? PRINTS_MAX : EARLY_PRINTS_MAX;
     if (lines >= lines_max) return 0;
-    s->prints_count++;
+    s->prints.count++;
     if (size > PRINT_BYTES_MAX) {
         lua_pushlstring(L, text, PRINT_BYTES_MAX - strlen(TRUNCATION_MARK));
         lua_pushliteral(L, TRUNCATION_MARK);
@@ -65,7 +65,7 @@ static int record_print(lua_State *L) {
                                                    .node = NODE_NONE,
                                                    .text = history_intern_bytes(s->history, line)});
     } else {
-        s->early_prints[s->early_prints_count++] = bytes_of(arena_copy(&s->arena, line.data, line.size), line.size);
+        s->prints.early[s->prints.early_count++] = bytes_of(arena_copy(&s->arena, line.data, line.size), line.size);
     }
     return 0;
 }

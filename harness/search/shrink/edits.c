@@ -129,38 +129,22 @@ const struct edit edits_that_remove[] = {
     {count_spare_edits, remove_spares}, {count_spare_edits, found_with_spare}, {count_founder_pairs, remove_founders},
     {count_spans, cut_time_span},       {count_event_pairs, merge_events},     {NULL, NULL}};
 
-#define FIELD_RANGE(first, last)                                                                                       \
-    {                                                                                                                  \
-        offsetof(struct world_config, first),                                                                          \
-            offsetof(struct world_config, last) + sizeof((struct world_config *)0)->last                               \
-    }
-static const struct {
-    size_t from, to;
-} settings[] = {FIELD_RANGE(reads, reads),
-                FIELD_RANGE(clients_pinned, clients_pinned),
-                FIELD_RANGE(clients_stay_on_side, clients_stay_on_side),
-                FIELD_RANGE(op_timeout_ns, traceparent),
-                FIELD_RANGE(election_timeout_ns, timeouts_given),
-                FIELD_RANGE(snapshot_entries, snapshot_entries),
-                FIELD_RANGE(message_bytes, message_bytes),
-                FIELD_RANGE(log_entries, log_entries),
-                FIELD_RANGE(latency_ns, jitter_ns),
-                FIELD_RANGE(sync_min_ns, sync_max_ns),
-                FIELD_RANGE(writeback_ns, writeback_ns),
-                FIELD_RANGE(folder_sync, folder_sync),
-                FIELD_RANGE(costs_ps, costs_ps),
-                FIELD_RANGE(bandwidth, bandwidth),
-                FIELD_RANGE(processors, processors)};
-
-static uint32_t count_settings(const struct plan *p) {
-    return plan_is_standalone(p) && !p->origin->liveness ? sizeof settings / sizeof *settings : 0;
+static uint32_t count_reset_steps(const struct plan *p) {
+    return plan_is_standalone(p) && !p->origin->liveness ? SETTINGS_COUNT : 0;
 }
 
-static bool reset_setting(struct plan *p, uint32_t n) {
-    char *own = (char *)&p->world + settings[n].from;
-    const char *standard = (const char *)script_default_world() + settings[n].from;
-    size_t size = settings[n].to - settings[n].from;
-    return memcmp(own, standard, size) != 0 && memcpy(own, standard, size);
+/* Gives the settings of step n + 1 their defaults. */
+static bool reset_settings(struct plan *p, uint32_t n) {
+    bool changed = false;
+    EACH_SETTING(row) {
+        if (row->reset_step != n + 1) continue;
+        changed |= !setting_is_default(row, &p->world);
+        setting_reset(row, &p->world);
+        if (row->id != SETTING_HEARTBEAT) continue;
+        changed |= p->world.timeouts_given;
+        p->world.timeouts_given = false;
+    }
+    return changed;
 }
 
 /* Uses a single client (n = 0), one client for each node (1), or the lowest numbers that keep each client on its node
@@ -200,7 +184,7 @@ static uint32_t count_event_edits(const struct plan *p) {
     return p->events_count * (NON_FIELD_EDITS + (uint32_t)fault_fields_count);
 }
 
-/* Lets a fault last to the end, removes one of its nodes, or clears one of its fields. */
+/* Lets a fault last to the end, removes one of its nodes, or clears a field that says how strong it is. */
 static bool simplify_event(struct plan *p, uint32_t number) {
     struct journal_event *e = &p->events[number % p->events_count], before = *e;
     uint32_t n = number / p->events_count;
@@ -209,7 +193,7 @@ static bool simplify_event(struct plan *p, uint32_t number) {
     if (n < NON_FIELD_EDITS) return e->lasts_ns != before.lasts_ns || event_nodes(e) != event_nodes(&before);
     const struct fault_field *row = &fault_fields[n - NON_FIELD_EDITS];
     fault_field_set(row, &e->spec, 0);
-    return row->kind == e->spec.kind && row->unit != FAULT_NODES && fault_field_get(row, &before.spec) != 0;
+    return row->how != COMBINES_AIM && row->unit != FAULT_NODES && fault_field_get(row, &before.spec) != 0;
 }
 
 static bool round_time(uint64_t *ns, uint64_t precision_ns) {
@@ -242,9 +226,9 @@ static bool round_times(struct plan *p, uint32_t n) {
     return changed;
 }
 
-const struct edit edits_that_simplify[] = {{count_settings, reset_setting},  {eight_changes, renumber_clients},
-                                           {eight_changes, simplify_values}, {count_event_edits, simplify_event},
-                                           {count_roundings, round_times},   {NULL, NULL}};
+const struct edit edits_that_simplify[] = {{count_reset_steps, reset_settings}, {eight_changes, renumber_clients},
+                                           {eight_changes, simplify_values},    {count_event_edits, simplify_event},
+                                           {count_roundings, round_times},      {NULL, NULL}};
 
 static bool lengthen_run(struct plan *p, uint32_t n) {
     p->time_ns += DECISECOND_NS << n;

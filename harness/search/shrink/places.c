@@ -8,14 +8,16 @@ uint32_t plan_founders(const struct plan *p) {
 }
 
 uint32_t event_nodes(const struct journal_event *e) {
-    return e->spec.nodes | e->spec.change.add | e->spec.change.learners | e->spec.change.remove;
+    uint32_t mask = e->spec.nodes;
+    EACH_FAULT_FIELD(row)
+        if (row->unit == FAULT_NODES) mask |= (uint32_t)fault_field_get(row, &e->spec);
+    return mask;
 }
 
 void event_drop_nodes(struct journal_event *e, uint32_t mask) {
     e->spec.nodes &= ~mask;
-    e->spec.change.add &= ~mask;
-    e->spec.change.learners &= ~mask;
-    e->spec.change.remove &= ~mask;
+    EACH_FAULT_FIELD(row)
+        if (row->unit == FAULT_NODES) fault_field_set(row, &e->spec, fault_field_get(row, &e->spec) & ~mask);
 }
 
 static uint32_t renumber_mask(uint32_t mask, const uint8_t *numbers) {
@@ -28,8 +30,11 @@ static uint32_t renumber_mask(uint32_t mask, const uint8_t *numbers) {
 /* Returns false if nothing is left of the event. */
 static bool renumber_event(struct journal_event *e, const uint8_t *numbers) {
     struct change_condition *c = &e->spec.change;
-    uint32_t *masks[] = {&e->spec.nodes, &c->add, &c->learners, &c->remove}, links[ENDPOINTS_MAX] = {0}, linked = 0;
-    for (size_t i = 0; i < sizeof masks / sizeof *masks; i++) *masks[i] = renumber_mask(*masks[i], numbers);
+    uint32_t links[ENDPOINTS_MAX] = {0}, linked = 0;
+    e->spec.nodes = renumber_mask(e->spec.nodes, numbers);
+    EACH_FAULT_FIELD(row)
+        if (row->unit == FAULT_NODES)
+            fault_field_set(row, &e->spec, renumber_mask((uint32_t)fault_field_get(row, &e->spec), numbers));
     for (uint32_t from = 0; from < ENDPOINTS_MAX; from++)
         if (numbers[from] != REMOVED) linked |= links[numbers[from]] = renumber_mask(e->spec.links[from], numbers);
     memcpy(e->spec.links, links, sizeof links);

@@ -57,7 +57,7 @@ static void put_links(struct buffer *out, const uint32_t *links, uint32_t nodes)
 
 static void put_field(struct buffer *out, const struct fault_field *row, const struct fault_spec *spec) {
     int64_t value = fault_field_get(row, spec);
-    if (row->kind != spec->kind || value == 0) return;
+    if (value == 0) return;
     buffer_printf(out, ", %s = ", row->name);
     switch (row->unit) {
     case FAULT_SWITCH:
@@ -66,6 +66,7 @@ static void put_field(struct buffer *out, const struct fault_field *row, const s
     case FAULT_SECONDS:
     case FAULT_OFFSET: buffer_seconds(out, value < 0 ? "-" : "", (uint64_t)labs(value)); break;
     case FAULT_NODES: put_nodes(out, "", (uint32_t)value); break;
+    case FAULT_TEXT: put_string(out, "", bytes_str((const char *)spec + row->offset)); break;
     default: buffer_printf(out, "%ld", value);
     }
 }
@@ -78,12 +79,7 @@ static void put_event(struct buffer *out, const struct journal_event *e, uint32_
         buffer_printf(out, ", on = %u", e->moment_node + 1u);
     }
     if (e->lasts_ns != UINT64_MAX) buffer_seconds(out, ", lasts = ", e->lasts_ns);
-    for (size_t i = 0; i < fault_fields_count; i++) put_field(out, &fault_fields[i], &e->spec);
-    if (e->spec.corrupt_regardless) buffer_printf(out, ", corrupt_regardless = true");
-    if (e->spec.message[0]) put_string(out, ", message = ", bytes_str(e->spec.message));
-    if (e->spec.program[0]) put_string(out, ", program = ", bytes_str(e->spec.program));
-    if (e->spec.settings[0]) put_string(out, ", settings = ", bytes_str(e->spec.settings));
-    if (e->spec.nth) buffer_printf(out, ", nth = %u", e->spec.nth);
+    EACH_FAULT_FIELD(row) put_field(out, row, &e->spec);
     if (e->transfer)
         buffer_printf(out, ", to = %d", __builtin_ctz(e->spec.nodes) + 1);
     else if (e->spec.kind == FAULT_LINK)
@@ -170,16 +166,9 @@ static void put_check(struct buffer *out, const struct scenario_check *c) {
     buffer_printf(out, ") },\n");
 }
 
-/* Writes the fields as a table, and empties the buffer. Each field begins with a comma. */
-static void put_table(struct buffer *out, const char *name, struct buffer *fields) {
-    if (fields->size) buffer_printf(out, "  %s = {%.*s },\n", name, (int)fields->size - 1, fields->data + 1);
-    fields->size = 0;
-}
-
 static void put_regions(struct buffer *out, const struct world_config *w) {
     const struct regions *r = &w->regions;
-    for (uint32_t i = 0; i < r->count; i++)
-        put_string(out, i ? ", " : ", regions = { names = { ", bytes_str(r->name[i]));
+    for (uint32_t i = 0; i < r->count; i++) put_string(out, i ? ", " : "{ names = { ", bytes_str(r->name[i]));
     for (uint32_t i = 0; i < w->nodes; i++)
         buffer_printf(out, "%s%u", i ? ", " : " }, placement = { ", r->of_node[i] + 1u);
     for (uint32_t i = 0; i < r->count; i++) {
@@ -192,49 +181,48 @@ static void put_regions(struct buffer *out, const struct world_config *w) {
     buffer_printf(out, " } } }");
 }
 
-static void put_settings(struct buffer *out, const struct world_config *w) {
-    const struct world_config *defaults = script_default_world();
-    struct buffer f = {0};
-    if (w->reads != defaults->reads) buffer_printf(&f, ", reads = \"%s\"", read_mode_names[w->reads]);
-    /* A third-party system gets even the default timeouts only if the scenario names one. */
-    if (w->election_timeout_ns != defaults->election_timeout_ns ||
-        (w->timeouts_given && w->heartbeat_ns == defaults->heartbeat_ns))
-        buffer_seconds(&f, ", election_timeout = ", w->election_timeout_ns);
-    if (w->heartbeat_ns != defaults->heartbeat_ns) buffer_seconds(&f, ", heartbeat = ", w->heartbeat_ns);
-    if (w->clock_drift_ppm_max != defaults->clock_drift_ppm_max)
-        buffer_printf(&f, ", clock_drift_ppm = %u", w->clock_drift_ppm_max);
-    if (w->snapshot_entries != defaults->snapshot_entries)
-        buffer_printf(&f, ", snapshot_entries = %u", w->snapshot_entries);
-    if (w->message_bytes != defaults->message_bytes) buffer_printf(&f, ", message_bytes = %u", w->message_bytes);
-    if (w->log_entries != defaults->log_entries) buffer_printf(&f, ", log_entries = %u", w->log_entries);
-    if (w->sync_min_ns != defaults->sync_min_ns || w->sync_max_ns != defaults->sync_max_ns) {
-        buffer_seconds(&f, ", sync = { ", w->sync_min_ns);
-        buffer_seconds(&f, ", ", w->sync_max_ns);
-        buffer_printf(&f, " }");
+static bool differs(enum setting_id id, const struct world_config *w) {
+    return !setting_is_default(&script_settings[id], w);
+}
+
+static bool must_write(enum setting_id id, const struct world_config *w) {
+    switch (id) {
+    case SETTING_REGIONS: return w->regions.count;
+    case SETTING_LATENCY: /* the default of the jitter depends on the latency */
+    case SETTING_JITTER: return differs(SETTING_LATENCY, w) || differs(SETTING_JITTER, w);
+    case SETTING_ELECTION_TIMEOUT: /* a third-party system gets even the default timeouts only if one is named */
+        return differs(id, w) || (w->timeouts_given && !differs(SETTING_HEARTBEAT, w));
+    default: return differs(id, w);
     }
-    if (w->writeback_ns) buffer_seconds(&f, ", writeback = ", w->writeback_ns);
-    if (w->folder_sync) buffer_printf(&f, ", folder_sync = true");
-    if (w->processors) buffer_printf(&f, ", processors = %u", w->processors);
-    if (w->topology) buffer_printf(&f, ", topology = \"%s\"", topology_names[w->topology]);
-    for (size_t i = 0; i < COSTS; i++)
-        if (w->costs_ps[i])
-            buffer_printf(&f, ", %s = %.15g", script_settings[SETTING_MESSAGE_COST + i].name,
-                          (double)w->costs_ps[i] / 1e12);
-    put_table(out, "cluster", &f);
-    if (w->op_timeout_ns != defaults->op_timeout_ns) buffer_seconds(&f, ", timeout = ", w->op_timeout_ns);
-    if (w->try_timeout_ns != defaults->try_timeout_ns) buffer_seconds(&f, ", try_timeout = ", w->try_timeout_ns);
-    if (w->traceparent) buffer_printf(&f, ", traceparent = true");
-    if (w->clients_pinned || w->clients_stay_on_side)
-        buffer_printf(&f, ", pinned = %s", w->clients_stay_on_side ? "\"side\"" : "true");
-    put_table(out, "client", &f);
-    if (w->latency_ns != defaults->latency_ns || w->jitter_ns != defaults->jitter_ns) {
-        buffer_seconds(&f, ", latency = ", w->latency_ns);
-        buffer_seconds(&f, ", jitter = ", w->jitter_ns);
+}
+
+static void put_setting(struct buffer *out, const struct setting_row *row, const struct world_config *w) {
+    uint64_t value = setting_get(row, w);
+    buffer_printf(out, ", %s = ", row->name);
+    switch (row->form) {
+    case FORM_SWITCH: buffer_printf(out, value ? "true" : "false"); break;
+    case FORM_CHOICE: put_string(out, "", bytes_str(row->choices[value])); break;
+    case FORM_SECONDS:
+    case FORM_WRITEBACK: buffer_seconds(out, "", value); break;
+    case FORM_COST: buffer_printf(out, "%.15g", (double)value / 1e12); break;
+    case FORM_PINNED: buffer_printf(out, w->clients_stay_on_side ? "\"side\"" : "true"); break;
+    case FORM_REGIONS: put_regions(out, w); break;
+    case FORM_SYNC:
+        buffer_seconds(out, "{ ", w->sync_min_ns);
+        buffer_seconds(out, ", ", w->sync_max_ns);
+        buffer_printf(out, " }");
+        break;
+    default: buffer_printf(out, "%lu", value);
     }
-    if (w->bandwidth) buffer_printf(&f, ", bandwidth = %lu", w->bandwidth);
-    if (w->regions.count) put_regions(&f, w);
-    put_table(out, "network", &f);
-    buffer_free(&f);
+}
+
+/* Writes the settings of one table of the scenario that do not have their defaults. */
+static void put_settings(struct buffer *out, const char *table, const struct world_config *w) {
+    struct buffer fields = {0}; /* each begins with a comma */
+    EACH_SETTING(row)
+        if (setting_is_in(row, table) && must_write(row->id, w)) put_setting(&fields, row, w);
+    if (fields.size) buffer_printf(out, "  %s = {%s },\n", table, (char *)fields.data + 1);
+    buffer_free(&fields);
 }
 
 bool plan_is_standalone(const struct plan *p) {
@@ -318,7 +306,9 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     buffer_printf(out, "%s min_ops = 1%s,\n", standalone ? "," : CHANGES_BEGIN "\n ",
                   p->world.stable ? ", stable = true" : "");
     if (standalone) {
-        put_settings(out, &p->world);
+        put_settings(out, "cluster", &p->world);
+        put_settings(out, "client", &p->world);
+        put_settings(out, "network", &p->world);
         put_workload(out, p);
         if (failed_scenario_check(p->origin)) put_check(out, failed_scenario_check(p->origin));
     }

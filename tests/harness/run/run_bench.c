@@ -71,8 +71,8 @@ void bench_connect(struct bench *b) { /* the bench has moved since bench_new ret
 
 void bench_run(struct bench *b, struct steady *workload, struct steady *final_reads) {
     bench_connect(b);
-    b->r->workload = workload ? &workload->base : NULL;
-    b->r->final_reads = final_reads ? &final_reads->base : NULL;
+    b->scenario.workload = workload ? &workload->base : NULL;
+    b->scenario.final_reads = final_reads ? &final_reads->base : NULL;
     phases_run(b->r);
     judge_run(b->r, &b->result);
 }

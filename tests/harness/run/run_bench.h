@@ -1,7 +1,7 @@
 /* A runner on the fake world, with a scenario made by hand and a generator that a test can follow. */
 #pragma once
 
-#include "harness/run/run_internal.h"
+#include "harness/run/judge/judge.h"
 #include "tests/harness/run/fake_world.h"
 
 extern const struct world_maker fakes;

@@ -102,8 +102,20 @@ struct quiet_world *quiet_world_new(uint32_t nodes) {
 }
 
 void quiet_world_free(struct quiet_world *w) {
+    injector_free(&w->injector);
     heap_free(&w->wakes);
     free(w);
+}
+
+int quiet_world_start(struct quiet_world *w, struct script *s, struct history *h, struct error *e) {
+    static const struct run_options plain;
+    injector_start(&w->injector, &plain, script_scenario(s), &w->base, h);
+    return script_start(s, &w->injector.base, e);
+}
+
+void quiet_world_heal(struct quiet_world *w, struct script *s) {
+    script_stop(s);
+    injector_heal(&w->injector);
 }
 
 int quiet_world_run(struct quiet_world *w, struct script *s, uint64_t until_ns, struct error *e) {

@@ -2,7 +2,7 @@
  * nemeses on its own clock. */
 #pragma once
 
-#include "harness/script/script.h"
+#include "harness/run/internal.h"
 
 /* Loads the text as "test.lua". Appends a simple scenario unless it has `workload =`. Returns NULL with e set. */
 struct script *load_text(const char *text, const struct script_options *o, struct error *e);
@@ -18,6 +18,7 @@ struct quiet_fault {
 };
 struct quiet_world {
     struct world base; /* must be first */
+    struct injector injector;
     uint64_t now_ns;
     struct heap wakes;
     uint64_t sequence;
@@ -30,6 +31,8 @@ struct quiet_world {
 };
 struct quiet_world *quiet_world_new(uint32_t nodes);
 void quiet_world_free(struct quiet_world *w);
+int quiet_world_start(struct quiet_world *w, struct script *s, struct history *h, struct error *e);
+void quiet_world_heal(struct quiet_world *w, struct script *s); /* stops the nemeses and ends their faults */
 /* Wakes nemeses until that time; -1 with e set when one fails. */
 int quiet_world_run(struct quiet_world *w, struct script *s, uint64_t until_ns, struct error *e);
 uint32_t quiet_world_in_force(const struct quiet_world *w);

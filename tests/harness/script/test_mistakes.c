@@ -174,7 +174,7 @@ static void expect_nemesis_error(const char *nemesis, const char *message) {
     struct error e = {""};
     struct script *s = load_text(text, NULL, &e);
     if (!s) fail_msg("%s", e.text);
-    int failed = script_start(s, &w->base, h, &e) || quiet_world_run(w, s, 20 * NS_PER_S, &e);
+    int failed = quiet_world_start(w, s, h, &e) || quiet_world_run(w, s, 20 * NS_PER_S, &e);
     if (!failed || !strstr(e.text, message)) fail_msg("%s\nsaid: %s\nnot: %s", text, e.text, message);
     script_free(s);
     history_free(h);

@@ -351,7 +351,7 @@ static struct stage stage_new(const char *nemesis, uint64_t seed) {
     t.s = load_text(text, &o, &t.e);
     if (!t.s) fail_msg("%s", t.e.text);
     free(text);
-    if (script_start(t.s, &t.w->base, t.h, &t.e)) fail_msg("%s", t.e.text);
+    if (quiet_world_start(t.w, t.s, t.h, &t.e)) fail_msg("%s", t.e.text);
     return t;
 }
 
@@ -360,7 +360,7 @@ static void stage_run(struct stage *t, double seconds) {
 }
 
 static void stage_free(struct stage *t) {
-    script_end_faults(t->s);
+    quiet_world_heal(t->w, t->s);
     assert_int_equal(quiet_world_in_force(t->w), 0);
     for (uint32_t i = 0; i < t->h->faults_count; i++) assert_true(t->h->faults[i].end_ns != UINT64_MAX);
     script_free(t->s);
@@ -474,8 +474,8 @@ static void after_the_end_nothing_runs(void **state) {
     struct stage t = stage_new("function(c) while true do c:start(process.pause('random')) sleep(1) end end", 1);
     stage_run(&t, 3.5);
     assert_int_equal(quiet_world_in_force(t.w), 4);
-    script_end_faults(t.s);
-    script_end_faults(t.s);
+    quiet_world_heal(t.w, t.s);
+    quiet_world_heal(t.w, t.s);
     stage_run(&t, 10);
     assert_int_equal(t.w->faults_count, 4);
     stage_free(&t);

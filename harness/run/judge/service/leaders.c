@@ -5,23 +5,6 @@
 
 #include "history/members.h"
 
-struct leadership *leaderships_of(const struct history *h, size_t *count) {
-    struct leadership *all = NULL;
-    size_t capacity = 0, open[RUN_NODES_MAX] = {0}; /* for each node that leads, its index in `all` plus one */
-    *count = 0;
-    for (uint32_t i = 0; i < h->samples_count; i++) {
-        const struct sample *s = &h->samples[i];
-        if (s->node >= RUN_NODES_MAX || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
-        if (open[s->node]) all[open[s->node] - 1].to_ns = s->time_ns;
-        open[s->node] = 0;
-        if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER) continue;
-        ARRAY_ROOM(all, *count, capacity);
-        all[*count] = (struct leadership){s->time_ns, UINT64_MAX, s->term, s->node};
-        open[s->node] = ++*count;
-    }
-    return all;
-}
-
 /* Sets the result and returns false if the target has no leader or does not report it. */
 static bool has_leaders(const struct history *h, struct check_result *out) {
     bool peers = false;

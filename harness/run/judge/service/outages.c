@@ -2,7 +2,6 @@
  * and writes separately. */
 #include "harness/run/judge/service/internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 /* A gap in service counts as an outage only if clients sent this many requests during it. A broken connection can
@@ -93,18 +92,6 @@ void service_judge_reads_and_writes(const struct service_record *s, uint64_t wit
     free(periods);
 }
 
-struct node_names { /* a set of nodes as text, such as "n1 n2 n5" */
-    char text[4 * RUN_NODES_MAX + 1];
-};
-static struct node_names node_list(uint32_t set) {
-    struct node_names names = {""};
-    size_t size = 0;
-    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
-        if (has_node(set, node))
-            size += (size_t)snprintf(names.text + size, sizeof names.text - size, "%sn%u", size ? " " : "", node + 1u);
-    return names;
-}
-
 static bool has_request_of_class(const struct service_record *s, uint8_t class) {
     for (size_t i = 0; i < s->requests_count; i++)
         if (s->requests[i].class == class) return true;
@@ -126,7 +113,7 @@ void judge_majority_serves(const struct service_record *s, const struct service_
             search_period(s, &w, p->from_ns, p->to_ns);
             served += w.served && w.class == required_class;
             if (!w.outages) continue;
-            char *who = xformat("the healthy majority (%s)", node_list(p->healthy).text);
+            char *who = xformat("the healthy majority (%s)", node_names_of(p->healthy).text);
             report_outage(&w, who, out);
             free(who);
         }
@@ -166,7 +153,7 @@ void judge_minority_refuses(const struct service_record *s, const struct service
         asked += stays_in_minority(p, end, r->first_node, r->sent_ns);
         if (!r->ok || !stays_in_minority(p, end, r->last_node, r->ended_ns)) continue;
         service_result(out, VERDICT_INVALID, "n%u acknowledged a write at %.3f s, while its side (%s) was a minority",
-                       r->last_node + 1u, in_seconds(r->ended_ns), node_list(p->sides[r->last_node]).text);
+                       r->last_node + 1u, in_seconds(r->ended_ns), node_names_of(p->sides[r->last_node]).text);
         service_name_operation(out, r->op);
         break;
     }

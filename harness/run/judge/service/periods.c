@@ -5,28 +5,6 @@
 
 #include "history/members.h"
 
-struct fault_scope fault_scope_of(const struct fault_spec *spec) {
-    struct fault_scope scope = {.nodes = spec->nodes, .pauses = spec->kind == FAULT_PAUSE && !spec->program[0]};
-    scope.changes_members = spec->kind == FAULT_MEMBERS;
-    if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
-    if (spec->kind != FAULT_LINK) return scope;
-    memcpy(scope.links, spec->links, sizeof scope.links);
-    scope.cuts = (spec->link.cut || spec->link.hold) && !spec->filter[0] && !spec->message[0] && !spec->nth;
-    return scope;
-}
-
-void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[RUN_NODES_MAX]) {
-    uint32_t reach[RUN_NODES_MAX], all = (1u << nodes) - 1;
-    for (uint32_t i = 0; i < nodes; i++) reach[i] = (all & ~cut[i]) | 1u << i;
-    for (uint32_t via = 0; via < nodes; via++) /* the transitive closure */
-        for (uint32_t i = 0; i < nodes; i++)
-            if (reach[i] >> via & 1) reach[i] |= reach[via];
-    for (uint32_t i = 0; i < nodes; i++) {
-        sides[i] = 0;
-        for (uint32_t j = 0; j < nodes; j++) sides[i] |= (reach[i] >> j & reach[j] >> i & 1) << j;
-    }
-}
-
 /* Returns the mask of the endpoints that have a link to or from the node in `links`. */
 static uint32_t linked_peers(const uint32_t *links, uint32_t endpoints, uint32_t node) {
     uint32_t peers = links[node];

@@ -6,27 +6,18 @@
 
 #define FAILOVER_DEFAULT_NS (5 * NS_PER_S) /* used if the target file does not set `failover` */
 
-static const struct {
-    const char *name;
-    service_function *judge;
-} checks[SERVICE_KINDS] = {
-    [SERVICE_NEW_LEADER] = {"new_leader", judge_new_leader},
-    [SERVICE_STABLE_LEADER] = {"stable_leader", judge_stable_leader},
-    [SERVICE_MAJORITY_SERVES] = {"majority_serves", judge_majority_serves},
-    [SERVICE_MINORITY_REFUSES] = {"minority_refuses", judge_minority_refuses},
-    [SERVICE_LAG] = {"lag", judge_lag},
-    [SERVICE_CATCHES_UP] = {"catches_up", judge_catches_up},
-    [SERVICE_LATENCY] = {"latency", judge_latency},
-    [SERVICE_THROUGHPUT] = {"throughput", judge_throughput},
-    [SERVICE_SUCCESS] = {"success", judge_success},
-    [SERVICE_MESSAGES] = {"messages", judge_messages},
+static service_function *const judges[SERVICE_KINDS] = {
+    [SERVICE_NEW_LEADER] = judge_new_leader,
+    [SERVICE_STABLE_LEADER] = judge_stable_leader,
+    [SERVICE_MAJORITY_SERVES] = judge_majority_serves,
+    [SERVICE_MINORITY_REFUSES] = judge_minority_refuses,
+    [SERVICE_LAG] = judge_lag,
+    [SERVICE_CATCHES_UP] = judge_catches_up,
+    [SERVICE_LATENCY] = judge_latency,
+    [SERVICE_THROUGHPUT] = judge_throughput,
+    [SERVICE_SUCCESS] = judge_success,
+    [SERVICE_MESSAGES] = judge_messages,
 };
-
-const char *const service_when_names[WHEN_COUNT] = {"always", "before", "during", "after"};
-
-const char *service_name(enum service_kind kind) {
-    return checks[kind].name;
-}
 
 void service_result(struct check_result *out, enum verdict verdict, const char *format, ...) {
     va_list arguments;
@@ -46,7 +37,7 @@ void service_name_operation(struct check_result *out, uint32_t op) {
 
 void service_judge(const struct service_record *s, const struct service_check *k, struct check_result *out) {
     struct service_check limited = *k;
-    *out = (struct check_result){.name = xstrdup(checks[k->kind].name)};
+    *out = (struct check_result){.name = xstrdup(service_name(k->kind))};
     if (k->optional && !s->failover_ns) {
         service_result(out, VERDICT_VALID, "not checked: it is optional, and the target file has no `failover`");
         return;
@@ -60,5 +51,5 @@ void service_judge(const struct service_record *s, const struct service_check *k
         limited.limit_ns = s->failover_ns ? s->failover_ns : FAILOVER_DEFAULT_NS;
         if (k->kind == SERVICE_MAJORITY_SERVES) limited.limit_ns += s->retry_ns;
     }
-    checks[k->kind].judge(s, &limited, out);
+    judges[k->kind](s, &limited, out);
 }

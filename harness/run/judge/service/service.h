@@ -5,18 +5,7 @@
  * each request, so they run at the end of a run and not on a history from a file. */
 #pragma once
 
-#include "checkers/checkers.h"
-#include "harness/worlds/world.h"
-#include "nemesis/fault.h"
-
-struct fault_scope {               /* the nodes and links that a fault affects */
-    uint32_t nodes;                /* mask of the affected nodes */
-    uint32_t links[ENDPOINTS_MAX]; /* for each sender, the mask of the affected receivers */
-    bool pauses;                   /* the nodes do not run */
-    bool cuts;                     /* the links drop or hold all traffic */
-    bool changes_members;          /* the nodes join, leave or get another role */
-};
-struct fault_scope fault_scope_of(const struct fault_spec *spec);
+#include "harness/script/script.h"
 
 /* A request is an operation, or one transaction of a recipe. */
 enum request_class { REQUEST_READ, REQUEST_WRITE, REQUEST_OTHER };
@@ -42,47 +31,9 @@ struct service_record { /* what a run observed */
     struct message_counts messages;
 };
 
-enum service_kind {
-    SERVICE_NEW_LEADER,
-    SERVICE_STABLE_LEADER,
-    SERVICE_MAJORITY_SERVES,
-    SERVICE_MINORITY_REFUSES,
-    SERVICE_LAG,
-    SERVICE_CATCHES_UP,
-    SERVICE_LATENCY,
-    SERVICE_THROUGHPUT,
-    SERVICE_SUCCESS,
-    SERVICE_MESSAGES,
-    SERVICE_KINDS
-};
-enum service_when { WHEN_ALWAYS, WHEN_BEFORE, WHEN_DURING, WHEN_AFTER, WHEN_COUNT };
-extern const char *const service_when_names[WHEN_COUNT];
-
-struct service_check {
-    enum service_kind kind;
-    bool optional;      /* skip the check if the target promises no failover time */
-    uint64_t limit_ns;  /* the scenario's `within` or `p99`; 0 derives the limit from the target's failover time */
-    uint32_t most;      /* the upper limit: elections for STABLE_LEADER, log entries for LAG */
-    uint32_t per_fault; /* STABLE_LEADER allows this many more elections for each fault */
-    double least;       /* the lower limit: operations a second for THROUGHPUT, share of requests for SUCCESS */
-    double per_op;      /* the upper limit for MESSAGES */
-    enum service_when when;
-};
-const char *service_name(enum service_kind kind);
 void service_judge(const struct service_record *s, const struct service_check *k, struct check_result *out);
 
 /* Makes the result of check_available invalid if reads alone, or writes alone, were not served in time.
  * check_available itself is satisfied by any kind of operation. */
 void service_judge_reads_and_writes(const struct service_record *s, uint64_t within_ns, bool during, uint32_t misses,
                                     struct check_result *available);
-
-/* Sets sides[n] to the mask of the nodes that node n reaches and that reach n, directly or through other nodes.
- * cut[n] is the mask of the nodes that receive nothing from n. */
-void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[RUN_NODES_MAX]);
-
-struct leadership {                /* a time in which a node reported that it was the leader */
-    uint64_t from_ns, to_ns, term; /* to_ns is UINT64_MAX if it led to the end */
-    uint8_t node;
-};
-/* Returns all leaderships in the history, sorted by from_ns. The caller frees the array. */
-struct leadership *leaderships_of(const struct history *h, size_t *count);

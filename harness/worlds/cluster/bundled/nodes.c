@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "harness/worlds/settings.h"
 #include "targets/node/catalogue.h"
 #include "targets/node/channel.h"
 
@@ -104,8 +105,17 @@ static void add_argument(struct arguments *a, const char *name, char *value) {
     a->items[a->count++] = value;
 }
 
-static char *format_milliseconds(uint64_t ns) {
-    return xformat("%lu", (ns + NS_PER_MS - 1) / NS_PER_MS);
+/* These convert a setting to the text of its option, for each unit in settings.def. */
+#define AS_NUMBER(value) xformat("%u", value)
+#define AS_MILLISECONDS(ns) xformat("%lu", ((ns) + NS_PER_MS - 1) / NS_PER_MS)
+#define AS_READ_MODE(mode) xstrdup(read_mode_names[mode])
+
+/* The default of message_bytes suits only the simulator, so a node keeps its own. */
+static void add_settings(const struct world_config *w, struct arguments *a) {
+#define NODE_OPTION(constant, member, unit, standard, name, ...)                                                       \
+    if (SETTING_##constant != SETTING_MESSAGE_BYTES || w->message_bytes_given)                                         \
+        add_argument(a, "--" name, AS_##unit(w->member));
+#include "harness/worlds/settings.def"
 }
 
 static void add_identity(const struct cluster *c, uint8_t node, struct arguments *a) {
@@ -132,12 +142,7 @@ static void make_arguments(const struct cluster *c, const struct wire_node *n, s
     add_argument(a, "--data", xstrdup(places[n->id].folder));
     add_argument(a, "--protocol", xstrdup(node_target(c, n->id)->variant));
     if (*w->mutant) add_argument(a, "--mutant", xstrdup(w->mutant));
-    add_argument(a, "--election-timeout", format_milliseconds(w->election_timeout_ns));
-    add_argument(a, "--heartbeat", format_milliseconds(w->heartbeat_ns));
-    add_argument(a, "--reads", xstrdup(read_mode_names[w->reads]));
-    add_argument(a, "--clock-drift-ppm", xformat("%u", w->clock_drift_ppm_max));
-    add_argument(a, "--snapshot-entries", xformat("%u", w->snapshot_entries));
-    if (w->message_bytes_given) add_argument(a, "--message-bytes", xformat("%u", w->message_bytes));
+    add_settings(w, a);
     add_argument(a, "--seed", xformat("%lu", hash_mix(w->seed, n->id) >> 1));
     add_argument(a, "--control", xstrdup("3"));
     /* The recording is stored beside the log, not on the node's disk, so that a power loss cannot delete it. */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "harness/run/run_internal.h"
+#include "harness/run/internal.h"
 #include "tests/harness/run/fake_world.h"
 
 static const char *target = "raft";

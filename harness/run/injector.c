@@ -1,0 +1,266 @@
+/* Injects the faults that the nemeses ask for. It leaves out those that the options skip and those that no correct
+ * system could survive, records the others in the history and the journal, and keeps track of what follows from them:
+ * dead nodes, the sides of a partition, and exits that a fault explains. */
+#include "harness/run/internal.h"
+
+#define TRANSFER_TIMEOUT_NS (2 * NS_PER_S) /* a transfer must take effect within this time plus an election timeout */
+#define EXIT_GRACE_NS (5 * NS_PER_S) /* a node may take this long to notice a fault that has ended, and to shut down */
+
+struct injected_fault {
+    uint32_t world_id; /* 0 if the fault is only recorded */
+    uint32_t record;   /* index in the history's faults */
+    size_t event;      /* index in the journal */
+    uint32_t crashed;  /* the nodes that it kills or powers off */
+};
+
+struct exit_cause {
+    uint32_t record; /* index in the history's faults */
+    /* Each mask holds the nodes whose exit the fault explains in one period: */
+    uint32_t during;   /* during the fault and for EXIT_GRACE_NS after it */
+    uint32_t starting; /* while the node restarts at any later time, because its files may be damaged */
+    uint32_t always;   /* at any later time, because the node may read bad data */
+};
+
+static bool is_crash(const struct fault_spec *spec) {
+    return spec->kind == FAULT_KILL || spec->kind == FAULT_POWER;
+}
+
+/* Appends an event to the journal, if there is a journal, and returns the event's index. */
+static size_t add_to_journal(struct injector *in, const struct fault_spec *spec, struct awaited_moment moment) {
+    struct journal *j = in->options->journal;
+    if (!j) return 0;
+    ARRAY_ROOM(j->events, j->count, j->capacity);
+    struct journal_event *e = &j->events[j->count];
+    *e = (struct journal_event){*spec, spec->kind == FAULT_KINDS, world_now_ns(in->base.world), UINT64_MAX};
+    if (moment.name) {
+        snprintf(e->moment, sizeof e->moment, "%s", moment.name);
+        e->moment_node = moment.node;
+        e->waited_ns = e->at_ns - moment.since_ns;
+        e->at_ns = moment.since_ns;
+    }
+    return j->count++;
+}
+
+static void describe_fault(struct fault_record *f, const struct fault_spec *spec, const struct fault_scope *scope) {
+    _Static_assert(sizeof f->links == sizeof scope->links, "a record has room for all links");
+    struct buffer text = {0};
+    f->nodes = scope->nodes;
+    memcpy(f->links, scope->links, sizeof f->links);
+    fault_parameters_print(spec, &text);
+    size_t room = sizeof f->parameters - sizeof "...";
+    if (text.size)
+        snprintf(f->parameters, sizeof f->parameters, "%.*s%s", (int)room, text.data, text.size > room ? "..." : "");
+    buffer_free(&text);
+}
+
+/* A transfer, and a fault that was left out, have no scope. */
+static uint32_t add_to_history(struct injector *in, const struct fault_request *r, bool has_scope) {
+    struct script_cluster *c = &in->base;
+    uint32_t record = history_fault_start(c->history, world_now_ns(c->world), r->name, r->detail, r->colour);
+    ARRAY_ROOM(c->scopes, record, in->scopes_capacity);
+    c->scopes[record] = has_scope ? fault_scope_of(&r->spec) : (struct fault_scope){0};
+    if (has_scope && c->history->keeps_tries) describe_fault(&c->history->faults[record], &r->spec, &c->scopes[record]);
+    return record;
+}
+
+/* A correct node may stop rather than work with a bad disk, a wrong clock or corrupted data. It must survive
+ * partitions, lost messages, pauses and the crashes of other nodes. */
+static void add_exit_cause(struct injector *in, const struct fault_spec *spec, uint32_t record) {
+    struct exit_cause cause = {.record = record};
+    if (spec->kind == FAULT_DISK) cause.during = spec->nodes;
+    if (spec->kind == FAULT_CLOCK) cause.during = UINT32_MAX; /* any node may conclude that its own clock is wrong */
+    if (spec->kind == FAULT_DISK || spec->kind == FAULT_KILL || spec->kind == FAULT_POWER) cause.starting = spec->nodes;
+    if (spec->crash.flip || spec->crash.restore || spec->disk.read_rot_ppm || spec->disk.sync_lie_ppm)
+        cause.always = spec->nodes;
+    if (spec->corrupt_regardless) cause.always = UINT32_MAX;
+    if (!(cause.during | cause.starting | cause.always)) return;
+    ARRAY_ROOM(in->exit_causes, in->exit_causes_count, in->exit_causes_capacity);
+    in->exit_causes[in->exit_causes_count++] = cause;
+}
+
+static void update_partition_sides(struct injector *in) {
+    struct world *w = in->base.world;
+    uint32_t nodes = in->config->nodes, cut[RUN_NODES_MAX] = {0}, sides[RUN_NODES_MAX];
+    if (!in->config->clients_stay_on_side && !in->base.membership) return;
+    for (size_t i = 0; i < in->active_count; i++) {
+        const struct fault_scope *scope = &in->base.scopes[in->active[i].record];
+        for (uint32_t node = 0; node < nodes && scope->cuts; node++) cut[node] |= scope->links[node];
+    }
+    if (in->base.membership) membership_set_cuts(in->base.membership, cut);
+    if (!in->config->clients_stay_on_side) return;
+    EACH_PLACE(node, w->non_members) cut[node] = UINT32_MAX; /* they do not connect two sides */
+    sides_of(nodes, cut, sides);
+    for (uint32_t node = 0; node < nodes; node++)
+        w->other_sides[node] = w->non_members >> node & 1 ? 0 : ~sides[node] & ~w->non_members;
+}
+
+static void start_membership(struct injector *in) {
+    struct script_cluster *c = &in->base;
+    if (!c->membership && c->world->membership)
+        c->membership = membership_new(c->world, in->config->nodes, in->config->spares, MEMBERS_TAG);
+}
+
+/* A change is not among the active faults: it ends by itself, and cannot be lifted. */
+static int begin_change(struct injector *in, struct fault_request r, uint32_t *record, struct error *e) {
+    const struct change_condition *wanted = &r.spec.change;
+    char what[MEMBERS_TEXT_MAX];
+    if (wanted->via > in->config->nodes)
+        return error_set(e, "via: there is no node %u; nodes are numbered from 1 to %u", wanted->via,
+                         in->config->nodes);
+    start_membership(in);
+    if (!in->base.membership) return error_set(e, "this target has a fixed membership");
+    update_partition_sides(in);
+    if (!*r.detail) r.detail = change_text(wanted, what);
+    *record = add_to_history(in, &r, true);
+    add_to_journal(in, &r.spec, r.moment);
+    membership_begin(in->base.membership, wanted, *record);
+    return 0;
+}
+
+static bool is_skipped(const struct injector *in, enum fault_kind kind) {
+    const struct fault_choice *single = &in->options->leave_out;
+    return in->options->without >> kind & 1 ||
+           (single->has && single->has(single->ctx, in->base.history->faults_count));
+}
+
+/* With changes of the members, a scenario cannot know which nodes it may destroy. So this is not an error. */
+static bool would_destroy_quorum(const struct script_cluster *c, const struct fault_spec *spec, const char *name) {
+    if (spec->kind != FAULT_KILL || !spec->kill.forever || !spec->nodes || !c->membership) return false;
+    if (membership_may_destroy(c->membership, spec->nodes)) return false;
+    world_no_effect(c->world, (uint8_t)__builtin_ctz(spec->nodes), name,
+                    "only a minority of the voters can be killed permanently");
+    return true;
+}
+
+/* Nodes that forget their state in a crash tolerate only a minority that is down or recovering. Takes the nodes beyond
+ * that out of a crash, and returns whether there were any. */
+static bool spare_majority(struct injector *in, struct fault_spec *spec) {
+    if (!in->forgets || !is_crash(spec)) return false;
+    uint32_t nodes = in->config->nodes, tolerated = (nodes - 1) / 2, failed = 0, wanted = spec->nodes;
+    for (uint8_t node = 0; node < nodes; node++) {
+        struct node_status status = in->base.world->ops->node_status(in->base.world, node);
+        if (!status.up || status.recovering) failed |= 1u << node;
+    }
+    for (size_t i = 0; i < in->active_count; i++) failed |= in->active[i].crashed; /* they may still be shutting down */
+    for (uint32_t i = 0; i < nodes; i++) {
+        uint32_t node = (i + in->spared.faults) % nodes; /* not always the same nodes */
+        if (!(wanted >> node & 1)) continue;
+        if (mask_count(failed | 1u << node) <= tolerated)
+            failed |= 1u << node;
+        else
+            spec->nodes &= ~(1u << node);
+    }
+    in->spared.faults += spec->nodes != wanted;
+    in->spared.too_wide |= mask_count(wanted) > tolerated;
+    return spec->nodes != wanted;
+}
+
+static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affected) {
+    struct injector *in = (struct injector *)c;
+    size_t at = 0;
+    while (at < in->active_count && in->active[at].record != record) at++;
+    if (at == in->active_count) return false;
+    struct injected_fault fault = in->active[at];
+    memmove(&in->active[at], &in->active[at + 1], (--in->active_count - at) * sizeof *in->active);
+    struct fault_evidence evidence = {0};
+    if (fault.world_id) evidence = c->world->ops->fault_end(c->world, fault.world_id);
+    if (in->options->journal && fault.world_id && !in->healed) {
+        struct journal_event *event = &in->options->journal->events[fault.event];
+        event->lasts_ns = world_now_ns(c->world) - event->at_ns - event->waited_ns;
+    }
+    history_fault_end(c->history, record, world_now_ns(c->world), evidence.affected, evidence.offered);
+    update_partition_sides(in);
+    *affected = evidence.affected;
+    return true;
+}
+
+static void track_effects(struct injector *in, const struct fault_request *r, struct injected_fault *fault) {
+    const struct fault_spec *spec = &r->spec;
+    struct world *w = in->base.world;
+    uint64_t delay_ns = spec->link.delay_ns + spec->disk.sync_stall_ns + spec->disk.io_delay_ns;
+    fault->event = add_to_journal(in, spec, r->moment);
+    fault->crashed = is_crash(spec) ? spec->nodes : 0;
+    add_exit_cause(in, spec, fault->record);
+    if (delay_ns > in->longest_delay_ns) in->longest_delay_ns = delay_ns;
+    if (spec->kind == FAULT_KILL && spec->kill.forever) w->dead |= spec->nodes & ~w->vacant;
+    if (spec->crash.restore_from) w->restores++;
+}
+
+static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_t *record, struct error *e) {
+    struct injector *in = (struct injector *)c;
+    bool skipped = is_skipped(in, r.spec.kind), spared = !skipped && spare_majority(in, &r.spec);
+    bool left_out = skipped || (spared && !r.spec.nodes) || would_destroy_quorum(c, &r.spec, r.name);
+    if (r.spec.kind == FAULT_MEMBERS && !left_out) return begin_change(in, r, record, e);
+    struct injected_fault fault = {0};
+    if (!left_out && !(fault.world_id = c->world->ops->fault_begin(c->world, &r.spec, e))) return -1;
+    struct node_names hit = node_names_of(spared ? r.spec.nodes : 0);
+    if (spared) r.detail = r.spec.nodes ? hit.text : "no node";
+    *record = fault.record = add_to_history(in, &r, !left_out);
+    if (!left_out) track_effects(in, &r, &fault);
+    ARRAY_ROOM(in->active, in->active_count, in->active_capacity);
+    in->active[in->active_count++] = fault;
+    update_partition_sides(in);
+    if (r.spec.kind == FAULT_MEMBERS) end_fault(c, *record, &(uint64_t){0});
+    return 0;
+}
+
+static bool transfer_leadership(struct script_cluster *c, uint8_t to, bool is_fault, struct awaited_moment moment) {
+    struct injector *in = (struct injector *)c;
+    struct world *w = c->world;
+    uint8_t from = w->ops->leader(w);
+    if (!w->ops->transfer || !w->ops->transfer(w, to)) return false;
+    add_to_journal(in, &(struct fault_spec){.kind = FAULT_KINDS, .nodes = 1u << to}, moment);
+    if (is_fault && from != to)
+        in->transfer =
+            (struct transfer){from, to, world_now_ns(w) + TRANSFER_TIMEOUT_NS + in->config->election_timeout_ns};
+    return true;
+}
+
+void injector_watch_transfer(struct injector *in) {
+    struct world *w = in->base.world;
+    char detail[16];
+    if (!in->transfer.until_ns) return;
+    if (world_now_ns(w) > in->transfer.until_ns || in->healed || w->ops->leader(w) != in->transfer.to) return;
+    in->transfer.until_ns = 0;
+    snprintf(detail, sizeof detail, "n%u -> n%u", in->transfer.from + 1u, in->transfer.to + 1u);
+    struct fault_request r = {.name = "transfer", .detail = detail, .colour = FAULT_COLOUR_DEFAULT};
+    uint32_t record = add_to_history(in, &r, false);
+    history_fault_end(in->base.history, record, world_now_ns(w), 1, 1);
+}
+
+void injector_start(struct injector *in, const struct run_options *o, const struct scenario *k, struct world *w,
+                    struct history *h) {
+    *in = (struct injector){.base = {w, h, .begin = begin_fault, .end = end_fault, .transfer = transfer_leadership},
+                            .options = o,
+                            .config = &k->world};
+    in->base.skips_changes = o->leave_out.has || o->without >> FAULT_MEMBERS & 1;
+    w->restores = 0;
+    memset(w->other_sides, 0, sizeof w->other_sides);
+    if (k->world.spares || k->needs >> FAULT_MEMBERS & 1) start_membership(in);
+}
+
+void injector_heal(struct injector *in) {
+    in->healed = true;
+    while (in->active_count) end_fault(&in->base, in->active[in->active_count - 1].record, &(uint64_t){0});
+    if (in->base.membership) membership_heal(in->base.membership);
+}
+
+const char *injector_explain_exit(const struct injector *in, const struct node_exit *x) {
+    for (size_t i = in->exit_causes_count; i-- > 0;) {
+        const struct exit_cause *cause = &in->exit_causes[i];
+        const struct fault_record *f = &in->base.history->faults[cause->record];
+        if (x->time_ns < f->start_ns) continue;
+        bool during = x->time_ns <= f->end_ns || x->time_ns - f->end_ns <= EXIT_GRACE_NS;
+        uint32_t nodes = cause->always | (during ? cause->during : 0) | (x->starting ? cause->starting : 0);
+        if (nodes >> x->node & 1) return history_text(in->base.history, f->name);
+    }
+    return NULL;
+}
+
+void injector_free(struct injector *in) {
+    membership_free(in->base.membership);
+    free(in->base.scopes);
+    free(in->active);
+    free(in->exit_causes);
+    *in = (struct injector){0};
+}

@@ -1,0 +1,257 @@
+/* Private to harness/run: the state of a runner, and the functions that the files of this directory share. */
+#pragma once
+
+#include "harness/run/judge/service/service.h"
+#include "harness/run/run.h"
+#include "harness/worlds/members/membership.h"
+
+#define CLIENTS_MAX 4096u
+
+enum halt {
+    HALT_NONE,
+    HALT_DONE,        /* the generator is exhausted and all clients are idle */
+    HALT_VIOLATION,   /* an invariant failed */
+    HALT_INTERRUPTED, /* the user interrupted the run twice */
+    HALT_STANDSTILL,  /* simulated time no longer advances, or a host is lost */
+    HALT_SCRIPT,      /* the scenario raised an error; runner.failure holds the message */
+    HALT_BROKEN,      /* harrow or the world failed; runner.failure holds the message */
+};
+
+struct world_maker { /* creates worlds; tests substitute their own */
+    struct world *(*make)(const struct world_config *c, struct world_caller caller, struct error *e);
+    int (*reset)(struct world *w, const struct world_config *c, struct error *e);
+};
+
+struct recovery { /* how the cluster recovered after the faults */
+    bool tried, recovered;
+    bool dead;          /* recovery failed because a node exited by itself and stays down */
+    bool diverged;      /* two nodes applied the same entries and have different states; waiting does not help */
+    uint64_t healed_ns; /* when every fault had ended */
+    uint64_t from_ns, until_ns;  /* from healing (or a failed request) until success or giving up */
+    uint64_t allowed_ns;         /* the limit for until_ns - from_ns, excluding time in which harrow was late */
+    char problem[640];           /* why the cluster does not count as recovered */
+    size_t problem_summary_size; /* how many bytes of `problem` are copied to run_result.cause */
+    char undecided[400];         /* why the probes could not decide, or "" */
+    bool probe_failed;           /* a probe failed; loop.probe holds its last attempt */
+    uint32_t probed;             /* how many kinds of request were served again */
+    uint32_t digests;            /* how many nodes had the same digest */
+    bool some_nodes;             /* some kinds of request were not tried through every node */
+    char not_probed[128];        /* the names of the kinds of request that were not probed */
+    struct {
+        struct membership_state state; /* after harrow has waited for the changes to settle */
+        uint64_t from_ns, until_ns;    /* how long it waited without progress */
+    } members;
+};
+
+struct request_kind {
+    uint16_t f;
+    uint32_t step; /* intern id of the name of a transaction's step, or NO_STRING */
+    enum request_class class;
+    /* The next four fields describe the example that the probes repeat: the latest served request of this kind, or the
+     * latest request if none was served. For a step, `argument` is the whole step. */
+    bool served;
+    uint32_t key;
+    struct value argument;
+    uint64_t ended_ns;
+    uint32_t first_txn; /* the first txn operation with this step; UINT32_MAX if only recipes use the step */
+};
+
+struct requests {
+    struct request *log;
+    size_t count, capacity;
+    struct open_request {
+        struct world_op op;
+        size_t index; /* the request's index in `log` */
+    } * open;         /* each client's request in progress */
+    struct request_kind *kinds;
+    size_t kinds_count, kinds_capacity;
+    uint32_t functions;                  /* mask of the known operations that were sent */
+    uint32_t serving[REQUEST_OTHER + 1]; /* for each class, the mask of nodes that served before the first fault */
+};
+
+struct terms {            /* the leaders that third-party nodes reported */
+    struct map64 leaders; /* the node for each term */
+    uint64_t count;
+    char conflict[128]; /* describes the first term with two leaders, or "" */
+};
+
+struct observations { /* what the checks need besides the history */
+    struct requests requests;
+    struct terms terms;
+    struct node_exit *exits;
+    size_t exits_count, exits_capacity;
+    uint8_t *error_kinds; /* the enum error_kind of each operation */
+    size_t error_kinds_capacity;
+    char *no_effect; /* the first reason why a fault had no effect, or NULL */
+    uint64_t next_sample_ns;
+    struct sample roles[RUN_NODES_MAX];
+    struct world_counters counted_before, counters; /* the totals at the end of the warm-up; the increase since then */
+    struct {
+        uint64_t time_ns, events, trace_hash;
+        struct message_counts messages;
+    } final; /* the world's state after the final reads, before the probes */
+};
+
+struct loop_client {
+    struct generator *recipe; /* the generator that runs its operation in steps, or NULL */
+    uint32_t paused;          /* the operation that is paused between two steps */
+    /* When its program last started in the main phase. During the start, the client is busy and the end UINT64_MAX. */
+    uint64_t starting_ns, started_ns;
+};
+
+struct loop {
+    uint32_t clients, clients_free;
+    uint8_t *busy; /* this array and the next two have an element for each client */
+    uint32_t *process;
+    struct loop_client *client;
+    struct generator *generator; /* the source of new operations; NULL: none are started */
+    bool generator_done, final_phase;
+    bool branched;                  /* options->branch_seed is in use */
+    bool probing;                   /* a probe is in progress, and no other request is */
+    struct completion probe;        /* how the last probe ended */
+    bool issue_pending;             /* a wake-up for the current instant is pending */
+    uint64_t until_ns;              /* no operation starts from this time on */
+    uint64_t timer_ns;              /* the earliest pending wake-up, or UINT64_MAX */
+    uint64_t stuck_ns, stuck_count; /* counts wake-ups at one instant, to detect an endless loop */
+    uint64_t wall_tick_ns;          /* when the periodic work was last done */
+};
+
+struct injector {
+    struct script_cluster base; /* must be first */
+    const struct run_options *options;
+    const struct world_config *config;
+    bool forgets; /* as in struct target */
+    bool healed;
+    struct injected_fault *active;
+    size_t active_count, active_capacity, scopes_capacity;
+    struct exit_cause *exit_causes; /* the faults so far that can explain an exit */
+    size_t exit_causes_count, exit_causes_capacity;
+    uint64_t longest_delay_ns; /* the longest delay of a link or disk among the faults so far */
+    struct spared_nodes {      /* of a target that forgets its state, and tolerates crashes of only a minority */
+        uint32_t faults;       /* the crashes that left out some of their nodes */
+        bool too_wide;         /* one of them alone asked for more than a minority */
+    } spared;
+    struct transfer {
+        uint8_t from, to;
+        uint64_t until_ns; /* when to stop waiting for the new leader; 0 if no transfer is pending */
+    } transfer;
+};
+
+struct recording {        /* the run in the run database */
+    struct run_info info; /* its row; info.run is NULL when nothing is stored */
+    struct error failure; /* why storing failed; empty if it did not */
+    uint64_t wall_start_ns, wall_stored_ns;
+};
+
+struct runner {
+    const struct world_maker *maker;
+    bool maker_is_fixed; /* a test has set `maker` */
+    struct world *world;
+    struct history *history;
+
+    /* The other members describe the current run. */
+    const struct run_options *options;
+    const struct target *target;
+    struct script *script; /* NULL only in tests of the loop */
+    const struct scenario *scenario;
+    char *folder;            /* the directory for the nodes' files, or NULL */
+    uint64_t time_ns;        /* the planned length of the main phase */
+    uint64_t warmup_ns;      /* UINT64_MAX while the start lasts */
+    uint64_t main_end_ns;    /* when the main phase actually ended */
+    uint64_t interrupted_ns; /* when the user interrupted the run, or 0 */
+    enum halt halt;
+    struct error failure;
+
+    struct loop loop;
+    struct injector injector;
+    struct observations seen;
+    struct recovery recovery;
+    struct recording record;
+};
+
+static inline double seconds(uint64_t ns) {
+    return (double)ns / 1e9;
+}
+
+static inline uint64_t now_ns(const struct runner *r) {
+    return world_now_ns(r->world);
+}
+
+static inline struct membership *runner_membership(const struct runner *r) {
+    return r->injector.base.membership;
+}
+
+/* Returns the mask of the places that the checks leave out: dead nodes, and what is not a member. */
+static inline uint32_t absent_nodes(const struct runner *r) {
+    return r->world->dead | r->world->non_members;
+}
+
+/* Returns the length of a node's message without its trailing details, such as values or the end of the log. */
+static inline size_t node_message_summary_size(const char *message) {
+    return strcspn(message, "(;");
+}
+
+struct runner *runner_new_with_maker(const struct world_maker *maker);
+bool runner_stopped(const struct runner *r); /* whether the run has halted for a reason other than HALT_DONE */
+
+struct world_caller loop_caller(struct runner *r);
+void loop_reset(struct runner *r, uint32_t clients);
+void loop_free(struct loop *l);
+/* Runs the world until until_ns and starts the operations of `g`, which may be NULL. Returns early with HALT_DONE when
+ * no operation is open and the generator is exhausted, or is NULL and `drain` is set. */
+void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool drain);
+/* Runs one request without recording it, and leaves its completion in r->loop.probe. Every client must be idle. */
+void loop_probe(struct runner *r, struct world_op op);
+/* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
+ * or counter, and all copies must converge. */
+bool is_for_one_node(const struct runner *r, uint32_t key);
+/* Returns -1 with e set if the target does not support the operation. */
+int loop_check_function(const struct runner *r, uint16_t f, struct error *e);
+
+#define MEMBERS_TAG (SCRIPT_TAG | UINT64_C(1) << 61) /* a wake-up for membership_step */
+void injector_start(struct injector *in, const struct run_options *o, const struct scenario *k, struct world *w,
+                    struct history *h);
+/* Records a requested transfer of leadership as a fault once the new leader is in place. Must be called regularly. */
+void injector_watch_transfer(struct injector *in);
+void injector_heal(struct injector *in); /* ends all active faults; may be called more than once */
+/* Returns the name of a fault that explains the exit of a node, or NULL. */
+const char *injector_explain_exit(const struct injector *in, const struct node_exit *x);
+void injector_free(struct injector *in);
+
+/* Runs all phases up to the probes. The outcome is in r->halt, r->recovery and the history. */
+void phases_run(struct runner *r);
+void run_all_probes(struct runner *r);
+void trace_invocation(const struct runner *r, uint32_t op, uint32_t client);
+void sample_nodes(struct runner *r);
+
+void members_settle(struct runner *r);
+/* Whether the node had been removed at that time, or its removal was under way. */
+bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_ns);
+void recovery_await(struct runner *r);
+void recovery_await_again(struct runner *r); /* for the members that changed after the first recovery */
+bool recovery_timed_out(const struct runner *r, uint64_t from_ns); /* whether the time to recover has passed */
+void digests_compare(struct runner *r); /* waits for equal digests, and records the outcome in r->recovery */
+/* The first function sets v->problem. The second appends details that run_result.cause omits. Both return false. */
+bool recovery_set_problem(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);
+bool recovery_add_detail(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Records that a seemingly healthy cluster has not served since from_ns. If a node is dead, reports that instead. */
+void recovery_fail(struct runner *r, uint64_t from_ns);
+
+void observations_reset(struct observations *o, uint32_t clients);
+void observations_free(struct observations *o);
+void terms_observe(struct runner *r, uint8_t node, uint64_t term); /* the node has led this term, unless it is 0 */
+void exits_record(void *runner, const struct node_exit *x);
+void requests_sent(struct runner *r, uint32_t client, const struct world_op *op, uint8_t node);
+void requests_ended(struct runner *r, const struct completion *c);
+/* Returns true if the request succeeded, or the system answered that a comparison did not match. */
+bool request_was_served(const struct completion *c);
+bool operation_was_served(const struct runner *r, uint32_t op);
+bool operation_is_read(const struct history *h, uint32_t op); /* true for a read or a transaction of only reads */
+
+void result_summarize(const struct runner *r, struct run_result *out); /* fills in the counts and times */
+
+/* The record_* functions never abort the run; r->record.failure says what could not be stored. */
+void record_begin(struct runner *r); /* does nothing if called again */
+void record_progress(struct runner *r);
+void record_finish(struct runner *r, struct run_result *out);
+void record_failed(struct runner *r, const char *detail); /* stores a run that an error ended without a verdict */

@@ -1,0 +1,162 @@
+/* Takes every field of every fault, and every setting, through a written plan and back. The tables drive the tests, so
+ * they cover a new row too. */
+/* Tier: check */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "harness/search/internal.h"
+#include "tests/harness/script/script_support.h"
+
+static struct plan_origin origin = {.options = {.target = "raft"}, .check = ""};
+
+static int load_origin(void **state) {
+    origin.script = load_text("", NULL, NULL);
+    origin.scenario = script_scenario(origin.script);
+    return 0;
+}
+
+static int free_origin(void **state) {
+    script_free(origin.script);
+    return 0;
+}
+
+static struct plan empty_plan(void) {
+    return (struct plan){&origin, .time_ns = NS_PER_S, .world = origin.scenario->world, .has_timeline = true,
+                         .has_ops = true};
+}
+
+/* Leaves the written scenario in `text`. */
+static struct script *write_and_load(const struct plan *p, struct buffer *text) {
+    struct error e;
+    struct script *s = script_load("plan.lua", plan_write(p, text).scenario_text, NULL, &e);
+    if (!s) fail_msg("%s, for:\n%s", e.text, text->data);
+    return s;
+}
+
+static struct fault_spec requested;
+
+static int keep_request(struct script_cluster *c, struct fault_request r, uint32_t *fault, struct error *e) {
+    requested = r.spec;
+    *fault = 0;
+    return 0;
+}
+
+static void set_example(const struct fault_field *row, struct fault_spec *spec) {
+    switch (row->unit) {
+    case FAULT_TEXT: strcpy((char *)spec + row->offset, "a \"b\" \\"); break;
+    case FAULT_SWITCH:
+    case FAULT_MOMENT: fault_field_set(row, spec, 1); break;
+    case FAULT_SHARE: fault_field_set(row, spec, 123457); break;
+    case FAULT_SECONDS: fault_field_set(row, spec, (int64_t)(row->high * 1e9) - 1); break;
+    case FAULT_OFFSET: fault_field_set(row, spec, (int64_t)(row->low * 1e9) + 1); break;
+    case FAULT_DRIFT: fault_field_set(row, spec, (int64_t)row->low); break;
+    case FAULT_NODES: fault_field_set(row, spec, 1u << 0 | 1u << 3); break;
+    case FAULT_COUNT:
+    case FAULT_BYTES: fault_field_set(row, spec, (int64_t)row->high); break;
+    }
+}
+
+static void expect_field_survives(const struct fault_field *row, enum fault_kind kind) {
+    struct journal_event event = {{kind}, .lasts_ns = UINT64_MAX};
+    if (kind == FAULT_LINK) event.spec.links[1] = 1u << 2;
+    if (kind != FAULT_LINK && kind != FAULT_MEMBERS) event.spec.nodes = 1u << 1;
+    set_example(row, &event.spec);
+    struct plan p = empty_plan();
+    p.events = &event;
+    p.events_count = 1;
+    struct buffer text = {0};
+    struct error e;
+    struct script *s = write_and_load(&p, &text);
+    struct quiet_world *w = quiet_world_new(p.world.nodes);
+    struct script_cluster cluster = {&w->base, history_new(), .begin = keep_request};
+    requested = (struct fault_spec){FAULT_KINDS};
+    if (script_start(s, &cluster, &e) || quiet_world_run(w, s, NS_PER_S, &e)) fail_msg("%s", e.text);
+    assert_int_equal(requested.kind, kind);
+    assert_int_equal(requested.nodes, event.spec.nodes);
+    assert_memory_equal(requested.links, event.spec.links, sizeof requested.links);
+    size_t size = row->unit == FAULT_TEXT ? (size_t)row->high : row->size;
+    if (memcmp((char *)&requested + row->offset, (char *)&event.spec + row->offset, size) != 0)
+        fail_msg("the field %s has changed in:\n%s", row->name, text.data);
+    script_free(s);
+    history_free(cluster.history);
+    quiet_world_free(w);
+    buffer_free(&text);
+}
+
+static void every_field_of_every_fault_survives_a_timeline(void **state) {
+    EACH_FAULT_FIELD(row)
+        for (enum fault_kind kind = 0; kind < FAULT_KINDS; kind++)
+            if (row->kinds >> kind & 1) expect_field_survives(row, kind);
+}
+
+static void expect_world_survives(const struct plan *p) {
+    struct buffer text = {0};
+    struct script *s = write_and_load(p, &text);
+    const struct world_config *back = &script_scenario(s)->world;
+    EACH_SETTING(row)
+        if (setting_get(row, back) != setting_get(row, &p->world))
+            fail_msg("the setting %s has changed in:\n%s", row->name, text.data);
+    assert_int_equal(back->sync_max_ns, p->world.sync_max_ns);
+    assert_int_equal(back->clients_stay_on_side, p->world.clients_stay_on_side);
+    assert_int_equal(back->regions.count, p->world.regions.count);
+    assert_int_equal(back->regions.one_way_ns[0][1], p->world.regions.one_way_ns[0][1]);
+    assert_true(back->timeouts_given >= p->world.timeouts_given);
+    script_free(s);
+    buffer_free(&text);
+}
+
+/* Returns a value that is not the default, and that fits the defaults of the other settings. */
+static uint64_t example_value(const struct setting_row *row) {
+    uint64_t standard = setting_get(row, script_default_world());
+    switch (row->form) {
+    case FORM_SECONDS:
+    case FORM_SYNC:
+    case FORM_COST: return standard + 1;
+    case FORM_WRITEBACK: return 1234 * NS_PER_MS;
+    default: return (uint64_t)((double)standard == row->high ? row->low : row->high);
+    }
+}
+
+static void every_setting_survives_a_shrunk_scenario(void **state) {
+    EACH_SETTING(row) {
+        struct plan p = empty_plan();
+        if (!row->size) continue;
+        setting_set(row, &p.world, example_value(row));
+        assert_false(setting_is_default(row, &p.world));
+        expect_world_survives(&p);
+        setting_reset(row, &p.world);
+        assert_true(setting_is_default(row, &p.world));
+    }
+}
+
+static void settings_with_several_members_survive_too(void **state) {
+    static const char *const fields[] = {"cluster = { sync = { 0.0002, 0.5 } }",
+                                         "cluster = { heartbeat = 0.05 }",
+                                         "cluster = { costs = 'measured', read_cost = 0 }",
+                                         "client = { pinned = 'side' }",
+                                         "network = { latency = 0.0001, jitter = 0.0002 }",
+                                         "network = { regions = { names = { 'a', 'b' }, placement = { 1, 1, 2, 2, 2 }, "
+                                         "rtt = { { 0, 1 }, { 1, 0 } } } }"};
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        char *text = xformat("return { workload = register {}, %s }", fields[i]);
+        struct script *s = load_text(text, NULL, NULL);
+        struct plan p = empty_plan();
+        assert_non_null(s);
+        p.world = script_scenario(s)->world;
+        expect_world_survives(&p);
+        script_free(s);
+        free(text);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_field_of_every_fault_survives_a_timeline),
+        cmocka_unit_test(every_setting_survives_a_shrunk_scenario),
+        cmocka_unit_test(settings_with_several_members_survive_too),
+    };
+    return cmocka_run_group_tests(tests, load_origin, free_origin);
+}
