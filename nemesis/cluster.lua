@@ -233,9 +233,7 @@ function Cluster:pick(who)
   if type(who) == "string" then
     if self.size == 1 and (who == "follower" or who == "followers") then
       if changing then return self.nodes end -- it has shrunk, which is no mistake of the scenario
-      if not changing then core.fail("a cluster of one node has no " .. who) end
-      print("the cluster has no " .. who .. " now; harrow uses its only node instead")
-      who = "all"
+      core.fail("a cluster of one node has no " .. who)
     end
     who = rawget(selectors, who)(self)
   end

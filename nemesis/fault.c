@@ -8,18 +8,11 @@ const struct fault_kind_row fault_kinds[FAULT_KINDS] = {
 #include "nemesis/faults.def"
 };
 
+#define PLACE_OF(member, unit) offsetof(struct fault_spec, member), sizeof(FAULT_TYPE_##unit)
+
 const struct fault_field fault_fields[] = {
 #define FAULT_FIELD(kinds, member, name, unit, low, high, combination, needs, sentence)                                \
-    {kinds,                                                                                                            \
-     needs,                                                                                                            \
-     FAULT_##unit,                                                                                                     \
-     COMBINES_##combination,                                                                                           \
-     name,                                                                                                             \
-     sentence,                                                                                                         \
-     offsetof(struct fault_spec, member),                                                                              \
-     sizeof(FAULT_TYPE_##unit),                                                                                        \
-     low,                                                                                                              \
-     high},
+    {kinds, needs, FAULT_##unit, COMBINES_##combination, name, sentence, PLACE_OF(member, unit), low, high},
 #include "nemesis/faults.def"
 };
 const size_t fault_fields_count = sizeof fault_fields / sizeof *fault_fields;

@@ -75,7 +75,7 @@ struct terms {            /* the leaders that third-party nodes reported */
     char conflict[128]; /* describes the first term with two leaders, or "" */
 };
 
-struct observations { /* what the checks need besides the history */
+struct observed { /* what the checks need besides the history */
     struct requests requests;
     struct terms terms;
     struct node_exit *exits;
@@ -164,14 +164,10 @@ struct runner {
 
     struct loop loop;
     struct injector injector;
-    struct observations seen;
+    struct observed seen;
     struct recovery recovery;
     struct recording record;
 };
-
-static inline double seconds(uint64_t ns) {
-    return (double)ns / 1e9;
-}
 
 static inline uint64_t now_ns(const struct runner *r) {
     return world_now_ns(r->world);
@@ -179,6 +175,11 @@ static inline uint64_t now_ns(const struct runner *r) {
 
 static inline struct membership *runner_membership(const struct runner *r) {
     return r->injector.base.membership;
+}
+
+/* Returns how long a client waits for one node. */
+static inline uint64_t client_try_timeout_ns(const struct runner *r) {
+    return r->target->retries ? r->scenario->world.try_timeout_ns : r->scenario->world.op_timeout_ns;
 }
 
 /* Returns the mask of the places that the checks leave out: dead nodes, and what is not a member. */
@@ -220,16 +221,13 @@ void injector_free(struct injector *in);
 
 /* Runs all phases up to the probes. The outcome is in r->halt, r->recovery and the history. */
 void phases_run(struct runner *r);
-void run_all_probes(struct runner *r);
-void trace_invocation(const struct runner *r, uint32_t op, uint32_t client);
 void sample_nodes(struct runner *r);
 
 void members_settle(struct runner *r);
+uint64_t members_limit_ns(const struct runner *r); /* how long the members may make no progress after the faults */
 /* Whether the node had been removed at that time, or its removal was under way. */
 bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_ns);
 void recovery_await(struct runner *r);
-void recovery_await_again(struct runner *r); /* for the members that changed after the first recovery */
-bool recovery_timed_out(const struct runner *r, uint64_t from_ns); /* whether the time to recover has passed */
 void digests_compare(struct runner *r); /* waits for equal digests, and records the outcome in r->recovery */
 /* The first function sets v->problem. The second appends details that run_result.cause omits. Both return false. */
 bool recovery_set_problem(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -237,9 +235,8 @@ bool recovery_add_detail(struct recovery *v, const char *format, ...) PRINTF_LIK
 /* Records that a seemingly healthy cluster has not served since from_ns. If a node is dead, reports that instead. */
 void recovery_fail(struct runner *r, uint64_t from_ns);
 
-void observations_reset(struct observations *o, uint32_t clients);
-void observations_free(struct observations *o);
-void terms_observe(struct runner *r, uint8_t node, uint64_t term); /* the node has led this term, unless it is 0 */
+void observed_reset(struct observed *o, uint32_t clients);
+void observed_free(struct observed *o);
 void exits_record(void *runner, const struct node_exit *x);
 void requests_sent(struct runner *r, uint32_t client, const struct world_op *op, uint8_t node);
 void requests_ended(struct runner *r, const struct completion *c);

@@ -99,6 +99,19 @@ static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f
 
 static void end_operation(struct runner *r, const struct completion *c);
 
+static void trace_invocation(const struct runner *r, uint32_t op, uint32_t client) {
+    const struct history *h = r->history;
+    struct buffer line = {0};
+    buffer_printf(&line, "%12.6f  client %u: operation %u begins: %s %s ", (double)now_ns(r) / 1e9, client, op,
+                  history_function_name(h, h->f[op]), history_text(h, h->key[op]));
+    history_value_print(h, h->argument[op], &line);
+    for (size_t i = 0; i < line.size; i++)
+        if (line.data[i] < ' ') line.data[i] = '.';
+    buffer_append(&line, "", 1);
+    r->world->trace(r->world->trace_ctx, (char *)line.data);
+    buffer_free(&line);
+}
+
 static void stop_at_operation(const struct runner *r, uint32_t op, bool ends) {
     const struct stops *stops = r->options->stops;
     if (stops && stops->on_operation) stops->on_operation(stops->ctx, op, ends);
@@ -344,7 +357,7 @@ void loop_reset(struct runner *r, uint32_t clients) {
                             .stuck_ns = UINT64_MAX,
                             .wall_tick_ns = r->record.wall_start_ns};
     for (uint32_t i = 0; i < clients; i++) r->loop.process[i] = i;
-    observations_reset(&r->seen, clients);
+    observed_reset(&r->seen, clients);
     r->halt = HALT_NONE;
     r->failure.text[0] = 0;
 }

@@ -1,8 +1,11 @@
-/* Waits until the cluster is healthy after the faults, and records what is wrong if it is not. */
+/* Waits after the faults until the cluster is healthy, its members have settled and its digests are equal, and records
+ * what is wrong if that does not happen. */
 #include "harness/run/judge/judge.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+
+#include "history/members.h"
 
 #define SETTLE_DEFAULT_NS (10 * NS_PER_S)
 #define SETTLE_POLL_NS (100 * NS_PER_MS)
@@ -150,21 +153,14 @@ static uint64_t elapsed_on_time_ns(const struct runner *r, uint64_t from_ns, uin
     return to_ns - from_ns - late_ns;
 }
 
-bool recovery_timed_out(const struct runner *r, uint64_t from_ns) {
+/* Whether the time to recover has passed. */
+static bool recovery_timed_out(const struct runner *r, uint64_t from_ns) {
     uint64_t now = now_ns(r), after_ns = now - from_ns, allowed_ns = r->recovery.allowed_ns;
     return after_ns >= allowed_ns &&
            (after_ns >= SETTLE_LATE_FACTOR * allowed_ns || elapsed_on_time_ns(r, from_ns, now) >= allowed_ns);
 }
 
-void recovery_await(struct runner *r) {
-    struct recovery *v = &r->recovery;
-    v->tried = true;
-    v->healed_ns = now_ns(r);
-    v->allowed_ns = r->scenario->settle_ns ? r->scenario->settle_ns : SETTLE_DEFAULT_NS;
-    recovery_await_again(r);
-}
-
-void recovery_await_again(struct runner *r) {
+static void await_health(struct runner *r) {
     struct recovery *v = &r->recovery;
     v->recovered = false;
     v->from_ns = now_ns(r);
@@ -190,6 +186,14 @@ void recovery_await_again(struct runner *r) {
     }
 }
 
+void recovery_await(struct runner *r) {
+    struct recovery *v = &r->recovery;
+    v->tried = true;
+    v->healed_ns = now_ns(r);
+    v->allowed_ns = r->scenario->settle_ns ? r->scenario->settle_ns : SETTLE_DEFAULT_NS;
+    await_health(r);
+}
+
 void recovery_fail(struct runner *r, uint64_t from_ns) {
     struct recovery *v = &r->recovery;
     v->recovered = false;
@@ -198,4 +202,112 @@ void recovery_fail(struct runner *r, uint64_t from_ns) {
     v->allowed_ns = (v->until_ns - from_ns) / 2; /* excused if harrow fell behind for half of this interval */
     struct recovery now = *v;
     if (!is_healthy(r, &now, false) && now.dead) *v = now;
+}
+
+uint64_t members_limit_ns(const struct runner *r) {
+    return r->recovery.allowed_ns > CHANGE_TIMEOUT_NS ? r->recovery.allowed_ns : CHANGE_TIMEOUT_NS;
+}
+
+/* Waits until the members have settled, or have made no progress within the limit. */
+static void await_settled(struct runner *r, struct membership *m) {
+    uint64_t start_ns = now_ns(r), limit_ns = members_limit_ns(r);
+    while (!runner_stopped(r)) {
+        membership_step(m);
+        struct membership_state state = membership_state(m);
+        r->recovery.members.from_ns = state.progress_ns > start_ns ? state.progress_ns : start_ns;
+        r->recovery.members.until_ns = now_ns(r);
+        if (state.progress == MEMBERS_SETTLED || now_ns(r) - r->recovery.members.from_ns >= limit_ns) return;
+        if (now_ns(r) - start_ns >= NODES_MAX * limit_ns) return; /* the members never stop changing */
+        loop_run(r, NULL, now_ns(r) + SETTLE_POLL_NS, false);
+    }
+}
+
+void members_settle(struct runner *r) {
+    struct membership *m = runner_membership(r);
+    if (!m) return;
+    if (membership_state(m).changes && r->recovery.recovered) {
+        uint64_t healthy_ns = now_ns(r);
+        await_settled(r, m);
+        if (now_ns(r) > healthy_ns && !runner_stopped(r)) await_health(r);
+        if (!runner_stopped(r)) membership_step(m);
+    }
+    r->recovery.members.state = membership_state(m);
+    membership_stop(m);
+}
+
+static bool lists_node(const json_t *change, const char *field, uint8_t node) {
+    const json_t *list = json_object_get(change, field);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_integer_value(json_array_get(list, i)) == node + 1) return true;
+    return false;
+}
+
+bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_ns) {
+    const struct history *h = r->history;
+    json_t *changes = runner_membership(r) ? history_changes(h) : NULL;
+    bool removing = false;
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+        const struct fault_record *f = &h->faults[json_integer_at(change, "fault")];
+        if (f->start_ns > time_ns) break;
+        if (lists_node(change, "remove", node) && (f->affected || time_ns <= f->end_ns)) removing = true;
+        if (f->affected && (lists_node(change, "add", node) || lists_node(change, "learners", node))) removing = false;
+    }
+    json_decref(changes);
+    return removing;
+}
+
+static const char *kind_of(const struct runner *r, uint8_t node) {
+    return r->world->ops->node_status(r->world, node).kind;
+}
+
+/* Returns whether the nodes of each kind have the same digest.
+ * If not, says why in `problem` (they differ) or in `undecided`. */
+static bool digests_agree(const struct runner *r, struct recovery *v) {
+    struct node_digest all[RUN_NODES_MAX];
+    uint32_t compared = 0;
+    v->undecided[0] = 0;
+    for (uint8_t i = 0; i < r->scenario->world.nodes; i++) {
+        if (absent_nodes(r) >> i & 1) continue;
+        const struct node_digest *d = &all[i];
+        r->world->ops->digest(r->world, i, &all[i]);
+        if (d->state == DIGEST_MISSING)
+            snprintf(v->undecided, sizeof v->undecided, "n%u gave no digest of its state: %.300s", i + 1u, d->why.text);
+        if (d->state != DIGEST_KNOWN) continue;
+        for (uint8_t j = 0; j < i; j++) {
+            if (!(compared >> j & 1) || kind_of(r, j) != kind_of(r, i)) continue;
+            if (strcmp(all[j].version, d->version) != 0) {
+                snprintf(v->undecided, sizeof v->undecided,
+                         "the digests cannot be compared: n%u is at version %s, and n%u at %s", j + 1u, all[j].version,
+                         i + 1u, d->version);
+            } else if (all[j].hash != d->hash) {
+                v->undecided[0] = 0;
+                recovery_set_problem(v, "the states of n%u and n%u differ", j + 1u, i + 1u);
+                return recovery_add_detail(v, "%s%s; their digests are %s and %s", *d->version ? " at version " : "",
+                                           d->version, all[j].text, d->text);
+            }
+        }
+        compared |= 1u << i;
+    }
+    v->digests = v->undecided[0] ? 0 : (uint32_t)__builtin_popcount(compared);
+    return !v->undecided[0];
+}
+
+void digests_compare(struct runner *r) {
+    struct recovery *v = &r->recovery;
+    if (!r->target->has_digest || !r->options->invariants || !v->recovered || v->undecided[0]) return;
+    uint64_t from_ns = now_ns(r);
+    while (!digests_agree(r, v) && !runner_stopped(r)) {
+        if (!recovery_timed_out(r, from_ns)) {
+            loop_run(r, NULL, now_ns(r) + SETTLE_POLL_NS, false);
+            continue;
+        }
+        if (v->undecided[0]) return;
+        v->recovered = false;
+        v->diverged = true;
+        v->from_ns = from_ns;
+        v->until_ns = now_ns(r);
+        return;
+    }
+    if (runner_stopped(r)) snprintf(v->undecided, sizeof v->undecided, "the run ended before the digests were equal");
 }

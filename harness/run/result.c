@@ -1,4 +1,4 @@
-/* The result of a run: its counts, its JSON, and the command that runs it again. */
+/* The result of a run: its counts, the simulated kernel's findings, its JSON, and the command that repeats it. */
 #include "harness/run/internal.h"
 
 #include <stdio.h>
@@ -214,4 +214,66 @@ void run_result_free(struct run_result *r) {
     json_decref(r->hosts);
     json_decref(r->links);
     *r = (struct run_result){0};
+}
+
+static bool is_kind(const json_t *finding, enum finding_kind kind) {
+    return strcmp(json_text_at(finding, "kind"), history_finding_names[kind]) == 0;
+}
+
+json_t *findings_json(const struct history *h) {
+    json_t *array = json_array();
+    for (uint32_t i = 0; i < h->samples_count; i++) {
+        json_t *finding =
+            h->samples[i].kind == SAMPLE_FINDING ? json_loads(history_text(h, h->samples[i].text), 0, NULL) : NULL;
+        if (finding) json_array_append_new(array, finding);
+    }
+    return array;
+}
+
+const json_t *findings_first(const json_t *findings, enum finding_kind kind) {
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        if (is_kind(json_array_get(findings, i), kind)) return json_array_get(findings, i);
+    return NULL;
+}
+
+/* A finding of one run has a node and a time; one of many runs has seeds instead. */
+void finding_describe(const json_t *finding, struct buffer *out) {
+    json_int_t count = json_integer_at(finding, "count"), seeds = json_integer_at(finding, "seeds");
+    buffer_printf(out, "%s", json_text_at(finding, "program"));
+    if (!seeds) buffer_printf(out, " on %s at %.3f s", json_text_at(finding, "node"), json_number_at(finding, "time"));
+    buffer_printf(out, ": %s", json_text_at(finding, "what"));
+    if (seeds) buffer_printf(out, " (seed %lld", json_integer_at(finding, "seed"));
+    if (seeds > 1) buffer_printf(out, " and %lld more", seeds - 1);
+    if (seeds) buffer_printf(out, ")");
+    if (count > 1) buffer_printf(out, " (%lld times)", count);
+}
+
+/* Unsupported calls are harmless in most runs, so each program gets only one line for all of them. */
+static void print_unsupported(FILE *out, const json_t *findings) {
+    json_t *programs = json_object(), *finding, *calls;
+    const char *program;
+    size_t i;
+    json_array_foreach(findings, i, finding) {
+        if (!is_kind(finding, FINDING_UNSUPPORTED)) continue;
+        program = json_text_at(finding, "program");
+        const char *known = json_text_at(programs, program);
+        json_object_set_new(programs, program,
+                            json_sprintf("%s%s%s", known, *known ? ", " : "", json_text_at(finding, "what")));
+    }
+    json_object_foreach(programs, program, calls) {
+        fprintf(out, "    unsupported calls of %s: %s\n", program, json_string_value(calls));
+    }
+    json_decref(programs);
+}
+
+void findings_print(FILE *out, const json_t *findings) {
+    print_unsupported(out, findings);
+    for (size_t i = 0; i < json_array_size(findings); i++) {
+        const json_t *finding = json_array_get(findings, i);
+        struct buffer text = {0};
+        if (is_kind(finding, FINDING_UNSUPPORTED)) continue;
+        finding_describe(finding, &text);
+        fprintf(out, "    %s: %s\n", json_text_at(finding, "kind"), (char *)text.data);
+        buffer_free(&text);
+    }
 }

@@ -49,7 +49,7 @@ void runner_free(struct runner *r) {
     free_world(r);
     history_free(r->history);
     loop_free(&r->loop);
-    observations_free(&r->seen);
+    observed_free(&r->seen);
     free(r->folder);
     free(r);
 }

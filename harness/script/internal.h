@@ -6,7 +6,7 @@
  *   runtime/   nemeses and generators during a run
  *   loader/    turns the table that a scenario returns into struct scenario
  *
- * script.c and modules.c connect these parts. They load a scenario file and the Lua library. */
+ * script.c connects these parts. It loads a scenario file and the Lua library. */
 #pragma once
 
 #include "harness/script/script.h"
@@ -135,10 +135,8 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
 /* Runs the script's text and pushes its first result. If the text returns nothing, pushes nil and returns false. */
 bool script_run_file(lua_State *L);
 
-void modules_open(lua_State *L);                   /* adds the globals of the preloaded modules to the top table */
 bool modules_find(lua_State *L, const char *name); /* pushes a global of a module that is loaded on demand */
 const char *modules_nearest(const char *name);     /* returns the most similar on-demand global, or NULL */
 void modules_push(lua_State *L, const char *file); /* pushes the table of a module, and loads it on first use */
 /* Checks and compiles the text of a scenario, and pushes its function. */
 void modules_compile(lua_State *L, struct bytes text);
-void modules_compile_cached(lua_State *L, struct bytes text); /* like modules_compile, but caches the last result */

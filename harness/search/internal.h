@@ -70,17 +70,8 @@ struct edit { /* a numbered list of possible changes to a plan, the largest chan
     bool (*apply)(struct plan *p, uint32_t n); /* returns false if change n would have no effect */
 };
 extern const struct edit edits_that_remove[], edits_that_simplify[]; /* each array ends with a row of NULLs */
-extern const struct edit edits_that_add[]; /* these add time or operations for unknown checks */
-
-/* In places.c. */
-uint32_t plan_founders(const struct plan *p);        /* the number of nodes at the start */
-uint32_t event_nodes(const struct journal_event *e); /* the mask of the nodes that a fault hits or a change names */
-void event_drop_nodes(struct journal_event *e, uint32_t mask);
-uint32_t count_founder_pairs(const struct plan *p);
-bool remove_founders(struct plan *p, uint32_t n);
-uint32_t count_spare_edits(const struct plan *p);
-bool remove_spares(struct plan *p, uint32_t n);
-bool found_with_spare(struct plan *p, uint32_t n);
+extern const struct edit edits_that_add[];    /* these add time or operations for unknown checks */
+uint32_t plan_founders(const struct plan *p); /* the number of nodes at the start */
 
 /* Repeats the failed run, and adds "steps" and "trace" to the explanation. `certain_ns` is when the failure became
  * certain; if that time is unknown, it is when the failure became visible. */

@@ -7,18 +7,13 @@ const char *const topology_names[TOPOLOGIES] = {"", "grid", "line", "total", "tr
 const double measured_costs[COSTS] = {[COST_MESSAGE] = 7.2e-6, [COST_BYTE] = 2.1e-9,  [COST_SYNC] = 190e-6,
                                       [COST_READ] = 2.9e-6,    [COST_WRITE] = 6.3e-6, [COST_APPLY] = 3.4e-6};
 
+#define PLACE_OF(member) offsetof(struct world_config, member), sizeof((struct world_config *)0)->member
+
 const struct setting_row script_settings[SETTINGS_COUNT] = {
 #define OWN_SETTING(constant, table, name, form, scope, ...)                                                           \
     {SETTING_##constant, table, name, 0, 0, FORM_##form, SCOPE_##scope, __VA_ARGS__},
 #define SETTING(constant, table, name, member, standard, form, scope, ...)                                             \
-    {SETTING_##constant,                                                                                               \
-     table,                                                                                                            \
-     name,                                                                                                             \
-     offsetof(struct world_config, member),                                                                            \
-     sizeof((struct world_config *)0)->member,                                                                         \
-     FORM_##form,                                                                                                      \
-     SCOPE_##scope,                                                                                                    \
-     __VA_ARGS__},
+    {SETTING_##constant, table, name, PLACE_OF(member), FORM_##form, SCOPE_##scope, __VA_ARGS__},
 #include "harness/worlds/settings.def"
 };
 static_assert(SETTING_APPLY_COST - SETTING_MESSAGE_COST == COSTS - 1, "each cost has a setting");

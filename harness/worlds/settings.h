@@ -10,31 +10,33 @@ enum setting_id {
     SETTINGS_COUNT
 };
 
-enum setting_form {               /* how a scenario writes the value, and the type of its member */
-                    FORM_SWITCH,  /* bool */
-                    FORM_COUNT,   /* uint32_t */
-                    FORM_CHOICE,  /* an enum; the scenario gives one of the row's `choices` */
-                    FORM_SECONDS, /* uint64_t nanoseconds */
-                    FORM_COST,    /* uint64_t picoseconds */
-                    FORM_SYNC,    /* this form and the following ones are for one setting each */
-                    FORM_WRITEBACK,
-                    FORM_PINNED,
-                    FORM_BANDWIDTH,
-                    FORM_LEADER,
-                    FORM_PRESET,
-                    FORM_REGIONS,
-                    FORM_OWN, /* a field of the scenario's own table */
+/* How a scenario writes the value, and the type of its member. */
+enum setting_form {
+    FORM_SWITCH,  /* bool */
+    FORM_COUNT,   /* uint32_t */
+    FORM_CHOICE,  /* an enum; the scenario gives one of the row's `choices` */
+    FORM_SECONDS, /* uint64_t nanoseconds */
+    FORM_COST,    /* uint64_t picoseconds */
+    FORM_SYNC,    /* this form and the following ones are for one setting each */
+    FORM_WRITEBACK,
+    FORM_PINNED,
+    FORM_BANDWIDTH,
+    FORM_LEADER,
+    FORM_PRESET,
+    FORM_REGIONS,
+    FORM_OWN, /* a field of the scenario's own table */
 };
 
-enum setting_scope { /* where a setting is applied; elsewhere the result of a run says that it was not */
-                     SCOPE_EVERYWHERE,
-                     SCOPE_BUNDLED,   /* bundled protocols, in any world */
-                     SCOPE_SIMULATOR, /* bundled protocols in the simulator */
-                     SCOPE_COSTS,     /* the same, unless all costs are 0 */
-                     SCOPE_FUSE,      /* processes whose disks are in FUSE */
-                     SCOPE_KERNEL,    /* processes on the simulated kernel */
-                     SCOPE_NODE_PROGRAMS,
-                     SCOPE_VARIES, /* the check "settings" has a rule for this setting */
+/* Where a setting is applied; elsewhere the result of a run says that it was not. */
+enum setting_scope {
+    SCOPE_EVERYWHERE,
+    SCOPE_BUNDLED,   /* bundled protocols, in any world */
+    SCOPE_SIMULATOR, /* bundled protocols in the simulator */
+    SCOPE_COSTS,     /* the same, unless all costs are 0 */
+    SCOPE_FUSE,      /* processes whose disks are in FUSE */
+    SCOPE_KERNEL,    /* processes on the simulated kernel */
+    SCOPE_NODE_PROGRAMS,
+    SCOPE_VARIES, /* the check "settings" has a rule for this setting */
 };
 
 struct setting_row {

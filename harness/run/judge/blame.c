@@ -1,10 +1,15 @@
-/* Finds causes of a failure outside the system under test: absurd settings, a problem of the machine, or a bug in the
- * target file. Each cause is listed before all other checks, and the violations that it can explain become unknown. */
+/* Finds causes of a failure outside the system under test: absurd settings, a problem of the machine, a bug in the
+ * target file, or a limit of the simulated kernel. Each cause is listed before all other checks, and the violations
+ * that it can explain become unknown. */
 #include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 
-void downgrade_to_unknown(struct check_result *c, char *reason) {
+void downgrade_to_unknown(struct check_result *c, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    char *reason = xvformat(format, arguments);
+    va_end(arguments);
     detail_append(c, " (unknown instead of invalid: %s)", reason);
     free(reason);
     c->verdict = VERDICT_UNKNOWN;
@@ -17,7 +22,7 @@ static void add_cause(struct check_list *c, struct check_result cause, enum chec
     for (struct listed_check *k = c->items; k < c->items + c->count; k++) {
         if (k->result.verdict != VERDICT_VALID) cause.verdict = VERDICT_UNKNOWN;
         if (k->result.verdict == VERDICT_INVALID && k->traits & trait)
-            downgrade_to_unknown(&k->result, xformat("see %s", cause.name));
+            downgrade_to_unknown(&k->result, "see %s", cause.name);
     }
     checks_insert(c, 0, cause, 0);
 }
@@ -48,8 +53,6 @@ static struct duration_setting find_overlong_setting(const struct runner *r) {
 }
 
 static void blame_settings(const struct runner *r, struct check_list *c) {
-    const struct recovery *v = &r->recovery;
-    if (!v->tried || v->recovered || v->dead || v->diverged || runner_stopped(r)) return;
     struct duration_setting s = find_overlong_setting(r);
     if (!s.name) return;
     struct check_result cause =
@@ -61,9 +64,7 @@ static void blame_settings(const struct runner *r, struct check_list *c) {
 
 /* A cluster may fail to recover only because its work or its messages take too long. */
 static void blame_costs(const struct runner *r, struct check_list *c) {
-    const struct recovery *v = &r->recovery;
     const struct world_config *w = &r->scenario->world;
-    if (!v->tried || v->recovered || v->dead || v->diverged || runner_stopped(r)) return;
     uint8_t node = overloaded_after_faults(r);
     if (node != NODE_NONE)
         add_cause(c,
@@ -145,18 +146,75 @@ static struct check_result describe_hosts(const struct world *w) {
 /* Faults may have begun or ended at other times than the scenario meant, so no violation can be trusted. */
 static void blame_host(const struct world *w, struct check_list *c) {
     for (struct listed_check *k = c->items; k < c->items + c->count; k++)
-        if (k->result.verdict == VERDICT_INVALID) downgrade_to_unknown(&k->result, xstrdup("see host"));
+        if (k->result.verdict == VERDICT_INVALID) downgrade_to_unknown(&k->result, "see host");
     checks_insert(c, 0, check_result_new("host", VERDICT_UNKNOWN, "%s", w->host_problem), 0);
+}
+
+/* Returns a copy of the history as it was at a time: operations that were open then have an unknown outcome. */
+static struct history history_before(const struct history *h, uint64_t time_ns, struct arena *a) {
+    struct history out = *h;
+    out.status = arena_copy(a, h->status, h->count * sizeof *h->status);
+    out.result = arena_copy(a, h->result, h->count * sizeof *h->result);
+    for (out.count = 0; out.count < h->count && h->invoke_ns[out.count] < time_ns; out.count++) {
+        if (h->complete_ns[out.count] < time_ns) continue;
+        out.status[out.count] = OP_INFO;
+        out.result[out.count] = VALUE_OF_NIL;
+    }
+    return out;
+}
+
+/* Whether the operations before a time already violate the check. Only checks that ignore time can say that. */
+static bool failed_before(const struct runner *r, const struct scenario_check *k, uint64_t time_ns) {
+    if (!k || scenario_check_traits(k) || r->history->count == 0) return false;
+    struct arena a = {0};
+    struct history early = history_before(r->history, time_ns, &a);
+    struct runner then = *r;
+    then.history = &early;
+    struct check_result result = scenario_check_judge(&then, k, &(struct lateness){0});
+    bool failed = result.verdict == VERDICT_INVALID;
+    check_result_free(&result);
+    arena_free(&a);
+    return failed;
+}
+
+static void insert_simulator_check(struct check_list *c, const json_t *finding, const char *reason) {
+    struct buffer text = {0};
+    finding_describe(finding, &text);
+    struct check_result result = check_result_new("simulator", VERDICT_UNKNOWN, "%s: %s", reason, (char *)text.data);
+    result.reason = reason;
+    checks_insert(c, 0, result, 0);
+    buffer_free(&text);
+}
+
+/* Makes the verdict unknown after a wrong answer or a standstill. A violation counts only if it came first. */
+static void check_findings(const struct runner *r, struct check_list *c) {
+    json_t *findings = findings_json(r->history);
+    const json_t *wrong = findings_first(findings, FINDING_WRONG_ANSWER);
+    const json_t *standstill = findings_first(findings, FINDING_STANDSTILL);
+    uint64_t wrong_ns = (uint64_t)(json_number_at(wrong, "time") * 1e9);
+    for (size_t i = 0; wrong && i < c->count; i++) {
+        struct listed_check *k = &c->items[i];
+        if (k->result.verdict == VERDICT_INVALID && !failed_before(r, k->source, wrong_ns))
+            downgrade_to_unknown(&k->result, "see simulator");
+    }
+    if (wrong) insert_simulator_check(c, wrong, "a program may have got an answer that Linux never gives");
+    if (standstill && !wrong && !r->world->mistake.text)
+        insert_simulator_check(c, standstill, "simulated time stood still");
+    json_decref(findings);
 }
 
 void check_outside_causes(const struct runner *r, struct check_list *c) {
     const char *fault = r->world->machine_fault;
-    blame_settings(r, c);
-    blame_costs(r, c);
+    const struct recovery *v = &r->recovery;
+    if (v->tried && !v->recovered && !v->dead && !v->diverged && !runner_stopped(r)) {
+        blame_settings(r, c);
+        blame_costs(r, c);
+    }
     blame_forced_change(r, c);
     if (fault && !r->world->host_problem)
         add_cause(c, check_result_new("machine", VERDICT_VALID, "%s", fault), TRAIT_EXCUSABLE);
     if (!r->world->mistake.text) blame_target_file(r, c);
     if (r->world->hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
     if (r->world->host_problem) blame_host(r->world, c);
+    check_findings(r, c);
 }

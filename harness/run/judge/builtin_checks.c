@@ -1,7 +1,10 @@
-/* The checks that run even if the scenario does not list them: invariants, recovers, expectations, load and faults. */
+/* The checks that run even if the scenario does not list them: invariants, recovers, members, expectations, load,
+ * crashes and faults. */
 #include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
+
+#include "history/members.h"
 
 #define LATENESS_EFFECT_NS (10 * NS_PER_S) /* how long a delay of harrow may affect the state of a cluster */
 
@@ -45,6 +48,48 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
                             took_s, since, late->cause, seconds(late_ns));
 }
 
+static void append_outcomes(const struct runner *r, struct check_result *out) {
+    json_t *changes = history_changes(r->history);
+    const char *separator = "";
+    for (enum change_outcome outcome = OUTCOME_DONE; outcome < OUTCOMES; outcome++) {
+        size_t count = 0;
+        for (size_t i = 0; i < json_array_size(changes); i++)
+            count += strcmp(json_string_at(json_array_get(changes, i), "outcome"), change_outcome_names[outcome]) == 0;
+        if (!count) continue;
+        detail_append(out, "%s%zu %s", separator, count, change_outcome_names[outcome]);
+        separator = ", ";
+    }
+    json_decref(changes);
+}
+
+struct check_result members_check(const struct runner *r, const struct lateness *late) {
+    static const char name[] = "members";
+    const struct membership_state *s = &r->recovery.members.state;
+    char text[MEMBERS_TEXT_MAX];
+    if (!s->changes) return NOTHING_TO_REPORT;
+    if (*s->conflict && r->target->transparent && r->options->invariants)
+        return check_result_new(name, VERDICT_INVALID, "%s", s->conflict);
+    if (s->progress == MEMBERS_SETTLED) {
+        struct places p = membership_places(runner_membership(r));
+        struct members last = {.voters = (uint16_t)p.voters, .learners = (uint16_t)p.learners};
+        struct check_result out =
+            check_result_new(name, VERDICT_VALID, "%zu change%s: ", s->changes, plural(s->changes));
+        append_outcomes(r, &out);
+        detail_append(&out, "; the members are %s", members_text(&last, text));
+        EACH_PLACE(node, p.dead & members_all(&last)) detail_append(&out, "; n%u is dead", node + 1);
+        return out;
+    }
+    uint64_t waited_ns = r->recovery.members.until_ns - r->recovery.members.from_ns;
+    if (waited_ns < members_limit_ns(r))
+        return check_result_new(name, VERDICT_UNKNOWN, "the run ended before the members could settle");
+    struct check_result out = check_result_new(name, s->progress == MEMBERS_STUCK ? VERDICT_INVALID : VERDICT_UNKNOWN,
+                                               "%s, after %.1f s in a healthy cluster", s->problem, seconds(waited_ns));
+    if (out.verdict == VERDICT_INVALID &&
+        2 * lateness_between(late, r->recovery.members.from_ns, r->recovery.members.until_ns) > waited_ns)
+        downgrade_to_unknown(&out, "%s; use a less busy machine", late->cause);
+    return out;
+}
+
 struct check_result expectations_check(const struct runner *r, const struct lateness *late) {
     static const char name[] = "expectations";
     const struct script_expectations *x = r->script ? script_expectations(r->script) : NULL;
@@ -54,7 +99,7 @@ struct check_result expectations_check(const struct runner *r, const struct late
             check_result_new(name, VERDICT_INVALID, "%s (%lu of %lu failed)", x->failure, x->failed, x->stated);
         uint64_t from_ns = x->began_ns > LATENESS_EFFECT_NS ? x->began_ns - LATENESS_EFFECT_NS : 0;
         if (lateness_between(late, from_ns, x->failed_ns + 1))
-            downgrade_to_unknown(&out, xformat("%s at that time; use a less busy machine", late->cause));
+            downgrade_to_unknown(&out, "%s at that time; use a less busy machine", late->cause);
         return out;
     }
     if (x->held == 0)

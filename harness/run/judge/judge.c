@@ -148,7 +148,6 @@ void judge_run(struct runner *r, struct run_result *out) {
     else
         run_checks(r, &late, &c);
     check_outside_causes(r, &c);
-    check_findings(r, &c);
     lateness_free(&late);
     result_summarize(r, out);
     out->checks = xmalloc(c.count * sizeof *out->checks);

@@ -5,7 +5,7 @@
  *   service/           those of them that are about leaders, outages, lag and speed
  *   builtin_checks.c   the checks of every run: invariants, recovers, members, expectations, load and faults
  *   node_checks.c      the checks of how nodes exit, and of what they say about themselves
- *   applied.c          the check "settings"
+ *   settings_check.c   the check "settings"
  *   excuses.c          makes a missed time limit unknown if harrow was late or had too few clients
  *   blame.c            makes violations unknown if a setting, the machine, the target file or the simulator is wrong */
 #pragma once
@@ -23,8 +23,6 @@ struct lateness {
 struct lateness find_late_windows(const struct history *h);
 void lateness_free(struct lateness *l);
 uint64_t lateness_between(const struct lateness *l, uint64_t from_ns, uint64_t to_ns);
-/* Whether the timed check would pass if the clock stopped during the late windows. */
-bool lateness_excuses(const struct lateness *l, struct service_record s, const struct scenario_check *k);
 
 enum check_trait {
     /* A full disk, a lack of memory or a bug in the target file can make the check fail. Such problems can crash or
@@ -66,27 +64,20 @@ struct check_result logs_check(const struct runner *r);
 struct check_result assertions_check(const struct runner *r);
 struct check_result terms_check(const struct runner *r);
 
-/* Runs the check on `h`, which may be a modified copy of the run's history. Timed checks always use the original. */
-void scenario_check_run(const struct runner *r, const struct history *h, const struct scenario_check *k,
-                        struct check_result *out);
 /* Runs the check. A violation that the system under test did not cause gets the verdict unknown. */
 struct check_result scenario_check_judge(const struct runner *r, const struct scenario_check *k,
                                          const struct lateness *late);
 uint32_t scenario_check_traits(const struct scenario_check *k);
-bool is_timed_check(const struct scenario_check *k);    /* whether a slow machine can make the check fail */
-uint64_t client_try_timeout_ns(const struct runner *r); /* how long a client waits for one node */
+bool is_timed_check(const struct scenario_check *k); /* whether a slow machine can make the check fail */
 struct service_record service_record_of(const struct runner *r);
 void judge_timed_check(const struct service_record *s, const struct scenario_check *k, struct check_result *out);
 
 void check_outside_causes(const struct runner *r, struct check_list *c);
-/* Makes the verdict unknown after a wrong answer or a standstill. A violation counts only if it came first. */
-void check_findings(const struct runner *r, struct check_list *c);
-void downgrade_to_unknown(struct check_result *c, char *reason); /* turns invalid into unknown; frees `reason` */
-/* If too few clients explain the violation of a timed check, returns the excuse, which the caller frees; else NULL. */
-char *overload_excuse(const struct runner *r, const struct scenario_check *k, const struct lateness *late);
+void downgrade_to_unknown(struct check_result *c, const char *reason, ...) PRINTF_LIKE(2, 3); /* from invalid */
+/* Makes the violation of a timed check unknown if a slow machine or too few clients explain it. */
+void excuse_timed_check(const struct runner *r, const struct scenario_check *k, const struct lateness *late,
+                        struct check_result *out);
 /* Adds notes on the busiest simulated processor, and on clients that fell far behind. */
 void overload_note(const struct runner *r, struct check_result *load);
 /* Returns a node whose simulated processor worked for most of the time since the main phase, or NODE_NONE. */
 uint8_t overloaded_after_faults(const struct runner *r);
-/* Corrects the result of a check that asks for more than the target promises. */
-void promises_review(const struct runner *r, const struct scenario_check *k, struct check_result *out);

@@ -1,19 +1,18 @@
-/* Runs the checks that a scenario lists, and reviews their violations for causes outside the system under test. */
+/* Runs the checks that a scenario lists. A check may ask for more than the system promises, so a violated check runs
+ * again against the actual promise. If the system violates its promise too, harrow reports that violation. */
 #include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
 
 /* A bundled protocol gets this many election timeouts to replace a leader, since elections may end in a tie. */
 #define FAILOVER_TIMEOUTS 10u
+/* A final read may be stale by at most this time. Without a limit, a lost write could never be detected. */
+#define FINAL_READ_AGE_NS NS_PER_S
 
 bool is_timed_check(const struct scenario_check *k) {
     if (k->kind == CHECK_SERVICE)
         return k->service.kind != SERVICE_MINORITY_REFUSES && k->service.kind != SERVICE_MESSAGES;
     return k->kind == CHECK_AVAILABLE || k->kind == CHECK_LATENCY;
-}
-
-uint64_t client_try_timeout_ns(const struct runner *r) {
-    return r->target->retries ? r->scenario->world.try_timeout_ns : r->scenario->world.op_timeout_ns;
 }
 
 static uint64_t failover_ns(const struct runner *r) {
@@ -66,8 +65,9 @@ static struct check_result linearizable_check(const struct history *h, const cha
     return out;
 }
 
-void scenario_check_run(const struct runner *r, const struct history *h, const struct scenario_check *k,
-                        struct check_result *out) {
+/* Runs the check on `h`, which may be a modified copy of the run's history. Timed checks always use the original. */
+static void scenario_check_run(const struct runner *r, const struct history *h, const struct scenario_check *k,
+                               struct check_result *out) {
     *out = (struct check_result){.verdict = VERDICT_UNKNOWN};
     switch (k->kind) {
     case CHECK_LINEARIZABLE: *out = linearizable_check(h, k->model); break;
@@ -92,18 +92,193 @@ void scenario_check_run(const struct runner *r, const struct history *h, const s
     if (!out->detail) out->detail = xstrdup("");
 }
 
+static bool may_be_stale(const struct history *h, uint32_t op) {
+    return !h->final_phase[op] && operation_is_read(h, op);
+}
+
+/* Returns a copy of the history in which the writes just before the final reads have an unknown outcome. */
+static struct history with_recent_writes_open(const struct history *h, struct arena *a) {
+    struct history out = *h;
+    uint32_t final = 0;
+    out.status = arena_copy(a, h->status, h->count * sizeof *h->status);
+    while (final < h->count && !(h->final_phase[final] && operation_is_read(h, final))) final++;
+    for (uint32_t op = 0; op < h->count && final < h->count; op++) {
+        bool writes = h->status[op] == OP_OK && h->f[op] < OP_CUSTOM && !operation_is_read(h, op);
+        if (writes && h->complete_ns[op] + FINAL_READ_AGE_NS > h->invoke_ns[final]) out.status[op] = OP_INFO;
+    }
+    return out;
+}
+
+/* Returns a copy of the history in which all possibly stale reads have failed. Operations keep their numbers. */
+static struct history without_stale_reads(const struct history *h, struct arena *a) {
+    struct history out = *h;
+    out.status = arena_copy(a, h->status, h->count * sizeof *h->status);
+    for (uint32_t op = 0; op < h->count; op++)
+        if (may_be_stale(h, op)) out.status[op] = OP_FAIL;
+    return out;
+}
+
+static void *reorder_column(const void *column, size_t size, const uint32_t *order, uint32_t count, struct arena *a) {
+    char *out = arena_alloc(a, count * size);
+    for (uint32_t i = 0; i < count; i++) memcpy(out + i * size, (const char *)column + order[i] * size, size);
+    return out;
+}
+
+/* Returns a copy of the history in which each possibly stale read began at time 0, in its own process. Such a read may
+ * return any earlier state, but only a state that existed. Sets order[i] to the old number of operation i. */
+static struct history with_early_reads(const struct history *h, uint32_t *order, struct arena *a) {
+    struct history out = *h;
+    uint32_t reads = 0, processes = 0;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (may_be_stale(h, op)) order[reads++] = op;
+        if (h->process[op] >= processes) processes = h->process[op] + 1;
+    }
+    for (uint32_t op = 0, next = reads; op < h->count; op++)
+        if (!may_be_stale(h, op)) order[next++] = op;
+#define REORDER(column) out.column = reorder_column(h->column, sizeof *h->column, order, h->count, a)
+    REORDER(process);
+    REORDER(node);
+    REORDER(f);
+    REORDER(status);
+    REORDER(key);
+    REORDER(argument);
+    REORDER(result);
+    REORDER(intended_ns);
+    REORDER(invoke_ns);
+    REORDER(complete_ns);
+    REORDER(error);
+    REORDER(final_phase);
+#undef REORDER
+    for (uint32_t i = 0; i < reads; i++) {
+        out.process[i] = processes + i;
+        out.intended_ns[i] = out.invoke_ns[i] = 0;
+    }
+    return out;
+}
+
+/* Rewrites the result with the real operations, since it shows the times and processes of with_early_reads. */
+static void restore_operations(const struct history *h, const uint32_t *order, struct check_result *c) {
+    struct buffer text = {0};
+    for (uint32_t i = 0; i < c->ops_count; i++) c->ops[i] = order[c->ops[i]];
+    if (c->ops_count) qsort(c->ops, c->ops_count, sizeof *c->ops, order_u32);
+    check_print_ops(h, c->ops, c->ops_count, &text);
+    buffer_append(&text, "", 1);
+    free(c->detail);
+    free(c->explanation);
+    picture_free(c->picture);
+    c->detail = xstrdup("a read returned a state that the system never had, not even earlier");
+    c->explanation = (char *)text.data;
+    c->picture = NULL;
+}
+
+static void check_with_early_reads(const struct runner *r, const struct history *h, const struct scenario_check *k,
+                                   struct check_result *out) {
+    struct arena a = {0};
+    uint32_t *order = arena_alloc(&a, h->count * sizeof *order);
+    struct history early = with_early_reads(h, order, &a);
+    scenario_check_run(r, &early, k, out);
+    if (out->verdict == VERDICT_INVALID) restore_operations(r->history, order, out);
+    arena_free(&a);
+}
+
+/* Runs the check up to three times, since fewer reads give a better explanation: first without stale reads, which finds
+ * lost and conflicting writes; then with the reads of `found`; then with all reads. Returns true if `found` is a
+ * violation even when reads may be stale. */
+static bool check_with_stale_reads(const struct runner *r, const struct scenario_check *k,
+                                   const struct check_result *found, struct check_result *out) {
+    struct arena a = {0};
+    struct history all = with_recent_writes_open(r->history, &a), some = without_stale_reads(&all, &a);
+    bool confirmed = false;
+    scenario_check_run(r, &some, k, out);
+    if (out->verdict != VERDICT_INVALID) {
+        for (uint32_t i = 0; i < found->ops_count; i++) some.status[found->ops[i]] = all.status[found->ops[i]];
+        check_result_free(out);
+        check_with_early_reads(r, &some, k, out);
+        confirmed = out->verdict == VERDICT_INVALID;
+    }
+    if (out->verdict != VERDICT_INVALID) {
+        check_result_free(out);
+        check_with_early_reads(r, &all, k, out);
+    }
+    arena_free(&a);
+    return confirmed;
+}
+
+/* Notes that the system does not promise what was violated, and makes the verdict unknown. The verdict stays invalid if
+ * a setting weakened the promise, because a user who chooses that setting wants to see what breaks. */
+static void note_unpromised(const struct target *t, const char *model, const struct check_result *promised,
+                            struct check_result *out) {
+    const struct third_party_promises *p = &t->promises;
+    bool weakened = (p->stale_reads && !t->default_promises.stale_reads) ||
+                    (model && strcmp(model, t->default_promises.transactions) != 0);
+    detail_append(out, " (%sthe check asks for more than %s promises%s: ",
+                  weakened ? "" : "unknown instead of invalid: ", t->protocol ? t->variant : t->name,
+                  weakened ? " with these settings" : "");
+    if (p->stale_reads) detail_append(out, "its reads may be stale%s", model ? " and " : "");
+    if (model) detail_append(out, "its transactions are %s", model);
+    if (promised->verdict == VERDICT_VALID)
+        detail_append(out, "; it kept that promise)");
+    else
+        detail_append(out, "; whether it kept that promise is unknown: %s)", promised->detail);
+    if (weakened) return;
+    out->verdict = VERDICT_UNKNOWN;
+    out->reason = "a check asks for more than the target promises";
+}
+
+/* Replaces a violation of real time with the verdict on sequential consistency. Returns false if no checker for that
+ * knows the operations. */
+static bool check_sequential(const struct runner *r, const struct scenario_check *k, struct check_result *out) {
+    struct scenario_check sequential = {.kind = CHECK_NAMED, .model = k->model, .consistency = "sequential"};
+    if (k->kind == CHECK_LINEARIZABLE || (k->kind == CHECK_NAMED && checker_find(k->model) == checker_find("append"))) {
+        uint32_t functions = 0;
+        for (uint32_t op = 0; op < r->history->count; op++)
+            functions |= 1u << (r->history->f[op] < OP_CUSTOM ? r->history->f[op] : OP_CUSTOM);
+        bool registers = !(functions & ~(1u << OP_READ | 1u << OP_WRITE | 1u << OP_CAS));
+        if (!registers && functions & ~(1u << OP_READ | 1u << OP_APPEND)) return false;
+        sequential.model = registers ? "rw-register" : "list-append";
+    } else if (k->kind != CHECK_NAMED || !checker_find(k->model)->takes_consistency) {
+        return false;
+    }
+    check_result_free(out);
+    scenario_check_run(r, r->history, &sequential, out);
+    free(out->name);
+    out->name = xstrdup("sequential");
+    detail_append(out, " (checked as sequential, which is what %s promises)", r->target->variant);
+    return true;
+}
+
+/* Corrects the result of a check that asks for more than the target promises. */
+static void promises_review(const struct runner *r, const struct scenario_check *k, struct check_result *out) {
+    const struct third_party_promises *p = &r->target->promises;
+    if (k->kind != CHECK_LINEARIZABLE && k->kind != CHECK_MODEL && k->kind != CHECK_NAMED) return;
+    bool of_transactions = k->kind == CHECK_NAMED && checker_find(k->model)->takes_consistency;
+    const char *model = of_transactions && *p->transactions ? p->transactions : NULL;
+    if (out->verdict == VERDICT_VALID && p->session_order)
+        detail_append(out, " (%s promises only sequential consistency)", r->target->variant);
+    if (out->verdict != VERDICT_INVALID || (!p->stale_reads && !model)) return;
+    struct scenario_check weaker = *k;
+    struct check_result promised;
+    if (model) weaker.consistency = model;
+    bool confirmed = false;
+    if (p->stale_reads)
+        confirmed = check_with_stale_reads(r, &weaker, out, &promised);
+    else
+        scenario_check_run(r, r->history, &weaker, &promised);
+    if (promised.verdict != VERDICT_INVALID) {
+        if (!p->session_order || !check_sequential(r, k, out)) note_unpromised(r->target, model, &promised, out);
+    } else if (!confirmed) {
+        struct check_result found = *out;
+        *out = promised;
+        promised = found;
+    }
+    check_result_free(&promised);
+}
+
 struct check_result scenario_check_judge(const struct runner *r, const struct scenario_check *k,
                                          const struct lateness *late) {
     struct check_result out;
     scenario_check_run(r, r->history, k, &out);
-    char *overload = out.verdict == VERDICT_INVALID && is_timed_check(k) ? overload_excuse(r, k, late) : NULL;
-    if (overload) downgrade_to_unknown(&out, overload);
-    if (out.verdict == VERDICT_INVALID && is_timed_check(k) && late->count &&
-        lateness_excuses(late, service_record_of(r), k))
-        downgrade_to_unknown(
-            &out, xformat("%s in %zu windows of 0.1 s, and the limit would have been met without those delays; use "
-                          "a less busy machine, fewer nodes or a lower rate",
-                          late->cause, late->count));
+    if (out.verdict == VERDICT_INVALID && is_timed_check(k)) excuse_timed_check(r, k, late, &out);
     promises_review(r, k, &out);
     return out;
 }

@@ -11,7 +11,6 @@
 #define STATE_BYTES_MAX ((size_t)1 << 20) /* approximate limit of a serialized state */
 #define STATE_SET 'S'                     /* no serialized value starts with this byte */
 
-void view_push(lua_State *L);                                   /* pushes the view of s->checked_history */
 void model_check_table(lua_State *L, int at, const char *what); /* raises an error unless the table is a model */
 /* Serializes the value at `at`. Raises an error unless it is plain data; `what` names it in the message. */
 void state_write(lua_State *L, int at, struct buffer *out, const char *what);

@@ -1,7 +1,282 @@
-/* Runs a check function, check("name", function(history) ... end), and turns its results into a verdict. */
+/* Runs a check function, check("name", function(history) ... end), and turns its results into a verdict. The function
+ * gets a read-only view of the history. Operations are in order of invocation, and times are in seconds. An operation
+ * is converted to a table only when the check asks for it. */
 #include "harness/script/checks/checks.h"
 
 #include <stdlib.h>
+
+#include "history/members.h"
+
+static const struct history *checked_history(lua_State *L) {
+    const struct history *h = script_of(L)->checked_history;
+    if (!h) script_fail(L, "the history can only be used while the check runs");
+    return h;
+}
+
+static void set_seconds(lua_State *L, const char *field, uint64_t ns) {
+    if (ns == UINT64_MAX) return;
+    lua_pushnumber(L, ns_to_seconds(ns));
+    lua_setfield(L, -2, field);
+}
+
+static const char *const op_fields[] = {"argument", "completed", "error", "f",       "final",  "index", "intended",
+                                        "invoked",  "key",       "node",  "process", "result", "status"};
+static const struct record_type op_type = {.metatable = "harrow.operation",
+                                           .what = "an operation of the history",
+                                           .fields = op_fields,
+                                           .fields_count = sizeof op_fields / sizeof *op_fields};
+
+static void push_op(lua_State *L, const struct history *h, uint32_t op) {
+    lua_createtable(L, 0, 13);
+    set_integer(L, "index", (lua_Integer)op + 1);
+    set_integer(L, "process", h->process[op]);
+    if (h->node[op] != NODE_NONE) set_integer(L, "node", h->node[op] + 1);
+    set_string(L, "f", history_function_name(h, h->f[op]));
+    set_text(L, "key", h, h->key[op]);
+    set_value(L, "argument", h, h->argument[op]);
+    set_value(L, "result", h, h->result[op]);
+    set_string(L, "status", history_status_names[h->status[op]]);
+    set_text(L, "error", h, h->error[op]);
+    set_seconds(L, "intended", h->intended_ns[op]);
+    set_seconds(L, "invoked", h->invoke_ns[op]);
+    set_seconds(L, "completed", h->complete_ns[op]);
+    set_boolean(L, "final", h->final_phase[op]);
+    script_restrict_fields(L, &op_type);
+}
+
+static int view_length(lua_State *L) {
+    lua_pushinteger(L, checked_history(L)->count);
+    return 1;
+}
+
+static int view_op(lua_State *L) {
+    const struct history *h = checked_history(L);
+    lua_Integer number = luaL_checkinteger(L, 2);
+    if (number < 1 || number > h->count) return 0;
+    push_op(L, h, (uint32_t)number - 1);
+    return 1;
+}
+
+/* Whether the operation matches the filter in upvalue 2, whose optional fields are f, key, status and final. */
+static bool matches_filter(lua_State *L, const struct history *h, uint32_t op) {
+    if (!lua_istable(L, lua_upvalueindex(2))) return true;
+    const struct {
+        const char *field, *value;
+    } texts[] = {{"f", history_function_name(h, h->f[op])},
+                 {"key", h->key[op] == NO_STRING ? "" : history_text(h, h->key[op])},
+                 {"status", history_status_names[h->status[op]]}};
+    bool pass = true;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts && pass; i++) {
+        lua_getfield(L, lua_upvalueindex(2), texts[i].field);
+        const char *wanted = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : NULL;
+        if (!lua_isnil(L, -1)) pass = wanted && strcmp(wanted, texts[i].value) == 0;
+        lua_pop(L, 1);
+    }
+    lua_getfield(L, lua_upvalueindex(2), "final");
+    if (lua_isboolean(L, -1)) pass = pass && lua_toboolean(L, -1) == (h->final_phase[op] != 0);
+    lua_pop(L, 1);
+    return pass;
+}
+
+/* The iterator of history:ops. Its upvalues are the next index and the filter. */
+static int next_matching_op(lua_State *L) {
+    const struct history *h = checked_history(L);
+    lua_Integer at = lua_tointeger(L, lua_upvalueindex(1));
+    while (at < h->count && !matches_filter(L, h, (uint32_t)at)) at++;
+    script_charge(L, 10);
+    lua_pushinteger(L, at + 1);
+    lua_replace(L, lua_upvalueindex(1));
+    if (at >= h->count) return 0;
+    push_op(L, h, (uint32_t)at);
+    return 1;
+}
+
+/* Validates the filter at stack index 2. */
+static void validate_op_filter(lua_State *L) {
+    if (!lua_istable(L, 2)) script_fail(L, "history:ops: the filter must be a table such as { f = \"read\" }");
+    struct fields f = fields_of(L, 2, "history:ops: the filter");
+    const char *text;
+    bool final;
+    fields_string(&f, "f", &text);
+    fields_string(&f, "key", &text);
+    fields_string(&f, "status", &text);
+    fields_boolean(&f, "final", &final);
+    fields_end(&f);
+}
+
+static int view_ops(lua_State *L) {
+    checked_history(L);
+    lua_settop(L, 2);
+    if (!lua_isnil(L, 2)) validate_op_filter(L);
+    lua_pushinteger(L, 0);
+    lua_pushvalue(L, 2);
+    lua_pushcclosure(L, next_matching_op, 2);
+    return 1;
+}
+
+/* Returns the mask of the places that were no members at that time. */
+static uint32_t non_members_at(lua_State *L, const struct history *h, uint64_t time_ns) {
+    struct members members = {0};
+    const struct script_cluster *cluster = script_of(L)->cluster;
+    uint32_t count = cluster && cluster->membership ? h->samples_count : 0;
+    script_charge(L, count);
+    while (count-- &&
+           !(h->samples[count].time_ns <= time_ns && history_sample_members(h, &h->samples[count], &members)))
+        continue;
+    return members.voters ? first_nodes(NODES_MAX) & ~(uint32_t)members_all(&members) : 0;
+}
+
+static void push_partition_sides(lua_State *L, const uint32_t *links, uint32_t non_members) {
+    uint32_t cut[RUN_NODES_MAX] = {0};
+    uint32_t nodes = script_of(L)->scenario.world.nodes, sides[RUN_NODES_MAX], seen = non_members;
+    for (uint32_t node = 0; node < nodes; node++) /* only members connect two sides */
+        cut[node] = non_members >> node & 1 ? UINT32_MAX : links[node];
+    sides_of(nodes, cut, sides);
+    lua_newtable(L);
+    for (uint32_t node = 0, count = 0; node < nodes; seen |= sides[node++]) {
+        if (seen >> node & 1) continue;
+        nodes_to_lua(L, sides[node]);
+        lua_rawseti(L, -2, ++count);
+    }
+}
+
+/* Returns the scope of a fault, or an empty scope if the checked history comes from another run. */
+static const struct fault_scope *checked_fault_scope(lua_State *L, uint32_t fault) {
+    static const struct fault_scope none;
+    const struct script *s = script_of(L);
+    return s->checked_history == s->history && s->cluster->scopes ? &s->cluster->scopes[fault] : &none;
+}
+
+/* history:sides(time): returns the groups of nodes into which the network is partitioned at that time. */
+static int view_sides(lua_State *L) {
+    const struct history *h = checked_history(L);
+    uint64_t time_ns = (uint64_t)seconds_argument(L, 2, "history:sides", 0);
+    uint32_t cut[RUN_NODES_MAX] = {0};
+    script_charge(L, h->faults_count);
+    for (uint32_t i = 0; i < h->faults_count && h->faults[i].start_ns <= time_ns; i++) {
+        const struct fault_scope *scope = checked_fault_scope(L, i);
+        if (!scope->cuts || h->faults[i].end_ns <= time_ns) continue;
+        for (uint32_t node = 0; node < RUN_NODES_MAX; node++) cut[node] |= scope->links[node];
+    }
+    push_partition_sides(L, cut, non_members_at(L, h, time_ns));
+    return 1;
+}
+
+struct leadership *leaderships_of(const struct history *h, size_t *count) {
+    struct leadership *all = NULL;
+    size_t capacity = 0, open[RUN_NODES_MAX] = {0}; /* for each node that leads, its index in `all` plus one */
+    *count = 0;
+    for (uint32_t i = 0; i < h->samples_count; i++) {
+        const struct sample *s = &h->samples[i];
+        if (s->node >= RUN_NODES_MAX || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
+        if (open[s->node]) all[open[s->node] - 1].to_ns = s->time_ns;
+        open[s->node] = 0;
+        if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER) continue;
+        ARRAY_ROOM(all, *count, capacity);
+        all[*count] = (struct leadership){s->time_ns, UINT64_MAX, s->term, s->node};
+        open[s->node] = ++*count;
+    }
+    return all;
+}
+
+static int push_leaderships(lua_State *L) {
+    const struct leadership *all = lua_touserdata(L, 1);
+    lua_Integer count = lua_tointeger(L, 2);
+    lua_newtable(L);
+    for (lua_Integer i = 0; i < count; i++) {
+        lua_createtable(L, 0, 4);
+        set_integer(L, "node", all[i].node + 1);
+        set_integer(L, "term", (lua_Integer)all[i].term);
+        set_seconds(L, "started", all[i].from_ns);
+        set_seconds(L, "ended", all[i].to_ns);
+        lua_rawseti(L, -2, i + 1);
+    }
+    return 1;
+}
+
+static int view_leaders(lua_State *L) {
+    size_t count;
+    script_charge(L, checked_history(L)->samples_count);
+    struct leadership *all = leaderships_of(checked_history(L), &count);
+    lua_pushcfunction(L, push_leaderships);
+    lua_pushlightuserdata(L, all);
+    lua_pushinteger(L, (lua_Integer)count);
+    int status = lua_pcall(L, 2, 1, 0); /* protected, so that `all` is freed even if Lua runs out of memory */
+    free(all);
+    return status == LUA_OK ? 1 : lua_error(L);
+}
+
+static int view_roles(lua_State *L) {
+    const struct history *h = checked_history(L);
+    lua_Integer count = 0;
+    script_charge(L, h->samples_count);
+    lua_newtable(L);
+    for (uint32_t i = 0; i < h->samples_count; i++) {
+        const struct sample *s = &h->samples[i];
+        if (s->kind != SAMPLE_ROLE) continue;
+        lua_createtable(L, 0, 4);
+        set_seconds(L, "time", s->time_ns);
+        set_integer(L, "node", s->node + 1);
+        set_string(L, "role", history_role_names[s->role]);
+        set_integer(L, "term", (lua_Integer)s->term);
+        lua_rawseti(L, -2, ++count);
+    }
+    return 1;
+}
+
+static int view_faults(lua_State *L) {
+    const struct history *h = checked_history(L);
+    lua_createtable(L, (int)h->faults_count, 0);
+    for (uint32_t i = 0; i < h->faults_count; i++) {
+        const struct fault_record *fault = &h->faults[i];
+        lua_createtable(L, 0, 6);
+        set_text(L, "name", h, fault->name);
+        set_text(L, "detail", h, fault->detail);
+        set_seconds(L, "started", fault->start_ns);
+        set_seconds(L, "ended", fault->end_ns);
+        set_integer(L, "affected", (lua_Integer)fault->affected);
+        set_integer(L, "offered", (lua_Integer)fault->offered);
+        nodes_to_lua(L, checked_fault_scope(L, i)->nodes);
+        lua_setfield(L, -2, "nodes");
+        if (checked_fault_scope(L, i)->cuts) {
+            push_partition_sides(L, checked_fault_scope(L, i)->links, non_members_at(L, h, h->faults[i].start_ns));
+            lua_setfield(L, -2, "sides");
+        }
+        lua_rawseti(L, -2, i + 1);
+    }
+    return 1;
+}
+
+/* Refuses an unknown key of the view. Otherwise ipairs(history) would be empty, and the check would pass. */
+static int fail_unknown_view_key(lua_State *L) {
+    if (lua_type(L, 2) == LUA_TSTRING)
+        script_fail(L,
+                    "a history has no '%s'; it has ops, op, faults, sides, leaders and roles, as in: for op in "
+                    "history:ops() do ... end",
+                    lua_tostring(L, 2));
+    script_fail(L, "a history is not a list; iterate with: for op in history:ops() do ... end");
+}
+
+/* Pushes the view of s->checked_history. */
+static void view_push(lua_State *L) {
+    static const luaL_Reg methods[] = {{"ops", view_ops},     {"op", view_op},           {"faults", view_faults},
+                                       {"sides", view_sides}, {"leaders", view_leaders}, {"roles", view_roles},
+                                       {NULL, NULL}};
+    lua_newuserdatauv(L, 0, 0);
+    lua_createtable(L, 0, 4);
+    lua_createtable(L, 0, 3);
+    luaL_setfuncs(L, methods, 0);
+    lua_createtable(L, 0, 1);
+    lua_pushcfunction(L, fail_unknown_view_key);
+    lua_setfield(L, -2, "__index");
+    lua_setmetatable(L, -2);
+    lua_setfield(L, -2, "__index");
+    lua_pushcfunction(L, view_length);
+    lua_setfield(L, -2, "__len");
+    set_string(L, "__name", "history");
+    set_boolean(L, "__metatable", false);
+    lua_setmetatable(L, -2);
+}
 
 struct check_call {
     int index;

@@ -4,18 +4,15 @@
 
 #include "harness/script/sandbox/sandbox.h"
 
-/* Each adds functions for scenarios to the globals table on top. */
+/* The globals that scenarios get. The functions add theirs to the table on top. */
 void workloads_open(lua_State *L);
 void checks_open(lua_State *L);
-void service_checks_open(lua_State *L);
-void params_open(lua_State *L);
-void drawn_open(lua_State *L);
+extern const luaL_Reg params_globals[];
 
 void scenario_read(lua_State *L); /* reads the returned table, which is on top, into s->scenario */
 void workload_read(struct fields *scenario);
 void checks_read(struct fields *scenario);
 void world_settings_read(struct fields *scenario, struct world_config *w); /* also fills scenario.settings */
-struct scenario_check *checks_push_new(lua_State *L, uint32_t kind, const char *name);
 /* Checks the options after the name of an existing check, and returns a lasting copy with the check's main name. */
 const char *checks_keep_model(lua_State *L, const char *model, const char *consistency);
 

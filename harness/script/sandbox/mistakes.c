@@ -155,21 +155,15 @@ static void explain_unknown_method(const char *name, char *text, size_t size) {
     const char *nearest = nearest_name(word, methods, methods_count);
     if (nearest && strcmp(nearest, word) == 0) { /* the method exists, but was not called on a cluster */
         append_text(text, size, "; call methods of the cluster with a colon: cluster:kill(\"leader\")");
-        return;
-    }
-    if (strcmp(word, "sleep") == 0 || strcmp(word, "wait") == 0) {
+    } else if (strcmp(word, "sleep") == 0 || strcmp(word, "wait") == 0) {
         append_text(text, size, "; write sleep(SECONDS), without the cluster");
-        return;
-    }
-    append_text(text, size, nearest ? "; did you mean '" : "; the methods of a cluster are: ");
-    if (nearest) {
-        append_text(text, size, nearest);
-        append_text(text, size, "'?");
-        return;
-    }
-    for (size_t i = 0; i < methods_count; i++) {
-        if (i) append_text(text, size, ", ");
-        append_text(text, size, methods[i]);
+    } else if (nearest) {
+        snprintf(text + strlen(text), size - strlen(text), "; did you mean '%s'?", nearest);
+    } else {
+        for (size_t i = 0; i < methods_count; i++) {
+            append_text(text, size, i ? ", " : "; the methods of a cluster are: ");
+            append_text(text, size, methods[i]);
+        }
     }
 }
 

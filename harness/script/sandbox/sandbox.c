@@ -326,9 +326,7 @@ static int open_all_libraries(lua_State *L) {
     lua_call(L, 0, 1);
     script_wrap(L, coroutines);
     lua_setfield(L, -2, "coroutine");
-    strings_open(L);
-    tables_open(L);
-    random_open(L);
+    sandbox_open_libraries(L);
     (*open_globals)(L);
     lua_createtable(L, 0, 3);
     luaL_setfuncs(L, guards, 0);

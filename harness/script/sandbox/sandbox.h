@@ -49,15 +49,13 @@ struct record_type {
 /* Makes reading an unknown field of the top table an error. Otherwise a misspelt field could make a check pass. */
 void script_restrict_fields(lua_State *L, const struct record_type *type);
 
-/* Returns the saved state if there is one (and sets s->limits.restored), else an empty state, or NULL if memory is short. */
+/* Returns the saved state and sets s->limits.restored, or else an empty state. Returns NULL if memory is short. */
 lua_State *allocator_open(struct script *s);
 void allocator_save(struct script *s);  /* takes the snapshot that allocator_open restores */
 void allocator_close(struct script *s); /* discards the state without lua_close: no object has a finalizer */
 
-/* Each adds a part of Lua's standard library, made deterministic and limited, to the top table. */
-void tables_open(lua_State *L);
-void strings_open(lua_State *L);
-void random_open(lua_State *L);
+/* Adds Lua's standard libraries, made deterministic and limited, to the top table. */
+void sandbox_open_libraries(lua_State *L);
 int pattern_call(lua_State *L); /* the wrapper of string.find, match, gmatch and gsub */
 
 /* Returns -1 with e set if the text uses something that scenarios may not use, else 0. */

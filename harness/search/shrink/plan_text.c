@@ -221,7 +221,7 @@ static void put_settings(struct buffer *out, const char *table, const struct wor
     struct buffer fields = {0}; /* each begins with a comma */
     EACH_SETTING(row)
         if (setting_is_in(row, table) && must_write(row->id, w)) put_setting(&fields, row, w);
-    if (fields.size) buffer_printf(out, "  %s = {%s },\n", table, (char *)fields.data + 1);
+    if (fields.size) buffer_printf(out, "  %s = {%.*s },\n", table, (int)fields.size - 1, fields.data + 1);
     buffer_free(&fields);
 }
 

@@ -10,17 +10,17 @@
 
 #include <cmocka.h>
 
-#define CLIENTS_MAX 64
+#define TEST_CLIENTS_MAX 64
 #define OPS_MAX 200000
 
 struct run {
     struct generator *g;
     struct history *h;
     struct gen_context c;
-    uint8_t busy[CLIENTS_MAX];
-    uint32_t process[CLIENTS_MAX];
-    uint64_t ends_ns[CLIENTS_MAX];
-    struct gen_op open[CLIENTS_MAX];
+    uint8_t busy[TEST_CLIENTS_MAX];
+    uint32_t process[TEST_CLIENTS_MAX];
+    uint64_t ends_ns[TEST_CLIENTS_MAX];
+    struct gen_op open[TEST_CLIENTS_MAX];
     struct gen_op *ops; /* all, in order */
     uint64_t *issued_ns;
     uint32_t count;

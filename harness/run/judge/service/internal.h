@@ -32,10 +32,6 @@ static inline bool has_node(uint32_t set, uint8_t node) {
     return node < RUN_NODES_MAX && set >> node & 1;
 }
 
-static inline double in_seconds(uint64_t ns) {
-    return (double)ns / 1e9;
-}
-
 void service_result(struct check_result *out, enum verdict verdict, const char *format, ...) PRINTF_LIKE(3, 4);
 void service_name_operation(struct check_result *out, uint32_t op); /* records op as the cause of the violation */
 

@@ -7,6 +7,10 @@
 
 #include "harness/script/script.h"
 
+static inline double seconds(uint64_t ns) {
+    return (double)ns / 1e9;
+}
+
 /* A request is an operation, or one transaction of a recipe. */
 enum request_class { REQUEST_READ, REQUEST_WRITE, REQUEST_OTHER };
 struct request {

@@ -1,11 +1,13 @@
-/* The field `checks` of a scenario, and the constructors linearizable(), available() and check(). */
-#include "harness/script/checks/checks.h"
-#include "checkers/transactions/transactions.h"
+/* The field `checks` of a scenario, and the constructors of checks: linearizable(), available(), check(), and those of
+ * service, such as new_leader { within = 2 }. */
 #include "harness/script/loader/loader.h"
+
+#include "checkers/transactions/transactions.h"
+#include "harness/script/checks/checks.h"
 
 #define CANDIDATE_NAMES_MAX 64u
 
-struct scenario_check *checks_push_new(lua_State *L, uint32_t kind, const char *name) {
+static struct scenario_check *push_new_check(lua_State *L, uint32_t kind, const char *name) {
     struct scenario_check *c = lua_newuserdatauv(L, sizeof *c, 1);
     *c = (struct scenario_check){.kind = kind, .name = name, .model = "", .lua_index = -1};
     luaL_newmetatable(L, CHECK_TYPE);
@@ -13,22 +15,27 @@ struct scenario_check *checks_push_new(lua_State *L, uint32_t kind, const char *
     return c;
 }
 
-/* Raises the error for an unknown name, and suggests the most similar of `names`. */
-_Noreturn static void fail_unknown_name(lua_State *L, const char *prefix, const char *name, const char *const *names,
-                                        size_t count) {
+/* Raises the error for an unknown name, and suggests the most similar one. `name_at` returns NULL after the last. */
+_Noreturn static void fail_unknown_name(lua_State *L, const char *prefix, const char *name,
+                                        const char *(*name_at)(size_t i)) {
+    const char *names[CANDIDATE_NAMES_MAX];
+    size_t count = 0;
+    while (count < CANDIDATE_NAMES_MAX && (names[count] = name_at(count)) != NULL) count++;
     const char *nearest = nearest_name(name, names, count);
     if (nearest) script_fail(L, "%s '%s'; did you mean '%s'?", prefix, name, nearest);
     script_fail(L, "%s '%s'; `harrow models` lists them", prefix, name);
 }
 
-static const char *known_model_name(lua_State *L, const char *name) {
-    if (model_find(name)) return model_name(model_find(name));
-    const char *names[CANDIDATE_NAMES_MAX];
+static const char *model_name_at(size_t i) {
     size_t count;
     const struct model *const *all = models_all(&count);
-    if (count > CANDIDATE_NAMES_MAX) count = CANDIDATE_NAMES_MAX;
-    for (size_t i = 0; i < count; i++) names[i] = model_name(all[i]);
-    fail_unknown_name(L, "linearizable: there is no model", name, names, count);
+    return i < count ? model_name(all[i]) : NULL;
+}
+
+static const char *checker_name_at(size_t i) {
+    size_t count;
+    const struct checker *all = checkers_all(&count);
+    return i < count ? all[i].name : NULL;
 }
 
 static int new_linearizable(lua_State *L) {
@@ -39,7 +46,7 @@ static int new_linearizable(lua_State *L) {
             script_fail(L, "linearizable: write the name of a model as linearizable(\"%s\")", lua_tostring(L, -1));
         lua_settop(L, 1);
         model_check_table(L, 1, "linearizable");
-        checks_push_new(L, CHECK_MODEL, "linearizable");
+        push_new_check(L, CHECK_MODEL, "linearizable");
         lua_pushvalue(L, 1);
         lua_setiuservalue(L, -2, 1);
         return 1;
@@ -51,15 +58,17 @@ static int new_linearizable(lua_State *L) {
                         "init = ..., step = ... }, not %s",
                         describe_value(L, 1));
         }
-        model = known_model_name(L, lua_tostring(L, 1));
+        const struct model *found = model_find(lua_tostring(L, 1));
+        if (!found) fail_unknown_name(L, "linearizable: there is no model", lua_tostring(L, 1), model_name_at);
+        model = model_name(found);
     }
-    checks_push_new(L, CHECK_LINEARIZABLE, "linearizable")->model = model;
+    push_new_check(L, CHECK_LINEARIZABLE, "linearizable")->model = model;
     return 1;
 }
 
 static int new_available(lua_State *L) {
     struct fields f = fields_of_argument(L, "available", "available { within = 5 }");
-    struct scenario_check *c = checks_push_new(L, CHECK_AVAILABLE, "available");
+    struct scenario_check *c = push_new_check(L, CHECK_AVAILABLE, "available");
     c->within_ns = 5 * NS_PER_S;
     fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &c->within_ns);
     fields_boolean(&f, "during", &c->during);
@@ -68,24 +77,10 @@ static int new_available(lua_State *L) {
     return 1;
 }
 
-static const struct checker *require_checker(lua_State *L, const char *name) {
-    const struct checker *found = checker_find(name);
-    if (found) return found;
-    const char *names[CANDIDATE_NAMES_MAX];
-    size_t count;
-    const struct checker *all = checkers_all(&count);
-    if (count > CANDIDATE_NAMES_MAX) count = CANDIDATE_NAMES_MAX;
-    for (size_t i = 0; i < count; i++) names[i] = all[i].name;
-    fail_unknown_name(L, "check: there is no check", name, names, count);
-}
-
 static void require_consistency_model(lua_State *L, const struct checker *c, const char *consistency) {
     if (!c->takes_consistency) script_fail(L, "check: %s does not support consistency models", c->name);
-    if (consistency_known(consistency)) return;
-    const char *names[CANDIDATE_NAMES_MAX];
-    size_t count = 0;
-    while (count < CANDIDATE_NAMES_MAX && (names[count] = consistency_name(count)) != NULL) count++;
-    fail_unknown_name(L, "check: there is no consistency model", consistency, names, count);
+    if (!consistency_known(consistency))
+        fail_unknown_name(L, "check: there is no consistency model", consistency, consistency_name);
 }
 
 /* Appends ":name=value" to the string on top, if the table has the option. A field has _ where the option has -. */
@@ -128,7 +123,8 @@ const char *checks_keep_model(lua_State *L, const char *model, const char *consi
 
 /* check("semaphore", { permits = 3 }): selects a built-in check, as listed by `harrow models`. */
 static int new_named_check(lua_State *L) {
-    const struct checker *checker = require_checker(L, lua_tostring(L, 1));
+    const struct checker *checker = checker_find(lua_tostring(L, 1));
+    if (!checker) fail_unknown_name(L, "check: there is no check", lua_tostring(L, 1), checker_name_at);
     const char *consistency = NULL;
     lua_pushvalue(L, 1);
     if (lua_istable(L, 2)) {
@@ -145,7 +141,7 @@ static int new_named_check(lua_State *L) {
         fields_end(&f);
     }
     const char *model = checks_keep_model(L, lua_tostring(L, -1), consistency);
-    struct scenario_check *c = checks_push_new(L, CHECK_NAMED, checker->name);
+    struct scenario_check *c = push_new_check(L, CHECK_NAMED, checker->name);
     c->model = model;
     c->consistency = consistency;
     return 1;
@@ -162,9 +158,74 @@ static int new_lua_check(lua_State *L) {
     if (named) return new_named_check(L);
     size_t size;
     const char *name = lua_tolstring(L, 1, &size);
-    checks_push_new(L, CHECK_LUA, arena_copy(&script_of(L)->arena, name, size + 1));
+    push_new_check(L, CHECK_LUA, arena_copy(&script_of(L)->arena, name, size + 1));
     lua_pushvalue(L, 2);
     lua_setiuservalue(L, -2, 1);
+    return 1;
+}
+
+static const struct {
+    const char *name, *example;
+} service_checks[SERVICE_KINDS] = {
+    [SERVICE_NEW_LEADER] = {"new_leader", "new_leader { within = SECONDS }"},
+    [SERVICE_STABLE_LEADER] = {"stable_leader", "stable_leader { elections = NUMBER }"},
+    [SERVICE_MAJORITY_SERVES] = {"majority_serves", "majority_serves { within = SECONDS }"},
+    [SERVICE_MINORITY_REFUSES] = {"minority_refuses", "minority_refuses {}"},
+    [SERVICE_LAG] = {"lag", "lag { entries = NUMBER }"},
+    [SERVICE_CATCHES_UP] = {"catches_up", "catches_up { within = SECONDS }"},
+    [SERVICE_LATENCY] = {"latency", "latency { p99 = SECONDS }"},
+    [SERVICE_THROUGHPUT] = {"throughput", "throughput { at_least = OPERATIONS_PER_SECOND }"},
+    [SERVICE_SUCCESS] = {"success", "success { at_least = 0.99 }"},
+    [SERVICE_MESSAGES] = {"messages", "messages { per_op = NUMBER }"},
+};
+
+const char *service_name(enum service_kind kind) {
+    return service_checks[kind].name;
+}
+
+static bool read_when_option(struct fields *f, struct service_check *check) {
+    static const char *const names[WHEN_COUNT] = {"always", "before", "during", "after"};
+    size_t when = WHEN_ALWAYS;
+    bool given = fields_choice(f, "when", names, WHEN_COUNT, &when);
+    check->when = (enum service_when)when;
+    return given;
+}
+
+/* Creates a service check from its table of options. Upvalue 1 is the enum service_kind. */
+static int new_service_check(lua_State *L) {
+    struct service_check check = {.kind = (enum service_kind)lua_tointeger(L, lua_upvalueindex(1))};
+    const char *name = service_name(check.kind);
+    struct fields f = fields_of_argument(L, name, service_checks[check.kind].example);
+    bool has_limit = true, has_when = true;
+    switch (check.kind) {
+    case SERVICE_STABLE_LEADER:
+        fields_count(&f, "elections", 0, INT32_MAX, &check.most);
+        fields_count(&f, "per_fault", 0, INT32_MAX, &check.per_fault);
+        break;
+    case SERVICE_LAG: has_limit = fields_count(&f, "entries", 0, INT32_MAX, &check.most); break;
+    case SERVICE_LATENCY:
+        has_limit = fields_seconds(&f, "p99", 0.000001, SECONDS_MAX, &check.limit_ns);
+        has_when = read_when_option(&f, &check);
+        break;
+    case SERVICE_THROUGHPUT:
+        has_limit = fields_number(&f, "at_least", 0.001, 1e9, &check.least);
+        read_when_option(&f, &check);
+        break;
+    case SERVICE_SUCCESS:
+        check.least = 1;
+        fields_number(&f, "at_least", 0, 1, &check.least);
+        read_when_option(&f, &check);
+        break;
+    case SERVICE_MESSAGES: has_limit = fields_number(&f, "per_op", 0, 1e9, &check.per_op); break;
+    case SERVICE_MINORITY_REFUSES: break;
+    default: fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &check.limit_ns);
+    }
+    fields_boolean(&f, "optional", &check.optional);
+    if (!has_limit) script_fail(L, "%s: the limit is missing; write %s", name, service_checks[check.kind].example);
+    fields_end(&f);
+    struct scenario_check *c = push_new_check(L, has_when || check.optional ? CHECK_SERVICE : CHECK_LATENCY, name);
+    c->service = check;
+    c->within_ns = check.limit_ns;
     return 1;
 }
 
@@ -172,6 +233,11 @@ void checks_open(lua_State *L) {
     static const luaL_Reg functions[] = {
         {"linearizable", new_linearizable}, {"available", new_available}, {"check", new_lua_check}, {NULL, NULL}};
     luaL_setfuncs(L, functions, 0);
+    for (enum service_kind kind = 0; kind < SERVICE_KINDS; kind++) {
+        lua_pushinteger(L, kind);
+        lua_pushcclosure(L, new_service_check, 1);
+        lua_setfield(L, -2, service_name(kind));
+    }
 }
 
 static void add_check(struct script *s, struct scenario_check check) {

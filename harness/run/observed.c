@@ -1,8 +1,12 @@
-/* Tracks the requests that a run sends to its target: a log for the service checks, and an example of each kind for the
- * probes. */
+/* Collects what the checks need besides the history: a log of the requests and an example of each kind, the exits of
+ * nodes, their applied indices, and the roles of third-party nodes, which do not report changes by themselves. This
+ * adds no event to the world, so it cannot change a simulated run. */
 #include "harness/run/internal.h"
 
 #include <stdlib.h>
+
+#define SAMPLE_PERIOD_NS (100 * NS_PER_MS)
+#define SAMPLES_MAX 6000u /* a long run is sampled less often */
 
 /* These lists classify the transaction steps that are not also operations. Steps in neither list ("lock", "keepalive")
  * may block, or may be served by a leader without a quorum. */
@@ -87,7 +91,7 @@ bool runner_has_sent(const struct runner *r, uint16_t f) {
 }
 
 /* Keeps the arrays, since a hunt makes many runs. */
-void observations_reset(struct observations *o, uint32_t clients) {
+void observed_reset(struct observed *o, uint32_t clients) {
     struct requests *q = &o->requests;
     q->open = xrealloc(q->open, clients * sizeof *q->open);
     o->exits_count = o->next_sample_ns = q->count = q->kinds_count = q->functions = 0;
@@ -101,7 +105,7 @@ void observations_reset(struct observations *o, uint32_t clients) {
     o->no_effect = NULL;
 }
 
-void observations_free(struct observations *o) {
+void observed_free(struct observed *o) {
     free(o->requests.open);
     free(o->requests.log);
     free(o->requests.kinds);
@@ -128,4 +132,62 @@ void requests_ended(struct runner *r, const struct completion *c) {
     logged->served = request_was_served(c);
     logged->class = (uint8_t)save_examples(r, &q->open[c->client].op, logged->served);
     if (logged->served && r->history->faults_count == 0) q->serving[logged->class] |= 1u << c->node;
+}
+
+static void sample_role(struct runner *r, uint8_t node, struct node_status status) {
+    struct sample *last = &r->seen.roles[node];
+    struct sample now = {.kind = SAMPLE_ROLE, .node = node, .role = status.role, .term = status.term};
+    if (r->world->ops->leader(r->world) == node) now.role = ROLE_LEADER;
+    if (now.term == 0) now.term = last->term; /* the node did not answer */
+    if (!status.up) now.role = ROLE_FOLLOWER;
+    if (status.up && (now.role != last->role || now.term != last->term)) world_sample(r->world, now, NULL);
+    *last = status.up ? now : (struct sample){.role = ROLE_FOLLOWER, .term = last->term};
+}
+
+static bool needs_applied_indices(const struct runner *r) {
+    for (size_t i = 0; i < r->scenario->checks_count; i++) {
+        const struct scenario_check *k = &r->scenario->checks[i];
+        if (k->kind == CHECK_SERVICE && (k->service.kind == SERVICE_LAG || k->service.kind == SERVICE_CATCHES_UP))
+            return true;
+    }
+    return r->options->rundb; /* the report of a stored run shows the indices */
+}
+
+/* The node has led this term, unless it is 0. */
+static void terms_observe(struct runner *r, uint8_t node, uint64_t term) {
+    struct terms *t = &r->seen.terms;
+    bool is_new;
+    if (!term || t->conflict[0]) return;
+    uint64_t *leader = map64_put(&t->leaders, term ^ (uint64_t)r->world->restores << 48, &is_new);
+    t->count += is_new;
+    if (is_new) *leader = node;
+    if (*leader == node) return;
+    snprintf(t->conflict, sizeof t->conflict, "n%lu and n%u both led term %lu (n%u at %.1f s)", *leader + 1, node + 1u,
+             term, node + 1u, seconds(now_ns(r)));
+}
+
+void sample_nodes(struct runner *r) {
+    uint64_t applied[RUN_NODES_MAX], now = now_ns(r), period_ns = r->time_ns / SAMPLES_MAX;
+    bool indices = now >= r->seen.next_sample_ns && !r->loop.final_phase && needs_applied_indices(r), any = false;
+    injector_watch_transfer(&r->injector);
+    if (!indices && r->target->transparent) return;
+    for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
+        struct node_status status = r->world->ops->node_status(r->world, node);
+        bool known =
+            status.up && !(r->world->non_members >> node & 1) && (status.applied_index || r->target->transparent);
+        if (!r->target->transparent) sample_role(r, node, status);
+        if (r->target->promises.exact_terms && (status.up || !r->world->restores))
+            terms_observe(r, node, status.led_term);
+        applied[node] = known ? status.applied_index : APPLIED_UNKNOWN;
+        any |= known;
+    }
+    if (!indices || !any) return;
+    history_add_applied(r->history, now, applied, r->scenario->world.nodes);
+    r->seen.next_sample_ns = now + (period_ns > SAMPLE_PERIOD_NS ? period_ns : SAMPLE_PERIOD_NS);
+}
+
+void exits_record(void *runner, const struct node_exit *x) {
+    struct runner *r = runner;
+    ARRAY_ROOM(r->seen.exits, r->seen.exits_count, r->seen.exits_capacity);
+    r->seen.exits[r->seen.exits_count++] = *x;
 }

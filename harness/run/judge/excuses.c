@@ -1,0 +1,247 @@
+/* Excuses violations of time limits that the system did not cause.
+ *
+ * A slow machine: a world in real time records the windows of 0.1 s in which harrow was late or a node waited for a
+ * processor. A limit counts as violated only if it is also violated on a clock that stops during those windows.
+ *
+ * Too few clients: in an open loop, latency counts from when an operation was due, so it includes the wait for a free
+ * client. The system is to blame for that wait if it answered slowly, and harrow if it had too few clients. */
+#include "harness/run/judge/judge.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+
+struct lateness find_late_windows(const struct history *h) {
+    struct lateness l = {.cause = "harrow itself was late"};
+    bool late = false, starved = false;
+    size_t capacity = 0;
+    for (size_t sample = 0; sample < h->samples_count; sample++) {
+        const struct sample *s = &h->samples[sample];
+        if (s->kind != SAMPLE_LATE) continue;
+        late |= s->node == NODE_NONE;
+        starved |= s->node != NODE_NONE; /* s->node waited for a processor */
+        ARRAY_ROOM(l.start_ns, l.count, capacity);
+        l.start_ns[l.count++] = s->time_ns;
+    }
+    if (starved)
+        l.cause = late ? "harrow itself was late or nodes waited for a processor" : "nodes waited for a processor";
+    if (l.count) qsort(l.start_ns, l.count, sizeof *l.start_ns, order_u64);
+    size_t kept = 0; /* a window is recorded again when its delay grows */
+    for (size_t i = 0; i < l.count; i++)
+        if (i == 0 || l.start_ns[i] != l.start_ns[i - 1]) l.start_ns[kept++] = l.start_ns[i];
+    l.count = kept;
+    return l;
+}
+
+void lateness_free(struct lateness *l) {
+    free(l->start_ns);
+    *l = (struct lateness){0};
+}
+
+/* Returns the total length of the late windows before time_ns. */
+static uint64_t lateness_before(const struct lateness *l, uint64_t time_ns) {
+    size_t windows = first_at_or_after(l->start_ns, l->count, time_ns);
+    if (windows == 0) return 0;
+    uint64_t in_last_ns = time_ns - l->start_ns[windows - 1];
+    return (windows - 1) * LATE_WINDOW_NS + (in_last_ns < LATE_WINDOW_NS ? in_last_ns : LATE_WINDOW_NS);
+}
+
+uint64_t lateness_between(const struct lateness *l, uint64_t from_ns, uint64_t to_ns) {
+    return lateness_before(l, to_ns) - lateness_before(l, from_ns);
+}
+
+static uint64_t without_lateness_ns(const struct lateness *l, uint64_t time_ns) {
+    return time_ns == UINT64_MAX ? time_ns : time_ns - lateness_before(l, time_ns);
+}
+
+static uint64_t *corrected_times(const struct lateness *l, const uint64_t *times, uint32_t count, struct arena *a) {
+    uint64_t *out = arena_alloc(a, count * sizeof *out);
+    for (uint32_t i = 0; i < count; i++) out[i] = without_lateness_ns(l, times[i]);
+    return out;
+}
+
+/* Returns true if the check counts elections, entries or failures. A delay can cause such events, and subtracting the
+ * late windows does not undo them. */
+static bool counts_events(const struct scenario_check *k) {
+    enum service_kind kind = k->service.kind;
+    return k->kind == CHECK_SERVICE &&
+           (kind == SERVICE_STABLE_LEADER || kind == SERVICE_LAG || kind == SERVICE_SUCCESS);
+}
+
+/* Whether the timed check would pass if the clock stopped during the late windows. */
+static bool lateness_excuses(const struct lateness *l, struct service_record s, const struct scenario_check *k) {
+    if (counts_events(k)) return l->count > 0;
+    const struct history *h = s.history;
+    struct history shifted = *h;
+    struct check_result again;
+    struct arena a = {0};
+    shifted.intended_ns = corrected_times(l, h->intended_ns, h->count, &a);
+    shifted.invoke_ns = corrected_times(l, h->invoke_ns, h->count, &a);
+    shifted.complete_ns = corrected_times(l, h->complete_ns, h->count, &a);
+    shifted.faults = arena_alloc(&a, h->faults_count * sizeof *h->faults);
+    for (uint32_t i = 0; i < h->faults_count; i++) {
+        shifted.faults[i] = h->faults[i];
+        shifted.faults[i].start_ns = without_lateness_ns(l, h->faults[i].start_ns);
+        shifted.faults[i].end_ns = without_lateness_ns(l, h->faults[i].end_ns);
+    }
+    shifted.samples = arena_alloc(&a, h->samples_count * sizeof *h->samples);
+    for (uint32_t i = 0; i < h->samples_count; i++) {
+        shifted.samples[i] = h->samples[i];
+        shifted.samples[i].time_ns = without_lateness_ns(l, h->samples[i].time_ns);
+    }
+    struct request *requests = arena_alloc(&a, s.requests_count * sizeof *requests);
+    for (size_t i = 0; i < s.requests_count; i++) {
+        requests[i] = s.requests[i];
+        requests[i].sent_ns = without_lateness_ns(l, requests[i].sent_ns);
+        requests[i].ended_ns = without_lateness_ns(l, requests[i].ended_ns);
+    }
+    s.history = &shifted;
+    s.requests = requests;
+    s.end_ns = without_lateness_ns(l, s.end_ns);
+    judge_timed_check(&s, k, &again);
+    bool excused = again.verdict != VERDICT_INVALID;
+    check_result_free(&again);
+    arena_free(&a);
+    return excused;
+}
+
+struct check_result lateness_check(const struct world *w) {
+    struct check_result out =
+        check_result_new("lateness", VERDICT_VALID, "harrow was %slate", w->late_windows ? "" : "never ");
+    if (w->late_windows)
+        detail_append(&out, " in %lu window%s of 0.1 s, by up to %.0f ms", w->late_windows, plural(w->late_windows),
+                      (double)w->late_worst_ns / 1e6);
+    if (w->starved_windows)
+        detail_append(&out, "; this machine was overloaded, and nodes waited for a processor in %lu window%s of 0.1 s",
+                      w->starved_windows, plural(w->starved_windows));
+    return out;
+}
+
+/* Returns how late the last operation of the main phase started. Operations that were due later never started. */
+static uint64_t backlog_ns(const struct runner *r) {
+    const struct history *h = r->history;
+    size_t started = first_at_or_after(h->invoke_ns, h->count, r->main_end_ns);
+    return started ? h->invoke_ns[started - 1] - h->intended_ns[started - 1] : 0;
+}
+
+static bool clients_fell_behind(const struct runner *r) {
+    return backlog_ns(r) > r->main_end_ns / 10;
+}
+
+/* Returns when start-up ends. Under overload, every client sends its first try before the simulated nodes boot. */
+static uint64_t startup_end_ns(const struct runner *r) {
+    uint64_t ns = 2 * r->scenario->world.try_timeout_ns;
+    return ns < r->main_end_ns / 2 ? ns : r->main_end_ns / 2;
+}
+
+/* Returns how long after time_ns the operations that were then open had all ended. all_ended_ns[n] is the time by which
+ * the first n operations had ended. */
+static uint64_t remaining_ns(const struct history *h, const uint64_t *all_ended_ns, uint64_t time_ns) {
+    uint64_t end_ns = all_ended_ns[first_at_or_after(h->invoke_ns, h->count, time_ns)];
+    return end_ns > time_ns ? end_ns - time_ns : 0;
+}
+
+/* Returns due times that give each operation the latency that it would have had with enough clients. In the worst case,
+ * an operation takes as long as it did, and at least until the operations open at its due time have ended. So an outage
+ * still delays every operation that was due during the outage. The started operations represent those that never
+ * started, so their due times are first spread over the whole main phase. */
+static uint64_t *due_with_enough_clients(const struct runner *r) {
+    const struct history *h = r->history;
+    uint64_t *due_ns = xmalloc((h->count + (size_t)1) * sizeof *due_ns);
+    uint64_t *all_ended_ns = xcalloc(h->count + (size_t)1, sizeof *all_ended_ns);
+    uint64_t covered_ns = r->main_end_ns - backlog_ns(r);
+    uint64_t from_ns = clients_fell_behind(r) ? startup_end_ns(r) : 0;
+    for (uint32_t op = 0; op < h->count; op++)
+        all_ended_ns[op + 1] = h->complete_ns[op] > all_ended_ns[op] ? h->complete_ns[op] : all_ended_ns[op];
+    for (uint32_t op = 0; op < h->count; op++) {
+        uint64_t at_ns = h->intended_ns[op], end_ns = h->complete_ns[op];
+        if (at_ns < covered_ns)
+            at_ns = from_ns + (uint64_t)((unsigned __int128)at_ns * (r->main_end_ns - from_ns) / covered_ns);
+        uint64_t wait_ns = remaining_ns(h, all_ended_ns, at_ns);
+        due_ns[op] = wait_ns < end_ns ? end_ns - wait_ns : 0;
+        if (due_ns[op] > h->invoke_ns[op]) due_ns[op] = h->invoke_ns[op];
+    }
+    free(all_ended_ns);
+    return due_ns;
+}
+
+static uint64_t longest_wait_ns(const struct history *h) {
+    uint64_t longest = 0;
+    for (uint32_t op = 0; op < h->count; op++)
+        if (h->invoke_ns[op] - h->intended_ns[op] > longest) longest = h->invoke_ns[op] - h->intended_ns[op];
+    return longest;
+}
+
+/* Returns true if the clients fell behind although the system answered every operation at the first try. This is only a
+ * heuristic, since the throughput with more clients cannot be computed. */
+static bool clients_limited_throughput(const struct runner *r) {
+    const struct history *h = r->history;
+    for (size_t op = first_at_or_after(h->invoke_ns, h->count, startup_end_ns(r)); op < h->count; op++) {
+        bool slow = h->complete_ns[op] - h->invoke_ns[op] >= r->scenario->world.try_timeout_ns;
+        if (slow || !operation_was_served(r, (uint32_t)op)) return false;
+    }
+    return clients_fell_behind(r);
+}
+
+static bool clients_caused_delay(const struct runner *r, const struct scenario_check *k, const struct lateness *late) {
+    struct service_record record = service_record_of(r);
+    bool by_lateness = late->count && lateness_excuses(late, record, k);
+    if (by_lateness && !clients_fell_behind(r)) return false; /* operations also start late when harrow is late */
+    struct history adjusted = *r->history;
+    struct check_result again;
+    adjusted.intended_ns = due_with_enough_clients(r);
+    record.history = &adjusted;
+    judge_timed_check(&record, k, &again);
+    bool excused = again.verdict != VERDICT_INVALID;
+    if (!excused && late->count && !by_lateness) excused = lateness_excuses(late, record, k); /* both causes together */
+    check_result_free(&again);
+    free(adjusted.intended_ns);
+    return excused;
+}
+
+void excuse_timed_check(const struct runner *r, const struct scenario_check *k, const struct lateness *late,
+                        struct check_result *out) {
+    bool throughput = k->kind == CHECK_SERVICE && k->service.kind == SERVICE_THROUGHPUT;
+    if (throughput ? clients_limited_throughput(r) : clients_caused_delay(r, k, late))
+        downgrade_to_unknown(out,
+                             "all of harrow's clients (%u) were busy, so operations started up to %.3g s late, and the "
+                             "limit may be met without that wait; use more clients or a lower rate",
+                             r->loop.clients, seconds(longest_wait_ns(r->history)));
+    else if (late->count && lateness_excuses(late, service_record_of(r), k))
+        downgrade_to_unknown(out,
+                             "%s in %zu windows of 0.1 s, and the limit would have been met without those delays; use "
+                             "a less busy machine, fewer nodes or a lower rate",
+                             late->cause, late->count);
+}
+
+/* Returns the node whose processor worked longest between two readings. */
+static uint8_t busiest_node(const struct world_counters *from, const struct world_counters *to, uint64_t *busy_ns) {
+    uint8_t busiest = 0;
+    *busy_ns = 0;
+    for (uint8_t i = 0; i < RUN_NODES_MAX; i++) {
+        if (to->node[i].busy_ns - from->node[i].busy_ns <= *busy_ns) continue;
+        *busy_ns = to->node[i].busy_ns - from->node[i].busy_ns;
+        busiest = i;
+    }
+    return busiest;
+}
+
+uint8_t overloaded_after_faults(const struct runner *r) {
+    struct world_counters main_end = r->seen.counters, now;
+    uint64_t busy_ns;
+    for (size_t i = 0; i < RUN_NODES_MAX; i++) main_end.node[i].busy_ns += r->seen.counted_before.node[i].busy_ns;
+    r->world->ops->counters(r->world, &now);
+    uint8_t node = busiest_node(&main_end, &now, &busy_ns);
+    return busy_ns > (world_now_ns(r->world) - r->main_end_ns) / 2 ? node : NODE_NONE;
+}
+
+void overload_note(const struct runner *r, struct check_result *load) {
+    uint64_t busy_ns, from_ns = r->options->warmup_ns;
+    uint8_t node = busiest_node(&(struct world_counters){0}, &r->seen.counters, &busy_ns);
+    if (busy_ns && r->main_end_ns > from_ns)
+        detail_append(load, "; n%u had the busiest processor, at %.0f %%", node + 1u,
+                      100.0 * (double)busy_ns / (double)(r->main_end_ns - from_ns));
+    if (clients_fell_behind(r))
+        detail_append(load, "; the clients were too busy to start what was due in the last %.3g s",
+                      seconds(backlog_ns(r)));
+}

@@ -1,0 +1,358 @@
+/* Runs nemeses as coroutines on the world's clock. sleep(), await() and expect() request a wake-up from the world and
+ * yield, and the wake-up resumes the coroutine. Each nemesis has its own stream of random numbers. */
+#include "harness/script/runtime/runtime.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define RESUMES_AT_ONE_TIME_MAX 10000u
+#define EXPECT_POLL_NS (10 * NS_PER_MS)
+#define SCENARIO_MOMENTS_MAX 256u
+
+static const char cluster_module[] = "nemesis/cluster.lua";
+
+static struct nemesis *running_nemesis(lua_State *L, const char *what) {
+    struct script *s = script_of(L);
+    if (!s->nemeses.running) script_fail(L, "%s can only be called while a nemesis runs", what);
+    return s->nemeses.running;
+}
+
+/* Returns the running nemesis. Raises an error that names the function `what` if this thread is not a nemesis. */
+static struct nemesis *nemesis_about_to_wait(lua_State *L, const char *what) {
+    struct nemesis *n = running_nemesis(L, what);
+    if (n->co != L) script_fail(L, "%s cannot be called in a coroutine; call it in the nemesis itself", what);
+    n->moment.name = NULL;
+    return n;
+}
+
+/* Sets a wake-up; the caller must then yield. */
+static void nemesis_wake_at(lua_State *L, const char *what, uint64_t at_ns) {
+    struct script *s = script_of(L);
+    struct nemesis *n = nemesis_about_to_wait(L, what);
+    s->world->ops->wake_at(s->world, at_ns, SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots));
+    n->sleeping = true;
+}
+
+static int nemesis_sleep(lua_State *L) {
+    running_nemesis(L, "sleep");
+    int64_t ns = seconds_argument(L, 1, "sleep", 0);
+    nemesis_wake_at(L, "sleep", world_now_ns(script_of(L)->world) + (uint64_t)ns);
+    return lua_yield(L, 0);
+}
+
+static int nemesis_now(lua_State *L) {
+    struct script *s = script_of(L);
+    lua_pushnumber(L, s->world ? ns_to_seconds(world_now_ns(s->world)) : 0);
+    return 1;
+}
+
+static struct nemesis *find_free_nemesis_slot(lua_State *L) {
+    struct script *s = script_of(L);
+    for (uint32_t i = 0; i < s->nemeses.count; i++) {
+        if (s->nemeses.slots[i].co_ref == LUA_NOREF) return &s->nemeses.slots[i];
+    }
+    if (s->nemeses.count == NEMESES_MAX) script_fail(L, "more than %u nemeses run at the same time", NEMESES_MAX);
+    return &s->nemeses.slots[s->nemeses.count++];
+}
+
+/* Pushes the list of regions: { { name =, nodes = { ... } }, ... }. */
+static void push_regions(lua_State *L, const struct world_config *w) {
+    lua_createtable(L, (int)w->regions.count, 0);
+    for (uint32_t i = 0; i < w->regions.count; i++) {
+        lua_createtable(L, 0, 2);
+        set_string(L, "name", w->regions.name[i]);
+        nodes_to_lua(L, regions_nodes(&w->regions, w->nodes, w->regions.name[i]));
+        lua_setfield(L, -2, "nodes");
+        lua_rawseti(L, -2, (lua_Integer)i + 1);
+    }
+}
+
+/* Pops a function and schedules it as a nemesis, to start now with its own cluster object. */
+static void start_nemesis(lua_State *L) {
+    struct script *s = script_of(L);
+    int function = lua_gettop(L);
+    struct nemesis *n = find_free_nemesis_slot(L);
+    *n = (struct nemesis){.co_ref = LUA_NOREF};
+    lua_State *co = lua_newthread(L);
+    lua_pushvalue(L, function);
+    modules_push(L, cluster_module);
+    lua_getfield(L, -1, "new");
+    lua_remove(L, -2);
+    lua_pushinteger(L, s->scenario.world.nodes);
+    lua_pushinteger(L, s->scenario.world.clock_drift_ppm_max);
+    push_regions(L, &s->scenario.world);
+    lua_pushinteger(L, s->scenario.world.spares);
+    lua_pushinteger(L, n - s->nemeses.slots + 1);
+    lua_call(L, 5, 1);
+    mistakes_remember_methods(L);
+    lua_xmove(L, co, 2);
+    int co_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    *n = (struct nemesis){.co = co, .co_ref = co_ref};
+    prng_seed(&n->prng, s->seed, STREAM_NEMESIS + s->nemeses.started++);
+    lua_pop(L, 1);
+    s->world->ops->wake_at(s->world, world_now_ns(s->world), SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots));
+}
+
+static int nemesis_spawn(lua_State *L) {
+    running_nemesis(L, "spawn");
+    if (!lua_isfunction(L, 1)) script_fail(L, "spawn: expected a function(cluster), not %s", describe_value(L, 1));
+    lua_settop(L, 1);
+    start_nemesis(L);
+    return 0;
+}
+
+/* Starts the coroutine that keeps the leader on scenario.leader_nodes. It starts last, so that the scenario's nemeses
+ * keep their random streams. Its transfers are not recorded as faults. */
+static void start_leader_keeper(lua_State *L) {
+    struct script *s = script_of(L);
+    modules_push(L, cluster_module);
+    lua_getfield(L, -1, "keep_leader");
+    nodes_to_lua(L, s->scenario.leader_nodes);
+    lua_call(L, 1, 1);
+    start_nemesis(L);
+    lua_pop(L, 1);
+}
+
+static int start_nemeses_protected(lua_State *L) {
+    struct script *s = script_of(L);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, s->nemeses.functions_ref);
+    for (uint32_t i = 1; i <= s->scenario.nemeses; i++) {
+        lua_rawgeti(L, -1, i);
+        start_nemesis(L);
+    }
+    if (s->scenario.leader_nodes) start_leader_keeper(L);
+    return 0;
+}
+
+int script_start(struct script *s, struct script_cluster *cluster, struct error *e) {
+    assert(!s->world);
+    struct history *h = s->history = cluster->history;
+    s->world = cluster->world;
+    s->cluster = cluster;
+    uint64_t now_ns = world_now_ns(s->world);
+    for (uint32_t i = 0; i < s->prints.early_count; i++) {
+        history_sample(h, (struct sample){.time_ns = now_ns,
+                                          .kind = SAMPLE_LOG,
+                                          .node = NODE_NONE,
+                                          .text = history_intern_bytes(h, s->prints.early[i])});
+    }
+    return script_protect(s, &s->load.prng, start_nemeses_protected, NULL, e);
+}
+
+/* Counts a resume, and returns whether the nemesis was resumed too often without simulated time advancing. */
+static bool loops_without_sleeping(struct nemesis *n, uint64_t now_ns) {
+    n->resumes = n->started && n->resumed_ns == now_ns ? n->resumes + 1 : 0;
+    n->resumed_ns = now_ns;
+    return n->resumes > RESUMES_AT_ONE_TIME_MAX;
+}
+
+int script_wake(struct script *s, uint64_t tag, struct error *e) {
+    assert(tag & SCRIPT_TAG);
+    uint32_t number = (uint32_t)tag;
+    if (s->nemeses.stopped || number >= s->nemeses.count || s->nemeses.slots[number].co_ref == LUA_NOREF) return 0;
+    struct nemesis *n = &s->nemeses.slots[number];
+    if (loops_without_sleeping(n, world_now_ns(s->world))) {
+        lua_pushliteral(n->co, "the nemesis loops without sleeping, so time cannot advance: add sleep(SECONDS)");
+        return script_error_of_thread(s, n->co, LUA_ERRRUN, e);
+    }
+    script_enter(s, &n->prng);
+    s->nemeses.running = n;
+    n->sleeping = false;
+    n->moment.node = (uint8_t)(tag >> WAKE_NODE_SHIFT);
+    int count, status = lua_resume(n->co, s->L, n->started ? 0 : 1, &count);
+    s->nemeses.running = NULL;
+    n->started = true;
+    if (status == LUA_YIELD && !s->limits.exhausted) {
+        lua_pop(n->co, count);
+        if (n->sleeping) return 0;
+        lua_pushliteral(n->co, "coroutine.yield cannot pause a nemesis; use sleep(seconds)");
+        status = LUA_ERRRUN;
+    } else if (status == LUA_OK && count && (lua_isfunction(n->co, -count) || script_is_fault(n->co, -count))) {
+        lua_pushliteral(n->co, "the nemesis returned a fault instead of starting it; write nemesis = every { fault = "
+                               "FAULT }, or call cluster:during(FAULT, SECONDS) in the nemesis");
+        status = LUA_ERRRUN;
+    }
+    int result = status == LUA_OK && !s->limits.exhausted ? 0 : script_error_of_thread(s, n->co, status, e);
+    luaL_unref(s->L, LUA_REGISTRYINDEX, n->co_ref);
+    n->co_ref = LUA_NOREF;
+    return result;
+}
+
+void script_stop(struct script *s) {
+    s->nemeses.stopped = true;
+}
+
+enum expect_argument { TEXT = 1, CONDITION, WITHIN, BEGAN }; /* stack indexes; the last two hold nanoseconds */
+
+static int record_expectation(lua_State *L, bool holds) {
+    struct script *s = script_of(L);
+    struct script_expectations *x = &s->nemeses.expectations;
+    uint64_t began_ns = (uint64_t)lua_tointeger(L, BEGAN), now_ns = world_now_ns(s->world);
+    x->held += holds;
+    if (!holds && x->failed++ == 0) {
+        struct script_place at = script_place(s, L);
+        char within[32] = "";
+        if (now_ns > began_ns)
+            snprintf(within, sizeof within, " within %.14g s", ns_to_seconds((uint64_t)lua_tointeger(L, WITHIN)));
+        snprintf(x->failure, sizeof x->failure, "%s:%d: expected at %.3f s%s, but not true: %s",
+                 at.required ? at.file : s->short_name, at.line, ns_to_seconds(began_ns), within,
+                 lua_tostring(L, TEXT));
+        x->began_ns = began_ns;
+        x->failed_ns = now_ns;
+        world_sample(s->world, (struct sample){.kind = SAMPLE_LOG, .node = NODE_NONE}, x->failure);
+    }
+    lua_pushboolean(L, holds);
+    return 1;
+}
+
+static int evaluate_condition(lua_State *L, int status, lua_KContext context);
+
+/* Handles the condition's result on top: records it if true or past the deadline, else sleeps and tries again. */
+static int on_condition_result(lua_State *L, int status, lua_KContext context) {
+    struct script *s = script_of(L);
+    uint64_t now_ns = world_now_ns(s->world);
+    uint64_t deadline_ns = (uint64_t)lua_tointeger(L, BEGAN) + (uint64_t)lua_tointeger(L, WITHIN);
+    if (lua_toboolean(L, -1) || now_ns >= deadline_ns) return record_expectation(L, lua_toboolean(L, -1));
+    nemesis_wake_at(L, "expect", now_ns + EXPECT_POLL_NS < deadline_ns ? now_ns + EXPECT_POLL_NS : deadline_ns);
+    return lua_yieldk(L, 0, 0, evaluate_condition);
+}
+
+static int evaluate_condition(lua_State *L, int status, lua_KContext context) {
+    lua_settop(L, BEGAN);
+    lua_pushvalue(L, CONDITION);
+    if (lua_isfunction(L, -1)) lua_callk(L, 0, 1, 0, on_condition_result);
+    return on_condition_result(L, LUA_OK, 0);
+}
+
+/* expect(text, condition) tests the condition once. expect(text, function, seconds) polls until the time is up. A
+ * failure makes the run invalid. */
+static int start_expectation(lua_State *L) {
+    struct script *s = script_of(L);
+    if (lua_type(L, TEXT) != LUA_TSTRING || lua_isnone(L, CONDITION))
+        script_fail(L, "expect: write a text and a condition, as in expect(\"n1 leads\", cluster:leader() == 1)");
+    if (!s->nemeses.running) script_fail(L, "expect can only be called while a nemesis runs");
+    bool waits = !lua_isnoneornil(L, WITHIN);
+    if (waits && !lua_isfunction(L, CONDITION))
+        script_fail(L, "expect: to wait for a condition, give it as a function: function() return ... end");
+    int64_t within_ns = waits ? seconds_argument(L, WITHIN, "expect", 0) : 0;
+    lua_settop(L, CONDITION);
+    lua_pushinteger(L, within_ns);
+    lua_pushinteger(L, (lua_Integer)world_now_ns(s->world));
+    s->nemeses.expectations.stated++;
+    return evaluate_condition(L, LUA_OK, 0);
+}
+
+const struct script_expectations *script_expectations(const struct script *s) {
+    return &s->nemeses.expectations;
+}
+
+/* sometimes(text, condition): records in the history whether the named situation occurred. The default is true. */
+static int record_moment(lua_State *L) {
+    struct script *s = script_of(L);
+    if (lua_type(L, 1) != LUA_TSTRING)
+        script_fail(L, "sometimes: the text comes first, as in sometimes(\"the queue was empty\", size == 0)");
+    if (!s->history) script_fail(L, "sometimes: call this in a nemesis, a generator, a recipe or a check");
+    if (s->history->moments_count >= SCENARIO_MOMENTS_MAX)
+        script_fail(L, "sometimes: more than %u different texts; use a fixed text for each moment",
+                    SCENARIO_MOMENTS_MAX);
+    history_moment(s->history, lua_tostring(L, 1), lua_isnone(L, 2) || lua_toboolean(L, 2));
+    return 0;
+}
+
+static int compare_strings(const void *a, const void *b) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* moments(): returns the names of the target's moments, sorted because their original order depends on the linker. */
+static int list_moments(lua_State *L) {
+    struct script *s = script_of(L);
+    if (s->loaded) script_fail(L, "moments: can only be called while the scenario is being loaded");
+    const char **texts = lua_newuserdatauv(L, s->load.options->moments_count * sizeof *texts, 0);
+    size_t count = 0;
+    for (size_t i = 0; i < s->load.options->moments_count; i++)
+        if (s->load.options->moments[i]) texts[count++] = s->load.options->moments[i];
+    qsort(texts, count, sizeof *texts, compare_strings);
+    lua_createtable(L, (int)count, 0);
+    for (size_t i = 0; i < count; i++) {
+        lua_pushstring(L, texts[i]);
+        lua_rawseti(L, -2, (lua_Integer)i + 1);
+    }
+    return 1;
+}
+
+static int finish_await(lua_State *L, int status, lua_KContext context) {
+    lua_pushinteger(L, script_of(L)->nemeses.running->moment.node + 1);
+    return 1;
+}
+
+/* await { moment =, nodes = }: waits for the moment, and returns the node on which it happened. */
+static int core_await(lua_State *L) {
+    struct script *s = script_of(L);
+    struct nemesis *n = nemesis_about_to_wait(L, "await");
+    struct fields f = fields_of(L, 1, "await");
+    struct error e;
+    if (!fields_string(&f, "moment", &n->moment.name))
+        script_fail(L, "await: name a moment; `harrow moments` lists them");
+    if (!(s->world->capabilities & FAULT_MOMENTS))
+        script_fail(L, "this world has no %s", fault_capability(FAULT_MOMENTS));
+    if (s->world->ops->wake_at_moment(s->world, n->moment.name, core_nodes_field(&f),
+                                      SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots), &e))
+        script_fail(L, "%s", e.text);
+    n->moment.since_ns = world_now_ns(s->world);
+    n->sleeping = true;
+    return lua_yieldk(L, 0, 0, finish_await);
+}
+
+/* need(kind, message, moment): adds a fault kind, and what it is aimed at, to what the world must support. */
+static int core_need(lua_State *L) {
+    int kind = fault_kind_find(luaL_optstring(L, 1, ""));
+    script_of(L)->load.needs.certain |= (kind < 0 ? 0 : 1u << kind) | (lua_toboolean(L, 2) ? FAULT_AIMED : 0) |
+                                        (lua_toboolean(L, 3) ? FAULT_MOMENTS : 0);
+    return 0;
+}
+
+/* expect(name, begun): registers an event of a timeline as pending, or removes it once it has begun.
+ * expect(name, ended, true) does the same for an operator's procedure. */
+static int core_expect(lua_State *L) {
+    struct script *s = script_of(L);
+    if (!s->nemeses.pending_events) s->nemeses.pending_events = json_object();
+    if (lua_toboolean(L, 2))
+        json_object_del(s->nemeses.pending_events, luaL_checkstring(L, 1));
+    else
+        json_object_set_new_nocheck(s->nemeses.pending_events, luaL_checkstring(L, 1),
+                                    json_boolean(lua_toboolean(L, 3)));
+    return 0;
+}
+
+static const char *first_pending(json_t *all, bool procedure) {
+    void *at = json_object_iter(all);
+    while (at && json_is_true(json_object_iter_value(at)) != procedure) at = json_object_iter_next(all, at);
+    return json_object_iter_key(at);
+}
+
+const char *script_missed_event(const struct script *s) {
+    return first_pending(s->nemeses.pending_events, false);
+}
+
+const char *script_unfinished(const struct script *s) {
+    return first_pending(s->nemeses.pending_events, true);
+}
+
+/* jitter(): returns a random delay in seconds for an event of a timeline; 0 before script_reseed. */
+static int core_jitter(lua_State *L) {
+    struct script *s = script_of(L);
+    lua_pushnumber(
+        L, s->nemeses.reseeded ? ns_to_seconds(prng_below(s->random, 2 * s->scenario.world.election_timeout_ns)) : 0);
+    return 1;
+}
+
+const luaL_Reg nemesis_core[] = {
+    {"await", core_await}, {"need", core_need}, {"expect", core_expect}, {"jitter", core_jitter}, {NULL, NULL}};
+
+const luaL_Reg nemesis_globals[] = {{"sleep", nemesis_sleep},
+                                    {"now", nemesis_now},
+                                    {"spawn", nemesis_spawn},
+                                    {"expect", start_expectation},
+                                    {"sometimes", record_moment},
+                                    {"moments", list_moments},
+                                    {NULL, NULL}};

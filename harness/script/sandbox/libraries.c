@@ -1,0 +1,323 @@
+/* Lua's libraries `string`, `utf8`, `table` and `math`, tostring and print, made deterministic and limited. No address
+ * is ever shown, print writes to the history, and calls are charged for the elements that they process. Each nemesis,
+ * generator and check draws random numbers from its own stream, so the draws of one do not affect the others. */
+#include "harness/script/sandbox/sandbox.h"
+
+#include <lualib.h>
+#include <math.h>
+
+#define PRINT_BYTES_MAX 1000
+#define TRUNCATION_MARK " [cut]"
+#define PRINTS_MAX 10000 /* limit on the printed lines that one run records */
+
+const char *text_of(lua_State *L, int at) {
+    at = lua_absindex(L, at);
+    luaL_checkstack(L, 4, NULL);
+    if (luaL_getmetafield(L, at, "__tostring") != LUA_TNIL) {
+        lua_pushvalue(L, at);
+        lua_call(L, 1, 1);
+        if (!lua_isstring(L, -1)) luaL_error(L, "'__tostring' must return a string");
+    } else if (lua_type(L, at) == LUA_TNUMBER && lua_tonumber(L, at) != lua_tonumber(L, at)) {
+        lua_pushliteral(L, "nan"); /* without a sign, because the sign of NaN differs between processors */
+    } else if (lua_type(L, at) <= LUA_TSTRING && lua_type(L, at) != LUA_TLIGHTUSERDATA) {
+        luaL_tolstring(L, at, NULL);
+    } else if (luaL_getmetafield(L, at, "__name") != LUA_TSTRING) {
+        lua_pushstring(L, luaL_typename(L, at));
+    }
+    return lua_tostring(L, -1);
+}
+
+static int safe_tostring(lua_State *L) {
+    luaL_checkany(L, 1);
+    text_of(L, 1);
+    return 1;
+}
+
+static int record_print(lua_State *L) {
+    struct script *s = script_of(L);
+    int count = lua_gettop(L);
+    luaL_Buffer b;
+    luaL_buffinit(L, &b);
+    for (int i = 1; i <= count; i++) {
+        if (i > 1) luaL_addchar(&b, '\t');
+        text_of(L, i);
+        luaL_addvalue(&b);
+    }
+    luaL_pushresult(&b);
+    size_t size;
+    const char *text = lua_tolstring(L, -1, &size);
+    script_charge(L, 1000);
+    bool running = s->history && s->world;
+    uint32_t lines = running ? s->prints.count : s->prints.early_count,
+             lines_max = running ? PRINTS_MAX : EARLY_PRINTS_MAX;
+    if (lines >= lines_max) return 0;
+    s->prints.count++;
+    if (size > PRINT_BYTES_MAX) {
+        lua_pushlstring(L, text, PRINT_BYTES_MAX - strlen(TRUNCATION_MARK));
+        lua_pushliteral(L, TRUNCATION_MARK);
+        lua_concat(L, 2);
+        text = lua_tolstring(L, -1, &size);
+    }
+    struct bytes line =
+        lines + 1 < lines_max ? bytes_of(text, size) : bytes_str("print: further lines are not recorded");
+    if (running) {
+        history_sample(s->history, (struct sample){.time_ns = world_now_ns(s->world),
+                                                   .kind = SAMPLE_LOG,
+                                                   .node = NODE_NONE,
+                                                   .text = history_intern_bytes(s->history, line)});
+    } else {
+        s->prints.early[s->prints.early_count++] = bytes_of(arena_copy(&s->arena, line.data, line.size), line.size);
+    }
+    return 0;
+}
+
+/* Calls Lua's string.format after replacing arguments that would print an address, or the sign of a NaN. */
+static int safe_format(lua_State *L) {
+    size_t size;
+    const char *format = luaL_checklstring(L, 1, &size), *end = format + size;
+    int top = lua_gettop(L), at = 1;
+    while (format < end) {
+        if (*format++ != '%') continue;
+        if (format < end && *format == '%') {
+            format++;
+            continue;
+        }
+        while (format < end && *format && strchr("-+ #0.123456789", *format)) format++;
+        char conversion = format < end ? *format : 0;
+        if (++at > top) break;
+        if (conversion == 'p')
+            script_fail(L, "string.format: %%p cannot be used in a scenario: addresses differ from run to run");
+        bool number = lua_type(L, at) == LUA_TNUMBER;
+        if (number && lua_tonumber(L, at) != lua_tonumber(L, at)) {
+            lua_pushnumber(L, copysign(lua_tonumber(L, at), 1));
+            lua_replace(L, at);
+        }
+        if (conversion == 's') {
+            text_of(L, at);
+            lua_replace(L, at);
+        }
+    }
+    return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
+static int call_string_rep_limited(lua_State *L) {
+    size_t size, separator_size = 0;
+    luaL_checklstring(L, 1, &size);
+    lua_Integer count = luaL_checkinteger(L, 2);
+    luaL_optlstring(L, 3, "", &separator_size);
+    if (count > 0 && size + separator_size > 0 && (uint64_t)count > SCRIPT_STRING_BYTES_MAX / (size + separator_size)) {
+        script_fail(L, "string.rep: the result would be longer than %zu bytes", SCRIPT_STRING_BYTES_MAX);
+    }
+    if (count > 0) script_charge(L, (uint64_t)count <= SCRIPT_STRING_BYTES_MAX ? (uint64_t)count / 16 : 0);
+    if (size + separator_size == 0) { /* Lua would loop `count` times for an empty result */
+        lua_pushliteral(L, "");
+        return 1;
+    }
+    return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
+/* Calls the function in upvalue 1 after charging for the length of the string argument. */
+static int charge_utf8_call(lua_State *L) {
+    size_t size;
+    luaL_checklstring(L, 1, &size);
+    script_charge(L, size / 4);
+    return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
+static int call_tonumber_charged(lua_State *L) {
+    script_charge(L, lua_type(L, 1) == LUA_TSTRING ? lua_rawlen(L, 1) / 4 : 0);
+    return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
+static void open_strings(lua_State *L) {
+    static const luaL_Reg base[] = {{"tostring", safe_tostring}, {"print", record_print}, {NULL, NULL}};
+    static const luaL_Reg number[] = {{"tonumber", call_tonumber_charged}, {NULL, NULL}};
+    static const luaL_Reg strings[] = {{"find", pattern_call},
+                                       {"match", pattern_call},
+                                       {"gmatch", pattern_call},
+                                       {"gsub", pattern_call},
+                                       {"format", safe_format},
+                                       {"rep", call_string_rep_limited},
+                                       {NULL, NULL}};
+    static const luaL_Reg utf8[] = {
+        {"len", charge_utf8_call}, {"offset", charge_utf8_call}, {"codepoint", charge_utf8_call}, {NULL, NULL}};
+    luaL_setfuncs(L, base, 0);
+    script_wrap(L, number);
+    lua_pushcfunction(L, luaopen_string);
+    lua_call(L, 0, 1);
+    script_wrap(L, strings);
+    lua_pushnil(L);
+    lua_setfield(L, -2, "dump");
+    lua_setfield(L, -2, "string");
+    lua_pushcfunction(L, luaopen_utf8);
+    lua_call(L, 0, 1);
+    script_wrap(L, utf8);
+    lua_setfield(L, -2, "utf8");
+}
+
+/* Calls the function in upvalue 1 after charging for the list's length; a length beyond the limit is refused. */
+static int limit_list_call(lua_State *L) {
+    luaL_checktype(L, 1, LUA_TTABLE);
+    lua_Integer count = luaL_len(L, 1);
+    if (count > ORDER_LIST_MAX) script_fail(L, "the list has more than %d elements", ORDER_LIST_MAX);
+    script_charge(L, (uint64_t)(count < 0 ? 0 : count) / 8);
+    return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
+/* Limits and charges the index range of concat (arguments 3 and 4), unpack or move (2 and 3), then makes the call. */
+static int limit_range_call(lua_State *L) {
+    int first = strcmp(lua_tostring(L, lua_upvalueindex(2)), "concat") == 0 ? 3 : 2;
+    lua_Integer low = luaL_optinteger(L, first, 1);
+    lua_Integer high = lua_isnoneornil(L, first + 1) ? luaL_len(L, 1) : luaL_checkinteger(L, first + 1);
+    if (high >= low) {
+        uint64_t count = (uint64_t)high - (uint64_t)low;
+        if (count >= ORDER_LIST_MAX) script_fail(L, "the range has more than %d elements", ORDER_LIST_MAX);
+        script_charge(L, count);
+    }
+    return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
+static void open_tables(lua_State *L) {
+    static const luaL_Reg bounded[] = {{"insert", limit_list_call},  {"remove", limit_list_call},
+                                       {"concat", limit_range_call}, {"unpack", limit_range_call},
+                                       {"move", limit_range_call},   {NULL, NULL}};
+    lua_pushcfunction(L, luaopen_table);
+    lua_call(L, 0, 1);
+    script_wrap(L, bounded);
+    lua_setfield(L, -2, "table");
+    order_open(L, script_charge);
+}
+
+static struct prng *current_prng(lua_State *L) {
+    return script_of(L)->random;
+}
+
+/* Returns a uniform random number in [0, 1), in steps of 2^-53. */
+static double draw_fraction(lua_State *L) {
+    return (double)(prng_next(current_prng(L)) >> 11) * 0x1p-53;
+}
+
+static int draw_exponential(lua_State *L) {
+    int64_t mean = seconds_argument(L, 1, "exponential", 0);
+    lua_pushnumber(L, ns_to_seconds(prng_exponential(current_prng(L), (uint64_t)mean)));
+    return 1;
+}
+
+static int draw_uniform(lua_State *L) {
+    int64_t low = seconds_argument(L, 1, "uniform", -SECONDS_MAX);
+    int64_t high = seconds_argument(L, 2, "uniform", -SECONDS_MAX);
+    if (high < low)
+        script_fail(L, "uniform: the lower limit %s is greater than the upper limit %s", text_of(L, 1), text_of(L, 2));
+    int64_t ns = low + (int64_t)prng_between(current_prng(L), 0, (uint64_t)(high - low));
+    lua_pushnumber(L, (double)ns / 1e9);
+    return 1;
+}
+
+static int draw_chance(lua_State *L) {
+    double p = lua_type(L, 1) == LUA_TNUMBER ? lua_tonumber(L, 1) : -1;
+    if (!(p >= 0 && p <= 1)) script_fail(L, "chance: expected a probability from 0 to 1, not %s", text_of(L, 1));
+    lua_pushboolean(L, draw_fraction(L) < p);
+    return 1;
+}
+
+static int draw_random(lua_State *L) {
+    int count = lua_gettop(L);
+    if (count == 0) {
+        lua_pushnumber(L, draw_fraction(L));
+        return 1;
+    }
+    lua_Integer low = count == 1 ? 1 : luaL_checkinteger(L, 1), high = luaL_checkinteger(L, count == 1 ? 1 : 2);
+    if (low > high) script_fail(L, "random: the interval from %lld to %lld is empty", low, high);
+    uint64_t offset = prng_between(current_prng(L), 0, (uint64_t)high - (uint64_t)low);
+    lua_pushinteger(L, (lua_Integer)((uint64_t)low + offset));
+    return 1;
+}
+
+static int refuse_randomseed(lua_State *L) {
+    script_fail(L, "math.randomseed cannot be used in a scenario: the seed of the run determines all random numbers");
+}
+
+/* Raises an error in place of a math function whose result depends on the processor. Upvalue 1 is its name. */
+static int refuse_inexact_function(lua_State *L) {
+    script_fail(L, "math.%s cannot be used in a scenario: its result differs between processors",
+                lua_tostring(L, lua_upvalueindex(1)));
+}
+
+static lua_Integer checked_list_length(lua_State *L, const char *what, bool empty_allowed) {
+    if (!lua_istable(L, 1)) script_fail(L, "%s: expected a list, not %s", what, describe_value(L, 1));
+    lua_Integer count = luaL_len(L, 1);
+    if (count > ORDER_LIST_MAX) script_fail(L, "%s: more than %d elements", what, ORDER_LIST_MAX);
+    if (count <= 0 && !empty_allowed) script_fail(L, "%s: the list is empty", what);
+    script_charge(L, (uint64_t)count * 4);
+    return count;
+}
+
+static int draw_choose(lua_State *L) {
+    lua_Integer count = checked_list_length(L, "choose", false);
+    lua_geti(L, 1, 1 + (lua_Integer)prng_below(current_prng(L), (uint64_t)count));
+    return 1;
+}
+
+/* Pushes a copy of the list in random order (Fisher and Yates). */
+static void push_shuffled_list(lua_State *L, lua_Integer count) {
+    lua_createtable(L, (int)count, 0);
+    for (lua_Integer i = 1; i <= count; i++) {
+        lua_Integer other = 1 + (lua_Integer)prng_below(current_prng(L), (uint64_t)i);
+        lua_rawgeti(L, -1, other);
+        lua_rawseti(L, -2, i);
+        lua_geti(L, 1, i);
+        lua_rawseti(L, -2, other);
+    }
+}
+
+static int draw_shuffle(lua_State *L) {
+    push_shuffled_list(L, checked_list_length(L, "shuffle", true));
+    return 1;
+}
+
+/* subset(list), subset(list, count), subset(list, low, high). The result keeps the order of the list. */
+static int draw_subset(lua_State *L) {
+    lua_settop(L, 3);
+    lua_Integer count = checked_list_length(L, "subset", false);
+    lua_Integer low = luaL_optinteger(L, 2, 1);
+    lua_Integer high = luaL_optinteger(L, 3, lua_isnil(L, 2) ? count : low);
+    if (low < 0 || low > high || high > count) {
+        script_fail(L, "subset: cannot choose %lld to %lld elements from a list of %lld", low, high, count);
+    }
+    lua_Integer left = low + (lua_Integer)prng_between(current_prng(L), 0, (uint64_t)(high - low)), taken = 0;
+    lua_createtable(L, (int)left, 0);
+    for (lua_Integer i = 1; i <= count && left > 0; i++) { /* selection sampling: Knuth, volume 2, algorithm S */
+        if (prng_below(current_prng(L), (uint64_t)(count - i + 1)) >= (uint64_t)left) continue;
+        lua_geti(L, 1, i);
+        lua_rawseti(L, -2, ++taken);
+        left--;
+    }
+    return 1;
+}
+
+/* Functions of libm whose last bit differs between processors are refused; floor, sqrt and fmod are exact by
+ * IEEE 754. */
+static void open_random(lua_State *L) {
+    static const luaL_Reg draws[] = {
+        {"exponential", draw_exponential}, {"uniform", draw_uniform}, {"chance", draw_chance}, {"random", draw_random},
+        {"choose", draw_choose},           {"shuffle", draw_shuffle}, {"subset", draw_subset}, {NULL, NULL}};
+    static const luaL_Reg replaced[] = {{"random", draw_random}, {"randomseed", refuse_randomseed}, {NULL, NULL}};
+    static const char *const inexact[] = {"acos", "asin",  "atan", "cos", "cosh", "deg",  "exp", "frexp", "ldexp",
+                                          "log",  "log10", "pow",  "rad", "sin",  "sinh", "tan", "tanh"};
+    luaL_setfuncs(L, draws, 0);
+    lua_pushcfunction(L, luaopen_math);
+    lua_call(L, 0, 1);
+    for (size_t i = 0; i < sizeof inexact / sizeof *inexact; i++) {
+        lua_pushstring(L, inexact[i]);
+        lua_pushcclosure(L, refuse_inexact_function, 1);
+        lua_setfield(L, -2, inexact[i]);
+    }
+    luaL_setfuncs(L, replaced, 0);
+    lua_setfield(L, -2, "math");
+}
+
+void sandbox_open_libraries(lua_State *L) {
+    open_strings(L);
+    open_tables(L);
+    open_random(L);
+}
