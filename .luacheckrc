@@ -25,6 +25,7 @@ for _, folder in ipairs { "docs", "harness", "nemesis", "scenarios", "tests" } d
   files[folder] = { read_globals = scenario }
 end
 files["targets/*.lua"] = { read_globals = target }
+files["targets/lib"] = { read_globals = target }
 files["targets/runtime"] = { read_globals = target }
 files["tests/harness/worlds/hosts/servers"] = { read_globals = target }
 files["tests/harness/worlds/cluster/servers"] = { read_globals = target }

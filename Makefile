@@ -66,7 +66,8 @@ check_library_sources := $(filter-out history/rundb/% base/file.c base/embedded%
 	base/lua_% history/members.c history/logs.c,$(filter base/% history/% checkers/%,$(sources)))
 # Text files that become part of the program.
 embedded_files := $(sort $(shell find harness -name '*.lua' -o -name '*.sh') \
-	$(wildcard nemesis/*.lua targets/*.lua targets/runtime/*.lua scenarios/*.lua reports/*.css reports/*.js))
+	$(wildcard nemesis/*.lua targets/*.lua targets/lib/*.lua targets/runtime/*.lua scenarios/*.lua \
+	reports/*.css reports/*.js))
 tests_named = $(sort $(shell find tests -name '$(1)' ! -path 'tests/toy/*' ! -path '*/servers/*' 2>/dev/null))
 test_sources := $(call tests_named,test_*.c)
 fuzz_sources := $(call tests_named,fuzz_*.c)
@@ -280,6 +281,7 @@ install: all ## install everything under PREFIX=/usr/local, the library in LIBDI
 	install -D -m 644 $(dissector) $(root)/share/harrow/wireshark/harrow.lua
 	install -D -m 644 -t $(root)/share/harrow/scenarios scenarios/*.lua
 	install -D -m 644 -t $(root)/share/harrow/targets targets/*.lua
+	install -D -m 644 -t $(root)/share/harrow/targets/lib targets/lib/*.lua
 	install -D -m 644 -t $(root)/share/harrow/examples docs/examples/*
 	install -D -m 644 packaging/completion.bash $(bash_completion)
 	install -D -m 644 packaging/completion.zsh $(zsh_completion)

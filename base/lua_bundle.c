@@ -1,4 +1,5 @@
-/* Appends required files to the text of a Lua file, and loads them from there. */
+/* Prepares the text of a Lua file: skips what editors and shells put before it, appends the files that it requires, and
+ * loads them from there. */
 #include "base/lua_bundle.h"
 
 #include <ctype.h>
@@ -8,11 +9,31 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "base/embedded.h"
+#include "base/file.h"
 #include "base/lua_source.h"
 
 #define HEADING "\n-- A copy of the required file "
 #define FILE_NAME_BYTES 200
 #define BUNDLE_BYTES_MAX ((size_t)1 << 20)
+
+static bool is_utf_16(struct bytes text) {
+    if (text.size < 2) return false;
+    uint8_t a = text.data[0], b = text.data[1];
+    return (a == 0xFF && b == 0xFE) || (a == 0xFE && b == 0xFF) || (a == 0) != (b == 0);
+}
+
+int lua_source(struct bytes *text, struct error *e) {
+    static const uint8_t mark[] = {0xEF, 0xBB, 0xBF};
+    if (is_utf_16(*text)) return error_set(e, "is in UTF-16; save it as UTF-8");
+    if (text->size >= sizeof mark && memcmp(text->data, mark, sizeof mark) == 0)
+        *text = bytes_of(text->data + sizeof mark, text->size - sizeof mark);
+    if (text->size == 0 || text->data[0] != '#') return 0;
+    const uint8_t *end = memchr(text->data, '\n', text->size);
+    size_t skipped = end ? (size_t)(end - text->data) : text->size;
+    *text = bytes_of(text->data + skipped, text->size - skipped);
+    return 0;
+}
 
 /* Turns "lib.keys" or "lib/keys" into "lib/keys.lua". Returns false for a name that could leave the folder. */
 static bool file_of_module(struct bytes name, char file[FILE_NAME_BYTES]) {
@@ -67,19 +88,14 @@ static void append_copy(struct buffer *text, const char *file, struct bytes cont
 
 /* Reads a file unless a link leads out of the folder. Returns the reason for a failure, or NULL. */
 static const char *read_inside(const char *folder, const char *path, struct buffer *out) {
-    char real_folder[PATH_MAX], real[PATH_MAX], block[4096];
+    char real_folder[PATH_MAX], real[PATH_MAX];
     struct stat status;
     if (!realpath(folder, real_folder) || !realpath(path, real) || stat(real, &status)) return strerror(errno);
     size_t size = strlen(real_folder);
     if (size > 1 && (strncmp(real, real_folder, size) != 0 || real[size] != '/'))
         return "a link leads out of the folder; copy the file instead";
     if (!S_ISREG(status.st_mode)) return "it is not a regular file";
-    FILE *in = fopen(real, "rb");
-    if (!in) return strerror(errno);
-    while (out->size <= BUNDLE_BYTES_MAX && (size = fread(block, 1, sizeof block, in))) buffer_append(out, block, size);
-    const char *why = ferror(in) ? strerror(errno) : NULL;
-    fclose(in);
-    return why;
+    return file_read(real, BUNDLE_BYTES_MAX, out) ? strerror(errno) : NULL;
 }
 
 /* Returns the string in `require "name"` or `require("name")`, where `rest` follows the word. */
@@ -90,53 +106,65 @@ static struct bytes literal_argument(struct bytes rest) {
     return close ? bytes_of(at + 1, (size_t)(close - at - 1)) : bytes_str("");
 }
 
-static int append_required(const char *folder, const char *from, struct bytes source, struct buffer *text,
-                           struct error *e);
+struct bundle {
+    struct buffer *text;
+    const char *folder; /* of the required files, with its last slash */
+    bool embedded;      /* the folder is one of the embedded files, and not on the disk */
+    struct error *e;
+};
 
-/* Appends a file and those that it requires. `from` and `line` are the place that requires it. */
-static int append_file(const char *folder, const char *file, const char *from, uint32_t line, struct buffer *text,
-                       struct error *e) {
-    char *path = xformat("%s%s", folder, file);
+static int append_required(const struct bundle *b, const char *from, struct bytes source);
+
+/* Appends a file, if it exists, and those that it requires. `from` and `line` are the place that requires it. */
+static int append_file(const struct bundle *b, const char *file, const char *from, uint32_t line) {
+    char *path = xformat("%s%s", b->folder, file);
+    const struct embedded_file *embedded = b->embedded && strchr(file, '/') ? embedded_find(path) : NULL;
     struct buffer raw = {0};
-    struct error encoding;
     int failed = 0;
-    if (stat(path, &(struct stat){0}) == 0 || (errno != ENOENT && errno != ENOTDIR)) {
-        const char *why = read_inside(*folder ? folder : ".", path, &raw);
-        struct bytes content = bytes_of(raw.data, raw.size);
-        if (!why && text->size + raw.size > BUNDLE_BYTES_MAX) why = "together, the files are larger than 1 MiB";
-        if (!why && lua_source(&content, &encoding)) why = "it is in UTF-16; save it as UTF-8";
-        if (!why) append_copy(text, file, content);
-        failed = why ? error_set(e, "%s:%u: cannot require %s: %s", from, line, path, why)
-                     : append_required(folder, path, content, text, e);
+    if (embedded || (!b->embedded && (stat(path, &(struct stat){0}) == 0 || (errno != ENOENT && errno != ENOTDIR)))) {
+        const char *why = embedded ? NULL : read_inside(*b->folder ? b->folder : ".", path, &raw);
+        struct bytes content = embedded ? bytes_str(embedded->text) : bytes_of(raw.data, raw.size);
+        if (!why && b->text->size + raw.size > BUNDLE_BYTES_MAX) why = "together, the files are larger than 1 MiB";
+        if (!why && lua_source(&content, NULL)) why = "it is in UTF-16; save it as UTF-8";
+        if (!why) append_copy(b->text, file, content);
+        failed = why ? error_set(b->e, "%s:%u: cannot require %s: %s", from, line, path, why)
+                     : append_required(b, path, content);
     }
     buffer_free(&raw);
     free(path);
     return failed;
 }
 
-static int append_required(const char *folder, const char *from, struct bytes source, struct buffer *text,
-                           struct error *e) {
+static int append_required(const struct bundle *b, const char *from, struct bytes source) {
     uint32_t line = 1;
     for (const uint8_t *at; (at = find(source, "require"));) {
         for (const uint8_t *c = source.data; c < at; c++) line += *c == '\n';
         at += strlen("require");
         source = bytes_of(at, source.size - (size_t)(at - source.data));
         char file[FILE_NAME_BYTES];
-        if (!file_of_module(literal_argument(source), file) || find_copy(bytes_of(text->data, text->size), file))
+        if (!file_of_module(literal_argument(source), file) || find_copy(bytes_of(b->text->data, b->text->size), file))
             continue;
-        if (append_file(folder, file, from, line, text, e)) return -1;
+        if (append_file(b, file, from, line)) return -1;
     }
     return 0;
 }
 
-int lua_bundle(const char *path, struct buffer *text, struct error *e) {
+static int bundle(const char *path, bool embedded, struct buffer *text, struct error *e) {
     if (!text->size) return 0;
     char *folder = xformat("%.*s", folder_size(path), path);
     uint8_t *own = memcpy(xmalloc(text->size), text->data, text->size); /* appending moves the text */
-    int failed = append_required(folder, path, bytes_of(own, text->size), text, e);
+    int failed = append_required(&(struct bundle){text, folder, embedded, e}, path, bytes_of(own, text->size));
     free(own);
     free(folder);
     return failed;
+}
+
+int lua_bundle(const char *path, struct buffer *text, struct error *e) {
+    return bundle(path, false, text, e);
+}
+
+void lua_bundle_embedded(const char *folder, struct buffer *text) {
+    bundle(folder, true, text, NULL);
 }
 
 /* Pushes the lines of the copy that begins at `at`, without their margin. */

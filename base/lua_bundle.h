@@ -11,6 +11,8 @@
 /* Appends to `text`, the content of the file at `path`, each file that it requires and does not contain yet. A file
  * that does not exist is left for lua_bundle_require to report, since its name may stand in a comment. */
 int lua_bundle(const char *path, struct buffer *text, struct error *e);
+/* The same for the embedded files in the subfolders of `folder`, which ends with a slash. */
+void lua_bundle_embedded(const char *folder, struct buffer *text);
 size_t lua_bundle_own_size(struct bytes text); /* returns the size of the text without the appended files */
 
 /* Implements require(name) for the file `path`. `compile` pushes the function of a required file, or raises an error.

@@ -4,8 +4,11 @@
 -- reads=consistent lets the leader confirm that it still leads, default trusts its lease, and stale asks any server.
 -- node_id=file is Consul's own way: a node draws its id, and keeps it in a file that it does not sync.
 
+local common = require "lib.common"
+local operations = require "lib.operations"
+
 local function connect(node)
-  return http.connect("http://" .. node.address .. ":8500")
+  return http.connect(common.url(node, 8500))
 end
 
 -- The outcome of a request that got no usable answer. A server that knows no leader has passed the request to nobody.
@@ -17,7 +20,7 @@ end
 
 -- Every key gets a prefix and loses its slashes, because Consul refuses or rewrites some paths.
 local function name_of(key)
-  return "k" .. key:gsub("[^%w-]", function(character) return ("_%02x"):format(character:byte()) end)
+  return "k" .. common.escape(key, "[^%w-]", "_%02x")
 end
 
 -- Returns { value =, index = }, with index 0 if the key is absent; or nil and an outcome.
@@ -145,15 +148,10 @@ local function txn(connection, _, steps)
   end
 end
 
-local function of_one_step(name)
-  return function(connection, key, argument) return txn(connection, key, { { name, key, argument } }) end
-end
-
-local kept = {} -- connections for status requests, by node
+local connection_to = common.kept(connect) -- for status requests
 
 local function ask(node, path)
-  kept[node.id] = kept[node.id] or connect(node)
-  local status, body = kept[node.id]:get(path)
+  local status, body = connection_to(node):get(path)
   return status == 200 and body or ""
 end
 
@@ -169,10 +167,7 @@ return {
   promises = function(settings) return { reads = settings.reads == "consistent" and "linearizable" or "stale" } end,
 
   node = function(cluster, node)
-    local others = json.array()
-    for _, other in ipairs(node.joins and cluster.members or cluster.nodes) do
-      if other.id ~= node.id then others[#others + 1] = other.address end
-    end
+    local others = common.other_addresses(node.joins and cluster.members or cluster.nodes, node)
     local id = ("%08d-0000-0000-0000-%012d"):format(node.incarnation, node.id)
     local config = json.encode {
       server = true, node_name = node.name, data_dir = "data",
@@ -198,10 +193,8 @@ return {
 
   status = function(cluster, node)
     local address = ask(node, "/v1/status/leader"):match('^"([%d.]*)')
-    for _, other in ipairs(cluster.places) do
-      local role = other.id == node.id and "leader" or "follower"
-      if other.address == address then return { role = role, leader = other.id } end
-    end
+    local leader = common.id_at(cluster.places, address)
+    if leader then return { role = leader == node.id and "leader" or "follower", leader = leader } end
     return address and { role = "candidate" }
   end,
 
@@ -214,7 +207,8 @@ return {
       text = text .. server.ID .. tostring(server.Voter)
     end
     if text == listed then return list, version end
-    local status, body = kept[node.id]:put("/v1/txn", json.encode { { KV = { Verb = "set", Key = "members" } } })
+    local write = json.encode { { KV = { Verb = "set", Key = "members" } } }
+    local status, body = connection_to(node):put("/v1/txn", write)
     if status == 200 then listed, version = text, json.decode(body).Results[1].KV.ModifyIndex end
   end,
 
@@ -231,14 +225,10 @@ return {
   open = function(cluster, node) return { http = connect(node), reads = cluster.settings.reads } end,
   close = function(connection) connection.http:close() end,
 
-  operations = {
+  operations = operations.from_txn(txn, { "write", "delete", "append", "add" }, {
     read = function(connection, key)
       local row, outcome = get(connection, key, connection.reads)
       return outcome or ok(row.value)
     end,
-    write = of_one_step("write"), delete = of_one_step("delete"),
-    append = of_one_step("append"), add = of_one_step("add"),
-    cas = function(connection, key, old, new) return txn(connection, key, { { "cas", key, { old, new } } }) end,
-    txn = txn,
-  },
+  }),
 }

@@ -3,8 +3,11 @@
 --
 -- reads=barrier puts an entry into the log before each read; local reads the node's own state.
 
+local common = require "lib.common"
+local operations = require "lib.operations"
+
 local function connect(node)
-  return http.connect("http://" .. node.address .. ":8080")
+  return http.connect(common.url(node, 8080))
 end
 
 -- Returns the outcome; or nil if the key's text is not `old`.
@@ -24,22 +27,7 @@ local function get(connection, key)
   return body, body ~= "" and json.decode(body) or nil
 end
 
-local function update(connection, key, change)
-  while true do
-    local old, value = get(connection, key)
-    if not old then return value end
-    local new, outcome = change(value)
-    outcome = outcome or put(connection, key, new, old)
-    if outcome then return outcome end
-  end
-end
-
-local kept = {} -- connections for status requests, by node
-
-local function connection_to(node)
-  kept[node.id] = kept[node.id] or connect(node)
-  return kept[node.id]
-end
+local connection_to = common.kept(connect) -- for status requests
 
 local function ask(node)
   local status, body = connection_to(node):get("/status")
@@ -86,13 +74,10 @@ return {
   end,
 
   status = function(cluster, node)
-    local answer, leader = ask(node), nil
+    local answer = ask(node)
     if not answer then return nil end
-    for _, other in ipairs(cluster.places) do
-      if answer.leader == other.address .. ":7000" then leader = other.id end
-    end
     return {
-      role = roles[answer.state], leader = leader,
+      role = roles[answer.state], leader = common.id_at(cluster.places, answer.leader:match("^(.*):7000$")),
       applied = math.tointeger(answer.applied_index), last = math.tointeger(answer.last_log_index),
       term = math.tointeger(answer.term),
     }
@@ -123,12 +108,5 @@ return {
   open = function(_, node) return connect(node) end,
   close = function(connection) connection:close() end,
 
-  operations = with_update(update, {
-    read = function(connection, key)
-      local text, value = get(connection, key)
-      return text and ok(value) or value
-    end,
-    write = function(connection, key, value) return put(connection, key, value) end,
-    delete = function(connection, key) return put(connection, key, nil) end,
-  }),
+  operations = operations.from_versions(get, put),
 }

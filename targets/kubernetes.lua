@@ -1,13 +1,16 @@
 -- Two of Kubernetes' API servers, and etcd on the other nodes. A key is a service account with its value in an
 -- annotation: unlike with a config map, the answer to its deletion has a resource version.
 
+local common = require "lib.common"
+local operations = require "lib.operations"
+local url = common.url
+
 local objects = "/api/v1/namespaces/default/serviceaccounts"
 local apply = { headers = { ["Content-Type"] = "application/apply-patch+yaml" } } -- creates or overwrites
 local queries = { latest = "", cache = "?resourceVersion=0" }
 
-local function url(node, port) return "http://" .. node.address .. ":" .. port end
 local function connect(cluster, node) return http.connect("https://" .. node.address .. ":6443", cluster.tls) end
-local function name_of(key) return "k" .. key:gsub("[^a-y%d]", function(c) return ("z%02x"):format(c:byte()) end) end
+local function name_of(key) return "k" .. common.escape(key, "[^a-y%d]", "z%02x") end
 local function path_of(key) return objects .. "/" .. name_of(key) end
 local function version_of(object) return math.tointeger(object.metadata.resourceVersion) end
 local function pair_of(object) return table.unpack(json.decode(object.metadata.annotations.pair)) end
@@ -33,23 +36,17 @@ end
 local function remove(connection, key) return outcome_of(connection.http:delete(path_of(key))) or ok(nil) end
 
 -- Returns the resource version (false: absent) and the value; or nil and an outcome.
-local function get(connection, path)
-  local status, body = connection.http:get(path)
+local function get(connection, key, query)
+  local status, body = connection.http:get(path_of(key) .. (query or ""))
   if status == 404 then return false end
   if status ~= 200 then return nil, retry(status and "status " .. status or body) end
   local object = json.decode(body)
   return object.metadata.resourceVersion, select(2, pair_of(object))
 end
 
-local function update(connection, key, change)
-  while true do
-    local version, value = get(connection, path_of(key))
-    if version == nil then return value end
-    local new, outcome = change(value)
-    local method, path = version and "PUT" or "POST", version and path_of(key) or objects
-    outcome = outcome or outcome_of(connection.http:request(method, path, object_of(key, new, version or nil)))
-    if outcome then return outcome end
-  end
+local function replace(connection, key, value, version)
+  local method, path = version and "PUT" or "POST", version and path_of(key) or objects
+  return outcome_of(connection.http:request(method, path, object_of(key, value, version or nil)))
 end
 
 local function list(connection)
@@ -108,9 +105,9 @@ return {
   open = function(cluster, node) return { http = connect(cluster, node), query = queries[cluster.settings.reads] } end,
   close = function(connection) connection.http:close() end,
 
-  operations = with_update(update, {
+  operations = operations.from_versions(get, replace, {
     read = function(connection, key)
-      local version, value = get(connection, path_of(key) .. connection.query)
+      local version, value = get(connection, key, connection.query)
       return version == nil and value or ok(value)
     end,
     write = put, delete = remove, put = put, remove = remove, list = list, watch = watch,

@@ -9,6 +9,8 @@
 -- replicas=compared checks that they agree at the end. That is no default, because a restarted replica of NATS 2.9 can
 -- stay behind, which makes the run unknown.
 
+local common = require "lib.common"
+
 local client_port, cluster_port, monitor_port = 4222, 6222, 8222
 local stream, subjects = "KV_harrow", "$KV.harrow."
 local subject_bytes_max = 3500 -- the server closes a connection that sends a line of more than 4,096 bytes
@@ -19,14 +21,10 @@ local subject_bytes_max = 3500 -- the server closes a connection that sends a li
 local no_message_found = 10037
 local lost_race = { [10071] = true, [10164] = true }
 
-local function escape(character)
-  return ("%%%02X"):format(character:byte())
-end
-
 -- A subject has no blanks, no wildcards, and no empty part between dots. Such bytes of a key are escaped as in a URL.
 local function subject_of(key)
-  local name = key:gsub("[%c %%*>\128-\255]", escape)
-  if ("." .. name .. "."):find("..", 1, true) then name = name:gsub("%.", escape) end
+  local name = common.escape(key, "[%c %%*>\128-\255]")
+  if ("." .. name .. "."):find("..", 1, true) then name = common.escape(name, "%.") end
   assert(#name <= subject_bytes_max, "a key of " .. #key .. " bytes is too long for a subject of NATS")
   return subjects .. (name == "" and "%" or name)
 end
@@ -154,12 +152,7 @@ local function make_bucket(cluster, node)
 end
 
 local made = false
-local monitors = {} -- connections for status requests, by node
-
-local function monitor(node)
-  monitors[node.id] = monitors[node.id] or http.connect("http://" .. node.address .. ":" .. monitor_port)
-  return monitors[node.id]
-end
+local monitor = common.kept(function(node) return http.connect(common.url(node, monitor_port)) end)
 
 return {
   doc = "NATS JetStream 2.9 (package nats-server): a key-value bucket with a replica on each of up to 5 nodes",

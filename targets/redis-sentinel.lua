@@ -2,10 +2,10 @@
 -- primary. A client asks its node's sentinel for the primary. Replication is asynchronous, so a failover can lose
 -- acknowledged writes, as the documentation of Sentinel says. A value is stored as its JSON text.
 
-local port, sentinel_port, group = 6379, 26379, "harrow"
+local common = require "lib.common"
+local failure_of = require "lib.redis_failure"
 
--- Errors of a server that has not executed the command, and may be able to later.
-local busy = { LOADING = true, MASTERDOWN = true, NOREPLICAS = true, BUSY = true }
+local port, sentinel_port, group = 6379, 26379, "harrow"
 
 local function ask(node, at_port, ...)
   local connection = redis.connect(node.address, at_port)
@@ -31,8 +31,7 @@ local function call(client, convert, ...)
   end
   local reply, word, sent, text = client.server:command(...)
   if not word then return convert(reply) end
-  if word ~= "reply" then return sent and info(word) or fail(word) end
-  if not text:find("READONLY", 1, true) then return (busy[text:match("^%u+")] and retry or fail)(text) end
+  if word ~= "reply" or not text:find("READONLY", 1, true) then return failure_of(word, sent, text) end
   client.server:close() -- it has become a replica
   client.server = nil
   return retry("READONLY")
@@ -59,7 +58,7 @@ return {
 
   node = function(cluster, node)
     local first, settings = cluster.nodes[1].address, cluster.settings
-    local common = ("bind %s\nprotected-mode no\n"):format(node.address)
+    local both = ("bind %s\nprotected-mode no\n"):format(node.address)
     local server = { "port " .. port, "appendonly yes", "appendfsync " .. settings.appendfsync, 'save ""',
       "repl-diskless-sync-delay 0", "min-replicas-to-write " .. settings.min_replicas, "min-replicas-max-lag 2",
       node.id > 1 and ("replicaof %s %d"):format(first, port) or nil }
@@ -76,8 +75,8 @@ return {
           ready = function() return ask(node, port, "PING") == "PONG" end },
         { name = "sentinel", argv = { "redis-sentinel", node.folder .. "/sentinel.conf" } },
       },
-      files = { ["redis.conf"] = common .. table.concat(server, "\n") .. "\n",
-        ["sentinel.conf"] = common .. table.concat(sentinel, "\n") .. "\n" },
+      files = { ["redis.conf"] = both .. table.concat(server, "\n") .. "\n",
+        ["sentinel.conf"] = both .. table.concat(sentinel, "\n") .. "\n" },
     }
   end,
 
@@ -91,12 +90,9 @@ return {
     local text, primary = ask(node, port, "INFO", "replication"), primary_of(node)
     if not text then return nil end
     local follows = text:match("master_host:([%d.]+)") or node.address
-    local status = { role = follows == node.address and (primary.ip or follows) == follows and "leader" or "follower",
+    return { role = follows == node.address and (primary.ip or follows) == follows and "leader" or "follower",
+      leader = common.id_at(cluster.nodes, follows),
       term = tonumber(primary["config-epoch"] or 0), applied = tonumber(text:match("master_repl_offset:(%d+)")) }
-    for _, other in ipairs(cluster.nodes) do
-      if other.address == follows then status.leader = other.id end
-    end
-    return status
   end,
 
   open = function(_, node) return { node = node } end,

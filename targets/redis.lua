@@ -2,16 +2,14 @@
 -- is asynchronous. Reads and writes ask the primary; with reads=any, reads ask the node that the client is bound to,
 -- and may be stale. A value is stored as its JSON text, a list as a Redis list.
 
-local port = 6379
+local failure_of = require "lib.redis_failure"
 
--- Errors of a node that is temporarily unable to serve: it loads its data, waits for others, or runs a script.
-local busy = { LOADING = true, MASTERDOWN = true, NOREPLICAS = true, READONLY = true, BUSY = true }
+local port = 6379
 
 -- A command's reply, or an outcome that says why there is none.
 local function call(connection, ...)
   local reply, word, sent, text = connection:command(...)
-  if word == "reply" then return nil, (busy[text:match("^%u+")] and retry or fail)(text) end
-  if word then return nil, sent and info(word) or fail(word) end
+  if word then return nil, failure_of(word, sent, text) end
   return reply
 end
 

@@ -4,6 +4,8 @@
 -- profile chooses the timing of the failure detector. reconnect is the time between two attempts to reach a failed
 -- member, which is what ends a long partition; Serf's own default is 30s.
 
+local common = require "lib.common"
+
 local rpc_port = 7373
 
 local function header(command)
@@ -75,13 +77,9 @@ return {
   settings = { profile = { "lan", "local", "wan" }, reconnect = "1s" },
 
   node = function(cluster, node)
-    local others = json.array()
-    for _, other in ipairs(cluster.nodes) do
-      if other.id ~= node.id then others[#others + 1] = other.address end
-    end
     local config = {
       node_name = node.name, bind = node.address, rpc_addr = node.address .. ":" .. rpc_port,
-      retry_join = others, retry_interval = "1s",
+      retry_join = common.other_addresses(cluster.nodes, node), retry_interval = "1s",
       profile = cluster.settings.profile, reconnect_interval = cluster.settings.reconnect,
     }
     return { argv = { "serf", "agent", "-config-file=serf.json" }, files = { ["serf.json"] = json.encode(config) } }

@@ -65,9 +65,11 @@ static int read_promises(const struct target *t, const char *spec, struct third_
 }
 
 static int describe_file(struct target *t, struct error *e) {
-    t->file = third_party_load(t->name, t->text, e);
-    if (!t->file || read_promises(t, t->spec, &t->promises, e) || read_promises(t, t->name, &t->default_promises, e))
-        return -1;
+    if (!(t->file = third_party_load(t->name, t->text, e))) return -1;
+    struct bytes whole = third_party_source(t->file); /* with the shipped modules, so that a stored run keeps them */
+    free((void *)(uintptr_t)t->text.data);
+    t->text = bytes_of(memcpy(xmalloc(whole.size), whole.data, whole.size), whole.size);
+    if (read_promises(t, t->spec, &t->promises, e) || read_promises(t, t->name, &t->default_promises, e)) return -1;
     size_t count;
     const struct third_party_setting *settings = third_party_settings_all(t->file, &count);
     for (size_t i = 0; i < count; i++) {

@@ -5,12 +5,11 @@
 -- unseal=once sends the key and waits. unseal=repeat sends it again for as long as the node says that it is sealed, as
 -- an impatient script does.
 
-local function url(node)
-  return "http://" .. node.address .. ":8200"
-end
+local common = require "lib.common"
+local operations = require "lib.operations"
 
 local function open(cluster, node)
-  return { http = http.connect(url(node)), token = cluster.shared and cluster.shared.token }
+  return { http = http.connect(common.url(node, 8200)), token = cluster.shared and cluster.shared.token }
 end
 
 -- Returns the status and the decoded answer; or nil, a reason, and whether the request was sent.
@@ -27,12 +26,11 @@ local function reason_of(status, answer)
   return status .. " " .. (answer.errors and answer.errors[1] or ""):gsub("%s+", " ")
 end
 
-local kept = {} -- the operator's connections, by node
+local operator = common.kept(function(node, cluster) return open(cluster, node) end)
 
 -- Returns the answer to a request of the operator; or nil and a reason.
 local function ask(cluster, node, ...)
-  kept[node.id] = kept[node.id] or open(cluster, node)
-  local status, answer = call(kept[node.id], ...)
+  local status, answer = call(operator(node, cluster), ...)
   if status and status < 300 then return answer end
   return nil, reason_of(status, answer)
 end
@@ -53,7 +51,7 @@ local function setup(cluster)
   local first = cluster.nodes[1]
   local function post(path, request) return assert(ask(cluster, first, "POST", path, request)) end
   secrets = secrets or post("sys/init", { secret_shares = 1, secret_threshold = 1 })
-  kept[first.id].token = secrets.root_token
+  operator(first, cluster).token = secrets.root_token
   assert(unseal(cluster, first, secrets.keys[1]))
   post("sys/storage/raft/autopilot/configuration", { server_stabilization_time = "1s" })
   post("sys/mounts/kv", { type = "kv", options = { version = "2" } })
@@ -61,7 +59,7 @@ local function setup(cluster)
 end
 
 local function path(key)
-  return "kv/data/k" .. key:gsub("[^%w-]", function(character) return ("_%02x"):format(character:byte()) end)
+  return "kv/data/k" .. common.escape(key, "[^%w-]", "_%02x")
 end
 
 -- Returns the version (0: absent) and the value; or nil and an outcome.
@@ -87,16 +85,6 @@ local function put(connection, key, value, version)
   return (status or sent) and info(reason) or fail(reason)
 end
 
-local function update(connection, key, change)
-  while true do
-    local version, value = get(connection, key)
-    if not version then return value end
-    local new, outcome = change(value)
-    outcome = outcome or put(connection, key, new, version)
-    if outcome then return outcome end
-  end
-end
-
 return {
   doc = "Vault with integrated Raft storage: the key-value engine, accessed through its HTTP API",
   install = { command = "vault" },
@@ -110,12 +98,12 @@ return {
 
   node = function(cluster, node)
     local config = json.encode {
-      disable_mlock = true, api_addr = url(node), cluster_addr = "https://" .. node.address .. ":8201",
+      disable_mlock = true, api_addr = common.url(node, 8200), cluster_addr = "https://" .. node.address .. ":8201",
       listener = { tcp = { address = node.address .. ":8200", tls_disable = true } },
       storage = { raft = {
         path = node.folder, node_id = node.name, performance_multiplier = "1",
         autopilot_reconcile_interval = "2s", autopilot_update_interval = "1s",
-        retry_join = node.id > 1 and json.encode { { leader_api_addr = url(cluster.nodes[1]) } } or nil,
+        retry_join = node.id > 1 and json.encode { { leader_api_addr = common.url(cluster.nodes[1], 8200) } } or nil,
       } },
     }
     return { argv = { "vault", "server", "-config=vault.json" }, files = { ["vault.json"] = config } }
@@ -144,12 +132,5 @@ return {
   open = open,
   close = function(connection) connection.http:close() end,
 
-  operations = with_update(update, {
-    read = function(connection, key)
-      local version, value = get(connection, key)
-      return version and ok(value) or value
-    end,
-    write = function(connection, key, value) return put(connection, key, value) end,
-    delete = function(connection, key) return put(connection, key, nil) end,
-  }),
+  operations = operations.from_versions(get, put),
 }

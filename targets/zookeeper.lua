@@ -5,6 +5,8 @@
 -- be stale in rare cases (ZooKeeper Internals, "Consistency Guarantees"). reads=quorum sends a write before each read,
 -- which makes it linearizable. reads=local reads the node's own copy, which is often stale.
 
+local common = require "lib.common"
+
 local client_port, peer_port, election_port = 2181, 2888, 3888
 
 local operation = { create = 1, get = 4, set = 5, sync = 9 }
@@ -55,15 +57,11 @@ local function call(connection, kind, body)
   return code, answer:sub(at)
 end
 
-local function escape(character)
-  return ("%%%02X"):format(character:byte())
-end
-
 local reserved = { ["."] = true, [".."] = true, zookeeper = true }
 
 -- Every key is a child of the root. Bytes that a znode's name cannot contain are escaped as in a URL.
 local function path(key)
-  local name = key:gsub(reserved[key] and "^." or "[%c/%%\128-\255]", escape)
+  local name = common.escape(key, reserved[key] and "^." or "[%c/%%\128-\255]")
   return string.pack(">s4", "/" .. (name == "" and "%" or name))
 end
 

@@ -323,6 +323,8 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     out->wall_seconds = (double)(monotonic_ns() - r->record.wall_start_ns) / 1e9;
     record_finish(r, out);
     warn_of_leak(out);
+    for (size_t i = 0; third_party_warning(r->target->file, i); i++)
+        add_warning(out, third_party_warning(r->target->file, i));
     add_warning(out, r->world->notice);
     if (r->world->no_fuse && !r->world->real_time)
         add_warning(out, "FUSE is missing, so the nodes had plain disks; with FUSE, this seed may run differently");

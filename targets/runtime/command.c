@@ -1,8 +1,10 @@
-/* Calls node() of the target file for the command that starts a node, and writes the files that it returns. */
+/* Gets the commands and files of a node from the target file: those that start it (node and restore), and those that
+ * fill its disk beforehand (prepare). */
 #include "targets/runtime/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,14 +12,85 @@
 #include "base/file.h"
 
 #define ARGUMENTS_MAX 256
+#define NO_IO_WHILE_PREPARING "prepare cannot use the network or run programs; it returns the commands to run"
 
-struct command_query {
-    const struct third_party_cluster *cluster;
-    uint32_t node;
-    struct third_party_command *out;
-    bool returned; /* node() has returned, so an error is about its result and has no line number yet */
-    const char *function;
+struct result { /* of node(), restore() or prepare(), or one of the programs in it */
+    char *name, **argv;
+    bool has_ready;
+    struct third_party_text *env, *files;
+    struct result *programs;
+    struct third_party_step *commands;
+    size_t env_count, files_count, programs_count, commands_count;
 };
+
+#define ITEMS(member) SCHEMA_COUNTED_ITEMS(struct result, member)
+#define ARGV SCHEMA_ITEMS(struct result, argv), .item = &word_item, .low = 1, .high = ARGUMENTS_MAX, .tolerant = true
+
+static const struct schema_field program_fields[] = {
+    {"name", SCHEMA_STRING, SCHEMA_AT(struct result, name), .required = true},
+    {"argv", SCHEMA_LIST, ARGV},
+    {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
+    {"ready", SCHEMA_FUNCTION, SCHEMA_AT(struct result, has_ready)},
+    {NULL},
+};
+static const struct schema_field program_item = {.type = SCHEMA_TABLE, .fields = program_fields};
+static const struct schema_field node_fields[] = {
+    {"argv", SCHEMA_LIST, ARGV},
+    {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
+    {"files", SCHEMA_MAP, ITEMS(files), .item = &text_item},
+    {"programs", SCHEMA_LIST, ITEMS(programs), .item = &program_item, .low = 1, .high = THIRD_PARTY_PROGRAMS_MAX},
+    {NULL},
+};
+
+static const struct schema_field step_fields[] = {
+    {"stdin", SCHEMA_TEXT, SCHEMA_AT(struct third_party_step, input)},
+    {NULL},
+};
+static const struct schema_field step_item = {.type = SCHEMA_LIST,
+                                              SCHEMA_ITEMS(struct third_party_step, argv),
+                                              .item = &word_item,
+                                              .low = 1,
+                                              .high = INFINITY,
+                                              .fields = step_fields};
+static const struct schema_field prepare_fields[] = {
+    {"commands", SCHEMA_LIST, ITEMS(commands), .item = &step_item},
+    {"files", SCHEMA_MAP, ITEMS(files), .item = &text_item},
+    {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
+    {"copy", SCHEMA_ANY}, /* see read_copy */
+    {NULL},
+};
+
+/* Calls the function, and returns a reader of its result that allocates in `memory`. */
+static struct schema_reader call_for_node(lua_State *L, const char *function, uint32_t node, struct arena *memory) {
+    state_set_here(L, node);
+    state_call(L, function, node, 1);
+    struct schema_reader r = result_reader(L, function);
+    r.memory = memory;
+    return r;
+}
+
+/* Returns the variables as a list of NAME=value that ends with NULL. */
+static void *join_variables(const struct schema_reader *r, const struct result *from) {
+    char **env = arena_alloc(r->memory, (from->env_count + 1) * sizeof *env);
+    for (size_t i = 0; i < from->env_count; i++, lua_pop(r->L, 1)) {
+        const char *text = lua_pushfstring(r->L, "%s=%s", from->env[i].name, (const char *)from->env[i].text.data);
+        env[i] = arena_copy(r->memory, text, strlen(text) + 1);
+    }
+    env[from->env_count] = NULL;
+    return env;
+}
+
+/* The name of a file is a relative or absolute path inside the node's folder. Makes all of them relative. */
+static void make_paths_relative(const struct schema_reader *r, const struct result *result, uint32_t node) {
+    const char *folder = state_of(r->L)->cluster->nodes[node].folder;
+    size_t size = strlen(folder);
+    for (size_t i = 0; i < result->files_count; i++) {
+        struct third_party_text *f = &result->files[i];
+        if (strncmp(f->name, folder, size) == 0 && f->name[size] == '/') f->name += size + 1;
+        if (*f->name == '/' || !*f->name || strstr(f->name, ".."))
+            schema_fail(r, "files", "files: '%s' is not below the node's folder %s", f->name, folder);
+    }
+}
 
 /* Writes and syncs the whole file, or removes it. The file is written only once, so it must survive a power loss. */
 static int write_durable(const char *path, struct bytes text) {
@@ -35,138 +108,65 @@ static int write_durable(const char *path, struct bytes text) {
     return -1;
 }
 
-/* Writes a file for the node unless it exists. `name` is a relative or absolute path inside the node's folder. */
-static void write_file(lua_State *L, const struct third_party_node *node, const char *name, struct bytes text) {
-    const char *folder = node->folder;
-    size_t size = strlen(folder);
-    bool within = strncmp(name, folder, size) == 0 && name[size] == '/';
-    if (within) name += size + 1;
-    if (*name == '/' || !*name || strstr(name, ".."))
-        luaL_error(L, "node: files: '%s' is not below the node's folder %s", name, folder);
+static void write_missing_files(const struct schema_reader *r, const struct result *result, uint32_t node) {
+    const struct third_party_node *n = &state_of(r->L)->cluster->nodes[node];
     char path[1024];
-    if (snprintf(path, sizeof path, "%s/%s", *node->disk ? node->disk : folder, name) >= (int)sizeof path)
-        luaL_error(L, "node: files: a path is too long");
-    if (access(path, F_OK) == 0) return;
-    if (folder_make_parents(path) || write_durable(path, text))
-        luaL_error(L, "node: files: %s: %s", path, strerror(errno));
-}
-
-static void write_files(lua_State *L, const struct command_query *a) {
-    if (lua_getfield(L, -1, "files") != LUA_TNIL) {
-        if (!lua_istable(L, -1)) luaL_error(L, "node: files must be a table of strings, indexed by path");
-        for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-            if (lua_type(L, -2) != LUA_TSTRING || lua_type(L, -1) != LUA_TSTRING)
-                luaL_error(L, "node: files must be a table of strings, indexed by path");
-            size_t size;
-            const char *text = lua_tolstring(L, -1, &size);
-            write_file(L, &a->cluster->nodes[a->node], lua_tostring(L, -2), bytes_of(text, size));
-        }
+    make_paths_relative(r, result, node);
+    for (size_t i = 0; i < result->files_count; i++) {
+        const struct third_party_text *f = &result->files[i];
+        if (snprintf(path, sizeof path, "%s/%s", *n->disk ? n->disk : n->folder, f->name) >= (int)sizeof path)
+            schema_fail(r, "files", "files: a path is too long");
+        if (access(path, F_OK) != 0 && (folder_make_parents(path) || write_durable(path, f->text)))
+            schema_fail(r, "files", "files: %s: %s", path, strerror(errno));
     }
-    lua_pop(L, 1);
-}
-
-static void read_argv(lua_State *L, struct third_party_command *out) {
-    if (lua_getfield(L, -1, "argv") != LUA_TTABLE)
-        luaL_error(L, "node: argv must be a list of the program and its arguments");
-    size_t count = lua_rawlen(L, -1);
-    if (count == 0 || count > ARGUMENTS_MAX) luaL_error(L, "node: argv has 1 to %d elements", ARGUMENTS_MAX);
-    out->argv = xcalloc(count + 1, sizeof *out->argv);
-    for (size_t i = 0; i < count; i++) {
-        lua_rawgeti(L, -1, (lua_Integer)i + 1);
-        if (!lua_isstring(L, -1)) luaL_error(L, "node: argv[%d] is a %s", (int)i + 1, luaL_typename(L, -1));
-        out->argv[i] = xstrdup(lua_tostring(L, -1));
-        lua_pop(L, 1);
-    }
-    lua_pop(L, 1);
 }
 
 static int compare_strings(const void *a, const void *b) {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Sorts the variables, since the order of a Lua table differs between runs. */
-static void read_env(lua_State *L, struct third_party_command *out) {
-    size_t count = 0;
-    out->env = xcalloc(1, sizeof *out->env);
-    int type = lua_getfield(L, -1, "env");
-    if (type != LUA_TNIL && type != LUA_TTABLE) luaL_error(L, "node: env must be a table of strings, indexed by name");
-    if (type == LUA_TTABLE) {
-        for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-            if (lua_type(L, -2) != LUA_TSTRING || !lua_isstring(L, -1))
-                luaL_error(L, "node: env must be a table of strings, indexed by name");
-            out->env = xrealloc(out->env, (count + 2) * sizeof *out->env);
-            lua_pushvalue(L, -1);
-            out->env[count++] = xformat("%s=%s", lua_tostring(L, -3), lua_tostring(L, -1));
-            out->env[count] = NULL;
-            lua_pop(L, 1);
-        }
-    }
-    qsort(out->env, count, sizeof *out->env, compare_strings);
-    lua_pop(L, 1);
+static void take_program(const struct schema_reader *r, const struct result *from, struct third_party_command *out) {
+    if (!from->argv) schema_fail(r, NULL, "argv must be a list of the program and its arguments");
+    out->name = from->name;
+    out->has_ready = from->has_ready;
+    out->argv = from->argv;
+    out->env = join_variables(r, from);
+    qsort(out->env, from->env_count, sizeof *out->env, compare_strings);
 }
 
-static void check_program_fields(lua_State *L) {
-    static const char *const known[] = {"name", "argv", "env", "ready"};
-    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-        size_t i = 0;
-        while (i < 4 && (lua_type(L, -2) != LUA_TSTRING || strcmp(lua_tostring(L, -2), known[i]) != 0)) i++;
-        if (i == 4)
-            luaL_error(L, "node: a program has the fields name, argv, env and ready, but no '%s'",
-                       luaL_tolstring(L, -2, NULL));
+static void take_programs(const struct schema_reader *r, const struct result *from, struct third_party_command *out) {
+    if (from->argv || from->env) schema_fail(r, NULL, "with programs, write argv and env into each program");
+    out->programs = arena_alloc(r->memory, from->programs_count * sizeof *out->programs);
+    for (size_t i = 0; i < from->programs_count; i++) {
+        const char *name = from->programs[i].name;
+        if (!is_short_name(name)) schema_fail(r, NULL, "each program needs a name of " SHORT_NAME_RULE);
+        for (size_t other = 0; other < i; other++)
+            if (strcmp(from->programs[other].name, name) == 0)
+                schema_fail(r, NULL, "two programs have the name '%s'", name);
+        out->programs[i] = (struct third_party_command){0};
+        take_program(r, &from->programs[i], &out->programs[i]);
     }
+    out->programs_count = from->programs_count;
 }
 
-static void read_program(lua_State *L, struct third_party_command *node) {
-    struct third_party_command *out = &node->programs[node->programs_count++];
-    if (!lua_istable(L, -1)) luaL_error(L, "node: each program must be a table with name and argv");
-    check_program_fields(L);
-    if (lua_getfield(L, -1, "name") != LUA_TSTRING || !is_short_name(lua_tostring(L, -1)))
-        luaL_error(L, "node: each program needs a name of " SHORT_NAME_RULE);
-    out->name = xstrdup(lua_tostring(L, -1));
-    for (const struct third_party_command *other = node->programs; other < out; other++)
-        if (strcmp(other->name, out->name) == 0) luaL_error(L, "node: two programs have the name '%s'", out->name);
-    out->has_ready = lua_getfield(L, -2, "ready") != LUA_TNIL;
-    if (out->has_ready && !lua_isfunction(L, -1)) luaL_error(L, "node: ready of '%s' must be a function", out->name);
-    lua_pop(L, 2);
-    read_argv(L, out);
-    read_env(L, out);
-}
+struct command_query {
+    const char *function;
+    uint32_t node;
+    struct third_party_command *out;
+    bool writes_files;
+};
 
-/* Returns false if the node has one program without a name. */
-static bool read_programs(lua_State *L, struct third_party_command *out) {
-    int top = lua_gettop(L);
-    if (lua_getfield(L, top, "programs") != LUA_TNIL) {
-        size_t count = lua_istable(L, -1) ? lua_rawlen(L, -1) : 0;
-        if (count == 0 || count > THIRD_PARTY_PROGRAMS_MAX || !list_is_whole(L, top + 1, count, NULL))
-            luaL_error(L, "node: programs must be a list of 1 to %d tables with name and argv",
-                       THIRD_PARTY_PROGRAMS_MAX);
-        if (lua_getfield(L, top, "argv") != LUA_TNIL || lua_getfield(L, top, "env") != LUA_TNIL)
-            luaL_error(L, "node: with programs, write argv and env into each program");
-        out->programs = xcalloc(count, sizeof *out->programs);
-        for (size_t i = 1; i <= count; i++) {
-            lua_rawgeti(L, top + 1, (lua_Integer)i);
-            read_program(L, out);
-            lua_pop(L, 1);
-        }
-    }
-    lua_settop(L, top);
-    return out->programs_count > 0;
-}
-
-static int call_node_function(lua_State *L) {
-    struct command_query *a = lua_touserdata(L, 1);
-    state_set_here(L, &a->cluster->nodes[a->node]);
-    state_call(L, a->function, a->node, 1);
-    a->returned = true;
-    if (!lua_istable(L, -1))
-        luaL_error(L, "node: the function returned a %s, not a table with argv", luaL_typename(L, -1));
-    static const char *const known[] = {"argv", "env", "files", "programs", NULL};
-    warn_of_unknown_fields(L, "the result of node", known);
-    if (!read_programs(L, a->out)) {
-        read_argv(L, a->out);
-        read_env(L, a->out);
-    }
-    write_files(L, a);
+static int read_command(lua_State *L) {
+    const struct command_query *q = lua_touserdata(L, 1);
+    struct schema_reader r = call_for_node(L, q->function, q->node, &q->out->memory);
+    struct result result = {0};
+    r.tolerant = true; /* released versions accepted unknown fields */
+    schema_read(&r, node_fields, &result);
+    if (result.programs)
+        take_programs(&r, &result, q->out);
+    else
+        take_program(&r, &result, q->out);
+    if (q->writes_files) write_missing_files(&r, &result, q->node);
     return 0;
 }
 
@@ -174,17 +174,9 @@ static int get_command(struct third_party_target *t, const struct third_party_cl
                        uint32_t node, struct third_party_command *out, struct error *e) {
     assert(node < c->size && c->size <= NODES_MAX);
     *out = (struct third_party_command){0};
-    struct command_query a = {c, node, out, .function = function};
-    struct state s = {0};
-    if (state_open(&s, t, c, -1, e)) return -1;
-    state_begin(&s, state_now(&s) + THIRD_PARTY_LOAD_NS);
-    struct error lua_failure = {""};
-    int result = state_protect(&s, call_node_function, &a, &lua_failure);
-    state_close(&s);
-    if (!result) return 0;
+    if (state_run(t, c, NULL, read_command, &(struct command_query){function, node, out, true}, e) == 0) return 0;
     third_party_command_free(out);
-    if (!a.returned) return error_set(e, "%s", lua_failure.text);
-    return error_set(e, "%s:%d: %s", t->file_name, names_line(&t->fields, function), lua_failure.text);
+    return -1;
 }
 
 int third_party_command(struct third_party_target *t, const struct third_party_cluster *c, uint32_t node,
@@ -197,19 +189,17 @@ int third_party_restore_command(struct third_party_target *t, const struct third
     return get_command(t, c, "restore", node, out, e);
 }
 
-static int call_node_for_programs(lua_State *L) {
-    struct command_query *a = lua_touserdata(L, 1);
-    state_call(L, "node", a->node, 1);
-    if (lua_istable(L, -1)) read_programs(L, a->out);
-    return 0;
+void third_party_command_free(struct third_party_command *c) {
+    arena_free(&c->memory);
+    *c = (struct third_party_command){0};
 }
 
 static void outline_programs(struct state *s, uint32_t node, struct third_party_outline *out) {
     struct third_party_command command = {0};
+    s->io_refusal = NO_IO_WHILE_PREPARING;
     state_begin(s, state_now(s) + THIRD_PARTY_LOAD_NS);
-    if (state_protect(s, call_node_for_programs, &(struct command_query){NULL, node, &command}, &(struct error){""}) ==
-        0)
-        out->programs_count = command.programs_count;
+    state_protect(s, read_command, &(struct command_query){"node", node, &command}, NULL);
+    out->programs_count = command.programs_count;
     for (size_t i = 0; i < out->programs_count; i++)
         snprintf(out->programs[i], sizeof out->programs[i], "%s", command.programs[i].name);
     third_party_command_free(&command);
@@ -228,7 +218,7 @@ bool third_party_outline(const struct third_party_target *t, const char *spec, u
         out[i] = (struct third_party_outline){0};
         snprintf(out[i].kind, sizeof out[i].kind, "%s", kinds.name[i] ? kinds.name[i] : "");
     }
-    struct state s = {.preparing = true};
+    struct state s = {0};
     if (settings && state_open(&s, t, &c, -1, &ignored) == 0)
         for (uint32_t i = 0; i < size; i++) outline_programs(&s, i, &out[i]);
     state_close(&s);
@@ -236,13 +226,86 @@ bool third_party_outline(const struct third_party_target *t, const char *spec, u
     return true;
 }
 
-void third_party_command_free(struct third_party_command *c) {
-    for (char **at = c->argv; at && *at; at++) free(*at);
-    for (char **at = c->env; at && *at; at++) free(*at);
-    for (size_t i = 0; i < c->programs_count; i++) third_party_command_free(&c->programs[i]);
-    free(c->programs);
-    free(c->name);
-    free(c->argv);
-    free(c->env);
-    *c = (struct third_party_command){0};
+static uint64_t hash_text(uint64_t hash, struct bytes text) {
+    return hash_bytes(text, hash_mix(hash, text.size));
+}
+
+static uint64_t hash_texts(uint64_t hash, const struct third_party_text *texts, size_t count) {
+    hash = hash_mix(hash, count);
+    for (size_t i = 0; i < count; i++)
+        hash = hash_bytes(texts[i].text, hash_bytes(bytes_str(texts[i].name), hash_mix(hash, texts[i].text.size)));
+    return hash;
+}
+
+static uint64_t hash_preparation(const struct result *result) {
+    uint64_t hash = 0;
+    for (size_t i = 0; i < result->commands_count; i++) {
+        const struct third_party_step *step = &result->commands[i];
+        size_t count = 0;
+        while (step->argv[count]) count++;
+        hash = hash_mix(hash, count);
+        for (size_t word = 0; word < count; word++) hash = hash_text(hash, bytes_str(step->argv[word]));
+        if (step->input.data) hash = hash_text(hash, step->input);
+    }
+    return hash_texts(hash_texts(hash, result->env, result->env_count), result->files, result->files_count);
+}
+
+struct prepare_query {
+    struct third_party_preparation *all;
+    uint32_t node, end;
+};
+
+static uint8_t read_copy(const struct schema_reader *r, const struct prepare_query *q) {
+    if (lua_getfield(r->L, -1, "copy") == LUA_TNIL) return NODE_NONE;
+    lua_Integer number = lua_tointeger(r->L, -1);
+    if (state_of(r->L)->target->roster.incarnations[q->node])
+        schema_fail(r, "copy", "a node that joins cannot use copy; return something else if node.joins");
+    if (!(number >= 1 && number <= (lua_Integer)q->node && q->all[number - 1].given))
+        schema_fail(r, "copy", "copy must be the number of an earlier node that is prepared");
+    return (uint8_t)(number - 1);
+}
+
+static int read_preparations(lua_State *L) {
+    for (struct prepare_query *q = lua_touserdata(L, 1); q->node < q->end; q->node++, lua_settop(L, 1)) {
+        struct third_party_preparation *p = &q->all[q->node];
+        struct schema_reader r = call_for_node(L, "prepare", q->node, &p->memory);
+        struct result result = {0};
+        if (!lua_toboolean(L, -1)) continue;
+        schema_read(&r, prepare_fields, &result);
+        p->given = true;
+        p->copy = read_copy(&r, q);
+        p->hash = hash_preparation(&result);
+        p->env = join_variables(&r, &result);
+        p->commands = result.commands;
+        p->commands_count = result.commands_count;
+        make_paths_relative(&r, &result, q->node);
+        p->files = result.files;
+        p->files_count = result.files_count;
+    }
+    return 0;
+}
+
+int third_party_preparations(const struct third_party_target *t, const struct third_party_cluster *c,
+                             struct third_party_preparation all[NODES_MAX], struct error *e) {
+    return state_run(t, c, NO_IO_WHILE_PREPARING, read_preparations, &(struct prepare_query){all, 0, c->size}, e);
+}
+
+int third_party_joining_preparation(const struct third_party_target *t, const struct third_party_cluster *c,
+                                    uint32_t node, struct third_party_preparation *out, struct error *e) {
+    struct third_party_preparation all[NODES_MAX] = {0};
+    int failed =
+        state_run(t, c, NO_IO_WHILE_PREPARING, read_preparations, &(struct prepare_query){all, node, node + 1}, e);
+    *out = all[node];
+    return failed;
+}
+
+int third_party_preparation_write(const struct third_party_preparation *p, const char *disk, struct error *e) {
+    int failed = 0;
+    for (size_t i = 0; i < p->files_count && !failed; i++) {
+        char *path = xformat("%s/%s", disk, p->files[i].name);
+        if (folder_make_parents(path) || file_write(path, p->files[i].text))
+            failed = error_set(e, "cannot write %s: %s", path, strerror(errno));
+        free(path);
+    }
+    return failed;
 }

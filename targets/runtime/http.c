@@ -10,7 +10,6 @@
 #include <ctype.h>
 #include <curl/curl.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/un.h>
@@ -191,23 +190,25 @@ static void add_header(struct http *h, const char *name, const char *value) {
     free(line);
 }
 
-/* Reads the option `headers`. A JSON body gets its Content-Type unless the caller sets one. */
-static void read_headers(lua_State *L, struct http *h, int options, struct bytes body) {
+struct options {
+    struct third_party_text *headers;
+};
+
+static const struct schema_field option_fields[] = {
+    {"timeout", SCHEMA_NUMBER},
+    {"headers", SCHEMA_MAP, SCHEMA_ITEMS(struct options, headers), .item = &text_item},
+    {NULL},
+};
+
+/* A JSON body gets its Content-Type unless the caller sets one. */
+static void set_headers(struct http *h, const struct third_party_text *headers, struct bytes body) {
     h->headers = curl_slist_append(h->headers, "Expect:"); /* avoids waiting a round trip for 100 Continue */
     bool has_content_type = false;
     const char *traceparent = h->state->traceparent;
-    if (lua_istable(L, options) && lua_getfield(L, options, "headers") != LUA_TNIL) {
-        if (!lua_istable(L, -1))
-            luaL_error(L, "headers must be a table of strings, indexed by name, not a %s", luaL_typename(L, -1));
-        for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-            if (lua_type(L, -2) != LUA_TSTRING)
-                luaL_error(L, "headers must be a table of strings, indexed by name, not a list");
-            const char *name = lua_tostring(L, -2);
-            if (!lua_isstring(L, -1)) luaL_error(L, "header %s must be a string, not a %s", name, luaL_typename(L, -1));
-            add_header(h, name, lua_tostring(L, -1));
-            has_content_type = has_content_type || strcasecmp(name, "Content-Type") == 0;
-            if (strcasecmp(name, "traceparent") == 0) traceparent = NULL;
-        }
+    for (const struct third_party_text *header = headers; header && header->name; header++) {
+        add_header(h, header->name, (const char *)header->text.data);
+        has_content_type = has_content_type || strcasecmp(header->name, "Content-Type") == 0;
+        if (strcasecmp(header->name, "traceparent") == 0) traceparent = NULL;
     }
     if (!has_content_type && is_json(body)) add_header(h, "Content-Type", "application/json");
     if (traceparent) add_header(h, "traceparent", traceparent);
@@ -275,14 +276,15 @@ static int send_request(lua_State *L, const char *method, int path_at, int body_
     if (body_at && !(body_optional && lua_isnoneornil(L, body_at)))
         body.data = (const uint8_t *)luaL_optlstring(L, body_at, "", &body.size);
     lua_settop(L, options_at);
-    uint64_t deadline_ns = options_take(L, options_at, "headers");
+    struct options options = {0};
+    uint64_t deadline_ns = options_take(L, options_at, option_fields, &options);
     reset_request(h);
     if (state_now(s) >= deadline_ns) return state_failure(L, "timeout", false);
 
     h->state = s;
     h->deadline_ns = deadline_ns;
     h->url = xformat("%s%s", h->base, path);
-    read_headers(L, h, options_at, body);
+    set_headers(h, options.headers, body);
     set_curl_options(h, method, body);
     h->active = curl_multi_add_handle(h->multi, h->easy) == CURLM_OK;
     h->failure = run_request(h, enough);
@@ -300,7 +302,7 @@ static int perform_request(lua_State *L, const char *method, int path_at, int bo
     int results = send_request(L, method, path_at, body_at, options_at, NULL);
     if (results > 1) return results;
     const struct http *h = lua_touserdata(L, 1);
-    lua_pushlstring(L, h->answer.size ? (const char *)h->answer.data : "", h->answer.size);
+    push_first(L, &h->answer, h->answer.size);
     return 2;
 }
 
@@ -340,18 +342,9 @@ static int http_stream(lua_State *L) {
 }
 
 static bool has_complete_line(struct http *h) {
-    const uint8_t *from = h->answer.data;
-    if (h->searched < h->answer.size && memchr(from + h->searched, '\n', h->answer.size - h->searched)) return true;
+    if (first_line_size(&h->answer, h->searched)) return true;
     h->searched = h->answer.size;
     return false;
-}
-
-/* Removes the lines that were already returned from the buffer. */
-static void drop_returned_lines(struct http *h) {
-    h->answer.size -= h->returned;
-    if (h->returned) memmove(h->answer.data, h->answer.data + h->returned, h->answer.size);
-    h->searched = h->answer.size;
-    h->returned = 0;
 }
 
 /* receive([seconds]) returns the next line of the stream without its newline, or nil at the end. On failure it returns
@@ -362,7 +355,9 @@ static int http_receive(lua_State *L) {
     h->state = state_for_io(L);
     if (has_timeout) h->deadline_ns = state_deadline(L, 2);
     if (!has_complete_line(h) && h->active) {
-        drop_returned_lines(h);
+        drop_first(&h->answer, h->returned);
+        h->searched = h->answer.size;
+        h->returned = 0;
         const char *failure = run_request(h, has_complete_line);
         if (failure && has_timeout && strcmp(failure, "timeout") == 0) return state_failure(L, failure, true);
         h->failure = failure;

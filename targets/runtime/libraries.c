@@ -1,5 +1,5 @@
-/* Sets the globals of a target file: Lua's libraries without access to files and programs, harrow's modules, and the
- * functions ok, fail, info and retry. */
+/* Sets the globals of a target file: Lua's libraries without access to files and programs, and harrow's modules and
+ * functions. Also loads the two parts that are written in Lua: update.lua and client_program.lua. */
 #include "targets/runtime/internal.h"
 
 #include <lualib.h>
@@ -87,21 +87,13 @@ static void seed_random(lua_State *L, const struct third_party_io *io) {
     lua_pop(L, 1);
 }
 
-static void load_with_update(lua_State *L) {
-    const struct embedded_file *file = embedded_find("targets/runtime/update.lua");
-    assert(file);
-    if (luaL_loadbufferx(L, file->text, file->size, "@with_update", "t") != LUA_OK) lua_error(L);
-    lua_call(L, 0, 1);
-    lua_setglobal(L, "with_update");
-}
-
-static void compile_required(lua_State *L, const char *chunk, struct bytes text) {
+static void compile(lua_State *L, const char *chunk, struct bytes text) {
     if (luaL_loadbufferx(L, (const char *)text.data, text.size, chunk, "t") != LUA_OK) lua_error(L);
 }
 
 static int require_file(lua_State *L) {
     const struct third_party_target *t = state_of(L)->target;
-    return lua_bundle_require(L, t->file_name, bytes_of(t->text.data, t->text.size), compile_required);
+    return lua_bundle_require(L, t->file_name, third_party_source(t), compile);
 }
 
 /* Implements sometimes(text [, condition]), which counts how often the condition (true by default) held. */
@@ -154,7 +146,9 @@ void libraries_open(lua_State *L) {
     lua_setfield(L, -2, "os");
     order_open(L, NULL);
     outcomes_open(L);
-    load_with_update(L);
+    compile(L, "@with_update", bytes_str(embedded_find("targets/runtime/update.lua")->text));
+    lua_call(L, 0, 1);
+    lua_setglobal(L, "with_update");
     lua_newtable(L);
     lua_pushcfunction(L, raise_undeclared_global);
     lua_setfield(L, -2, "__index");
@@ -162,4 +156,42 @@ void libraries_open(lua_State *L) {
     lua_setfield(L, -2, "__metatable");
     lua_setmetatable(L, -2);
     lua_pop(L, 1);
+}
+
+/* Returns the seconds until the current call times out. */
+static int seconds_left(lua_State *L) {
+    const struct state *s = state_of(L);
+    uint64_t now_ns = state_now(s);
+    lua_pushnumber(L, s->deadline_ns > now_ns ? (lua_Number)(s->deadline_ns - now_ns) / (lua_Number)NS_PER_S : 0);
+    return 1;
+}
+
+/* Raises an error at the line of `client`, which is the upvalue. Unlike one from error(), it counts as a mistake. */
+static int raise_mistake(lua_State *L) {
+    lua_pushfstring(L, "%s:%d: %s", state_of(L)->target->file_name, (int)lua_tointeger(L, lua_upvalueindex(1)),
+                    luaL_checkstring(L, 1));
+    return lua_error(L);
+}
+
+void client_program_open(lua_State *L) {
+    int file = lua_gettop(L);
+    lua_Debug client;
+    if (lua_getfield(L, file, "client") == LUA_TFUNCTION) {
+        lua_getinfo(L, ">S", &client);
+        compile(L, "@client", bytes_str(embedded_find("targets/runtime/client_program.lua")->text));
+        lua_pushvalue(L, file);
+        lua_pushcfunction(L, seconds_left);
+        lua_pushinteger(L, client.linedefined);
+        lua_pushcclosure(L, raise_mistake, 1);
+        lua_call(L, 3, 1);
+        lua_setfield(L, LUA_REGISTRYINDEX, "harrow.start_client");
+    }
+    lua_settop(L, file);
+}
+
+int client_program_start(lua_State *L) {
+    lua_getfield(L, LUA_REGISTRYINDEX, "harrow.start_client");
+    state_push_cluster(L);
+    lua_call(L, 1, 0);
+    return 0;
 }

@@ -1,7 +1,7 @@
-/* Loads a target file, checks the types of its fields, and finds out whether the system is installed. command.c,
- * operation.c and poll.c call the file's functions. */
+/* Loads a target file and reads its fields. Errors and warnings about the file's tables get their line here. */
 #include "targets/runtime/internal.h"
 
+#include <ctype.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,172 +10,119 @@
 #include "base/lua_source.h"
 #include "base/program.h"
 
-#define BOOLEAN_OR_FUNCTION (-2) /* not a type of Lua */
+#define WARNINGS_MAX 64 /* a status() that passes on a whole answer could cause any number of them */
 
-static const struct field {
-    const char *name;
-    int type; /* a LUA_T... constant; LUA_TNONE if the code that reads the field checks the type */
-    bool needed;
-} fields[] = {
-    {"doc", LUA_TSTRING, true},
-    {"install", LUA_TTABLE, false},
-    {"ports", LUA_TTABLE, false},
-    {"node", LUA_TFUNCTION, true},
-    {"prepare", LUA_TFUNCTION, false},
-    {"setup", LUA_TFUNCTION, false},
-    {"started", LUA_TFUNCTION, false},
-    {"user", LUA_TBOOLEAN, false},
-    {"ready", LUA_TFUNCTION, true},
-    {"leader", LUA_TFUNCTION, false},
-    {"leaders", LUA_TFUNCTION, false},
-    {"kinds", LUA_TTABLE, false},
-    {"status", LUA_TFUNCTION, false},
-    {"client", LUA_TFUNCTION, false},
-    {"open", LUA_TFUNCTION, true},
-    {"close", LUA_TFUNCTION, false},
-    {"operations", LUA_TTABLE, true},
-    {"settings", LUA_TTABLE, false},
-    {"failover", LUA_TNUMBER, false},
-    {"compute_limit", LUA_TNUMBER, false},
-    {"takes_timeouts", BOOLEAN_OR_FUNCTION, false},
-    {"timeouts", LUA_TFUNCTION, false},
-    {"checksums", LUA_TBOOLEAN, false},
-    {"stays_down", LUA_TBOOLEAN, false},
-    {"may_exit", LUA_TBOOLEAN, false},
-    {"logs", LUA_TTABLE, false},
-    {"sdk_in_command", LUA_TBOOLEAN, false},
-    {"exact_terms", BOOLEAN_OR_FUNCTION, false},
-    {"digest", LUA_TFUNCTION, false},
-    {"promises", LUA_TNONE, false},
-    {"transfer", LUA_TFUNCTION, false},
-    {"restore", LUA_TFUNCTION, false},
-    {"list_members", LUA_TFUNCTION, false},
-    {"add_member", LUA_TFUNCTION, false},
-    {"promote_member", LUA_TFUNCTION, false},
-    {"remove_member", LUA_TFUNCTION, false},
-    {"starts_before_add", LUA_TBOOLEAN, false},
-    {"may_exit_joining", LUA_TBOOLEAN, false},
-    {"lacks", LUA_TTABLE, false},
-    {"survives_damage", LUA_TBOOLEAN, false},
-    {"survives_restore", LUA_TBOOLEAN, false},
-};
-#define FIELDS_COUNT (sizeof fields / sizeof *fields)
+const struct schema_field word_item = {.type = SCHEMA_TEXT, .size = sizeof(char *)};
+const struct schema_field text_item = {.type = SCHEMA_TEXT, SCHEMA_AT(struct third_party_text, text)};
 
-/* Returns the line of `name =` in the file's text, or 1. Lua records line numbers only for functions. */
-static int find_field_line(const struct third_party_target *t, const char *name) {
-    const char *text = (const char *)t->text.data, *at = text;
-    size_t size = strlen(name);
-    for (; at && (at = strstr(at, name)); at += size) {
-        const char *after = at + size + strspn(at + size, " \t");
-        bool starts = at == text || !strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789.", at[-1]);
-        if (starts && *after == '=' && after[1] != '=') break;
+/* Returns the first `name =` from `from` on, or NULL. */
+static const char *find_assignment(const char *text, const char *from, const char *name) {
+    for (const char *at = from; name && *name && (at = strstr(at, name)); at++) {
+        const char *after = at + strlen(name) + strspn(at + strlen(name), " \t");
+        bool starts = at == text || !(isalnum((unsigned char)at[-1]) || strchr("_.", at[-1]));
+        if (starts && *after == '=' && after[1] != '=')
+            return (size_t)(at - text) < lua_bundle_own_size(bytes_str(text)) ? at : NULL;
     }
-    if (at && (size_t)(at - text) > lua_bundle_own_size(bytes_of(text, t->text.size))) return 1;
+    return NULL;
+}
+
+/* Returns the line of `field =`, if possible after `outer =`; else that of `outer =`, or 1. Both may be NULL. Lua
+ * records line numbers only for functions. */
+static int find_field_line(const struct third_party_target *t, const char *outer, const char *field) {
+    const char *text = (const char *)t->text.data, *start = find_assignment(text, text, outer);
+    const char *at = start ? find_assignment(text, start, field) : NULL;
+    if (!at) at = find_assignment(text, text, field);
+    if (!at) at = start;
     int line = 1;
     for (const char *c = text; at && c < at; c++) line += *c == '\n';
     return line;
 }
 
-/* Adds `name` to the list. If the value on top of the stack is a function, also records its first line. */
-static void names_add(lua_State *L, struct names *n, const char *name) {
-    lua_Debug function = {.linedefined = 0};
-    if (lua_isfunction(L, -1)) {
-        lua_pushvalue(L, -1);
-        lua_getinfo(L, ">S", &function);
-        if (*function.source == '=') function.linedefined = 0; /* the line is in a required file */
+/* A process loads a file several times, and its threads call the functions again and again. So the warnings belong to
+ * the process, which prints each one once. */
+static pthread_mutex_t warnings_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct warning {
+    uint64_t file, hash;
+    char *text; /* with its place */
+} warnings[WARNINGS_MAX];
+static size_t warnings_count;
+
+void target_warn(lua_State *L, const char *place, const char *text) {
+    uint64_t file = state_of(L)->target->hash, hash = hash_bytes(bytes_str(text), file);
+    size_t i = 0;
+    pthread_mutex_lock(&warnings_lock);
+    while (i < warnings_count && warnings[i].hash != hash) i++;
+    if (i == warnings_count && i < WARNINGS_MAX) {
+        warnings[warnings_count++] = (struct warning){file, hash, xformat("%s%s", place, text)};
+        fprintf(stderr, "%swarning: %s\n", place, text);
     }
-    n->items = xrealloc(n->items, (n->count + 1) * sizeof *n->items);
-    n->items[n->count++] = (struct name){xstrdup(name), function.linedefined > 0 ? function.linedefined : 0};
+    pthread_mutex_unlock(&warnings_lock);
 }
 
-static const struct name *names_find(const struct names *n, const char *name) {
-    for (size_t i = 0; i < n->count; i++)
-        if (strcmp(n->items[i].text, name) == 0) return &n->items[i];
-    return NULL;
-}
-
-static int order_by_text(const void *a, const void *b) {
-    return strcmp(((const struct name *)a)->text, ((const struct name *)b)->text);
-}
-
-static void names_free(struct names *n) {
-    for (size_t i = 0; i < n->count; i++) free(n->items[i].text);
-    free(n->items);
-}
-
-_Noreturn void raise_field_error(lua_State *L, const char *name, const char *format, const char *detail) {
-    const struct third_party_target *t = state_of(L)->target;
-    lua_pushfstring(L, "%s:%d: ", t->file_name, name ? find_field_line(t, name) : 1);
-    lua_pushfstring(L, format, name, detail);
-    lua_concat(L, 2);
-    lua_error(L);
-    abort();
-}
-
-/* A file is loaded several times, and node() is called at each start. Only the main thread does either. */
-static bool is_new_warning(const char *name, const char *table) {
-    static struct map64 printed;
-    bool is_new;
-    map64_put(&printed, hash_bytes(bytes_str(name), hash_bytes(bytes_str(table), 0)), &is_new);
-    return is_new;
-}
-
-void warn_of_unknown_fields(lua_State *L, const char *table, const char *const *known) {
-    const struct third_party_target *t = state_of(L)->target;
-    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
-        const char *name = luaL_tolstring(L, -2, NULL), *const *at = known;
-        while (*at && strcmp(*at, name) != 0) at++;
-        if (*at || !is_new_warning(name, table)) continue;
-        fprintf(stderr, "%s:%d: warning: harrow ignores the field '%s' of %s; the fields are", t->file_name,
-                find_field_line(t, name), name, table);
-        for (at = known; *at; at++) fprintf(stderr, "%s%s", at == known ? " " : at[1] ? ", " : " and ", *at);
-        fputc('\n', stderr);
-    }
-}
-
-static void check_operations(lua_State *L, struct third_party_target *t) {
-    lua_getfield(L, -1, "operations");
-    size_t count = 0;
-    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1), count++) {
-        if (lua_type(L, -2) != LUA_TSTRING)
-            raise_field_error(L, "operations", "'%s' must be a table of functions, indexed by name", NULL);
-        const char *name = lua_tostring(L, -2);
-        if (!lua_isfunction(L, -1))
-            raise_field_error(L, name, "operation '%s' must be a function, not a %s", luaL_typename(L, -1));
-        names_add(L, &t->operations, name);
-    }
-    if (count) qsort(t->operations.items, count, sizeof *t->operations.items, order_by_text);
-    if (count == 0)
-        raise_field_error(L, "operations", "'%s' is empty; it needs at least one operation, such as read", NULL);
-    lua_pop(L, 1);
-}
-
-static char *copy_optional_string(lua_State *L, const char *table, const char *name) {
-    char *text = NULL;
-    if (lua_getfield(L, -1, table) == LUA_TTABLE) {
-        int type = lua_getfield(L, -1, name);
-        if (type != LUA_TNIL && type != LUA_TSTRING)
-            raise_field_error(L, name, "'%s' of install must be a string, not a %s", luaL_typename(L, -1));
-        if (type == LUA_TSTRING) text = xstrdup(lua_tostring(L, -1));
-        lua_pop(L, 1);
-    }
-    lua_pop(L, 1);
+const char *third_party_warning(const struct third_party_target *t, size_t number) {
+    const char *text = NULL;
+    pthread_mutex_lock(&warnings_lock);
+    for (size_t i = 0; t && i < warnings_count && !text; i++)
+        if (warnings[i].file == t->hash && number-- == 0) text = warnings[i].text;
+    pthread_mutex_unlock(&warnings_lock);
     return text;
 }
 
-static const struct field *field_find(const char *name) {
-    for (size_t i = 0; i < FIELDS_COUNT; i++)
-        if (strcmp(fields[i].name, name) == 0) return &fields[i];
-    return NULL;
+static void report_at(lua_State *L, const char *place, const char *text, bool fatal) {
+    if (!fatal) {
+        target_warn(L, place, text);
+        return;
+    }
+    lua_pushfstring(L, "%s%s", place, text);
+    lua_error(L);
 }
 
-static uint64_t read_optional_seconds(lua_State *L, const char *name) {
-    bool given = lua_getfield(L, -1, name) == LUA_TNUMBER;
-    double seconds = given ? lua_tonumber(L, -1) : 0;
-    if (given && !(seconds >= 0.001 && seconds <= 86400))
-        raise_field_error(L, name, "'%s' must be from 0.001 to 86400 seconds", "");
-    lua_pop(L, 1);
-    return (uint64_t)(seconds * 1e9);
+/* The reader's context is the name of the function that returned the table, or NULL for the file's own table. */
+static void report_in_file(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
+    const struct third_party_target *t = state_of(r->L)->target;
+    const char *function = r->context;
+    int line = function && fatal ? definition_line(t->fields, function) : 0;
+    if (!line) line = find_field_line(t, function ? function : r->outer, field);
+    if (function) text = lua_pushfstring(r->L, "%s: %s", function, text);
+    report_at(r->L, lua_pushfstring(r->L, "%s:%d: ", t->file_name, line), text, fatal);
+}
+
+static void report_at_caller(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
+    luaL_where(r->L, 1);
+    report_at(r->L, lua_tostring(r->L, -1), text, fatal);
+}
+
+struct schema_reader result_reader(lua_State *L, const char *function) {
+    arena_reset(&state_of(L)->scratch);
+    return (struct schema_reader){L, &state_of(L)->scratch, report_in_file, function, .name = "the result"};
+}
+
+struct schema_reader argument_reader(lua_State *L, const char *what) {
+    arena_reset(&state_of(L)->scratch);
+    return (struct schema_reader){L, &state_of(L)->scratch, report_at_caller, .what = what, .name = "the argument"};
+}
+
+bool is_short_name(const char *name) {
+    size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_");
+    return size > 0 && size < THIRD_PARTY_NAME_MAX && !name[size];
+}
+
+/* Stores the first line of the value on top of the stack, if that is a function of the file itself. */
+static void read_line(const struct schema_reader *r, void *definition) {
+    lua_Debug function;
+    if (!lua_isfunction(r->L, -1)) return;
+    lua_pushvalue(r->L, -1);
+    lua_getinfo(r->L, ">S", &function);
+    if (*function.source != '=') ((struct definition *)definition)->line = function.linedefined;
+}
+
+static const struct definition *find_definition(const struct definition *all, const char *name) {
+    while (all->name && strcmp(all->name, name) != 0) all++;
+    return all;
+}
+
+int definition_line(const struct definition *all, const char *name) {
+    return find_definition(all, name)->line;
 }
 
 static const char *const optional_features[] = {"compare", "range", "grant", "failover"};
@@ -187,71 +134,143 @@ static uint32_t feature_bit(const char *name) {
     return 0;
 }
 
-static void read_lacks(lua_State *L, struct third_party_target *t) {
-    if (lua_getfield(L, -1, "lacks") == LUA_TTABLE) {
-        for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
-            const char *name = luaL_tolstring(L, -1, NULL);
-            if (!feature_bit(name))
-                raise_field_error(L, "lacks", "'%s' can list compare, range, grant and failover, but not '%s'", name);
-            t->lacks |= feature_bit(name);
-        }
+static void read_lacks(const struct schema_reader *r, void *mask) {
+    for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 2)) {
+        const char *name = luaL_tolstring(r->L, -1, NULL);
+        if (!feature_bit(name))
+            schema_fail(r, r->field, "'lacks' can list compare, range, grant and failover, but not '%s'", name);
+        *(uint32_t *)mask |= feature_bit(name);
     }
-    lua_pop(L, 1);
 }
 
-bool third_party_supports(const struct third_party_target *t, const char *feature) {
-    if (t->lacks & feature_bit(feature)) return false;
-    if (strcmp(feature, "failover") == 0) return true;
-    if (strcmp(feature, "learners") == 0 && third_party_has(t, "promote_member")) return true;
-    if (strcmp(feature, "order") == 0) return third_party_has_operation(t, "txn");
-    if (feature_bit(feature) && third_party_has_operation(t, "txn")) return true;
-    return third_party_has_operation(t, feature) || third_party_has(t, feature);
+static void read_negated(const struct schema_reader *r, void *member) {
+    *(bool *)member = !lua_toboolean(r->L, -1);
 }
 
-static int check_target_fields(lua_State *L) {
+static const struct schema_field kind_fields[] = {
+    {"name", SCHEMA_STRING, SCHEMA_AT(struct node_kind, name), .required = true},
+    {"nodes", SCHEMA_INTEGER, SCHEMA_AT(struct node_kind, nodes), .low = 1, .high = NODES_MAX},
+    {"serves", SCHEMA_BOOLEAN, SCHEMA_AT(struct node_kind, not_serving), .read = read_negated},
+    {"after", SCHEMA_STRING, SCHEMA_AT(struct node_kind, after)},
+    {NULL},
+};
+static const struct schema_field kind_item = {.type = SCHEMA_TABLE, .fields = kind_fields};
+static const struct schema_field operation_item = {.type = SCHEMA_FUNCTION, .read = read_line};
+static const struct schema_field setting_item = {.type = SCHEMA_ANY, .read = setting_read};
+
+#define AT(member) SCHEMA_AT(struct third_party_target, member)
+#define ITEMS(member) SCHEMA_COUNTED_ITEMS(struct third_party_target, member)
+
+static const struct schema_field install_fields[] = {
+    {"package", SCHEMA_STRING, AT(package)},
+    {"command", SCHEMA_STRING, AT(command)},
+    {NULL},
+};
+
+/* third_party_has knows each of these that is a function or true. */
+static const struct schema_field target_fields[] = {
+    {"doc", SCHEMA_STRING, AT(doc), .required = true},
+    {"install", SCHEMA_TABLE, .fields = install_fields, .tolerant = true},
+    {"ports", SCHEMA_TABLE},
+    {"node", SCHEMA_FUNCTION, .required = true},
+    {"prepare", SCHEMA_FUNCTION},
+    {"setup", SCHEMA_FUNCTION},
+    {"started", SCHEMA_FUNCTION},
+    {"user", SCHEMA_BOOLEAN},
+    {"ready", SCHEMA_FUNCTION, .required = true},
+    {"leader", SCHEMA_FUNCTION},
+    {"leaders", SCHEMA_FUNCTION},
+    {"kinds", SCHEMA_LIST, ITEMS(kinds), .item = &kind_item, .low = 1, .high = NODES_MAX},
+    {"status", SCHEMA_FUNCTION},
+    {"client", SCHEMA_FUNCTION},
+    {"open", SCHEMA_FUNCTION, .required = true},
+    {"close", SCHEMA_FUNCTION},
+    {"operations", SCHEMA_MAP, ITEMS(operations), .item = &operation_item, .required = true},
+    {"settings", SCHEMA_MAP, ITEMS(settings), .item = &setting_item},
+    {"failover", SCHEMA_SECONDS, AT(failover_ns), .low = 0.001, .high = 86400},
+    {"compute_limit", SCHEMA_SECONDS, AT(compute_limit_ns), .low = 0.001, .high = 86400},
+    {"takes_timeouts", SCHEMA_BOOLEAN, .or_function = true},
+    {"timeouts", SCHEMA_FUNCTION},
+    {"checksums", SCHEMA_BOOLEAN},
+    {"stays_down", SCHEMA_BOOLEAN},
+    {"may_exit", SCHEMA_BOOLEAN},
+    {"logs", SCHEMA_TABLE, AT(logs), .read = logs_read},
+    {"sdk_in_command", SCHEMA_BOOLEAN},
+    {"exact_terms", SCHEMA_BOOLEAN, .or_function = true},
+    {"digest", SCHEMA_FUNCTION},
+    {"promises", SCHEMA_TABLE, .or_function = true},
+    {"transfer", SCHEMA_FUNCTION},
+    {"restore", SCHEMA_FUNCTION},
+    {"list_members", SCHEMA_FUNCTION},
+    {"add_member", SCHEMA_FUNCTION},
+    {"promote_member", SCHEMA_FUNCTION},
+    {"remove_member", SCHEMA_FUNCTION},
+    {"starts_before_add", SCHEMA_BOOLEAN},
+    {"may_exit_joining", SCHEMA_BOOLEAN},
+    {"lacks", SCHEMA_TABLE, AT(lacks), .read = read_lacks},
+    {"survives_damage", SCHEMA_BOOLEAN},
+    {"survives_restore", SCHEMA_BOOLEAN},
+    {NULL},
+};
+
+static void list_defined_fields(const struct schema_reader *r, struct third_party_target *t) {
+    size_t size = sizeof target_fields / sizeof *target_fields * sizeof *t->fields;
+    struct definition *next = t->fields = memset(arena_alloc(&t->memory, size), 0, size);
+    for (const struct schema_field *row = target_fields; row->name; row++, lua_pop(r->L, 1)) {
+        int type = lua_getfield(r->L, -1, row->name);
+        if (type != LUA_TFUNCTION && !(type == LUA_TBOOLEAN && lua_toboolean(r->L, -1))) continue;
+        next->name = row->name;
+        read_line(r, next++);
+    }
+}
+
+/* Returns the index of the first kind with this name, or kinds_count. */
+static size_t find_kind(const struct third_party_target *t, const char *name) {
+    size_t i = 0;
+    while (i < t->kinds_count && strcmp(t->kinds[i].name, name) != 0) i++;
+    return i;
+}
+
+static void check_kinds(const struct schema_reader *r, const struct third_party_target *t) {
+    size_t open = 0, serving = 0;
+    for (size_t i = 0; i < t->kinds_count; i++) {
+        const struct node_kind *kind = &t->kinds[i];
+        if (!is_short_name(kind->name) || find_kind(t, kind->name) < i)
+            schema_fail(r, "kinds", "kinds: each kind needs a name of its own, of " SHORT_NAME_RULE);
+        if (kind->after && find_kind(t, kind->after) >= i)
+            schema_fail(r, "kinds", "kinds: after must name a kind that comes earlier in the list");
+        open += kind->nodes == 0;
+        serving += !kind->not_serving;
+    }
+    if (open > 1) schema_fail(r, "kinds", "kinds: only one kind may leave out `nodes`");
+    if (t->kinds_count && !serving) schema_fail(r, "kinds", "kinds: at least one kind must serve clients");
+}
+
+static void check_member_fields(const struct schema_reader *r, const struct third_party_target *t) {
+    static const char *const names[] = {"list_members",   "add_member",        "remove_member",
+                                        "promote_member", "starts_before_add", "may_exit_joining"};
+    enum { NEEDED = 3 };
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (!third_party_has(t, names[i])) continue;
+        for (size_t other = 0; other < NEEDED; other++)
+            if (!third_party_has(t, names[other]))
+                schema_fail(r, names[i], "a target with '%s' also needs the function '%s'", names[i], names[other]);
+        if (t->kinds_count) schema_fail(r, names[i], "a target with 'kinds' cannot have '%s'", names[i]);
+    }
+}
+
+static int read_target(lua_State *L) {
     struct third_party_target *t = lua_touserdata(L, 1);
+    struct schema_reader r = {L, &t->memory, report_in_file};
     state_push_file(L);
-    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-        const char *name = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : NULL;
-        const struct field *f = name ? field_find(name) : NULL;
-        if (!f)
-            raise_field_error(L, name,
-                              name ? "there is no field '%s' in a target" : "%sall fields of a target need names", "");
-        bool either = f->type == BOOLEAN_OR_FUNCTION;
-        if (lua_type(L, -1) == f->type || f->type == LUA_TNONE) continue;
-        if (either && (lua_isboolean(L, -1) || lua_isfunction(L, -1))) continue;
-        lua_pushfstring(L, "%s, not a %s", either ? "boolean or a function" : lua_typename(L, f->type),
-                        luaL_typename(L, -1));
-        raise_field_error(L, name, "'%s' must be a %s", lua_tostring(L, -1));
-    }
-    for (size_t i = 0; i < FIELDS_COUNT; i++) {
-        int type = lua_getfield(L, -1, fields[i].name);
-        bool is_true = type == LUA_TBOOLEAN && lua_toboolean(L, -1);
-        if (type == LUA_TFUNCTION || is_true) names_add(L, &t->fields, fields[i].name);
-        lua_pop(L, 1);
-        if (type == LUA_TNIL && fields[i].needed) {
-            luaL_error(L, "%s: the target has no '%s' (a %s)", t->file_name, fields[i].name,
-                       lua_typename(L, fields[i].type));
-        }
-    }
-    lua_getfield(L, -1, "doc");
-    t->doc = xstrdup(lua_tostring(L, -1));
-    lua_pop(L, 1);
-    t->failover_ns = read_optional_seconds(L, "failover");
-    t->compute_limit_ns = read_optional_seconds(L, "compute_limit");
-    if (lua_getfield(L, -1, "install") == LUA_TTABLE)
-        warn_of_unknown_fields(L, "install", (const char *const[]){"package", "command", NULL});
-    lua_pop(L, 1);
-    t->package = copy_optional_string(L, "install", "package");
-    t->command = copy_optional_string(L, "install", "command");
-    read_lacks(L, t);
-    settings_read(L, t);
-    logs_read(L, t);
-    kinds_read(L, t);
-    members_check_fields(L, t);
+    schema_read(&r, target_fields, t);
+    list_defined_fields(&r, t);
+    check_kinds(&r, t);
+    check_member_fields(&r, t);
     if (third_party_has(t, "leader") && third_party_has(t, "leaders"))
-        raise_field_error(L, "leaders", "a target has either 'leader' or '%s', not both", NULL);
-    check_operations(L, t);
+        schema_fail(&r, "leaders", "a target has either 'leader' or 'leaders', not both");
+    if (!t->operations_count)
+        schema_fail(&r, "operations", "'operations' is empty; it needs at least one operation, such as read");
     return 0;
 }
 
@@ -277,37 +296,32 @@ struct third_party_target *third_party_load(const char *file_name, struct bytes 
     t->name = xstrdup(base ? base + 1 : file_name);
     size_t size = strlen(t->name);
     if (size > 4 && strcmp(t->name + size - 4, ".lua") == 0) t->name[size - 4] = 0;
+    t->logs = *third_party_log_patterns(NULL);
     if (text.size) buffer_append(&t->text, text.data, text.size);
+    lua_bundle_embedded("targets/", &t->text);
     buffer_append(&t->text, "", 1); /* a NUL for find_field_line; not part of the text */
     t->text.size--;
-    struct state s = {0};
-    int result = state_open(&s, t, NULL, -1, e);
-    if (!result) {
-        result = state_protect(&s, check_target_fields, t, e);
-        state_close(&s);
-    }
-    if (!result) return t;
+    t->hash = hash_bytes(third_party_source(t), hash_bytes(bytes_str(file_name), 0));
+    if (state_run(t, NULL, NO_IO_WHILE_LOADING, read_target, t, e) == 0) return t;
     third_party_free(t);
     return NULL;
 }
 
 void third_party_free(struct third_party_target *t) {
     if (!t) return;
-    names_free(&t->fields);
-    names_free(&t->operations);
     free(t->file_name);
     free(t->folder);
     free(t->name);
-    free(t->doc);
-    free(t->package);
-    free(t->command);
     free(t->missing);
     free(t->shared);
-    settings_free(t);
-    log_patterns_free(t);
     for (size_t i = 0; i < THIRD_PARTY_MOMENTS_MAX; i++) free(t->moments[i].text);
     buffer_free(&t->text);
+    arena_free(&t->memory);
     free(t);
+}
+
+struct bytes third_party_source(const struct third_party_target *t) {
+    return bytes_of(t->text.data, t->text.size);
 }
 
 uint64_t third_party_failover_ns(const struct third_party_target *t) {
@@ -331,20 +345,24 @@ const char *third_party_doc(const struct third_party_target *t) {
 }
 
 bool third_party_has(const struct third_party_target *t, const char *field) {
-    return names_find(&t->fields, field) != NULL;
+    return find_definition(t->fields, field)->name != NULL;
 }
 
 bool third_party_has_operation(const struct third_party_target *t, const char *f) {
-    return names_find(&t->operations, f) != NULL;
+    return find_definition(t->operations, f)->name != NULL;
 }
 
 const char *third_party_operation(const struct third_party_target *t, size_t i) {
-    return i < t->operations.count ? t->operations.items[i].text : NULL;
+    return i < t->operations_count ? t->operations[i].name : NULL;
 }
 
-int names_line(const struct names *n, const char *name) {
-    const struct name *found = names_find(n, name);
-    return found ? found->line : 0;
+bool third_party_supports(const struct third_party_target *t, const char *feature) {
+    if (t->lacks & feature_bit(feature)) return false;
+    if (strcmp(feature, "failover") == 0) return true;
+    if (strcmp(feature, "learners") == 0 && third_party_has(t, "promote_member")) return true;
+    if (strcmp(feature, "order") == 0) return third_party_has_operation(t, "txn");
+    if (feature_bit(feature) && third_party_has_operation(t, "txn")) return true;
+    return third_party_has_operation(t, feature) || third_party_has(t, feature);
 }
 
 bool third_party_may_assert(const struct third_party_target *t) {
@@ -367,4 +385,27 @@ const char *third_party_missing(struct third_party_target *t) {
     else
         t->missing = xformat("needs the command %s, which is not in PATH", t->command);
     return t->missing;
+}
+
+int third_party_kinds(const struct third_party_target *t, uint32_t size, struct third_party_kinds *out,
+                      struct error *e) {
+    uint32_t fixed = 0, open = 0, node = 0, of_kind[NODES_MAX] = {0};
+    *out = (struct third_party_kinds){0};
+    for (size_t i = 0; i < t->kinds_count; i++) {
+        fixed += t->kinds[i].nodes;
+        open += t->kinds[i].nodes == 0;
+    }
+    if (t->kinds_count && (open ? size <= fixed : size != fixed))
+        return error_set(e, "the kinds of %s need %s%u node%s, not %u; add --set nodes=%u", t->name,
+                         open ? "at least " : "", fixed + open, plural(fixed + open), size, fixed + open);
+    for (size_t i = 0; i < t->kinds_count; i++) {
+        const struct node_kind *kind = &t->kinds[i];
+        for (uint32_t left = kind->nodes ? kind->nodes : size - fixed; left > 0; left--, node++) {
+            of_kind[i] |= 1u << node;
+            out->name[node] = kind->name;
+            if (kind->after) out->after[node] = of_kind[find_kind(t, kind->after)];
+            if (kind->not_serving) out->not_serving |= 1u << node;
+        }
+    }
+    return 0;
 }

@@ -36,71 +36,57 @@ static bool is_well_formed(const char *p) {
     return depth == 0;
 }
 
-static struct log_pattern *add_pattern(lua_State *L, struct log_patterns *all, const char *pattern) {
-    if (all->count == LOG_PATTERNS_MAX) raise_field_error(L, "logs", "'%s' has too many patterns", NULL);
-    if (!*pattern || !is_well_formed(pattern))
-        raise_field_error(L, "logs", "%s: \"%s\" is not a Lua pattern; write %% before ( ) [ and %%", pattern);
-    all->items[all->count] = (struct log_pattern){.kind = LOG_DEFAULT_FAILURE, .pattern = xstrdup(pattern)};
-    return &all->items[all->count++];
+struct logs {                     /* the field `logs`, while it is being read */
+    struct log_patterns patterns; /* first, since the rows without a member get the whole struct */
+    struct third_party_text *moments;
+    size_t moments_count;
+};
+
+static void add_pattern(const struct schema_reader *r, struct log_patterns *all, struct log_pattern p) {
+    if (all->count == LOG_PATTERNS_MAX) schema_fail(r, NULL, "there are more than %u patterns", LOG_PATTERNS_MAX);
+    if (!*p.pattern || !is_well_formed(p.pattern))
+        schema_fail(r, NULL, "\"%s\" is not a Lua pattern; write %% before ( ) [ and %%", p.pattern);
+    all->items[all->count++] = p;
 }
 
-_Noreturn static void raise_wrong_form(lua_State *L) {
-    raise_field_error(L, "logs",
-                      "'%s' must look like { failures = { PATTERN }, moments = { NAME = PATTERN }, defaults = false }",
-                      "");
-}
-
-static void read_patterns(lua_State *L, struct log_patterns *all, const char *field, bool named) {
-    int type = lua_getfield(L, -1, field);
-    if (type != LUA_TNIL && type != LUA_TTABLE) raise_wrong_form(L);
-    if (type == LUA_TTABLE) {
-        for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-            if (lua_type(L, -2) != (named ? LUA_TSTRING : LUA_TNUMBER) || lua_type(L, -1) != LUA_TSTRING)
-                raise_wrong_form(L);
-            struct log_pattern *p = add_pattern(L, all, lua_tostring(L, -1));
-            p->kind = named ? LOG_MOMENT : LOG_FAILURE;
-            if (named) p->moment = xstrdup(lua_tostring(L, -2));
-        }
+/* The list may have gaps, so that a pattern can depend on a condition. */
+static void read_failures(const struct schema_reader *r, void *all) {
+    static const struct schema_field pattern = {.type = SCHEMA_STRING, SCHEMA_AT(struct log_pattern, pattern)};
+    for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 1)) {
+        struct log_pattern p = {LOG_FAILURE};
+        if (lua_type(r->L, -2) != LUA_TNUMBER) schema_fail(r, r->field, "failures must be a list of patterns");
+        schema_read_value(r, &pattern, &p);
+        add_pattern(r, all, p);
     }
-    lua_pop(L, 1);
 }
 
-static int compare_moments(const void *a, const void *b) {
-    return strcmp(((const struct log_pattern *)a)->moment, ((const struct log_pattern *)b)->moment);
+static void read_defaults(const struct schema_reader *r, void *all) {
+    if (!lua_toboolean(r->L, -1)) ((struct log_patterns *)all)->count = 0;
 }
 
-void logs_read(lua_State *L, struct third_party_target *t) {
-    struct log_patterns *all = &t->logs;
-    int top = lua_gettop(L);
-    if (lua_getfield(L, -1, "logs") == LUA_TNIL) lua_newtable(L);
-    bool defaults = true;
-    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-        const char *key = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "";
-        if (strcmp(key, "defaults") == 0 && lua_isboolean(L, -1))
-            defaults = lua_toboolean(L, -1);
-        else if (strcmp(key, "failures") != 0 && strcmp(key, "moments") != 0)
-            raise_wrong_form(L);
+static const struct schema_field logs_fields[] = {
+    {"defaults", SCHEMA_BOOLEAN, .read = read_defaults},
+    {"failures", SCHEMA_TABLE, .read = read_failures},
+    {"moments", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct logs, moments), .item = &text_item},
+    {NULL},
+};
+
+void logs_read(const struct schema_reader *outer, void *patterns) {
+    struct schema_reader r = *outer;
+    struct logs logs = {*third_party_log_patterns(NULL)};
+    r.what = r.outer = "logs";
+    schema_read(&r, logs_fields, &logs);
+    for (size_t i = 0; i < logs.moments_count; i++) {
+        const struct third_party_text *m = &logs.moments[i];
+        add_pattern(&r, &logs.patterns, (struct log_pattern){LOG_MOMENT, (const char *)m->text.data, m->name});
     }
-    for (size_t i = 0; defaults && i < sizeof default_failures / sizeof *default_failures; i++)
-        add_pattern(L, all, default_failures[i]);
-    read_patterns(L, all, "failures", false);
-    uint32_t first = all->count;
-    read_patterns(L, all, "moments", true);
-    qsort(all->items + first, all->count - first, sizeof *all->items, compare_moments);
-    lua_settop(L, top);
-}
-
-void log_patterns_free(struct third_party_target *t) {
-    for (uint32_t i = 0; i < t->logs.count; i++) {
-        free(t->logs.items[i].pattern);
-        free(t->logs.items[i].moment);
-    }
+    *(struct log_patterns *)patterns = logs.patterns;
 }
 
 const struct log_patterns *third_party_log_patterns(const struct third_party_target *t) {
     static struct log_patterns defaults;
     for (; !t && defaults.count < sizeof default_failures / sizeof *default_failures; defaults.count++)
-        defaults.items[defaults.count].pattern = xstrdup(default_failures[defaults.count]);
+        defaults.items[defaults.count].pattern = default_failures[defaults.count];
     return t ? &t->logs : &defaults;
 }
 

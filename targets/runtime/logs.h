@@ -8,8 +8,8 @@
 struct log_patterns {
     struct log_pattern {
         enum { LOG_DEFAULT_FAILURE, LOG_FAILURE, LOG_MOMENT } kind;
-        char *pattern;
-        char *moment;          /* its name; NULL for a failure */
+        const char *pattern;
+        const char *moment;    /* its name; NULL for a failure */
     } items[LOG_PATTERNS_MAX]; /* the moments come last, sorted by name */
     uint32_t count;
 };

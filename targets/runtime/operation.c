@@ -1,10 +1,173 @@
-/* Executes one operation in the Lua state of its slot: connects to the node, calls the function of the target file, and
- * interprets its outcome or error. */
-#include "targets/runtime/pool_internal.h"
+/* Executes one operation or change of the members in the Lua state of its slot: connects to the node, calls the
+ * function of the target file, and converts its arguments, its outcome and its errors. */
+#include "targets/runtime/internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "base/lua_list.h"
+
+#define LIST_SIZE_MAX 1000000
+#define DEPTH_MAX 16
 #define CLOSE_TIMEOUT_NS (100 * NS_PER_MS) /* the time limit for the target file's close() */
+
+static const char outcome_key; /* its address is the registry key of the outcomes' metatable */
+
+/* Pushes a value. If it is meant for json.encode, nil becomes json.null, and lists stay lists even if they are
+ * empty. */
+static void value_push(lua_State *L, const struct third_party_value *v, bool for_json) {
+    luaL_checkstack(L, 4, NULL);
+    switch (v->kind) {
+    case THIRD_PARTY_INT: lua_pushinteger(L, v->integer); return;
+    case THIRD_PARTY_STRING: lua_pushlstring(L, (const char *)v->string.data, v->string.size); return;
+    case THIRD_PARTY_LIST:
+        lua_createtable(L, (int)v->list_size, 0);
+        if (for_json) json_mark_array(L);
+        for (uint32_t i = 0; i < v->list_size; i++) {
+            value_push(L, &v->list[i], for_json);
+            lua_rawseti(L, -2, (lua_Integer)i + 1);
+        }
+        return;
+    case THIRD_PARTY_NIL: for_json ? lua_pushlightuserdata(L, NULL) : lua_pushnil(L);
+    }
+}
+
+/* Returns whether the text is an integer in canonical form ("05" and "5 " are not), and sets *number. */
+static bool is_whole_number(const char *text, size_t size, int64_t *number) {
+    char again[24];
+    *number = strtoll(text, NULL, 10);
+    return snprintf(again, sizeof again, "%lld", (long long)*number) == (int)size && memcmp(again, text, size) == 0;
+}
+
+/* Returns whether the table has the field n of table.pack, which allows trailing nils. Always sets *size. */
+static bool is_packed_table(lua_State *L, int at, size_t *size) {
+    lua_pushliteral(L, "n");
+    lua_rawget(L, at);
+    bool packed = lua_isinteger(L, -1) && lua_tointeger(L, -1) >= 0;
+    size_t length = packed ? (size_t)lua_tointeger(L, -1) : 0;
+    lua_pop(L, 1);
+    *size = packed ? length : lua_list_size(L, at);
+    return packed;
+}
+
+/* Copies a Lua value into the arena, or raises an error. Without `texts`, a string that is a whole number becomes that
+ * number. `at` is an absolute stack index; pass 0 as depth. */
+static struct third_party_value value_take(lua_State *L, int at, struct arena *a, bool texts, unsigned depth) {
+    struct third_party_value v = {.kind = THIRD_PARTY_NIL};
+    int exact = 1;
+    size_t size = 0;
+    switch (lua_type(L, at)) {
+    case LUA_TNIL: return v;
+    case LUA_TLIGHTUSERDATA: /* json.null */
+        if (!lua_touserdata(L, at)) return v;
+        break;
+    case LUA_TNUMBER:
+        v.kind = THIRD_PARTY_INT;
+        v.integer = lua_tointegerx(L, at, &exact);
+        if (!exact) luaL_error(L, "%f cannot be a value: it is not a whole number", lua_tonumber(L, at));
+        return v;
+    case LUA_TSTRING: {
+        const char *text = lua_tolstring(L, at, &size);
+        if (!texts && is_whole_number(text, size, &v.integer)) {
+            v.kind = THIRD_PARTY_INT;
+            return v;
+        }
+        v.kind = THIRD_PARTY_STRING;
+        v.string = bytes_of(arena_copy(a, text, size), size);
+        return v;
+    }
+    case LUA_TTABLE: {
+        luaL_checkstack(L, 4, NULL);
+        bool packed = is_packed_table(L, at, &size);
+        if (size > LIST_SIZE_MAX || depth == DEPTH_MAX) luaL_error(L, "a list is too long or too deep to be a value");
+        if (!lua_list_is_whole(L, at, size, packed ? "n" : NULL))
+            luaL_error(L, "a table with the field '%s' cannot be a value; the table must be a list",
+                       luaL_tolstring(L, -1, NULL));
+        struct third_party_value *list = arena_alloc(a, size * sizeof *list);
+        for (size_t i = 0; i < size; i++) {
+            lua_rawgeti(L, at, (lua_Integer)i + 1);
+            list[i] = value_take(L, lua_gettop(L), a, texts, depth + 1);
+            lua_pop(L, 1);
+        }
+        v.kind = THIRD_PARTY_LIST;
+        v.list = list;
+        v.list_size = (uint32_t)size;
+        return v;
+    }
+    default: break;
+    }
+    luaL_error(L, "a %s cannot be a value; use nil, a whole number, a string or a list of these", luaL_typename(L, at));
+    return v;
+}
+
+/* Implements ok, fail, info and retry, which return { status, value } with a private metatable. If ok() gets the
+ * results of a failed call (nil, failure code, sent), the outcome is fail or info instead of ok(nil). */
+static int make_outcome(lua_State *L) {
+    lua_Integer status = lua_tointeger(L, lua_upvalueindex(1));
+    if (status == THIRD_PARTY_OK && lua_isnil(L, 1) && lua_type(L, 2) == LUA_TSTRING) {
+        status = lua_isboolean(L, 3) && !lua_toboolean(L, 3) ? THIRD_PARTY_FAIL : THIRD_PARTY_INFO;
+        lua_pushvalue(L, lua_type(L, 4) == LUA_TSTRING ? 4 : 2); /* prefer the text of an error reply */
+        lua_replace(L, 1);
+    }
+    lua_settop(L, 1);
+    lua_createtable(L, 2, 0);
+    lua_pushinteger(L, status);
+    lua_rawseti(L, -2, 1);
+    lua_pushvalue(L, 1);
+    lua_rawseti(L, -2, 2);
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &outcome_key);
+    lua_setmetatable(L, -2);
+    return 1;
+}
+
+/* Pushes the reason as a string. A table, such as the body of an error answer, becomes JSON. */
+static void push_reason(lua_State *L) {
+    if (lua_isnil(L, -1)) {
+        lua_pushliteral(L, "no reason given");
+    } else if (lua_istable(L, -1)) {
+        lua_pushcfunction(L, json_encode);
+        lua_insert(L, -2);
+        lua_call(L, 1, 1);
+    } else {
+        luaL_tolstring(L, -1, NULL);
+    }
+}
+
+/* Returns the status of an outcome (ok, fail, info or retry), and pushes its value or reason. Raises an error for
+ * anything else. */
+static enum third_party_status outcome_take(lua_State *L, int at, const char *f) {
+    at = lua_absindex(L, at);
+    bool is_outcome = false;
+    if (lua_istable(L, at) && lua_getmetatable(L, at)) {
+        lua_rawgetp(L, LUA_REGISTRYINDEX, &outcome_key);
+        is_outcome = lua_rawequal(L, -1, -2);
+        lua_pop(L, 2);
+    }
+    if (!is_outcome) {
+        luaL_error(L, "%s '%s' returned a %s; it must return ok(value), fail(reason), info(reason) or retry(reason)",
+                   third_party_has_operation(state_of(L)->target, f) ? "operation" : "the function", f,
+                   luaL_typename(L, at));
+    }
+    lua_rawgeti(L, at, 1);
+    enum third_party_status status = (enum third_party_status)lua_tointeger(L, -1);
+    lua_pop(L, 1);
+    lua_rawgeti(L, at, 2);
+    if (status != THIRD_PARTY_OK) push_reason(L);
+    return status;
+}
+
+void outcomes_open(lua_State *L) {
+    static const char *const names[] = {"ok", "fail", "info", "retry"}; /* in enum third_party_status order */
+    for (int i = 0; i < 4; i++) {
+        lua_pushinteger(L, i);
+        lua_pushcclosure(L, make_outcome, 1);
+        lua_setfield(L, -2, names[i]);
+    }
+    lua_newtable(L);
+    lua_pushboolean(L, false);
+    lua_setfield(L, -2, "__metatable");
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &outcome_key);
+}
 
 static bool is_read(const char *f) {
     return strcmp(f, "read") == 0;
@@ -20,15 +183,15 @@ void work_fail(struct work *w, enum third_party_status status, const char *reaso
 static int open_connection(lua_State *L) {
     struct work *w = lua_touserdata(L, 1);
     luaL_getsubtable(L, LUA_REGISTRYINDEX, "harrow.connections");
-    if (lua_rawgeti(L, -1, (lua_Integer)w->node + 1) != LUA_TNIL) return 0;
-    state_call(L, "open", w->node, 2);
+    if (lua_rawgeti(L, -1, (lua_Integer)w->call.node + 1) != LUA_TNIL) return 0;
+    state_call(L, "open", w->call.node, 2);
     if (lua_isnil(L, -2)) {
         lua_pushfstring(L, "open: %s", lua_isstring(L, -1) ? lua_tostring(L, -1) : "no connection");
         work_fail(w, THIRD_PARTY_REFUSED, lua_tostring(L, -1));
         return 0;
     }
     lua_pop(L, 1);
-    lua_rawseti(L, 2, (lua_Integer)w->node + 1);
+    lua_rawseti(L, 2, (lua_Integer)w->call.node + 1);
     return 0;
 }
 
@@ -37,24 +200,25 @@ static int run_operation(lua_State *L) {
     lua_settop(L, 0);
     state_push_file(L);
     lua_getfield(L, -1, "operations");
-    lua_getfield(L, -1, w->f);
+    lua_getfield(L, -1, w->call.f);
     luaL_getsubtable(L, LUA_REGISTRYINDEX, "harrow.connections");
-    lua_rawgeti(L, -1, (lua_Integer)w->node + 1);
+    lua_rawgeti(L, -1, (lua_Integer)w->call.node + 1);
     lua_remove(L, -2);
-    lua_pushlstring(L, (const char *)w->key.data, w->key.size);
+    lua_pushlstring(L, w->call.key, w->call.key_size);
     int arguments = 3;
     if (third_party_has(w->pool->target, "client")) {
-        client_program_push(L, &w->argument);
-    } else if (strcmp(w->f, "cas") == 0 && w->argument.kind == THIRD_PARTY_LIST && w->argument.list_size == 2) {
-        value_push(L, &w->argument.list[0]);
-        value_push(L, &w->argument.list[1]);
+        value_push(L, &w->call.argument, true);
+    } else if (strcmp(w->call.f, "cas") == 0 && w->call.argument.kind == THIRD_PARTY_LIST &&
+               w->call.argument.list_size == 2) {
+        value_push(L, &w->call.argument.list[0], false);
+        value_push(L, &w->call.argument.list[1], false);
         arguments = 4;
     } else {
-        value_push(L, &w->argument);
+        value_push(L, &w->call.argument, false);
     }
     lua_call(L, arguments, 1);
-    enum third_party_status status = outcome_take(L, -1, w->f);
-    if (status == THIRD_PARTY_INFO && is_read(w->f)) { /* a read has no effect, whatever its outcome */
+    enum third_party_status status = outcome_take(L, -1, w->call.f);
+    if (status == THIRD_PARTY_INFO && is_read(w->call.f)) { /* a read has no effect, whatever its outcome */
         status = THIRD_PARTY_FAIL;
         state_of(L)->broken = true;
     }
@@ -63,6 +227,23 @@ static int run_operation(lua_State *L) {
     else
         work_fail(w, status, lua_tostring(L, -1));
     w->status = status;
+    return 0;
+}
+
+static int change_members(lua_State *L) {
+    struct work *w = lua_touserdata(L, 1);
+    state_push_call(L, w->call.f);
+    state_push_node(L, w->call.node);
+    state_push_node(L, w->call.change.member);
+    if (strcmp(w->call.f, "add_member") == 0)
+        lua_pushboolean(L, w->call.change.as_learner);
+    else if (w->call.key_size)
+        lua_pushstring(L, w->call.key);
+    else
+        lua_pushnil(L);
+    lua_call(L, 4, 1);
+    w->status = outcome_take(L, -1, w->call.f);
+    if (w->status != THIRD_PARTY_OK) work_fail(w, w->status, lua_tostring(L, -1));
     return 0;
 }
 
@@ -93,9 +274,10 @@ static void set_lua_error(const struct state *s, struct work *w, enum third_part
                           const struct error *e) {
     const struct third_party_target *t = s->target;
     bool has_position = strncmp(e->text, t->file_name, strlen(t->file_name)) == 0 || strncmp(e->text, "...", 3) == 0;
-    int line = names_line(w->change.given ? &t->fields : &t->operations, w->f);
+    int line = definition_line(w->call.change.given ? t->fields : t->operations, w->call.f);
     char *text = has_position ? xformat(TARGET_FILE_ERROR "%s", e->text)
-                              : xformat(TARGET_FILE_ERROR "%s:%d: %s", t->file_name, line, e->text);
+                 : line       ? xformat(TARGET_FILE_ERROR "%s:%d: %s", t->file_name, line, e->text)
+                              : xformat(TARGET_FILE_ERROR "%s: %s", t->file_name, e->text);
     work_fail(w, status, s->mistake ? text : e->text);
     if (s->mistake) w->error_kind = ERROR_TARGET_FILE;
     free(text);
@@ -109,16 +291,16 @@ bool operation_run(struct slot *sl, struct work *w) {
         return true;
     }
     state_begin(&sl->state, w->deadline_ns);
-    if (*w->traceparent) sl->state.traceparent = w->traceparent;
-    if (w->starts_program) { /* if this fails, the next operation tries again and reports why */
+    if (*w->call.traceparent) sl->state.traceparent = w->call.traceparent;
+    if (w->call.starts_program) { /* if this fails, the next operation tries again and reports why */
         state_protect(&sl->state, client_program_start, NULL, &e);
         return true;
     }
-    if (w->change.given) {
-        if (state_protect(&sl->state, members_change, w, &e)) set_lua_error(&sl->state, w, THIRD_PARTY_INFO, &e);
+    if (w->call.change.given) {
+        if (state_protect(&sl->state, change_members, w, &e)) set_lua_error(&sl->state, w, THIRD_PARTY_INFO, &e);
         return true;
     }
-    if (!third_party_has_operation(p->target, w->f)) {
+    if (!third_party_has_operation(p->target, w->call.f)) {
         work_fail(w, THIRD_PARTY_FAIL, "the target has no such operation");
         return true;
     }
@@ -126,7 +308,7 @@ bool operation_run(struct slot *sl, struct work *w) {
         set_lua_error(&sl->state, w, sl->state.mistake ? THIRD_PARTY_FAIL : THIRD_PARTY_REFUSED, &e);
     if (w->reason) return false;
     if (state_protect(&sl->state, run_operation, w, &e)) {
-        set_lua_error(&sl->state, w, is_read(w->f) ? THIRD_PARTY_FAIL : THIRD_PARTY_INFO, &e);
+        set_lua_error(&sl->state, w, is_read(w->call.f) ? THIRD_PARTY_FAIL : THIRD_PARTY_INFO, &e);
         return false;
     }
     /* A connection that failed is not reused, because the next call could receive this call's late answer. */

@@ -2,16 +2,14 @@
  * answers. One more thread calls leader() if the target file has it.
  *
  * The same threads run the steps that must come first: the last one setup(), and that of each node started(). */
-#include "targets/runtime/pool_internal.h"
+#include "targets/runtime/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define POLL_TIMEOUT_NS NS_PER_S /* longer than a healthy node takes to answer */
-#define READY_AGAIN_NS NS_PER_S  /* how often to call ready() while it returns true; it may cost a round of consensus */
-#define DIGEST_TIMEOUT_NS (5 * NS_PER_S)
+#define READY_AGAIN_NS NS_PER_S /* how often to call ready() while it returns true; it may cost a round of consensus */
 #define ERRORS_BEFORE_REPORT 20 /* a bug in the target file is printed after this many polls in a row */
 
 struct poller {
@@ -46,35 +44,6 @@ int poll_init(struct third_party_pool *p) {
     return 0;
 }
 
-/* Converts a node number from Lua, which counts from 1. Any other value gives NODE_NONE. */
-static uint8_t read_node_number(lua_State *L, int at, uint32_t size) {
-    int is_number = 0;
-    lua_Integer number = lua_tointegerx(L, at, &is_number);
-    return is_number && number >= 1 && number <= (lua_Integer)size ? (uint8_t)(number - 1) : NODE_NONE;
-}
-
-static uint64_t read_number_field(lua_State *L, const char *name) {
-    lua_getfield(L, -1, name);
-    lua_Integer number = lua_tointeger(L, -1);
-    lua_pop(L, 1);
-    return number > 0 ? (uint64_t)number : 0;
-}
-
-static enum role read_role_field(lua_State *L) {
-    static const struct {
-        const char *text;
-        enum role role;
-    } roles[] = {
-        {"candidate", ROLE_CANDIDATE}, {"leader", ROLE_LEADER}, {"primary", ROLE_LEADER}, {"master", ROLE_LEADER}};
-    lua_getfield(L, -1, "role");
-    const char *text = lua_tostring(L, -1);
-    enum role role = ROLE_FOLLOWER;
-    for (size_t i = 0; text && i < sizeof roles / sizeof *roles; i++)
-        if (strcmp(roles[i].text, text) == 0) role = roles[i].role;
-    lua_pop(L, 1);
-    return role;
-}
-
 struct poll_query {
     struct poller *poller;
     uint8_t transfer_to;
@@ -95,60 +64,26 @@ static void explain_not_ready(lua_State *L, const struct poller *po, const char 
                   address, failure);
 }
 
-static int poll_node(lua_State *L) {
+static int poll_state(lua_State *L) {
     struct poll_query *a = lua_touserdata(L, 1);
-    const struct third_party_pool *p = a->poller->pool;
+    struct poller *po = a->poller;
+    if (po->node == po->pool->cluster.size) {
+        leader_query(L, &a->answer);
+        return 0;
+    }
     if (!a->answer.ready && !a->answer.starting) {
-        state_call(L, "ready", a->poller->node, 2);
+        state_call(L, "ready", po->node, 2);
         a->answer.ready = lua_toboolean(L, -2);
-        if (!a->answer.ready) explain_not_ready(L, a->poller, "ready()", &a->answer.error);
-        a->poller->ready_ns = state_now(&a->poller->state);
+        if (!a->answer.ready) explain_not_ready(L, po, "ready()", &a->answer.error);
+        po->ready_ns = state_now(&po->state);
     }
-    if (!third_party_has(p->target, "status")) return 0;
-    state_call(L, "status", a->poller->node, 1);
-    if (!lua_istable(L, -1)) return 0;
-    a->answer.known = true;
-    a->answer.role = (uint8_t)read_role_field(L);
-    a->answer.term = read_number_field(L, "term");
-    a->answer.applied_index = read_number_field(L, "applied");
-    a->answer.last_index = read_number_field(L, "last");
-    lua_getfield(L, -1, "leader");
-    a->answer.leader = read_node_number(L, -1, p->cluster.size);
-    return 0;
-}
-
-/* Reads the list on top of the stack. The first of the leaders stands for all where only one is asked for. */
-static void read_leaders(lua_State *L, uint32_t size, struct third_party_node_state *out) {
-    if (lua_isnil(L, -1)) return;
-    if (!lua_istable(L, -1)) luaL_error(L, "leaders() must return a list, not a %s", luaL_typename(L, -1));
-    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-        uint8_t node = read_node_number(L, -1, size);
-        if (node == NODE_NONE) luaL_error(L, "leaders() must return numbers of nodes, from 1 to %d", (int)size);
-        out->leaders |= 1u << node;
-    }
-    if (out->leaders) out->leader = (uint8_t)__builtin_ctz(out->leaders);
-}
-
-static int poll_leader(lua_State *L) {
-    struct poll_query *a = lua_touserdata(L, 1);
-    const struct third_party_pool *p = a->poller->pool;
-    bool several = third_party_has(p->target, "leaders");
-    state_push_file(L);
-    lua_getfield(L, -1, several ? "leaders" : "leader");
-    state_push_cluster(L);
-    lua_call(L, 1, 1);
-    if (several)
-        read_leaders(L, p->cluster.size, &a->answer);
-    else
-        a->answer.leader = read_node_number(L, -1, p->cluster.size);
+    if (third_party_has(po->pool->target, "status")) status_query(L, po->node, &a->answer);
     return 0;
 }
 
 static int call_transfer(lua_State *L) {
     struct poll_query *a = lua_touserdata(L, 1);
-    state_push_file(L);
-    lua_getfield(L, -1, "transfer");
-    state_push_cluster(L);
+    state_push_call(L, "transfer");
     state_push_node(L, a->poller->node);
     state_push_node(L, a->transfer_to);
     lua_call(L, 3, 0);
@@ -269,7 +204,7 @@ static bool run_steps(struct poller *po) {
 
 static void poll_digest(struct poller *po) {
     struct node_digest digest;
-    digest_call(&po->state, po->node, state_now(&po->state) + DIGEST_TIMEOUT_NS, &digest);
+    digest_query(&po->state, po->node, &digest);
     pthread_mutex_lock(&po->pool->lock);
     po->digest = digest;
     pthread_mutex_unlock(&po->pool->lock);
@@ -277,7 +212,7 @@ static void poll_digest(struct poller *po) {
 
 static void poll_members(struct poller *po, uint32_t starts) {
     struct third_party_members members;
-    members_list(&po->state, &po->pool->cluster, po->node, state_now(&po->state) + POLL_TIMEOUT_NS, &members);
+    members_query(&po->state, po->node, &members);
     pthread_mutex_lock(&po->pool->lock);
     if (starts == po->starts) po->members = members;
     pthread_mutex_unlock(&po->pool->lock);
@@ -300,7 +235,7 @@ static void poll_once(struct poller *po) {
     a.answer.ready = po->answer.ready && began_ns < po->ready_ns + READY_AGAIN_NS;
     pthread_mutex_unlock(&p->lock);
     state_begin(&po->state, began_ns + POLL_TIMEOUT_NS);
-    if (state_protect(&po->state, polls_leader ? poll_leader : poll_node, &a, &e)) {
+    if (state_protect(&po->state, poll_state, &a, &e)) {
         a.answer.known = false;
         if (!*a.answer.error.text) { /* why the node is not ready says more than what status() then raises */
             a.answer.mistake = po->state.mistake;

@@ -1,7 +1,7 @@
 /* The pool of workers: one thread and Lua state per client slot, started at the slot's first call. A slot has at most
  * one running call, and one queued behind it if the running one was abandoned. One lock protects all shared data; calls
  * run without it. Workers block all signals, so that the main thread gets them. */
-#include "targets/runtime/pool_internal.h"
+#include "targets/runtime/internal.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -37,8 +37,8 @@ static bool run_call(struct slot *sl, struct work *w) {
     struct state *s = &sl->state;
     bool reusable = operation_run(sl, w);
     bool by_node = s->refused && !third_party_has(sl->pool->target, "client"); /* and not by a client program */
-    if (w->status == THIRD_PARTY_FAIL && (w->change.given ? s->refused : by_node)) w->status = THIRD_PARTY_REFUSED;
-    if (s->io && !s->did_io && !w->starts_program) state_wait(s, -1, 0, state_now(s) + CALL_WITHOUT_IO_NS);
+    if (w->status == THIRD_PARTY_FAIL && (w->call.change.given ? s->refused : by_node)) w->status = THIRD_PARTY_REFUSED;
+    if (s->io && !s->did_io && !w->call.starts_program) state_wait(s, -1, 0, state_now(s) + CALL_WITHOUT_IO_NS);
     return reusable;
 }
 
@@ -188,16 +188,13 @@ void third_party_submit(struct third_party_pool *p, uint32_t slot, uint64_t toke
     w->memory.block_size = WORK_BLOCK_BYTES;
     w->pool = p;
     w->slot = slot;
-    w->node = call->node;
     w->token = token;
-    w->starts_program = call->starts_program;
-    w->change = call->change;
-    memcpy(w->traceparent, call->traceparent, sizeof w->traceparent);
+    w->call = *call;
     w->deadline_ns = third_party_now(p->cluster.io) + call->timeout_ns;
-    w->f = arena_copy(&w->memory, call->f, strlen(call->f) + 1);
-    size_t key_size = call->key_size ? call->key_size : strlen(call->key);
-    w->key = bytes_of(arena_copy(&w->memory, call->key, key_size + 1), key_size);
-    w->argument = copy_value(&w->memory, &call->argument);
+    w->call.f = arena_copy(&w->memory, call->f, strlen(call->f) + 1);
+    if (!call->key_size) w->call.key_size = strlen(call->key);
+    w->call.key = arena_copy(&w->memory, call->key, w->call.key_size + 1);
+    w->call.argument = copy_value(&w->memory, &call->argument);
     if (has_string(&call->argument)) p->texts = true;
     struct slot *sl = &p->slots[slot];
     pthread_mutex_lock(&p->lock);

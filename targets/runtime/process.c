@@ -14,6 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/file.h"
+
 #define CHILD_PROCESS_TYPE "program"
 #define ARGUMENTS_MAX 256
 #define READ_CHUNK_BYTES 65536
@@ -54,8 +56,8 @@ static void stop_child(struct child_process *r) {
 
 static int spawn_program(const struct state *s, char *const *argv, const int streams[3], int *status, struct error *e) {
     if (s->io) return s->io->run(s->io->ctx, argv, streams, status, e);
-    if (!s->commands.spawn) return error_set(e, "%s: programs can only be started during a run", argv[0]);
-    int pid = s->commands.spawn(s->commands.ctx, argv, streams, e);
+    if (!s->cluster->commands.spawn) return error_set(e, "%s: programs can only be started during a run", argv[0]);
+    int pid = s->cluster->commands.spawn(s->cluster->commands.ctx, argv, streams, e);
     if (pid >= 0) *status = (int)syscall(SYS_pidfd_open, pid, 0);
     return pid;
 }
@@ -76,10 +78,11 @@ static int start_child(struct child_process *r, char *const *argv, struct error 
     return pid < 0 ? -1 : 0;
 }
 
-static void write_input(struct child_process *r, const char *input, size_t size) {
+static void write_input(struct child_process *r, struct bytes input) {
     while (r->ends[INPUT] >= 0) {
-        ssize_t count =
-            r->written < size ? send(r->ends[INPUT], input + r->written, size - r->written, MSG_NOSIGNAL) : 0;
+        ssize_t count = r->written < input.size
+                            ? send(r->ends[INPUT], input.data + r->written, input.size - r->written, MSG_NOSIGNAL)
+                            : 0;
         if (count < 0 && errno == EAGAIN) return;
         if (count <= 0) close_child_fd(r, INPUT);
         if (count > 0) r->written += (size_t)count;
@@ -116,11 +119,10 @@ static const char *await_exit(struct child_process *r, uint64_t deadline_ns, int
 }
 
 /* Exchanges input and output until the program has exited. Returns a failure code, or NULL. */
-static const char *exchange_io(struct child_process *r, const char *input, size_t size, uint64_t deadline_ns,
-                               int *status) {
+static const char *exchange_io(struct child_process *r, struct bytes input, uint64_t deadline_ns, int *status) {
     struct state *s = r->state;
     for (;;) {
-        write_input(r, input, size);
+        write_input(r, input);
         if (!read_output(r, OUTPUT) || !read_output(r, ERRORS)) return "too large";
         if (r->ends[OUTPUT] < 0 && r->ends[ERRORS] < 0) break;
         struct pollfd fds[4] = {{.fd = r->ends[INPUT], .events = POLLOUT},
@@ -157,32 +159,29 @@ static struct child_process *push_child(lua_State *L) {
     return NULL;
 }
 
-static void push_output(lua_State *L, const struct buffer *b) {
-    lua_pushlstring(L, b->size ? (const char *)b->data : "", b->size);
-}
+static const struct schema_field option_fields[] = {
+    {"timeout", SCHEMA_NUMBER},
+    {"stdin", SCHEMA_TEXT, .size = sizeof(struct bytes)},
+    {NULL},
+};
 
 /* process.run({ program, arguments... } [, { stdin = text, timeout = seconds }]) returns the status (0..255, or 128 +
  * the signal), stdout and stderr. On failure it returns nil, a failure code, and whether the program started. */
 static int process_run(lua_State *L) {
     luaL_checktype(L, 1, LUA_TTABLE);
     lua_settop(L, 2);
-    size_t input_size = 0;
-    const char *input = "";
-    uint64_t deadline_ns = options_take(L, 2, "stdin");
-    if (lua_istable(L, 2) && lua_getfield(L, 2, "stdin") != LUA_TNIL) {
-        if (!lua_isstring(L, -1)) return luaL_error(L, "stdin must be a string, not a %s", luaL_typename(L, -1));
-        input = lua_tolstring(L, -1, &input_size);
-    }
+    struct bytes input = {0};
+    uint64_t deadline_ns = options_take(L, 2, option_fields, &input);
     struct child_process *r = push_child(L);
     if (!r) return 3;
     int status = 0;
-    const char *failure_code = exchange_io(r, input, input_size, deadline_ns, &status);
+    const char *failure_code = exchange_io(r, input, deadline_ns, &status);
     if (failure_code) {
         stop_child(r);
         return state_failure(L, failure_code, true);
     }
     lua_pushinteger(L, status);
-    for (int i = 0; i < 2; i++) push_output(L, &r->out[i]);
+    for (int i = 0; i < 2; i++) push_first(L, &r->out[i], r->out[i].size);
     stop_child(r);
     return 3;
 }
@@ -194,24 +193,17 @@ static int process_start_lua(lua_State *L) {
     return push_child(L) ? 1 : 3;
 }
 
-static void drop_first(struct buffer *b, size_t size) {
-    if (size) memmove(b->data, b->data + size, b->size - size);
-    b->size -= size;
-}
-
 /* Appends what is new on the standard error to the log in the run's folder, and keeps only its end. */
 static void log_errors(struct child_process *r) {
     const struct state *s = r->state;
     struct buffer *b = &r->out[ERRORS - 1];
     read_output(r, ERRORS);
-    if (b->size > r->logged && s->commands.log_folder) {
-        char *path = s->client ? xformat("%s/client%u.log", s->commands.log_folder, s->client)
-                               : xformat("%s/programs.log", s->commands.log_folder);
+    if (b->size > r->logged && s->cluster->commands.log_folder) {
+        char *path = s->client ? xformat("%s/client%u.log", s->cluster->commands.log_folder, s->client)
+                               : xformat("%s/programs.log", s->cluster->commands.log_folder);
         FILE *log = fopen(path, "ae");
-        size_t size = b->size - r->logged;
-        bool written = log && fwrite(b->data + r->logged, 1, size, log) == size;
-        if (log && fclose(log) != 0) written = false;
-        if (!written) fprintf(stderr, "harrow: cannot write %s: %s\n", path, strerror(errno));
+        bool written = log && fwrite(b->data + r->logged, b->size - r->logged, 1, log) == 1;
+        if (file_close(log) || !written) fprintf(stderr, "harrow: cannot write %s: %s\n", path, strerror(errno));
         free(path);
     }
     if (b->size > ERRORS_KEPT_BYTES) drop_first(b, b->size - ERRORS_KEPT_BYTES);
@@ -226,22 +218,17 @@ static int program_send(lua_State *L) {
     uint64_t deadline_ns = state_deadline(L, 3);
     if (r->ends[INPUT] < 0) return state_failure(L, "lost", false);
     const char *failure_code = state_send(r->state, r->ends[INPUT], bytes_of(text, size), deadline_ns, &sent);
-    if (failure_code) return state_failure(L, failure_code, sent > 0);
-    lua_pushboolean(L, true);
-    return 1;
+    return send_results(L, failure_code, sent);
 }
 
-/* Waits until the standard output holds a whole line, and sets *size to its length. Returns a failure code, or NULL. */
+/* Waits until the standard output holds a whole line, and sets *size as first_line_size does. Returns a failure code,
+ * or NULL. */
 static const char *await_line(struct child_process *r, uint64_t deadline_ns, size_t *size) {
     const struct buffer *b = &r->out[OUTPUT - 1];
     for (size_t searched = 0;; searched = b->size) {
         if (!read_output(r, OUTPUT)) return "too large";
         log_errors(r);
-        const uint8_t *end = b->size > searched ? memchr(b->data + searched, '\n', b->size - searched) : NULL;
-        if (end) {
-            *size = (size_t)(end - b->data);
-            return NULL;
-        }
+        if ((*size = first_line_size(b, searched))) return NULL;
         if (r->ends[OUTPUT] < 0 && r->ends[ERRORS] < 0) return "lost";
         struct pollfd fds[4] = {{.fd = r->ends[OUTPUT], .events = POLLIN},
                                 {.fd = r->ends[ERRORS], .events = POLLIN},
@@ -262,8 +249,8 @@ static int program_receive(lua_State *L) {
     size_t size = 0;
     const char *failure_code = await_line(r, deadline_ns, &size);
     if (!failure_code) {
-        lua_pushlstring(L, (const char *)r->out[OUTPUT - 1].data, size);
-        drop_first(&r->out[OUTPUT - 1], size + 1);
+        push_first(L, &r->out[OUTPUT - 1], size - 1);
+        drop_first(&r->out[OUTPUT - 1], size);
         return 1;
     }
     int status = 0;
@@ -273,7 +260,7 @@ static int program_receive(lua_State *L) {
         kill(-r->pid, SIGKILL); /* its children; the group's id is not free until the program is reaped */
     if (await_exit(r, deadline_ns, &status)) return 3;
     lua_pushinteger(L, status);
-    push_output(L, &r->out[ERRORS - 1]);
+    push_first(L, &r->out[ERRORS - 1], r->out[ERRORS - 1].size);
     return 5;
 }
 

@@ -1,25 +1,11 @@
-/* Reads the settings that a target file declares, and parses the NAME=VALUE pairs that follow a target's name. */
+/* The settings of a target file: those that it declares, the NAME=VALUE pairs that follow a target's name, and the
+ * fields that can depend on them (`promises`, `exact_terms`, `takes_timeouts` and `timeouts`). */
 #include "targets/runtime/internal.h"
 
 #include <ctype.h>
+#include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
-
-static void add_setting_value(lua_State *L, struct third_party_setting *s, const char *name) {
-    if (!lua_isstring(L, -1)) {
-        luaL_error(
-            L,
-            "%s: setting '%s' must be a string (its default) or a list of strings (the first is the default), not a %s",
-            state_of(L)->target->file_name, name, luaL_typename(L, -1));
-    }
-    s->values = xrealloc(s->values, (s->values_count + 1) * sizeof *s->values);
-    lua_pushvalue(L, -1); /* lua_tostring converts a number in place, so use a copy */
-    s->values[s->values_count++] = xstrdup(lua_tostring(L, -1));
-    lua_pop(L, 1);
-}
-
-static int compare_names(const void *a, const void *b) {
-    return strcmp(((const struct third_party_setting *)a)->name, ((const struct third_party_setting *)b)->name);
-}
 
 static bool is_setting_name(const char *text, size_t size) {
     size_t letters = 0;
@@ -27,39 +13,54 @@ static bool is_setting_name(const char *text, size_t size) {
     return size > 0 && letters == size && !isdigit((unsigned char)*text);
 }
 
-void settings_read(lua_State *L, struct third_party_target *t) {
-    if (lua_getfield(L, -1, "settings") == LUA_TTABLE) {
-        for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-            const char *name = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "";
-            if (!is_setting_name(name, strlen(name)))
-                luaL_error(L, "%s: the name of a setting can only contain letters, digits and _", t->file_name);
-            t->settings = xrealloc(t->settings, (t->settings_count + 1) * sizeof *t->settings);
-            struct third_party_setting *s = &t->settings[t->settings_count++];
-            *s = (struct third_party_setting){.name = xstrdup(name)};
-            if (!lua_istable(L, -1)) {
-                add_setting_value(L, s, name);
-                continue;
-            }
-            size_t count = lua_rawlen(L, -1);
-            if (count == 0) luaL_error(L, "%s: setting '%s' has no values", t->file_name, name);
-            for (size_t i = 1; i <= count; i++, lua_pop(L, 1)) {
-                lua_rawgeti(L, -1, (lua_Integer)i);
-                add_setting_value(L, s, name);
-            }
-        }
-        if (t->settings_count) qsort(t->settings, t->settings_count, sizeof *t->settings, compare_names);
+void setting_read(const struct schema_reader *r, void *setting) {
+    static const struct schema_field values = {.type = SCHEMA_LIST,
+                                               SCHEMA_COUNTED_ITEMS(struct third_party_setting, values),
+                                               .item = &word_item,
+                                               .low = 1,
+                                               .high = INFINITY,
+                                               .tolerant = true};
+    const char *name = ((struct third_party_setting *)setting)->name;
+    if (!is_setting_name(name, strlen(name)))
+        schema_fail(r, r->field, "the name of a setting can only contain letters, digits and _");
+    if (lua_isstring(r->L, -1)) {
+        lua_newtable(r->L);
+        lua_pushvalue(r->L, -2);
+        lua_rawseti(r->L, -2, 1);
+    } else if (!lua_istable(r->L, -1)) {
+        schema_fail(
+            r, name,
+            "setting '%s' must be a string (its default) or a list of strings (the first is the default), not a %s",
+            name, luaL_typename(r->L, -1));
     }
-    lua_pop(L, 1);
+    schema_read_value(r, &values, setting);
 }
 
-void settings_free(struct third_party_target *t) {
-    for (size_t i = 0; i < t->settings_count; i++) {
-        struct third_party_setting *s = &t->settings[i];
-        for (size_t n = 0; n < s->values_count; n++) free(s->values[n]);
-        free(s->values);
-        free(s->name);
+/* The __index of cluster.settings. Code that several files share may ask for a setting that this one lacks, so only a
+ * name that resembles a declared one gets a warning. */
+static int warn_of_misspelt_setting(lua_State *L) {
+    const struct third_party_target *t = state_of(L)->target;
+    if (lua_type(L, 2) != LUA_TSTRING) return 0;
+    const char *name = lua_tostring(L, 2), **names = lua_newuserdatauv(L, t->settings_count * sizeof *names, 0);
+    for (size_t i = 0; i < t->settings_count; i++) names[i] = t->settings[i].name;
+    const char *nearest = nearest_name(name, names, t->settings_count);
+    if (!nearest || strcmp(nearest, name) == 0) return 0;
+    const char *text = lua_pushfstring(L, "there is no setting '%s', so it is nil; did you mean '%s'?", name, nearest);
+    luaL_where(L, 1);
+    target_warn(L, lua_tostring(L, -1), text);
+    return 0;
+}
+
+void settings_push(lua_State *L, const char *const *settings) {
+    lua_newtable(L);
+    for (const char *const *at = settings; at && at[0] && at[1]; at += 2) {
+        lua_pushstring(L, at[1]);
+        lua_setfield(L, -2, at[0]);
     }
-    free(t->settings);
+    lua_newtable(L);
+    lua_pushcfunction(L, warn_of_misspelt_setting);
+    lua_setfield(L, -2, "__index");
+    lua_setmetatable(L, -2);
 }
 
 const struct third_party_setting *third_party_settings_all(const struct third_party_target *t, size_t *count) {
@@ -144,4 +145,93 @@ char **third_party_settings(const struct third_party_target *t, const char *spec
 void third_party_settings_free(char **settings) {
     for (char **at = settings; at && *at; at++) free(*at);
     free(settings);
+}
+
+/* Pushes a field of the file, or what it returns for the settings if it is a function. Returns the type. */
+static int push_for_settings(lua_State *L, const char *field) {
+    state_push_file(L);
+    if (lua_getfield(L, -1, field) == LUA_TFUNCTION) {
+        state_push_cluster(L);
+        lua_getfield(L, -1, "settings");
+        lua_remove(L, -2);
+        lua_call(L, 1, 1);
+    }
+    return lua_type(L, -1);
+}
+
+static void read_model(const struct schema_reader *r, void *promises) {
+    struct third_party_promises *out = promises;
+    int size = snprintf(out->transactions, sizeof out->transactions, "%s", lua_tostring(r->L, -1));
+    if (size == 0 || size >= (int)sizeof out->transactions)
+        schema_fail(r, r->field, "transactions must name a consistency model, such as \"serializable\"");
+}
+
+static const char *const read_promise_names[] = {"linearizable", "stale", NULL};
+static const struct schema_field promise_fields[] = {
+    {"reads", SCHEMA_CHOICE, SCHEMA_AT(struct third_party_promises, stale_reads), .choices = read_promise_names},
+    {"transactions", SCHEMA_STRING, .read = read_model},
+    {NULL},
+};
+
+static int read_promises(lua_State *L) {
+    struct third_party_promises *out = lua_touserdata(L, 1);
+    push_for_settings(L, "exact_terms");
+    out->exact_terms = lua_toboolean(L, -1);
+    if (push_for_settings(L, "promises") == LUA_TNIL && !third_party_has(state_of(L)->target, "promises")) return 0;
+    struct schema_reader r = result_reader(L, "promises");
+    r.name = "the promises";
+    schema_read(&r, promise_fields, out);
+    return 0;
+}
+
+int third_party_promises(const struct third_party_target *t, const char *const *settings,
+                         struct third_party_promises *out, struct error *e) {
+    *out = (struct third_party_promises){0};
+    return state_run(t, &(struct third_party_cluster){.settings = settings}, NO_IO_WHILE_LOADING, read_promises, out,
+                     e);
+}
+
+static int read_changed_timeouts(lua_State *L) {
+    struct third_party_changed_timeouts *out = lua_touserdata(L, 1);
+    state_push_call(L, "takes_timeouts");
+    if (!lua_isfunction(L, -2)) return 0;
+    lua_call(L, 1, 2);
+    for (int i = -2; i < 0; i++)
+        if (lua_toboolean(L, i) && lua_type(L, i) != LUA_TSTRING)
+            luaL_error(L, "%s: takes_timeouts must return two reasons, each a string or nil",
+                       state_of(L)->target->file_name);
+    if (lua_toboolean(L, -2)) snprintf(out->election_timeout, sizeof out->election_timeout, "%s", lua_tostring(L, -2));
+    if (lua_toboolean(L, -1)) snprintf(out->heartbeat, sizeof out->heartbeat, "%s", lua_tostring(L, -1));
+    return 0;
+}
+
+static int read_timeouts(lua_State *L) {
+    double *seconds = lua_touserdata(L, 1);
+    state_push_call(L, "timeouts");
+    if (!lua_isfunction(L, -2)) return 0;
+    lua_call(L, 1, 2);
+    for (int i = 0; i < 2; i++) seconds[i] = lua_tonumber(L, i - 2);
+    return 0;
+}
+
+static int read_with_timeouts(const struct third_party_target *t, const char *spec, uint64_t election_timeout_ns,
+                              uint64_t heartbeat_ns, lua_CFunction read, void *out, struct error *e) {
+    char **settings = third_party_settings(t, spec, e);
+    struct third_party_cluster cluster = {.settings = (const char *const *)settings,
+                                          .election_timeout_ns = election_timeout_ns,
+                                          .heartbeat_ns = heartbeat_ns};
+    int failed = !settings || state_run(t, &cluster, NO_IO_WHILE_LOADING, read, out, e);
+    third_party_settings_free(settings);
+    return failed ? -1 : 0;
+}
+
+int third_party_changed_timeouts(const struct third_party_target *t, const char *spec, uint64_t election_timeout_ns,
+                                 uint64_t heartbeat_ns, struct third_party_changed_timeouts *out, struct error *e) {
+    *out = (struct third_party_changed_timeouts){0};
+    return read_with_timeouts(t, spec, election_timeout_ns, heartbeat_ns, read_changed_timeouts, out, e);
+}
+
+int third_party_timeouts(const struct third_party_target *t, const char *spec, uint64_t election_timeout_ns,
+                         uint64_t heartbeat_ns, double seconds[2], struct error *e) {
+    return read_with_timeouts(t, spec, election_timeout_ns, heartbeat_ns, read_timeouts, seconds, e);
 }

@@ -1,5 +1,6 @@
-/* The Lua state of a target file, with limits on memory and time. A hook that counts instructions ends a call whose
- * time is up. After that, every instruction raises an error, so a pcall in the file cannot continue the call. */
+/* The Lua state of a target file, with its table `cluster` and its limits on memory and time. A hook that counts
+ * instructions ends a call whose time is up. After that, every instruction raises an error, so a pcall in the file
+ * cannot continue the call. */
 #include "targets/runtime/internal.h"
 
 #include <stdlib.h>
@@ -158,6 +159,56 @@ static void add_nodes(lua_State *L, const struct third_party_cluster *c) {
     lua_setfield(L, -2, "nodes");
 }
 
+void third_party_set_members(struct third_party_target *t, uint32_t members) {
+    if (atomic_exchange(&t->roster.members, members) != members) t->roster.changes++;
+}
+
+void third_party_set_incarnation(struct third_party_target *t, uint32_t node, uint32_t incarnation) {
+    t->roster.incarnations[node] = incarnation;
+    t->roster.changes++;
+}
+
+/* Copies the roster into the cluster, which is on top of the stack. */
+static void update_members(lua_State *L) {
+    const struct roster *r = &state_of(L)->target->roster;
+    state_of(L)->roster_changes = r->changes;
+    lua_getfield(L, -1, "size");
+    uint32_t members = r->members ? r->members : (1u << lua_tointeger(L, -1)) - 1;
+    lua_getfield(L, -2, "places");
+    lua_newtable(L);
+    for (uint32_t i = 0; i < NODES_MAX && i < lua_rawlen(L, -2); i++) {
+        lua_rawgeti(L, -2, (lua_Integer)i + 1);
+        lua_pushinteger(L, r->incarnations[i]);
+        lua_setfield(L, -2, "incarnation");
+        lua_pushboolean(L, r->incarnations[i] != 0);
+        lua_setfield(L, -2, "joins");
+        if (members >> i & 1)
+            lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+        else
+            lua_pop(L, 1);
+    }
+    lua_setfield(L, -4, "members");
+    lua_pop(L, 2);
+}
+
+/* Sets cluster.kinds and node.kind. The cluster is on top of the stack. */
+static void add_kinds(lua_State *L, uint32_t size) {
+    struct third_party_kinds kinds;
+    if (third_party_kinds(state_of(L)->target, size, &kinds, NULL) || !kinds.name[0]) return;
+    lua_getfield(L, -1, "nodes");
+    lua_newtable(L);
+    for (uint32_t i = 0; i < size; i++) {
+        luaL_getsubtable(L, -1, kinds.name[i]);
+        lua_rawgeti(L, -3, (lua_Integer)i + 1);
+        lua_pushstring(L, kinds.name[i]);
+        lua_setfield(L, -2, "kind");
+        lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+        lua_pop(L, 1);
+    }
+    lua_setfield(L, -3, "kinds");
+    lua_pop(L, 1);
+}
+
 static void make_cluster(lua_State *L, const struct third_party_cluster *c) {
     lua_newtable(L);
     lua_pushstring(L, state_of(L)->target->folder);
@@ -171,23 +222,20 @@ static void make_cluster(lua_State *L, const struct third_party_cluster *c) {
         lua_setfield(L, -2, "heartbeat");
     }
     add_nodes(L, c);
-    members_update_cluster(L);
-    kinds_add_to_cluster(L, c->size - c->spares);
-    lua_newtable(L);
-    for (const char *const *at = c->settings; at && at[0] && at[1]; at += 2) {
-        lua_pushstring(L, at[1]);
-        lua_setfield(L, -2, at[0]);
-    }
+    update_members(L);
+    add_kinds(L, c->size - c->spares);
+    settings_push(L, c->settings);
     lua_setfield(L, -2, "settings");
     certificates_push(L, c);
     lua_setfield(L, -2, "tls");
     lua_rawsetp(L, LUA_REGISTRYINDEX, &cluster_key);
 }
 
-void state_set_here(lua_State *L, const struct third_party_node *node) {
-    if (!*node->here) return;
+void state_set_here(lua_State *L, uint32_t node) {
+    const char *here = state_of(L)->cluster->nodes[node].here;
+    if (!*here) return;
     lua_rawgetp(L, LUA_REGISTRYINDEX, &cluster_key);
-    lua_pushstring(L, node->here);
+    lua_pushstring(L, here);
     lua_setfield(L, -2, "here");
     lua_pop(L, 1);
 }
@@ -199,7 +247,7 @@ void state_push_file(lua_State *L) {
 void state_push_cluster(lua_State *L) {
     struct state *s = state_of(L);
     lua_rawgetp(L, LUA_REGISTRYINDEX, &cluster_key);
-    if (s->roster_changes != s->target->roster.changes) members_update_cluster(L);
+    if (s->roster_changes != s->target->roster.changes) update_members(L);
     if (s->has_shared || !s->target->shared) return;
     if (strcmp(s->target->shared, "null") != 0) {
         lua_pushcfunction(L, json_decode);
@@ -218,26 +266,28 @@ void state_push_node(lua_State *L, uint32_t node) {
     lua_pop(L, 1);
 }
 
-void state_call(lua_State *L, const char *function, uint32_t node, int results) {
+void state_push_call(lua_State *L, const char *function) {
     state_push_file(L);
     lua_getfield(L, -1, function);
     lua_remove(L, -2);
     state_push_cluster(L);
+}
+
+void state_call(lua_State *L, const char *function, uint32_t node, int results) {
+    state_push_call(L, function);
     state_push_node(L, node);
     lua_call(L, 2, results);
 }
 
 static int run_file(lua_State *L) {
     struct state *s = state_of(L);
-    const struct third_party_cluster *c = lua_touserdata(L, 1);
     const struct third_party_target *t = s->target;
     make_held_table(L);
     libraries_open(L);
     remember_error_functions(L);
-    if (c) make_cluster(L, c);
+    if (s->cluster) make_cluster(L, s->cluster);
     lua_pushfstring(L, "@%s", t->file_name);
-    const char *text = t->text.size ? (const char *)t->text.data : "";
-    if (luaL_loadbufferx(L, text, t->text.size, lua_tostring(L, -1), "t") != LUA_OK) lua_error(L);
+    if (luaL_loadbufferx(L, (const char *)t->text.data, t->text.size, lua_tostring(L, -1), "t") != LUA_OK) lua_error(L);
     lua_call(L, 0, 1);
     if (!lua_istable(L, -1))
         luaL_error(L, "%s: the file must return a table, not a %s", t->file_name, luaL_typename(L, -1));
@@ -251,7 +301,7 @@ int state_open(struct state *s, const struct third_party_target *t, const struct
     /* `cancelled` is not reset, because another thread may have set it already. */
     s->target = t;
     s->io = c ? c->io : NULL;
-    if (c) s->commands = c->commands;
+    s->cluster = c;
     s->cancel_fd = cancel_fd;
     s->memory_bytes = s->held_recently = 0;
     s->has_shared = false;
@@ -262,10 +312,10 @@ int state_open(struct state *s, const struct third_party_target *t, const struct
 #endif
     if (!s->L) return error_set(e, "%s: not enough memory for a Lua state", t->file_name);
     *(struct state **)lua_getextraspace(s->L) = s;
-    s->loading = true;
+    s->io_refusal = NO_IO_WHILE_LOADING;
     state_begin(s, state_now(s) + THIRD_PARTY_LOAD_NS);
-    int result = state_protect(s, run_file, (void *)(uintptr_t)c, e);
-    s->loading = false;
+    int result = state_protect(s, run_file, NULL, e);
+    s->io_refusal = NULL;
     if (result) state_close(s);
     return result;
 }
@@ -273,4 +323,16 @@ int state_open(struct state *s, const struct third_party_target *t, const struct
 void state_close(struct state *s) {
     if (s->L) lua_close(s->L);
     s->L = NULL;
+    arena_free(&s->scratch);
+}
+
+int state_run(const struct third_party_target *t, const struct third_party_cluster *c, const char *io_refusal,
+              lua_CFunction body, void *arg, struct error *e) {
+    struct state s = {0};
+    if (state_open(&s, t, c, -1, e)) return -1;
+    s.io_refusal = io_refusal;
+    state_begin(&s, state_now(&s) + THIRD_PARTY_LOAD_NS);
+    int failed = state_protect(&s, body, arg, e);
+    state_close(&s);
+    return failed;
 }

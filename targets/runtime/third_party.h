@@ -59,9 +59,12 @@ struct third_party_cluster {
 
 struct third_party_target;
 /* Loads a copy of the text and checks the types of its fields, without calling its functions. Errors name file and
- * line. */
+ * line. A required file that the text does not contain is taken from the shipped ones in targets/lib. */
 struct third_party_target *third_party_load(const char *file_name, struct bytes text, struct error *e);
 void third_party_free(struct third_party_target *t);
+struct bytes third_party_source(const struct third_party_target *t); /* its text, with all files that it requires */
+/* Returns a warning that this process has printed about the file, or NULL after the last. `t` may be NULL. */
+const char *third_party_warning(const struct third_party_target *t, size_t number);
 const char *third_party_name(const struct third_party_target *t);    /* the file's name without folder and .lua */
 const char *third_party_folder(const struct third_party_target *t);  /* the file's folder, as an absolute path */
 const char *third_party_program(const struct third_party_target *t); /* install.command, or NULL */
@@ -128,8 +131,9 @@ struct third_party_command {              /* how to start a node; freed by third
     char **argv, **env;                   /* both end with NULL; `env` is a sorted list of NAME=value */
     struct third_party_command *programs; /* in place of argv and env, if the node has named programs */
     size_t programs_count;
-    char *name;     /* of such a program */
-    bool has_ready; /* and whether it has a function `ready` */
+    char *name;          /* of such a program */
+    bool has_ready;      /* and whether it has a function `ready` */
+    struct arena memory; /* owns all of it */
 };
 /* Gets the command of a node (0-based) from the target file, and writes the files that it lists. Existing files are
  * kept, because a system may keep state in its configuration. */
@@ -150,13 +154,14 @@ struct third_party_outline { /* a node's kind, or "", and its named programs */
 bool third_party_outline(const struct third_party_target *t, const char *spec, uint32_t size,
                          struct third_party_outline out[NODES_MAX]);
 
+struct third_party_text { /* a file, a variable or a header */
+    const char *name;
+    struct bytes text;
+};
 struct third_party_preparation { /* what prepare() returned for a node */
     bool given;                  /* it returned a table */
     uint8_t copy;                /* the earlier node whose prepared disk this one begins with, or NODE_NONE */
-    struct third_party_text {
-        const char *name;
-        struct bytes text;
-    } * files;
+    struct third_party_text *files;
     struct third_party_step {
         const char **argv;
         struct bytes input; /* its standard input */

@@ -1,16 +1,17 @@
-/* The settings of TLS connections, their random numbers, and TLS sessions for the module `tcp`. A session works on
- * buffers in memory, so that all waiting happens in state_wait. */
+/* TLS for target files: the certificates of cluster.tls, the settings and random numbers of connections, and sessions
+ * for the module `tcp`. A session works on buffers in memory, so that all waiting happens in state_wait. */
 #define OPENSSL_SUPPRESS_DEPRECATED /* the alternative to RAND_set_rand_method is to write a whole provider */
 #include "targets/runtime/tls.h"
 
-#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/rand.h>
-#include <poll.h>
-#include <pthread.h>
+#include <openssl/x509v3.h>
 #include <sys/socket.h>
 
 #define RECORD_BYTES 16384
+/* Valid at any time that a clock fault can set. RFC 5280, section 4.1.2.5, gives the second value for "no end". */
+#define NOT_BEFORE "19700101000000Z"
+#define NOT_AFTER "99991231235959Z"
 
 static _Thread_local struct prng *random_source;
 
@@ -40,42 +41,142 @@ void tls_seed(struct tls *t, const struct state *s) {
     if (s->io) prng_seed(&t->random, s->io->random(s->io->ctx), 0);
 }
 
-/* Returns a reader of the field's text, or NULL if the field is nil. The text stays on the stack. */
-static BIO *open_field(lua_State *L, int at, const char *name) {
-    size_t size;
-    int type = lua_getfield(L, at, name);
-    if (type == LUA_TNIL) return NULL;
-    if (type != LUA_TSTRING)
-        luaL_error(L, "TLS: '%s' must be text in PEM format, not a %s", name, lua_typename(L, type));
-    const char *text = lua_tolstring(L, -1, &size);
-    return BIO_new_mem_buf(text, (int)size);
+/* Returns a certificate for `key`, or NULL. Without `issuer`, it signs itself. `extensions` has names and values. */
+static X509 *issue(const char *name, EVP_PKEY *key, X509 *issuer, EVP_PKEY *issuer_key, const char *const *extensions) {
+    X509 *x = X509_new();
+    X509V3_CTX context = {0};
+    bool ok =
+        x && X509_set_version(x, X509_VERSION_3) && ASN1_INTEGER_set(X509_get_serialNumber(x), issuer ? 2 : 1) &&
+        ASN1_TIME_set_string_X509(X509_getm_notBefore(x), NOT_BEFORE) &&
+        ASN1_TIME_set_string_X509(X509_getm_notAfter(x), NOT_AFTER) && X509_set_pubkey(x, key) &&
+        X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_ASC, (const uint8_t *)name, -1, -1, 0) &&
+        X509_set_issuer_name(x, X509_get_subject_name(issuer ? issuer : x));
+    X509V3_set_ctx(&context, issuer ? issuer : x, x, NULL, NULL, 0);
+    for (; ok && *extensions; extensions += 2) {
+        X509_EXTENSION *extension = X509V3_EXT_nconf(NULL, &context, extensions[0], extensions[1]);
+        ok = extension && X509_add_ext(x, extension, -1);
+        X509_EXTENSION_free(extension);
+    }
+    if (ok && X509_sign(x, issuer_key, EVP_sha256())) return x;
+    X509_free(x);
+    return NULL;
 }
 
-static void read_certificates(lua_State *L, int at, const char *name, STACK_OF(X509) * *out) {
-    BIO *in = open_field(L, at, name);
-    if (!in) return;
+/* Writes the authority's certificate, and one certificate with its key for all nodes and clients. They depend only on
+ * the nodes' addresses, so all Lua states, and a disk that an earlier run prepared, agree on them. */
+static bool write_certificates(const char *names, BIO *const out[3]) {
+    const char *const of_authority[] = {"basicConstraints",
+                                        "critical,CA:TRUE",
+                                        "keyUsage",
+                                        "critical,keyCertSign,cRLSign",
+                                        "subjectKeyIdentifier",
+                                        "hash",
+                                        NULL};
+    const char *const of_nodes[] = {"keyUsage",
+                                    "critical,digitalSignature",
+                                    "extendedKeyUsage",
+                                    "serverAuth,clientAuth",
+                                    "authorityKeyIdentifier",
+                                    "keyid",
+                                    "subjectAltName",
+                                    names,
+                                    NULL};
+    struct prng random;
+    prng_seed(&random, hash_bytes(bytes_str(names), 0), 0);
+    tls_draw_from(&random);
+    EVP_PKEY *authority_key = EVP_EC_gen("P-256"), *key = EVP_EC_gen("P-256");
+    X509 *authority =
+        authority_key ? issue("harrow test authority", authority_key, NULL, authority_key, of_authority) : NULL;
+    X509 *nodes = authority && key ? issue("harrow", key, authority, authority_key, of_nodes) : NULL;
+    tls_draw_from(NULL);
+    bool ok = nodes && PEM_write_bio_X509(out[0], authority) && PEM_write_bio_X509(out[1], nodes) &&
+              PEM_write_bio_PrivateKey(out[2], key, NULL, NULL, 0, NULL, NULL);
+    X509_free(nodes);
+    X509_free(authority);
+    EVP_PKEY_free(key);
+    EVP_PKEY_free(authority_key);
+    return ok;
+}
+
+/* The __index of cluster.tls. It fills the table at its first use, so a target without TLS pays nothing. */
+static int fill_table(lua_State *L) {
+    static const char *const fields[] = {"ca", "certificate", "key"};
+    BIO *const out[] = {BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem())};
+    char texts[3][4096];
+    bool ok = write_certificates(lua_tostring(L, lua_upvalueindex(1)), out);
+    int sizes[3];
+    for (size_t i = 0; i < 3; i++) {
+        sizes[i] = ok ? BIO_read(out[i], texts[i], sizeof texts[i]) : 0;
+        ok = sizes[i] > 0 && BIO_eof(out[i]);
+        BIO_free(out[i]);
+    }
+    if (!ok) return luaL_error(L, "OpenSSL cannot make the certificates of cluster.tls");
+    lua_pushnil(L);
+    lua_setmetatable(L, 1);
+    for (size_t i = 0; i < 3; i++) {
+        lua_pushlstring(L, texts[i], (size_t)sizes[i]);
+        lua_setfield(L, 1, fields[i]);
+    }
+    lua_rawget(L, 1);
+    return 1;
+}
+
+void certificates_push(lua_State *L, const struct third_party_cluster *c) {
+    lua_newtable(L);
+    lua_newtable(L);
+    lua_pushliteral(L, "DNS:localhost,IP:127.0.0.1");
+    for (uint32_t i = 0; i < c->size; i++) {
+        lua_pushfstring(L, ",DNS:n%d,IP:%s", (int)i + 1, c->nodes[i].address);
+        lua_concat(L, 2);
+    }
+    lua_pushcclosure(L, fill_table, 1);
+    lua_setfield(L, -2, "__index");
+    lua_setmetatable(L, -2);
+}
+
+static BIO *open_text(lua_State *L) {
+    return BIO_new_mem_buf(lua_tostring(L, -1), (int)lua_rawlen(L, -1));
+}
+
+static void read_certificates(const struct schema_reader *r, void *member) {
+    STACK_OF(X509) **out = member;
+    BIO *in = open_text(r->L);
     *out = sk_X509_new_null();
     for (X509 *one; (one = PEM_read_bio_X509(in, NULL, NULL, (void *)""));) sk_X509_push(*out, one);
     BIO_free(in);
     ERR_clear_error();
-    if (sk_X509_num(*out) < 1) luaL_error(L, "TLS: '%s' must be the text of a certificate in PEM format", name);
+    if (sk_X509_num(*out) < 1)
+        schema_fail(r, r->field, "'%s' must be the text of a certificate in PEM format", r->field);
 }
 
-void tls_read(lua_State *L, int at, struct tls *t) {
-    luaL_argexpected(L, lua_istable(L, at), at, "cluster.tls or a table like it");
-    int top = lua_gettop(L);
-    read_certificates(L, at, "ca", &t->authorities);
-    read_certificates(L, at, "certificate", &t->chain);
-    BIO *in = open_field(L, at, "key");
-    bool has_key = in != NULL;
-    if (in) t->key = PEM_read_bio_PrivateKey(in, NULL, NULL, (void *)""); /* "" keeps it from asking for a password */
+#define KEY_MISMATCH "'certificate' needs its own 'key', as text in PEM format without a password"
+
+static void read_key(const struct schema_reader *r, void *settings) {
+    struct tls *t = settings;
+    BIO *in = open_text(r->L);
+    t->key = PEM_read_bio_PrivateKey(in, NULL, NULL, (void *)""); /* "" keeps it from asking for a password */
     BIO_free(in);
     bool matches = t->key && t->chain && X509_check_private_key(sk_X509_value(t->chain, 0), t->key);
     ERR_clear_error();
-    if (!t->authorities) luaL_error(L, "TLS: 'ca' is missing; pass cluster.tls, or { ca = cluster.tls.ca }");
-    if ((has_key || t->chain) && !matches)
-        luaL_error(L, "TLS: 'certificate' needs its own 'key', as text in PEM format without a password");
-    lua_settop(L, top);
+    if (!matches) schema_fail(r, r->field, KEY_MISMATCH);
+}
+
+static const struct schema_field tls_fields[] = {
+    {"ca", SCHEMA_STRING, .offset = offsetof(struct tls, authorities), .read = read_certificates},
+    {"certificate", SCHEMA_STRING, .offset = offsetof(struct tls, chain), .read = read_certificates},
+    {"key", SCHEMA_STRING, .read = read_key},
+    {NULL},
+};
+
+void tls_read(lua_State *L, int at, struct tls *t) {
+    luaL_argexpected(L, lua_istable(L, at), at, "cluster.tls or a table like it");
+    struct schema_reader r = argument_reader(L, "TLS");
+    r.tolerant = true; /* released versions accepted unknown fields */
+    lua_pushvalue(L, at);
+    schema_read(&r, tls_fields, t);
+    lua_pop(L, 1);
+    if (!t->authorities) schema_fail(&r, "ca", "'ca' is missing; pass cluster.tls, or { ca = cluster.tls.ca }");
+    if (t->chain && !t->key) schema_fail(&r, "key", KEY_MISMATCH);
 }
 
 void tls_free(struct tls *t) {
@@ -109,13 +210,11 @@ static const char *flush(struct tls_session *t, struct state *s, int fd, uint64_
 
 /* Waits for bytes from the other side, and gives them to OpenSSL. */
 static const char *fill(struct tls_session *t, struct state *s, int fd, uint64_t deadline_ns, bool *closed) {
-    char data[RECORD_BYTES];
-    enum wait w = state_wait(s, fd, POLLIN, deadline_ns);
-    if (w != WAIT_READY) return wait_failure_code(w);
-    ssize_t count = recv(fd, data, sizeof data, 0);
-    if (count > 0) return BIO_write(SSL_get_rbio(t->ssl), data, (int)count) == count ? NULL : "lost";
-    *closed = count == 0;
-    return count < 0 && (errno == EAGAIN || errno == EINTR) ? NULL : "lost";
+    struct buffer in = {0};
+    const char *failure = state_receive(s, fd, &in, RECORD_BYTES, deadline_ns, closed);
+    if (in.size && BIO_write(SSL_get_rbio(t->ssl), in.data, (int)in.size) != (int)in.size) failure = "lost";
+    buffer_free(&in);
+    return failure;
 }
 
 /* Returns OpenSSL's reason for the last failure. The text is static. */

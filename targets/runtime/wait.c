@@ -1,22 +1,15 @@
-/* Helpers for the Lua modules: deadlines, options, connecting, waiting for descriptors, and returning failures. */
+/* Helpers for the Lua modules: deadlines, options, waiting for descriptors, sending and receiving, and failures. */
 #include "targets/runtime/internal.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netinet/tcp.h>
 #include <poll.h>
-#include <stdio.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "base/clock.h"
 
 struct state *state_for_io(lua_State *L) {
     struct state *s = state_of(L);
-    if (s->loading)
-        luaL_error(L, "network calls and commands can only be used in the functions of the target, not while the file "
-                      "is being loaded");
-    if (s->preparing) luaL_error(L, "prepare cannot use the network or run programs; it returns the commands to run");
+    if (s->io_refusal) luaL_error(L, "%s", s->io_refusal);
     s->did_io = true;
     return s;
 }
@@ -40,17 +33,12 @@ uint64_t state_deadline(lua_State *L, int at) {
     return deadline_ns < s->deadline_ns ? deadline_ns : s->deadline_ns;
 }
 
-uint64_t options_take(lua_State *L, int at, const char *other) {
+uint64_t options_take(lua_State *L, int at, const struct schema_field *fields, void *out) {
     if (lua_isnoneornil(L, at)) return state_deadline(L, at);
-    luaL_checktype(L, at, LUA_TTABLE);
-    for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) {
-        const char *name = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "";
-        if (strcmp(name, "timeout") == 0 || strcmp(name, other) == 0) continue;
-        luaL_error(L, "there is no option '%s'; the options are timeout and %s", luaL_tolstring(L, -2, NULL), other);
-    }
-    int type = lua_getfield(L, at, "timeout");
-    if (type != LUA_TNIL && type != LUA_TNUMBER)
-        luaL_error(L, "timeout must be a number of seconds, not a %s", luaL_typename(L, -1));
+    struct schema_reader r = argument_reader(L, "options");
+    lua_pushvalue(L, at);
+    schema_read(&r, fields, out);
+    lua_getfield(L, at, "timeout");
     return state_deadline(L, lua_gettop(L));
 }
 
@@ -91,10 +79,34 @@ const char *state_send(struct state *s, int fd, struct bytes text, uint64_t dead
     return NULL;
 }
 
-bool peer_has_closed(int fd) {
-    char byte;
-    ssize_t count = recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
-    return count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR);
+int send_results(lua_State *L, const char *failure_code, size_t sent) {
+    if (failure_code) return state_failure(L, failure_code, sent > 0);
+    lua_pushboolean(L, true);
+    return 1;
+}
+
+const char *state_receive(struct state *s, int fd, struct buffer *in, size_t most, uint64_t deadline_ns, bool *closed) {
+    enum wait w = state_wait(s, fd, POLLIN, deadline_ns);
+    if (w != WAIT_READY) return wait_failure_code(w);
+    buffer_reserve(in, most);
+    ssize_t count = recv(fd, in->data + in->size, most, 0);
+    if (count > 0) in->size += (size_t)count;
+    *closed = count == 0;
+    return count > 0 || (count < 0 && (errno == EAGAIN || errno == EINTR)) ? NULL : "lost";
+}
+
+size_t first_line_size(const struct buffer *b, size_t searched) {
+    const uint8_t *end = b->size > searched ? memchr(b->data + searched, '\n', b->size - searched) : NULL;
+    return end ? (size_t)(end - b->data) + 1 : 0;
+}
+
+void drop_first(struct buffer *b, size_t size) {
+    if (size) memmove(b->data, b->data + size, b->size - size);
+    b->size -= size;
+}
+
+void push_first(lua_State *L, const struct buffer *b, size_t size) {
+    lua_pushlstring(L, size ? (const char *)b->data : "", size);
 }
 
 const char *wait_failure_code(enum wait w) {
@@ -110,39 +122,4 @@ int state_failure(lua_State *L, const char *failure_code, bool sent) {
     lua_pushstring(L, failure_code);
     lua_pushboolean(L, sent);
     return 3;
-}
-
-static int connect_to(struct state *s, struct sockaddr_in to, uint64_t deadline_ns, const char **failure_code) {
-    *failure_code = "connect";
-    if (s->io) {
-        int connected = s->io->connect(s->io->ctx, to.sin_addr.s_addr, ntohs(to.sin_port), deadline_ns, NULL, NULL);
-        if (connected == -ETIMEDOUT) *failure_code = "timeout";
-        return connected < 0 ? -1 : connected;
-    }
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), one = 1, error = 0;
-    if (fd < 0) return -1;
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    if (connect(fd, (const struct sockaddr *)&to, sizeof to) == 0) return fd;
-    if (errno == EINPROGRESS) {
-        enum wait w = state_wait(s, fd, POLLOUT, deadline_ns);
-        socklen_t size = sizeof error;
-        if (w != WAIT_READY)
-            *failure_code = wait_failure_code(w);
-        else if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 && error == 0)
-            return fd;
-    }
-    close(fd);
-    return -1;
-}
-
-int state_connect(lua_State *L, lua_Integer port, const char **failure_code) {
-    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
-    bool known = inet_pton(AF_INET, luaL_checkstring(L, 1), &to.sin_addr) == 1;
-    luaL_argcheck(L, known, 1, "an IPv4 address in digits, such as node.address");
-    luaL_argcheck(L, port >= 1 && port <= 65535, 2, "a port must be a number from 1 to 65535");
-    uint64_t deadline_ns = state_deadline(L, 3);
-    struct state *s = state_of(L);
-    int fd = connect_to(s, to, deadline_ns, failure_code);
-    if (fd < 0) snprintf(s->unreachable, sizeof s->unreachable, "%s:%d", lua_tostring(L, 1), (int)port);
-    return fd;
 }

@@ -122,7 +122,7 @@ check_promises() {
 1|{ reads = "stale" }|bug=stale,garbage|never had|also if a stale read comes first
 1|function(s) return { reads = s.reads } end|bug=stale:reads=stale|with these settings|a promise can be given up
 254|{ reads = "old" }|bug=none|reads must be "linearizable" or "stale"|a wrong promise is refused
-254|{ read = "stale" }|bug=none|only the fields reads and transactions|so is a misspelt one
+254|{ read = "stale" }|bug=none|unknown field 'read'; did you mean 'reads'|so is a misspelt one
 254|{ transactions = "acid" }|bug=none|no consistency model 'acid'|and an unknown consistency model
 254|"stale"|bug=none|promises must be a table|and one that is no table
 END

@@ -10,7 +10,7 @@ for archive in "$source_tree"/tests/samples/targets*.tar.gz; do tar -xzf "$archi
 
 for file in */*.lua; do
     run draw --target "./$file" --seed 1
-    expect_status "$file loads" 0
+    expect_says "$file loads without a warning" "$status $err" '^0 $'
 done
 can "released target files" 'local|programs' || finish
 
@@ -21,6 +21,7 @@ END
 runs() { # FILE NODES WORLD
     run run restart.lua --target "./$1" --set "nodes=$2" --world "$3" --seed 1 --no-report
     if [[ $err == *"cannot run"*"here"* ]]; then skip "$1: it is not installed"; else expect_valid "$1 runs in $3"; fi
+    expect_none "$1 gives no warning" "$(grep ': warning: ' err.txt || true)"
 }
 runs 11b9e03/store.lua 1 sim
 runs 11b9e03/redis.lua 1 sim

@@ -152,6 +152,24 @@ sed 's/c:during.*0.05)/for _ = 1, 2 do & sleep(0.4) end/; s/time = 1/time = 2/' 
 run run twice.lua --target ./waits.lua --seed 1 --no-report
 expect "a new start cancels started" [ "$(grep '^waits: n2' err.txt | xargs)" = "waits: n2 1 waits: n2 3" ]
 
+target misspelt.lua <<'END'
+settings = { flush = "always" },
+prepare = function(cluster) return cluster.settings.flsuh end,
+node = function() return { argv = { "sleep", "1000" }, file = {} } end,
+status = function() return { role = "leader", aplied = 1 } end,
+END
+for world in sim local; do
+    run run once.lua --target ./misspelt.lua --world $world --seed 1 --no-report --json
+    expect_status "$world: what harrow ignores does not change the verdict" 0
+    for warning in "15: there is no setting 'flsuh'" "16: node: [a-z ]* 'file'" "17: status: [a-z ]* 'aplied'"; do
+        expect_says "$world: but the result has line ${warning%%:*}" "$out" "\"warning\": .*misspelt.lua:$warning"
+    done
+done
+
+target sharing.lua <<<'setup = function() return require("lib.common").escape("a", "a") end'
+run run once.lua --target ./sharing.lua --seed 1 --no-report --out sharing
+expect "a stored run keeps the shipped modules that its file requires" grep -rq 'function common.escape' sharing
+
 never() { # WHAT PATTERN FIELDS
     target never.lua <<<"$3"
     expect_refused "$1" "$2" run once.lua --target ./never.lua --seed 1 --no-report
@@ -162,7 +180,7 @@ for i in first second; do
 done
 never "a command must be a list" 'never.lua:[0-9]+: prepare: commands\[1\] must be a list' \
     'prepare = function() return { commands = { "initdb" } } end'
-never "the input of a command must be text" 'commands\[1\].stdin is a table' \
+never "the input of a command must be text" 'commands\[1\]: stdin must be a string, not a table' \
     'prepare = function() return { commands = { { "cat", stdin = {} } } } end'
 never "a node cannot copy itself" 'copy must be the number of an earlier' 'prepare = function() return { copy = 1 } end'
 never "prepare runs no program itself" 'prepare cannot use' 'prepare = function() process.run { "true" } end'

@@ -30,23 +30,23 @@ static void mistakes_in_a_file_name_the_line(void **state) {
     static const struct {
         const char *text, *error;
     } cases[] = {
-        {"return {\n  doc = 'd',\n  node = 5,\n}", "x/t.lua:3: 'node' must be a function, not a number"},
-        {"return {\n  doc = 'd',\n  nodes = print,\n}", "x/t.lua:3: there is no field 'nodes' in a target"},
+        {"return {\n  doc = 'd',\n  node = 5,\n}", "x/t.lua:3: node must be a function, not 5"},
+        {"return {\n  doc = 'd',\n  nodes = print,\n}", "x/t.lua:3: unknown field 'nodes'; did you mean 'node'?"},
         {"return 5", "x/t.lua: the file must return a table, not a number"},
         {"return {", "x/t.lua:1: unexpected symbol near <eof>"},
-        {"return { doc = 'd' }", "x/t.lua: the target has no 'node' (a function)"},
+        {"return { doc = 'd' }", "x/t.lua:1: node is missing; it must be a function"},
         {"return { doc = 'd', node = print, ready = print, open = print,\noperations = {\nread = 1 } }",
-         "x/t.lua:3: operation 'read' must be a function, not a number"},
+         "x/t.lua:3: operations.read must be a function, not 1"},
         {"\nos.execute('true')\nreturn { doc = 'd', " REST "}", "x/t.lua:2: attempt to call a nil value"},
         {"local x = io\nreturn { doc = 'd', " REST "}", "x/t.lua:1: undeclared global 'io': a target cannot use it"},
         {"http.connect('http://127.0.0.1:1')\nreturn { doc = 'd', " REST "}",
          "x/t.lua:1: network calls and commands can only be used"},
         {"\nwhile true do end", "x/t.lua:2: the time limit was exceeded; is this an endless loop?"},
-        {"return { doc = 'd', settings = { a = {} }, " REST "}", "x/t.lua: setting 'a' has no values"},
+        {"return { doc = 'd', settings = { a = {} }, " REST "}", "x/t.lua:1: settings.a must not be empty"},
         {"return { doc = 'd', settings = { a = print }, " REST "}",
-         "x/t.lua: setting 'a' must be a string (its default)"},
+         "x/t.lua:1: setting 'a' must be a string (its default)"},
         {"return { doc = 'd', settings = { ['a:b'] = 1 }, " REST "}",
-         "x/t.lua: the name of a setting can only contain letters"},
+         "x/t.lua:1: the name of a setting can only contain letters"},
         {"return { doc = string.rep('x', 1 << 30), " REST "}",
          "x/t.lua: the target uses more than 67108864 bytes of memory"},
     };
@@ -82,6 +82,7 @@ static void shipped_targets_load(void **state) {
         bool stores_keys = !third_party_has_operation(t, "members");
         for (size_t n = 0; n < 6 && stores_keys; n++) assert_true(third_party_has_operation(t, operations[n]));
         assert_true(*third_party_doc(t));
+        assert_null(third_party_warning(t, 0));
         third_party_free(t);
         count++;
     }
@@ -379,6 +380,58 @@ static void polling_finds_nodes_and_the_leader(void **state) {
     third_party_free(t);
 }
 
+/* Starts a node of a target with these fields, polls it once, and expects this warning. "" stands for none. */
+static void expect_warning(const char *fields, const char *warning) {
+    char *text =
+        xformat("return { doc = 'd', settings = { flush = 'always' }, ready = function() return true end,\n"
+                "node = function() return { argv = { 'x' } } end, open = print, operations = { read = print },\n"
+                "status = function() return { role = 'leader', term = json.null, leader = false } end,\n%s }",
+                fields);
+    struct error e = {""};
+    struct third_party_cluster c = {.size = 1};
+    struct third_party_command command;
+    struct third_party_target *t = third_party_load("t.lua", bytes_str(text), &e);
+    if (!t || third_party_command(t, &c, 0, &command, &e)) fail_msg("%s", e.text);
+    struct third_party_pool *p = third_party_pool_new(t, &c, 1, &e);
+    third_party_poll(p, NS_PER_MS);
+    while (third_party_leader(p) != 0) poll(NULL, 0, 1);
+    assert_string_equal(third_party_warning(t, 0) ? third_party_warning(t, 0) : "", warning);
+    assert_null(third_party_warning(t, 1));
+    third_party_pool_free(p);
+    third_party_command_free(&command);
+    third_party_free(t);
+    free(text);
+}
+
+static void what_is_ignored_gets_a_warning(void **state) {
+    expect_warning("node = function() return { argv = { 'x' },\nfile = {} } end",
+                   "t.lua:5: node: harrow ignores the unknown field 'file'; did you mean 'files'?");
+    expect_warning("status = function() return { role = 'leader',\naplied = 1 } end",
+                   "t.lua:5: status: harrow ignores the unknown field 'aplied'; did you mean 'applied'?");
+    expect_warning("ready = function(c)\nreturn c.settings.flsuh end",
+                   "t.lua:5: there is no setting 'flsuh', so it is nil; did you mean 'flush'?");
+    expect_warning("ready = function(c) return c.settings.flush or c.settings.reads or c.settings[1] end", "");
+    expect_warning("node = function() return setmetatable({}, { __index = { argv = table.pack('x') } }) end", "");
+}
+
+/* A run stores the source, so it must load without the shipped files, and they must not replace its own. */
+static void the_source_holds_the_shipped_files_that_it_requires(void **state) {
+    static const char text[] = "return { doc = require('lib.common').url({ address = 'a' }, 1), " REST "}";
+    struct error e = {""};
+    struct third_party_target *t = third_party_load("elsewhere/t.lua", bytes_str(text), &e);
+    if (!t) fail_msg("%s", e.text);
+    assert_string_equal(third_party_doc(t), "http://a:1");
+    char *copy = xformat("%.*s", (int)third_party_source(t).size, (const char *)third_party_source(t).data);
+    char *scheme = strstr(copy, "http://");
+    assert_non_null(scheme);
+    *scheme = 'H';
+    third_party_free(t);
+    t = third_party_load("t.lua", bytes_str(copy), &e);
+    assert_string_equal(third_party_doc(t), "Http://a:1");
+    third_party_free(t);
+    free(copy);
+}
+
 static pid_t spawn(char *const *argv) {
     pid_t pid = fork();
     if (pid == 0) {
@@ -482,6 +535,8 @@ int main(void) {
         cmocka_unit_test(an_abandoned_call_ends_and_frees_its_slot),
         cmocka_unit_test(operations_are_not_fields),
         cmocka_unit_test(polling_finds_nodes_and_the_leader),
+        cmocka_unit_test(what_is_ignored_gets_a_warning),
+        cmocka_unit_test(the_source_holds_the_shipped_files_that_it_requires),
         cmocka_unit_test(etcd_serves_and_a_stopped_one_is_info),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -202,12 +202,12 @@ static void misspelt_calls_are_errors_with_their_line(void **state) {
         const char *call, *error;
     } cases[] = {
         {"http.connect('http://127.0.0.1'):get('/', { header = {} })",
-         "there is no option 'header'; the options are timeout and"},
+         "options: unknown field 'header'; did you mean 'headers'?"},
         {"http.connect('http://127.0.0.1'):get('/', { headers = { A = {} } })",
-         "header A must be a string, not a table"},
+         "options: headers.A must be a string, not a table"},
         {"http.connect('http://127.0.0.1'):get('/a b')",
          "bad argument #1 to 'get' (a path cannot contain spaces; use http.escape"},
-        {"process.run({ 'true' }, { input = 'x' })", "there is no option 'input'; the options are timeout and stdin"},
+        {"process.run({ 'true' }, { input = 'x' })", "options: unknown field 'input'; the fields are: timeout, stdin"},
         {"process.run({ 'true', {} })", "word 2 of the command is a table, not a string"},
         {"tcp.connect('localhost', 1)",
          "bad argument #1 to 'connect' (an IPv4 address in digits, such as node.address)"},

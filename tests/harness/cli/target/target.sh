@@ -69,8 +69,8 @@ expect_says "a client program gets its own advice" "$out" 'standard error is in 
 planted write 'linearizable' 't.operations.write = function() return ok() end
 t.install = { pakage = "x" }
 t.node = function() return { argv = { "sleep", "1000" }, file = {} } end'
-expect_says "a misspelt field of install is named" "$(cat err.txt)" "planted.lua:14: warning: .*'pakage' of install"
-expect "and one of a node, once" [ "$(grep -c "planted.lua:15: warning: .*'file' of the result of node" err.txt)" = 1 ]
+expect_says "a misspelt field of install is named" "$(cat err.txt)" "planted.lua:14: warning: install: .*'pakage'"
+expect "and one of a node, once" [ "$(grep -c "planted.lua:15: warning: node: .*'file'" err.txt)" = 1 ]
 [ "${1:-}" = check-all ] || finish
 
 planted cas 'linearizable' 't.operations.cas = function(_, key, _, new) values[key] = new; return ok() end'

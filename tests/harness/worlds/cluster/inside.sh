@@ -64,7 +64,7 @@ END
     try '' 'logs = { failures = { "[error" } },'
     expect_run "a malformed pattern is refused" 254 'store.lua:2: logs: "\[error" is not a Lua pattern'
     try '' 'logs = { moments = { "unnamed" } },'
-    expect_run "so is a moment without a name" 254 'must look like'
+    expect_run "so is a moment without a name" 254 'moments must be a table indexed by name'
 }
 
 check_moments() {

@@ -1,0 +1,73 @@
+-- Requests to etcd's JSON gateway, and what its errors mean. The gateway encodes keys and values in base64, and 64-bit
+-- numbers as strings. A value is stored as JSON; a missing key is nil.
+local gateway = { prefix = "/v3" }
+
+-- The body of a successful answer; else nil, the reason, and whether the request may have had an effect.
+function gateway.call(connection, path, request)
+  local status, body, sent = connection.http:post(gateway.prefix .. path, json.encode(request))
+  if not status then return nil, body, sent end
+  local answer = json.decode(body)
+  if status == 404 and type(answer) ~= "table" and gateway.prefix == "/v3" then
+    gateway.prefix = "/v3beta" -- etcd 3.3 uses this prefix
+    return gateway.call(connection, path, request)
+  end
+  if status == 200 and type(answer) == "table" and not answer.error then return answer end
+  local reason = type(answer) == "table" and (answer.error or answer.message)
+  if type(reason) == "table" then reason = reason.message end -- a stream wraps its error in a table
+  reason = type(reason) == "string" and reason or ("HTTP status " .. status)
+  return nil, reason, true
+end
+
+-- Errors with which etcd refuses a request before proposing it: too many proposals, no leader, or no vote. A retry is
+-- safe.
+gateway.busy = { ["etcdserver: too many requests"] = true, ["etcdserver: no leader"] = true }
+gateway.busy["etcdserver: rpc not supported for learner"] = true
+
+gateway.COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+gateway.NO_LEASE = "etcdserver: requested lease not found"
+
+-- Errors that mean that nothing was changed and a retry would fail too.
+local refused = {
+  [gateway.NO_LEASE] = true,
+  [gateway.COMPACTED] = true,
+  ["etcdserver: key is not provided"] = true,
+  ["etcdserver: request is too large"] = true,
+  ["etcdserver: lease already exists"] = true,
+  ["etcdserver: key not found"] = true,
+  ["etcdserver: duplicate key given in txn request"] = true,
+  ["etcdserver: mvcc: required revision is a future revision"] = true,
+}
+
+function gateway.unanswered(reason, sent)
+  sometimes("a request waited while the leader changed", reason == "etcdserver: leader changed")
+  if gateway.busy[reason] then return retry(reason) end
+  return sent and not refused[reason] and info(reason) or fail(reason)
+end
+
+function gateway.encode(value)
+  return base64.encode(json.encode(value))
+end
+
+function gateway.decode(text)
+  return json.decode(base64.decode(text))
+end
+
+function gateway.lease_number(name)
+  local number = 0x4bf29ce484222325
+  for i = 1, #name do number = (number ~ name:byte(i)) * 0x100000001b3 end -- FNV-1a
+  return number & math.maxinteger
+end
+
+-- A request for all keys with this prefix.
+function gateway.range_request(beginning)
+  if beginning == "" then return { key = base64.encode("\0"), range_end = base64.encode("\0") } end
+  local following = beginning:sub(1, -2) .. string.char(beginning:byte(-1) + 1)
+  return { key = base64.encode(beginning), range_end = base64.encode(following) }
+end
+
+function gateway.end_watch(connection)
+  if connection.watch then connection.watch.stream:close() end
+  connection.watch = nil
+end
+
+return gateway

@@ -1,0 +1,223 @@
+/* Calls the functions of a target file that report on the cluster or set it up, and reads their results: status,
+ * leader, leaders, list_members, digest, setup and started. The pollers (poll.c) decide when, and repeat a step that
+ * fails. */
+#include "targets/runtime/internal.h"
+
+#include <stdio.h>
+
+#include "base/lua_list.h"
+
+#define DIGEST_TIMEOUT_NS (5 * NS_PER_S)
+#define STEP_TIMEOUT_NS (60 * NS_PER_S)
+
+struct query {
+    uint32_t node;
+    void *out;
+};
+
+/* Converts the number of a node on top of the stack, which counts from 1. Any other value gives NODE_NONE. */
+static uint8_t to_node(lua_State *L) {
+    lua_Integer number = lua_tointeger(L, -1);
+    return number >= 1 && number <= (lua_Integer)state_of(L)->cluster->size ? (uint8_t)(number - 1) : NODE_NONE;
+}
+
+static void read_leader(const struct schema_reader *r, void *node) {
+    *(uint8_t *)node = to_node(r->L);
+}
+
+static void read_counter(const struct schema_reader *r, void *counter) {
+    lua_Integer number = lua_tointeger(r->L, -1);
+    *(uint64_t *)counter = number > 0 ? (uint64_t)number : 0;
+}
+
+static void read_role(const struct schema_reader *r, void *role) {
+    const char *text = lua_isstring(r->L, -1) ? lua_tostring(r->L, -1) : "";
+    if (strcmp(text, "candidate") == 0) *(uint8_t *)role = ROLE_CANDIDATE;
+    if (strcmp(text, "leader") == 0 || strcmp(text, "primary") == 0 || strcmp(text, "master") == 0)
+        *(uint8_t *)role = ROLE_LEADER;
+}
+
+/* Files pass on what the system answered, so a value of another type counts as absent. */
+static const struct schema_field status_fields[] = {
+    {"role", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, role), .read = read_role},
+    {"leader", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, leader), .read = read_leader},
+    {"term", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, term), .read = read_counter},
+    {"applied", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, applied_index), .read = read_counter},
+    {"last", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, last_index), .read = read_counter},
+    {NULL},
+};
+
+void status_query(lua_State *L, uint32_t node, struct third_party_node_state *out) {
+    state_call(L, "status", node, 1);
+    if (!lua_istable(L, -1)) return;
+    struct schema_reader r = result_reader(L, "status");
+    r.tolerant = true; /* released versions accepted unknown fields */
+    out->known = true;
+    out->role = ROLE_FOLLOWER;
+    schema_read(&r, status_fields, out);
+}
+
+/* The first of several leaders stands for all where only one is asked for. */
+void leader_query(lua_State *L, struct third_party_node_state *out) {
+    bool several = third_party_has(state_of(L)->target, "leaders");
+    state_push_call(L, several ? "leaders" : "leader");
+    lua_call(L, 1, 1);
+    if (!several) out->leader = to_node(L);
+    if (!several || lua_isnil(L, -1)) return;
+    if (!lua_istable(L, -1)) luaL_error(L, "leaders() must return a list, not a %s", luaL_typename(L, -1));
+    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
+        if (to_node(L) == NODE_NONE)
+            luaL_error(L, "leaders() must return numbers of nodes, from 1 to %d", (int)state_of(L)->cluster->size);
+        out->leaders |= 1u << to_node(L);
+    }
+    if (out->leaders) out->leader = (uint8_t)__builtin_ctz(out->leaders);
+}
+
+struct member {
+    uint8_t place;
+    const char *id;
+    bool learner;
+};
+
+static void read_place(const struct schema_reader *r, void *out) {
+    const struct third_party_cluster *c = state_of(r->L)->cluster;
+    uint8_t *place = out;
+    *place = to_node(r->L);
+    const char *text = luaL_tolstring(r->L, -1, NULL);
+    for (uint8_t i = 0; i < c->size && *place == NODE_NONE; i++)
+        if (strcmp(text, c->nodes[i].address) == 0) *place = i;
+    if (*place == NODE_NONE)
+        schema_fail(r, r->field, "`node` must be the number or the address of a node, not '%s'", text);
+}
+
+static const struct schema_field member_fields[] = {
+    {"node", SCHEMA_ANY, SCHEMA_AT(struct member, place), .read = read_place, .required = true},
+    {"id", SCHEMA_TEXT, SCHEMA_AT(struct member, id)},
+    {"learner", SCHEMA_BOOLEAN, SCHEMA_AT(struct member, learner)},
+    {NULL},
+};
+
+static void read_member(const struct schema_reader *r, struct third_party_members *all) {
+    struct member m = {.id = ""};
+    schema_read(r, member_fields, &m);
+    if ((all->voters | all->learners) >> m.place & 1) schema_fail(r, NULL, "n%d is listed twice", m.place + 1);
+    *(m.learner ? &all->learners : &all->voters) |= 1u << m.place;
+    if (snprintf(all->id[m.place], THIRD_PARTY_ID_MAX, "%s", m.id) >= THIRD_PARTY_ID_MAX)
+        schema_fail(r, "id", "an id has at most %d bytes", THIRD_PARTY_ID_MAX - 1);
+}
+
+static int call_list_members(lua_State *L) {
+    const struct query *q = lua_touserdata(L, 1);
+    struct third_party_members *out = q->out;
+    lua_settop(L, 0);
+    state_call(L, "list_members", q->node, 2);
+    if (!lua_toboolean(L, 1)) return 0;
+    struct schema_reader r = result_reader(L, "list_members");
+    r.name = "each member";
+    if (!lua_istable(L, 1) || !lua_list_is_whole(L, 1, lua_rawlen(L, 1), NULL))
+        schema_fail(&r, NULL, "the result must be nil, or a list of { node = NUMBER, id = TEXT, learner = BOOLEAN }");
+    if (!lua_isnil(L, 2) && !(lua_isinteger(L, 2) && lua_tointeger(L, 2) >= 0))
+        schema_fail(&r, NULL, "the second result must be nil, or a version that is an integer from 0 on");
+    out->version = (uint64_t)lua_tointeger(L, 2);
+    for (lua_Integer i = 1; lua_rawgeti(L, 1, i) != LUA_TNIL; i++, lua_pop(L, 1)) read_member(&r, out);
+    return 0;
+}
+
+void members_query(struct state *s, uint32_t node, struct third_party_members *out) {
+    struct error e;
+    *out = (struct third_party_members){0};
+    state_begin(s, state_now(s) + POLL_TIMEOUT_NS);
+    if (state_protect(s, call_list_members, &(struct query){node, out}, &e) == 0) return;
+    *out = (struct third_party_members){.mistake = s->mistake};
+    error_set(&out->error, "%s%s", s->mistake ? TARGET_FILE_ERROR : "", e.text);
+}
+
+/* Copies a short and printable value as it is, and shows any other as its hash. Returns the hash. */
+static uint64_t read_digest(lua_State *L, int at, char *out, size_t out_size) {
+    size_t size, printable = 0;
+    if (!lua_isstring(L, at)) luaL_error(L, "digest returned a %s, not a string or a number", luaL_typename(L, at));
+    const char *text = lua_tolstring(L, at, &size);
+    uint64_t hash = hash_bytes(bytes_of(text, size), 0);
+    while (text[printable] >= ' ' && text[printable] <= '~') printable++;
+    if (size && size < out_size && printable == size)
+        memcpy(out, text, size + 1);
+    else
+        snprintf(out, out_size, "#%016lx", hash);
+    return hash;
+}
+
+static int call_digest(lua_State *L) {
+    const struct query *q = lua_touserdata(L, 1);
+    struct node_digest *d = q->out;
+    state_call(L, "digest", q->node, 2);
+    if (lua_isnil(L, -2)) {
+        error_set(&d->why, "%s", lua_isstring(L, -1) ? lua_tostring(L, -1) : "digest returned nil");
+    } else if (!lua_toboolean(L, -2)) {
+        d->state = DIGEST_NO_DATA;
+    } else {
+        d->hash = read_digest(L, -2, d->text, sizeof d->text);
+        if (!lua_isnil(L, -1)) read_digest(L, -1, d->version, sizeof d->version);
+        d->state = DIGEST_KNOWN;
+    }
+    return 0;
+}
+
+void digest_query(struct state *s, uint32_t node, struct node_digest *out) {
+    *out = (struct node_digest){.state = DIGEST_MISSING};
+    state_begin(s, state_now(s) + DIGEST_TIMEOUT_NS);
+    state_protect(s, call_digest, &(struct query){node, out}, &out->why);
+}
+
+struct step {
+    uint32_t node;
+    bool done; /* the function has succeeded */
+};
+
+/* Takes the two results of a step. It has failed if it returned false, or nil and a reason as failed calls do. */
+static void check_results(lua_State *L) {
+    if (lua_toboolean(L, -2) || (lua_isnil(L, -2) && lua_isnil(L, -1))) return;
+    lua_pushstring(L, lua_isnil(L, -1) ? "it returned false" : luaL_tolstring(L, -1, NULL));
+    lua_getglobal(L, "error"); /* an error that C raises would count as a mistake in the file */
+    lua_insert(L, -2);
+    lua_call(L, 1, 0);
+}
+
+static int call_setup(lua_State *L) {
+    struct step *step = lua_touserdata(L, 1);
+    state_push_call(L, "setup");
+    lua_call(L, 1, 2);
+    check_results(L);
+    step->done = true;
+    lua_pushcfunction(L, json_encode);
+    lua_pushvalue(L, -3);
+    lua_call(L, 1, 1);
+    struct third_party_target *t = (struct third_party_target *)(uintptr_t)state_of(L)->target;
+    t->shared = xstrdup(lua_tostring(L, -1));
+    return 0;
+}
+
+static int call_started(lua_State *L) {
+    const struct step *step = lua_touserdata(L, 1);
+    state_call(L, "started", step->node, 2);
+    check_results(L);
+    return 0;
+}
+
+static int run_step(struct state *s, const char *name, lua_CFunction body, struct step *step, struct error *e) {
+    struct error why;
+    state_begin(s, state_now(s) + STEP_TIMEOUT_NS);
+    if (state_protect(s, body, step, &why) == 0) return 0;
+    return error_set(e, "%s%s() %s: %s", s->mistake ? TARGET_FILE_ERROR : "", name,
+                     step->done ? "returned a value that cannot be shared" : "fails", why.text);
+}
+
+int step_setup(struct state *s, bool *hopeless, struct error *e) {
+    struct step step = {0};
+    int failed = run_step(s, "setup", call_setup, &step, e);
+    *hopeless = failed && step.done;
+    return failed;
+}
+
+int step_started(struct state *s, uint32_t node, struct error *e) {
+    return run_step(s, "started", call_started, &(struct step){.node = node}, e);
+}
