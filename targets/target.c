@@ -1,4 +1,4 @@
-/* Finds and loads targets by name. */
+/* Finds and loads targets by name, and describes what each can do. */
 #include "targets/target.h"
 
 #include <errno.h>
@@ -8,26 +8,21 @@
 #include <unistd.h>
 
 #include "base/embedded.h"
+#include "base/file.h"
 #include "base/lua_bundle.h"
 #include "targets/node/catalogue.h"
-#include "targets/program.h"
 #include "targets/runtime/logs.h"
 
 #define FILE_BYTES_MAX (1u << 20)
+#define PROGRAM_COMPUTE_LIMIT_NS (5 * NS_PER_S) /* short, so that an endless loop soon ends the run */
 
 static struct target *loaded;
 
 static int read_file(const char *path, struct bytes *out, struct error *e) {
-    FILE *in = fopen(path, "rb");
-    if (!in) return error_set(e, "cannot read the target %s: %s", path, strerror(errno));
     struct buffer text = {0};
-    buffer_reserve(&text, FILE_BYTES_MAX + 1);
-    text.size = fread(text.data, 1, FILE_BYTES_MAX + 1, in);
-    int failed = ferror(in) ? error_set(e, "cannot read the target %s: %s", path, strerror(errno))
-                 : text.size > FILE_BYTES_MAX
-                     ? error_set(e, "cannot read the target %s: the file is larger than 1 MiB or is not text", path)
-                     : lua_bundle(path, &text, e);
-    fclose(in);
+    const char *why = file_read(path, FILE_BYTES_MAX, &text) ? strerror(errno) : NULL;
+    if (!why && text.size > FILE_BYTES_MAX) why = "the file is larger than 1 MiB or is not text";
+    int failed = why ? error_set(e, "cannot read the target %s: %s", path, why) : lua_bundle(path, &text, e);
     *out = bytes_of(text.data, text.size);
     return failed;
 }
@@ -77,7 +72,15 @@ static int describe_file(struct target *t, struct error *e) {
         free(t->settings);
         t->settings = longer;
     }
-    t->has_data_folder = true;
+    t->driver = DRIVER_TARGET_FILE;
+    t->program = third_party_program(t->file);
+    t->has_own_folder = is_path(t->spec);
+    t->folder = t->has_own_folder ? third_party_folder(t->file) : NULL;
+    t->why_fixed = "its target file has no functions to list, add and remove members";
+    t->third_party = t->has_data_folder = true;
+    t->runs_as_nobody = third_party_has(t->file, "user");
+    t->has_client_program = third_party_has(t->file, "client");
+    t->may_exit_joining = third_party_has(t->file, "may_exit_joining");
     t->transfers = third_party_has(t->file, "transfer");
     t->restores = third_party_has(t->file, "restore");
     t->changes_members = third_party_has(t->file, "list_members");
@@ -120,7 +123,13 @@ static int describe_protocol(struct target *t, struct error *e) {
     if (read_settings(t, settings, e)) return -1;
     struct protocol_value chosen = variant_properties(p, settings);
     variant_text(p, settings, t->variant);
-    t->runs_in_process = t->speaks_wire = t->takes_settings = true;
+    t->driver = DRIVER_BUNDLED;
+    t->title = t->variant;
+    t->program = t->bin;
+    t->why_fixed = "the protocol has no reconfiguration; use raft or multipaxos";
+    t->read_modes = p->reads_known;
+    t->partial_order = !p->orders_all;
+    t->runs_in_process = t->takes_settings = true;
     t->transparent = t->known_store = t->retries = t->checksums = true;
     t->transfers = !p->leaderless && !p->lacks_transfer;
     t->restores = !p->leaderless && !p->lacks_restore && !chosen.forgets;
@@ -129,6 +138,88 @@ static int describe_protocol(struct target *t, struct error *e) {
     t->promises.stale_reads = t->promises.session_order = chosen.session_reads;
     t->default_promises = t->promises;
     return 0;
+}
+
+/* Appends a copy of `size` bytes to a list that ends with NULL. */
+static void add_word(char ***list, const char *word, size_t size) {
+    size_t count = 0;
+    while (*list && (*list)[count]) count++;
+    *list = xrealloc(*list, (count + 2) * sizeof **list);
+    (*list)[count] = xformat("%.*s", (int)size, word);
+    (*list)[count + 1] = NULL;
+}
+
+static void add_arguments(struct target *t, const char *text) {
+    for (size_t size; (size = strcspn(text += strspn(text, " "), " ")); text += size) add_word(&t->argv, text, size);
+}
+
+/* As in a target file, the last value of a setting counts. */
+static bool is_set_again(const char *setting, const char *rest) {
+    for (; *rest; rest += 1 + third_party_name_size(rest + 1))
+        if (strncmp(rest + 1, setting, strcspn(setting, "=") + 1) == 0) return true;
+    return false;
+}
+
+static bool is_named(const char *setting, const char *name) {
+    return strncmp(setting, name, strlen(name)) == 0 && setting[strlen(name)] == '=';
+}
+
+static int apply_program_setting(struct target *t, const char *setting, struct error *e) {
+    const char *value = strchr(setting, '=');
+    if (is_named(setting, "args")) {
+        add_arguments(t, value + 1);
+    } else if (is_named(setting, "compute_limit")) {
+        char *end;
+        unsigned long seconds = strtoul(value + 1, &end, 10);
+        if (*end || seconds < 1 || seconds > UINT32_MAX) return error_set(e, "%s: expected whole seconds", setting);
+        t->compute_limit_ns = seconds * NS_PER_S;
+    } else if (is_named(setting, "first_id")) {
+        if (strcmp(value, "=0") != 0 && strcmp(value, "=1") != 0) return error_set(e, "%s: expected 0 or 1", setting);
+        t->counts_from_0 = value[1] == '0';
+    } else if (is_named(setting, "client_latency")) {
+        if (strcmp(value, "=0") != 0) return error_set(e, "%s: expected 0; the scenario sets any other", setting);
+        t->instant_clients = true;
+    } else if (is_named(setting, "leader_sends")) {
+        if (!value[1] || strlen(value) > sizeof t->leader_sends)
+            return error_set(e, "%s: expected the type of a message, such as append_entries", setting);
+        strcpy(t->leader_sends, value + 1);
+    } else {
+        add_word(&t->env, setting, strlen(setting));
+    }
+    return 0;
+}
+
+/* Describes a node program: its command, and its settings as environment variables. */
+static int describe_node_program(struct target *t, struct error *e) {
+    static const char no_cache[] = "PYTHONDONTWRITEBYTECODE=1"; /* or the first run would differ from the second */
+    char *path = realpath(t->name, NULL);
+    if (!path) return error_set(e, "cannot read the target %s: %s", t->name, strerror(errno));
+    add_word(&t->argv, path, strlen(path));
+    add_word(&t->env, no_cache, strlen(no_cache));
+    t->compute_limit_ns = PROGRAM_COMPUTE_LIMIT_NS;
+    strcpy(t->leader_sends, "append_entries");
+    *strrchr(path, '/') = 0;
+    t->folder = path;
+    for (const char *at = t->spec + strlen(t->name); *at++;) {
+        char *setting = xformat("%.*s", (int)third_party_name_size(at), at);
+        at += strlen(setting);
+        int failed = is_set_again(setting, at) ? 0 : apply_program_setting(t, setting, e);
+        free(setting);
+        if (failed) return -1;
+    }
+    t->driver = DRIVER_NODE_PROGRAM;
+    t->why_fixed = "Maelstrom's protocol names all nodes in `init`";
+    t->is_program = t->has_own_folder = t->third_party = t->routed = t->polls_wait = t->assertions = true;
+    return 0;
+}
+
+/* Returns whether Maelstrom's protocol has a message for the operation. */
+static bool program_has_operation(const char *name) {
+    static const char *const names[] = {"echo", "generate", "read", "write",    "cas",
+                                        "add",  "set-add",  "txn",  "maelstrom"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(names[i], name) == 0) return true;
+    return false;
 }
 
 /* A target file needs no extension, so a file without a shebang line is one if it loads. */
@@ -149,16 +240,15 @@ static bool is_program(const struct target *t) {
 static int describe(struct target *t, const char *path, struct error *e) {
     t->protocol = path ? NULL : protocol_find(t->name);
     if (t->protocol) return describe_protocol(t, e);
-    if (!path && is_program(t)) return program_describe(t, e);
+    if (!path && is_program(t)) return describe_node_program(t, e);
     if (!path && is_path(t->spec)) path = t->name;
-    t->has_own_folder = is_path(t->spec);
     return (path ? read_file(path, &t->text, e) : find_shipped_file(t, e)) || describe_file(t, e) ? -1 : 0;
 }
 
 static const struct target *load(const char *spec, const char *path, struct error *e) {
     struct target *t = xcalloc(1, sizeof *t);
     t->spec = xstrdup(spec);
-    t->name = xformat("%.*s", (int)third_party_name_size(spec), spec);
+    t->title = t->name = xformat("%.*s", (int)third_party_name_size(spec), spec);
     t->settings = xstrdup("");
     if (describe(t, path, e) == 0) {
         t->next = loaded;
@@ -180,7 +270,7 @@ const struct target *target_get(const char *spec, struct error *e) {
 }
 
 const struct target *target_of(const char *spec) {
-    static const struct target nothing = {.spec = "", .name = "", .settings = ""};
+    static const struct target nothing = {.spec = "", .name = "", .title = "", .settings = ""};
     struct error ignored;
     const struct target *t = target_get(spec, &ignored);
     return t ? t : &nothing;
@@ -207,6 +297,16 @@ size_t target_moments(const struct target *t, const char **names) {
     return 2;
 }
 
+size_t target_all_moments(const struct target *t, bool in_process, const char *names[MOMENTS_MAX]) {
+    if (!in_process || !t->protocol) return target_moments(t, names);
+    protocol_moments(t->protocol, names);
+    return MOMENTS_MAX;
+}
+
+const char *target_missing(const struct target *t) {
+    return t->file ? third_party_missing(t->file) : NULL;
+}
+
 bool target_has_operation(const struct target *t, const char *name) {
     if (t->is_program) return program_has_operation(name);
     return t->file && third_party_has_operation(t->file, name);
@@ -219,7 +319,6 @@ bool target_names_leader(const struct target *t) {
 }
 
 bool target_supports(const struct target *t, const char *feature) {
-    bool order = strcmp(feature, "order") == 0;
     if (strcmp(feature, "transfer") == 0) return t->transfers;
     if (strcmp(feature, "restore") == 0) return t->restores;
     if (strcmp(feature, "membership") == 0) return t->changes_members;
@@ -230,6 +329,6 @@ bool target_supports(const struct target *t, const char *feature) {
         return program_has_operation(feature) || strcmp(feature, "failover") == 0 || strcmp(feature, "disorder") == 0;
     if (t->file) return third_party_supports(t->file, feature);
     if (strcmp(feature, "slow_minority") == 0) return !t->protocol || !t->protocol->waits_for_all;
-    if (order) return !t->protocol || t->protocol->orders_all;
+    if (strcmp(feature, "order") == 0) return !t->partial_order;
     return strncmp(feature, "survives_", strlen("survives_")) != 0;
 }

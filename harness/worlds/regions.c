@@ -1,5 +1,5 @@
 /* Finds the regions of nodes and clients, and the latencies between them. */
-#include "harness/worlds/regions.h"
+#include "harness/worlds/world.h"
 
 static uint32_t sum_of_clients(const struct regions *r) {
     uint32_t sum = 0;
@@ -33,7 +33,9 @@ static uint32_t region_of_endpoint(const struct regions *r, uint32_t nodes, uint
     return endpoint < nodes ? r->of_node[endpoint] : endpoint - nodes;
 }
 
-uint64_t regions_one_way_ns(const struct regions *r, uint32_t nodes, uint32_t from, uint32_t to) {
+uint64_t regions_latency_ns(const struct regions *r, uint32_t nodes, uint32_t from, uint32_t to,
+                            uint64_t otherwise_ns) {
+    if (r->count == 0) return otherwise_ns;
     return r->one_way_ns[region_of_endpoint(r, nodes, from)][region_of_endpoint(r, nodes, to)];
 }
 

@@ -1,5 +1,5 @@
-/* The places at which a simulated run can be stopped and looked at; see harness/replay/debug. The callbacks only observe, so
- * the run up to the stop is the same as without them. Any of them may be NULL. */
+/* The places at which a simulated run can be stopped and looked at; see harness/replay/debug. The callbacks only
+ * observe, so the run up to the stop is the same as without them. Any of them may be NULL. */
 #pragma once
 
 #include "base/base.h"

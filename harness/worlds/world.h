@@ -7,16 +7,48 @@
 #pragma once
 
 #include <signal.h>
+#include <stdarg.h>
 
+#include "base/json.h"
 #include "base/members.h"
-#include "harness/worlds/regions.h"
 #include "harness/worlds/stops.h"
+#include "history/history.h"
 #include "history/logs.h"
 #include "nemesis/capture.h"
+#include "nemesis/fault.h"
 #include "targets/digest.h"
 #include "targets/error_kind.h"
 
 struct world;
+
+#define REGION_NAME_MAX 32
+
+/* The regions in which nodes and clients are, and the latencies between them. Clients prefer the nodes of their own
+ * region. Clients are numbered region by region; a process belongs to the region of client `process % clients`. */
+struct regions {
+    uint32_t count; /* 0: no regions, and the other members are unused */
+    char name[REGIONS_MAX][REGION_NAME_MAX];
+    uint8_t of_node[RUN_NODES_MAX];
+    uint32_t clients[REGIONS_MAX]; /* the number of clients in each region */
+    uint64_t one_way_ns[REGIONS_MAX][REGIONS_MAX];
+};
+
+/* Returns the mask of the nodes in the named region, or 0 if the region does not exist or has no nodes. */
+uint32_t regions_nodes(const struct regions *r, uint32_t nodes, const char *name);
+/* Returns the region of a client process, or 0 if there are no regions. */
+uint32_t regions_of_process(const struct regions *r, uint32_t process);
+/* Returns the number of endpoints (nemesis/fault.h): one for each node, and one for the clients of each region. */
+uint32_t regions_endpoints(const struct regions *r, uint32_t nodes);
+uint8_t regions_client_endpoint(const struct regions *r, uint32_t nodes, uint32_t client);
+/* Returns the one-way latency between two endpoints, or `otherwise_ns` if there are no regions. */
+uint64_t regions_latency_ns(const struct regions *r, uint32_t nodes, uint32_t from, uint32_t to, uint64_t otherwise_ns);
+/* Lists all nodes in the order in which a client tries them, nearest first. Among equally near nodes, each client
+ * starts with a different one. */
+void regions_nearest(const struct regions *r, uint32_t nodes, uint32_t client, uint8_t out[RUN_NODES_MAX]);
+
+/* Returns a JSON list with one object for each region: name, nodes (numbered from 1), clients (a count) and rtt_ms
+ * (the round-trip time to each region). */
+json_t *regions_json(const struct regions *r, uint32_t nodes);
 
 enum cost {               /* what a simulated node spends processor time on */
             COST_MESSAGE, /* sending or receiving a message */
@@ -254,6 +286,14 @@ struct late_packet_listener {
 };
 
 #define WAKE_NODE_SHIFT 32 /* wake_at_moment adds the node's number to the tag at this bit */
+struct moment_waiters {    /* the calls of wake_at_moment that still wait */
+    struct moment_waiter {
+        const char *moment; /* lasts as long as the world */
+        uint32_t nodes;
+        uint64_t tag;
+    } * list;
+    size_t count, capacity;
+};
 
 enum world_end {
     WORLD_TIME,      /* ran until the given time */
@@ -362,6 +402,49 @@ static inline void world_sample(const struct world *w, struct sample s, const ch
     history_sample(w->caller.history, s);
 }
 
+/* Adds a line about a node, or about NODE_NONE, to the history. */
+static inline void PRINTF_LIKE(3, 4) world_log(const struct world *w, uint8_t node, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    char *text = xvformat(format, arguments);
+    va_end(arguments);
+    world_sample(w, (struct sample){.kind = SAMPLE_LOG, .node = node}, text);
+    free(text);
+}
+
+/* Adds a sample at this time whose text is `object`, and frees that. */
+static inline void world_sample_json(const struct world *w, uint64_t time_ns, uint8_t kind, uint8_t node,
+                                     json_t *object) {
+    struct history *h = w->caller.history;
+    char *text = shorten_json_numbers(json_dumps(object, JSON_COMPACT));
+    assert(text);
+    history_sample(h, (struct sample){.time_ns = time_ns, .kind = kind, .node = node, .text = history_intern(h, text)});
+    free(text);
+    json_decref(object);
+}
+
+/* Reports a packet between two nodes that arrives now, if it is late. */
+static inline void world_report_if_late(const struct world *w, uint8_t from, uint8_t to, uint64_t took_ns,
+                                        uint64_t latency_ns) {
+    if (!w->on_late_packet.call || took_ns < latency_ns + LATE_PACKET_NS) return;
+    uint64_t now_ns = world_now_ns(w);
+    if (took_ns <= now_ns)
+        w->on_late_packet.call(w->on_late_packet.ctx, &(struct late_packet){now_ns - took_ns, now_ns, from, to});
+}
+
+/* Wakes and removes the waiters for this moment of this node. */
+static inline void world_wake_waiters(struct world *w, struct moment_waiters *all, uint8_t node, const char *moment) {
+    size_t kept = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct moment_waiter *waiter = &all->list[i];
+        if (waiter->nodes >> node & 1 && strcmp(waiter->moment, moment) == 0)
+            w->ops->wake_at(w, 0, waiter->tag | (uint64_t)node << WAKE_NODE_SHIFT);
+        else
+            all->list[kept++] = *waiter;
+    }
+    all->count = kept;
+}
+
 /* Reports an exit at the current time; `how` becomes its text. */
 static inline void world_exit(const struct world *w, struct node_exit x, const char *how) {
     x.time_ns = world_now_ns(w);
@@ -371,9 +454,7 @@ static inline void world_exit(const struct world *w, struct node_exit x, const c
 
 /* Logs why a fault had no effect on a node. If all faults of a kind have no effect, the run's result cites `why`. */
 static inline void world_no_effect(const struct world *w, uint8_t node, const char *fault, const char *why) {
-    char *text = xformat("%s had no effect: %s", fault, why);
-    world_sample(w, (struct sample){.kind = SAMPLE_LOG, .node = node}, text);
-    free(text);
+    world_log(w, node, "%s had no effect: %s", fault, why);
     if (w->caller.on_no_effect) w->caller.on_no_effect(w->caller.ctx, node, why);
 }
 

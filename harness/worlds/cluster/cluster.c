@@ -1,5 +1,5 @@
 /* Implements struct world_ops for a cluster, by calling the host, the driver or the supervisor. */
-#include "harness/worlds/cluster/inside.h"
+#include "harness/worlds/cluster/internal.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "base/resources.h"
-#include "harness/worlds/cluster/prepare.h"
 
 #define TIMER_ID_BITS 32
 
@@ -43,7 +42,7 @@ static void write_back(struct cluster *c) {
 }
 
 static void configure_disks(struct cluster *c) {
-    if (!c->host->node[0].filesystem && !c->host->files) return;
+    if (!c->host->has_disks) return;
     struct filesystem_settings s = {.folder_sync = c->config.folder_sync, .simulated = !c->host->real_time};
     if (c->host->real_time && c->config.sync_given) {
         s.sync_min_ns = c->config.sync_min_ns;
@@ -66,10 +65,6 @@ static void on_timer(void *ctx, uint64_t tag) {
     case TIMER_LOG_TIMES: log_times_on_timer(c); break;
     case TIMER_KILL: node_end_grace(c, (uint8_t)id, ALL_PROGRAMS, host_now_ns(c)); break;
     }
-}
-
-static void on_node_exit(void *ctx, uint8_t node, uint8_t program, int status) {
-    node_on_exit(ctx, node, program, status);
 }
 
 static void on_calls(void *ctx) {
@@ -115,7 +110,7 @@ static uint8_t submit_operation(struct world *w, uint32_t client, const struct w
 static int refuse_fault(const struct cluster *c, const struct fault_spec *spec, struct error *e) {
     if (c->world.no_fuse && fault_needs(spec) & FAULT_FUSE)
         return error_set(e, "this fault needs FUSE: %s", c->world.no_fuse);
-    if (c->target->is_program && spec->kind == FAULT_LINK && (spec->link.corrupt_ppm || spec->link.damage_ppm))
+    if (c->target->routed && spec->kind == FAULT_LINK && (spec->link.corrupt_ppm || spec->link.damage_ppm))
         return error_set(e, "the messages of a node program have no checksums, so they cannot be corrupted");
     return c->host->ops->refuse ? c->host->ops->refuse(c->host, spec, e) : 0;
 }
@@ -157,7 +152,7 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
 static void read_counters(const struct world *w, struct world_counters *out) {
     const struct cluster *c = cluster_of(w);
     c->host->ops->counters(c->host, out);
-    if (c->target->is_program) {
+    if (c->target->routed) {
         out->messages = c->world.messages.peers;
         out->message_bytes = c->world.messages.peer_bytes;
     }
@@ -173,7 +168,7 @@ static const char *first_violation(const struct world *w, const char **invariant
 static void add_final_samples(struct world *w) {
     struct cluster *c = cluster_of(w);
     ask_all_disks(c, (struct disk_request){DISK_INSPECT});
-    if (c->host->files) c->host->files->flush(c->host, NULL);
+    c->host->files->flush(c->host, NULL);
     inside_finish(c);
     log_times_close(c);
     c->host->ops->check_machine(c->host);
@@ -197,6 +192,7 @@ static void free_world(struct world *w) {
     if (c->driver_state) c->driver->close(c);
     if (c->host) c->host->ops->free(c->host);
     inside_close(c);
+    free(c->clients);
     heap_free(&c->wakes);
     umask(c->users_umask);
     free(c);
@@ -221,23 +217,19 @@ static const struct world_ops cluster_ops = {
     .reseed = reseed,
 };
 
-static int open_host(struct cluster *c, host_maker *make_host, struct error *e) {
-    struct image images[RUN_NODES_MAX] = {0};
-    if (prepare_nodes(&c->config, c->target, make_host, images, e) == 0)
-        c->host = make_host(&(struct host_user){&c->config, c->target, &c->world, &c->faults, &c->machine, c, on_timer,
-                                                on_node_exit, on_calls, on_step, on_output, add_output},
-                            e);
+int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e) {
+    struct host_user user = {&c->config, c->target,    &c->world, &c->faults, &c->machine, c,
+                             on_timer,   node_on_exit, on_calls,  on_step,    on_output,   add_output};
+    c->host = make_host(&user, e);
     if (c->config.stops) c->config.stops->host = c->host;
-    int failed = !c->host || images_install(images, c->host, e) || (c->host->files && prepare_elsewhere(c->host, e));
-    images_close(images);
-    return failed ? -1 : 0;
+    return c->host ? c->host->files->check_installed(c->host, e) : -1;
 }
 
 static int start_cluster(struct cluster *c, struct error *e) {
     struct host *h = c->host;
     c->world.real_time = h->real_time;
     c->world.capabilities = c->faults.capabilities =
-        h->capabilities | FAULT_SETTINGS | (c->target->restores && !c->config.hosts.names ? FAULT_NEW_CLUSTER : 0);
+        h->capabilities | FAULT_SETTINGS | (c->target->restores && h->files->copy_backup ? FAULT_NEW_CLUSTER : 0);
     configure_disks(c);
     if (log_times_open(c, e) || inside_open(c, e) || c->driver->open(c, e) || supervisor_start_all(c, e)) {
         h->ops->check_machine(h);
@@ -256,7 +248,7 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->world = (struct world){.ops = &cluster_ops, .caller = caller};
     c->world.trace = config->trace;
     c->world.trace_ctx = config->trace_ctx;
-    c->world.partial_order = target->protocol && !target->protocol->orders_all;
+    c->world.partial_order = target->partial_order;
     c->world.several_leaders = target->several_leaders;
     c->config = *config;
     c->seed = config->seed;
@@ -271,7 +263,8 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->faults.nodes = config->nodes;
     c->faults.endpoints = regions_endpoints(&config->regions, config->nodes);
     machine_begin(&c->machine, &c->world);
-    if (open_host(c, make_host, e) == 0 && start_cluster(c, e) == 0) return &c->world;
+    int failed = driver->open_host ? driver->open_host(c, make_host, e) : cluster_open_host(c, make_host, e);
+    if (!failed && start_cluster(c, e) == 0) return &c->world;
     if (c->world.machine_fault) error_set(e, "cannot start the cluster: %s", c->world.machine_fault);
     free_world(&c->world);
     return NULL;
@@ -279,8 +272,9 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
 
 struct world *cluster_new(const struct world_config *config, struct world_caller caller, host_maker *make_host,
                           struct error *e) {
+    static const struct driver *const drivers[] = {[DRIVER_BUNDLED] = &wire_driver,
+                                                   [DRIVER_TARGET_FILE] = &target_file_driver,
+                                                   [DRIVER_NODE_PROGRAM] = &node_program_driver};
     const struct target *t = target_get(config->target, e);
-    if (!t) return NULL;
-    const struct driver *driver = t->speaks_wire ? &wire_driver : t->is_program ? &program_driver : &file_driver;
-    return cluster_new_with(config, caller, make_host, t, driver, e);
+    return t ? cluster_new_with(config, caller, make_host, t, drivers[t->driver], e) : NULL;
 }

@@ -1,5 +1,5 @@
-/* The world of real processes, on any host (harness/worlds/hosts/host.h) and for any target (targets/target.h). It supervises
- * the nodes, decides what each fault means for a node, and runs the clients.
+/* The world of real processes, on any host (hosts/host.h) and for any target (targets/target.h). It supervises the
+ * nodes, decides what each fault means for a node, and runs the clients.
  *
  * Time 0 is the moment when all nodes first answer requests. A cluster lasts for one run. */
 #pragma once

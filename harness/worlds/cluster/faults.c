@@ -1,7 +1,41 @@
-/* Applies faults to the nodes. Kills and restarts go to the supervisor; link, clock and disk faults go to the host. */
+/* Applies faults to the nodes. Kills and restarts go to the supervisor; link, clock and disk faults go to the host.
+ * A kill can also change what a node starts from: other settings of the target, or another node's backup. */
 #include "harness/worlds/cluster/internal.h"
 
 #include <stdlib.h>
+
+/* A node that cannot start makes a run invalid, which a mistyped path must not. */
+static int check_programs(struct cluster *c, uint8_t node, struct error *e) {
+    const char *bin = node_target(c, node)->bin;
+    if (*bin) return c->host->files->need(c->host, node, bin, e);
+    return c->driver->check_programs ? c->driver->check_programs(c, node, e) : 0;
+}
+
+/* Vacant places get the settings too, since nobody installs the old version after an upgrade has begun. */
+static int nodes_change_settings(struct cluster *c, uint32_t nodes, const char *settings, struct error *e) {
+    if (!strchr(settings, '=')) return error_set(e, "\"%s\" is not a setting; write NAME=VALUE", settings);
+    char *spec = xformat("%s:%s", c->target->spec, settings);
+    const struct target *t = target_get(spec, e);
+    free(spec);
+    if (!t) return -1;
+    EACH_PLACE(node, nodes | c->world.vacant) c->node[node].target = t;
+    EACH_PLACE(node, nodes & ~c->world.vacant)
+        if (check_programs(c, (uint8_t)node, e)) return -1;
+    return 0;
+}
+
+/* Gives each node the backup of `source`, which the power loss then restores. */
+static int nodes_copy_backup(struct cluster *c, uint8_t source, struct error *e) {
+    struct host *h = c->host;
+    if (!h->files->copy_backup) return error_set(e, "harrow cannot restore a backup across hosts; remove --hosts");
+    for (uint8_t node = 0; node < c->config.nodes; node++) {
+        if (c->node[node].programs != 1) return error_set(e, "harrow cannot restore nodes with named programs");
+        if (h->files->copy_backup(h, source, node, e)) return -1;
+        c->node[node].restoring = c->driver->restores_by_command;
+        if (check_programs(c, node, e)) return -1;
+    }
+    return 0;
+}
 
 /* Makes corrupted frames keep a wrong TCP checksum if the target has no checksums of its own: such a system relies on
  * TCP, and would store corrupted bytes by design. A fault with corrupt_regardless is left unchanged. */
@@ -12,11 +46,10 @@ static void keep_tcp_checksums(struct cluster *c, struct fault_spec *spec) {
     spec->link = link_condition_add(spec->link, (struct link_condition){.damage_ppm = ppm});
     if (c->corruption_noted) return;
     c->corruption_noted = true;
-    char *text = xformat("%s has no checksums of its own; so the TCP checksums of damaged frames stay wrong, and the "
-                         "kernel drops these frames",
-                         c->target->name);
-    log_node_event(c, NODE_NONE, text);
-    free(text);
+    world_log(&c->world, NODE_NONE,
+              "%s has no checksums of its own; so the TCP checksums of damaged frames stay wrong, and the "
+              "kernel drops these frames",
+              c->target->name);
 }
 
 static int begin_or_end_link_fault(void *cluster, struct active_fault *f, bool begins, struct error *e) {
@@ -49,7 +82,7 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
     if (spec->settings[0] && nodes_change_settings(c, spec->nodes, spec->settings, e)) return -1;
     if (spec->crash.restore_from && nodes_copy_backup(c, (uint8_t)(spec->crash.restore_from - 1), e)) return -1;
     for (uint8_t node = 0; node < c->config.nodes; node++)
-        if (spec->nodes >> node & 1 && node_still_runs(c, node) & node_programs_named(&c->node[node], spec->program))
+        if (spec->nodes >> node & 1 && node_still_runs(c, node) & programs_named(&c->node[node], spec->program))
             running |= 1u << node;
     *reached |= running;
     for (uint8_t node = 0; node < c->config.nodes; node++)
@@ -58,7 +91,7 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
     if (!spec->kill.grace_ns && !spec->program[0]) nodes_kill(c, running, ALL_PROGRAMS);
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (!(running >> node & 1)) continue;
-        uint32_t programs = node_programs_named(&c->node[node], spec->program);
+        uint32_t programs = programs_named(&c->node[node], spec->program);
         if (spec->kill.grace_ns)
             node_begin_grace(c, node, programs, spec->kill.grace_ns);
         else if (spec->program[0])
@@ -69,7 +102,7 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
 
 static bool end_grace_period(void *cluster, uint8_t node, const struct fault_spec *spec) {
     struct cluster *c = cluster;
-    uint32_t programs = node_programs_named(&c->node[node], spec->program);
+    uint32_t programs = programs_named(&c->node[node], spec->program);
     node_end_grace(c, node, programs, UINT64_MAX);
     return !(c->node[node].runs & programs);
 }
@@ -85,13 +118,13 @@ static bool apply_condition(void *cluster, uint8_t node, enum fault_kind kind, c
     for (uint32_t i = 1; n->programs >> i; i++)
         if (faults_on_program(&c->faults, node, n->program[i].name).paused) condition.paused_programs |= 1u << i;
     bool observed = c->host->ops->apply(c->host, node, kind, &condition);
-    return observed && (!given->program || n->runs & node_programs_named(n, given->program));
+    return observed && (!given->program || n->runs & programs_named(n, given->program));
 }
 
 static int check_program(void *cluster, const char *name, struct error *e) {
     const struct cluster *c = cluster;
     for (uint8_t node = 0; node < c->config.nodes; node++)
-        if (node_programs_named(&c->node[node], name)) return 0;
+        if (programs_named(&c->node[node], name)) return 0;
     return error_set(e, "no node has a program '%s'; use a name from `programs` in the target file", name);
 }
 

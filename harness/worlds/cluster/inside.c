@@ -1,7 +1,7 @@
 /* Follows the logs and the assertions of third-party nodes. Reading adds no event to a simulated run, so it cannot
  * change one. harrow reads after each slice of time, and before each fault and exit, so that a line is never blamed on
  * a later fault. While a nemesis waits for a moment, it also reads after each step of simulated time. */
-#include "harness/worlds/cluster/inside.h"
+#include "harness/worlds/cluster/internal.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -14,7 +14,10 @@
 #define MOMENT_POLL_NS (NS_PER_MS / 2) /* in real time */
 #define LINE_BYTES_MAX (1u << 20)      /* the rest of a line is dropped */
 #define MATCHED_BYTES_MAX 4096u        /* of a log line; the time for a pattern can grow with the square of this */
-#define QUOTED_BYTES_MAX 300
+#define QUOTED_BYTES_MAX 300           /* of a log line */
+#define KEY "antithesis_assert"
+#define DECODE_FLAGS (JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL)
+#define FIELD_BYTES_MAX 200 /* of an assertion */
 
 struct followed_file {
     char *path;
@@ -24,26 +27,19 @@ struct followed_file {
     struct buffer line; /* the beginning of a line whose end has not been written yet */
 };
 
-struct waiter {         /* a nemesis that waits for a moment */
-    const char *moment; /* the history owns it */
-    uint32_t nodes;
-    uint64_t tag;
-};
-
 struct inside {
     const struct log_patterns *patterns;
     struct log_matcher *matcher;
     struct followed_file *files;
     size_t files_count, files_capacity;
-    struct waiter *waiters;
-    size_t waiters_count, waiters_capacity;
+    struct moment_waiters waiters;
     bool timer_set;
     char *variables[2]; /* those that inside_follow returned last */
 };
 
 int inside_open(struct cluster *c, struct error *e) {
     const char *names[LOG_PATTERNS_MAX];
-    if (!c->target->file && !c->target->is_program) return 0;
+    if (!c->target->third_party) return 0;
     struct inside *in = c->inside = xcalloc(1, sizeof *in);
     in->patterns = third_party_log_patterns(c->target->file);
     size_t count = target_moments(c->target, names);
@@ -61,7 +57,7 @@ void inside_close(struct cluster *c) {
     }
     log_matcher_free(in->matcher);
     free(in->files);
-    free(in->waiters);
+    free(in->waiters.list);
     free(in->variables[0]);
     free(in->variables[1]);
     free(in);
@@ -79,7 +75,8 @@ static bool is_known(const struct world *w, const struct node_failure *f) {
     return false;
 }
 
-void inside_add_failure(struct cluster *c, struct node_failure f, const char *text) {
+/* Adds a failure at the current time. It copies the text, and replaces its control characters. */
+static void add_failure(struct cluster *c, struct node_failure f, const char *text) {
     struct world *w = &c->world;
     char *copy = xstrdup(text);
     make_printable(copy);
@@ -91,18 +88,72 @@ void inside_add_failure(struct cluster *c, struct node_failure f, const char *te
     w->failures[w->failures_count++] = f;
 }
 
-void inside_on_moment(struct cluster *c, uint8_t node, const char *moment) {
-    struct inside *in = c->inside;
-    size_t kept = 0;
-    history_moment(c->world.caller.history, moment, 1);
-    for (size_t i = 0; i < in->waiters_count; i++) {
-        const struct waiter *w = &in->waiters[i];
-        if (w->nodes >> node & 1 && strcmp(w->moment, moment) == 0)
-            c->world.ops->wake_at(&c->world, 0, w->tag | (uint64_t)node << WAKE_NODE_SHIFT);
-        else
-            in->waiters[kept++] = *w;
+/* Python writes NaN and Infinity, which are not JSON. They can occur only in the details, which it writes last. */
+static json_t *parse_without_details(struct bytes line) {
+    static const char details[] = ", \"details\": ";
+    const uint8_t *end = memmem(line.data, line.size, details, strlen(details));
+    char *text = xformat("%.*s}}", end ? (int)(end - line.data) : 0, line.data);
+    json_t *json = json_loads(text, DECODE_FLAGS, NULL);
+    free(text);
+    return json;
+}
+
+static void add_broken(struct cluster *c, uint8_t node, const json_t *a, const char *how) {
+    const json_t *place = json_object_get(a, "location"), *details = json_object_get(a, "details");
+    struct buffer text = {0};
+    buffer_printf(&text, "\"%.*s\" %s", FIELD_BYTES_MAX, json_text_at(a, "message"), how);
+    if (*json_text_at(place, "file"))
+        buffer_printf(&text, " at %.*s:%.0f", FIELD_BYTES_MAX, json_text_at(place, "file"),
+                      json_number_at(place, "begin_line"));
+    if (*json_text_at(place, "function"))
+        buffer_printf(&text, " in %.*s", FIELD_BYTES_MAX, json_text_at(place, "function"));
+    struct node_failure f = {.kind = FAILURE_ASSERTION, .node = node, .summary_size = text.size};
+    char *values =
+        json_object_size(details) ? shorten_json_numbers(json_dumps(details, JSON_COMPACT | JSON_ENSURE_ASCII)) : NULL;
+    if (values) buffer_printf(&text, "; details: %.*s", FIELD_BYTES_MAX, values);
+    add_failure(c, f, (char *)text.data);
+    free(values);
+    buffer_free(&text);
+}
+
+/* Returns false if the assertion lacks a field that decides what it means. */
+static bool on_assertion(struct cluster *c, uint8_t node, const json_t *a) {
+    const json_t *condition = json_object_get(a, "condition"), *must_hit = json_object_get(a, "must_hit");
+    const char *type = json_text_at(a, "assert_type");
+    bool always = strcmp(type, "always") == 0, sometimes = strcmp(type, "sometimes") == 0;
+    bool reachability = strcmp(type, "reachability") == 0, hit = json_true_at(a, "hit");
+    if (!json_is_boolean(json_object_get(a, "hit"))) return false;
+    if (reachability ? !json_is_boolean(must_hit) : !(always || sometimes) || (hit && !json_is_boolean(condition)))
+        return false;
+    /* The condition of "unreachable" differs between the SDKs, so it must not be used. */
+    bool unreachable = reachability && json_is_false(must_hit), holds = reachability || json_is_true(condition);
+    c->world.has_assertions |= hit;
+    if (hit && unreachable) add_broken(c, node, a, "was reached");
+    if (hit && always && !holds) add_broken(c, node, a, "is false");
+    if (!always && !unreachable) history_moment(c->world.caller.history, json_text_at(a, "message"), hit && holds);
+    return true;
+}
+
+/* Reads a JSON line of an Antithesis SDK. A line with the key "antithesis_assert" either declares an
+ * assertion (`hit` is false) or reports that the program has evaluated it. harrow needs none of the other lines. */
+static void on_assertion_line(struct cluster *c, uint8_t node, struct bytes line) {
+    if (!memmem(line.data, line.size, "\"" KEY "\"", strlen(KEY) + 2)) return;
+    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, NULL);
+    if (!json) json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, NULL); /* for a huge integer */
+    if (!json) json = parse_without_details(line);
+    const json_t *assertion = json_object_get(json, KEY);
+    if (!json || (assertion && !on_assertion(c, node, assertion))) {
+        char *text = xformat("harrow cannot read this assertion: %.*s",
+                             line.size < FIELD_BYTES_MAX ? (int)line.size : FIELD_BYTES_MAX, line.data);
+        add_failure(c, (struct node_failure){.kind = FAILURE_WRONG_ASSERTION, .node = node}, text);
+        free(text);
     }
-    in->waiters_count = kept;
+    json_decref(json);
+}
+
+void inside_on_moment(struct cluster *c, uint8_t node, const char *moment) {
+    history_moment(c->world.caller.history, moment, 1);
+    world_wake_waiters(&c->world, &c->inside->waiters, node, moment);
 }
 
 /* Returns the rest of a moment that begins with this event, or NULL. */
@@ -112,8 +163,8 @@ static const char *subject_of(const char *moment, const char *event) {
 
 void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct bytes text) {
     const struct inside *in = c->inside;
-    for (size_t i = 0; i < in->waiters_count;) {
-        const struct waiter *w = &in->waiters[i];
+    for (size_t i = 0; i < in->waiters.count;) {
+        const struct moment_waiter *w = &in->waiters.list[i];
         const char *subject = w->nodes >> node & 1 ? subject_of(w->moment, event) : NULL;
         bool whole = strcmp(event, EVENT_LOGS) != 0;
         if (subject && (!whole || strlen(subject) == text.size) &&
@@ -125,13 +176,13 @@ void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct 
 }
 
 static void on_failure_line(struct cluster *c, const struct followed_file *log, bool is_default, struct bytes line) {
-    const struct node_program *p = &c->node[log->node].program[log->program];
+    const struct program_state *p = &c->node[log->node].program[log->program];
     struct node_failure f = {.kind = is_default ? FAILURE_PANIC : FAILURE_LINE,
                              .node = log->node,
                              .starting = !c->driver->report(c, log->node).has_served && !p->has_served,
                              .stopping = p->kill_due_ns != 0};
     char *text = xformat("%.*s", line.size < QUOTED_BYTES_MAX ? (int)line.size : QUOTED_BYTES_MAX, line.data);
-    inside_add_failure(c, f, text);
+    add_failure(c, f, text);
     free(text);
 }
 
@@ -141,9 +192,9 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
     uint64_t matches;
     if (line.data[line.size - 1] == '\r') line.size--;
     if (line.size > MATCHED_BYTES_MAX) line.size = MATCHED_BYTES_MAX;
-    if (c->target->is_program) inside_on_event(c, log->node, EVENT_LOGS, line);
+    if (c->target->routed) inside_on_event(c, log->node, EVENT_LOGS, line);
     if (log_matcher_match(in->matcher, line, &matches, &e))
-        inside_add_failure(c, (struct node_failure){.kind = FAILURE_WRONG_PATTERN, .node = log->node}, e.text);
+        add_failure(c, (struct node_failure){.kind = FAILURE_WRONG_PATTERN, .node = log->node}, e.text);
     for (uint32_t i = 0; i < in->patterns->count; i++) {
         if (!(matches >> i & 1)) continue;
         if (in->patterns->items[i].kind == LOG_MOMENT)
@@ -156,7 +207,7 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
 static void end_line(struct cluster *c, struct followed_file *f) {
     struct bytes line = bytes_of(f->line.data, f->line.size);
     if (line.size && f->is_log) on_log_line(c, f, line);
-    if (line.size && !f->is_log) assertions_on_line(c, f->node, line);
+    if (line.size && !f->is_log) on_assertion_line(c, f->node, line);
     f->line.size = 0;
 }
 
@@ -249,22 +300,20 @@ static void follow_assertions(struct cluster *c, uint8_t node, const char *folde
 
 const char **inside_follow(struct cluster *c, uint8_t node, uint8_t program, const char *const *env) {
     struct inside *in = c->inside;
-    if (in) follow(c, node, c->host->node[node].log[program].path, true)->program = program;
     struct host *h = c->host;
-    /* Whether a program on another machine has an SDK is unknown. */
-    if (!in || !(c->target->assertions || h->files)) return environment_join((const char *const[]){NULL}, env);
+    follow(c, node, h->node[node].log[program].path, true)->program = program;
     /* Beside the node's disk, where no fault reaches. The program may run as another user. */
     const char *own = h->layout.nodes[node].folder;
     char *suffix = xformat("%s%s" HOST_ASSERTIONS_SUFFIX, program ? "-" : "", c->node[node].program[program].name);
-    char *folder =
-        h->files ? xformat("%s/n%u/data%s", c->config.folder, node + 1u, suffix) : xformat("%s%s", own, suffix);
-    if (mkdir(folder, 0777) == 0) chmod(folder, 0777);
-    for (size_t i = 0; i < HOST_ASSERTION_FILES; i++) follow_assertions(c, node, folder, host_assertion_files[i]);
-    if (h->files) h->files->follow(h, node, program, suffix, folder);
+    char *folder = h->files->follow(h, node, program, suffix);
+    if (folder && mkdir(folder, 0777) == 0) chmod(folder, 0777);
+    for (size_t i = 0; folder && i < HOST_ASSERTION_FILES; i++)
+        follow_assertions(c, node, folder, host_assertion_files[i]);
     free(in->variables[0]);
     free(in->variables[1]);
-    in->variables[0] = xformat("ANTITHESIS_OUTPUT_DIR=%s%s", own, suffix);
-    in->variables[1] = xformat("ANTITHESIS_SDK_LOCAL_OUTPUT=%s%s/%s", own, suffix, host_assertion_files[1]);
+    in->variables[0] = folder ? xformat("ANTITHESIS_OUTPUT_DIR=%s%s", own, suffix) : NULL;
+    in->variables[1] =
+        folder ? xformat("ANTITHESIS_SDK_LOCAL_OUTPUT=%s%s/%s", own, suffix, host_assertion_files[1]) : NULL;
     free(folder);
     free(suffix);
     return environment_join((const char *const[]){in->variables[0], in->variables[1], NULL}, env);
@@ -272,14 +321,14 @@ const char **inside_follow(struct cluster *c, uint8_t node, uint8_t program, con
 
 static void set_timer(struct cluster *c) {
     struct inside *in = c->inside;
-    in->timer_set = c->host->real_time && in->waiters_count;
+    in->timer_set = c->host->real_time && in->waiters.count;
     if (in->timer_set) cluster_set_timer(c, host_now_ns(c) + MOMENT_POLL_NS, TIMER_LOGS, 0);
 }
 
 void inside_poll(struct cluster *c) {
     struct inside *in = c->inside;
     if (!in) return;
-    for (size_t i = 0; in->waiters_count && i < in->files_count; i++)
+    for (size_t i = 0; in->waiters.count && i < in->files_count; i++)
         if (in->files[i].is_log) read_new_lines(c, &in->files[i]);
     set_timer(c);
 }
@@ -288,7 +337,7 @@ static bool has_moment(const struct target *t, const char *moment) {
     const char *names[LOG_PATTERNS_MAX];
     for (size_t i = target_moments(t, names); i-- > 0;)
         if (strcmp(names[i], moment) == 0) return true;
-    return t->is_program &&
+    return t->routed &&
            (subject_of(moment, EVENT_SENDS) || subject_of(moment, EVENT_GETS) || subject_of(moment, EVENT_LOGS));
 }
 
@@ -297,7 +346,7 @@ int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, u
     struct inside *in = c->inside;
     struct history *h = w->caller.history;
     const char *name = c->target->name;
-    if (!has_moment(c->target, moment) && c->target->is_program)
+    if (!has_moment(c->target, moment) && c->target->routed)
         return error_set(e,
                          "%s has no moment \"%s\"; write \"" EVENT_SENDS "TYPE\", \"" EVENT_GETS "TYPE\", \"" EVENT_LOGS
                          "TEXT\", or one that `harrow moments %s` lists",
@@ -307,8 +356,9 @@ int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, u
                          name);
     inside_read(c); /* earlier lines must not wake this nemesis */
     history_moment(h, moment, 0);
-    ARRAY_ROOM(in->waiters, in->waiters_count, in->waiters_capacity);
-    in->waiters[in->waiters_count++] = (struct waiter){history_text(h, history_intern(h, moment)), nodes, tag};
+    ARRAY_ROOM(in->waiters.list, in->waiters.count, in->waiters.capacity);
+    in->waiters.list[in->waiters.count++] =
+        (struct moment_waiter){history_text(h, history_intern(h, moment)), nodes, tag};
     if (!in->timer_set) set_timer(c);
     return 0;
 }

@@ -1,21 +1,16 @@
 /* Private to harness/worlds/cluster.
- *   cluster.c       the world: time, timers, and the start of a run
- *   supervisor.c    starts, stops and restarts nodes
- *   members.c       gives places new nodes, and makes them vacant again
- *   upgrades.c      lets nodes restart with other settings of the target, or from another node's backup
- *   exit_text.c     describes how a process ended
- *   faults.c        applies faults to the nodes
- *   prepare.c       the commands that run before a node's first start; images.c keeps their results
- *   inside.c        follows the logs and assertions of third-party nodes; see inside.h
- *   log_times.c     gives the lines of all logs their times
- *   wire_nodes.c    the driver for nodes that speak harrow's wire protocol; wire_clients.c has their clients,
- *                   and wire_changes.c asks them to change their members
- *   file_nodes.c    the driver for nodes that a target file describes; file_members.c changes their members
- *   maelstrom/      the driver for node programs */
+ *   cluster.c      the world: time, timers, and the start of a run
+ *   supervisor.c   starts, stops, restarts and replaces nodes
+ *   faults.c       applies faults to the nodes
+ *   clients.c      the clients of third-party nodes
+ *   inside.c       follows the logs and assertions of third-party nodes
+ *   log_times.c    gives the lines of all logs their times
+ *   bundled/       the driver for the bundled protocols, whose nodes speak harrow's wire protocol
+ *   target_file/   the driver for nodes that a target file describes
+ *   node_program/  the driver for node programs */
 #pragma once
 
 #include "harness/worlds/cluster/cluster.h"
-#include "harness/worlds/cluster/target_file/clients.h"
 
 struct cluster;
 
@@ -58,10 +53,19 @@ struct driver { /* how the cluster talks to the nodes of a target */
     /* A driver that carries the nodes' messages itself has these; see host_user.on_step and fault_ops.link. */
     void (*on_step)(struct cluster *c, uint8_t node);
     int (*link)(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
+    /* Calls cluster_open_host, and fills the nodes' disks before or after that. May be NULL. */
+    int (*open_host)(struct cluster *c, host_maker *make_host, struct error *e);
+    int (*check_programs)(struct cluster *c, uint8_t node,
+                          struct error *e); /* that its next start needs; may be NULL */
+    bool restores_by_command;               /* a node's first process after a restore turns the backup into its data */
+    /* For clients.c: starts a call, which ends with cluster_clients_on_done unless it is abandoned. A driver that ends
+     * each call in time by itself needs neither `abandon` nor cluster_clients_on_timer. */
+    void (*call)(struct cluster *c, uint32_t client, uint64_t token, const struct third_party_call *call);
+    void (*abandon)(struct cluster *c, uint32_t client);
 };
-extern const struct driver wire_driver, file_driver, program_driver;
+extern const struct driver wire_driver, target_file_driver, node_program_driver;
 
-struct node_program {
+struct program_state {
     char name[PROGRAM_NAME_MAX]; /* "" for number 0 */
     bool has_served;             /* the node was up while it ran, and before another program started */
     bool stays_down;             /* it exited by itself, and the target disables restarts */
@@ -73,7 +77,7 @@ struct node_program {
 
 struct node {
     uint32_t programs, runs; /* masks of the programs that it has, and of those that run */
-    struct node_program program[PROGRAMS_MAX];
+    struct program_state program[PROGRAMS_MAX];
     bool exited_with_0; /* at the last exit */
     char ended[720];    /* describes the last exit or failed start of a program; "" if there was none */
 
@@ -108,7 +112,7 @@ struct cluster {
     const struct driver *driver;
     void *driver_state;
     mode_t users_umask;
-    struct inside *inside;       /* NULL if the target has no file */
+    struct inside *inside;       /* NULL unless the target is a third party's */
     struct log_times *log_times; /* NULL if nobody wants the lines */
     uint64_t start_ns;           /* time 0 on the host's clock; 0 until all nodes are up */
     struct heap wakes;           /* the caller's pending timers, with their tags */
@@ -117,6 +121,9 @@ struct cluster {
     struct node node[RUN_NODES_MAX];
     uint32_t incarnations; /* the number of nodes that have been enlisted */
     struct third_party_kinds kinds;
+    struct cluster_client *clients; /* NULL if the driver has its own */
+    uint32_t left_out;              /* world.non_members when these clients last looked */
+    bool clients_started;
     struct faults faults;
     struct machine machine;
     bool corruption_noted;
@@ -127,6 +134,7 @@ struct cluster {
 /* Like cluster_new, but takes the target and the driver as arguments. Tests use it. */
 struct world *cluster_new_with(const struct world_config *config, struct world_caller caller, host_maker *make_host,
                                const struct target *target, const struct driver *driver, struct error *e);
+int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e);
 void cluster_set_timer(struct cluster *c, uint64_t host_ns, enum cluster_timer kind, uint32_t id);
 
 static inline uint64_t host_now_ns(const struct cluster *c) {
@@ -138,16 +146,20 @@ static inline uint32_t founders_count(const struct cluster *c) {
 }
 
 static inline void log_node_event(const struct cluster *c, uint8_t node, const char *text) {
-    world_sample(&c->world, (struct sample){.kind = SAMPLE_LOG, .node = node}, text);
+    world_log(&c->world, node, "%s", text);
+}
+
+static inline const struct target *node_target(const struct cluster *c, uint8_t node) {
+    return c->node[node].target ? c->node[node].target : c->target;
 }
 
 /* supervisor.c */
 int supervisor_start_all(struct cluster *c, struct error *e); /* returns when all nodes answer requests */
 int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e);
-uint32_t node_programs_named(const struct node *n, const char *name); /* returns a mask; "" means all */
-void node_restart(struct cluster *c, uint8_t node); /* soon starts the programs that no fault keeps down */
+uint32_t programs_named(const struct node *n, const char *name); /* returns a mask; "" means all */
+void node_restart(struct cluster *c, uint8_t node);              /* soon starts the programs that no fault keeps down */
 void node_on_start_timer(struct cluster *c, uint8_t node);
-void node_on_exit(struct cluster *c, uint8_t node, uint8_t program, int status);
+void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status);
 /* Returns the mask of the running programs, after it has handled exits that the host has not reported yet. */
 uint32_t node_still_runs(struct cluster *c, uint8_t node);
 void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs);
@@ -156,37 +168,43 @@ int node_set_power(struct cluster *c, uint8_t node, bool on, struct error *e); /
 void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns);
 /* Kills those of the programs whose grace period ends by until_ns. */
 void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t until_ns);
-
-/* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
-void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered);
-
 size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size); /* returns the count of bytes read */
 void format_log_tail(const char *log, uint64_t from, char *out, size_t size); /* joins its last lines */
-
-extern const struct fault_ops cluster_fault_ops;
-
-/* members.c */
-extern const struct membership_ops cluster_membership_ops;
 void node_admit(struct cluster *c, uint8_t node); /* starts a node that waited to be added */
-int node_erase(struct cluster *c, uint8_t node, struct error *e);
-bool node_is_removed(const struct cluster *c, uint8_t node);
-bool node_is_leaving(const struct cluster *c, uint8_t node); /* it is removed, or may just have been */
+extern const struct membership_ops cluster_membership_ops;
 
-/* upgrades.c */
-static inline const struct target *node_target(const struct cluster *c, uint8_t node) {
-    return c->node[node].target ? c->node[node].target : c->target;
-}
-int nodes_change_settings(struct cluster *c, uint32_t nodes, const char *settings, struct error *e);
-/* Like third_party_command, with the node's own settings. While the node is restoring, it is that of `restore`. */
-int node_command(struct cluster *c, struct third_party_target *file, uint8_t node, struct third_party_command *out,
-                 struct error *e);
-void node_log_settings(const struct cluster *c, uint8_t node);
-int nodes_copy_backup(struct cluster *c, uint8_t source, struct error *e); /* the power loss then restores it */
+extern const struct fault_ops cluster_fault_ops; /* faults.c */
 
-/* file_nodes.c */
-struct third_party_clients cluster_clients(struct cluster *c); /* the caller sets `submit`, and opens them */
+/* clients.c */
+void cluster_clients_open(struct cluster *c);
+/* The first call starts the client programs. Returns whether each of them is ready or has failed to start. */
+bool cluster_clients_start(struct cluster *c);
+uint8_t cluster_clients_submit(struct cluster *c, uint32_t slot, const struct world_op *op);
+void cluster_clients_on_timer(struct cluster *c, uint32_t slot);
+third_party_on_done cluster_clients_on_done; /* takes the cluster as its context */
 
-/* wire_changes.c */
+/* inside.c; see docs/inside.md. The functions that the cluster calls for every target do nothing for a bundled one. */
+int inside_open(struct cluster *c, struct error *e);
+void inside_close(struct cluster *c);
+/* Call it before each start of a program. Follows its log and its assertions, and returns `env` with the variables of
+ * the SDKs. The caller frees the array. */
+const char **inside_follow(struct cluster *c, uint8_t node, uint8_t program, const char *const *env);
+void inside_read(struct cluster *c);                 /* handles all new lines */
+void inside_read_before_fault(struct cluster *c);    /* the same, but dates them before the present */
+void inside_skip(struct cluster *c, uint32_t nodes); /* drops what these nodes wrote while they lost power */
+void inside_finish(struct cluster *c);               /* reads the rest, at the end of a run */
+
+int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
+void inside_on_moment(struct cluster *c, uint8_t node, const char *moment);
+/* A node program also has the moments that consist of an event and a message's type, or a part of a log line. They
+ * count only while a nemesis waits for them. */
+#define EVENT_SENDS "it sends "
+#define EVENT_GETS "it gets "
+#define EVENT_LOGS "it logs "
+void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct bytes text);
+void inside_poll(struct cluster *c); /* handles TIMER_LOGS, and each step of simulated time */
+
+/* bundled/members.c */
 #define WIRE_CHANGES_TIMER UINT32_MAX /* in place of a client's number */
 struct channel;
 struct wire_changes {
@@ -202,7 +220,7 @@ void wire_changes_on_reply(struct cluster *c, struct wire_changes *all, struct b
 void wire_changes_on_timer(struct cluster *c, struct wire_changes *all);
 void wire_changes_free(struct wire_changes *all);
 
-/* wire_clients.c */
+/* bundled/clients.c */
 struct wire_clients;
 struct wire_clients *wire_clients_new(struct cluster *c);
 void wire_clients_free(struct wire_clients *all);

@@ -1,20 +1,96 @@
-/* Starts, stops and restarts the programs of the nodes. A program that exits by itself is restarted after a second, as
- * a service manager would do. */
-#include "harness/worlds/cluster/inside.h"
+/* Starts, stops and restarts the programs of the nodes, describes how they ended, and gives places new nodes when the
+ * members change. A program that exits by itself is restarted after a second, as a service manager would do. */
+#include "harness/worlds/cluster/internal.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include "targets/node/node.h"
 
+#define TAIL_BYTES 4096
+#define TAIL_LINES 3
+#define LINE_BYTES_MAX 140
+#define LEAVING_NS (15 * NS_PER_S) /* a node may learn of its removal before the members' views show it */
 #define RESTART_DELAY_NS NS_PER_S
 #define SHELL_NOT_FOUND 127 /* the exit status of a shell that cannot find a command */
 #define START_POLL_NS (10 * NS_PER_MS)
 #define START_MISTAKE_NS_MAX (10 * NS_PER_S)    /* the shorter wait if the target file has a mistake */
 #define START_INTERRUPTED_NS_MAX (3 * NS_PER_S) /* and after Ctrl-C or SIGTERM */
+
+size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size) {
+    int fd = open(log, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return 0;
+    uint64_t end = (uint64_t)lseek(fd, 0, SEEK_END);
+    if (end - from > size) from = end - size;
+    ssize_t got = end > from ? pread(fd, out, (size_t)(end - from), (off_t)from) : 0;
+    close(fd);
+    return got > 0 ? (size_t)got : 0;
+}
+
+/* Joins the last lines of the log, shortened and oldest first; "" when there are none. Lines that begin with a blank
+ * are left out: in the stack traces of most languages they are the frames, and the reason stands before them. */
+void format_log_tail(const char *log, uint64_t from, char *out, size_t size) {
+    char text[TAIL_BYTES];
+    const size_t got = read_log_tail(log, from, text, sizeof text);
+    size_t end = got, used = 0;
+    size_t starts[TAIL_LINES], sizes[TAIL_LINES], count = 0;
+    while (end > 0 && count < TAIL_LINES) {
+        size_t start = end;
+        while (start > 0 && text[start - 1] != '\n') start--;
+        if (end > start && text[end - 1] == '\r') end--;
+        if (end > start && text[start] != ' ' && text[start] != '\t') {
+            starts[count] = start;
+            sizes[count++] = end - start < LINE_BYTES_MAX ? end - start : LINE_BYTES_MAX;
+        }
+        end = start ? start - 1 : 0;
+    }
+    for (size_t i = 0; i < got; i++)
+        if (text[i] < ' ' || text[i] > '~') text[i] = '?'; /* a log may contain bytes that are not text */
+    *out = 0;
+    for (size_t i = count; i-- > 0 && used < size;)
+        used += (size_t)snprintf(out + used, size - used, "%s%.*s", used ? " | " : "", (int)sizes[i], text + starts[i]);
+}
+
+/* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
+static void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered) {
+    struct node *n = &c->node[node];
+    const struct program_state p = n->program[program];
+    const char *log_path = c->host->node[node].log[program].path;
+    char how[96], again[48] = "", tail[TAIL_LINES * (LINE_BYTES_MAX + 4)] = "";
+    if (!ordered) format_log_tail(log_path, p.log_start, tail, sizeof tail);
+    if (WIFEXITED(status))
+        snprintf(how, sizeof how, "exited %s with status %d", ordered ? "on SIGTERM" : "by itself",
+                 WEXITSTATUS(status));
+    else
+        snprintf(how, sizeof how, "died of signal %d (%s)%s", WTERMSIG(status), strsignal(WTERMSIG(status)),
+                 ordered ? "" : ", which harrow did not send");
+    if (!ordered && p.restarts == 1) snprintf(again, sizeof again, ", and again when it was restarted");
+    if (!ordered && p.restarts > 1) snprintf(again, sizeof again, ", and again after each of %u restarts", p.restarts);
+    snprintf(n->ended, sizeof n->ended, "%s%s%s%s; %s n%u%s%s%s", p.name, program ? " " : "", how, again,
+             *tail ? "the end of" : "see", node + 1u, strrchr(log_path, '/'), *tail ? ": " : "", tail);
+}
+
+static int node_erase(struct cluster *c, uint8_t node, struct error *e) {
+    if (host_disk(c->host, node, (struct disk_request){DISK_ERASE}, e)) return -1;
+    c->node[node].must_erase = c->node[node].preparing = false;
+    c->node[node].prepare_steps = 0;
+    return 0;
+}
+
+static bool node_is_removed(const struct cluster *c, uint8_t node) {
+    return c->node[node].asked_to_leave_ns && c->world.non_members >> node & 1;
+}
+
+/* Returns whether the node is removed, or may just have been. */
+static bool node_is_leaving(const struct cluster *c, uint8_t node) {
+    uint64_t asked_ns = c->node[node].asked_to_leave_ns;
+    return node_is_removed(c, node) || (asked_ns && host_now_ns(c) - asked_ns < LEAVING_NS);
+}
 
 static void record_node_state(const struct cluster *c, uint8_t node, enum sample_kind kind) {
     world_sample(&c->world, (struct sample){.kind = (uint8_t)kind, .node = node}, NULL);
@@ -28,7 +104,7 @@ int node_add_program(struct cluster *c, uint8_t node, const char *name, struct e
     return host_open_program_log(c->host, node, program, name, e);
 }
 
-uint32_t node_programs_named(const struct node *n, const char *name) {
+uint32_t programs_named(const struct node *n, const char *name) {
     for (uint32_t i = 1; n->programs >> i; i++)
         if (strcmp(n->program[i].name, name) == 0) return 1u << i;
     return *name ? 0 : n->programs;
@@ -59,7 +135,7 @@ int node_set_power(struct cluster *c, uint8_t node, bool on, struct error *e) {
 
 static int start_program(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
     struct node *n = &c->node[node];
-    struct node_program *p = &n->program[program];
+    struct program_state *p = &n->program[program];
     struct stat log;
     if (((n->must_erase || n->preparing) && node_erase(c, node, e)) || node_set_power(c, node, true, e)) return -1;
     if (faults_fail_start(&c->faults, node, p->name)) return error_set(e, "a start-failure fault is active");
@@ -73,7 +149,8 @@ static int start_program(struct cluster *c, uint8_t node, uint8_t program, struc
     }
     if (!(n->programs >> program & 1)) return 0; /* the node has named programs instead */
     if (c->start_ns && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP);
-    if (n->target && !n->runs) node_log_settings(c, node);
+    if (n->target && !n->runs)
+        world_log(&c->world, node, "starts with %s", n->target->spec + strlen(c->target->spec) + 1);
     n->runs |= 1u << program;
     faults_reapply(&c->faults, node);
     return 0;
@@ -81,7 +158,7 @@ static int start_program(struct cluster *c, uint8_t node, uint8_t program, struc
 
 static void try_start(struct cluster *c, uint8_t node, uint8_t program) {
     struct node *n = &c->node[node];
-    struct node_program *p = &n->program[program];
+    struct program_state *p = &n->program[program];
     struct error e;
     p->start_due_ns = UINT64_MAX;
     p->restarts += c->start_ns != 0;
@@ -108,7 +185,7 @@ void node_on_start_timer(struct cluster *c, uint8_t node) {
     const struct node *n = &c->node[node];
     if (c->world.vacant >> node & 1 || n->held) return;
     for (uint8_t i = 0; n->programs >> i; i++) {
-        const struct node_program *p = &n->program[i];
+        const struct program_state *p = &n->program[i];
         if (!((n->programs & ~n->runs) >> i & 1) || p->stays_down || host_now_ns(c) < p->start_due_ns ||
             faults_on_program(&c->faults, node, p->name).down)
             continue;
@@ -149,13 +226,13 @@ static void report_exit(struct cluster *c, uint8_t node, int status, bool has_se
 
 static bool may_exit_joining(const struct cluster *c, uint8_t node) {
     const struct node *n = &c->node[node];
-    return n->id.incarnation && !n->has_served && !n->preparing && c->target->file &&
-           third_party_has(c->target->file, "may_exit_joining");
+    return n->id.incarnation && !n->has_served && !n->preparing && c->target->may_exit_joining;
 }
 
-void node_on_exit(struct cluster *c, uint8_t node, uint8_t program, int status) {
+void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
+    struct cluster *c = cluster;
     struct node *n = &c->node[node];
-    struct node_program *p = &n->program[program];
+    struct program_state *p = &n->program[program];
     struct node_report report = c->driver->report(c, node);
     bool crash = c->target->transparent && is_crash(status), ordered = p->kill_due_ns && !crash;
     inside_read(c);
@@ -170,7 +247,7 @@ void node_on_exit(struct cluster *c, uint8_t node, uint8_t program, int status) 
     describe_exit(c, node, program, status, ordered);
     n->exited_with_0 = status == 0;
     if (n->restoring && WIFEXITED(status) && WEXITSTATUS(status) == SHELL_NOT_FOUND)
-        machine_on_missing_program(&c->machine, node, n->ended);
+        machine_fail(&c->machine, "this machine lacks a program that n%u needs: %s", node + 1u, n->ended);
     log_node_event(c, node, n->ended);
     mark_stopped(c, node, program);
     bool expected = WIFEXITED(status) && !crash && (node_is_leaving(c, node) || may_exit_joining(c, node));
@@ -201,7 +278,7 @@ void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs) {
 void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns) {
     struct node *n = &c->node[node];
     for (uint8_t i = 0; n->runs >> i; i++) {
-        struct node_program *p = &n->program[i];
+        struct program_state *p = &n->program[i];
         if (!((n->runs & programs) >> i & 1) || p->kill_due_ns) continue;
         p->kill_due_ns = host_now_ns(c) + grace_ns;
         c->host->ops->signal(c->host, node, i, SIGTERM);
@@ -211,15 +288,13 @@ void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64
 
 void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t until_ns) {
     for (uint8_t i = 0; c->node[node].runs >> i; i++) {
-        const struct node_program *p = &c->node[node].program[i];
+        const struct program_state *p = &c->node[node].program[i];
         if (!(programs >> i & 1) || !p->kill_due_ns || p->kill_due_ns > until_ns ||
             !(node_still_runs(c, node) >> i & 1))
             continue;
         inside_read(c);
-        char *text =
-            xformat("%s%sstill ran when the time after SIGTERM was over, and was killed", p->name, i ? " " : "");
-        log_node_event(c, node, text);
-        free(text);
+        world_log(&c->world, node, "%s%sstill ran when the time after SIGTERM was over, and was killed", p->name,
+                  i ? " " : "");
         nodes_kill(c, 1u << node, i ? 1u << i : ALL_PROGRAMS);
     }
 }
@@ -259,3 +334,48 @@ int supervisor_start_all(struct cluster *c, struct error *e) {
         c->host->ops->run(c->host, host_now_ns(c) + START_POLL_NS, &c->world.stopping);
     }
 }
+
+static bool read_view(struct world *w, uint8_t node, struct members_view *out) {
+    struct cluster *c = (struct cluster *)w;
+    return c->node[node].runs && c->driver->members->view(c, node, out);
+}
+
+static struct member_id enlist(struct world *w, uint8_t node) {
+    struct cluster *c = (struct cluster *)w;
+    struct node *n = &c->node[node];
+    assert(w->vacant >> node & 1);
+    w->vacant &= ~(1u << node);
+    *n = (struct node){.programs = 1, .target = n->target, .id.incarnation = ++c->incarnations, .must_erase = true};
+    for (const struct host_log *log = c->host->node[node].log; log < c->host->node[node].log + PROGRAMS_MAX; log++)
+        if (log->path) dprintf(log->fd, "harrow: a new node with an empty disk takes this place\n");
+    n->held = !c->driver->members->enlist(c, node, &n->id);
+    node_restart(c, node);
+    return n->id;
+}
+
+void node_admit(struct cluster *c, uint8_t node) {
+    if (!c->node[node].held) return;
+    c->node[node].held = false;
+    node_restart(c, node);
+}
+
+static void retire(struct world *w, uint8_t node) {
+    struct cluster *c = (struct cluster *)w;
+    inside_read(c);
+    if (node_still_runs(c, node)) host_disk(c->host, node, (struct disk_request){DISK_INSPECT}, NULL);
+    nodes_kill(c, 1u << node, ALL_PROGRAMS);
+    faults_vacate(&c->faults, node);
+    w->vacant |= 1u << node;
+    if (c->driver->members->retire) c->driver->members->retire(c, node);
+}
+
+static void ask(struct world *w, uint8_t via, const struct member_change *change, uint64_t tag) {
+    struct cluster *c = (struct cluster *)w;
+    EACH_PLACE(node, change->remove)
+        if (change->id[node].incarnation == c->node[node].id.incarnation)
+            c->node[node].asked_to_leave_ns = host_now_ns(c);
+    c->driver->members->ask(c, via, change, tag);
+}
+
+const struct membership_ops cluster_membership_ops = {
+    .view = read_view, .enlist = enlist, .retire = retire, .ask = ask};

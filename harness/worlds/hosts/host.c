@@ -1,64 +1,34 @@
-/* What all hosts share: the nodes' logs, disks and folders. */
+/* What all hosts share: the nodes' logs, and the folders that their programs see. */
 #include "harness/worlds/hosts/host.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/program.h"
-#include "nemesis/filesystem/filesystem.h"
 
 const char *const host_assertion_files[HOST_ASSERTION_FILES] = {"sdk.jsonl", "local.jsonl"};
 
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user) {
-    *h = (struct host){.ops = ops, .user = *user, .layout = {user->config->nodes, user->config->spares}};
-    h->third_party = user->target->file || user->target->is_program;
+    *h = (struct host){
+        .ops = ops, .files = &local_files, .user = *user, .layout = {user->config->nodes, user->config->spares}};
     programs_init(&h->programs);
     if (!user->target->takes_timeouts || !user->config->timeouts_given) return;
     h->layout.election_timeout_ns = user->config->election_timeout_ns;
     h->layout.heartbeat_ns = user->config->heartbeat_ns;
 }
 
-int host_spawn(struct host *h, uint8_t node, struct host_program p, struct error *e) {
-    if (!p.input.size || h->files) return h->ops->spawn(h, node, &p, e);
-    int log = h->node[node].log[0].fd, streams[3] = {memfd_create("stdin", MFD_CLOEXEC), log, log};
-    p.streams = streams;
-    int failed = streams[0] < 0 || pwrite(streams[0], p.input.data, p.input.size, 0) != (ssize_t)p.input.size
-                     ? error_set(e, "cannot store the input of %s: %s", p.argv[0], strerror(errno))
-                     : h->ops->spawn(h, node, &p, e);
-    if (streams[0] >= 0) close(streams[0]);
-    return failed;
+enum host_preparation host_preparation(host_maker *make_host) {
+    if (make_host == simulated_host_new) return PREPARE_IMAGES;
+    return make_host == local_host_new ? PREPARE_IN_PLACE : PREPARE_ON_HOST;
 }
 
 int host_make_folder(const char *path, struct error *e) {
     if (mkdir(path, 0755) == 0 || errno == EEXIST) return 0;
     return error_set(e, "cannot create the folder %s: %s", path, strerror(errno));
-}
-
-int host_make_data_folder(const struct host *h, uint8_t node, struct error *e) {
-    const struct third_party_node *place = &h->layout.nodes[node];
-    if (!h->user.target->has_data_folder) return 0;
-    char *path = xformat("%s/data", *place->disk ? place->disk : place->folder);
-    bool failed = mkdir(path, 0700) && errno != EEXIST;
-    if (failed) error_set(e, "cannot create the folder %s: %s", path, strerror(errno));
-    free(path);
-    return failed ? -1 : 0;
-}
-
-int host_erase_node(struct host *h, uint8_t node, struct error *e) {
-    const char *folder = h->layout.nodes[node].folder;
-    if (h->node[node].filesystem) {
-        if (filesystem_erase(h->node[node].filesystem, e)) return -1;
-    } else if (*folder && folder_empty(folder)) {
-        return error_set(e, "cannot empty the folder %s: %s", folder, strerror(errno));
-    }
-    if (host_make_data_folder(h, node, e)) return -1;
-    return h->confinement[node] ? confinement_reboot(h->confinement[node], e) : 0;
 }
 
 int host_open_log_file(struct host_log *log, char *path, struct error *e) {
@@ -109,7 +79,7 @@ static bool locates_programs(const char *variable) {
     return end - variable >= 4 && (strncmp(end - 4, "PATH", 4) == 0 || strncmp(end - 4, "HOME", 4) == 0);
 }
 
-void host_show_search_paths(struct confinement *c) {
+static void show_search_paths(struct confinement *c) {
     for (char **variable = environ; *variable; variable++)
         if (locates_programs(*variable)) confinement_show(c, *variable);
 }
@@ -120,11 +90,11 @@ void host_show_folders(const struct host *h) {
         struct confinement *c = h->confinement[i];
         if (!host_has(h, i)) continue;
         if (h->user.config->folder) confinement_show(c, h->user.config->folder);
-        if (!h->third_party) continue;
-        if (i < h->layout.size && t->file && third_party_has(t->file, "user")) confinement_run_as_nobody(c);
-        if (t->has_own_folder) confinement_show_folder(c, t->file ? third_party_folder(t->file) : t->folder);
+        if (!t->third_party) continue;
+        if (i < h->layout.size && t->runs_as_nobody) confinement_run_as_nobody(c);
+        if (t->folder) confinement_show_folder(c, t->folder);
         confinement_show(c, t->spec);
-        if (h->real_time) host_show_search_paths(c);
+        if (h->real_time) show_search_paths(c);
     }
 }
 

@@ -7,12 +7,19 @@
  * A host calls back only from `run` and `reap`, and on the thread that called them. */
 #pragma once
 
-#include "harness/worlds/hosts/machine.h"
 #include "harness/worlds/hosts/programs.h"
+#include "harness/worlds/world.h"
 #include "nemesis/active.h"
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/confinement.h"
 #include "targets/target.h"
+
+/* Detects faults of the machine that harrow runs on, and stores the first in world.machine_fault. */
+struct machine {
+    struct world *world;
+    char fault[640];
+    uint64_t oom_kills; /* the count of OOM kills before the run */
+};
 
 struct host_user { /* the run that a host serves; the host owns none of these */
     const struct world_config *config;
@@ -27,7 +34,7 @@ struct host_user { /* the run that a host serves; the host owns none of these */
     void (*on_calls)(void *ctx);              /* called when calls of the target file's functions may have finished */
     void (*on_step)(void *ctx, uint8_t node); /* in simulated time: it has run, and the clock has not advanced since */
     void (*on_output)(void *ctx);             /* only with stops.prompt_logs: a program may just have printed a line */
-    /* Only with host.files: adds to a log what a program printed at that time, with `powerless` after a power cut. */
+    /* Adds to a log what a program on another machine printed at that time, with `powerless` after a power cut. */
     void (*add_output)(void *ctx, uint8_t node, int log, struct bytes text, uint64_t time_ns, bool powerless);
     uint32_t elsewhere; /* mask of the endpoints that are on other machines */
 };
@@ -38,7 +45,7 @@ struct host_program {
     int control;                          /* a descriptor that the program inherits as number 3, or -1 */
     const int *streams;                   /* its standard input, output and error; NULL: no input, and its log */
     uint8_t program;    /* its number on the node. Number 0 runs alone; any other needs host_open_program_log first */
-    struct bytes input; /* only for host_spawn */
+    struct bytes input; /* only for host_files.spawn */
 };
 
 struct host;
@@ -87,7 +94,7 @@ struct disk_request {
         DISK_POWER_OFF,  /* before the programs are killed */
         DISK_POWER_LOSS, /* after that; adds a sample for each damaged file, and reboots the confinement */
         DISK_REBOOT,     /* only reboots the confinement */
-        DISK_ERASE,      /* see host_erase_node */
+        DISK_ERASE,      /* empties the disk and the /tmp of a node whose programs are all dead; its logs stay */
         DISK_INSPECT,    /* see host_inspect_node */
     } kind;
     struct filesystem_settings settings;
@@ -95,23 +102,27 @@ struct disk_request {
     bool node_runs; /* for DISK_POWER_OFF */
 };
 
-/* Reaches the files of nodes on other machines. In the layout, `folder` is then a path on the node's machine, and
- * `disk` is a folder here, from which `deliver` sends files. What fails there becomes world.machine_fault. Functions
- * marked "waits" are only for the time before and after the run. */
+/* The operations that need the nodes' files. For a node on another machine, the layout's `folder` is a path there, and
+ * `disk` is a folder here, from which files are sent. What fails there becomes world.machine_fault, and is no failure
+ * of the call. Functions marked "waits" are only for the time before and after the run. */
 struct host_files {
-    void (*disk)(struct host *h, uint8_t node, struct disk_request request);
-    /* Moves the files in `disk` to the node. Without `replace`, a file that the node already has stays as it is. */
-    int (*deliver)(struct host *h, uint8_t node, bool replace, struct error *e);
+    /* Returns 1 if DISK_POWER_OFF finds that the running node has never used its disk. */
+    int (*disk)(struct host *h, uint8_t node, struct disk_request request, struct error *e);
+    /* Starts a third-party program, with the files that were written for it and those that its command names. */
+    int (*spawn)(struct host *h, uint8_t node, struct host_program p, struct error *e);
+    int (*write)(struct host *h, uint8_t node, const struct third_party_preparation *p, struct error *e);
     int (*copy)(struct host *h, uint8_t from, uint8_t to, struct error *e); /* copies a node's files; waits */
-    /* Sends the node's machine what this text names in the folder of the target file, by the layout's `here`. */
-    void (*supply)(struct host *h, uint8_t node, struct bytes text);
-    /* Checks that the node's machine has this program, or this file if it is a path. */
-    void (*need)(struct host *h, uint8_t node, const char *name);
-    /* Call it before each start of a third-party program. Its assertions go to the folder whose path is that of the
-     * node's plus `suffix`, and are appended to the files in `copy`, a folder here. */
-    void (*follow)(struct host *h, uint8_t node, uint8_t program, const char *suffix, const char *copy);
+    /* Gives a node the backup of another, which its next power loss restores. NULL if the host cannot do that. */
+    int (*copy_backup)(struct host *h, uint8_t from, uint8_t to, struct error *e);
+    int (*need)(struct host *h, uint8_t node, const char *program, struct error *e); /* checks that the node has it */
+    int (*check_installed)(struct host *h, struct error *e); /* the same for the target and all nodes; waits */
+    /* Call it before each start of a third-party program, whose assertions go to the node's folder plus `suffix`.
+     * Returns the folder in which they appear on this machine, or NULL if it has none. The caller frees it. */
+    char *(*follow)(struct host *h, uint8_t node, uint8_t program, const char *suffix);
     int (*flush)(struct host *h, struct error *e); /* waits for all earlier requests, and for the output so far */
 };
+extern const struct host_files local_files; /* for nodes on this machine */
+
 #define HOST_OPENED_FILES_MAX 32u
 #define HOST_ASSERTIONS_SUFFIX ".assertions" /* ends the name of the folder for a program's assertions */
 #define HOST_ASSERTION_FILES 2u
@@ -120,11 +131,11 @@ extern const char *const host_assertion_files[HOST_ASSERTION_FILES]; /* their na
 
 struct host {
     const struct host_ops *ops;
-    const struct host_files *files; /* NULL if the nodes' files are on this machine */
+    const struct host_files *files;
     struct host_user user;
     uint32_t capabilities; /* the faults that the host supports; see struct world */
     bool real_time;
-    bool third_party;                  /* the nodes are not harrow's own */
+    bool has_disks;                    /* the nodes' disks may be harrow's file system, and not plain folders */
     uint64_t poll_ns;                  /* how often to ask a node for its status */
     struct third_party_cluster layout; /* addresses and folders of the nodes, and how a target file reaches them */
     struct host_node {
@@ -143,6 +154,8 @@ struct host {
     char *reads_below;        /* in simulated time, `programs` also gets the files that they read below this; or NULL */
     char stray_data[640];     /* the warning that a node wrote data outside its folder, or "" */
     struct channel_hub *hub;  /* holds the connections of harrow's wire protocol; NULL if it is unsupported */
+    struct uv_loop_s *loop;   /* NULL in simulated time, like the switch */
+    struct net_switch *net_switch;
     struct prng client_prng;
 };
 
@@ -154,14 +167,25 @@ static inline bool host_has(const struct host *h, uint32_t endpoint) {
     return !(h->user.elsewhere >> endpoint & 1);
 }
 
+/* Where the commands of a target file's `prepare` run. */
+enum host_preparation {
+    PREPARE_IMAGES,   /* on a host of their own, whose disks are cached */
+    PREPARE_IN_PLACE, /* on a host of their own, whose disks the run's host takes over */
+    PREPARE_ON_HOST,  /* on the run's host */
+};
+enum host_preparation host_preparation(host_maker *make_host);
+
+/* What the remote host needs from a host that local_host_new has made. */
+#define LATE_NS (20 * NS_PER_MS)                        /* a longer delay in harrow marks the time window as late */
+void local_begin_at(struct host *h, uint64_t start_ns); /* like host_ops.begin, with a past time 0; 0 means now */
+/* Marks the windows from one time of the run to another as late by late_ns. */
+void local_mark_late(struct host *h, uint64_t from_ns, uint64_t to_ns, uint64_t late_ns, uint64_t dropped);
+
 /* Helpers that the local and the simulated host share. */
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user);
-/* Starts a program, which reads p.input from its standard input. */
-int host_spawn(struct host *h, uint8_t node, struct host_program p, struct error *e);
 int host_make_folder(const char *path, struct error *e);
-int host_make_data_folder(const struct host *h, uint8_t node, struct error *e); /* call it before mounting the disk */
-/* Empties the disk and the /tmp of a node whose programs are all dead. Its logs stay. */
-int host_erase_node(struct host *h, uint8_t node, struct error *e);
+/* Creates the folder `data` if the target needs it, and mounts the node's disk if the layout has one. */
+int host_make_disk(struct host *h, uint8_t node, struct error *e);
 int host_open_log_file(struct host_log *log, char *path, struct error *e);            /* takes over `path` */
 int host_open_log(struct host *h, uint8_t node, const char *folder, struct error *e); /* opens FOLDER/nN/log */
 /* Opens NAME.log beside the node's log, and writes a line into the node's log that says so. */
@@ -172,13 +196,12 @@ void host_close_nodes(struct host *h, const char *temporary);
 /* Sets the nodes' user, and makes visible in all confinements what lies below /tmp of the run's and the target's
  * folder, settings and PATH. */
 void host_show_folders(const struct host *h);
-void host_show_search_paths(struct confinement *c); /* the part of that for PATH and its like */
 /* The same for what a command names, in one confinement. `env` may be NULL. */
 void host_show_command(struct confinement *c, const char *const *argv, const char *const *env);
 
-/* disks.c. Works wherever the node is. Returns 1 if DISK_POWER_OFF finds that the running node has never used its disk,
- * and -1 with e set on failure. An agent reports both by itself. */
-int host_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e);
+static inline int host_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e) {
+    return h->files->disk(h, node, request, e);
+}
 
 static inline const char *disk_of(const struct host *h, uint8_t node) {
     const struct third_party_node *place = &h->layout.nodes[node];
@@ -191,3 +214,12 @@ void host_inspect_open_files(struct host *h, uint8_t node);
 void host_inspect_node(struct host *h, uint8_t node);
 /* Notes a file that a node has opened for writing, so that host_inspect_node looks at it even if it is closed. */
 void host_note_open_file(struct host *h, uint8_t node, int fd);
+
+/* machine.c */
+void machine_begin(struct machine *m, struct world *w);
+/* Checks that `folder` is writable and that the OOM killer has not struck. `error` is the errno value of a write to
+ * `folder` that has already failed, or 0. */
+void machine_check(struct machine *m, const char *folder, int error);
+void machine_fail(struct machine *m, const char *format, ...) PRINTF_LIKE(2, 3);
+void machine_on_exit(struct machine *m, uint8_t node, int status); /* call it for exits that harrow did not cause */
+void machine_on_failed_start(struct machine *m, uint8_t node, int error, const char *why); /* error is an errno */

@@ -2,11 +2,12 @@
  * Detects faults of the machine that harrow runs on: a failing disk, lack of memory, a node killed by another program.
  * Only the first is kept, since it may cause the others. The system under test is not to blame for their effects.
  */
-#include "harness/worlds/hosts/machine.h"
+#include "harness/worlds/hosts/host.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -16,14 +17,12 @@
 
 #define PROBE_BYTES 4096
 
-static void record_machine_fault(struct machine *m, char *text) {
-    if (!m->world->machine_fault) snprintf(m->fault, sizeof m->fault, "%s", text);
+void machine_fail(struct machine *m, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    if (!m->world->machine_fault) vsnprintf(m->fault, sizeof m->fault, format, arguments);
+    va_end(arguments);
     m->world->machine_fault = m->fault;
-    free(text);
-}
-
-void machine_fail(struct machine *m, const char *why) {
-    record_machine_fault(m, xstrdup(why));
 }
 
 /* Returns how many processes the OOM killer has killed since boot, or 0 if Linux does not report it. */
@@ -56,28 +55,25 @@ static int probe_folder_writable(const char *folder) {
 
 void machine_check(struct machine *m, const char *folder, int error) {
     if (!error) error = probe_folder_writable(folder);
-    if (error) record_machine_fault(m, xformat("the disk of this machine failed: %s (%s)", strerror(error), folder));
+    if (error) machine_fail(m, "the disk of this machine failed: %s (%s)", strerror(error), folder);
     /* The victim may be a child process of a node, which harrow does not watch. */
     if (read_oom_kills() > m->oom_kills)
-        record_machine_fault(m, xformat("the kernel killed processes because this machine ran out of memory"));
+        machine_fail(m, "the kernel killed processes because this machine ran out of memory");
 }
 
 void machine_on_exit(struct machine *m, uint8_t node, int status) {
     struct error limit;
     if (status != 0 && resources_may_be_fatal(&limit))
-        record_machine_fault(m, xformat("n%u exited, perhaps because %s", node + 1u, limit.text));
+        machine_fail(m, "n%u exited, perhaps because %s", node + 1u, limit.text);
     if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGKILL) return;
     bool memory = read_oom_kills() > m->oom_kills;
-    record_machine_fault(m, xformat(memory ? "the kernel killed n%u because this machine ran out of memory"
-                                           : "n%u was killed with SIGKILL by another program, not by harrow",
-                                    node + 1u));
-}
-
-void machine_on_missing_program(struct machine *m, uint8_t node, const char *why) {
-    record_machine_fault(m, xformat("this machine lacks a program that n%u needs: %s", node + 1u, why));
+    machine_fail(m,
+                 memory ? "the kernel killed n%u because this machine ran out of memory"
+                        : "n%u was killed with SIGKILL by another program, not by harrow",
+                 node + 1u);
 }
 
 void machine_on_failed_start(struct machine *m, uint8_t node, int error, const char *why) {
     if (error == ENOMEM || error == EAGAIN || error == ENOSPC || error == EMFILE || error == ENFILE)
-        record_machine_fault(m, xformat("this machine could not start n%u: %s", node + 1u, why));
+        machine_fail(m, "this machine could not start n%u: %s", node + 1u, why);
 }

@@ -59,7 +59,7 @@ static void inspect_file(struct inspection *s, const char *path, const struct st
     snprintf(h->stray_data, sizeof h->stray_data,
              "n%u wrote %.300s outside its folder, where disk faults do not reach and syncs are not tested; make it "
              "keep its data in %s",
-             s->node + 1u, path, h->user.target->is_program ? "its working folder" : "node.folder");
+             s->node + 1u, path, h->user.target->has_data_folder ? "node.folder" : "its working folder");
     for (char *at = h->stray_data; *at; at++)
         if ((unsigned char)*at < ' ' || *at == 0x7f) *at = '?';
     h->user.world->notice = h->stray_data;
@@ -125,13 +125,13 @@ static void inspect_noted_files(struct inspection *s) {
 }
 
 void host_inspect_open_files(struct host *h, uint8_t node) {
-    if (!h->confinement[node] || !h->third_party || h->stray_data[0]) return;
+    if (!h->confinement[node] || !h->user.target->third_party || h->stray_data[0]) return;
     confinement_each_process(h->confinement[node], inspect_descriptors, &(struct inspection){h, node});
 }
 
 void host_inspect_node(struct host *h, uint8_t node) {
     struct inspection s = {h, node};
-    if (!h->confinement[node] || !h->third_party) return;
+    if (!h->confinement[node] || !h->user.target->third_party) return;
     host_inspect_open_files(h, node);
     inspect_noted_files(&s);
     inspect_folder(&s, confinement_open_folder(h->confinement[node], "/tmp"), "/tmp", 0);

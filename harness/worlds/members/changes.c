@@ -1,4 +1,4 @@
-/* Takes each change from its start to its outcome, and then to its end. */
+/* Takes each change from its start to its outcome, and then to its end, and records both in the history. */
 #include "harness/worlds/members/internal.h"
 
 #include <stdarg.h>
@@ -10,6 +10,40 @@
 #define BUSY_STEP_NS (20 * NS_PER_MS) /* between two readings of the views while a change is open */
 #define IDLE_STEP_NS (200 * NS_PER_MS)
 #define ASK_AGAIN_NS (100 * NS_PER_MS)
+
+const char *const change_outcome_names[OUTCOMES] = {"pending", "done", "refused", "given up", "unknown"};
+
+const char *change_text(const struct change_condition *wanted, char out[MEMBERS_TEXT_MAX]) {
+    static const char *const verbs[] = {"add", "learner", "remove"};
+    const uint32_t lists[] = {wanted->add, wanted->learners, wanted->remove};
+    size_t size = 0;
+    snprintf(out, MEMBERS_TEXT_MAX, "nothing");
+    for (size_t i = 0; i < 3; i++) {
+        if (lists[i]) size += (size_t)snprintf(out + size, MEMBERS_TEXT_MAX - size, "%s%s", size ? ", " : "", verbs[i]);
+        EACH_PLACE(place, lists[i]) size += (size_t)snprintf(out + size, MEMBERS_TEXT_MAX - size, " n%u", place + 1);
+    }
+    return out;
+}
+
+static void record_outcome(const struct membership *m, const struct change *c) {
+    const struct world *w = m->world;
+    char what[MEMBERS_TEXT_MAX];
+    json_t *o =
+        json_pack("{s:I, s:s, s:o, s:o, s:o, s:f, s:f, s:s, s:o}", "fault", (json_int_t)c->fault, "what",
+                  change_text(&c->wanted, what), "add", places_json(c->wanted.add), "learners",
+                  places_json(c->wanted.learners), "remove", places_json(c->wanted.remove), "start",
+                  (double)w->caller.history->faults[c->fault].start_ns / 1e9, "time", (double)world_now_ns(w) / 1e9,
+                  "outcome", change_outcome_names[c->outcome], "reason", json_text(c->reason));
+    char *text = json_dumps(o, JSON_COMPACT | JSON_REAL_PRECISION(15));
+    world_sample(w, (struct sample){.kind = SAMPLE_CHANGE, .node = NODE_NONE}, text);
+    free(text);
+    json_decref(o);
+}
+
+static void record_end(const struct membership *m, const struct change *c) {
+    const struct world *w = m->world;
+    history_fault_end(w->caller.history, c->fault, world_now_ns(w), c->affected, 1);
+}
 
 static void wake_in(struct membership *m, uint64_t delay_ns) {
     uint64_t now_ns = world_now_ns(m->world);

@@ -69,6 +69,3 @@ bool views_are_calm(const struct membership *m, uint64_t since_ns);
 enum safety { SAFE, UNSAFE_NOW, UNSAFE_FOREVER };
 enum safety guard_change(const struct membership *m, const struct change *c);
 bool guard_quorum_lost(const struct membership *m);
-
-void record_outcome(const struct membership *m, const struct change *c);
-void record_end(const struct membership *m, const struct change *c);

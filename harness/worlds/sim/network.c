@@ -7,10 +7,6 @@
 
 enum { NO_FRAME = UINT32_MAX };
 
-static uint64_t base_latency(const struct world_config *c, uint32_t nodes, uint32_t from, uint32_t to) {
-    return c->regions.count ? regions_one_way_ns(&c->regions, nodes, from, to) : c->latency_ns;
-}
-
 static struct link *link_of(struct sim *s, uint32_t from, uint32_t to) {
     return s->links + (from * s->endpoints + to);
 }
@@ -48,7 +44,8 @@ void network_reset(struct sim *s) {
     s->frames_used = 0;
     for (uint32_t from = 0; from < s->endpoints; from++) {
         for (uint32_t to = 0; to < s->endpoints; to++) {
-            *link_of(s, from, to) = (struct link){.base_ns = base_latency(&s->config, s->nodes, from, to)};
+            uint64_t base_ns = regions_latency_ns(&s->config.regions, s->nodes, from, to, s->config.latency_ns);
+            *link_of(s, from, to) = (struct link){.base_ns = base_ns};
         }
     }
     network_refresh(s, NULL);
@@ -163,14 +160,12 @@ NEVER_INLINE static void transmit_frame(struct sim *s, uint32_t id, bool was_hel
         queueing = l->free_at_ns - s->now_ns;
     }
     if (l->faults) faults_on_frame(&s->faults, f->from, f->to, &fate, queueing > 0);
-    bool first_arrives = fate.copies && !fate.damaged; /* the receiving kernel drops a damaged frame */
     if (s->world.trace && !was_held) trace_send(s, f, &fate);
-    if (!first_arrives) {
-        if (fate.copies == 2) schedule_arrival(s, l, frame_copy(s, id), fate.delay_ns[1] + queueing, false);
+    if (fate.copies == 2) schedule_arrival(s, l, frame_copy(s, id), fate.delay_ns[1] + queueing, false);
+    if (!fate.copies || fate.damaged) { /* the receiving kernel drops a damaged frame */
         frame_release(s, id);
         return;
     }
-    if (fate.copies == 2) schedule_arrival(s, l, frame_copy(s, id), fate.delay_ns[1] + queueing, false);
     if (fate.corrupted) corrupt_frame(s, &s->frames[id]);
     schedule_arrival(s, l, id, fate.delay_ns[0] + queueing, !fate.reordered);
 }

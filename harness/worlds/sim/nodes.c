@@ -131,7 +131,7 @@ static void env_fatal(void *ctx, bool assertion, const char *reason) {
     struct sim *s = n->sim;
     if (assertion && s->config.invariants) oracle_assertion(s->oracle, n->id, reason);
     if (s->world.trace) trace_node(s, NOTE_RARE_EFFECT, n->id, "stops itself: %s", reason);
-    world_sample(&s->world, (struct sample){.kind = SAMPLE_LOG, .node = n->id}, reason);
+    world_log(&s->world, n->id, "%s", reason);
     world_exit(&s->world, (struct node_exit){.node = n->id, .kind = assertion ? EXIT_ASSERTION : EXIT_OF_NODE}, reason);
 }
 
@@ -265,7 +265,7 @@ void node_boot(struct sim_node *n) {
                               .fatal = env_fatal,
                               .observe = n->has_costs ? env_observe_with_costs : env_observe,
                               .durable = env_durable,
-                              .moment = moments_on_reached,
+                              .moment = sim_on_moment,
                               .timeout_random = &n->timeout_random};
     if (s->protocol->invariants && !s->world.trace) env.unobserved = s->protocol->invariants->ignored;
     env.unobserved.kinds &= ~(1u << EFFECT_ROLE);
@@ -284,7 +284,7 @@ void node_boot(struct sim_node *n) {
         n->up = false;
         s->booting = false;
         if (s->world.trace) trace_node(s, NOTE_DOWN, n->id, "does not start: %s", e.text);
-        world_sample(&s->world, (struct sample){.kind = SAMPLE_LOG, .node = n->id}, e.text);
+        world_log(&s->world, n->id, "%s", e.text);
         node_schedule_boot(n, NS_PER_S);
         return;
     }

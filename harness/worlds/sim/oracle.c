@@ -1,7 +1,7 @@
 /* Checks the invariants that all protocols share, and calls each protocol's own (targets/protocols/invariants.h). */
 #include <stdlib.h>
 
-#include "harness/worlds/sim/oracle.h"
+#include "harness/worlds/sim/sim_internal.h"
 #include "targets/protocols/invariants.h"
 
 struct oracle {

@@ -52,6 +52,32 @@ static void wake_at(struct world *w, uint64_t time_ns, uint64_t tag) {
     sim_schedule(s, time_ns, event_payload(EV_WAKE, 0, slot));
 }
 
+void sim_on_moment(void *node, uint8_t number) {
+    const struct sim_node *n = node;
+    struct sim *s = n->sim;
+    if (!s->moments[number]) return;
+    s->moment_counts[number]++;
+    world_wake_waiters(&s->world, &s->waiters, n->id, s->moments[number]);
+}
+
+static int wake_at_moment(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e) {
+    struct sim *s = (struct sim *)w;
+    for (size_t i = 0; i < MOMENTS_MAX; i++) {
+        if (!s->moments[i] || strcmp(s->moments[i], moment) != 0) continue;
+        ARRAY_ROOM(s->waiters.list, s->waiters.count, s->waiters.capacity);
+        s->waiters.list[s->waiters.count++] = (struct moment_waiter){s->moments[i], nodes, tag};
+        return 0;
+    }
+    return error_set(e, "%s has no moment \"%s\"; `harrow moments %s` lists them", s->protocol->name, moment,
+                     s->protocol->name);
+}
+
+static void record_moment_counts(struct world *w) {
+    const struct sim *s = (const struct sim *)w;
+    for (size_t i = 0; i < MOMENTS_MAX; i++)
+        if (s->moments[i]) history_moment(w->caller.history, s->moments[i], s->moment_counts[i]);
+}
+
 static void run_frame_event(struct sim *s, const struct heap_item *item, uint8_t to) {
     uint32_t frame = (uint32_t)(item->payload >> 16);
     struct sim_node *n = is_client(s, to) ? NULL : s->node + to;
@@ -186,7 +212,7 @@ static void sim_free(struct world *w) {
     oracle_free(s->oracle);
     heap_free(&s->heap);
     free(s->wakes);
-    free(s->waiters);
+    free(s->waiters.list);
     free(s->requests);
     free(s->free_wakes);
     capture_free(s->capture);
@@ -206,8 +232,8 @@ static const struct world_ops sim_ops = {
     .node_status = node_status,
     .counters = read_counters,
     .violation = first_violation,
-    .add_final_samples = moments_record,
-    .wake_at_moment = moments_wake_at,
+    .add_final_samples = record_moment_counts,
+    .wake_at_moment = wake_at_moment,
     .reseed = reseed_world,
 };
 
@@ -266,7 +292,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     heap_clear(&s->heap);
     s->booting = false;
     s->timeouts_until_ns = c->stable ? 0 : UINT64_MAX;
-    s->waiters_count = s->requests_count = s->requests_made = s->world.dead = 0;
+    s->waiters.count = s->requests_count = s->requests_made = s->world.dead = 0;
     s->world.membership = s->protocol->members ? &sim_membership : NULL;
     s->world.vacant = (uint32_t)(mask_of_first(s->nodes) & ~sim_founders(s));
     s->world.non_voters = s->world.non_members = s->world.vacant;

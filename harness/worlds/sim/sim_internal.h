@@ -1,19 +1,16 @@
 /* The simulator's private declarations. It has one thread, one event heap and one clock. Its files are:
- *   sim.c        the loop, wake-ups, the trace hash, the world interface
+ *   sim.c        the loop, wake-ups at times and moments, the trace hash, the world interface
  *   nodes.c      replicas with their disks and clocks: boot, crash, pause, slow
  *   processor.c  the queue and the processor time of a node, if the scenario has costs
  *   network.c    frames and links
  *   clients.c    the clients' requests and answers
  *   faults.c     what faults do to links, processes, clocks and disks
  *   members.c    nodes that join and leave, and requests for changes of the members
- *   moments.c    moments (named points in a protocol's code), and the nemeses that wait for them
- *   trace.c      events as text
- *   wire.c       frames for captures
+ *   trace.c      events as text, as notes and as captured frames
  *   oracle.c     the invariants */
 #pragma once
 
 #include "harness/worlds/client/slot.h"
-#include "harness/worlds/sim/oracle.h"
 #include "nemesis/active.h"
 #include "nemesis/disk.h"
 
@@ -123,12 +120,6 @@ struct sim_client {
     uint64_t read_floor;
 };
 
-struct moment_waiter { /* a nemesis that waits until a node reaches a named point in the protocol (a moment) */
-    const char *moment;
-    uint32_t nodes;
-    uint64_t tag;
-};
-
 struct change_request { /* a request for a change of the members that has not been answered */
     uint64_t token, tag;
     uint8_t node, periods;
@@ -163,8 +154,7 @@ struct sim {
     uint64_t timeouts_until_ns;       /* when each node's timeout_random is replaced */
     const char *moments[MOMENTS_MAX]; /* moment names by number; NULL for the moments of other protocols */
     uint32_t moment_counts[MOMENTS_MAX];
-    struct moment_waiter *waiters;
-    uint32_t waiters_count, waiters_capacity;
+    struct moment_waiters waiters;
     struct change_request *requests;
     uint32_t requests_count, requests_capacity, requests_made;
     struct sim_client *clients;
@@ -202,6 +192,7 @@ static inline uint64_t sim_schedule(struct sim *s, uint64_t time_ns, uint64_t pa
     return sequence;
 }
 void sim_hash_word(struct sim *s, uint64_t word); /* adds the word to the trace hash */
+void sim_on_moment(void *node, uint8_t number);   /* a replica has reached a named point; see protocols/moments.h */
 
 /* sim_random returns the stream for one draw. With config.stable, it first reseeds the stream from the time, `kind` and
  * `where`, so that a change elsewhere in the run does not affect the draw. */
@@ -286,14 +277,6 @@ void members_on_no_answer(struct sim *s, uint64_t token);
 void members_on_crash(struct sim *s, uint8_t node); /* breaks the connections of the node's requests */
 void members_request_text(const struct frame *f, char *out, size_t size);
 
-/* moments.c */
-void moments_on_reached(void *node, uint8_t number);
-int moments_wake_at(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
-void moments_record(struct world *w);
-
-/* wire.c */
-void sim_capture(struct sim *s, const struct frame *f, uint8_t endpoint); /* adds it to that endpoint's file */
-
 /* trace.c. Except for frame_name, call these only while tracing is on. */
 void frame_name(const struct sim *s, const struct frame *f, char name[MESSAGE_NAME_MAX]);
 void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *format, ...) PRINTF_LIKE(4, 5);
@@ -304,3 +287,38 @@ void trace_arrival(struct sim *s, const struct frame *f, const char *problem); /
 void trace_effect(struct sim *s, uint8_t node, const struct effect *e);
 void trace_state(struct sim_node *n);
 void trace_completion(struct sim *s, const struct completion *c);
+
+/* oracle.c checks the safety invariants of the protocols and the store after every event of a simulated node, in
+ * amortized constant time. It sees all disks and messages, remembers them across crashes, and does not rely on a
+ * replica's own checks. */
+struct oracle *oracle_new(void);
+void oracle_free(struct oracle *o);
+void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, uint16_t founders);
+/* Call when a place gets a new node with an empty disk, before it boots. */
+void oracle_enlist(struct oracle *o, uint8_t node, uint32_t incarnation);
+
+/* Call when a node has booted. `d` is the state that it found on its disk. */
+void oracle_boot(struct oracle *o, uint8_t node, const struct durable *d);
+void oracle_crash(struct oracle *o, uint8_t node); /* the next boot shows which unsynced writes survived */
+/* Call before the step that handles a message, with the place and incarnation of its sender. */
+void oracle_input(struct oracle *o, struct bytes message, uint8_t from, uint32_t incarnation);
+/* Call when the node executes an effect. For a SEND, call when the message actually leaves the node. */
+void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e);
+void oracle_durable(struct oracle *o, uint8_t node, uint64_t written);
+/* Checks the invariants. Call after each step of a replica. */
+void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r);
+
+/* A linearizable read must reflect every write that was answered before the read was requested. This is checked only
+ * for protocols with orders_all; in the others, indices differ between replicas. */
+void oracle_answered(struct oracle *o, uint64_t index); /* call when a node answers the write at `index` */
+uint64_t oracle_read_floor(const struct oracle *o);     /* the index that a read requested now must reflect */
+void oracle_read(struct oracle *o, uint8_t node, uint64_t floor, uint64_t index);
+void oracle_session_read(struct oracle *o, uint8_t node, uint64_t seen, uint64_t index);
+
+/* Checks that a newly assigned session is unique. Two clients with the same session would get each other's answers. */
+void oracle_session(struct oracle *o, uint8_t node, uint64_t session);
+
+void oracle_assertion(struct oracle *o, uint8_t node, const char *text); /* records a replica's failed assertion */
+
+/* Returns the explanation of the first violation and sets *invariant to its name. Returns NULL if there is none. */
+const char *oracle_violation(const struct oracle *o, const char **invariant);

@@ -33,19 +33,14 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
     struct wire_client *c = ctx;
     struct client_slot *slot = &c->slot;
     struct cluster *cluster = cluster_of(slot);
-    if (type != WIRE_REPLY) return;
-    struct reader r = {.data = payload.data, .size = payload.size};
-    uint64_t token = read_u64(&r);
-    enum status status = (enum status)read_u8(&r);
-    uint8_t leader = read_u8(&r);
-    uint64_t index = read_u64(&r);
-    if (r.failed || !slot->waiting || token != slot->token || node_of(c, channel) != slot->client.node)
-        return; /* ignores a malformed reply, or the reply to an earlier attempt */
-    struct bytes result = bytes_of(r.data + r.offset, r.size - r.offset);
+    struct wire_reply r;
+    if (type != WIRE_REPLY || !wire_reply_decode(payload, &r)) return;
+    if (!slot->waiting || r.token != slot->token || node_of(c, channel) != slot->client.node)
+        return; /* ignores the reply to an earlier attempt */
     cluster->world.events++;
-    client_saw(&slot->client, status, index);
+    client_saw(&slot->client, r.status, r.index);
     slot_execute(slot, client_on_reply(&slot->client, &slot->all->rules, cluster->world.caller.history,
-                                       &cluster->host->client_prng, status, leader, result));
+                                       &cluster->host->client_prng, r.status, r.leader, r.result));
 }
 
 static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {

@@ -1,33 +1,14 @@
 /* The clients of node programs. Each has one request under way, and waits for the reply that names its msg_id. Late and
  * repeated replies are ignored. Any node may reply, because nodes forward requests. */
-#include <stdlib.h>
-
-#include "base/json.h"
 #include "harness/worlds/cluster/node_program/internal.h"
-#include "harness/worlds/cluster/node_program/requests.h"
+
+#include <stdlib.h>
 
 #define RESULT_DEPTH_MAX 8
 #define TOPOLOGY_ID 2 /* the msg_id after that of `init` */
 
-struct client {
-    struct rpc_call call;
-    json_int_t sent; /* the number of its requests, and so the msg_id of the last one */
-    bool waiting;    /* for the reply to that request */
-    uint64_t token;
-    struct rpc_outcome outcome; /* what the operation ends with at `due_ns`, unless a reply comes first */
-    uint64_t due_ns;            /* on the host's clock; UINT64_MAX if there is no operation */
-};
-
-struct clients {
-    struct third_party_clients base;
-    struct client *list;
-    enum read_kind reads; /* of reads without a key, judging by the updates so far */
-    char *notice;
-};
-
-static void send_request(void *cluster, uint32_t slot, uint64_t token, const struct third_party_call *what) {
-    struct cluster *c = cluster;
-    struct client *client = &maelstrom_of(c)->clients->list[slot];
+void rpc_clients_send(struct cluster *c, uint32_t slot, uint64_t token, const struct third_party_call *what) {
+    struct rpc_client *client = &node_programs_of(c)->clients[slot];
     client->token = token;
     if (!client->waiting) { /* the operation is refused, but it must not end inside submit */
         client->due_ns = host_now_ns(c);
@@ -39,42 +20,33 @@ static void send_request(void *cluster, uint32_t slot, uint64_t token, const str
     snprintf(dest, sizeof dest, "n%u", node_number(c, (uint8_t)what->node));
     client->outcome = (struct rpc_outcome){OP_INFO, .reason = {"timeout"}};
     json_object_set_new(client->call.body, "msg_id", json_integer(++client->sent));
-    router_send(maelstrom_of(c), regions_client_endpoint(&c->config.regions, c->config.nodes, slot), src, dest,
+    router_send(node_programs_of(c), regions_client_endpoint(&c->config.regions, c->config.nodes, slot), src, dest,
                 json_incref(client->call.body));
 }
 
-int rpc_clients_open(struct maelstrom *m, struct error *e) {
-    struct clients *all = m->clients = xcalloc(1, sizeof *all);
-    all->list = xcalloc(m->cluster->config.clients, sizeof *all->list);
-    for (uint32_t slot = 0; slot < m->cluster->config.clients; slot++) all->list[slot].due_ns = UINT64_MAX;
-    all->base = cluster_clients(m->cluster);
-    all->base.submit = send_request;
-    third_party_clients_open(&all->base);
-    return 0;
+void rpc_clients_open(struct node_programs *np) {
+    np->clients = xcalloc(np->cluster->config.clients, sizeof *np->clients);
+    for (uint32_t slot = 0; slot < np->cluster->config.clients; slot++) np->clients[slot].due_ns = UINT64_MAX;
+    cluster_clients_open(np->cluster);
 }
 
-void rpc_clients_close(struct maelstrom *m) {
-    struct clients *all = m->clients;
-    if (!all) return;
-    for (uint32_t slot = 0; slot < m->cluster->config.clients; slot++) rpc_call_free(&all->list[slot].call);
-    third_party_clients_close(&all->base);
-    free(all->notice);
-    free(all->list);
-    free(all);
+void rpc_clients_close(struct node_programs *np) {
+    for (uint32_t slot = 0; slot < np->cluster->config.clients; slot++) rpc_call_free(&np->clients[slot].call);
+    free(np->stray_notice);
+    free(np->clients);
 }
 
 uint8_t rpc_clients_submit(struct cluster *c, uint32_t slot, const struct world_op *op) {
-    struct clients *all = maelstrom_of(c)->clients;
-    struct client *client = &all->list[slot];
+    struct node_programs *np = node_programs_of(c);
+    struct rpc_client *client = &np->clients[slot];
     const struct history *h = c->world.caller.history;
-    if (op->f == OP_ADD || op->f == OP_SET_ADD) all->reads = op->f == OP_ADD ? READ_NUMBER : READ_SET;
-    enum read_kind reads = c->config.topology          ? READ_BROADCASTS
-                           : *history_text(h, op->key) ? READ_ANYTHING
-                                                       : all->reads;
+    if (op->f == OP_ADD || op->f == OP_SET_ADD) np->reads = op->f == OP_ADD ? READ_NUMBER : READ_SET;
+    enum read_kind reads = c->config.topology ? READ_BROADCASTS : *history_text(h, op->key) ? READ_ANYTHING : np->reads;
     rpc_call_free(&client->call);
+    client->op = op->op;
     client->waiting = rpc_call_make(&client->call, h, op, reads, &client->outcome) == 0;
-    client->due_ns = host_now_ns(c) + c->config.op_timeout_ns; /* no later than the timer of `base` */
-    return third_party_clients_submit(&all->base, slot, op);
+    client->due_ns = host_now_ns(c) + c->config.op_timeout_ns; /* no later than the timer of the cluster's client */
+    return cluster_clients_submit(c, slot, op);
 }
 
 /* A history has no fractions, booleans and maps, so these become their JSON text. No workload writes one. */
@@ -96,79 +68,79 @@ static struct third_party_value to_value(const json_t *json, struct arena *a, ui
     return out;
 }
 
-static void end_operation(struct clients *all, uint32_t slot, struct rpc_outcome outcome) {
+static void end_operation(struct node_programs *np, uint32_t slot, struct rpc_outcome outcome) {
     static const enum third_party_status statuses[] = {
         [OP_OK] = THIRD_PARTY_OK, [OP_FAIL] = THIRD_PARTY_FAIL, [OP_INFO] = THIRD_PARTY_INFO};
-    struct client *client = &all->list[slot];
+    struct rpc_client *client = &np->clients[slot];
     struct arena arena = {.block_size = 4096};
     struct third_party_value result = to_value(outcome.result, &arena, 0);
     client->waiting = false;
     client->due_ns = UINT64_MAX;
-    third_party_clients_on_done(&all->base, slot, client->token, statuses[outcome.status], &result, outcome.reason.text,
-                                outcome.kind);
+    cluster_clients_on_done(np->cluster, slot, client->token, statuses[outcome.status], &result, outcome.reason.text,
+                            outcome.kind);
     json_decref(outcome.result);
     arena_free(&arena);
 }
 
-void rpc_clients_on_timer(struct maelstrom *m, uint32_t slot) {
-    struct client *client = &m->clients->list[slot];
-    if (host_now_ns(m->cluster) >= client->due_ns) end_operation(m->clients, slot, client->outcome);
+void rpc_clients_on_timer(struct node_programs *np, uint32_t slot) {
+    struct rpc_client *client = &np->clients[slot];
+    if (host_now_ns(np->cluster) >= client->due_ns) end_operation(np, slot, client->outcome);
 }
 
 /* Maelstrom ignores such a message, so it must not change the verdict. But it is the likely cause of a timeout. */
-static void note_stray_message(struct maelstrom *m, struct client *client, const struct message *message) {
+static void note_stray_message(struct node_programs *np, struct rpc_client *client, const struct message *message) {
     const char *what = json_object_get(message->body, "in_reply_to") ? "whose in_reply_to is no msg_id of that client"
                                                                      : "without in_reply_to";
     if (client && client->waiting) error_set(&client->outcome.reason, "timeout, after a message %s", what);
-    if (m->cluster->world.notice) return;
+    if (np->cluster->world.notice) return;
     char *body = json_dumps(message->body, JSON_ENSURE_ASCII);
-    m->cluster->world.notice = m->clients->notice =
+    np->cluster->world.notice = np->stray_notice =
         xformat("n%u sent a client a message %s, which was ignored: %.200s", message->from + 1u, what, body);
     free(body);
 }
 
-static void report_malformed(struct maelstrom *m, const struct message *reply, const char *request, const char *why) {
+static void report_malformed(struct node_programs *np, const struct message *reply, const char *request,
+                             const char *why) {
     char *body = json_dumps(reply->body, JSON_ENSURE_ASCII);
     char *text = xformat("gave a wrong reply: %s; it answered %.200s with %.200s", why, request, body);
-    mistake_in_reply(m, reply->from, text);
+    mistake_in_reply(np, reply->from, text);
     free(body);
     free(text);
 }
 
-void rpc_clients_on_init(struct maelstrom *m, uint8_t node) {
-    const struct world_config *config = &m->cluster->config;
+void rpc_clients_on_init(struct node_programs *np, uint8_t node) {
+    const struct world_config *config = &np->cluster->config;
     if (!config->topology) return;
     char dest[16];
-    snprintf(dest, sizeof dest, "n%u", node_number(m->cluster, node));
-    m->node[node].lacks_topology = true;
-    router_send(m, (uint8_t)config->nodes, INIT_CLIENT, dest,
+    snprintf(dest, sizeof dest, "n%u", node_number(np->cluster, node));
+    np->node[node].lacks_topology = true;
+    router_send(np, (uint8_t)config->nodes, INIT_CLIENT, dest,
                 json_pack("{s:s, s:o, s:i}", "type", "topology", "topology",
-                          topology_neighbors(config->topology, config->nodes, !m->cluster->target->counts_from_0),
+                          topology_neighbors(config->topology, config->nodes, !np->cluster->target->counts_from_0),
                           "msg_id", TOPOLOGY_ID));
 }
 
-static void on_topology_reply(struct maelstrom *m, const struct message *reply) {
-    const char *type = json_string_at(reply->body, "type");
-    if (type && strcmp(type, "topology_ok") == 0)
-        m->node[reply->from].lacks_topology = false;
+static void on_topology_reply(struct node_programs *np, const struct message *reply) {
+    if (strcmp(message_type(reply), "topology_ok") == 0)
+        np->node[reply->from].lacks_topology = false;
     else
-        report_malformed(m, reply, "topology", "the \"type\" must be \"topology_ok\"");
+        report_malformed(np, reply, "topology", "the \"type\" must be \"topology_ok\"");
 }
 
-void rpc_clients_receive(struct maelstrom *m, const struct message *message) {
+void rpc_clients_receive(struct node_programs *np, const struct message *message) {
     unsigned long slot = strtoul(message->dest + 1, NULL, 10) - 1;
-    struct client *client = slot < m->cluster->config.clients ? &m->clients->list[slot] : NULL;
+    struct rpc_client *client = slot < np->cluster->config.clients ? &np->clients[slot] : NULL;
     json_int_t id = json_integer_at(message->body, "in_reply_to");
     bool of_setup = strcmp(message->dest, INIT_CLIENT) == 0;
     if (id < 1 || id > (of_setup ? TOPOLOGY_ID : client ? client->sent : 0)) {
-        note_stray_message(m, client, message);
+        note_stray_message(np, client, message);
     } else if (of_setup) {
-        if (id == TOPOLOGY_ID && m->node[message->from].lacks_topology) on_topology_reply(m, message);
+        if (id == TOPOLOGY_ID && np->node[message->from].lacks_topology) on_topology_reply(np, message);
     } else if (client->waiting && id == client->sent) {
         struct rpc_outcome outcome = rpc_call_outcome(&client->call, message->body);
         char *request = outcome.malformed ? json_dumps(client->call.body, JSON_ENSURE_ASCII) : NULL;
-        if (request) report_malformed(m, message, request, outcome.reason.text);
+        if (request) report_malformed(np, message, request, outcome.reason.text);
         free(request);
-        end_operation(m->clients, (uint32_t)slot, outcome);
+        end_operation(np, (uint32_t)slot, outcome);
     }
 }

@@ -1,7 +1,6 @@
 /* The driver for node programs, which exchange the JSON lines of Maelstrom's protocol on standard input and output.
  * harrow is their network, and plays their clients and services.
- *   nodes.c     the driver: starts the programs, and sends them `init`
- *   pipes.c     reads and writes their lines without blocking
+ *   nodes.c     the driver: starts the programs, sends them `init`, and reads and writes their lines
  *   router.c    delivers messages, and applies the faults of the links
  *   clients.c   turns operations into requests, and replies into completions
  *   requests.c  the requests and replies of each workload, error codes, and topologies
@@ -48,26 +47,57 @@ struct node_pipes {
     uint64_t input_ns; /* the time of its last step in the notes of the trace */
 };
 
-struct maelstrom {
+enum read_kind { /* what `read` returns; the workloads share the name of this request */
+                 READ_ANYTHING,
+                 READ_NUMBER,
+                 READ_SET,
+                 READ_BROADCASTS,
+};
+
+struct rpc_call {
+    const struct rpc *rpc;
+    json_t *body;  /* the request, without its msg_id */
+    json_t *steps; /* the steps of a transaction as the workload wrote them, or NULL */
+};
+
+struct rpc_outcome {
+    enum op_status status;
+    enum error_kind kind;
+    json_t *result; /* NULL or a new reference; maps have become lists of pairs */
+    bool malformed; /* the reply breaks the protocol, and `reason` says how */
+    struct error reason;
+};
+
+struct rpc_client {
+    struct rpc_call call;
+    json_int_t sent; /* the number of its requests, and so the msg_id of the last one */
+    bool waiting;    /* for the reply to that request */
+    uint64_t token;
+    uint32_t op;                /* its latest operation */
+    struct rpc_outcome outcome; /* what the operation ends with at `due_ns`, unless a reply comes first */
+    uint64_t due_ns;            /* on the host's clock; UINT64_MAX if there is no operation */
+};
+
+struct node_programs {
     struct cluster *cluster;
     struct node_pipes node[RUN_NODES_MAX];
     int epoll; /* watches the pipes */
     struct router *router;
-    struct clients *clients;
+    struct rpc_client *clients;
+    enum read_kind reads; /* of reads without a key, judging by the updates so far */
+    char *stray_notice;   /* about the first message that no client expected */
     struct services *services;
     uint64_t printed; /* the messages of all nodes */
     char notice[200]; /* about a node that is stuck at the end of the run */
     uint8_t leader;   /* or NODE_NONE */
     double leader_term;
-    uint32_t *operations; /* the latest one of each client */
 };
 
 static inline const char *message_type(const struct message *message) {
-    const char *type = json_string_value(json_object_get(message->body, "type"));
-    return type ? type : "";
+    return json_text_at(message->body, "type");
 }
 
-static inline struct maelstrom *maelstrom_of(const struct cluster *c) {
+static inline struct node_programs *node_programs_of(const struct cluster *c) {
     return c->driver_state;
 }
 
@@ -76,37 +106,44 @@ static inline uint32_t node_number(const struct cluster *c, uint8_t node) {
     return c->target->counts_from_0 ? (node + 1u) % c->config.nodes : node + 1u;
 }
 
-/* pipes.c */
-int pipes_open(struct maelstrom *m, uint8_t node, struct error *e);
-void pipes_close(struct maelstrom *m, uint8_t node);                    /* also if pipes_open has failed */
-bool pipes_write(struct maelstrom *m, uint8_t node, struct bytes line); /* false if too much waits already */
-void pipes_serve(struct cluster *c, uint8_t node);                      /* reads and writes what it can */
-void pipes_poll(struct cluster *c); /* in real time: serves each node whose pipes are ready */
+/* nodes.c */
+void leader_on_message(struct node_programs *np, const struct message *message);
+bool pipes_write(struct node_programs *np, uint8_t node, struct bytes line); /* false if too much waits already */
 
 /* router.c */
 struct router *router_new(void);
 void router_free(struct router *r);
-void router_on_line(struct maelstrom *m, uint8_t node, struct bytes line);
-void router_on_timer(struct maelstrom *m);
+void router_on_line(struct node_programs *np, uint8_t node, struct bytes line);
+void router_on_timer(struct node_programs *np);
 int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
 /* Sends a message of a client or service, and takes over `body`. `from` is the sender's endpoint: that of
  * regions_client_endpoint, or config.nodes for a service. No answer comes from inside this call. A message to a
  * node that is down is lost. */
-void router_send(struct maelstrom *m, uint8_t from, const char *src, const char *dest, json_t *body);
+void router_send(struct node_programs *np, uint8_t from, const char *src, const char *dest, json_t *body);
 
 /* clients.c. A client's name is "c" and a number above 0, with (number - 1) % config.clients as its slot. Its timers
  * are of the kind TIMER_CLIENT. The router owns each message that it passes to a function. */
-int rpc_clients_open(struct maelstrom *m, struct error *e);
-void rpc_clients_close(struct maelstrom *m); /* also if rpc_clients_open has failed or was not called */
+void rpc_clients_open(struct node_programs *np);
+void rpc_clients_close(struct node_programs *np);
 /* Called when a process has answered `init`, after a restart too. May send it messages, such as `topology`. */
-void rpc_clients_on_init(struct maelstrom *m, uint8_t node);
+void rpc_clients_on_init(struct node_programs *np, uint8_t node);
 uint8_t rpc_clients_submit(struct cluster *c, uint32_t client, const struct world_op *op);
-void rpc_clients_on_timer(struct maelstrom *m, uint32_t client);
-void rpc_clients_receive(struct maelstrom *m, const struct message *message);
+void rpc_clients_send(struct cluster *c, uint32_t client, uint64_t token, const struct third_party_call *what);
+void rpc_clients_on_timer(struct node_programs *np, uint32_t client);
+void rpc_clients_receive(struct node_programs *np, const struct message *message);
+
+/* requests.c. No function here keeps state or sends anything. */
+/* Returns -1 if the protocol has no request for the operation; `refusal` is then its outcome. */
+int rpc_call_make(struct rpc_call *call, const struct history *h, const struct world_op *op, enum read_kind reads,
+                  struct rpc_outcome *refusal);
+struct rpc_outcome rpc_call_outcome(const struct rpc_call *call, json_t *reply);
+void rpc_call_free(struct rpc_call *call);
+/* Maps the name of each node to a list of names. */
+json_t *topology_neighbors(enum topology topology, uint32_t nodes, uint32_t first_number);
 
 /* services.c */
 bool service_exists(const char *name);
-void services_receive(struct maelstrom *m, const struct message *message);
+void services_receive(struct node_programs *np, const struct message *message);
 struct services *services_new(uint64_t seed);
 void services_free(struct services *s); /* accepts NULL */
 /* Executes a node's request to the named service, and returns the body of the reply. */
@@ -123,19 +160,16 @@ enum mistake {
 };
 #define WATCH_TIMER UINT32_MAX /* in place of a client's number */
 /* Ends the run for a mistake of a node, with the line that shows it. */
-void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct bytes line);
-void mistake_in_reply(struct maelstrom *m, uint8_t node, const char *text);   /* the text continues "n1 ..." */
-int mistake_in_program(const char *path, struct error *e);                    /* checks that the file can be started */
-void mistakes_on_message(struct maelstrom *m, const struct message *message); /* when it is sent */
-void mistakes_on_stop(struct maelstrom *m, uint8_t node);
-void mistakes_on_end(struct cluster *c);  /* after the host has added its findings */
-void mistakes_watch(struct maelstrom *m); /* looks for nodes that are stuck, and sets WATCH_TIMER to do so again */
-
-/* nodes.c */
-void leader_on_message(struct maelstrom *m, const struct message *message);
+void mistake_report(struct node_programs *np, uint8_t node, enum mistake kind, struct bytes line);
+void mistake_in_reply(struct node_programs *np, uint8_t node, const char *text); /* the text continues "n1 ..." */
+int mistake_in_program(const char *path, struct error *e); /* checks that the file can be started */
+void mistakes_on_message(struct node_programs *np, const struct message *message); /* when it is sent */
+void mistakes_on_stop(struct node_programs *np, uint8_t node);
+void mistakes_on_end(struct cluster *c);       /* after the host has added its findings */
+void mistakes_watch(struct node_programs *np); /* looks for nodes that are stuck, and sets WATCH_TIMER to do so again */
 
 /* trace.c */
-void trace_process(struct maelstrom *m, uint8_t node, bool starts);
-void trace_sent(struct maelstrom *m, const struct message *message, const struct frame_fate *fate);
+void trace_process(struct node_programs *np, uint8_t node, bool starts);
+void trace_sent(struct node_programs *np, const struct message *message, const struct frame_fate *fate);
 /* `lost` says why the receiver does not get the message, or is NULL. */
-void trace_arrived(struct maelstrom *m, const struct message *message, const char *lost);
+void trace_arrived(struct node_programs *np, const struct message *message, const char *lost);

@@ -1,5 +1,4 @@
 /* Finds and describes the mistakes of node programs. The first mistake ends the run, and is its verdict. */
-#include "base/json.h"
 #include "harness/worlds/cluster/node_program/internal.h"
 
 #include <fcntl.h>
@@ -42,9 +41,9 @@ int mistake_in_program(const char *path, struct error *e) {
     return script ? check_interpreter(path, start, e) : 0;
 }
 
-static void add_last_lines(const struct maelstrom *m, uint8_t node, struct buffer *out) {
+static void add_last_lines(const struct node_programs *np, uint8_t node, struct buffer *out) {
     char text[2048];
-    size_t size = read_log_tail(m->cluster->host->node[node].log[0].path, 0, text, sizeof text), start = size;
+    size_t size = read_log_tail(np->cluster->host->node[node].log[0].path, 0, text, sizeof text), start = size;
     for (size_t lines = 0; start && lines <= LOG_LINES; start--) lines += text[start - 1] == '\n' || start == size;
     if (size) buffer_printf(out, "The last lines of n%u on standard error:\n", node + 1u);
     for (char *at = text + (start ? start + 1 : 0); at < text + size; at++)
@@ -52,23 +51,23 @@ static void add_last_lines(const struct maelstrom *m, uint8_t node, struct buffe
 }
 
 /* `line` is quoted after the text. The text up to its first semicolon groups equal mistakes in a hunt. */
-static void end_run(struct maelstrom *m, uint8_t node, bool certain, const char *text, struct bytes line) {
-    struct world *w = &m->cluster->world;
+static void end_run(struct node_programs *np, uint8_t node, bool certain, const char *text, struct bytes line) {
+    struct world *w = &np->cluster->world;
     if (w->mistake.text) return;
     struct buffer lines = {0};
-    add_last_lines(m, node, &lines);
+    add_last_lines(np, node, &lines);
     bool cut = line.size > QUOTE_BYTES_MAX;
     w->mistake = (struct node_mistake){xformat("n%u %s%s%.*s%s", node + 1u, text, line.size ? ". The line: " : "",
                                                cut ? QUOTE_BYTES_MAX : (int)line.size,
                                                line.size ? (const char *)line.data : "", cut ? "..." : ""),
                                        (char *)lines.data, certain};
     make_printable(w->mistake.text);
-    log_node_event(m->cluster, node, strchr(w->mistake.text, ' ') + 1);
+    log_node_event(np->cluster, node, strchr(w->mistake.text, ' ') + 1);
     w->halted = w->stopping = true;
 }
 
-void mistake_in_reply(struct maelstrom *m, uint8_t node, const char *text) {
-    end_run(m, node, true, text, (struct bytes){0});
+void mistake_in_reply(struct node_programs *np, uint8_t node, const char *text) {
+    end_run(np, node, true, text, (struct bytes){0});
 }
 
 static char *describe_bad_json(struct bytes line) {
@@ -100,7 +99,7 @@ static char *describe_bad_fields(struct bytes line) {
     return text;
 }
 
-void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct bytes line) {
+void mistake_report(struct node_programs *np, uint8_t node, enum mistake kind, struct bytes line) {
     static const char *const texts[] = {
         [MISTAKE_SOURCE] = "sent a message with an unknown \"src\"; use the node_id of init",
         [MISTAKE_DESTINATION] = "sent a message to an unknown \"dest\"; use the src of a request, one of the node_ids "
@@ -109,40 +108,40 @@ void mistake_report(struct maelstrom *m, uint8_t node, enum mistake kind, struct
         [MISTAKE_FLOOD] =
             "floods the network; look for a loop that sends, or for nodes that pass a message back and forth",
     };
-    if (m->cluster->world.mistake.text) return;
+    if (np->cluster->world.mistake.text) return;
     char *text = kind == MISTAKE_NOT_JSON     ? describe_bad_json(line)
                  : kind == MISTAKE_NO_MESSAGE ? describe_bad_fields(line)
                                               : xstrdup(texts[kind]);
-    end_run(m, node, kind < MISTAKE_LONG_LINE, text, line);
+    end_run(np, node, kind < MISTAKE_LONG_LINE, text, line);
     free(text);
 }
 
 /* After a fault, a node may have good reasons to exit or to be silent. The run's checks then judge it. */
-static bool had_faults(const struct maelstrom *m) {
-    return m->cluster->world.caller.history->faults_count > 0;
+static bool had_faults(const struct node_programs *np) {
+    return np->cluster->world.caller.history->faults_count > 0;
 }
 
-void mistakes_on_stop(struct maelstrom *m, uint8_t node) {
-    const struct node *n = &m->cluster->node[node];
-    if (!*n->ended || had_faults(m)) return;
+void mistakes_on_stop(struct node_programs *np, uint8_t node) {
+    const struct node *n = &np->cluster->node[node];
+    if (!*n->ended || had_faults(np)) return;
     char *text = xformat("%s%s", n->ended, n->exited_with_0 ? ". A node must keep reading its standard input" : "");
-    end_run(m, node, true, text, (struct bytes){0});
+    end_run(np, node, true, text, (struct bytes){0});
     free(text);
 }
 
-void mistakes_on_message(struct maelstrom *m, const struct message *message) {
-    const struct cluster *c = m->cluster;
+void mistakes_on_message(struct node_programs *np, const struct message *message) {
+    const struct cluster *c = np->cluster;
     if (message->from < c->config.nodes) {
-        struct node_watch *w = &m->node[message->from].watch;
+        struct node_watch *w = &np->node[message->from].watch;
         w->partial_s = 0;
         w->has_printed = true;
         w->has_worked |= strcmp(message->dest, INIT_CLIENT) != 0;
         uint64_t allowed = FLOOD_MESSAGES + FLOOD_PER_OPERATION(c->config.nodes) * c->world.caller.history->count +
                            FLOOD_PER_NODE_AND_S * c->config.nodes * (world_now_ns(&c->world) / NS_PER_S);
-        if (++m->printed > allowed && !had_faults(m))
-            mistake_report(m, message->from, MISTAKE_FLOOD, bytes_of(message->line.data, message->line.size - 1));
+        if (++np->printed > allowed && !had_faults(np))
+            mistake_report(np, message->from, MISTAKE_FLOOD, bytes_of(message->line.data, message->line.size - 1));
     } else if (*message->src == 'c' && strcmp(message->src, INIT_CLIENT) != 0) {
-        m->node[message->to].watch.was_asked = true;
+        np->node[message->to].watch.was_asked = true;
     }
 }
 
@@ -168,45 +167,44 @@ static const char *how_it_is_stuck(const struct node_pipes *p) {
     return "has printed nothing since its start; answer the requests of clients" FLUSH;
 }
 
-static void report_if_stuck(struct maelstrom *m, uint8_t node, uint32_t limit_s) {
-    const struct node_pipes *p = &m->node[node];
+static void report_if_stuck(struct node_programs *np, uint8_t node, uint32_t limit_s) {
+    const struct node_pipes *p = &np->node[node];
     const struct node_watch *w = &p->watch;
     bool certain = w->partial_s >= PATIENCE_S || w->setup_s >= PATIENCE_S;
     if (certain || w->unread_s >= limit_s || w->partial_s >= limit_s || w->silent_s >= limit_s)
-        end_run(m, node, certain, how_it_is_stuck(p), bytes_of(p->unread.data, p->unread.size));
+        end_run(np, node, certain, how_it_is_stuck(p), bytes_of(p->unread.data, p->unread.size));
 }
 
-void mistakes_watch(struct maelstrom *m) {
-    for (uint8_t node = 0; node < m->cluster->config.nodes; node++) {
-        if (m->node[node].open) count_stuck_second(&m->node[node]);
-        if (!had_faults(m)) report_if_stuck(m, node, PATIENCE_S);
+void mistakes_watch(struct node_programs *np) {
+    for (uint8_t node = 0; node < np->cluster->config.nodes; node++) {
+        if (np->node[node].open) count_stuck_second(&np->node[node]);
+        if (!had_faults(np)) report_if_stuck(np, node, PATIENCE_S);
     }
-    cluster_set_timer(m->cluster, host_now_ns(m->cluster) + NS_PER_S, TIMER_CLIENT, WATCH_TIMER);
+    cluster_set_timer(np->cluster, host_now_ns(np->cluster) + NS_PER_S, TIMER_CLIENT, WATCH_TIMER);
 }
 
 static bool is_standstill(const struct history *h, const struct sample *s) {
     json_t *finding = s->kind == SAMPLE_FINDING ? json_loads(history_text(h, s->text), 0, NULL) : NULL;
-    const char *kind = json_string_at(finding, "kind");
-    bool found = kind && strcmp(kind, history_finding_names[FINDING_STANDSTILL]) == 0;
+    bool found = strcmp(json_text_at(finding, "kind"), history_finding_names[FINDING_STANDSTILL]) == 0;
     json_decref(finding);
     return found && s->node != NODE_NONE;
 }
 
 /* A run in which no operation succeeded proves nothing, so here a shorter silence and a run with faults count, too. */
 void mistakes_on_end(struct cluster *c) {
-    struct maelstrom *m = maelstrom_of(c);
+    struct node_programs *np = node_programs_of(c);
     const struct history *h = c->world.caller.history;
     bool served = false;
     for (uint32_t i = 0; i < h->samples_count; i++)
-        if (is_standstill(h, &h->samples[i]) && !had_faults(m))
-            end_run(m, h->samples[i].node, false,
+        if (is_standstill(h, &h->samples[i]) && !had_faults(np))
+            end_run(np, h->samples[i].node, false,
                     "never waits; look for an endless loop, or allow more seconds with the setting compute_limit",
                     (struct bytes){0});
     for (uint32_t op = 0; op < h->count; op++) served |= h->status[op] == OP_OK;
     for (uint8_t node = 0; node < c->config.nodes; node++) {
-        if (!served) report_if_stuck(m, node, 2);
-        if (c->world.mistake.text || m->node[node].watch.unread_s < PATIENCE_S) continue;
-        snprintf(m->notice, sizeof m->notice, "n%u %s", node + 1u, how_it_is_stuck(&m->node[node]));
-        c->world.notice = m->notice;
+        if (!served) report_if_stuck(np, node, 2);
+        if (c->world.mistake.text || np->node[node].watch.unread_s < PATIENCE_S) continue;
+        snprintf(np->notice, sizeof np->notice, "n%u %s", node + 1u, how_it_is_stuck(&np->node[node]));
+        c->world.notice = np->notice;
     }
 }

@@ -1,9 +1,7 @@
 /* Translates operations to the requests of Maelstrom's workloads, and their replies to outcomes. */
-#include "harness/worlds/cluster/node_program/requests.h"
+#include "harness/worlds/cluster/node_program/internal.h"
 
 #include <stdlib.h>
-
-#include "base/json.h"
 
 #define CODE_NO_SUCH_KEY 20
 #define CODE_PRECONDITION 22

@@ -5,8 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/json.h"
-
 struct router {
     struct heap due, held; /* the messages under way; those that a fault holds back */
     uint64_t sent, sequence;
@@ -64,9 +62,8 @@ static bool has_latency(const struct cluster *c, const struct message *message) 
 }
 
 static uint64_t latency_ns(const struct cluster *c, const struct message *message) {
-    if (c->config.regions.count)
-        return regions_one_way_ns(&c->config.regions, c->config.nodes, message->from, message->to);
-    return has_latency(c, message) ? c->config.latency_ns : 0;
+    uint64_t plain_ns = has_latency(c, message) ? c->config.latency_ns : 0;
+    return regions_latency_ns(&c->config.regions, c->config.nodes, message->from, message->to, plain_ns);
 }
 
 static bool is_between_nodes(const struct cluster *c, const struct message *message) {
@@ -77,20 +74,21 @@ static void count_loss(struct cluster *c, const struct message *message) {
     faults_on_frame(&c->faults, message->from, message->to, &(struct frame_fate){.copies = 0}, false);
 }
 
-static void schedule(struct maelstrom *m, const struct message *message, uint64_t time_ns) {
-    push(m->router, &m->router->due, time_ns, message_copy(m->router, message));
-    cluster_set_timer(m->cluster, time_ns, TIMER_CLIENT_SEND, 0);
+static void schedule(struct node_programs *np, const struct message *message, uint64_t time_ns) {
+    push(np->router, &np->router->due, time_ns, message_copy(np->router, message));
+    cluster_set_timer(np->cluster, time_ns, TIMER_CLIENT_SEND, 0);
 }
 
 /* Lets a copy of the message cross its link. Its fate depends only on the seed, the time and its text, so that a small
  * change of the scenario changes little of the run. */
-static struct frame_fate transmit(struct maelstrom *m, const struct message *message, struct link_condition condition) {
-    struct cluster *c = m->cluster;
-    struct link_times *link = &m->router->link[message->from][message->to];
+static struct frame_fate transmit(struct node_programs *np, const struct message *message,
+                                  struct link_condition condition) {
+    struct cluster *c = np->cluster;
+    struct link_times *link = &np->router->link[message->from][message->to];
     uint64_t now = host_now_ns(c), leaves_ns = now;
     if (condition.hold) {
         count_loss(c, message);
-        push(m->router, &m->router->held, message->number, message_copy(m->router, message));
+        push(np->router, &np->router->held, message->number, message_copy(np->router, message));
         return (struct frame_fate){.copies = 1};
     }
     struct prng prng;
@@ -107,8 +105,8 @@ static struct frame_fate transmit(struct maelstrom *m, const struct message *mes
         if (arrival_ns < link->last_arrival_ns) arrival_ns = link->last_arrival_ns;
         link->last_arrival_ns = arrival_ns;
     }
-    if (fate.copies) schedule(m, message, arrival_ns);
-    if (fate.copies == 2) schedule(m, message, leaves_ns + fate.delay_ns[1]);
+    if (fate.copies) schedule(np, message, arrival_ns);
+    if (fate.copies == 2) schedule(np, message, leaves_ns + fate.delay_ns[1]);
     return fate;
 }
 
@@ -120,9 +118,7 @@ static struct link_condition link_condition(const struct cluster *c, const struc
 }
 
 int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, struct error *e) {
-    struct router *r = maelstrom_of(c)->router;
-    if (begins && (f->spec.link.corrupt_ppm || f->spec.link.damage_ppm))
-        return error_set(e, "the messages of a node program cannot be corrupted; use network.loss instead");
+    struct router *r = node_programs_of(c)->router;
     if (begins) link_condition_begin(&f->spec.link, host_now_ns(c));
     struct heap held = r->held;
     r->held = (struct heap){0};
@@ -133,19 +129,11 @@ int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, st
             push(r, &r->held, message->number, message);
             continue;
         }
-        transmit(maelstrom_of(c), message, condition);
+        transmit(node_programs_of(c), message, condition);
         message_free(r, message);
     }
     heap_free(&held);
     return 0;
-}
-
-static void report_if_late(const struct cluster *c, const struct message *message) {
-    const struct late_packet_listener *listener = &c->world.on_late_packet;
-    if (!listener->call || !is_between_nodes(c, message)) return;
-    uint64_t took_ns = host_now_ns(c) - message->sent_ns, now = world_now_ns(&c->world);
-    if (took_ns >= latency_ns(c, message) + LATE_PACKET_NS && took_ns <= now)
-        listener->call(listener->ctx, &(struct late_packet){now - took_ns, now, message->from, message->to});
 }
 
 static bool is_setup(const struct message *message) {
@@ -154,43 +142,45 @@ static bool is_setup(const struct message *message) {
 
 /* Gives a node its message. Returns why it does not get it, or NULL. A node that restarts has lost its state, and is
  * down for all but the services until it has answered `init`. */
-static const char *give_to_node(struct maelstrom *m, const struct message *message) {
-    const struct node_pipes *p = &m->node[message->to];
-    bool starting = (!p->initialized || p->lacks_topology) && m->cluster->start_ns && !is_setup(message) &&
+static const char *give_to_node(struct node_programs *np, const struct message *message) {
+    const struct node_pipes *p = &np->node[message->to];
+    bool starting = (!p->initialized || p->lacks_topology) && np->cluster->start_ns && !is_setup(message) &&
                     !service_exists(message->src);
     if (!p->open || starting) return "down";
-    if (pipes_write(m, message->to, bytes_of(message->line.data, message->line.size))) return NULL;
-    m->cluster->world.notice = "a node did not read its standard input, so messages to it were lost";
+    if (pipes_write(np, message->to, bytes_of(message->line.data, message->line.size))) return NULL;
+    np->cluster->world.notice = "a node did not read its standard input, so messages to it were lost";
     return "its input is full";
 }
 
-static void arrive(struct maelstrom *m, const struct message *message, const char *lost) {
-    struct cluster *c = m->cluster;
+static void arrive(struct node_programs *np, const struct message *message, const char *lost) {
+    struct cluster *c = np->cluster;
     bool to_node = message->to < c->config.nodes;
-    if (!lost && to_node) lost = give_to_node(m, message);
-    trace_arrived(m, message, lost);
+    if (!lost && to_node) lost = give_to_node(np, message);
+    trace_arrived(np, message, lost);
     if (lost) return;
     if (c->host->ops->hash) c->host->ops->hash(c->host, hash_mix(message->hash, host_now_ns(c)));
-    report_if_late(c, message);
+    if (is_between_nodes(c, message))
+        world_report_if_late(&c->world, message->from, message->to, host_now_ns(c) - message->sent_ns,
+                             latency_ns(c, message));
     if (to_node) return;
     if (service_exists(message->dest)) {
-        services_receive(m, message);
-    } else if (!m->node[message->from].initialized && is_setup(message) &&
+        services_receive(np, message);
+    } else if (!np->node[message->from].initialized && is_setup(message) &&
                strcmp(message_type(message), "init_ok") == 0) {
-        m->node[message->from].initialized = true;
-        rpc_clients_on_init(m, message->from);
+        np->node[message->from].initialized = true;
+        rpc_clients_on_init(np, message->from);
     } else {
-        rpc_clients_receive(m, message);
+        rpc_clients_receive(np, message);
     }
 }
 
-void router_on_timer(struct maelstrom *m) {
-    struct message *message = pop(&m->router->due);
-    struct link_condition condition = link_condition(m->cluster, message);
+void router_on_timer(struct node_programs *np) {
+    struct message *message = pop(&np->router->due);
+    struct link_condition condition = link_condition(np->cluster, message);
     bool cut = condition.cut || message->sent_ns < condition.reset_ns;
-    if (cut) count_loss(m->cluster, message);
-    arrive(m, message, cut ? "link cut or reset in flight" : NULL);
-    message_free(m->router, message);
+    if (cut) count_loss(np->cluster, message);
+    arrive(np, message, cut ? "link cut or reset in flight" : NULL);
+    message_free(np->router, message);
 }
 
 /* Returns the number in a name such as "n3", or -1. */
@@ -209,9 +199,9 @@ static uint8_t endpoint_named(const struct cluster *cluster, const char *name) {
 }
 
 /* Sends a message whose text is a JSON object. The setup of a node takes no time, and no fault disturbs it. */
-static void send_message(struct maelstrom *m, struct message message, struct bytes text) {
-    struct cluster *c = m->cluster;
-    message.number = ++m->router->sent;
+static void send_message(struct node_programs *np, struct message message, struct bytes text) {
+    struct cluster *c = np->cluster;
+    message.number = ++np->router->sent;
     message.sent_ns = host_now_ns(c);
     message.hash = hash_bytes(text, message.from);
     const uint8_t *fields = (const uint8_t *)memchr(text.data, '{', text.size) + 1;
@@ -219,8 +209,8 @@ static void send_message(struct maelstrom *m, struct message message, struct byt
     buffer_append(&message.line, fields, (size_t)(text.data + text.size - fields));
     buffer_append(&message.line, "\n", 1);
     ++*(involves_client(&message) ? &c->world.messages.clients : &c->world.messages.servers);
-    mistakes_on_message(m, &message);
-    leader_on_message(m, &message);
+    mistakes_on_message(np, &message);
+    leader_on_message(np, &message);
     if (is_between_nodes(c, &message) && message.from != message.to) {
         c->world.messages.peers++;
         c->world.messages.peer_bytes += text.size;
@@ -229,25 +219,25 @@ static void send_message(struct maelstrom *m, struct message message, struct byt
     if (!is_setup(&message)) {
         struct link_condition condition = link_condition(c, &message);
         if (c->faults.aims) faults_on_message(&c->faults, message.from, message.to, message_type(&message), &condition);
-        fate = transmit(m, &message, condition);
+        fate = transmit(np, &message, condition);
     }
-    trace_sent(m, &message, &fate);
-    if (is_setup(&message)) arrive(m, &message, NULL);
+    trace_sent(np, &message, &fate);
+    if (is_setup(&message)) arrive(np, &message, NULL);
     buffer_free(&message.line);
 }
 
-static struct message message_of(const struct maelstrom *m, uint8_t from, json_t *json) {
+static struct message message_of(const struct node_programs *np, uint8_t from, json_t *json) {
     const char *dest = json_string_at(json, "dest");
     return (struct message){json,         json_string_at(json, "src"),
                             dest,         json_object_get(json, "body"),
-                            .from = from, .to = dest ? endpoint_named(m->cluster, dest) : NODE_NONE};
+                            .from = from, .to = dest ? endpoint_named(np->cluster, dest) : NODE_NONE};
 }
 
-void router_send(struct maelstrom *m, uint8_t from, const char *src, const char *dest, json_t *body) {
+void router_send(struct node_programs *np, uint8_t from, const char *src, const char *dest, json_t *body) {
     json_t *json = json_pack("{s:s, s:s, s:o}", "src", src, "dest", dest, "body", body);
-    struct message message = message_of(m, from, json);
+    struct message message = message_of(np, from, json);
     char *text = unquote_big_integers(json_dumps(json, JSON_COMPACT));
-    if (message.to < m->cluster->config.nodes) send_message(m, message, bytes_str(text));
+    if (message.to < np->cluster->config.nodes) send_message(np, message, bytes_str(text));
     free(text);
     json_decref(json);
 }
@@ -263,21 +253,21 @@ static json_t *parse_line(struct bytes line) {
     return json;
 }
 
-void router_on_line(struct maelstrom *m, uint8_t node, struct bytes line) {
-    const struct router *r = m->router;
+void router_on_line(struct node_programs *np, uint8_t node, struct bytes line) {
+    const struct router *r = np->router;
     json_t *json = parse_line(line);
-    struct message message = message_of(m, node, json);
+    struct message message = message_of(np, node, json);
     if (!json)
-        mistake_report(m, node, MISTAKE_NOT_JSON, line);
+        mistake_report(np, node, MISTAKE_NOT_JSON, line);
     else if (!message.src || !message.dest || !json_is_object(message.body))
-        mistake_report(m, node, MISTAKE_NO_MESSAGE, line);
-    else if (endpoint_named(m->cluster, message.src) == NODE_NONE)
-        mistake_report(m, node, MISTAKE_SOURCE, line);
+        mistake_report(np, node, MISTAKE_NO_MESSAGE, line);
+    else if (endpoint_named(np->cluster, message.src) == NODE_NONE)
+        mistake_report(np, node, MISTAKE_SOURCE, line);
     else if (message.to == NODE_NONE)
-        mistake_report(m, node, MISTAKE_DESTINATION, line);
+        mistake_report(np, node, MISTAKE_DESTINATION, line);
     else if (r->due.count + r->held.count >= UNDER_WAY_MAX || r->bytes >= UNDER_WAY_BYTES_MAX)
-        mistake_report(m, node, MISTAKE_FLOOD, line);
+        mistake_report(np, node, MISTAKE_FLOOD, line);
     else
-        send_message(m, message, line);
+        send_message(np, message, line);
     json_decref(json);
 }

@@ -3,7 +3,6 @@
  *   lin-kv  the latest
  *   seq-kv  those of some state since the last one that the node has seen; a change applies to the latest state
  *   lww-kv  those that have reached some replica; the greatest timestamp wins, and the replicas' clocks differ */
-#include "base/json.h"
 #include "harness/worlds/cluster/node_program/internal.h"
 
 #include <stdlib.h>
@@ -164,14 +163,13 @@ json_t *services_answer(struct services *s, const char *name, uint8_t node, cons
     return reply;
 }
 
-void services_receive(struct maelstrom *m, const struct message *message) {
-    const struct cluster *c = m->cluster;
+void services_receive(struct node_programs *np, const struct message *message) {
+    const struct cluster *c = np->cluster;
     /* A node that rejects the service's reply must not start an endless exchange of errors. */
-    const char *type = json_string_at(message->body, "type");
-    if (type && strcmp(type, "error") == 0) return;
-    if (!m->services) m->services = services_new(c->config.seed);
+    if (strcmp(message_type(message), "error") == 0) return;
+    if (!np->services) np->services = services_new(c->config.seed);
     /* As on the links, a small change of the scenario then changes few of the answers. */
-    prng_seed(&m->services->prng, hash_mix(c->seed, host_now_ns(c)), message->hash);
-    json_t *reply = services_answer(m->services, message->dest, message->from, message->body, host_now_ns(c));
-    router_send(m, (uint8_t)c->config.nodes, message->dest, message->src, reply);
+    prng_seed(&np->services->prng, hash_mix(c->seed, host_now_ns(c)), message->hash);
+    json_t *reply = services_answer(np->services, message->dest, message->from, message->body, host_now_ns(c));
+    router_send(np, (uint8_t)c->config.nodes, message->dest, message->src, reply);
 }

@@ -4,9 +4,6 @@
 
 #include <stdlib.h>
 
-#include "base/json.h"
-#include "harness/worlds/cluster/inside.h"
-
 #define LOG_NAME "messages"         /* in place of a program's name */
 #define NOTE_BYTES_MAX 160u         /* of a message in an explanation */
 #define REACTION_NS (5 * NS_PER_MS) /* a node that sends later than this after its last input acts on its own */
@@ -76,7 +73,7 @@ static void print_message(struct cluster *c, const struct message *message, bool
 
 static void emit_note(struct cluster *c, struct trace_note n) {
     n.time_ns = world_now_ns(&c->world);
-    if (n.kind == NOTE_STEP && is_node(c, n.node)) maelstrom_of(c)->node[n.node].input_ns = n.time_ns;
+    if (n.kind == NOTE_STEP && is_node(c, n.node)) node_programs_of(c)->node[n.node].input_ns = n.time_ns;
     if (c->world.note) c->world.note(c->world.trace_ctx, &n);
 }
 
@@ -93,16 +90,17 @@ static void emit_message_note(struct cluster *c, const struct message *message, 
     n.service = service_exists(outsider) ? outsider : NULL;
     n.token = hash_bytes(bytes_str(outsider), (uint64_t)id) >> 1 | 1;
     n.index = UINT64_MAX;
-    n.op = is_client(outsider) ? maelstrom_of(c)->operations[(strtoul(outsider + 1, NULL, 10) - 1) % c->config.clients]
-                               : UINT32_MAX;
+    n.op = is_client(outsider)
+               ? node_programs_of(c)->clients[(strtoul(outsider + 1, NULL, 10) - 1) % c->config.clients].op
+               : UINT32_MAX;
     emit_note(c, n);
     /* The graph knows which operation the answer is for, and ignores this note for a late one. */
     if (is_answer && n.kind == NOTE_STEP) emit_note(c, (struct trace_note){.kind = NOTE_ENDED, .message = n.op});
     free(text);
 }
 
-void trace_sent(struct maelstrom *m, const struct message *message, const struct frame_fate *fate) {
-    struct cluster *c = m->cluster;
+void trace_sent(struct node_programs *np, const struct message *message, const struct frame_fate *fate) {
+    struct cluster *c = np->cluster;
     uint8_t from = message->from;
     print_message(c, message, true, !fate->copies || fate->damaged ? "LOST to" : "sends");
     if (is_node(c, from) && strcmp(message->dest, INIT_CLIENT) != 0) {
@@ -110,14 +108,14 @@ void trace_sent(struct maelstrom *m, const struct message *message, const struct
         inside_on_event(c, from, EVENT_SENDS, bytes_str(message_type(message)));
     }
     if (!c->world.note) return;
-    if (is_node(c, from) && world_now_ns(&c->world) - m->node[from].input_ns > REACTION_NS)
+    if (is_node(c, from) && world_now_ns(&c->world) - np->node[from].input_ns > REACTION_NS)
         emit_note(c, (struct trace_note){.kind = NOTE_STEP, .node = from, .text = "acts on its own"});
     emit_message_note(c, message,
                       (struct trace_note){.kind = NOTE_SEND, .node = from, .peer = message->to, .fate = *fate});
 }
 
-void trace_arrived(struct maelstrom *m, const struct message *message, const char *lost) {
-    struct cluster *c = m->cluster;
+void trace_arrived(struct node_programs *np, const struct message *message, const char *lost) {
+    struct cluster *c = np->cluster;
     char verb[64];
     if (lost) snprintf(verb, sizeof verb, "MISSES (%s) from", lost);
     print_message(c, message, false, lost ? verb : "gets from");
@@ -128,9 +126,9 @@ void trace_arrived(struct maelstrom *m, const struct message *message, const cha
             (struct trace_note){.kind = lost ? NOTE_LOST : NOTE_STEP, .node = message->to, .peer = message->from});
 }
 
-void trace_process(struct maelstrom *m, uint8_t node, bool starts) {
-    emit_note(m->cluster, (struct trace_note){.kind = starts ? NOTE_STEP : NOTE_DOWN,
-                                              .node = node,
-                                              .step = TRACE_STEP_BOOT,
-                                              .text = starts ? "starts" : "goes down"});
+void trace_process(struct node_programs *np, uint8_t node, bool starts) {
+    emit_note(np->cluster, (struct trace_note){.kind = starts ? NOTE_STEP : NOTE_DOWN,
+                                               .node = node,
+                                               .step = TRACE_STEP_BOOT,
+                                               .text = starts ? "starts" : "goes down"});
 }

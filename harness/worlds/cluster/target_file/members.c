@@ -1,6 +1,6 @@
 /* Changes the members of a system that a target file describes. Such systems change one member at a time, so each
  * request takes the next step from the newest list of members towards the change. */
-#include "harness/worlds/cluster/target_file/nodes.h"
+#include "harness/worlds/cluster/target_file/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +19,7 @@ struct step {
     uint8_t member;
 };
 
-struct file_members {
+struct target_file_members {
     struct third_party_members newest; /* has no voters until a node has answered */
     struct members members;            /* the same, with incarnations */
     struct map64 incarnations;         /* by the hash of a place and the system's id of a member */
@@ -31,11 +31,11 @@ struct file_members {
     size_t answered_count, answered_capacity;
 };
 
-struct file_members *file_members_new(void) {
-    return xcalloc(1, sizeof(struct file_members));
+struct target_file_members *target_file_members_new(void) {
+    return xcalloc(1, sizeof(struct target_file_members));
 }
 
-void file_members_free(struct file_members *m) {
+void target_file_members_free(struct target_file_members *m) {
     if (!m) return;
     map64_free(&m->incarnations);
     free(m->answered);
@@ -56,7 +56,7 @@ static bool has_member(const struct cluster *c, uint32_t place, uint32_t incarna
 }
 
 static void take_as_newest(struct cluster *c, const struct third_party_members *list, const struct members *members) {
-    struct file_nodes *f = nodes_of(c);
+    struct target_file_nodes *f = nodes_of(c);
     f->members->newest = *list;
     f->members->members = *members;
     third_party_set_members(f->file, members_all(members));
@@ -65,7 +65,7 @@ static void take_as_newest(struct cluster *c, const struct third_party_members *
 }
 
 static bool read_view(struct cluster *c, uint8_t node, struct members_view *out) {
-    struct file_members *m = nodes_of(c)->members;
+    struct target_file_members *m = nodes_of(c)->members;
     struct third_party_members list;
     third_party_members(nodes_of(c)->pool, node, &list);
     if (!list.voters) return false;
@@ -145,7 +145,7 @@ static void send_answer(struct cluster *c, const struct request *r) {
 }
 
 static void call_target(struct cluster *c, uint8_t via, const struct member_change *change, struct step step) {
-    struct file_nodes *f = nodes_of(c);
+    struct target_file_nodes *f = nodes_of(c);
     struct third_party_call call = {.f = step.function,
                                     .key = f->members->newest.id[step.member],
                                     .node = via,
@@ -155,7 +155,7 @@ static void call_target(struct cluster *c, uint8_t via, const struct member_chan
 }
 
 static void ask(struct cluster *c, uint8_t via, const struct member_change *change, uint64_t tag) {
-    struct file_members *m = nodes_of(c)->members;
+    struct target_file_members *m = nodes_of(c)->members;
     struct request r = {.tag = tag};
     struct step step;
     struct third_party_members list;
@@ -181,20 +181,20 @@ static void ask(struct cluster *c, uint8_t via, const struct member_change *chan
     cluster_set_timer(c, host_now_ns(c), TIMER_CLIENT, c->config.clients);
 }
 
-void file_members_on_timer(struct cluster *c) {
-    struct file_members *m = nodes_of(c)->members;
+void target_file_members_on_timer(struct cluster *c) {
+    struct target_file_members *m = nodes_of(c)->members;
     struct request r = m->answered[0];
     memmove(m->answered, m->answered + 1, --m->answered_count * sizeof r);
     send_answer(c, &r);
 }
 
-void file_members_on_done(struct cluster *c, uint8_t via, enum third_party_status status, const char *reason,
-                          enum error_kind kind) {
+void target_file_members_on_done(struct cluster *c, uint8_t via, enum third_party_status status, const char *reason,
+                                 enum error_kind kind) {
     static const enum change_answer answers[] = {[THIRD_PARTY_OK] = ANSWER_ACCEPTED,
                                                  [THIRD_PARTY_FAIL] = ANSWER_REFUSED,
                                                  [THIRD_PARTY_INFO] = ANSWER_UNKNOWN,
                                                  [THIRD_PARTY_REFUSED] = ANSWER_TRY_AGAIN};
-    struct file_members *m = nodes_of(c)->members;
+    struct target_file_members *m = nodes_of(c)->members;
     struct request r = m->calls[via].request;
     struct step step = m->calls[via].step;
     m->calls[via].step.function = NULL;
@@ -210,4 +210,4 @@ void file_members_on_done(struct cluster *c, uint8_t via, enum third_party_statu
     send_answer(c, &r);
 }
 
-const struct driver_members file_driver_members = {read_view, enlist, retire, ask};
+const struct driver_members target_file_driver_members = {read_view, enlist, retire, ask};

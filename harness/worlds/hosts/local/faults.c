@@ -81,11 +81,10 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
 
 /* The switch counts the fault's evidence itself, because it handles frames in its own thread. */
 int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e) {
-    struct net_switch *net_switch = local_of(h)->net_switch;
     if (begins)
-        f->rule = switch_rule_add(net_switch, f->spec.links, &f->spec.link, f->spec.filter, e);
+        f->rule = switch_rule_add(h->net_switch, f->spec.links, &f->spec.link, f->spec.filter, e);
     else
-        f->evidence = switch_rule_remove(net_switch, f->rule);
+        f->evidence = switch_rule_remove(h->net_switch, f->rule);
     return f->rule ? 0 : -1;
 }
 
@@ -93,13 +92,13 @@ int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct
 int local_set_power(struct host *h, uint8_t node, bool on, struct error *e) {
     struct local *l = local_of(h);
     uint32_t *rule = &l->node[node].silence_rule, links[ENDPOINTS_MAX] = {0};
-    if (on && *rule) switch_rule_remove(l->net_switch, *rule);
+    if (on && *rule) switch_rule_remove(h->net_switch, *rule);
     if (on) *rule = 0;
     if (on || *rule) return 0;
     for (uint32_t other = 0; other < l->network.endpoints; other++) {
         links[node] |= 1u << other;
         links[other] |= 1u << node;
     }
-    *rule = switch_rule_add(l->net_switch, links, &(struct link_condition){.cut = true}, NULL, e);
+    *rule = switch_rule_add(h->net_switch, links, &(struct link_condition){.cut = true}, NULL, e);
     return *rule ? 0 : -1;
 }

@@ -88,7 +88,7 @@ static int watch_calls(struct host *h, int fd, struct error *e) {
 
 static void check_machine(struct host *h) {
     struct local *l = local_of(h);
-    int error = l->net_switch ? switch_write_error(l->net_switch) : 0;
+    int error = l->host.net_switch ? switch_write_error(l->host.net_switch) : 0;
     machine_check(h->user.machine, l->config->folder, error ? error : host_disk_error(h));
 }
 
@@ -98,21 +98,13 @@ static void set_link_latencies(struct local *l) {
     for (uint8_t from = 0; from < endpoints; from++) {
         for (uint8_t to = 0; to < endpoints; to++) {
             if (from == to) continue;
-            uint64_t latency_ns = c->network_given ? c->latency_ns : 0;
-            if (c->regions.count) latency_ns = regions_one_way_ns(&c->regions, l->nodes, from, to);
+            uint64_t latency_ns =
+                regions_latency_ns(&c->regions, l->nodes, from, to, c->network_given ? c->latency_ns : 0);
             uint64_t jitter_ns = c->network_given ? c->jitter_ns : 0;
-            if (latency_ns || jitter_ns) switch_link(l->net_switch, from, to, latency_ns, jitter_ns);
-            if (c->bandwidth) switch_bandwidth(l->net_switch, from, to, c->bandwidth);
+            if (latency_ns || jitter_ns) switch_link(l->host.net_switch, from, to, latency_ns, jitter_ns);
+            if (c->bandwidth) switch_bandwidth(l->host.net_switch, from, to, c->bandwidth);
         }
     }
-}
-
-uv_loop_t *local_loop(struct host *h) {
-    return &local_of(h)->loop;
-}
-
-struct net_switch *local_switch(struct host *h) {
-    return local_of(h)->net_switch;
 }
 
 void local_begin_at(struct host *h, uint64_t start_ns) {
@@ -135,7 +127,7 @@ static void free_host(struct host *h) {
     local_kill(h, UINT32_MAX, ALL_PROGRAMS);
     host_close_nodes(h, NULL);
     for (uint32_t i = 0; i <= l->nodes; i++) confinement_free(h->confinement[i]);
-    if (l->net_switch) switch_free(l->net_switch);
+    if (l->host.net_switch) switch_free(l->host.net_switch);
     if (l->network_made) network_free(&l->network);
     channel_hub_close(&l->hub);
     uv_run(&l->loop, UV_RUN_NOWAIT);
@@ -197,9 +189,9 @@ static int make_network(struct local *l, struct error *e) {
                                 .pcap_snap_bytes = l->config->pcap_snap_bytes,
                                 .late_ns = LATE_NS};
     l->switch_start_ns = so.start_ns;
-    l->net_switch = network_switch(&l->network, &so, e);
+    l->host.net_switch = network_switch(&l->network, &so, e);
     free(log);
-    if (!l->net_switch) return -1;
+    if (!l->host.net_switch) return -1;
     return host_has(&l->host, l->nodes) ? network_enter(l->network.endpoint[l->nodes], e) : 0;
 }
 
@@ -234,6 +226,7 @@ struct host *local_host_new(const struct host_user *user, struct error *e) {
     h->real_time = true;
     h->poll_ns = STATUS_POLL_NS;
     h->hub = &l->hub;
+    h->loop = &l->loop;
     h->layout.commands = (struct third_party_commands){l, local_spawn_command};
     prng_seed(&h->client_prng, user->config->seed, 1);
     l->config = user->config;

@@ -1,16 +1,14 @@
 /* Private to harness/worlds/hosts/local: the host that runs nodes on this machine, in real time.
- *   local.c       the host: its event loop, timers and network
- *   nodes.c       the nodes' disks and processes
- *   faults.c      conditions of links, processes, clocks and disks
- *   lateness.c    records when harrow itself was late
- *   starvation.c  measures how long the nodes wait for a processor
- *   counters.c    counts the traffic on links, and the nodes' syncs and processor time
- *   namespaces.c  the mount, PID and network namespaces that enclose the run */
+ *   local.c         the host: its event loop, timers and network
+ *   nodes.c         the nodes' disks and processes
+ *   faults.c        conditions of links, processes, clocks and disks
+ *   measurements.c  traffic, syncs, processor time, and the windows in which harrow was late or a node starved
+ *   namespaces.c    the mount, PID and network namespaces that enclose the run */
 #pragma once
 
-#include <jansson.h>
+#include <uv.h>
 
-#include "harness/worlds/hosts/local/local.h"
+#include "harness/worlds/hosts/host.h"
 #include "harness/worlds/hosts/local/namespaces.h"
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
@@ -47,11 +45,10 @@ struct local {
     uint64_t sequence;
     struct network network;
     bool network_made;
-    struct net_switch *net_switch;
     struct local_node node[RUN_NODES_MAX];
     uint32_t polls; /* counts the calls of local_poll_nodes */
     bool has_filesystem, has_syncs, has_clock;
-    /* lateness.c */
+    /* measurements.c */
     uint64_t late_asked_ns;
     uint64_t starved_next;  /* the first window that has not been noted as starved */
     struct map64 waited_ns; /* each thread's total wait for a processor */
@@ -87,17 +84,12 @@ int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct
 bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
 struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
 
-/* lateness.c; its times count from the start of the run */
+/* measurements.c; its times count from the start of the run */
 void lateness_poll(struct local *l, uint64_t now_ns); /* checks whether the switch was late or a node starved */
-
-/* starvation.c */
 struct starvation {
     uint8_t node;
     uint64_t waited_ns;
 };
 struct starvation starvation_measure(struct local *l); /* finds the longest wait of a thread since the last call */
-
-/* counters.c */
-void record_sample(struct local *l, uint64_t time_ns, uint8_t kind, uint8_t node, json_t *object); /* frees object */
 void counters_record_links(struct host *h);
 void counters_read(const struct host *h, struct world_counters *out);

@@ -18,11 +18,7 @@ int local_prepare_node(struct local *l, uint8_t node, struct error *e) {
     if (!host_has(h, node)) return 0;
     if (host_make_folder(place->folder, e)) return -1;
     if (l->has_filesystem) snprintf(place->disk, sizeof place->disk, "%s/n%u/disk", folder, node + 1u);
-    if ((l->has_filesystem && host_make_folder(place->disk, e)) || host_make_data_folder(h, node, e)) return -1;
-    if (!l->has_filesystem) return 0;
-    struct filesystem *disk = filesystem_mount(place->folder, place->disk, hash_mix(l->config->seed, node), e);
-    h->node[node].filesystem = disk;
-    return disk ? 0 : -1;
+    return l->has_filesystem && host_make_folder(place->disk, e) ? -1 : host_make_disk(h, node, e);
 }
 
 static void free_handle(uv_handle_t *handle) {

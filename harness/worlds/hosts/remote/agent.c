@@ -1,23 +1,203 @@
 /* The agent: executes the controller's requests on a local host that has only its share of the nodes, and reports
- * exits, evidence, samples and counters. The process ends when its connection does. */
-#include "harness/worlds/hosts/remote/files.h"
+ * exits, output, evidence, samples and counters.
+ *
+ * The process ends when its connection does. Its nodes are in its PID namespace, so Linux ends them when the agent
+ * exits or is killed. A separate process then removes the run's folder. */
+#include "harness/worlds/hosts/remote/remote_internal.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/json.h"
+#include "base/file.h"
+#include "base/program.h"
 #include "base/resources.h"
+#include "harness/worlds/hosts/local/namespaces.h"
 
-#define OUTPUT_POLL_NS (2 * NS_PER_MS) /* how exact the times of log lines are */
+#define OUTPUT_WINDOW_BYTES (256 << 10) /* output under way; more would hold up frames */
+#define OUTPUT_POLL_NS (2 * NS_PER_MS)  /* how exact the times of log lines are */
+#define REMOVE_TRIES 20                 /* after a kill, the nodes may write for another moment */
+#define REMOVE_RETRY_MS 100
 #define POLLS_PER_REPORT 25
 #define START_WAIT_NS (600 * NS_PER_S) /* other hosts may still be receiving their copy of harrow */
 
-void agent_send(struct agent *a, enum message_type type, json_t *json, struct bytes data) {
+struct agent {
+    struct link *link;
+    struct host *host;          /* NULL until TO_AGENT_START */
+    struct world_config config; /* its folder is on this machine */
+    struct target target;       /* has no file */
+    struct world world;         /* its samples go to the controller */
+    struct machine machine;
+    struct tunnel *tunnel;
+    uint32_t nodes;    /* mask of its nodes */
+    uint64_t start_ns; /* time 0; 0 until then */
+    struct agent_node {
+        struct control control;
+        uint32_t process[PROGRAMS_MAX]; /* as in struct remote_node */
+    } node[NODES_MAX];
+    struct map64 rules;        /* of the switch, by the id of their fault */
+    struct map64 totals;       /* the last counts of each fault on each node */
+    int64_t affected, offered; /* what the current request adds to the evidence of its fault; may be negative */
+    uint32_t samples_sent;
+    bool problem_sent;
+    struct followed {
+        char *path; /* owned; NULL if there is none */
+        off_t sent;
+    } followed[NODES_MAX][PROGRAMS_MAX][1 + HOST_ASSERTION_FILES]; /* indexed as in struct output_head */
+    int64_t under_way;  /* bytes of output that the controller has not taken yet */
+    uint32_t powerless; /* a mask of nodes */
+    uint32_t turn;      /* of send_output */
+    bool stray_data_sent;
+    struct tree_writer to_node, to_target;
+};
+
+static void agent_send(struct agent *a, enum message_type type, json_t *json, struct bytes data) {
     link_send(a->link, LINK_CONTROL, (uint8_t)type, json, data);
+}
+
+static uint8_t node_of(const struct agent *a, const struct link_message *m) {
+    json_int_t node = message_number(m, "node");
+    assert(node >= 0 && node < NODES_MAX && a->nodes >> node & 1);
+    return (uint8_t)node;
+}
+
+/* Sends what is new in a file, or all of it if it has shrunk. Of assertions it sends only whole lines. */
+static void send_file(struct agent *a, uint8_t node, uint8_t program, uint8_t file, bool all) {
+    struct followed *f = &a->followed[node][program][file];
+    struct stat st;
+    if (!f->path || lstat(f->path, &st) || !S_ISREG(st.st_mode) || st.st_size == f->sent) return;
+    if (st.st_size < f->sent) f->sent = 0;
+    struct {
+        struct output_head head;
+        char text[LINK_CHUNK_BYTES];
+    } out = {{monotonic_ns(), node, program, file, a->powerless >> node & 1}};
+    int fd = open(f->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    while (fd >= 0 && f->sent < st.st_size && (all || a->under_way < OUTPUT_WINDOW_BYTES)) {
+        ssize_t size = pread(fd, out.text, sizeof out.text, f->sent);
+        const char *last = file && size > 0 ? memrchr(out.text, '\n', (size_t)size) : NULL;
+        if (last) size = last + 1 - out.text;
+        if (size <= 0 || (file && !last && size < (ssize_t)sizeof out.text)) break;
+        agent_send(a, FROM_AGENT_OUTPUT, NULL, bytes_of(&out, sizeof out.head + (size_t)size));
+        a->under_way += size;
+        f->sent += size;
+    }
+    if (fd >= 0) close(fd);
+}
+
+static void send_node(struct agent *a, uint8_t node, bool all) {
+    for (uint8_t program = 0; program < PROGRAMS_MAX; program++)
+        for (uint8_t file = 0; file <= HOST_ASSERTION_FILES; file++) send_file(a, node, program, file, all);
+}
+
+/* Sends some of the new output of all nodes, and all of it for the nodes in the mask. Call it every few milliseconds,
+ * and before reporting an exit. */
+static void send_output(struct agent *a, uint32_t completely) {
+    const struct host *h = a->host;
+    a->turn++; /* so that a flood from one node does not hide the others */
+    for (uint32_t i = 0; i < h->layout.size; i++) {
+        uint8_t node = (uint8_t)((i + a->turn) % h->layout.size);
+        send_node(a, node, completely >> node & 1);
+    }
+    if (a->stray_data_sent || !h->stray_data[0]) return;
+    a->stray_data_sent = true;
+    agent_send(a, FROM_AGENT_NOTICE, NULL, bytes_str(h->stray_data));
+}
+
+/* A child of the program may have rewritten its file of assertions, so the last version is sent as a whole. */
+static void send_assertions_again(struct agent *a, uint8_t node, uint8_t program) {
+    for (uint8_t file = 1; file <= HOST_ASSERTION_FILES; file++) {
+        a->followed[node][program][file].sent = 0;
+        send_file(a, node, program, file, true);
+    }
+}
+
+static void request_disk(struct agent *a, const struct link_message *m) {
+    struct disk_request request;
+    struct error e;
+    uint8_t node = node_of(a, m);
+    if (!message_struct(m, &request, sizeof request)) return;
+    if (request.kind == DISK_POWER_OFF || request.kind == DISK_POWER_LOSS) send_node(a, node, true);
+    if (request.kind == DISK_POWER_OFF) a->powerless |= 1u << node;
+    if (request.kind == DISK_POWER_LOSS) a->powerless &= ~(1u << node);
+    for (uint8_t program = 0; request.kind == DISK_INSPECT && program < PROGRAMS_MAX; program++)
+        send_assertions_again(a, node, program);
+    int result = host_disk(a->host, node, request, &e);
+    if (result < 0) machine_fail(&a->machine, "%s", e.text);
+    if (result > 0) a->affected--;
+}
+
+static void follow_program(struct agent *a, const struct link_message *m) {
+    uint8_t node = node_of(a, m), program = (uint8_t)message_number(m, "program");
+    assert(program < PROGRAMS_MAX);
+    struct followed *f = a->followed[node][program];
+    struct host_log *log = &a->host->node[node].log[program];
+    struct error e;
+    if (!log->path) {
+        char *path = xformat("%s/n%u/%u.log", a->config.folder, node + 1u, program);
+        f[0].path = xstrdup(path);
+        if (host_open_log_file(log, path, &e)) machine_fail(&a->machine, "%s", e.text);
+    }
+    send_assertions_again(a, node, program);
+    char *folder = xformat("%s%.*s", a->host->layout.nodes[node].folder, (int)m->data.size, m->data.data);
+    if (mkdir(folder, 0777) == 0) chmod(folder, 0777);
+    for (uint8_t file = 1; file <= HOST_ASSERTION_FILES; file++) {
+        free(f[file].path);
+        f[file] = (struct followed){xformat("%s/%s", folder, host_assertion_files[file - 1])};
+        unlink(f[file].path);
+    }
+    free(folder);
+}
+
+static void need_program(struct agent *a, const struct link_message *m) {
+    char *name = message_text(m), *path = program_find(name);
+    if (!path && (*name != '/' || access(name, R_OK)))
+        machine_fail(&a->machine, "n%u needs %s, which is not there%s", node_of(a, m) + 1u, name,
+                     strchr(name, '/') ? "; copy it to the same path" : "; install it in a folder of PATH");
+    free(path);
+    free(name);
+}
+
+/* A piece without a node belongs in TARGET_FOLDER. */
+static void write_piece(struct agent *a, const struct link_message *m) {
+    struct tree_writer *w = m->json ? &a->to_node : &a->to_target;
+    struct error e;
+    bool replace = message_number(m, "replace");
+    *w = (struct tree_writer){.pattern = "*", .replace = replace, .links = true, .skips = w->skips};
+    w->sync = m->json && !replace;
+    if (m->json) {
+        snprintf(w->folder, sizeof w->folder, "%s", disk_of(a->host, node_of(a, m)));
+    } else {
+        snprintf(w->folder, sizeof w->folder, "%s" TARGET_FOLDER, a->config.folder);
+        mkdir(w->folder, 0755);
+    }
+    if (tree_write(w, m->data, &e)) machine_fail(&a->machine, "%s", e.text);
+}
+
+/* May wait, because nothing is fetched during the run. The process ends if the controller is lost. */
+static void send_piece(void *link, struct bytes piece) {
+    while (!link_has_room(link)) poll(NULL, 0, 1);
+    link_send(link, LINK_BULK, FROM_AGENT_PIECE, NULL, piece);
+}
+
+static void send_folder(struct agent *a, const struct link_message *m) {
+    const char *from = json_string_at(m->json, "from");
+    char *folder = from ? xformat("%s/%s", a->config.folder, from) : xstrdup(disk_of(a->host, node_of(a, m)));
+    char *pattern = message_text(m);
+    struct error e = {""};
+    tree_read(folder, pattern, send_piece, a->link, &e);
+    make_printable(e.text);
+    link_send(a->link, LINK_BULK, FROM_AGENT_PIECE, json_pack("{s:s}", "error", e.text), (struct bytes){0});
+    free(pattern);
+    free(folder);
 }
 
 static void send_problem(struct agent *a, const char *text) {
@@ -45,7 +225,7 @@ static void send_report(struct agent *a) {
 
 static void on_timer(void *ctx, uint64_t tag) {
     struct agent *a = ctx;
-    agent_files_send(a, 0);
+    send_output(a, 0);
     if (tag == 0) send_report(a);
     a->host->ops->set_timer(a->host, monotonic_ns() + OUTPUT_POLL_NS, (tag + 1) % POLLS_PER_REPORT);
 }
@@ -56,7 +236,7 @@ static void on_node_exit(void *ctx, uint8_t node, uint8_t program, int status) {
     machine_on_exit(&a->machine, node, status);
     a->host->ops->check_machine(a->host);
     send_samples(a);
-    agent_files_send(a, 1u << node);
+    send_output(a, 1u << node);
     agent_send(a, FROM_AGENT_EXIT,
                json_pack("{s:i, s:i, s:I, s:i}", "node", node, "program", program, "process", (json_int_t)*process,
                          "status", status),
@@ -66,10 +246,6 @@ static void on_node_exit(void *ctx, uint8_t node, uint8_t program, int status) {
 
 static void on_no_effect(void *ctx, uint8_t node, const char *why) {
     agent_send(ctx, FROM_AGENT_NO_EFFECT, json_pack("{s:i}", "node", node), bytes_str(why));
-}
-
-static uint8_t node_of(const struct link_message *m) {
-    return (uint8_t)message_number(m, "node");
 }
 
 static bool message_flag(const struct link_message *m, const char *key) {
@@ -109,10 +285,11 @@ static void spawn(struct agent *a, const struct link_message *m) {
     struct host_program p = {argv, env, *at ? at : NULL, -1, .program = (uint8_t)message_number(m, "program")};
     at += strlen(at) + 1;
     p.input = bytes_of(at, m->data.size - (size_t)(at - (const char *)m->data.data));
-    uint8_t node = node_of(m);
+    uint8_t node = node_of(a, m);
     struct error e, why;
     a->node[node].process[p.program] = (uint32_t)message_number(m, "process");
-    if (message_flag(m, "control") ? spawn_with_control(a, node, &p, &why) : host_spawn(a->host, node, p, &why)) {
+    if (message_flag(m, "control") ? spawn_with_control(a, node, &p, &why)
+                                   : a->host->files->spawn(a->host, node, p, &why)) {
         error_set(&e, "cannot start n%u: %s", node + 1u, why.text);
         send_problem(a, e.text);
         on_node_exit(a, node, p.program, NOT_STARTED_STATUS);
@@ -121,14 +298,10 @@ static void spawn(struct agent *a, const struct link_message *m) {
     free(env);
 }
 
-static void deliver_control(struct agent *a, const struct link_message *m) {
-    control_deliver(&a->node[node_of(m)].control, m);
-}
-
 static void send_signal(struct agent *a, const struct link_message *m) {
     uint8_t program = (uint8_t)message_number(m, "program");
-    if (a->node[node_of(m)].process[program])
-        a->host->ops->signal(a->host, node_of(m), program, (int)message_number(m, "signal"));
+    if (a->node[node_of(a, m)].process[program])
+        a->host->ops->signal(a->host, node_of(a, m), program, (int)message_number(m, "signal"));
 }
 
 static void kill_nodes(struct agent *a, const struct link_message *m) {
@@ -145,12 +318,13 @@ static void kill_nodes(struct agent *a, const struct link_message *m) {
         a->affected += runs && message_flag(m, "begins");
     }
     a->host->ops->kill(a->host, nodes, programs);
-    agent_files_send(a, nodes);
+    send_output(a, nodes);
 }
 
 static void set_power(struct agent *a, const struct link_message *m) {
     struct error e;
-    if (a->host->ops->power(a->host, node_of(m), message_flag(m, "on"), &e)) send_problem(a, e.text);
+    uint8_t node = (uint8_t)message_number(m, "node"); /* may be on another machine */
+    if (a->host->ops->power(a->host, node, message_flag(m, "on"), &e)) send_problem(a, e.text);
 }
 
 static void link_fault(struct agent *a, const struct link_message *m) {
@@ -168,7 +342,7 @@ static void apply_condition(struct agent *a, const struct link_message *m) {
     struct node_condition c;
     if (!message_struct(m, &c, sizeof c)) return;
     c.program = NULL;
-    bool observed = a->host->ops->apply(a->host, node_of(m), (enum fault_kind)message_number(m, "kind"), &c);
+    bool observed = a->host->ops->apply(a->host, node_of(a, m), (enum fault_kind)message_number(m, "kind"), &c);
     a->affected += observed && message_flag(m, "begins");
 }
 
@@ -183,39 +357,42 @@ static int64_t growth(struct agent *a, uint64_t key, uint64_t total) {
 static void count_evidence(struct agent *a, const struct link_message *m) {
     struct fault_spec spec;
     if (!message_struct(m, &spec, sizeof spec)) return;
-    struct fault_evidence total = a->host->ops->count(a->host, node_of(m), &spec, message_flag(m, "at_end"));
-    uint64_t key = ((uint64_t)message_number(m, "fault") * NODES_MAX + node_of(m)) * 2;
+    struct fault_evidence total = a->host->ops->count(a->host, node_of(a, m), &spec, message_flag(m, "at_end"));
+    uint64_t key = ((uint64_t)message_number(m, "fault") * NODES_MAX + node_of(a, m)) * 2;
     a->affected += growth(a, key, total.affected);
     a->offered += growth(a, key + 1, total.offered);
 }
 
-static void finish_run(struct agent *a, const struct link_message *m) {
-    a->host->ops->add_final_samples(a->host);
-}
-
-static void answer_sync(struct agent *a, const struct link_message *m) {
+static void answer_sync(struct agent *a) {
     a->host->ops->check_machine(a->host);
-    agent_files_send(a, a->nodes);
+    send_output(a, a->nodes);
     send_report(a);
     link_send(a->link, LINK_BULK, FROM_AGENT_SYNCED, NULL, (struct bytes){0});
 }
 
 static void execute(struct agent *a, const struct link_message *m) {
-    static agent_handler *const handlers[MESSAGE_TYPES] = {
-        [TO_AGENT_BEGIN] = begin_run,         [TO_AGENT_SPAWN] = spawn,
-        [TO_AGENT_CONTROL] = deliver_control, [TO_AGENT_SIGNAL] = send_signal,
-        [TO_AGENT_KILL] = kill_nodes,         [TO_AGENT_POWER] = set_power,
-        [TO_AGENT_LINK] = link_fault,         [TO_AGENT_APPLY] = apply_condition,
-        [TO_AGENT_COUNT] = count_evidence,    [TO_AGENT_FINISH] = finish_run,
-        [TO_AGENT_SYNC] = answer_sync,        [TO_AGENT_SET_UP] = agent_files_set_up,
-        [TO_AGENT_DISK] = agent_files_disk,   [TO_AGENT_PIECE] = agent_files_piece,
-        [TO_AGENT_NEED] = agent_files_need,   [TO_AGENT_FOLLOW] = agent_files_follow,
-        [TO_AGENT_FETCH] = agent_files_fetch, [TO_AGENT_TAKEN] = agent_files_taken,
-    };
     json_int_t fault = message_number(m, "fault"), time_ns = (json_int_t)monotonic_ns();
-    assert(m->type < MESSAGE_TYPES && handlers[m->type]);
     a->affected = a->offered = 0;
-    handlers[m->type](a, m);
+    switch (m->type) {
+    case TO_AGENT_BEGIN: begin_run(a, m); break;
+    case TO_AGENT_SPAWN: spawn(a, m); break;
+    case TO_AGENT_CONTROL: control_deliver(&a->node[node_of(a, m)].control, m); break;
+    case TO_AGENT_SIGNAL: send_signal(a, m); break;
+    case TO_AGENT_KILL: kill_nodes(a, m); break;
+    case TO_AGENT_POWER: set_power(a, m); break;
+    case TO_AGENT_LINK: link_fault(a, m); break;
+    case TO_AGENT_APPLY: apply_condition(a, m); break;
+    case TO_AGENT_COUNT: count_evidence(a, m); break;
+    case TO_AGENT_FINISH: a->host->ops->add_final_samples(a->host); break;
+    case TO_AGENT_SYNC: answer_sync(a); break;
+    case TO_AGENT_DISK: request_disk(a, m); break;
+    case TO_AGENT_PIECE: write_piece(a, m); break;
+    case TO_AGENT_NEED: need_program(a, m); break;
+    case TO_AGENT_FOLLOW: follow_program(a, m); break;
+    case TO_AGENT_FETCH: send_folder(a, m); break;
+    case TO_AGENT_TAKEN: a->under_way -= json_integer_value(m->json); break;
+    default: assert(false && "the controller sends only these requests");
+    }
     if (!fault) return;
     agent_send(a, FROM_AGENT_APPLIED,
                json_pack("{s:I, s:I, s:I, s:I, s:I}", "fault", fault, "sent", message_number(m, "sent"), "time",
@@ -262,7 +439,10 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     resources_are_low(&shortage);
     umask(NODE_UMASK); /* only this user can enter the run's folder */
     take_config(a, &config, folder);
-    a->target.has_data_folder = message_flag(&m, "has_data_folder");
+    a->target = (struct target){.spec = "",
+                                .has_data_folder = message_flag(&m, "has_data_folder"),
+                                .third_party = message_flag(&m, "third_party"),
+                                .runs_as_nobody = message_flag(&m, "runs_as_nobody")};
     a->world = (struct world){.ops = &ops, .caller = {a, history_new(), .on_no_effect = on_no_effect}};
     machine_begin(&a->machine, &a->world);
     for (uint32_t i = 0; i < config.nodes; i++) a->nodes |= (uint32_t)(agent_of_node(i, agents) == self) << i;
@@ -270,6 +450,7 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     struct host_user user = {&a->config, &a->target, &a->world,    NULL,        &a->machine,
                              a,          on_timer,   on_node_exit, on_requests, .elsewhere = endpoints & ~a->nodes};
     if (!(a->host = local_host_new(&user, e)) || a->host->ops->watch_calls(a->host, link_fd(a->link), e)) return -1;
+    EACH_PLACE(node, a->nodes) a->followed[node][0][0].path = xstrdup(a->host->node[node].log[0].path);
     struct tunnel_options o = remote_placement(a->host, agents, self);
     o.socket = udp;
     o.link[0] = a->link;
@@ -278,6 +459,50 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
                json_pack("{s:I, s:s}", "capabilities", (json_int_t)a->host->capabilities, "shortage", shortage.text),
                bytes_str(folder));
     return 0;
+}
+
+/* The cleaner waits for the end of a pipe that only the agent's processes hold. */
+static int start_cleaner(const char *folder) {
+    int ends[2];
+    pid_t pid = pipe2(ends, O_CLOEXEC) ? -1 : fork();
+    if (pid) return pid < 0 ? -1 : close(ends[0]);
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
+    setsid();
+    prctl(PR_SET_NAME, "harrow-cleaner");
+    close(ends[1]);
+    close(STDIN_FILENO);
+    close(STDOUT_FILENO);
+    while (poll(&(struct pollfd){ends[0], POLLIN}, 1, -1) < 0) continue;
+    for (int i = 0; folder_remove(folder) && i < REMOVE_TRIES; i++) poll(NULL, 0, REMOVE_RETRY_MS);
+    _exit(0);
+}
+
+struct link *agent_begin(const char **folder, struct error *e) {
+    static char path[PATH_MAX];
+    char name[] = "run-XXXXXX";
+    if (isatty(STDIN_FILENO)) {
+        error_set(e, "harrow starts its agents itself; see --hosts in harrow help run");
+        return NULL;
+    }
+    if (!mkdtemp(name) || !realpath(name, path) || start_cleaner(path)) {
+        error_set(e, "cannot make a folder for the run: %s", strerror(errno));
+        return NULL;
+    }
+    *folder = path;
+    if (namespaces_enter(e)) return NULL;
+    /* Nothing that the agent starts or prints may reach the connection. */
+    int in = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3), out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3);
+    int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    if (in < 0 || out < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(STDERR_FILENO, STDOUT_FILENO) < 0) {
+        error_set(e, "cannot take over standard input and output: %s", strerror(errno));
+        return NULL;
+    }
+    close(null);
+    struct link *k = link_new(in, out, -1);
+    link_exit_when_lost(k);
+    return k;
 }
 
 int agent_serve(struct error *e) {

@@ -1,9 +1,7 @@
 /* The hosts of --hosts, and how an agent is started on each.
  *   host_list.c  parses --hosts and --connect
- *   launcher.c   runs the hosts' commands outside the namespaces of the run
- *   connect.c    finds or copies harrow on a host, and starts it
- *   start.sh     the part of that which runs on the host
- *   agent_life.c the agent's folder, namespaces and end */
+ *   connect.c    runs the hosts' commands outside the namespaces of the run, and finds or copies harrow there
+ *   start.sh     the part of that which runs on the host */
 #pragma once
 
 #include <signal.h>
@@ -45,7 +43,3 @@ json_t *host_examine(const struct host_list *list, uint32_t host, struct error *
  * the controller. When that is lost or closed, the process exits, which ends its nodes. The folder is removed however
  * the agent ends. Print the error to standard error: the controller shows it. */
 struct link *agent_begin(const char **folder, struct error *e);
-
-/* For connect.c: runs a host's command with `stream` as its input and output. The command is ended when the other end
- * of that socket is closed. Returns 0, or -1 with errno set. */
-int launcher_run(const struct host_list *list, uint32_t host, int stream, int errors);

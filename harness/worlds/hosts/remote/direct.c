@@ -5,7 +5,7 @@
  * A thread receives datagrams and sends probes: first to all addresses of a host, then to the one that answered first.
  * Many networks drop IP fragments, so a large packet is sent in two parts, and probes are as large as any part.
  */
-#include "harness/worlds/hosts/remote/direct.h"
+#include "harness/worlds/hosts/remote/link.h"
 
 #include <endian.h>
 #include <net/if.h>
@@ -19,6 +19,7 @@
 
 #include "base/clock.h"
 #include "base/thread.h"
+#include "nemesis/switch/switch.h"
 
 #define BODY_BYTES_MAX 1200u /* with all headers, it fits an MTU of 1280 */
 #define PROBE_INTERVAL_NS (100 * NS_PER_MS)

@@ -1,12 +1,11 @@
 /* The controller: starts and ends the agents, takes their reports, and notices a host that is lost or late. */
-#include "harness/worlds/hosts/remote/files.h"
+#include "harness/worlds/hosts/remote/remote_internal.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "base/json.h"
 
 #define TICK_MS 100
 #define HOST_LATE_NS NS_PER_S          /* a longer delay makes the run unknown; a shorter one marks late windows */
@@ -41,10 +40,6 @@ void remote_problem(struct peer *p, const char *format, ...) {
     r->host->user.world->machine_fault = r->host->user.world->host_problem = r->problem;
 }
 
-static double run_seconds(const struct remote *r, uint64_t ns) {
-    return (double)remote_run_ns(r, ns) / 1e9;
-}
-
 void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns) {
     struct remote *r = p->remote;
     from_ns = remote_run_ns(r, from_ns);
@@ -65,7 +60,7 @@ static void lose_peer(struct peer *p, const char *why) {
     p->lost = true;
     if (p->late_worst_ns > HOST_LATE_NS) *r->problem = 0;
     if (r->start_ns) {
-        remote_problem(p, "was lost at %.1f s: %s", run_seconds(r, monotonic_ns()), why);
+        remote_problem(p, "was lost at %.1f s: %s", (double)remote_run_ns(r, monotonic_ns()) / 1e9, why);
         r->host->user.world->halted = r->host->user.world->stopping = true;
     } else {
         remote_problem(p, "was lost: %s", why);
@@ -73,7 +68,8 @@ static void lose_peer(struct peer *p, const char *why) {
     }
 }
 
-struct remote_node *message_node(struct peer *p, const struct link_message *m) {
+/* Returns the node that the message names, or NULL if the peer has no such node. */
+static struct remote_node *message_node(struct peer *p, const struct link_message *m) {
     json_int_t node = message_number(m, "node");
     return node >= 0 && node < NODES_MAX && p->nodes >> node & 1 ? &p->remote->node[node] : NULL;
 }
@@ -81,7 +77,7 @@ struct remote_node *message_node(struct peer *p, const struct link_message *m) {
 static void on_ready(struct peer *p, const struct link_message *m) {
     struct host *h = p->remote->host;
     free(p->folder);
-    p->folder = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
+    p->folder = message_text(m);
     h->capabilities &= (uint32_t)message_number(m, "capabilities");
     if (~h->capabilities & FAULT_FUSE)
         h->user.world->no_fuse = "a host lacks it; `harrow doctor --hosts` names the host and the cure";
@@ -90,15 +86,13 @@ static void on_ready(struct peer *p, const struct link_message *m) {
 }
 
 /* The agent counts from the same time 0 as the controller. */
-static void on_sample(struct peer *p, const struct link_message *m) {
-    struct remote *r = p->remote;
+static void on_sample(struct remote *r, const struct remote_node *n, const struct link_message *m) {
     struct world *w = r->host->user.world;
-    const struct remote_node *n = message_node(p, m);
     json_int_t kind = message_number(m, "kind");
     uint64_t time_ns = (uint64_t)message_number(m, "time"), now_ns = world_now_ns(w);
     if (kind != SAMPLE_LATE && kind != SAMPLE_LINK && kind != SAMPLE_LOG && kind != SAMPLE_LOSS) return;
     if (time_ns > now_ns) time_ns = kind == SAMPLE_LATE ? now_ns - now_ns % LATE_WINDOW_NS : now_ns;
-    char *text = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
+    char *text = message_text(m);
     if (kind == SAMPLE_LATE && !n) {
         json_t *late = json_loads(text, 0, NULL);
         local_mark_late(r->host, time_ns, time_ns, (uint64_t)json_integer_at(late, "late_ns"),
@@ -115,42 +109,31 @@ static void on_sample(struct peer *p, const struct link_message *m) {
     w->starved_windows++;
 }
 
-static void on_no_effect(struct peer *p, const struct link_message *m) {
-    const struct world_caller *caller = &p->remote->host->user.world->caller;
-    const struct remote_node *n = message_node(p, m);
-    char *why = xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
+static void on_no_effect(const struct world_caller *caller, const struct remote_node *n, const struct link_message *m) {
+    char *why = message_text(m);
     if (n && caller->on_no_effect) caller->on_no_effect(caller->ctx, n->id, why);
     free(why);
 }
 
-static void on_counters(struct peer *p, const struct link_message *m) {
-    message_struct(m, &p->counters, sizeof p->counters);
-}
-
-static void on_problem(struct peer *p, const struct link_message *m) {
-    remote_problem(p, "failed: %.*s", (int)m->data.size, (const char *)m->data.data);
-}
-
-static void on_synced(struct peer *p, const struct link_message *m) {
-    p->synced = true;
-}
-
 void remote_handle(struct peer *p, const struct link_message *m) {
-    static controller_handler *const handlers[MESSAGE_TYPES] = {
-        [FROM_AGENT_READY] = on_ready,
-        [FROM_AGENT_EXIT] = requests_on_exit,
-        [FROM_AGENT_CONTROL] = requests_on_control,
-        [FROM_AGENT_APPLIED] = requests_on_applied,
-        [FROM_AGENT_SAMPLE] = on_sample,
-        [FROM_AGENT_NO_EFFECT] = on_no_effect,
-        [FROM_AGENT_COUNTERS] = on_counters,
-        [FROM_AGENT_PROBLEM] = on_problem,
-        [FROM_AGENT_SYNCED] = on_synced,
-        [FROM_AGENT_OUTPUT] = files_on_output,
-        [FROM_AGENT_NOTICE] = files_on_notice,
-        [FROM_AGENT_PIECE] = files_on_piece,
-    };
-    if (m->type < MESSAGE_TYPES && handlers[m->type]) handlers[m->type](p, m);
+    struct remote_node *n = message_node(p, m);
+    switch (m->type) {
+    case FROM_AGENT_READY: on_ready(p, m); break;
+    case FROM_AGENT_EXIT: requests_on_exit(n, m); break;
+    case FROM_AGENT_CONTROL:
+        if (n) control_deliver(&n->control, m);
+        break;
+    case FROM_AGENT_APPLIED: requests_on_applied(p, m); break;
+    case FROM_AGENT_SAMPLE: on_sample(p->remote, n, m); break;
+    case FROM_AGENT_NO_EFFECT: on_no_effect(&p->remote->host->user.world->caller, n, m); break;
+    case FROM_AGENT_COUNTERS: message_struct(m, &p->counters, sizeof p->counters); break;
+    case FROM_AGENT_PROBLEM: remote_problem(p, "failed: %.*s", (int)m->data.size, (const char *)m->data.data); break;
+    case FROM_AGENT_SYNCED: p->synced = true; break;
+    case FROM_AGENT_OUTPUT: files_on_output(p, m); break;
+    case FROM_AGENT_NOTICE: files_on_notice(p, m); break;
+    case FROM_AGENT_PIECE: files_on_piece(p, m); break;
+    default: break;
+    }
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events) {
@@ -258,21 +241,22 @@ static void free_remote(struct host *h) {
 }
 
 struct tunnel_options remote_placement(struct host *h, uint32_t agents, uint32_t self) {
-    struct tunnel_options o = {.net_switch = local_switch(h), .self = (uint8_t)self, .hosts = (uint8_t)(agents + 1)};
+    struct tunnel_options o = {.net_switch = h->net_switch, .self = (uint8_t)self, .hosts = (uint8_t)(agents + 1)};
     for (uint32_t i = 0; i < h->layout.size; i++) o.host_of[i] = (uint8_t)agent_of_node(i, agents);
     return o;
 }
 
 static int start_agents(struct remote *r, struct error *e) {
     struct host *h = r->host;
+    const struct target *t = h->user.target;
     uint32_t nodes = h->layout.size, count = hosts->count < nodes ? hosts->count : nodes;
     struct tunnel_options o = remote_placement(h, count, 0);
     if (agents_start(hosts, count, h->user.config->interrupts, o.link + 1, e)) return -1;
     for (uint32_t i = 1; i <= count; i++) {
         struct peer *p = &r->peer[r->peers_count++];
         *p = (struct peer){.remote = r, .name = o.name[i] = hosts->host[i - 1].name, .link = o.link[i]};
-        int failed = uv_poll_init(local_loop(h), &p->poll, link_fd(p->link)) ||
-                     uv_poll_start(&p->poll, UV_READABLE, on_readable);
+        int failed =
+            uv_poll_init(h->loop, &p->poll, link_fd(p->link)) || uv_poll_start(&p->poll, UV_READABLE, on_readable);
         assert(!failed && "the link's descriptor can be watched");
         p->poll.data = p;
     }
@@ -284,8 +268,9 @@ static int start_agents(struct remote *r, struct error *e) {
     r->tunnel = tunnel_new(&o);
     for (uint32_t i = 1; i <= count; i++)
         remote_request(&r->peer[i - 1], TO_AGENT_START,
-                       json_pack("{s:i, s:i, s:b}", "self", i, "agents", count, "has_data_folder",
-                                 h->user.target->has_data_folder),
+                       json_pack("{s:i, s:i, s:b, s:b, s:b}", "self", i, "agents", count, "has_data_folder",
+                                 t->has_data_folder, "third_party", t->third_party, "runs_as_nobody",
+                                 t->runs_as_nobody),
                        bytes_of(h->user.config, sizeof *h->user.config));
     return remote_sync(r) ? error_set(e, "%s", r->problem) : tunnel_connect(r->tunnel, links_wanted, e);
 }
@@ -308,7 +293,7 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     h->ops = &r->ops;
     h->capabilities = UINT32_MAX; /* what all agents can do */
     user->world->no_fuse = NULL;  /* the controller has no disks */
-    uv_timer_init(local_loop(h), &r->tick);
+    uv_timer_init(h->loop, &r->tick);
     r->tick.data = r;
     if (start_agents(r, e) == 0 && files_open(r, e) == 0) return h;
     user->world->machine_fault = user->world->host_problem = NULL; /* e has the reason */

@@ -1,21 +1,24 @@
 /* Private to harness/worlds/hosts/remote.
- *   remote.c    the controller: starts and ends the agents, and notices lost and late hosts
- *   requests.c  the controller's requests about processes and faults, and the evidence that comes back
- *   agent.c     the agent: executes the requests on its local host, and reports
- *   control.c   carries the control socket of `harrow node`
+ *   remote.c      the controller: starts and ends the agents, and notices lost and late hosts
+ *   requests.c    the controller's requests about processes and faults, and the evidence that comes back
+ *   node_files.c  the controller's side of the nodes' disks, logs and assertions. No path is translated: a target file
+ *                 sees each node's folder as that node does
+ *   agent.c       the agent: executes the requests on its local host, and reports
+ *   tree.c        turns a folder into small pieces, and back
  *
  * Both ends are the same build, so the data of a message may be a struct. */
 #pragma once
 
-#include "harness/worlds/hosts/local/local.h"
+#include <uv.h>
+
 #include "harness/worlds/hosts/remote/connect.h"
 #include "harness/worlds/hosts/remote/remote.h"
-#include "harness/worlds/hosts/remote/tunnel.h"
 
 #define NOT_STARTED_STATUS (1 << 8) /* the exit status 1, as waitpid reports it */
+#define TARGET_FOLDER "/target"     /* in an agent's folder: copies of files that lie beside the target file */
 
 enum message_type {
-    /* To an agent. Each has a row in the table of agent.c. */
+    /* To an agent; see execute in agent.c. */
     TO_AGENT_START, /* data: struct world_config; the agent makes its host and answers FROM_AGENT_READY */
     TO_AGENT_BEGIN, /* time 0, on the agent's clock */
     TO_AGENT_SPAWN,
@@ -28,15 +31,14 @@ enum message_type {
     TO_AGENT_COUNT,  /* data: struct fault_spec */
     TO_AGENT_FINISH, /* the agent adds its final samples */
     TO_AGENT_SYNC,   /* the agent reports all that it has, and answers FROM_AGENT_SYNCED */
-    TO_AGENT_SET_UP, /* this and the next six: see files.h */
-    TO_AGENT_DISK,
+    TO_AGENT_DISK,   /* data: struct disk_request */
     TO_AGENT_PIECE,
     TO_AGENT_NEED,
     TO_AGENT_FOLLOW,
     TO_AGENT_FETCH,
     TO_AGENT_TAKEN, /* acknowledges output */
 
-    /* To the controller. Each has a row in the table of remote.c. */
+    /* To the controller; see remote_handle. */
     FROM_AGENT_READY,
     FROM_AGENT_EXIT,
     FROM_AGENT_CONTROL,
@@ -46,10 +48,16 @@ enum message_type {
     FROM_AGENT_COUNTERS,  /* data: struct world_counters */
     FROM_AGENT_PROBLEM,   /* the machine has failed, so the run is unknown */
     FROM_AGENT_SYNCED,
-    FROM_AGENT_OUTPUT, /* this and the next two: see files.h */
+    FROM_AGENT_OUTPUT, /* data: struct output_head, and the text */
     FROM_AGENT_NOTICE,
     FROM_AGENT_PIECE,
-    MESSAGE_TYPES
+};
+
+struct output_head {  /* begins the data of FROM_AGENT_OUTPUT */
+    uint64_t time_ns; /* on the agent's clock */
+    uint8_t node, program;
+    uint8_t file; /* 0 for the log; otherwise 1 + an index of host_assertion_files */
+    uint8_t powerless;
 };
 
 struct control {             /* one end of a node's control socket */
@@ -98,29 +106,7 @@ struct remote {
     char problem[640];
 };
 
-struct agent {
-    struct link *link;
-    struct host *host;          /* NULL until TO_AGENT_START */
-    struct world_config config; /* its folder is on this machine */
-    struct target target;       /* has no file */
-    struct world world;         /* its samples go to the controller */
-    struct machine machine;
-    struct tunnel *tunnel;
-    uint32_t nodes;    /* mask of its nodes */
-    uint64_t start_ns; /* time 0; 0 until then */
-    struct agent_node {
-        struct control control;
-        uint32_t process[PROGRAMS_MAX]; /* as in struct remote_node */
-    } node[NODES_MAX];
-    struct map64 rules;        /* of the switch, by the id of their fault */
-    struct map64 totals;       /* the last counts of each fault on each node */
-    int64_t affected, offered; /* what the current request adds to the evidence of its fault; may be negative */
-    uint32_t samples_sent;
-    bool problem_sent;
-};
-
 typedef void controller_handler(struct peer *p, const struct link_message *m);
-typedef void agent_handler(struct agent *a, const struct link_message *m);
 
 static inline struct remote *remote_of(const struct host *h) {
     return (struct remote *)(uintptr_t)h->ops;
@@ -137,7 +123,11 @@ static inline uint64_t remote_run_ns(const struct remote *r, uint64_t ns) {
 }
 
 static inline json_int_t message_number(const struct link_message *m, const char *key) {
-    return json_integer_value(json_object_get(m->json, key));
+    return json_integer_at(m->json, key);
+}
+
+static inline char *message_text(const struct link_message *m) { /* the caller frees it */
+    return xformat("%.*s", (int)m->data.size, (const char *)m->data.data);
 }
 
 /* Copies the message's data into a struct. Returns false if the sizes differ. */
@@ -154,24 +144,42 @@ int remote_sync(struct remote *r);
 controller_handler remote_handle; /* passes a message to the handler for its type */
 /* Makes the run unknown, with the text "host NAME " and then this one. */
 void remote_problem(struct peer *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns);       /* on the controller's clock */
-struct remote_node *message_node(struct peer *p, const struct link_message *m); /* by its key "node"; NULL if not p's */
+void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns); /* on the controller's clock */
 
 /* requests.c */
 /* Queues a request, and takes over `json`, which must be an object. If a fault is just beginning or ending, the agent
  * answers with its evidence. */
 void remote_request(struct peer *p, enum message_type type, json_t *json, struct bytes data);
 void requests_install(struct host_ops *ops);
-controller_handler requests_on_exit, requests_on_control, requests_on_applied;
+void requests_on_exit(struct remote_node *n, const struct link_message *m); /* accepts NULL */
+controller_handler requests_on_applied;
 void requests_abandon(struct peer *p);           /* reports exits for its processes, so that a start fails at once */
 void requests_complete_faults(struct remote *r); /* adds the agents' evidence and times to the history */
-
-/* control.c */
-/* Takes over the socket, and sends its frames as messages of this type. */
+/* Each end of the control socket of `harrow node` has a socket, and passes on its frames. This takes over the socket,
+ * and sends its frames as messages of this type. */
 void control_open(struct control *c, struct host *h, int fd, struct link *link, enum message_type message, uint8_t node,
                   uint32_t process);
 void control_deliver(struct control *c, const struct link_message *m); /* unless it is for an earlier process */
 void control_close(struct control *c);
 
-/* agent.c */
-void agent_send(struct agent *a, enum message_type type, json_t *json, struct bytes data);
+/* node_files.c */
+/* Call it when all agents are ready. Fills in host.files and the nodes' part of the layout. */
+int files_open(struct remote *r, struct error *e);
+/* Kills the nodes, and brings back captures, recordings and, unless world.discards_disks, the disks. */
+void files_close(struct remote *r);
+controller_handler files_on_output, files_on_notice, files_on_piece;
+
+/* tree.c keeps files, folders and symbolic links, but no owners, times and hard links. Whatever the pieces hold, the
+ * writer changes nothing outside its folder and follows no symbolic link. */
+/* Calls `send` for each piece of the entries whose names match the shell pattern, and of all below them. */
+int tree_read(const char *folder, const char *pattern, void (*send)(void *ctx, struct bytes piece), void *ctx,
+              struct error *e);
+
+struct tree_writer {
+    char folder[600], pattern[32]; /* the folder must exist; other entries than those that match are refused */
+    bool replace;                  /* otherwise a file that exists stays as it is */
+    bool links;                    /* whether to accept symbolic links */
+    bool sync;
+    bool skips; /* the current file exists already */
+};
+int tree_write(struct tree_writer *w, struct bytes piece, struct error *e);

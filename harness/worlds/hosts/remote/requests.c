@@ -7,6 +7,37 @@
 #include <sys/wait.h>
 
 #include "base/clock.h"
+#include "targets/node/channel.h"
+
+#define CONTROL_BYTES_MAX (256u << 10)
+
+static void on_control_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
+    const struct control *c = ctx;
+    link_send(c->link, LINK_CONTROL, c->message,
+              json_pack("{s:i, s:I, s:i}", "node", c->node, "process", (json_int_t)c->process, "type", type), payload);
+}
+
+static void on_control_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
+    ((struct control *)ctx)->channel = NULL;
+}
+
+void control_open(struct control *c, struct host *h, int fd, struct link *link, enum message_type message, uint8_t node,
+                  uint32_t process) {
+    static const struct channel_events events = {.on_frame = on_control_frame, .on_close = on_control_close};
+    control_close(c);
+    *c = (struct control){channel_open(h->hub, fd, CONTROL_BYTES_MAX, &events, c), link, process, (uint8_t)message,
+                          node};
+}
+
+void control_deliver(struct control *c, const struct link_message *m) {
+    if (c->channel && c->process == message_number(m, "process"))
+        channel_send(c->channel, (enum wire_type)message_number(m, "type"), &m->data, 1);
+}
+
+void control_close(struct control *c) {
+    if (c->channel) channel_close(c->channel);
+    c->channel = NULL;
+}
 
 struct remote_fault {
     uint32_t record;           /* its number in the history, plus one; 0 if no agent had a part in it */
@@ -111,20 +142,13 @@ static int spawn(struct host *h, uint8_t node, const struct host_program *p, str
     return 0;
 }
 
-void requests_on_control(struct peer *p, const struct link_message *m) {
-    struct remote_node *n = message_node(p, m);
-    if (n) control_deliver(&n->control, m);
-}
-
 /* The cluster has already recorded a kill, so an exit that overtook it can only be noted. */
 static void note_exit_before_kill(const struct remote_node *n, int status) {
     struct world *w = n->peer->remote->host->user.world;
     if (n->powerless || n->signalled) return;
-    char *text = xformat("had %s %d just before harrow killed it",
-                         WIFEXITED(status) ? "exited by itself with status" : "died of signal",
-                         WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
-    world_sample(w, (struct sample){.kind = SAMPLE_LOG, .node = n->id}, text);
-    free(text);
+    world_log(w, n->id, "had %s %d just before harrow killed it",
+              WIFEXITED(status) ? "exited by itself with status" : "died of signal",
+              WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
     if (!w->notice) w->notice = "a node exited while a kill was on its way to its host; no check has judged that exit";
 }
 
@@ -134,11 +158,10 @@ static void report_exit(struct remote_node *n, uint8_t program, int status) {
     h->user.on_exit(h->user.ctx, n->id, program, status);
 }
 
-void requests_on_exit(struct peer *p, const struct link_message *m) {
-    struct remote_node *n = message_node(p, m);
+void requests_on_exit(struct remote_node *n, const struct link_message *m) {
     uint64_t program = (uint64_t)message_number(m, "program");
     int status = (int)message_number(m, "status");
-    if (!n || program >= PROGRAMS_MAX || p->remote->finished) return;
+    if (!n || program >= PROGRAMS_MAX || n->peer->remote->finished) return;
     if (n->process[program] && n->process[program] == message_number(m, "process"))
         report_exit(n, (uint8_t)program, status);
     else

@@ -1,5 +1,5 @@
-/* Sends a folder as pieces; see the header. A piece has a kind, a mode, a number, a relative path and data. */
-#include "harness/worlds/hosts/remote/tree.h"
+/* Sends a folder as pieces. A piece has a kind, a mode, a number, a relative path and data. */
+#include "harness/worlds/hosts/remote/remote_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

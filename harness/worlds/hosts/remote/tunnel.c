@@ -4,14 +4,14 @@
  * controller asks for their states until all have found each other. Both ends are the same build, so messages are
  * plain structures.
  */
-#include "harness/worlds/hosts/remote/tunnel.h"
+#include "harness/worlds/hosts/remote/link.h"
 
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "harness/worlds/hosts/remote/direct.h"
+#include "nemesis/switch/switch.h"
 
 #define AUTO_SEARCH_NS NS_PER_S /* with LINKS_AUTO, the run starts after this time, and the search goes on */
 #define ASK_INTERVAL_NS (10 * NS_PER_MS)

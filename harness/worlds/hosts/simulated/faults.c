@@ -1,8 +1,94 @@
-/* Applies conditions to processes, clocks and disks in simulated time. */
+/* Applies conditions to links, processes, clocks and disks in simulated time. */
 #include "harness/worlds/hosts/simulated/simulated_internal.h"
 
 #define SLOW_PERIOD_NS (100 * NS_PER_MS) /* a slow node runs for only a part of each period */
 #define READ_CACHE_NS (10 * NS_PER_MS)   /* how long the page cache keeps a read during a read fault */
+
+static void refresh_link_conditions(struct simulated *s) {
+    for (uint8_t from = 0; from < s->endpoints; from++) {
+        for (uint8_t to = 0; to < s->endpoints; to++) {
+            struct link *l = &s->links[from][to];
+            l->condition =
+                (struct link_condition){.jitter_ns = s->config->jitter_ns, .rate_bytes_per_s = s->config->bandwidth};
+            l->faults = faults_on_link(s->faults, from, to, &l->condition);
+        }
+    }
+}
+
+int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e) {
+    struct simulated *s = simulated_of(h);
+    const struct link_condition *c = &f->spec.link;
+    for (uint8_t from = 0; begins && c->reset_ns && from < s->endpoints; from++)
+        for (uint8_t to = 0; to < from; to++) {
+            if (!(f->spec.links[from] >> to & 1) && !(f->spec.links[to] >> from & 1)) continue;
+            uint32_t cut = kernel_reset_connections(s->kernel, from, to);
+            f->evidence.offered += cut;
+            f->evidence.affected += cut;
+        }
+    refresh_link_conditions(s);
+    return 0;
+}
+
+/* Decides the fate of a frame, and counts it. Returns how many copies arrive. TCP repairs loss, duplicates and
+ * reordering, so a fault changes only when its data arrives. Datagrams suffer them all. */
+static uint32_t cross_link(struct simulated *s, uint8_t from, uint8_t to, size_t size, bool is_tcp,
+                           uint64_t delay_ns[2]) {
+    struct link *l = &s->links[from][to];
+    uint64_t now = kernel_now(s->kernel), queueing = 0;
+    struct frame_fate fate = frame_decide(&l->condition, l->base_ns, &s->network_prng);
+    if (is_tcp && fate.copies) { /* no program sees the copy or the wrong order, so they are no evidence */
+        fate.copies = 1;
+        fate.reordered = false;
+    }
+    uint32_t copies = fate.damaged ? 0 : fate.copies; /* Linux drops a packet with a wrong checksum */
+    s->corrupts = fate.corrupted;
+    if (copies && l->condition.rate_bytes_per_s) {
+        uint64_t start = l->free_at_ns > now ? l->free_at_ns : now;
+        l->free_at_ns = start + size * NS_PER_S / l->condition.rate_bytes_per_s;
+        queueing = l->free_at_ns - now;
+    }
+    if (l->faults) faults_on_frame(s->faults, from, to, &fate, queueing > 0);
+    if (from < s->nodes && to < s->nodes) {
+        s->counters.messages++;
+        s->counters.message_bytes += size;
+    }
+    for (int i = 0; i < 2; i++) delay_ns[i] = fate.delay_ns[i] + queueing;
+    return copies;
+}
+
+static bool links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns) {
+    uint64_t delays_ns[2];
+    bool arrives = cross_link(ctx, from, to, size, true, delays_ns);
+    *delay_ns = delays_ns[0];
+    return arrives;
+}
+
+static uint32_t links_on_datagram(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]) {
+    return cross_link(ctx, from, to, size, false, delay_ns);
+}
+
+static void links_describe(void *ctx, uint8_t from, uint8_t to, struct buffer *line) {
+    faults_print_link(((const struct simulated *)ctx)->faults, from, to, line);
+}
+
+static void links_on_data(void *ctx, uint8_t *data, size_t size) {
+    struct simulated *s = ctx;
+    if (!s->corrupts) return;
+    uint64_t bit = prng_below(&s->network_prng, (uint64_t)size * 8);
+    data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+}
+
+static bool links_on_arrival(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns) {
+    struct simulated *s = ctx;
+    if (!s->links[from][to].condition.cut) {
+        if (from < s->nodes && to < s->nodes)
+            world_report_if_late(s->world, from, to, kernel_now(s->kernel) - sent_ns, s->links[from][to].base_ns);
+        return true;
+    }
+    struct frame_fate lost = {.copies = 0};
+    faults_on_frame(s->faults, from, to, &lost, false);
+    return false;
+}
 
 int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct error *e) {
     const struct disk_condition *d = &spec->disk;
@@ -75,13 +161,13 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
     return kind == FAULT_PAUSE && (c->paused || c->paused_programs) && kernel_is_running(s->kernel, node);
 }
 
-struct filesystem *disk_of_node(void *ctx, uint8_t node) {
+static struct filesystem *disk_of_node(void *ctx, uint8_t node) {
     const struct simulated *s = ctx;
     return node < s->nodes ? s->host.node[node].filesystem : NULL;
 }
 
 /* Returns how long a sync takes. The delay of slow reads and writes is added to it, as in the protocol simulator. */
-uint64_t faults_on_sync(void *ctx, uint8_t node) {
+static uint64_t faults_on_sync(void *ctx, uint8_t node) {
     struct simulated *s = ctx;
     uint64_t duration_ns = prng_between(&s->sync_prng, s->config->sync_min_ns, s->config->sync_max_ns);
     if (node >= s->nodes) return duration_ns; /* a client's tool */
@@ -108,4 +194,19 @@ struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const str
         return e;
     default: return (struct fault_evidence){0};
     }
+}
+
+void conditions_begin(struct simulated *s) {
+    const struct world_config *c = s->config;
+    for (uint8_t from = 0; from < s->endpoints; from++)
+        for (uint8_t to = 0; to < s->endpoints; to++)
+            s->links[from][to].base_ns = regions_latency_ns(&c->regions, s->nodes, from, to, c->latency_ns);
+    refresh_link_conditions(s);
+    s->events.on_sync = faults_on_sync;
+    s->events.disk_of = disk_of_node;
+    s->events.on_packet = links_on_packet;
+    s->events.on_datagram = links_on_datagram;
+    s->events.on_data = links_on_data;
+    s->events.describe_link = links_describe;
+    s->events.on_arrival = links_on_arrival;
 }

@@ -1,4 +1,6 @@
-/* Creates the nodes' folders on a tmpfs, and starts their processes. */
+/* Creates what the nodes' processes see (their folders on a tmpfs, and the programs of their PATH), and starts them. */
+#include "harness/worlds/hosts/simulated/simulated_internal.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -10,8 +12,114 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "harness/worlds/hosts/simulated/simulated_internal.h"
+#include "base/file.h"
+#include "base/program.h"
 #include "nemesis/process/process.h"
+
+#define LINKS_FOLDER SIMULATED_FOLDER "/bin"
+#define STANDARD_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define SIMULATED_PATH LINKS_FOLDER ":" STANDARD_PATH
+
+static bool is_same_file(const char *a, const char *b) {
+    struct stat x, y;
+    return a && b && stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+/* Returns whether a program looks for its files beside the path that it was started by, without following links.
+ * Scripts do, and the interpreter of a virtual environment of Python. */
+static bool needs_own_path(const char *folder, const char *program) {
+    char start[2] = "", *marker = xformat("%s/../pyvenv.cfg", folder);
+    int file = open(program, O_RDONLY | O_CLOEXEC);
+    bool needs = access(marker, F_OK) == 0 || (read(file, start, 2) == 2 && memcmp(start, "#!", 2) == 0);
+    if (file >= 0) close(file);
+    free(marker);
+    return needs;
+}
+
+/* Writes a script that executes the program. */
+static int write_starter(const char *path, const char *program) {
+    FILE *out = fopen(path, "we");
+    if (!out) return -1;
+    fputs("#!/bin/sh\nexec '", out);
+    for (; *program; program++) *program == '\'' ? fputs("'\\''", out) : fputc(*program, out);
+    fputs("' \"$@\"\n", out);
+    return fclose(out) || chmod(path, 0755) ? -1 : 0;
+}
+
+/* Makes a program visible that lies below /tmp, or links there. */
+static void show_program(const struct host *h, const char *program) {
+    char *real = realpath(program, NULL);
+    for (uint32_t i = 0; i <= h->layout.size; i++) {
+        confinement_show(h->confinement[i], program);
+        if (real) confinement_show(h->confinement[i], real);
+    }
+    free(real);
+}
+
+/* `earlier` lists the folders before this one in the user's PATH. */
+static int link_program(const struct host *h, const char *earlier, const char *folder, const char *name,
+                        struct error *e) {
+    char *program = xformat("%s/%s", folder, name), *link = xformat(LINKS_FOLDER "/%s", name);
+    char *found = program_find(program), *standard = found ? program_find_in(STANDARD_PATH, name) : NULL;
+    bool differs = found && !is_same_file(found, standard);
+    char *shadow = differs ? program_find_in(earlier, name) : NULL;
+    int failed = 0;
+    if (differs && !shadow) {
+        show_program(h, program);
+        failed = needs_own_path(folder, program) ? write_starter(link, program) : symlink(program, link);
+    }
+    if (failed) error_set(e, "cannot create %s: %s", link, strerror(errno));
+    free(shadow);
+    free(standard);
+    free(found);
+    free(link);
+    free(program);
+    return failed;
+}
+
+/* Returns whether this is one of the large system folders. Their order among themselves is not kept. */
+static bool is_system_folder(const char *folder) {
+    static const char *const folders[] = {"/usr/bin", "/usr/sbin", "/bin", "/sbin"};
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+        if (strcmp(folder, folders[i]) == 0) return true;
+    return false;
+}
+
+static int link_folder(const struct host *h, const char *earlier, const char *folder, struct error *e) {
+    DIR *d = is_system_folder(folder) ? NULL : opendir(folder);
+    if (!d) return 0;
+    int failed = 0;
+    for (const struct dirent *entry; !failed && (entry = readdir(d));)
+        failed = link_program(h, earlier, folder, entry->d_name, e);
+    closedir(d);
+    return failed;
+}
+
+/* Lets programs find the same programs as the user's PATH does, though their own PATH is always the same text. The text
+ * of PATH would otherwise decide the layout of the stack, and how many calls a shell makes to find a program. Their
+ * PATH begins with LINKS_FOLDER, which has a link for each name that the user's PATH resolves to another file than the
+ * standard folders do. */
+static int path_make_links(const struct host *h, struct error *e) {
+    const char *path = getenv("PATH");
+    int failed = host_make_folder(LINKS_FOLDER, e);
+    for (const char *at = path; at && *at && !failed;) {
+        int size = (int)strcspn(at, ":");
+        char *earlier = xformat("%.*s", (int)(at - path), path), *given = xformat("%.*s", size, at);
+        char *folder = realpath(size ? given : ".", NULL);
+        if (folder) failed = link_folder(h, earlier, folder, e);
+        free(folder);
+        free(given);
+        free(earlier);
+        at += size + (at[size] == ':');
+    }
+    return failed;
+}
+
+/* Like process_find, for SIMULATED_PATH. */
+static char *path_find(const char *name, struct error *e) {
+    char *found = strchr(name, '/') ? NULL : program_find_in(SIMULATED_PATH, name);
+    return found ? found : process_find(name, e);
+}
 
 /* Covers /run with a copy in memory, so that a folder can be created there without a trace on the machine. */
 static int cover_run_folder(void) {
@@ -56,10 +164,7 @@ int nodes_make(struct simulated *s, struct error *e) {
             host_open_log(h, i, s->config->folder ? s->config->folder : SIMULATED_FOLDER "/devices", e))
             return -1;
         if (!has_disks) place->disk[0] = 0;
-        if (host_make_data_folder(h, i, e)) return -1;
-        if (!place->disk[0]) continue;
-        h->node[i].filesystem = filesystem_mount(place->folder, place->disk, hash_mix(s->config->seed, i), e);
-        if (!h->node[i].filesystem) return -1;
+        if (host_make_disk(h, i, e)) return -1;
     }
     return 0;
 }
@@ -95,20 +200,14 @@ void nodes_close(struct simulated *s) {
 static const char *const standard_environment[] = {"PATH=" SIMULATED_PATH, "HOME=/", "LANG=C.UTF-8",
                                                    "PYTHONHASHSEED=0",     "TZ=UTC", NULL};
 
-static int write_file(const char *folder, const char *name, struct bytes text, struct error *e) {
-    char *path = xformat("%s/%s", folder, name);
-    FILE *out = fopen(path, "w");
-    bool written = out && fwrite(text.data, 1, text.size, out) == text.size;
-    if (out && fclose(out) != 0) written = false;
-    if (!written) error_set(e, "cannot write %s: %s", path, strerror(errno));
-    free(path);
-    return written ? 0 : -1;
-}
-
 static int save_target_for_replay(struct simulated *s, struct error *e) {
-    if (!s->config->folder || s->target_kept || s->host.user.target->is_program) return 0;
+    struct bytes text = s->host.user.target->text;
+    if (!s->config->folder || s->target_kept || !text.size) return 0;
     s->target_kept = true;
-    return write_file(s->config->folder, SIMULATED_TARGET_FILE, s->host.user.target->text, e);
+    char *path = xformat("%s/" SIMULATED_TARGET_FILE, s->config->folder);
+    int failed = file_write(path, text) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
+    free(path);
+    return failed;
 }
 
 int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {

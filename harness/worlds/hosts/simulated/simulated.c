@@ -1,13 +1,11 @@
 /* The host in simulated time. The processes are real; the kernel around them is simulated, and owns the clock. */
 #include <fcntl.h>
-#include <jansson.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 
-#include "base/json.h"
 #include "harness/worlds/hosts/simulated/simulated_internal.h"
 #include "nemesis/capture.h"
 
@@ -118,10 +116,7 @@ static void add_findings(struct host *h) {
             "{s:s, s:o, s:o, s:o, s:f, s:I}", "kind", history_finding_names[f->kind], "program", ascii_json(f->program),
             "what", ascii_json(f->what), "node", on_node ? json_sprintf("n%u", f->host + 1u) : json_string("a client"),
             "time", f->time_ns > start_ns ? (double)(f->time_ns - start_ns) / 1e9 : 0.0, "count", (json_int_t)f->count);
-        char *text = shorten_json_numbers(json_dumps(facts, JSON_COMPACT));
-        world_sample(s->world, (struct sample){.kind = SAMPLE_FINDING, .node = on_node ? f->host : NODE_NONE}, text);
-        free(text);
-        json_decref(facts);
+        world_sample_json(s->world, world_now_ns(s->world), SAMPLE_FINDING, on_node ? f->host : NODE_NONE, facts);
     }
 }
 
@@ -253,27 +248,20 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_exit = on_process_exit,
                                        .on_exec = record_program,
                                        .on_open = on_open,
-                                       .on_read = on_read,
-                                       .on_sync = faults_on_sync,
-                                       .disk_of = disk_of_node,
-                                       .on_packet = links_on_packet,
-                                       .on_datagram = links_on_datagram,
-                                       .on_data = links_on_data,
-                                       .describe_link = links_describe,
-                                       .on_arrival = links_on_arrival};
+                                       .on_read = on_read};
     if (c->stops && c->stops->prompt_logs) s->events.on_thread_stop = on_thread_stop;
     prng_seed(&s->network_prng, c->seed, 1);
     prng_seed(&s->sync_prng, c->seed, 2);
     prng_seed(&h->client_prng, c->seed, 3);
     for (uint32_t i = 0; i < c->nodes; i++) h->node[i].start_ns = prng_below(&s->sync_prng, START_SPREAD_NS);
-    links_reset(s);
+    conditions_begin(s);
     pin_to_one_processor(s);
     struct kernel_options o = {.seed = c->seed,
                                .hosts = s->endpoints,
                                .callers = s->endpoints - s->nodes,
                                .processors = c->processors,
                                .compute_limit_ns = user->target->compute_limit_ns,
-                               .polls_wait = user->target->is_program,
+                               .polls_wait = user->target->polls_wait,
                                .interrupts = c->interrupts,
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};

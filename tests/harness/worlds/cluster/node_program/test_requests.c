@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "harness/worlds/cluster/node_program/requests.h"
+#include "harness/worlds/cluster/node_program/internal.h"
 
 struct exchange {
     const char *f, *key, *argument;

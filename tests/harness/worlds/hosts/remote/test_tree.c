@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "harness/worlds/hosts/remote/tree.h"
+#include "harness/worlds/hosts/remote/remote_internal.h"
 
 enum { FOLDER, FILE_BEGINS, DATA, LINK };
 static char root[] = "/tmp/harrow-tree-XXXXXX";

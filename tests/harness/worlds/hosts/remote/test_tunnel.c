@@ -19,8 +19,8 @@
 
 #include "base/clock.h"
 #include "harness/worlds/hosts/local/namespaces.h"
-#include "harness/worlds/hosts/remote/direct.h"
-#include "harness/worlds/hosts/remote/tunnel.h"
+#include "harness/worlds/hosts/remote/link.h"
+#include "nemesis/switch/switch.h"
 #include "tests/support.h"
 
 #define HOSTS 3

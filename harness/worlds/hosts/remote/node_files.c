@@ -1,6 +1,6 @@
-/* The controller's side of the nodes' files; see the header. Nothing that an agent sends names a file here, except the
+/* Implements struct host_files for nodes on other machines. Nothing that an agent sends names a file here, except the
  * pieces of a folder, which tree.c confines to the one that was asked for. */
-#include "harness/worlds/hosts/remote/files.h"
+#include "harness/worlds/hosts/remote/remote_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,8 +9,6 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/json.h"
-#include "harness/worlds/hosts/remote/tree.h"
 
 #define PIECES_PER_WAIT 64            /* bounds the queue while a whole disk is sent */
 #define SUPPLY_BYTES_MAX (256u << 20) /* it is queued all at once */
@@ -33,10 +31,11 @@ static void send_to(const struct host *h, uint8_t node, enum message_type type, 
     link_send(remote_of(h)->node[node].peer->link, LINK_CONTROL, (uint8_t)type, json, data);
 }
 
-static void request_disk(struct host *h, uint8_t node, struct disk_request request) {
+static int request_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e) {
     if (request.kind == DISK_ERASE) folder_empty(h->layout.nodes[node].disk);
     remote_request(remote_of(h)->node[node].peer, TO_AGENT_DISK, json_pack("{s:i}", "node", node),
                    bytes_of(&request, sizeof request));
+    return 0;
 }
 
 static void send_target_piece(void *link, struct bytes piece) {
@@ -46,7 +45,7 @@ static void send_target_piece(void *link, struct bytes piece) {
 /* An empty name stands for the whole folder, without its hidden entries. */
 static void supply_entry(struct peer *p, const char *name) {
     struct files *f = p->remote->files;
-    const char *here = third_party_folder(p->remote->host->user.target->file);
+    const char *here = p->remote->host->user.target->folder;
     bool is_new;
     map64_put(&f->supplied, hash_bytes(bytes_str(name), p->nodes) >> 1 | 1, &is_new);
     if (!is_new) return;
@@ -61,6 +60,7 @@ static void supply_entry(struct peer *p, const char *name) {
     free(path);
 }
 
+/* Sends the node's machine what this text names in the folder of the target file, by the layout's `here`. */
 static void supply(struct host *h, uint8_t node, struct bytes text) {
     struct bytes here = bytes_str(h->layout.nodes[node].here);
     const uint8_t *at = text.data, *end = at + text.size;
@@ -68,7 +68,7 @@ static void supply(struct host *h, uint8_t node, struct bytes text) {
         at += here.size;
         char *rest = xformat("%.*s", (int)(end - at), at), *name = rest + strspn(rest, "/");
         name[strcspn(name, "/\n")] = 0;
-        char *whole = xformat("%s/%s", third_party_folder(h->user.target->file), name); /* a name may have spaces */
+        char *whole = xformat("%s/%s", h->user.target->folder, name); /* a name may have spaces */
         if (access(whole, F_OK)) name[strcspn(name, AFTER_A_PATH)] = 0;
         supply_entry(remote_of(h)->node[node].peer, strcmp(name, ".") ? name : "");
         free(whole);
@@ -90,14 +90,23 @@ static void send_piece(void *delivery, struct bytes piece) {
     if (d->waits && ++d->pieces % PIECES_PER_WAIT == 0) remote_sync(remote_of(d->host));
 }
 
+/* Moves the files in the layout's `disk` to the node. */
 static int move_files(struct delivery d, struct error *e) {
     const char *folder = d.host->layout.nodes[d.node].disk;
     if (tree_read(folder, "*", send_piece, &d, e)) return -1;
     return folder_empty(folder) ? error_set(e, "cannot empty the folder %s: %s", folder, strerror(errno)) : 0;
 }
 
-static int deliver(struct host *h, uint8_t node, bool replace, struct error *e) {
-    return move_files((struct delivery){h, node, replace}, e);
+/* A file that the node already has stays as it is. */
+static int spawn(struct host *h, uint8_t node, struct host_program p, struct error *e) {
+    if (p.input.size) supply(h, node, p.input);
+    for (const char *const *word = p.argv; *word; word++) supply(h, node, bytes_str(*word));
+    for (const char *const *word = p.env; word && *word; word++) supply(h, node, bytes_str(*word));
+    return move_files((struct delivery){h, node}, e) ? -1 : h->ops->spawn(h, node, &p, e);
+}
+
+static int write_files(struct host *h, uint8_t node, const struct third_party_preparation *p, struct error *e) {
+    return local_files.write(h, node, p, e) ? -1 : move_files((struct delivery){h, node, .replace = true}, e);
 }
 
 void files_on_piece(struct peer *p, const struct link_message *m) {
@@ -131,16 +140,19 @@ static int copy_disk(struct host *h, uint8_t from, uint8_t to, struct error *e) 
     return move_files((struct delivery){h, to, .replace = true, .waits = true}, e);
 }
 
-static void need(struct host *h, uint8_t node, const char *name) {
-    supply(h, node, bytes_str(name));
-    send_to(h, node, TO_AGENT_NEED, json_object(), bytes_str(name));
+static int need(struct host *h, uint8_t node, const char *program, struct error *e) {
+    supply(h, node, bytes_str(program));
+    send_to(h, node, TO_AGENT_NEED, json_object(), bytes_str(program));
+    return 0;
 }
 
-static void follow(struct host *h, uint8_t node, uint8_t program, const char *suffix, const char *copy) {
+/* Whether a program on another machine has an SDK is unknown, so each one is followed. */
+static char *follow(struct host *h, uint8_t node, uint8_t program, const char *suffix) {
     char **folder = &remote_of(h)->files->assertions[node][program];
     free(*folder);
-    *folder = xstrdup(copy);
+    *folder = xformat("%s/n%u/data%s", h->user.config->folder, node + 1u, suffix);
     send_to(h, node, TO_AGENT_FOLLOW, json_pack("{s:i}", "program", program), bytes_str(suffix));
+    return xstrdup(*folder);
 }
 
 static void add_assertions(struct host *h, const char *folder, const char *name, struct bytes text) {
@@ -203,21 +215,24 @@ static int flush(struct host *h, struct error *e) {
     return remote_sync(r) ? error_set(e, "%s", r->problem) : 0;
 }
 
-static const struct host_files remote_files = {request_disk, deliver, copy_disk, supply, need, follow, flush};
+static int check_installed(struct host *h, struct error *e) {
+    const char *program = h->user.target->program;
+    for (uint8_t node = 0; program && *program && node < h->layout.size; node++) need(h, node, program, e);
+    return flush(h, e);
+}
+
+static const struct host_files remote_files = {request_disk, spawn,           write_files, copy_disk,
+                                               .need = need, check_installed, follow,      flush};
 
 static int open_node(struct remote *r, uint8_t node, struct error *e) {
     struct host *h = r->host;
     struct third_party_node *place = &h->layout.nodes[node];
-    const struct target *t = h->user.target;
     const char *here = h->user.config->folder, *there = r->node[node].peer->folder;
     if ((size_t)snprintf(place->folder, sizeof place->folder, "%s/n%u/data", there, node + 1u) >=
             sizeof place->folder ||
         (size_t)snprintf(place->disk, sizeof place->disk, "%s/n%u/disk", here, node + 1u) >= sizeof place->disk)
         return error_set(e, "the path %s or %s is too long", here, there);
-    if (t->has_own_folder) snprintf(place->here, sizeof place->here, "%s" TARGET_FOLDER, there);
-    bool nobody = t->file && third_party_has(t->file, "user");
-    json_t *how = json_pack("{s:i, s:i}", "third_party", h->third_party, "nobody", nobody);
-    send_to(h, node, TO_AGENT_SET_UP, how, (struct bytes){0});
+    if (h->user.target->folder) snprintf(place->here, sizeof place->here, "%s" TARGET_FOLDER, there);
     return host_make_folder(place->disk, e);
 }
 
@@ -230,6 +245,7 @@ int files_open(struct remote *r, struct error *e) {
     f->commands = h->layout.commands;
     h->layout.commands = (struct third_party_commands){f, spawn_command};
     h->files = &remote_files;
+    h->has_disks = true;
     return 0;
 }
 

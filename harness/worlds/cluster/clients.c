@@ -1,0 +1,304 @@
+/* The clients of third-party nodes: they turn operations into calls of the driver, and answers into completions.
+ *
+ * If a node refuses a connection or a request, the client tries the next node, as clients of the bundled store do. When
+ * all nodes have refused, it backs off. So closed loops do not flood a dead cluster, and latency in an open loop means
+ * the same for every target. */
+#include "harness/worlds/cluster/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "history/span_ids.h"
+
+#define BACKOFF_MIN_NS (50 * NS_PER_MS)
+#define BACKOFF_MAX_NS NS_PER_S
+#define PROGRAM_START_NS_MAX (30 * NS_PER_S)
+
+struct cluster_client {
+    struct cluster *cluster;
+    uint32_t slot;
+    struct world_op op;             /* the current operation */
+    uint8_t nearest[RUN_NODES_MAX]; /* the nodes in the order in which they are asked */
+    uint8_t asked;
+    bool must_return;    /* to its nearest node, because the members have changed */
+    bool busy, starting; /* the driver runs an operation; it starts the client program */
+    uint64_t token, deadline_ns, called_ns;
+    uint32_t refusals; /* how often the current operation was refused */
+    uint32_t reason;   /* the intern id of the last answer's error text */
+    enum error_kind reason_kind;
+    uint64_t retry_ns; /* the time of the next try; 0 while a call is running */
+};
+
+static uint32_t serving_count(const struct cluster *cluster) {
+    return cluster->config.nodes - mask_count(cluster->world.not_serving | cluster->left_out);
+}
+
+/* Lists the nodes that serve, nearest first. It spreads the clients evenly, as if there were no other nodes. */
+static void list_nearest(const struct cluster *cluster, uint32_t slot, uint8_t out[RUN_NODES_MAX]) {
+    struct regions regions = cluster->config.regions;
+    uint8_t serving[RUN_NODES_MAX] = {0};
+    uint32_t count = 0;
+    for (uint8_t node = 0; node < cluster->config.nodes; node++) {
+        if ((cluster->world.not_serving | cluster->left_out) >> node & 1) continue;
+        regions.of_node[count] = regions.of_node[node];
+        serving[count++] = node;
+    }
+    regions_nearest(&regions, count, slot, out);
+    for (uint32_t i = 0; i < count; i++) out[i] = serving[out[i]];
+}
+
+/* Spreads the clients over the members again if these have changed. */
+static void follow_members(struct cluster *cluster) {
+    if (cluster->left_out == cluster->world.non_members) return;
+    cluster->left_out = cluster->world.non_members;
+    for (uint32_t slot = 0; slot < cluster->config.clients; slot++) {
+        list_nearest(cluster, slot, cluster->clients[slot].nearest);
+        cluster->clients[slot].must_return = true;
+    }
+}
+
+void cluster_clients_open(struct cluster *cluster) {
+    cluster->left_out = cluster->world.non_members;
+    cluster->clients = xcalloc(cluster->config.clients, sizeof *cluster->clients);
+    for (uint32_t slot = 0; slot < cluster->config.clients; slot++) {
+        struct cluster_client *c = &cluster->clients[slot];
+        *c = (struct cluster_client){.cluster = cluster, .slot = slot, .token = 1};
+        list_nearest(cluster, slot, c->nearest);
+        c->asked = c->nearest[0];
+    }
+}
+
+static struct third_party_value to_third_party(const struct history *h, struct value v, struct arena *a) {
+    if (v.kind == VALUE_NIL) return (struct third_party_value){THIRD_PARTY_NIL};
+    if (v.kind == VALUE_INT) return (struct third_party_value){THIRD_PARTY_INT, v.integer};
+    if (v.kind == VALUE_STRING)
+        return (struct third_party_value){THIRD_PARTY_STRING, .string = history_text_bytes(h, v.string)};
+    struct third_party_value *list = arena_alloc(a, (v.size + 1) * sizeof *list);
+    for (uint32_t i = 0; i < v.size; i++) list[i] = to_third_party(h, h->pool[v.first + i], a);
+    return (struct third_party_value){THIRD_PARTY_LIST, .list = list, .list_size = v.size};
+}
+
+/* Converts a value for the history. Needs no limits: the pool of calls has refused lists that are too long or deep. */
+static struct value from_third_party(struct history *h, const struct third_party_value *v) {
+    if (!v || v->kind == THIRD_PARTY_NIL) return VALUE_OF_NIL;
+    if (v->kind == THIRD_PARTY_INT) return VALUE_OF_INT(v->integer);
+    if (v->kind == THIRD_PARTY_STRING)
+        return (struct value){.kind = VALUE_STRING, .string = history_intern_bytes(h, v->string)};
+    struct value *elements = xmalloc((v->list_size + 1) * sizeof *elements);
+    for (uint32_t i = 0; i < v->list_size; i++) elements[i] = from_third_party(h, &v->list[i]);
+    struct value list = history_list(h, elements, v->list_size);
+    free(elements);
+    return list;
+}
+
+static bool may_ask_node(const struct cluster_client *c, uint8_t node) {
+    return !(c->cluster->world.other_sides[c->nearest[0]] >> node & 1);
+}
+
+static void move_to_next_node(struct cluster_client *c) {
+    follow_members(c->cluster);
+    uint32_t at = 0;
+    while (at + 1 < serving_count(c->cluster) && c->nearest[at] != c->asked) at++;
+    do at = (at + 1) % serving_count(c->cluster);
+    while (!may_ask_node(c, c->nearest[at]));
+    c->asked = c->nearest[at];
+}
+
+static void set_starting(struct cluster_client *c, bool starting) {
+    const struct world_caller *caller = &c->cluster->world.caller;
+    c->starting = starting;
+    if (c->cluster->start_ns && caller->on_client_start) caller->on_client_start(caller->ctx, c->slot, starting);
+}
+
+/* Starts the client program if the target has one and it does not run, so that no operation has to wait for it. */
+static void start_program(struct cluster_client *c) {
+    struct cluster *cluster = c->cluster;
+    if (!cluster->target->has_client_program) return;
+    struct third_party_call call = {.f = "", .key = "", .timeout_ns = PROGRAM_START_NS_MAX, .starts_program = true};
+    cluster->driver->call(cluster, c->slot, c->token, &call);
+    set_starting(c, true);
+}
+
+bool cluster_clients_start(struct cluster *cluster) {
+    bool done = true;
+    for (uint32_t slot = 0; slot < cluster->config.clients; slot++) {
+        if (!cluster->clients_started) start_program(&cluster->clients[slot]);
+        done &= !cluster->clients[slot].starting;
+    }
+    cluster->clients_started = true;
+    return done;
+}
+
+static void trace_completion(const struct world *w, const struct completion *done) {
+    const struct history *h = w->caller.history;
+    struct buffer line = {0};
+    buffer_printf(&line, "%12.6f  operation %u ends: %s ", (double)world_now_ns(w) / 1e9, done->op,
+                  history_status_names[done->status]);
+    history_value_print(h, done->result, &line);
+    buffer_printf(&line, "%s%s", done->error == NO_STRING ? "" : " ", history_text(h, done->error));
+    w->trace(w->trace_ctx, (char *)line.data);
+    buffer_free(&line);
+}
+
+/* Adds a client's result to the trace hash and passes it to the caller. A string is hashed by its text, because its id
+ * depends on what else the history holds. */
+static void report_completion(struct cluster *c, const struct completion *done) {
+    struct value v = done->result;
+    uint64_t word = v.kind == VALUE_INT ? (uint64_t)v.integer : v.first + v.size;
+    if (v.kind == VALUE_STRING) word = hash_bytes(history_text_bytes(c->world.caller.history, v.string), 0);
+    if (c->host->ops->hash)
+        c->host->ops->hash(c->host, hash_mix((uint64_t)done->op << 8 | done->status, (uint64_t)v.kind << 60 ^ word));
+    if (c->world.trace) trace_completion(&c->world, done);
+    c->world.caller.on_complete(c->world.caller.ctx, done);
+}
+
+static void end_operation(struct cluster_client *c, enum op_status status, struct value result) {
+    struct cluster *cluster = c->cluster;
+    c->busy = false;
+    c->deadline_ns = UINT64_MAX;
+    c->retry_ns = 0;
+    c->token++;
+    struct completion done = {c->op.op, c->slot, status, result, c->reason, c->asked, c->reason_kind};
+    /* After a failure, a client that is not pinned moves to the next node. */
+    if (status != OP_OK && !cluster->config.clients_pinned) move_to_next_node(c);
+    report_completion(cluster, &done);
+    if (status != OP_OK && !c->busy) start_program(c);
+}
+
+static void set_reason(struct cluster_client *c, const char *reason, enum error_kind kind) {
+    c->reason = reason && *reason ? history_intern(c->cluster->world.caller.history, reason) : NO_STRING;
+    c->reason_kind = kind;
+}
+
+static void set_timer(struct cluster_client *c, uint64_t due_ns) {
+    cluster_set_timer(c->cluster, c->cluster->start_ns + due_ns, TIMER_CLIENT, c->slot);
+}
+
+static bool is_pinned(const struct cluster_client *c) {
+    return (c->cluster->config.clients_pinned || c->op.through) && !c->op.anywhere;
+}
+
+/* Returns the pause before the next try: 0 until every node has refused, then 50 ms, doubled each round up to a second.
+ * A random part of up to half is subtracted, so that clients do not all return at once. */
+static uint64_t backoff_ns(struct cluster_client *c) {
+    struct cluster *cluster = c->cluster;
+    uint32_t candidates = is_pinned(c) ? 1 : serving_count(cluster);
+    if (c->refusals % candidates != 0) return 0;
+    uint64_t ns = BACKOFF_MIN_NS;
+    for (uint32_t i = candidates; i < c->refusals && ns < BACKOFF_MAX_NS; i += candidates) ns *= 2;
+    if (ns > BACKOFF_MAX_NS) ns = BACKOFF_MAX_NS;
+    return ns - prng_below(&cluster->host->client_prng, ns / 2);
+}
+
+static void call_target(struct cluster_client *c) {
+    struct cluster *cluster = c->cluster;
+    const struct history *h = cluster->world.caller.history;
+    uint64_t now = world_now_ns(&cluster->world);
+    struct arena arena = {.block_size = 4096};
+    struct third_party_call call = {.f = history_function_name(h, c->op.f),
+                                    .key = history_text(h, c->op.key),
+                                    .key_size = history_text_bytes(h, c->op.key).size,
+                                    .argument = to_third_party(h, c->op.argument, &arena),
+                                    .node = c->asked,
+                                    .timeout_ns = c->deadline_ns > now ? c->deadline_ns - now : 0};
+    if (cluster->config.traceparent && c->op.op < h->count) {
+        struct trace_id trace = trace_id_of(h, cluster->config.seed, c->op.op);
+        snprintf(call.traceparent, sizeof call.traceparent, "00-" TRACE_ID_FORMAT "-" SPAN_ID_FORMAT "-01", trace.high,
+                 trace.low, span_id_of(trace, c->refusals + 1));
+    }
+    c->retry_ns = 0;
+    c->called_ns = now;
+    cluster->driver->call(cluster, c->slot, c->token, &call);
+    arena_free(&arena);
+}
+
+static void record_try(const struct cluster_client *c, enum try_outcome outcome) {
+    struct history *h = c->cluster->world.caller.history;
+    uint64_t now = world_now_ns(&c->cluster->world);
+    if (outcome == TRY_UNKNOWN && now >= c->deadline_ns) outcome = TRY_TIMEOUT;
+    if (h->keeps_tries)
+        history_add_try(h, (struct try_record){c->called_ns, now, c->op.op, c->asked, (uint8_t)outcome});
+}
+
+/* Retries a refused request, which certainly had no effect. Fails the operation if too little time is left. */
+static void on_refused(struct cluster_client *c) {
+    struct cluster *cluster = c->cluster;
+    c->refusals++;
+    uint64_t now = world_now_ns(&cluster->world), wait_ns = backoff_ns(c);
+    uint64_t left_ns = c->deadline_ns > now ? c->deadline_ns - now : 0;
+    if (left_ns < BACKOFF_MIN_NS) {
+        end_operation(c, OP_FAIL, VALUE_OF_NIL);
+        return;
+    }
+    if (wait_ns > left_ns / 2) wait_ns = left_ns / 2; /* leaves time for a last try */
+    if (!is_pinned(c)) move_to_next_node(c);
+    c->token++;
+    if (wait_ns == 0) {
+        call_target(c);
+    } else {
+        c->retry_ns = now + wait_ns;
+        set_timer(c, c->retry_ns);
+    }
+}
+
+/* Returns the result to record. An operation that returns nothing new, such as a write, repeats its argument. */
+static struct value result_for_history(const struct cluster_client *c, const struct third_party_value *result) {
+    if (!operation_answers(c->op.f)) return c->op.argument;
+    struct history *h = c->cluster->world.caller.history;
+    struct value value = from_third_party(h, result);
+    return value.kind == VALUE_LIST ? history_list_share(h, c->op.key, value) : value;
+}
+
+void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum third_party_status status,
+                             const struct third_party_value *result, const char *reason, enum error_kind kind) {
+    struct cluster_client *c = &((struct cluster *)ctx)->clients[slot];
+    if (c->starting) set_starting(c, false);
+    if (!c->busy || c->token != token) return;
+    set_reason(c, reason, kind);
+    bool answered = status == THIRD_PARTY_OK || (status == THIRD_PARTY_FAIL && kind == ERROR_MISMATCH);
+    record_try(c, answered ? TRY_ANSWERED : status == THIRD_PARTY_INFO ? TRY_UNKNOWN : TRY_REFUSED);
+    if (status == THIRD_PARTY_REFUSED) {
+        on_refused(c);
+        return;
+    }
+    static const enum op_status statuses[] = {
+        [THIRD_PARTY_OK] = OP_OK, [THIRD_PARTY_FAIL] = OP_FAIL, [THIRD_PARTY_INFO] = OP_INFO};
+    end_operation(c, statuses[status], status == THIRD_PARTY_OK ? result_for_history(c, result) : VALUE_OF_NIL);
+}
+
+uint8_t cluster_clients_submit(struct cluster *cluster, uint32_t slot, const struct world_op *op) {
+    struct cluster_client *c = &cluster->clients[slot];
+    uint64_t now = world_now_ns(&cluster->world);
+    if (c->starting) { /* the operation takes over the wait for the program */
+        cluster->driver->abandon(cluster, slot);
+        set_starting(c, false);
+    }
+    c->op = *op;
+    c->busy = true;
+    c->refusals = 0;
+    c->deadline_ns = now + cluster->config.op_timeout_ns;
+    follow_members(cluster);
+    if (is_pinned(c) || c->must_return || !may_ask_node(c, c->asked)) c->asked = c->nearest[0];
+    c->must_return = op->through && cluster->left_out >> (op->through - 1) & 1;
+    if (op->through && !(cluster->world.not_serving >> (op->through - 1) & 1)) c->asked = (uint8_t)(op->through - 1);
+    call_target(c);
+    set_timer(c, c->deadline_ns);
+    return c->asked;
+}
+
+void cluster_clients_on_timer(struct cluster *cluster, uint32_t slot) {
+    struct cluster_client *c = &cluster->clients[slot];
+    uint64_t now = world_now_ns(&cluster->world);
+    if (!c->busy) return;
+    if (c->retry_ns) {
+        if (now >= c->deadline_ns)
+            end_operation(c, OP_FAIL, VALUE_OF_NIL);
+        else if (now >= c->retry_ns)
+            call_target(c);
+    } else if (now >= c->deadline_ns) {
+        cluster->driver->abandon(cluster, slot);
+        record_try(c, TRY_TIMEOUT);
+        set_reason(c, "timeout", ERROR_OTHER);
+        end_operation(c, OP_INFO, VALUE_OF_NIL);
+    }
+}

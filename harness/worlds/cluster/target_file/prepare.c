@@ -1,0 +1,439 @@
+/* Runs the commands of a target file's `prepare`, which fill the nodes' disks before their first start.
+ *
+ * In simulated time they fill images in a cache, which each run copies. An entry of the cache is a folder, named after
+ * the hash of what `prepare` returned. It holds:
+ *   disk/        the image
+ *   program.txt  each file that the commands executed or read, with its hash (harness/worlds/hosts/programs.h)
+ *   findings     what the simulation could not do for them, as one line of JSON each
+ *   stamp        harrow's build and the image's checksum; written last
+ * Nothing is synced: an entry that a crash or an interrupt has left incomplete does not match its stamp.
+ * The file ENTRY.lock is locked while a run uses the entry. Its modification time is that of the last use. */
+#include "harness/worlds/cluster/target_file/internal.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/version.h"
+
+#define STAMP_BYTES_MAX 256
+#define CACHE_BYTES_DEFAULT (UINT64_C(2) << 30) /* a node of an SQL database takes about 100 MB */
+#define LIMIT_VARIABLE "HARROW_CACHE_LIMIT"
+#define KEY_DIGITS 16
+#define PREPARE_SEED 0
+#define COMMAND_NS_MAX (600 * NS_PER_S)
+#define INTERRUPT_POLL_NS (100 * NS_PER_MS)
+
+struct image {
+    char *entry; /* its folder in the cache; NULL if the node has no image */
+    int lock;    /* held from image_open to images_close, so that no other run replaces the entry meanwhile */
+    uint64_t key, checksum;
+    bool is_new; /* this run has made the entry, or tried to */
+};
+
+static int cache_error(const struct image *i, struct error *e) {
+    return error_set(e, "cannot use the cache of prepared disks at %s: %s; XDG_CACHE_HOME can name another folder",
+                     i->entry, strerror(errno));
+}
+
+static FILE *open_part(const struct image *i, const char *name, const char *mode) {
+    char *path = xformat("%s/%s", i->entry, name);
+    FILE *file = fopen(path, mode);
+    free(path);
+    return file;
+}
+
+static int read_limit(uint64_t *bytes, struct error *e) {
+    const char *given = getenv(LIMIT_VARIABLE);
+    *bytes = CACHE_BYTES_DEFAULT;
+    if (!given || parse_size(given, bytes) == 0) return 0;
+    return error_set(e, LIMIT_VARIABLE " must be a size such as 20G, not \"%s\"", given);
+}
+
+/* Returns the locked descriptor, or -1. Whoever removes an entry also removes its lock file, so a lock on a file that
+ * has no name any more counts for nothing. */
+static int lock_file(const char *path, int flags, int how) {
+    for (;;) {
+        struct stat st;
+        int fd = open(path, O_RDWR | O_CLOEXEC | flags, 0644);
+        if (fd < 0) return -1;
+        bool failed = flock(fd, how) || fstat(fd, &st);
+        if (!failed && st.st_nlink) return fd;
+        close(fd);
+        if (failed) return -1;
+    }
+}
+
+static void unlock_file(int fd) {
+    flock(fd, LOCK_UN); /* a child that was forked meanwhile may share the descriptor */
+    close(fd);
+}
+
+/* Finds and locks the entry for this key, which may not exist yet. */
+static int image_open(struct image *i, uint64_t key, struct error *e) {
+    const char *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
+    bool given = cache && *cache == '/';
+    if (!given && !(home && *home == '/'))
+        return error_set(e, "there is no folder for the cache of prepared disks; set HOME or XDG_CACHE_HOME");
+    if (read_limit(&(uint64_t){0}, e)) return -1;
+    i->key = key;
+    i->entry = xformat("%s%s/harrow/disks/%016lx", given ? cache : home, given ? "" : "/.cache", key);
+    char *path = xformat("%s.lock", i->entry);
+    i->lock = folder_make_parents(path) ? -1 : lock_file(path, O_CREAT, LOCK_EX);
+    free(path);
+    return i->lock < 0 || futimens(i->lock, NULL) ? cache_error(i, e) : 0;
+}
+
+static int copy_disk(const struct image *i, const char *to, uint64_t *checksum) {
+    char *from = xformat("%s/disk", i->entry);
+    int failed = folder_copy(from, to, checksum);
+    free(from);
+    return failed;
+}
+
+static void format_stamp(const struct image *i, uint64_t source, char out[STAMP_BYTES_MAX]) {
+    snprintf(out, STAMP_BYTES_MAX, "%016lx from %016lx by %s\n", i->checksum, source, harrow_build);
+}
+
+/* Returns whether the entry is complete, and was made by this build from today's programs and files. `source` is the
+ * checksum of the image that it began with, or 0. */
+static bool image_is_current(struct image *i, uint64_t source) {
+    char found[STAMP_BYTES_MAX] = "", expected[STAMP_BYTES_MAX], changed[PATH_MAX];
+    FILE *in = open_part(i, "stamp", "re");
+    bool stamped = in && fgets(found, sizeof found, in);
+    if (in) fclose(in);
+    if (!stamped || copy_disk(i, NULL, &i->checksum)) return false;
+    format_stamp(i, source, expected);
+    return strcmp(found, expected) == 0 && !programs_changed(i->entry, changed);
+}
+
+/* Makes the entry empty. */
+static int image_clear(struct image *i, struct error *e) {
+    i->is_new = true;
+    return (folder_remove(i->entry) && errno != ENOENT) || mkdir(i->entry, 0700) ? cache_error(i, e) : 0;
+}
+
+/* Adds a copy of `disk` to the entry, and the findings in `h`. */
+static int image_save(struct image *i, const char *disk, const struct history *h, struct error *e) {
+    char *to = xformat("%s/disk", i->entry);
+    FILE *out = mkdir(to, 0755) || folder_copy(disk, to, &i->checksum) ? NULL : open_part(i, "findings", "we");
+    free(to);
+    for (uint32_t n = 0; out && n < h->samples_count; n++)
+        if (h->samples[n].kind == SAMPLE_FINDING) fprintf(out, "%s\n", history_text(h, h->samples[n].text));
+    return file_close(out) ? cache_error(i, e) : 0;
+}
+
+/* Marks the entry as complete. */
+static int image_stamp(const struct image *i, uint64_t source, struct error *e) {
+    char stamp[STAMP_BYTES_MAX];
+    format_stamp(i, source, stamp);
+    FILE *out = open_part(i, "stamp", "we");
+    if (out) fputs(stamp, out);
+    return file_close(out) ? cache_error(i, e) : 0;
+}
+
+static int image_copy(const struct image *i, const char *disk, struct error *e) {
+    uint64_t checksum;
+    if (copy_disk(i, disk, &checksum))
+        return error_set(e, "cannot copy the prepared disk %s to %s: %s", i->entry, disk, strerror(errno));
+    return checksum == i->checksum ? 0 : error_set(e, "the prepared disk %s changed while it was copied", i->entry);
+}
+
+static void report_findings(const struct image *i, const struct world *w, uint8_t node) {
+    char *line = NULL;
+    size_t size = 0;
+    FILE *in = open_part(i, "findings", "re");
+    while (in && getline(&line, &size, in) > 0)
+        world_sample(w, (struct sample){.kind = SAMPLE_FINDING, .node = node}, line);
+    if (in) fclose(in);
+    free(line);
+}
+
+/* Copies the images to the nodes' disks, and adds the findings of their commands to the host's world. */
+static int images_install(const struct image images[RUN_NODES_MAX], const struct host *h, struct error *e) {
+    for (uint8_t node = 0; node < h->layout.size; node++) {
+        if (!images[node].entry) continue;
+        if (image_copy(&images[node], disk_of(h, node), e)) return -1;
+        report_findings(&images[node], h->user.world, node);
+    }
+    return 0;
+}
+
+struct cache_entry {
+    uint64_t used_ns, bytes;
+    char *path;
+};
+
+/* Returns false if a run uses the entry. */
+static bool remove_entry(const char *entry) {
+    char *path = xformat("%s.lock", entry);
+    int lock = lock_file(path, 0, LOCK_EX | LOCK_NB);
+    bool removed = lock >= 0 && (folder_remove(entry) == 0 || errno == ENOENT) && unlink(path) == 0;
+    if (lock >= 0) unlock_file(lock);
+    free(path);
+    return removed;
+}
+
+/* Removes the entries that were used least recently, until the cache with this image is within its limit. */
+static void trim_cache(const struct image *image) {
+    struct cache_entry *all = NULL;
+    size_t count = 0, capacity = 0;
+    uint64_t limit, total = 0;
+    char *folder = xformat("%.*s", (int)strlen(image->entry) - KEY_DIGITS, image->entry);
+    DIR *listing = read_limit(&limit, &(struct error){""}) ? NULL : opendir(folder);
+    for (const struct dirent *file; listing && (file = readdir(listing));) {
+        struct stat st;
+        if (strspn(file->d_name, "0123456789abcdef") != KEY_DIGITS || strcmp(file->d_name + KEY_DIGITS, ".lock") != 0 ||
+            fstatat(dirfd(listing), file->d_name, &st, 0))
+            continue;
+        char *path = xformat("%s%.*s", folder, KEY_DIGITS, file->d_name);
+        uint64_t used_ns = (uint64_t)st.st_mtim.tv_sec * NS_PER_S + (uint64_t)st.st_mtim.tv_nsec;
+        ARRAY_ROOM(all, count, capacity);
+        all[count] = (struct cache_entry){used_ns, folder_bytes(path), path};
+        total += all[count++].bytes;
+    }
+    if (count) qsort(all, count, sizeof *all, order_u64);
+    for (size_t i = 0; i < count; i++) {
+        if (total > limit && remove_entry(all[i].path)) total -= all[i].bytes;
+        free(all[i].path);
+    }
+    if (listing) closedir(listing);
+    free(all);
+    free(folder);
+}
+
+/* Unlocks the entries. If one is new, first removes others until the cache is within its limit. */
+static void images_close(struct image images[RUN_NODES_MAX]) {
+    const struct image *made = images;
+    while (made < images + RUN_NODES_MAX && !made->is_new) made++;
+    if (made < images + RUN_NODES_MAX) trim_cache(made); /* first, so that the locks protect this run's images */
+    for (struct image *i = images; i < images + RUN_NODES_MAX; i++) {
+        if (i->entry && i->lock >= 0) unlock_file(i->lock);
+        free(i->entry);
+    }
+}
+
+struct preparer { /* a host without clients, faults or a scenario */
+    const struct target *target;
+    host_maker *make_host;
+    struct world_config config;
+    struct world world;
+    struct faults faults;
+    struct machine machine;
+    struct host *host;
+    struct host_user lender; /* the user of a borrowed host; see prepare_on_host */
+    bool exited;
+    int status;
+};
+
+static uint64_t time_zero(const struct world *w) {
+    return 0;
+}
+
+static void on_command_exit(void *preparer, uint8_t node, uint8_t program, int status) {
+    struct preparer *w = preparer;
+    w->exited = true;
+    w->status = status;
+}
+
+static int open_host(struct preparer *w, struct error *e) {
+    static const struct world_ops ops = {.now_ns = time_zero};
+    w->world = (struct world){.ops = &ops, .caller.history = history_new()};
+    faults_reset(&w->faults, NULL, NULL);
+    machine_begin(&w->machine, &w->world);
+    struct host_user user = {&w->config, w->target, &w->world, &w->faults, &w->machine, w, .on_exit = on_command_exit};
+    return (w->host = w->make_host(&user, e)) ? 0 : -1;
+}
+
+static void close_host(struct preparer *w) {
+    if (w->host) w->host->ops->free(w->host);
+    history_free(w->world.caller.history);
+    w->world.caller.history = NULL;
+    w->host = NULL;
+}
+
+static int start_command(struct host *h, uint8_t node, const struct third_party_step *command, const char *const *env,
+                         struct error *e) {
+    struct host_program p = {.argv = command->argv,
+                             .env = env,
+                             .directory = h->layout.nodes[node].folder,
+                             .control = -1,
+                             .input = command->input};
+    return h->files->spawn(h, node, p, e);
+}
+
+static int run_command(struct preparer *w, uint8_t node, const struct third_party_step *command, const char *const *env,
+                       struct error *e) {
+    struct host *h = w->host;
+    const char *const *argv = command->argv;
+    w->exited = false;
+    if (start_command(h, node, command, env, e)) return -1;
+    uint64_t end_ns = h->ops->now_ns(h) + COMMAND_NS_MAX;
+    while (!w->exited) {
+        if (w->config.interrupts && *w->config.interrupts) return error_set(e, "%s was interrupted", argv[0]);
+        if (h->user.world->machine_fault) return error_set(e, "%s", h->user.world->machine_fault);
+        if (w->world.halted) return error_set(e, "%s never waits, so simulated time stands still", argv[0]);
+        if (h->ops->now_ns(h) >= end_ns)
+            return error_set(e, "%s still runs after %lu s; see its log: %s", argv[0], COMMAND_NS_MAX / NS_PER_S,
+                             h->node[node].log[0].path);
+        h->ops->run(h, h->ops->now_ns(h) + INTERRUPT_POLL_NS, &w->exited);
+    }
+    if (w->status == 0) return 0;
+    char tail[256];
+    format_log_tail(h->node[node].log[0].path, 0, tail, sizeof tail);
+    return error_set(e, "%s %s %d; %s %s%s%s", argv[0], WIFEXITED(w->status) ? "exited with status" : "died of signal",
+                     WIFEXITED(w->status) ? WEXITSTATUS(w->status) : WTERMSIG(w->status), *tail ? "the end of" : "see",
+                     h->node[node].log[0].path, *tail ? ": " : "", tail);
+}
+
+static int fill_disk(struct preparer *w, uint8_t node, const struct third_party_preparation *p, struct error *e) {
+    if (w->host->files->write(w->host, node, p, e)) return -1;
+    for (size_t i = 0; i < p->commands_count; i++)
+        if (run_command(w, node, &p->commands[i], p->env, e)) return -1;
+    return 0;
+}
+
+static int prepare_in_place(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
+                            struct error *e) {
+    if (p->copy != NODE_NONE && w->host->files->copy(w->host, p->copy, node, e)) return -1;
+    return fill_disk(w, node, p, e);
+}
+
+/* Each image gets a new host, so that it does not depend on which other images were in the cache. */
+static int make_image(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
+                      const struct image *source, struct image *image, struct error *e) {
+    if (image_clear(image, e)) return -1;
+    w->config.folder = image->entry;
+    int failed = open_host(w, e);
+    if (!failed) w->host->reads_below = xstrdup("/");
+    failed = failed || (source && image_copy(source, disk_of(w->host, node), e)) || fill_disk(w, node, p, e);
+    if (!failed) w->host->ops->add_final_samples(w->host);
+    failed = failed || image_save(image, disk_of(w->host, node), w->world.caller.history, e);
+    close_host(w); /* writes the list of programs */
+    return failed ? -1 : image_stamp(image, source ? source->checksum : 0, e);
+}
+
+static int prepare_image(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
+                         struct image images[RUN_NODES_MAX], struct error *e) {
+    const struct image *source = p->copy == NODE_NONE ? NULL : &images[p->copy];
+    const uint64_t inputs[] = {p->hash,         source ? source->key : 0, node,
+                               w->config.nodes, w->config.processors,     w->target->runs_as_nobody};
+    if (image_open(&images[node], hash_bytes(bytes_of(inputs, sizeof inputs), 0), e)) return -1;
+    if (image_is_current(&images[node], source ? source->checksum : 0)) return 0;
+    return make_image(w, node, p, source, &images[node], e);
+}
+
+static int ask_target(struct preparer *w, struct third_party_preparation all[RUN_NODES_MAX], struct error *e) {
+    char **settings = third_party_settings(w->target->file, w->target->spec, e);
+    struct third_party_cluster layout = w->host->layout;
+    layout.size = w->config.nodes;
+    layout.spares = 0;
+    layout.settings = (const char *const *)settings;
+    int failed = !settings || third_party_preparations(w->target->file, &layout, all, e);
+    third_party_settings_free(settings);
+    return failed ? -1 : 0;
+}
+
+/* With `images`, closes the host before it makes them. */
+static int prepare_founders(struct preparer *w, struct image *images, struct error *e) {
+    struct third_party_preparation all[RUN_NODES_MAX] = {0};
+    int failed = ask_target(w, all, e);
+    if (images) close_host(w);
+    for (uint8_t node = 0; node < w->config.nodes && !failed; node++) {
+        struct error why;
+        if (!all[node].given) continue;
+        failed =
+            images ? prepare_image(w, node, &all[node], images, &why) : prepare_in_place(w, node, &all[node], &why);
+        if (failed) error_set(e, "cannot prepare n%u: %s", node + 1u, why.text);
+    }
+    for (uint8_t node = 0; node < w->config.nodes; node++) arena_free(&all[node].memory);
+    return failed ? -1 : 0;
+}
+
+static struct preparer *preparer_new(const struct world_config *config, const struct target *target) {
+    struct preparer *w = xcalloc(1, sizeof *w);
+    w->target = target;
+    w->config = (struct world_config){.nodes = config->nodes - config->spares,
+                                      .seed = PREPARE_SEED,
+                                      .election_timeout_ns = config->election_timeout_ns,
+                                      .heartbeat_ns = config->heartbeat_ns,
+                                      .timeouts_given = config->timeouts_given,
+                                      .processors = config->processors,
+                                      .interrupts = config->interrupts};
+    return w;
+}
+
+/* Runs the commands before the cluster's host exists. With `images` they fill those, and otherwise the nodes' disks. */
+static int prepare_on_own_host(const struct cluster *c, host_maker *make_host, struct image *images, struct error *e) {
+    struct preparer *w = preparer_new(&c->config, c->target);
+    w->make_host = make_host;
+    w->config.folder = images ? NULL : c->config.folder;
+    int failed = open_host(w, e) || prepare_founders(w, images, e);
+    close_host(w);
+    free(w);
+    return failed ? -1 : 0;
+}
+
+static void add_command_output(void *preparer, uint8_t node, int log, struct bytes text, uint64_t time_ns,
+                               bool powerless) {
+    const struct host_user *user = &((struct preparer *)preparer)->lender;
+    user->add_output(user->ctx, node, log, text, time_ns, powerless);
+}
+
+/* Borrows the cluster's host. Afterwards nothing but the disks remains, as with a host of their own. */
+static int prepare_on_host(struct host *h, struct error *e) {
+    struct preparer *w = preparer_new(h->user.config, h->user.target);
+    w->host = h;
+    w->lender = h->user;
+    h->user.ctx = w;
+    h->user.on_exit = on_command_exit;
+    h->user.add_output = add_command_output;
+    int failed = prepare_founders(w, NULL, e);
+    for (uint8_t node = 0; node < w->config.nodes; node++) {
+        host_disk(h, node, (struct disk_request){DISK_REBOOT}, NULL);
+        host_disk(h, node, (struct disk_request){DISK_SYNC}, NULL);
+    }
+    h->user = w->lender;
+    free(w);
+    return failed ? -1 : h->files->flush(h, e);
+}
+
+int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error *e) {
+    struct image images[RUN_NODES_MAX] = {0};
+    enum host_preparation where = host_preparation(make_host);
+    if (!third_party_has(c->target->file, "prepare")) return cluster_open_host(c, make_host, e);
+    if (where == PREPARE_ON_HOST) return cluster_open_host(c, make_host, e) ? -1 : prepare_on_host(c->host, e);
+    if (target_missing(c->target)) return cluster_open_host(c, make_host, e); /* which reports that */
+    int failed = prepare_on_own_host(c, make_host, where == PREPARE_IMAGES ? images : NULL, e) ||
+                 cluster_open_host(c, make_host, e) || images_install(images, c->host, e);
+    images_close(images);
+    return failed ? -1 : 0;
+}
+
+static int take_next_step(struct cluster *c, uint8_t node, const struct third_party_preparation *p, struct error *e) {
+    struct node *n = &c->node[node];
+    n->preparing = true;
+    if (n->prepare_steps == 0 && c->host->files->write(c->host, node, p, e)) return -1;
+    if (n->prepare_steps < p->commands_count)
+        return start_command(c->host, node, &p->commands[n->prepare_steps++], p->env, e);
+    host_disk(c->host, node, (struct disk_request){DISK_SYNC}, NULL); /* a power loss does not undo `prepare` */
+    n->preparing = false;
+    n->prepare_steps = UINT32_MAX;
+    return 0;
+}
+
+int prepare_joining_node(struct cluster *c, const struct third_party_target *file, uint8_t node, struct error *e) {
+    struct node *n = &c->node[node];
+    struct third_party_preparation p;
+    if (!n->id.incarnation || n->prepare_steps == UINT32_MAX || !third_party_has(file, "prepare")) return 0;
+    int failed = third_party_joining_preparation(file, &c->host->layout, node, &p, e) || take_next_step(c, node, &p, e);
+    arena_free(&p.memory);
+    return failed ? -1 : 0;
+}
