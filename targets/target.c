@@ -209,7 +209,8 @@ static int describe_node_program(struct target *t, struct error *e) {
     }
     t->driver = DRIVER_NODE_PROGRAM;
     t->why_fixed = "Maelstrom's protocol names all nodes in `init`";
-    t->is_program = t->has_own_folder = t->third_party = t->routed = t->polls_wait = t->assertions = true;
+    t->is_program = t->maelstrom_workloads = t->routed = true;
+    t->third_party = t->has_own_folder = t->polls_wait = t->assertions = true;
     return 0;
 }
 
@@ -307,6 +308,20 @@ const char *target_missing(const struct target *t) {
     return t->file ? third_party_missing(t->file) : NULL;
 }
 
+int target_need_file(const struct target *t, struct error *e) {
+    if (t->is_program)
+        return error_set(e, "%s is a node program, not a target file; try it with `harrow run`", t->spec);
+    return t->file ? 0 : error_set(e, "%s is a bundled protocol, not a target file", t->spec);
+}
+
+int target_timeouts(const struct target *t, uint64_t election_timeout_ns, uint64_t heartbeat_ns, bool given,
+                    double seconds[2], struct error *e) {
+    if (!t->takes_settings && !(t->takes_timeouts && given)) election_timeout_ns = heartbeat_ns = 0;
+    seconds[0] = (double)election_timeout_ns / 1e9;
+    seconds[1] = (double)heartbeat_ns / 1e9;
+    return t->file ? third_party_timeouts(t->file, t->spec, election_timeout_ns, heartbeat_ns, seconds, e) : 0;
+}
+
 bool target_has_operation(const struct target *t, const char *name) {
     if (t->is_program) return program_has_operation(name);
     return t->file && third_party_has_operation(t->file, name);
@@ -324,7 +339,7 @@ bool target_supports(const struct target *t, const char *feature) {
     if (strcmp(feature, "membership") == 0) return t->changes_members;
     if (strcmp(feature, "forgets") == 0) return t->forgets;
     if (strcmp(feature, "session_reads") == 0) return t->promises.session_order;
-    if (strcmp(feature, "maelstrom") == 0) return t->is_program;
+    if (strcmp(feature, "maelstrom") == 0) return t->maelstrom_workloads;
     if (t->is_program)
         return program_has_operation(feature) || strcmp(feature, "failover") == 0 || strcmp(feature, "disorder") == 0;
     if (t->file) return third_party_supports(t->file, feature);

@@ -16,50 +16,62 @@ struct target {
     const char *title;   /* for messages: its name, or its variant if it has one */
     const char *program; /* what each machine must have installed to run a node; NULL or "" if that is not known */
     const char *folder;  /* that of its file, if it has_own_folder; otherwise NULL */
-    enum target_driver driver;
 
-    const struct protocol *protocol; /* its step function, invariants and planted bugs, or NULL */
+    /* How its nodes run. */
+    bool runs_in_process;  /* harrow can simulate its nodes without processes, which is cheap and always repeatable */
+    bool third_party;      /* harrow did not write its nodes, so it watches their logs and files */
+    bool routed;           /* harrow carries its messages: it sees and counts each one, and cannot corrupt any */
+    bool takes_settings;   /* the scenario's settings, such as election_timeout, reach its nodes */
+    bool takes_timeouts;   /* its file takes election_timeout and heartbeat, if the scenario sets one of them */
+    bool has_data_folder;  /* a node finds an empty folder `data` in its own */
+    bool has_own_folder;   /* its file is on disk, and may have programs beside it */
+    bool runs_as_nobody;   /* its programs refuse to run as root */
+    bool polls_wait;       /* as in struct kernel_options */
+    bool may_exit;         /* a node that exits by itself is no failure */
+    bool stays_down;       /* and is not restarted */
+    bool may_exit_joining; /* a new node may exit until the cluster has accepted it */
+    uint64_t compute_limit_ns; /* the processor time for which simulated time may stand still; 0: the default */
+
+    /* What harrow can see of them. */
+    bool transparent; /* nodes report each change of their role and index, and check their own assertions */
+    bool assertions;  /* its programs get the variables of the Antithesis SDKs */
+    bool has_digest;  /* its file can describe the state of a node */
+
+    /* What its clients can ask for, and how. */
+    bool known_store;         /* harrow knows its data model: any key works, and every known operation must succeed */
+    bool maelstrom_workloads; /* it serves one of Maelstrom's workloads, most of which need no leader or majority */
+    bool partial_order;       /* it orders only conflicting commands */
+    bool retries;             /* a client tries another node after try_timeout; otherwise it waits until the timeout */
+    bool has_client_program;  /* each client has a program, which must be started */
+    uint32_t read_modes;      /* mask of the values of the setting `reads` that it implements */
+
+    /* What its cluster can do, and promises. */
+    bool transfers;        /* its leader can hand over to another node */
+    bool changes_members;  /* nodes can join and leave its running cluster */
+    const char *why_fixed; /* why they cannot, unless changes_members */
+    bool restores;         /* its nodes can form a new cluster from the backup of one of them */
+    bool forgets;          /* a crash loses a node's state, so only a minority may be down or recovering */
+    bool several_leaders;  /* it has shards, each with its own leader */
+    bool checksums;        /* it detects corrupted messages by itself */
+    uint64_t failover_ns;  /* the time in which it promises to replace a leader; 0: no promise, or takes_settings */
+    struct third_party_promises promises, default_promises; /* with these settings, and without any */
+
+    enum target_driver driver; /* the members below are only for that driver */
+
+    /* For DRIVER_BUNDLED. */
+    const struct protocol *protocol; /* its step function, invariants and planted bugs */
     char variant[VARIANT_TEXT_MAX];  /* the protocol's name and settings, without `bin` */
     char bin[1024];                  /* the build of harrow whose `harrow node` runs the protocol; "": this one */
 
-    bool is_program;      /* each node is one process that speaks Maelstrom's protocol; harrow is their network */
-    char **argv, **env;   /* of that process: an absolute path and the setting `args`; the other settings */
-    bool counts_from_0;   /* the setting first_id=0: in messages, the last node is called n0 */
-    bool instant_clients; /* the setting client_latency=0: `latency` and `jitter` spare the messages of clients */
+    struct third_party_target *file; /* for DRIVER_TARGET_FILE */
 
-    bool runs_in_process;    /* harrow can simulate its nodes without processes, which is cheap and always repeatable */
-    bool third_party;        /* harrow did not write its nodes, so it watches their logs and files */
-    bool routed;             /* harrow carries its messages: it sees and counts each one, and cannot corrupt any */
-    bool partial_order;      /* it orders only conflicting commands */
-    bool takes_settings;     /* the scenario's settings, such as election_timeout, reach its nodes */
-    bool takes_timeouts;     /* its file takes election_timeout and heartbeat, if the scenario sets one of them */
-    bool transparent;        /* nodes report each change of their role and index, and check their own assertions */
-    bool known_store;        /* harrow knows its data model: any key works, and every known operation must succeed */
-    bool retries;            /* a client tries another node after try_timeout; otherwise it waits until the timeout */
-    bool transfers;          /* its leader can hand over to another node */
-    bool changes_members;    /* nodes can join and leave its running cluster */
-    bool restores;           /* its nodes can form a new cluster from the backup of one of them */
-    bool forgets;            /* a crash loses a node's state, so only a minority may be down or recovering */
-    bool several_leaders;    /* it has shards, each with its own leader */
-    bool checksums;          /* it detects corrupted messages by itself */
-    bool has_data_folder;    /* a node finds an empty folder `data` in its own */
-    bool has_own_folder;     /* its file is on disk, and may have programs beside it */
-    bool runs_as_nobody;     /* its programs refuse to run as root */
-    bool polls_wait;         /* as in struct kernel_options */
-    bool assertions;         /* its programs get the variables of the Antithesis SDKs */
-    bool has_digest;         /* its file can describe the state of a node */
-    bool may_exit;           /* a node that exits by itself is no failure */
-    bool stays_down;         /* and is not restarted */
-    bool may_exit_joining;   /* a new node may exit until the cluster has accepted it */
-    bool has_client_program; /* each client has a program, which must be started */
-    uint32_t read_modes;     /* mask of the values of the setting `reads` that it implements */
-    const char *why_fixed;   /* why its members cannot change, unless changes_members */
-    uint64_t failover_ns;    /* the time in which it promises to replace a leader; 0: no promise, or takes_settings */
-    uint64_t compute_limit_ns; /* the processor time for which simulated time may stand still; 0: the default */
-    struct third_party_promises promises, default_promises; /* with these settings, and without any */
+    /* For DRIVER_NODE_PROGRAM: each node is one process that speaks Maelstrom's protocol. */
+    bool is_program;
+    char **argv, **env;    /* of that process: an absolute path and the setting `args`; the other settings */
+    bool counts_from_0;    /* the setting first_id=0: in messages, the last node is called n0 */
+    bool instant_clients;  /* the setting client_latency=0: `latency` and `jitter` spare the messages of clients */
+    char leader_sends[64]; /* the type of message by which harrow knows the leader */
 
-    char leader_sends[64]; /* of a node program: the type of message by which harrow knows the leader */
-    struct third_party_target *file;
     struct target *next;
 };
 
@@ -83,6 +95,12 @@ size_t target_moments(const struct target *t, const char **names);
 size_t target_all_moments(const struct target *t, bool in_process, const char *names[MOMENTS_MAX]);
 
 const char *target_missing(const struct target *t); /* NULL if it is installed here, or else how to install it */
+/* Returns -1 unless a target file describes it. The error says what it is instead. */
+int target_need_file(const struct target *t, struct error *e);
+/* Stores the election timeout and the heartbeat that it runs with, or 0 for an unknown value of its own. `given` says
+ * whether the scenario has set them. */
+int target_timeouts(const struct target *t, uint64_t election_timeout_ns, uint64_t heartbeat_ns, bool given,
+                    double seconds[2], struct error *e);
 
 bool target_has_operation(const struct target *t, const char *name); /* of its file; see also known_store */
 bool target_names_leader(const struct target *t);                    /* false if its file cannot tell who leads */

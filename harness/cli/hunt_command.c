@@ -226,7 +226,7 @@ static int finish_hunt(const struct cli *c, const struct hunt *h) {
 
 /* Adds the parameter `workload`, which the default scenario needs for a node program. */
 static int choose_node_workload(const struct cli *c, struct source *source, struct run_options *o, struct error *e) {
-    if (c->arguments_count || !target_of(o->target)->is_program) return 0;
+    if (c->arguments_count || !target_of(o->target)->maelstrom_workloads) return 0;
     if (!sets_find(o->sets, o->sets_count, "workload")) {
         const char *found = prepare_process(o, e) ? NULL : hunt_find_workload(o, e);
         if (!found) return -1;
@@ -243,7 +243,8 @@ static int choose_node_workload(const struct cli *c, struct source *source, stru
 static void adapt_to_fuse(const struct cli *c, struct source *source, struct run_options *o) {
     const struct target *t = target_of(o->target);
     const char *faults = sets_find(o->sets, o->sets_count, "faults");
-    if (c->arguments_count || o->hosts.names || t->is_program || (t->runs_in_process && !cli_real_time(c))) return;
+    bool in_process = t->runs_in_process && !cli_real_time(c);
+    if (c->arguments_count || o->hosts.names || t->maelstrom_workloads || in_process) return;
     const char *why = sets_find(o->sets, o->sets_count, "power") || (faults && strstr(faults, "power"))
                           ? NULL
                           : filesystem_unavailable();

@@ -166,8 +166,7 @@ int command_moments(struct cli *c) {
     const struct target *t = target_get(name, &e);
     if (!t) return cli_usage(c, "%s", e.text);
     json_t *array = json_array();
-    if (t->protocol) protocol_moments(t->protocol, texts);
-    target_moments(t, texts);
+    target_all_moments(t, true, texts);
     for (size_t i = 0; i < MOMENTS_MAX; i++) {
         if (texts[i]) json_array_append_new(array, json_text(texts[i]));
         if (texts[i] && !c->json) puts(texts[i]);

@@ -169,20 +169,18 @@ static void set_seconds(struct measured *m, enum compared_setting which, double 
 /* The settings that the target ran with. A third-party system may ignore those of the scenario. */
 static void get_settings(const struct run_result *r, const struct target *t, struct measured *m) {
     const struct world_config *w = &r->world;
-    uint64_t given = t->protocol || (t->takes_timeouts && w->timeouts_given);
-    double timeouts[2] = {(double)(given * w->election_timeout_ns) / 1e9, (double)(given * w->heartbeat_ns) / 1e9};
+    double timeouts[2];
     struct error e;
-    if (t->file &&
-        third_party_timeouts(t->file, t->spec, given * w->election_timeout_ns, given * w->heartbeat_ns, timeouts, &e))
+    if (target_timeouts(t, w->election_timeout_ns, w->heartbeat_ns, w->timeouts_given, timeouts, &e))
         fprintf(stderr, "warning: %s\n", e.text);
     set_seconds(m, COMPARED_ELECTION_TIMEOUT, timeouts[0]);
     set_seconds(m, COMPARED_HEARTBEAT, timeouts[1]);
     set_seconds(m, COMPARED_CLIENT_TIMEOUT, (double)(t->retries ? w->try_timeout_ns : w->op_timeout_ns) / 1e9);
     snprintf(m->settings[COMPARED_NODES], MEASURE_NAME_BYTES, "%u", r->nodes);
-    if (t->protocol) /* a protocol that lacks the mode reads through its log */
+    if (t->read_modes) /* a protocol that lacks the mode reads through its log */
         snprintf(m->settings[COMPARED_READS], MEASURE_NAME_BYTES, "%s",
-                 read_mode_names[t->protocol->reads_known >> w->reads & 1 ? w->reads : READ_LOG]);
-    m->third_party = !t->protocol;
+                 read_mode_names[t->read_modes >> w->reads & 1 ? w->reads : READ_LOG]);
+    m->third_party = t->third_party;
 }
 
 void worker_measure(const char *rundb_path, const struct run_options *options, bool first_edition,

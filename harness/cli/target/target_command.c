@@ -264,10 +264,8 @@ static void add_sets(struct trial *t) {
 /* Returns -1 and sets e for a mistake on the command line. */
 static int try_target(struct trial *t, struct source *source, const char *spec, struct error *e) {
     t->target = target_get(spec, e);
-    if (t->target && t->target->is_program)
-        return error_set(e, "%s is a node program, not a target file; try it with `harrow run`", spec);
-    if (t->target && !t->target->file) return error_set(e, "%s is a bundled protocol, not a target file", spec);
-    const char *problem = t->target ? third_party_missing(t->target->file) : e->text;
+    if (t->target && target_need_file(t->target, e)) return -1;
+    const char *problem = t->target ? target_missing(t->target) : e->text;
     if (problem) {
         report(t, &loads, FAILED, problem);
         return 0;

@@ -133,10 +133,10 @@ void story_write(const struct run_options *o, const struct run_result *failure, 
     const struct check_result *check = run_deciding_check(failure);
     uint64_t failure_ns = graph_failure_ns(failure, h);
     const struct target *target = target_of(o->target);
-    bool whole = failure->events <= WHOLE_RUN_EVENTS_MAX || certain_ns < LOOK_BACK_NS || target->is_program;
+    bool whole = failure->events <= WHOLE_RUN_EVENTS_MAX || certain_ns < LOOK_BACK_NS || target->routed;
     struct story s = {.graph = graph_new(whole ? 0 : certain_ns - LOOK_BACK_NS, failure_ns), .history = h};
-    s.graph->opaque = target->is_program;
-    if (target->runs_in_process || target->is_program) record_steps(&s, *o);
+    s.graph->opaque = target->routed;
+    if (target->runs_in_process || target->routed) record_steps(&s, *o);
     s.failure = graph_failure_step(s.graph, check, h);
     struct causes causes =
         causes_find(s.graph, s.failure, check,

@@ -89,10 +89,10 @@ static void test_free(struct test *t) {
 /* Returns what the scenario needs and the test's target or world lacks, or NULL. The caller frees it. */
 static char *unmet_need(const struct test *t, const struct scenario *scenario) {
     const struct target *target = target_of(t->options.target);
-    if (scenario_needs_program(scenario) && !target->is_program) return xstrdup("a node program");
+    if (scenario_needs_program(scenario) && !target->maelstrom_workloads) return xstrdup("a node program");
     if (scenario->operation && !target_has_operation(target, scenario->operation))
         return xformat("a target file with the operation `%s`", scenario->operation);
-    if (scenario->needs & FAULT_CORRUPTION && target->is_program) return xstrdup("messages that can be corrupted");
+    if (scenario->needs & FAULT_CORRUPTION && target->routed) return xstrdup("messages that can be corrupted");
     if (scenario->needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
         return xstrdup(fault_capability(FAULT_SETTINGS));
     if (scenario->needs & FAULT_NEW_CLUSTER && !target->restores) return xstrdup(fault_capability(FAULT_NEW_CLUSTER));
