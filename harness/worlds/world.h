@@ -85,51 +85,60 @@ struct hosts_options { /* --hosts, --connect and --links as they were given, or 
 
 /* The settings of a world, mostly from the scenario. A zero selects the target's default. */
 struct world_config {
+    /* What runs. */
     const char *target; /* such as "raft" or "etcd:reads=serializable" */
     const char *mutant; /* "" for the correct code */
     uint32_t nodes;     /* all places, including the spare ones: 1..RUN_NODES_MAX */
     uint32_t spares;    /* the last places have no node at first; changes of the members use them */
-    uint32_t clients;   /* client slots, 1..4096 */
+    uint32_t needs;     /* mask of the faults that the scenario may start */
+    struct hosts_options hosts;
     uint64_t seed;
-    bool invariants; /* check invariants during the run */
-    bool skip_hash;  /* the caller does not need trace_hash, so the world may skip hashing */
     /* Derive random numbers from the node or link and the time, not from one stream. A small change of the scenario
      * then changes little of the run. */
     bool stable;
-    enum read_mode reads;
+
+    /* The clients. */
+    uint32_t clients;          /* client slots, 1..4096 */
     bool clients_pinned;       /* a client asks its own node only (slot % nodes) and does not follow redirects */
     bool clients_stay_on_side; /* a client asks only nodes on its own node's side of a partition (world.other_sides) */
     uint64_t op_timeout_ns;    /* the time after which an operation ends as `info` */
     uint64_t try_timeout_ns;   /* the time after which the client tries the next node */
     bool traceparent;          /* HTTP requests of operations carry the ids of their spans */
+
+    /* The configuration of the nodes. */
+    enum read_mode reads;
     uint64_t election_timeout_ns, heartbeat_ns;
-    bool timeouts_given;               /* the scenario sets one of these two */
-    uint32_t clock_drift_ppm_max;      /* the drift that lease reads tolerate */
-    uint32_t snapshot_entries;         /* nodes take a snapshot after this many applied entries */
-    uint32_t message_bytes;            /* the largest message between nodes; limits the batch of an append */
-    uint32_t log_entries;              /* capacity of a simulated node's log, a power of two; 0: the maximum */
+    bool timeouts_given;          /* the scenario sets one of these two */
+    uint32_t clock_drift_ppm_max; /* the drift that lease reads tolerate */
+    uint32_t snapshot_entries;    /* nodes take a snapshot after this many applied entries */
+    uint32_t message_bytes;       /* the largest message between nodes; limits the batch of an append */
+    bool message_bytes_given;     /* the scenario sets it; otherwise a node process allows larger messages */
+    uint32_t log_entries;         /* capacity of a simulated node's log, a power of two; 0: the maximum */
+    enum topology topology;
+
+    /* Their links, disks and processors. */
     uint64_t latency_ns, jitter_ns;    /* the one-way delay between any two endpoints, if there are no regions */
     struct regions regions;            /* if there are regions, their latencies replace latency_ns */
+    uint64_t bandwidth;                /* bytes per second on each link, in each direction; 0: no limit */
     uint64_t sync_min_ns, sync_max_ns; /* duration of a disk sync */
+    bool network_given, sync_given;    /* the scenario sets these delays; otherwise real time adds none */
     uint64_t writeback_ns;             /* changes of files become durable by themselves at this age; 0: never */
     bool folder_sync;                  /* a new name needs a sync of its folder */
     uint64_t costs_ps[COSTS];          /* in picoseconds; if all are 0, a step takes no time */
-    uint64_t bandwidth;                /* bytes per second on each link, in each direction; 0: no limit */
     uint32_t processors;               /* how many a third-party node sees in simulated time */
-    enum topology topology;
-    /* Whether the scenario sets the latency, the sync time and the message size. Their defaults suit only the
-     * simulator: real links and disks have their own delays, and a node process allows larger messages. */
-    bool network_given, sync_given;
-    bool message_bytes_given;
-    /* Capture all links in pcap files; only in real time: record the inputs of each bundled node. */
-    bool pcap, record;
-    uint32_t pcap_snap_bytes;
-    struct hosts_options hosts;
-    struct stops *stops;      /* may be NULL */
-    const char *pcap_folder;  /* in simulated time */
-    uint32_t needs;           /* mask of the faults that the scenario may start */
+
+    /* What the world keeps of the run. */
     const char *folder;       /* the folder for the run's files, or NULL; the caller owns the string */
     const char *disks_folder; /* the simulated disks are copied here at the end; NULL or owned by the caller */
+    bool pcap;                /* capture all links in pcap files */
+    uint32_t pcap_snap_bytes;
+    const char *pcap_folder; /* in simulated time */
+    bool record;             /* only in real time: record the inputs of each bundled node */
+    bool skip_hash;          /* the caller does not need trace_hash, so the world may skip hashing */
+
+    /* Who watches the run. */
+    bool invariants;     /* check invariants during the run */
+    struct stops *stops; /* may be NULL */
     /* The first values of world.trace and trace_ctx for a cluster, whose nodes start before the world is returned. */
     void (*trace)(void *ctx, const char *line);
     void *trace_ctx;
@@ -343,34 +352,51 @@ struct world_ops {
     /* Only in simulated time: draws all further random numbers from this seed. */
     void (*reseed)(struct world *w, uint64_t seed);
 };
+
 struct world {
+    /* Fixed when the world is made or reset. */
     const struct world_ops *ops;
     const struct membership_ops *membership; /* NULL if the target's membership is fixed */
+    uint32_t capabilities;                   /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
+    const char *no_fuse;                     /* why this machine lacks FAULT_FUSE, with the cure; or NULL */
+    bool real_time;
+    bool partial_order;   /* the target orders only conflicting commands: no ranges, revisions or leases */
+    bool several_leaders; /* `leader` returns only one of them; their status has the role of a leader */
+    uint32_t not_serving; /* mask of the nodes that clients never ask */
+
+    /* Written by the caller. */
     struct world_caller caller;
-    uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
-    uint32_t non_voters;         /* set by the caller: mask of the places that are no voters now, vacant or not */
-    uint32_t non_members;        /* those of them that are no learners either; clients and checks leave them out */
-    uint32_t restores;           /* how often a new cluster was formed from a backup */
-    uint32_t capabilities;       /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
-    const char *no_fuse;         /* why this machine lacks FAULT_FUSE, with the cure; or NULL */
-    bool partial_order;          /* the target orders only conflicting commands: no ranges, revisions or leases */
-    bool several_leaders;        /* `leader` returns only one of them; their status has the role of a leader */
-    uint32_t not_serving;        /* mask of the nodes that clients never ask */
-    bool stopping;               /* set by the caller: run_until returns after the current callback and clears it */
-    uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
-    struct message_counts messages;
-    /* Set by the caller of a simulated world to get a line of text for every event, or NULL. Set it before the nodes
-     * boot, or the trace omits some of their effects. */
+    bool stopping;        /* run_until returns after the current callback and clears it; a world that halts sets it */
+    uint32_t non_voters;  /* mask of the places that are no voters now, vacant or not */
+    uint32_t non_members; /* those of them that are no learners either; clients and checks leave them out */
+    uint32_t dead;        /* mask of the nodes that never restart */
+    uint32_t restores;    /* how often a new cluster was formed from a backup */
+    /* If clients stay on one side: for each node, the nodes that a partition separates from it. */
+    uint32_t other_sides[RUN_NODES_MAX];
+    /* In a simulated world, gets a line of text for every event; or NULL. Set it before the nodes boot, or the trace
+     * omits some of their effects. */
     void (*trace)(void *ctx, const char *line);
     void (*note)(void *ctx, const struct trace_note *n); /* like `trace`, but as data; needs `trace`; optional */
     void *trace_ctx;
-    struct late_packet_listener on_late_packet; /* set by the caller */
-    uint32_t dead;                              /* set by the caller: mask of the nodes that never restart */
-    /* Set by the caller if clients stay on one side: for each node, the nodes that a partition separates from it. */
-    uint32_t other_sides[RUN_NODES_MAX];
+    struct late_packet_listener on_late_packet;
+    bool discards_disks; /* set before `free`: the disks of nodes on other hosts need not come back */
+
+    /* Written by the world: what the nodes have done. */
+    uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
+    uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
+    struct message_counts messages;
+    struct node_failure *failures; /* in the order of time; the world owns them */
+    size_t failures_count, failures_capacity;
+    bool has_assertions;         /* a node has reported the result of an assertion */
+    struct node_mistake {        /* how a node program broke Maelstrom's protocol; the world owns the texts */
+        char *text, *last_lines; /* each may be NULL */
+        bool certain;            /* false if the program has only exceeded a limit of harrow */
+    } mistake;
+
+    /* Written by the world: what limits the evidence of the run. */
+    bool halted; /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or `mistake` says why */
     /* In real time, harrow itself can fall behind. The world counts the windows of 0.1 s in which that happened, and
      * keeps the longest delay. Times measured in those windows say nothing about the system. */
-    bool real_time;
     uint64_t late_windows, late_worst_ns;
     uint64_t starved_windows; /* windows in which a node waited for a processor; treated like late ones */
     /* A problem of the machine that runs harrow, such as a full disk, or NULL. Failures that it can explain become
@@ -378,17 +404,8 @@ struct world {
     const char *machine_fault;
     const char *host_problem; /* names a host that was lost, late or broken, or is NULL; the run is then unknown */
     json_t *hosts, *links;    /* on several machines, after add_final_samples: as in the result; the world owns them */
-    struct node_failure *failures; /* in the order of time; the world owns them */
-    size_t failures_count, failures_capacity;
-    bool discards_disks;    /* set before `free`: the disks of nodes on other hosts need not come back */
-    bool has_assertions;    /* a node has reported the result of an assertion */
-    const char *notice;     /* a warning for the user, or NULL */
-    const char *weak_fault; /* a warning that a fault works only in part on this machine, or NULL */
-    bool halted;            /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or `mistake` says why */
-    struct node_mistake {   /* how a node program broke Maelstrom's protocol; the world owns the texts */
-        char *text, *last_lines; /* each may be NULL */
-        bool certain;            /* false if the program has only exceeded a limit of harrow */
-    } mistake;
+    const char *notice;       /* a warning for the user, or NULL */
+    const char *weak_fault;   /* a warning that a fault works only in part on this machine, or NULL */
 };
 
 static inline uint64_t world_now_ns(const struct world *w) {

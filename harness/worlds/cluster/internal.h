@@ -55,9 +55,9 @@ struct driver { /* how the cluster talks to the nodes of a target */
     int (*link)(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
     /* Calls cluster_open_host, and fills the nodes' disks before or after that. May be NULL. */
     int (*open_host)(struct cluster *c, host_maker *make_host, struct error *e);
-    int (*check_programs)(struct cluster *c, uint8_t node,
-                          struct error *e); /* that its next start needs; may be NULL */
-    bool restores_by_command;               /* a node's first process after a restore turns the backup into its data */
+    /* Checks that the node has the programs for its next start. May be NULL. */
+    int (*check_programs)(struct cluster *c, uint8_t node, struct error *e);
+    bool restores_by_command; /* a node's first process after a restore turns the backup into its data */
     /* For clients.c: starts a call, which ends with cluster_clients_on_done unless it is abandoned. A driver that ends
      * each call in time by itself needs neither `abandon` nor cluster_clients_on_timer. */
     void (*call)(struct cluster *c, uint32_t client, uint64_t token, const struct third_party_call *call);

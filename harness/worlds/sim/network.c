@@ -7,7 +7,7 @@
 
 enum { NO_FRAME = UINT32_MAX };
 
-static struct link *link_of(struct sim *s, uint32_t from, uint32_t to) {
+static struct sim_link *link_of(struct sim *s, uint32_t from, uint32_t to) {
     return s->links + (from * s->endpoints + to);
 }
 
@@ -29,7 +29,7 @@ void network_refresh(struct sim *s, const uint32_t *links) {
     for (uint8_t from = 0; from < s->endpoints; from++) {
         for (uint32_t rest = links ? links[from] : (1u << s->endpoints) - 1; rest; rest &= rest - 1) {
             uint8_t to = (uint8_t)__builtin_ctz(rest);
-            struct link *l = link_of(s, from, to);
+            struct sim_link *l = link_of(s, from, to);
             l->condition =
                 (struct link_condition){.jitter_ns = s->config.jitter_ns, .rate_bytes_per_s = s->config.bandwidth};
             l->faults = faults_on_link(&s->faults, from, to, &l->condition) + (s->config.bandwidth > 0);
@@ -45,7 +45,7 @@ void network_reset(struct sim *s) {
     for (uint32_t from = 0; from < s->endpoints; from++) {
         for (uint32_t to = 0; to < s->endpoints; to++) {
             uint64_t base_ns = regions_latency_ns(&s->config.regions, s->nodes, from, to, s->config.latency_ns);
-            *link_of(s, from, to) = (struct link){.base_ns = base_ns};
+            *link_of(s, from, to) = (struct sim_link){.base_ns = base_ns};
         }
     }
     network_refresh(s, NULL);
@@ -98,7 +98,7 @@ static uint32_t frame_copy(struct sim *s, uint32_t id) {
     return copy;
 }
 
-static void schedule_arrival(struct sim *s, struct link *l, uint32_t id, uint64_t delay_ns, bool in_order) {
+static void schedule_arrival(struct sim *s, struct sim_link *l, uint32_t id, uint64_t delay_ns, bool in_order) {
     uint64_t at = s->now_ns + delay_ns;
     if (in_order) {
         if (at < l->last_arrival_ns) at = l->last_arrival_ns;
@@ -108,7 +108,7 @@ static void schedule_arrival(struct sim *s, struct link *l, uint32_t id, uint64_
 }
 
 /* Returns true if a connection reset loses the frame: it was in flight, or was sent before the next handshake ended. */
-static bool lost_by_reset(const struct link *l, uint64_t sent_ns) {
+static bool lost_by_reset(const struct sim_link *l, uint64_t sent_ns) {
     const struct link_condition *c = &l->condition;
     return l->faults && c->reset_ns && sent_ns < c->reset_ns + 2 * (l->base_ns + c->delay_ns);
 }
@@ -122,14 +122,14 @@ static void count_loss(struct sim *s, uint8_t from, uint8_t to) {
 }
 
 bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind) {
-    const struct link *l = link_of(s, from, to);
+    const struct sim_link *l = link_of(s, from, to);
     if (!l->faults || !l->condition.cut || l->condition.hold || s->faults.aims || s->world.trace) return false;
     link_random(s, from, to, kind); /* advances the stream like transmit_frame, so later draws are the same */
     count_loss(s, from, to);
     return true;
 }
 
-static struct frame_fate decide_frame_fate(struct sim *s, const struct link *l, const struct frame *f) {
+static struct frame_fate decide_frame_fate(struct sim *s, const struct sim_link *l, const struct frame *f) {
     struct prng *p = link_random(s, f->from, f->to, f->kind);
     if (lost_by_reset(l, s->now_ns)) return (struct frame_fate){.copies = 0};
     if (!l->faults || !s->faults.aims) return frame_decide(&l->condition, l->base_ns, p);
@@ -141,7 +141,7 @@ static struct frame_fate decide_frame_fate(struct sim *s, const struct link *l, 
 }
 
 /* Whether the link's queue is full. Without a bandwidth, only a fault makes a queue, and that one has no limit. */
-static bool overflows(struct sim *s, const struct link *l) {
+static bool overflows(struct sim *s, const struct sim_link *l) {
     if (!s->config.bandwidth || l->free_at_ns <= s->now_ns + QUEUE_BYTES_MAX * NS_PER_S / l->condition.rate_bytes_per_s)
         return false;
     s->world.notice = "the queue of an overloaded link was full, so messages were lost";
@@ -150,7 +150,7 @@ static bool overflows(struct sim *s, const struct link *l) {
 
 NEVER_INLINE static void transmit_frame(struct sim *s, uint32_t id, bool was_held) {
     struct frame *f = &s->frames[id];
-    struct link *l = f->link;
+    struct sim_link *l = f->link;
     struct frame_fate fate = decide_frame_fate(s, l, f);
     uint64_t queueing = 0;
     if (overflows(s, l)) fate = (struct frame_fate){.copies = 0};
@@ -184,7 +184,7 @@ NEVER_INLINE static void hold_or_transmit(struct sim *s, uint32_t id) {
 
 ALWAYS_INLINE void network_send(struct sim *s, uint32_t id) {
     struct frame *f = s->frames + id;
-    struct link *l = f->link = link_of(s, f->from, f->to);
+    struct sim_link *l = f->link = link_of(s, f->from, f->to);
     f->sent_ns = s->now_ns;
     f->serial = ++s->frames_sent;
     if (l->faults || s->world.trace) {

@@ -51,7 +51,7 @@ struct frame {        /* a message in flight between nodes, or between a node an
     uint64_t checksum; /* the hash of the bytes as sent; only set when corrupted */
     uint32_t size, capacity;
     uint8_t *data;
-    struct link *link; /* set by network_send */
+    struct sim_link *link; /* set by network_send */
 };
 
 struct sync_request {
@@ -108,7 +108,7 @@ struct sim_node {
     struct processor processor;
 };
 
-struct link {
+struct sim_link {
     uint64_t base_ns, last_arrival_ns;
     uint32_t faults;                 /* the number of active faults on this link; a bandwidth counts as one */
     struct link_condition condition; /* the combined effect of those faults, plus the link's own jitter */
@@ -145,7 +145,7 @@ struct sim {
     struct heap heap;
     struct prng network_prng, clients_prng, boot_prng;
     struct sim_node node[NODES_MAX];
-    struct link links[ENDPOINTS_MAX * ENDPOINTS_MAX];
+    struct sim_link links[ENDPOINTS_MAX * ENDPOINTS_MAX];
     struct frame *frames;
     uint32_t frames_used, frames_count, frames_capacity, free_frame;
     uint64_t frames_sent;

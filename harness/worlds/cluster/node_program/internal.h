@@ -1,12 +1,12 @@
 /* The driver for node programs, which exchange the JSON lines of Maelstrom's protocol on standard input and output.
  * harrow is their network, and plays their clients and services.
- *   nodes.c     the driver: starts the programs, sends them `init`, and reads and writes their lines
- *   router.c    delivers messages, and applies the faults of the links
- *   clients.c   turns operations into requests, and replies into completions
- *   requests.c  the requests and replies of each workload, error codes, and topologies
- *   services.c  lin-kv, seq-kv, lww-kv and lin-tso
- *   mistakes.c  describes what a program did wrong
- *   trace.c     shows messages in the trace, among the logs and in explanations */
+ *   nodes.c          the driver: starts the programs, sends them `init`, and reads and writes their lines
+ *   router.c         delivers messages, and applies the faults of the links
+ *   clients.c        turns operations into requests, and replies into completions
+ *   rpc.c            the requests and replies of each workload, error codes, and topologies
+ *   services.c       lin-kv, seq-kv, lww-kv and lin-tso
+ *   node_mistakes.c  describes what a program did wrong
+ *   trace.c          shows messages in the trace, among the logs and in explanations */
 #pragma once
 
 #include "harness/worlds/cluster/internal.h"
@@ -27,7 +27,7 @@ struct message {
     uint64_t hash;          /* of its text */
 };
 
-struct node_watch { /* what mistakes.c knows of a process */
+struct node_watch { /* what node_mistakes.c knows of a process */
     uint64_t written,
         consumed; /* the bytes that harrow has put into its input, and that it had read at the last look */
     bool has_printed, has_worked, was_asked;         /* any message; one that is not part of the setup; by a client */
@@ -132,7 +132,7 @@ void rpc_clients_send(struct cluster *c, uint32_t client, uint64_t token, const 
 void rpc_clients_on_timer(struct node_programs *np, uint32_t client);
 void rpc_clients_receive(struct node_programs *np, const struct message *message);
 
-/* requests.c. No function here keeps state or sends anything. */
+/* rpc.c. No function here keeps state or sends anything. */
 /* Returns -1 if the protocol has no request for the operation; `refusal` is then its outcome. */
 int rpc_call_make(struct rpc_call *call, const struct history *h, const struct world_op *op, enum read_kind reads,
                   struct rpc_outcome *refusal);
@@ -149,7 +149,7 @@ void services_free(struct services *s); /* accepts NULL */
 /* Executes a node's request to the named service, and returns the body of the reply. */
 json_t *services_answer(struct services *s, const char *name, uint8_t node, const json_t *body, uint64_t now_ns);
 
-/* mistakes.c */
+/* node_mistakes.c */
 enum mistake {
     MISTAKE_NOT_JSON,    /* a debug print, or broken JSON */
     MISTAKE_NO_MESSAGE,  /* JSON without the strings `src` and `dest` and the object `body` */

@@ -11,7 +11,7 @@
 
 #define PIPE_BYTES (64 << 10)
 #define UNSENT_BYTES_MAX (64u << 20) /* for a program that is paused or does not read */
-#define START_NS_MAX (60 * NS_PER_S) /* mistakes.c gives up earlier, and says why */
+#define START_NS_MAX (60 * NS_PER_S) /* node_mistakes.c gives up earlier, and says why */
 
 enum { READ_END, WRITE_END };
 

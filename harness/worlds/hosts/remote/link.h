@@ -1,8 +1,8 @@
 /* The connections between the hosts of a run.
  *
- * link.c connects the controller and one agent, the same at both ends. A thread of its own does the input and output
- * and exchanges pings, so a busy event loop never looks like a lost host. Its functions may be called from any thread.
- * Only link_wait and link_free block. */
+ * agent_link.c connects the controller and one agent, the same at both ends. A thread of its own does the input and
+ * output and exchanges pings, so a busy event loop never looks like a lost host. Its functions may be called from any
+ * thread. Only link_wait and link_free block. */
 #pragma once
 
 #include <jansson.h>

@@ -7,7 +7,7 @@
 static void refresh_link_conditions(struct simulated *s) {
     for (uint8_t from = 0; from < s->endpoints; from++) {
         for (uint8_t to = 0; to < s->endpoints; to++) {
-            struct link *l = &s->links[from][to];
+            struct simulated_link *l = &s->links[from][to];
             l->condition =
                 (struct link_condition){.jitter_ns = s->config->jitter_ns, .rate_bytes_per_s = s->config->bandwidth};
             l->faults = faults_on_link(s->faults, from, to, &l->condition);
@@ -33,7 +33,7 @@ int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, st
  * reordering, so a fault changes only when its data arrives. Datagrams suffer them all. */
 static uint32_t cross_link(struct simulated *s, uint8_t from, uint8_t to, size_t size, bool is_tcp,
                            uint64_t delay_ns[2]) {
-    struct link *l = &s->links[from][to];
+    struct simulated_link *l = &s->links[from][to];
     uint64_t now = kernel_now(s->kernel), queueing = 0;
     struct frame_fate fate = frame_decide(&l->condition, l->base_ns, &s->network_prng);
     if (is_tcp && fate.copies) { /* no program sees the copy or the wrong order, so they are no evidence */

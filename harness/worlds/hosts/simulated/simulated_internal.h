@@ -17,7 +17,7 @@
 #define TAG_SLOW_TOGGLE (2 * HOST_TAG_END)  /* the node's index is added to it */
 #define TAG_EXPIRE_READS (3 * HOST_TAG_END) /* likewise */
 
-struct link {
+struct simulated_link {
     struct link_condition condition; /* the sum of the active faults and the link's own jitter */
     uint64_t base_ns, free_at_ns;
     uint32_t faults; /* the number of active faults on this link */
@@ -46,7 +46,7 @@ struct simulated {
     bool begun; /* all nodes have been ready */
     bool tried_debug_registers, lacks_debug_registers;
     struct prng network_prng, sync_prng;
-    struct link links[ENDPOINTS_MAX][ENDPOINTS_MAX];
+    struct simulated_link links[ENDPOINTS_MAX][ENDPOINTS_MAX];
     bool corrupts; /* links_on_data must corrupt the packet that links_on_packet has just passed */
     struct simulated_node node[RUN_NODES_MAX];
     struct world_counters counters;

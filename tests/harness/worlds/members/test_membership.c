@@ -84,7 +84,8 @@ static void start(uint32_t nodes) {
         .now_ns = fake_now, .wake_at = fake_wake_at, .leader = fake_leader, .node_status = fake_status};
     static const struct membership_ops membership = {fake_view, fake_enlist, fake_retire, fake_ask};
     h = history_new();
-    f = (struct fake){{&ops, &membership, {.history = h}}, .committed.voters = mask_of_first(nodes), .applies = true};
+    f = (struct fake){
+        {&ops, &membership, .caller.history = h}, .committed.voters = mask_of_first(nodes), .applies = true};
     f.world.vacant = mask_of_first(PLACES) ^ mask_of_first(nodes);
     m = membership_new(&f.world, PLACES, PLACES - nodes, 0);
 }
