@@ -1,6 +1,6 @@
 /* Private to the store. Each part contributes to the hash: the map from keys to entries (table.c), client sessions
- * (sessions.c), leases (leases.c) and changes for watches (change_log.c). Commands are in kv.c and primitives.c, their
- * encoding in codec.c, and snapshots in snapshot.c.
+ * (session_table.c), leases (lease_table.c) and changes for watches (change_log.c). Commands are in kv.c and
+ * primitives.c, their encoding in codec.c, and snapshots in snapshot_format.c.
  *
  * Freed entries, sessions and undo records keep their buffers, so a store that the simulator clears and refills soon
  * stops allocating. */

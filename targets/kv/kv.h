@@ -142,7 +142,7 @@ struct kv_rules {                     /* the store's planted bugs; all false in 
     bool forget_sessions_in_snapshot; /* K1 */
     bool timeout_fails;               /* K8, a bug of the client */
     bool refuse_cas_unordered;        /* P9 */
-    /* mutants.c describes these. */
+    /* planted_bugs.c describes these. */
     bool keep_half, half_after_restart, revision_falls, range_lags, compare_lags;
     bool expire_locally, expire_renewed, expire_at_failover, leave_a_key, attach_to_nothing, renew_nothing,
         forget_leases_in_snapshot;

@@ -1,9 +1,9 @@
 /* kv: implements `harrow kv`, the command-line client for a running cluster of the bundled store.
  *
- *   client.c          sends one command at a time, finds the leader, and follows the members of the cluster
+ *   cluster_client.c  sends one command at a time, finds the leader, and follows the members of the cluster
  *   load_generator.c  generates load from many clients
  *   verbs.c           runs single operations, and dispatches the other verbs (subcommands) to their own files
- *   answers.c         prints values and errors */
+ *   print_results.c   prints values and errors */
 #pragma once
 
 #include <netinet/in.h>
