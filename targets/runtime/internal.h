@@ -104,7 +104,7 @@ void state_set_here(lua_State *L, uint32_t node);         /* before a call that 
 /* Calls a function of the file with the cluster and a node, and leaves `results` values on the stack. */
 void state_call(lua_State *L, const char *function, uint32_t node, int results);
 
-/* wait.c. Modules call this before any I/O. Raises an error if the file may do none now. */
+/* module_io.c. Modules call this before any I/O. Raises an error if the file may do none now. */
 struct state *state_for_io(lua_State *L);
 /* Converts the timeout in seconds at stack index `at` to a deadline. The call's deadline is the default and limit. */
 uint64_t state_deadline(lua_State *L, int at);
@@ -131,8 +131,8 @@ size_t first_line_size(const struct buffer *b, size_t searched);
 void drop_first(struct buffer *b, size_t size);
 void push_first(lua_State *L, const struct buffer *b, size_t size); /* pushes the first bytes as a string */
 
-/* load.c. The readers of what a function of the file has returned, and of an argument of a module's function. Both
- * reuse the state's scratch memory. */
+/* target_file.c. The readers of what a function of the file has returned, and of an argument of a module's function.
+ * Both reuse the state's scratch memory. */
 struct schema_reader result_reader(lua_State *L, const char *function);
 struct schema_reader argument_reader(lua_State *L, const char *what);
 extern const struct schema_field word_item, text_item; /* for a list of char *, and a map of struct third_party_text */

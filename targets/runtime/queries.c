@@ -1,6 +1,5 @@
 /* Calls the functions of a target file that report on the cluster or set it up, and reads their results: status,
- * leader, leaders, list_members, digest, setup and started. The pollers (poll.c) decide when, and repeat a step that
- * fails. */
+ * leader, leaders, list_members, digest, setup and started. pollers.c decides when, and repeats a step that fails. */
 #include "targets/runtime/internal.h"
 
 #include <stdio.h>
