@@ -11,7 +11,6 @@
 
 #include "base/embedded.h"
 #include "base/file.h"
-#include "base/lua_source.h"
 
 #define HEADING "\n-- A copy of the required file "
 #define FILE_NAME_BYTES 200

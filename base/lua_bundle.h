@@ -1,5 +1,6 @@
-/* `require` for target files and scenarios. When harrow reads such a file, it appends the files that it requires to its
- * text, as comments. `require` looks only there, so whatever stores or copies the text has all that it needs. */
+/* The text of a target file or a scenario, and `require` for it. When harrow reads such a file, it appends the files
+ * that it requires to its text, as comments. `require` looks only there, so whatever stores or copies the text has all
+ * that it needs. */
 #pragma once
 
 #include <lua.h>
@@ -7,6 +8,10 @@
 #include "base/base.h"
 
 #define LUA_BUNDLE_MARGIN "--|" /* begins each line of an appended file */
+
+/* Skips a byte order mark and, as the program `lua` does, a first line that starts with #. Its newline stays, so line
+ * numbers do not change. Returns -1 and sets e ("is in UTF-16; ...") if the text is not UTF-8. */
+int lua_source(struct bytes *text, struct error *e);
 
 /* Appends to `text`, the content of the file at `path`, each file that it requires and does not contain yet. A file
  * that does not exist is left for lua_bundle_require to report, since its name may stand in a comment. */

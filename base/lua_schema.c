@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/lua_list.h"
-
 #define ROWS_MAX 64
 #define PATH_BYTES 128 /* of a name such as "programs[2].argv" in a message; a longer one is cut */
 #define STACK_SLOTS 12 /* that one level of nesting uses at most */
@@ -222,6 +220,23 @@ static void read_items(const struct schema_reader *r, const struct schema_field 
     }
     memcpy(out + row->offset, &items, sizeof items);
     if (row->count_offset) memcpy(out + row->count_offset, &count, sizeof count);
+}
+
+size_t lua_list_size(lua_State *L, int at) {
+    lua_Integer size = (lua_Integer)lua_rawlen(L, at);
+    for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1))
+        if (lua_isinteger(L, -2) && lua_tointeger(L, -2) > size) size = lua_tointeger(L, -2);
+    return (size_t)size;
+}
+
+bool lua_list_is_whole(lua_State *L, int at, size_t size, const char *other) {
+    for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) {
+        bool within = lua_isinteger(L, -2) && lua_tointeger(L, -2) >= 1 && lua_tointeger(L, -2) <= (lua_Integer)size;
+        if (within || (other && lua_type(L, -2) == LUA_TSTRING && strcmp(lua_tostring(L, -2), other) == 0)) continue;
+        lua_pop(L, 1);
+        return false;
+    }
+    return true;
 }
 
 static void read_list(const struct schema_reader *r, const struct schema_field *row, void *out) {

@@ -65,3 +65,9 @@ struct schema_reader {
 uint64_t schema_read(const struct schema_reader *r, const struct schema_field *fields, void *out);
 void schema_read_value(const struct schema_reader *r, const struct schema_field *row, void *out);
 _Noreturn void schema_fail(const struct schema_reader *r, const char *field, const char *format, ...) PRINTF_LIKE(3, 4);
+
+/* Returns the index of the last element that is not nil. (The `#` of { nil, 5 } depends on the version of Lua.) `at` is
+ * an absolute stack index. */
+size_t lua_list_size(lua_State *L, int at);
+/* Returns whether the only keys of the table are 1 to `size` and `other` (may be NULL). If not, pushes an extra key. */
+bool lua_list_is_whole(lua_State *L, int at, size_t size, const char *other);

@@ -11,7 +11,6 @@
 #include "base/file.h"
 #include "base/lua_bundle.h"
 #include "targets/node/catalogue.h"
-#include "targets/runtime/logs.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 #define PROGRAM_COMPUTE_LIMIT_NS (5 * NS_PER_S) /* short, so that an endless loop soon ends the run */

@@ -4,7 +4,7 @@
 
 #include "targets/node/variant.h"
 #include "targets/protocols/moments.h"
-#include "targets/runtime/third_party.h"
+#include "targets/runtime/target_file.h"
 
 enum target_driver { DRIVER_BUNDLED, DRIVER_TARGET_FILE, DRIVER_NODE_PROGRAM }; /* see harness/worlds/cluster */
 

@@ -24,7 +24,7 @@
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
 #include "nemesis/switch/switch.h"
-#include "targets/runtime/third_party.h"
+#include "targets/runtime/target_file.h"
 
 #define LOW_DISK_SPACE_BYTES (UINT64_C(100) << 20)
 #define PROBE_PORT 7400

@@ -6,7 +6,7 @@
 #include "base/embedded.h"
 #include "checkers/transactions/transactions.h"
 #include "targets/node/catalogue.h"
-#include "targets/runtime/logs.h"
+#include "targets/runtime/target_file.h"
 #include "targets/target.h"
 
 static void list_scenario(struct cli *c, const struct embedded_file *file, json_t *array) {

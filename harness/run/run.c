@@ -11,7 +11,7 @@
 #include "harness/worlds/cluster/cluster.h"
 #include "harness/worlds/hosts/remote/remote.h"
 #include "targets/node/catalogue.h"
-#include "targets/runtime/logs.h"
+#include "targets/runtime/target_file.h"
 
 #define STATUS_BAD_SCENARIO 254
 #define STATUS_INTERNAL_ERROR 255

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/lua_bundle.h"
-#include "base/lua_source.h"
 #include "harness/script/loader/loader.h"
 #include "harness/script/runtime/runtime.h"
 

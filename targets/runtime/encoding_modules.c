@@ -6,7 +6,6 @@
 #include <math.h>
 
 #include "base/json.h"
-#include "base/lua_list.h"
 
 #define JSON_OWNER_TYPE "json value"
 #define ARRAY_TYPE "json array" /* the metatable of decoded arrays, so that an empty one encodes as [] */

@@ -3,8 +3,7 @@
 #pragma once
 
 #include "base/lua_schema.h"
-#include "targets/runtime/logs.h"
-#include "targets/runtime/third_party.h"
+#include "targets/runtime/target_file.h"
 
 #include <lauxlib.h>
 #include <lua.h>

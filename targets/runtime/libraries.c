@@ -9,7 +9,7 @@
 
 #include "base/embedded.h"
 #include "base/lua_bundle.h"
-#include "targets/order.h"
+#include "base/lua_order.h"
 
 static int raise_undeclared_global(lua_State *L) {
     static const char *const absent[] = {"io", "package", "debug", "load", "loadfile", "dofile", "xpcall"};

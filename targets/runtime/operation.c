@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/lua_list.h"
-
 #define LIST_SIZE_MAX 1000000
 #define DEPTH_MAX 16
 #define CLOSE_TIMEOUT_NS (100 * NS_PER_MS) /* the time limit for the target file's close() */

@@ -4,8 +4,6 @@
 
 #include <stdio.h>
 
-#include "base/lua_list.h"
-
 #define DIGEST_TIMEOUT_NS (5 * NS_PER_S)
 #define STEP_TIMEOUT_NS (60 * NS_PER_S)
 

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "base/lua_bundle.h"
-#include "base/lua_source.h"
 #include "base/program.h"
 
 #define WARNINGS_MAX 64 /* a status() that passes on a whole answer could cause any number of them */

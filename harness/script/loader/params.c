@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/json.h"
-#include "targets/runtime/third_party.h"
+#include "targets/runtime/target_file.h"
 
 static const char *take_set_option(struct script *s, const char *name) {
     const char *value = NULL;

@@ -5,8 +5,8 @@
  * stack, and `at` is a stack index. */
 #pragma once
 
+#include "base/lua_order.h"
 #include "harness/script/internal.h"
-#include "targets/order.h"
 
 #define SCRIPT_STRING_BYTES_MAX ((size_t)256 << 10) /* longer strings make single operations slow */
 #define SCRIPT_SOURCE_BYTES_MAX ((size_t)1 << 20)

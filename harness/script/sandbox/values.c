@@ -2,7 +2,7 @@
  * times, and sets of nodes. */
 #include "harness/script/sandbox/sandbox.h"
 
-#include "base/lua_list.h"
+#include "base/lua_schema.h"
 
 #include <math.h>
 

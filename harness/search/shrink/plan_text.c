@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/lua_source.h"
+#include "base/lua_bundle.h"
 
 #define ORIGINAL_BEGIN "local scenario = (function()\n"
 #define ORIGINAL_END "end)()\n\n"

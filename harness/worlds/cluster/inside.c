@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "nemesis/process/process.h"
-#include "targets/runtime/logs.h"
+#include "targets/runtime/target_file.h"
 
 #define MOMENT_POLL_NS (NS_PER_MS / 2) /* in real time */
 #define LINE_BYTES_MAX (1u << 20)      /* the rest of a line is dropped */

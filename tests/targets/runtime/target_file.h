@@ -2,7 +2,7 @@
  * thread, on a port of its own. */
 #pragma once
 
-#include "targets/runtime/third_party.h"
+#include "targets/runtime/target_file.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

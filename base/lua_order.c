@@ -1,7 +1,7 @@
 /* Iterates and sorts Lua tables in the same order on every machine. Lua's own next follows hash values that are seeded
  * from an address and the clock, and its sort picks pivots the same way. Here keys are sorted (integers, other numbers,
  * strings bytewise, false, true), and sort is a stable merge sort. */
-#include "targets/order.h"
+#include "base/lua_order.h"
 
 #include <lauxlib.h>
 #include <stdlib.h>
