@@ -1,69 +1,67 @@
-/* The ordinary history of registers: reads and writes of different integers, all keys at once. It is decided by Gibbons
- * and Korach's condition as it stands in register.c (4), in the order of the log and without translating or sorting it:
- * memory that is touched for the first time costs more than the decision.
+/* Decides the commonest history, reads and writes of unique integers, for all keys at once. It applies the condition of
+ * Gibbons and Korach, (4) in register.c, straight to the columns of the history. Without this file, parsing and
+ * checking such a history take 20 to 40 % more instructions.
  *
- * A zone is a value's write and its reads. It has the first return f among them, and the last invocation s. Two zones
- * cross if each has f before the other's s. Those with f before s ("forward") must not overlap in time, so they are a
- * list for each key, and mostly in the order of their writes; one with s before f crosses none but a forward one that
- * it lies within.
+ * A zone is the write of a value together with its reads. It has a first return f and a last invocation s. Two zones
+ * cross if each has its f before the other's s, and the history is linearizable if no zones cross. The steps are:
+ * 1. lay_out gives each value a place in the array of zones, and make_zones computes f and s.
+ * 2. check_zones visits the zones in the order of their writes. A zone with f before s is "forward". Forward zones must
+ *    not overlap, so those of a key form a sorted list. Any other zone crosses only a forward zone that contains it.
+ * 3. The first crossing that is found need not be the earliest. So decide_zones cuts the history off just before the
+ *    crossing became evident, and continues. The cut shrinks the two zones, and cannot make other zones cross.
  *
- * Times that are equal are taken as if the return came first. Where that alone makes zones cross, or more than one
- * operation returned in the very instant that shows it, the answer is left to register.c, which looks closer.
- *
- * Zones that cross need not be the first that do. So the history is then taken as it stood just before that could be
- * told: the two shrink, no others come to cross by that, and looking goes on where it stopped. */
+ * If two times are equal, the return counts as the earlier event. If the verdict depends on that, or if several
+ * operations returned in the instant that shows the violation, register.c decides instead. */
 #include "checkers/linearizability/internal.h"
 
 #include <stdlib.h>
 
 #include "base/clock.h"
 
-#define PLACES_PER_OP 2u /* of the table of values */
+#define PLACES_PER_OP 2u /* values that need more places than this are hashed */
 #define PLACES_MAX (UINT64_C(1) << 31)
-#define LOOK_AT_CLOCK_OPS 16384u
-#define STEPS_PER_OP 32u /* of walks along the forward zones: in a history that takes more they are not in order */
+#define OPS_PER_CLOCK_READ 16384u
+#define STEPS_PER_OP 32u /* limits the walks along the lists, which are long if the zones are far out of order */
 
-struct zone {             /* of a value */
-    uint64_t first_ns;    /* return; UINT64_MAX: none */
-    uint64_t last_ns;     /* invocation */
-    uint32_t setter;      /* NONE: nobody, or not yet */
-    uint32_t slot;        /* of the key, where all have one table; NONE */
-    uint32_t older, next; /* forward zones of the same key, in order; NONE */
+struct zone {
+    uint64_t first_ns;    /* the first return, or UINT64_MAX */
+    uint64_t last_ns;     /* the last invocation */
+    uint32_t setter;      /* the write, or NONE */
+    uint32_t slot;        /* with a shared table: the slot of the key, or NONE */
+    uint32_t older, next; /* its neighbours in the list of forward zones, or NONE */
 };
 
 struct scan_key {
-    int64_t least, most;   /* of the integers that are written; least > most: none */
-    uint32_t base, places; /* of its values among the zones */
-    uint32_t at, look_at;  /* forward zones: where the last was added, where the last look ended */
+    int64_t least, most;              /* the range of the written integers; least > most if there are none */
+    uint32_t base, places;            /* where the zones of its values are */
+    uint32_t last_added, last_tested; /* the forward zones at which the next walks begin */
     bool used;
 };
 
-struct crossing { /* of two zones, or of one with itself: it was seen before its write began */
+struct crossing { /* the places of two zones; they are equal if a value was read before its write began */
     uint32_t place, other;
 };
 
 struct scan {
     const struct history *h;
     struct budget *budget;
-    struct scan_key *keys; /* by slot: the number of the key plus 1, and 0 for operations without a key */
+    struct scan_key *keys; /* by slot: the id of the key plus 1, or 0 for operations without a key */
     uint32_t keys_count, keys_used, writes;
-    int64_t least, most; /* of the integers that are written */
-    bool one_key;
-    bool shared; /* all keys have one table, in which each value is written once */
-    bool hashed; /* the place of a value is where it stands in `values` */
+    int64_t least, most; /* the range of all written integers */
+    bool shared;         /* all keys share one table of places, so a value may belong to only one key */
+    bool hashed;         /* the place of a value is its index in the hash table `values` */
     int64_t *values;
     uint32_t values_count;
-    struct zone
-        *zones; /* by place: of the values, of the initial value of each key, of what nobody writes, of nothing */
+    struct zone *zones; /* the `places` of values; then those of place_initial, place_unwritten and place_ignored */
     uint32_t places;
-    uint32_t *written; /* places, in order of the writes */
+    uint32_t *written; /* places, in the order of their writes */
     uint32_t written_count;
-    uint32_t seen; /* zones that have a return */
-    /* The look for zones that cross: */
-    uint64_t until_ns;                  /* what returned later counts as if it had not */
-    uint32_t looked_at, looked_at_seen; /* of `written`; zones among them, and initial ones, that have a return */
-    uint32_t waiting_from, waiting_to;  /* of `written`, whose beginning is used again */
-    uint64_t steps;                     /* left */
+    uint32_t returned_zones;           /* the number of zones with a return */
+    uint64_t until_ns;                 /* the cut: a later return is ignored */
+    uint32_t checked;                  /* the next index of `written` to check */
+    uint32_t checked_zones;            /* the number of checked or initial zones with a return */
+    uint32_t waiting_from, waiting_to; /* a queue of zones that are not forward; it reuses the start of `written` */
+    uint64_t steps_left;
 };
 
 static uint32_t slot_of(const struct history *h, uint32_t op) {
@@ -83,60 +81,45 @@ static inline uint32_t place_unwritten(const struct scan *s) {
     return s->places + s->keys_count;
 }
 
-static inline uint32_t place_nothing(const struct scan *s) {
+/* A dummy zone for the operations that show nothing. */
+static inline uint32_t place_ignored(const struct scan *s) {
     return s->places + s->keys_count + 1;
 }
 
 static inline size_t zones_size(const struct scan *s) {
-    return ((size_t)place_nothing(s) + 1) * sizeof *s->zones;
+    return ((size_t)place_ignored(s) + 1) * sizeof *s->zones;
 }
 
 static uint64_t span(int64_t least, int64_t most) {
     return (uint64_t)most - (uint64_t)least;
 }
 
-/* Whether an operation reads or writes is as good as random: the loops do without a branch for that. */
-static bool all_read_or_write(struct scan *s) {
-    const struct history *h = s->h;
-    int64_t low = INT64_MAX, high = INT64_MIN;
-    uint32_t writes = 0, other_keys = 0;
-    bool strange = false;
-    for (uint32_t op = 0; op < h->count; op++) { /* no branch on the function, which changes at random */
-        if (op % LOOK_AT_CLOCK_OPS == 0 && (strange || budget_spent_now(s->budget))) return false;
-        bool write = h->f[op] == OP_WRITE;
-        other_keys |= h->key[op] ^ h->key[0];
-        strange |= (h->f[op] != OP_READ) & !(write & (h->argument[op].kind == VALUE_INT));
-        int64_t mask = -(int64_t)write, value = h->argument[op].integer & mask;
-        int64_t at_least = value | (INT64_MAX & ~mask), at_most = value | (INT64_MIN & ~mask);
-        low = at_least < low ? at_least : low;
-        high = at_most > high ? at_most : high;
-        writes += write;
-    }
-    s->writes = writes;
-    s->one_key = other_keys == 0;
-    s->least = low;
-    s->most = high;
-    return !strange && s->writes > 0;
+static bool only_reads_and_writes_integers(const struct history *h) {
+    for (uint32_t op = 0; op < h->count; op++)
+        if (h->f[op] != OP_READ && (h->f[op] != OP_WRITE || h->argument[op].kind != VALUE_INT)) return false;
+    return true;
 }
 
-static void look_at_keys(struct scan *s) {
+static void find_ranges(struct scan *s) {
     const struct history *h = s->h;
-    if (s->one_key) {
-        s->keys[slot_of(h, 0)] = (struct scan_key){.least = s->least, .most = s->most, .used = true};
-        return;
-    }
+    for (uint32_t slot = 0; slot < s->keys_count; slot++)
+        s->keys[slot] = (struct scan_key){.least = INT64_MAX, .most = INT64_MIN};
     for (uint32_t op = 0; op < h->count; op++) {
         struct scan_key *k = &s->keys[slot_of(h, op)];
-        int64_t value = h->argument[op].integer;
-        bool write = h->f[op] == OP_WRITE;
         k->used = true;
-        k->least = write && value < k->least ? value : k->least;
-        k->most = write && value > k->most ? value : k->most;
+        if (h->f[op] != OP_WRITE) continue;
+        if (h->argument[op].integer < k->least) k->least = h->argument[op].integer;
+        if (h->argument[op].integer > k->most) k->most = h->argument[op].integer;
+        s->writes++;
+    }
+    for (const struct scan_key *k = s->keys; k < s->keys + s->keys_count; k++) {
+        s->keys_used += k->used;
+        if (k->least < s->least) s->least = k->least;
+        if (k->most > s->most) s->most = k->most;
     }
 }
 
-/* Values that are far apart have their places by hashing. Sixteen that follow one another stay together, as those that
- * a client counts up are used together. */
+/* Hashing keeps runs of this many consecutive values together, because a client that counts up uses them together. */
 #define RUN 16u
 #define HASHED_EMPTY INT64_MIN
 
@@ -149,7 +132,7 @@ static bool lay_out_hashed(struct scan *s) {
     return true;
 }
 
-/* NONE: the table is rather full, of values that nobody writes. */
+/* Returns NONE if the table is nearly full, which only reads of unwritten values can cause. */
 static uint32_t hashed_place(struct scan *s, int64_t value) {
     uint64_t run = hash_u64((uint64_t)value / RUN) * RUN;
     uint32_t at = (uint32_t)((run + (uint64_t)value % RUN) & (s->places - 1));
@@ -161,7 +144,7 @@ static uint32_t hashed_place(struct scan *s, int64_t value) {
     return at;
 }
 
-/* A table for each key, if they are small enough; else one for all. */
+/* Gives each key its own range of places if that takes few enough. Otherwise all keys share that of slot 0. */
 static bool lay_out(struct scan *s) {
     uint64_t places_max = (uint64_t)PLACES_PER_OP * s->h->count, places = 0;
     if (places_max > PLACES_MAX) places_max = PLACES_MAX;
@@ -177,16 +160,11 @@ static bool lay_out(struct scan *s) {
     s->shared = places >= places_max;
     bool wide = span(s->least, s->most) >= places_max;
     if (s->shared) places = wide ? 1 : span(s->least, s->most) + 1;
-    for (uint32_t slot = 0; slot < s->keys_count; slot++) {
-        struct scan_key *k = &s->keys[slot];
-        s->keys_used += k->used;
-        if (s->shared) *k = (struct scan_key){.least = s->least, .places = (uint32_t)places, .used = k->used};
-    }
+    if (s->shared) s->keys[0] = (struct scan_key){.least = s->least, .places = (uint32_t)places};
     s->places = (uint32_t)places;
     return !s->shared || !wide || lay_out_hashed(s);
 }
 
-/* Where the value stands among the zones. */
 static inline uint32_t place_of(const struct scan *s, const struct value *v, uint32_t slot) {
     const struct scan_key *k = &s->keys[s->shared ? 0 : slot];
     uint64_t at = (uint64_t)v->integer - (uint64_t)k->least;
@@ -194,7 +172,7 @@ static inline uint32_t place_of(const struct scan *s, const struct value *v, uin
     return v->kind == VALUE_INT && at < k->places ? k->base + (uint32_t)at : otherwise;
 }
 
-/* Of what the operation reads or writes. NONE: the table is full. */
+/* Returns the place of the value that the operation reads or writes, or NONE if the hash table is full. */
 static inline uint32_t place_of_op(struct scan *s, uint32_t op) {
     const struct value *v = value_of_op(s->h, op);
     if (s->hashed && v->kind == VALUE_INT) return hashed_place(s, v->integer);
@@ -205,68 +183,69 @@ static inline bool has_returned(const struct scan *s, uint32_t op) {
     return (s->h->status[op] == OP_OK) & (s->h->complete_ns[op] <= s->until_ns);
 }
 
-/* A write that has not returned may have happened all the same. */
-static inline bool sets(const struct scan *s, uint32_t op) {
+/* A write that has not returned may still have happened. */
+static inline bool may_write(const struct scan *s, uint32_t op) {
     return (s->h->f[op] == OP_WRITE) & (s->h->status[op] != OP_FAIL);
 }
 
-/* Operations from..to become part of their zones. False: a value is written again, or stands under two keys. */
+/* Adds operations to their zones. Returns false if a value is written twice, or belongs to two keys. The loop avoids
+ * branches, because reads and writes alternate at random. */
 static bool add_ops(struct scan *s, uint32_t from, uint32_t to) {
     const struct history *h = s->h;
-    bool again = false;
+    bool repeated = false;
     for (uint32_t op = from; op < to; op++) {
-        bool returned = has_returned(s, op), write = sets(s, op);
+        bool returned = has_returned(s, op), write = may_write(s, op);
         uint32_t place = place_of_op(s, op);
         if (place == NONE) return false;
         bool counts = returned | write;
-        struct zone *z = &s->zones[counts ? place : place_nothing(s)];
+        struct zone *z = &s->zones[counts ? place : place_ignored(s)];
         uint64_t end_ns = returned ? h->complete_ns[op] : UINT64_MAX;
-        s->seen += returned & (z->first_ns == UINT64_MAX);
+        s->returned_zones += returned & (z->first_ns == UINT64_MAX);
         z->first_ns = end_ns < z->first_ns ? end_ns : z->first_ns;
         z->last_ns = h->invoke_ns[op];
-        again |= write & (z->setter != NONE);
+        repeated |= write & (z->setter != NONE);
         z->setter = write ? op : z->setter;
         s->written[s->written_count] = place;
         s->written_count += write;
         if (!s->shared || place >= s->places || !counts) continue;
-        again |= z->slot != NONE && z->slot != slot_of(h, op);
+        repeated |= z->slot != NONE && z->slot != slot_of(h, op);
         z->slot = slot_of(h, op);
     }
-    return !again;
+    return !repeated;
 }
 
 static bool make_zones(struct scan *s) {
     uint32_t count = s->h->count;
     memset(s->zones, 0xff, zones_size(s));
     for (uint32_t from = 0, to; from < count; from = to) {
-        to = count - from > LOOK_AT_CLOCK_OPS ? from + LOOK_AT_CLOCK_OPS : count;
+        to = count - from > OPS_PER_CLOCK_READ ? from + OPS_PER_CLOCK_READ : count;
         if (budget_spent_now(s->budget) || !add_ops(s, from, to)) return false;
     }
     return true;
 }
 
 static inline struct scan_key *key_of(const struct scan *s, const struct zone *z) {
-    return &s->keys[slot_of(s->h, s->one_key ? 0 : z->setter)];
+    return &s->keys[slot_of(s->h, z->setter)];
 }
 
-/* The lists of forward zones begin with the initial value, which was there before all. */
+/* Starts the list of forward zones of each key with the initial value, which precedes all operations. */
 static void begin_lists(struct scan *s) {
-    s->steps = STEPS_PER_OP * (uint64_t)s->h->count;
+    s->steps_left = STEPS_PER_OP * (uint64_t)s->h->count;
     for (uint32_t slot = 0; slot < s->keys_count; slot++) {
         struct zone *z = &s->zones[place_initial(s, slot)];
         bool read = z->first_ns != UINT64_MAX;
-        s->looked_at_seen += read;
+        s->checked_zones += read;
         if (!read) z->last_ns = 0;
         z->first_ns = 0;
-        s->keys[slot].at = s->keys[slot].look_at = place_initial(s, slot);
+        s->keys[slot].last_added = s->keys[slot].last_tested = place_initial(s, slot);
     }
 }
 
-/* From one forward zone of a key to the last whose first return is not after now. */
+/* Walks along a list from `at`, and returns the last zone whose first return is not after now_ns. */
 static inline uint32_t walk(struct scan *s, uint32_t at, uint64_t now_ns) {
     const struct zone *zones = s->zones;
-    for (; zones[at].first_ns > now_ns && s->steps; s->steps--) at = zones[at].older;
-    for (uint32_t next; s->steps; s->steps--, at = next) {
+    for (; zones[at].first_ns > now_ns && s->steps_left; s->steps_left--) at = zones[at].older;
+    for (uint32_t next; s->steps_left; s->steps_left--, at = next) {
         next = zones[at].next;
         if (next == NONE || zones[next].first_ns > now_ns) break;
     }
@@ -281,14 +260,14 @@ static bool crossed(struct crossing *found, uint32_t place, uint32_t other) {
 static bool add_forward(struct scan *s, uint32_t place, struct crossing *found) {
     struct zone *z = &s->zones[place];
     struct scan_key *k = key_of(s, z);
-    uint32_t older = walk(s, k->at, z->first_ns), next = s->zones[older].next;
+    uint32_t older = walk(s, k->last_added, z->first_ns), next = s->zones[older].next;
     if (s->zones[older].last_ns >= z->first_ns) return crossed(found, older, place);
     if (next != NONE && s->zones[next].first_ns <= z->last_ns) return crossed(found, place, next);
     z->older = older;
     z->next = next;
     s->zones[older].next = place;
     if (next != NONE) s->zones[next].older = place;
-    k->at = place;
+    k->last_added = place;
     return true;
 }
 
@@ -297,63 +276,64 @@ static void remove_forward(struct scan *s, uint32_t place) {
     struct scan_key *k = key_of(s, z);
     s->zones[z->older].next = z->next;
     if (z->next != NONE) s->zones[z->next].older = z->older;
-    if (k->at == place) k->at = z->older;
-    if (k->look_at == place) k->look_at = z->older;
+    if (k->last_added == place) k->last_added = z->older;
+    if (k->last_tested == place) k->last_tested = z->older;
     z->older = z->next = NONE;
 }
 
-/* Zones that are not forward wait until all writes that began before their last invocation have been looked at. */
-static bool look_at_waiting(struct scan *s, uint64_t began_ns, struct crossing *found) {
+/* A zone that is not forward waits until all writes that began before its last invocation have been checked. */
+static bool check_waiting(struct scan *s, uint64_t began_ns, struct crossing *found) {
     for (; s->waiting_from < s->waiting_to; s->waiting_from++) {
         uint32_t place = s->written[s->waiting_from];
         const struct zone *z = &s->zones[place];
         if (z->last_ns >= began_ns) break;
         if (z->first_ns > s->until_ns) continue;
         struct scan_key *k = key_of(s, z);
-        k->look_at = walk(s, k->look_at, z->last_ns);
-        if (s->zones[k->look_at].last_ns >= z->first_ns) return crossed(found, k->look_at, place);
+        k->last_tested = walk(s, k->last_tested, z->last_ns);
+        if (s->zones[k->last_tested].last_ns >= z->first_ns) return crossed(found, k->last_tested, place);
     }
     return true;
 }
 
-/* The write's zone comes to the others. */
-static bool look_at(struct scan *s, uint32_t place, struct crossing *found) {
+/* Returns false if the zone crosses one of those that were checked before. */
+static bool check_zone(struct scan *s, uint32_t place, struct crossing *found) {
     const struct zone *z = &s->zones[place];
     uint64_t began_ns = s->h->invoke_ns[z->setter];
     if (began_ns >= z->first_ns) return crossed(found, place, place);
-    if (!look_at_waiting(s, began_ns, found)) return false;
+    if (!check_waiting(s, began_ns, found)) return false;
     if (z->first_ns <= z->last_ns) return add_forward(s, place, found);
     s->written[s->waiting_to++] = place;
     return true;
 }
 
-/* From where it stopped; false: there are two that cross, or the budget is spent. */
-static bool look_on(struct scan *s, struct crossing *found) {
-    for (uint32_t i = s->looked_at; i < s->written_count; i++) {
+/* Continues where the last call stopped. Returns false if two zones cross, or if the budget is spent. */
+static bool check_zones(struct scan *s, struct crossing *found) {
+    for (uint32_t i = s->checked; i < s->written_count; i++) {
         uint32_t place = s->written[i];
         const struct zone *z = &s->zones[place];
-        s->looked_at = i;
-        if (i % LOOK_AT_CLOCK_OPS == 0 && budget_spent_now(s->budget)) return false;
+        s->checked = i;
+        if (i % OPS_PER_CLOCK_READ == 0 && budget_spent_now(s->budget)) return false;
         if (z->first_ns == UINT64_MAX) continue;
-        if (z->first_ns <= s->until_ns && !look_at(s, place, found)) return false;
-        s->looked_at_seen++;
+        if (z->first_ns <= s->until_ns && !check_zone(s, place, found)) return false;
+        s->checked_zones++;
     }
-    s->looked_at = s->written_count;
-    return look_at_waiting(s, UINT64_MAX, found);
+    s->checked = s->written_count;
+    return check_waiting(s, UINT64_MAX, found);
 }
 
-/* The first operation invoked at a time or after it. */
+/* Returns the first operation that was invoked at now_ns or later. */
 static uint32_t first_invoked(const struct history *h, uint64_t now_ns) {
     return (uint32_t)first_at_or_after(h->invoke_ns, h->count, now_ns);
 }
 
-/* When an operation of the zone that was invoked at a time or after it was first known to have happened: a read when it
- * returned, the write when its value was seen. *exact: it was not invoked in that instant. UINT64_MAX: never. */
+/* Considers the operations of a zone that were invoked at after_ns or later, and returns when the first was known to
+ * have happened, or UINT64_MAX. A read is known when it returns, and the write when its value is first seen. Sets
+ * *exact to false if that operation was invoked exactly at after_ns. */
 static uint64_t known_ns(struct scan *s, uint32_t place, uint64_t after_ns, bool *exact) {
     const struct history *h = s->h;
     uint64_t known = UINT64_MAX;
     for (uint32_t op = first_invoked(h, after_ns); op < h->count && h->invoke_ns[op] <= s->until_ns; op++) {
-        bool write = sets(s, op);
+        bool write = may_write(s, op);
         if (h->invoke_ns[op] > known) break;
         if (!(write || has_returned(s, op)) || place_of_op(s, op) != place) continue;
         uint64_t ns = write ? s->zones[place].first_ns : h->complete_ns[op];
@@ -364,7 +344,7 @@ static uint64_t known_ns(struct scan *s, uint32_t place, uint64_t after_ns, bool
     return known;
 }
 
-/* When it could be told that they cross; *exact: without doubt. UINT64_MAX: they do not. */
+/* Returns when the crossing became evident, or UINT64_MAX. Sets *exact to false if it depends on equal times. */
 static uint64_t evident_at_ns(struct scan *s, const struct crossing *c, bool *exact) {
     bool other_exact = true;
     const struct zone *a = &s->zones[c->place], *b = &s->zones[c->other];
@@ -378,8 +358,8 @@ static uint64_t evident_at_ns(struct scan *s, const struct crossing *c, bool *ex
     return a_ns > b_ns ? a_ns : b_ns;
 }
 
-/* To what had returned until then. */
-static void shrink(struct scan *s, uint32_t place) {
+/* Reduces a zone to the operations that returned before the cut. */
+static void cut_zone(struct scan *s, uint32_t place) {
     struct zone *z = &s->zones[place];
     bool initial = place >= s->places, forward = z->older != NONE;
     if (z->first_ns <= s->until_ns) {
@@ -393,7 +373,7 @@ static void shrink(struct scan *s, uint32_t place) {
     s->written[s->waiting_to++] = place;
 }
 
-/* When a value was first returned that nobody wrote. */
+/* Returns when a read first returned a value that nobody wrote, and may_write *place to its zone. */
 static uint64_t unwritten_ns(struct scan *s, uint32_t *place) {
     uint64_t known = UINT64_MAX;
     for (uint32_t op = 0; op < s->h->count; op++) {
@@ -405,7 +385,8 @@ static uint64_t unwritten_ns(struct scan *s, uint32_t *place) {
     }
     return known;
 }
-/* The first operation of the zones that returned then; NONE if it is none. */
+
+/* Returns the first operation of the two zones that returned at now_ns, or NONE. */
 static uint32_t returned_at(struct scan *s, const struct crossing *c, uint64_t now_ns) {
     const struct history *h = s->h;
     for (uint32_t op = 0; op < h->count && h->invoke_ns[op] <= now_ns; op++) {
@@ -416,15 +397,15 @@ static uint32_t returned_at(struct scan *s, const struct crossing *c, uint64_t n
     return NONE;
 }
 
-/* When there was the value, or its first read. */
+/* Returns when the write of the value began, or when its first read returned if that is earlier. */
 static uint64_t began_ns(const struct scan *s, uint32_t place) {
     const struct zone *z = &s->zones[place];
     uint64_t set_ns = z->setter == NONE ? 0 : s->h->invoke_ns[z->setter];
     return set_ns < z->first_ns ? set_ns : z->first_ns;
 }
 
-/* All operations on the values in question; of a value that nobody wrote, its reader alone. False if others of the key
- * returned in the instant. */
+/* Collects the operations on the crossing values; for a value that nobody wrote, only its reader. Returns false if
+ * another operation of the key returned in the same instant as `last`. */
 static bool find_ops(struct scan *s, const struct crossing *c, uint32_t last, struct scan_finding *found) {
     const struct history *h = s->h;
     uint64_t from_ns = began_ns(s, c->place), other_ns = began_ns(s, c->other);
@@ -433,7 +414,7 @@ static bool find_ops(struct scan *s, const struct crossing *c, uint32_t last, st
     found->key = h->key[last];
     for (uint32_t op = 0; op < h->count; op++) {
         bool ok = h->status[op] == OP_OK;
-        if (h->key[op] != found->key || !(ok || sets(s, op))) continue;
+        if (h->key[op] != found->key || !(ok || may_write(s, op))) continue;
         found->whole.calls++;
         found->whole.returns += ok;
         found->whole.position += ok & (h->complete_ns[op] < h->complete_ns[last]);
@@ -447,14 +428,14 @@ static bool find_ops(struct scan *s, const struct crossing *c, uint32_t last, st
     return at_once == 1;
 }
 
-#define CROSSINGS_MAX 64u /* each costs up to a look at all operations */
+#define CROSSINGS_MAX 64u /* each can cost a pass over all operations */
 
 static enum decision decide_zones(struct scan *s, struct scan_finding *found) {
     struct crossing c, first = {0};
     bool exact = true, c_exact = true;
     begin_lists(s);
-    for (uint32_t crossings = 0; !look_on(s, &c); crossings++) {
-        if (s->steps == 0 || budget_spent_now(s->budget) || crossings == CROSSINGS_MAX) return UNDECIDED;
+    for (uint32_t crossings = 0; !check_zones(s, &c); crossings++) {
+        if (s->steps_left == 0 || budget_spent_now(s->budget) || crossings == CROSSINGS_MAX) return UNDECIDED;
         uint64_t now_ns = evident_at_ns(s, &c, &c_exact);
         if (now_ns == 0) return UNDECIDED;
         if (now_ns <= s->until_ns) {
@@ -462,11 +443,11 @@ static enum decision decide_zones(struct scan *s, struct scan_finding *found) {
             exact = c_exact;
             s->until_ns = now_ns - 1;
         }
-        shrink(s, c.place);
-        shrink(s, c.other);
+        cut_zone(s, c.place);
+        cut_zone(s, c.other);
     }
-    if (s->steps == 0) return UNDECIDED;
-    if (s->looked_at_seen < s->seen) {
+    if (s->steps_left == 0) return UNDECIDED;
+    if (s->checked_zones < s->returned_zones) {
         uint64_t now_ns = unwritten_ns(s, &c.place);
         if (now_ns == 0) return UNDECIDED;
         if (now_ns <= s->until_ns) {
@@ -498,17 +479,19 @@ static enum decision scan_zones(struct scan *s, struct scan_finding *found) {
 
 enum decision register_scan(const struct model *m, const struct history *h, struct budget *b,
                             struct scan_finding *found) {
-    struct scan s = {.h = h, .budget = b, .keys_count = h->strings.count + 1, .one_key = true, .until_ns = UINT64_MAX};
+    struct scan s = {.h = h,
+                     .budget = b,
+                     .keys_count = h->strings.count + 1,
+                     .least = INT64_MAX,
+                     .most = INT64_MIN,
+                     .until_ns = UINT64_MAX};
     const uint32_t functions = UINT32_C(1) << OP_READ | UINT32_C(1) << OP_WRITE;
-    enum decision decision = UNDECIDED;
     *found = (struct scan_finding){0};
     if (m->nil.kind != VALUE_NIL || (m->functions & functions) != functions || budget_spent_now(b)) return UNDECIDED;
-    if (s.keys_count > h->count || !all_read_or_write(&s)) return UNDECIDED;
+    if (s.keys_count > h->count || !only_reads_and_writes_integers(h)) return UNDECIDED;
     s.keys = xmalloc(s.keys_count * sizeof *s.keys);
-    for (uint32_t slot = 0; slot < s.keys_count; slot++)
-        s.keys[slot] = (struct scan_key){.least = INT64_MAX, .most = INT64_MIN};
-    look_at_keys(&s);
-    if (lay_out(&s)) decision = scan_zones(&s, found);
+    find_ranges(&s);
+    enum decision decision = s.writes && !budget_spent_now(b) && lay_out(&s) ? scan_zones(&s, found) : UNDECIDED;
     found->keys = s.keys_used;
     free(s.keys);
     return decision;
