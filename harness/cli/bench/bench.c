@@ -1,5 +1,5 @@
 /* harrow bench: selects a benchmark by its name. */
-#include "harness/cli/bench/bench_internal.h"
+#include "harness/cli/bench/bench.h"
 
 void bench_print_figures(const struct cli *c, const char *name, json_t *figures) {
     char machine[256];

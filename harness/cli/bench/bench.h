@@ -1,9 +1,21 @@
-/* bench: the commands that measure performance.
+/* bench: `harrow bench`, which measures harrow itself.
  *
- *   bench.c      `harrow bench`, which measures harrow itself; each benchmark is a file bench_NAME.c
+ *   bench.c      selects a benchmark; the files bench_*.c implement them
  *   histories.h  generates large histories, for `bench check` and for the tests of the checkers */
 #pragma once
 
 #include "harness/cli/cli.h"
 
 int command_bench(struct cli *c);
+
+/* Each benchmark returns an exit status. */
+int bench_check(struct cli *c);
+int bench_costs(struct cli *c);
+int bench_hunt(struct cli *c);
+int bench_local(struct cli *c);
+int bench_sim(struct cli *c);
+int bench_switch(struct cli *c);
+int bench_third_party(struct cli *c);
+
+/* With --json, prints the figures and a description of the machine. Always frees `figures`. */
+void bench_print_figures(const struct cli *c, const char *name, json_t *figures);

@@ -12,7 +12,7 @@
 #include "checkers/streams/streams.h"
 #include "checkers/transactions/patterns.h"
 #include "checkers/transactions/transactions.h"
-#include "harness/cli/bench/bench_internal.h"
+#include "harness/cli/bench/bench.h"
 #include "harness/cli/bench/histories.h"
 
 #define HISTORY_SEED 1u

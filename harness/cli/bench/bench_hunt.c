@@ -1,5 +1,5 @@
 /* harrow bench hunt: measures how fast the default hunt finds each planted bug, and how far the failure shrinks. */
-#include "harness/cli/bench/bench_internal.h"
+#include "harness/cli/bench/bench.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* harrow bench sim: measures runs per minute and events per second on one core. It uses the same runner as a hunt, with
  * disks, history, invariants and checks. A second scenario measures events per second under a saturating load. */
-#include "harness/cli/bench/bench_internal.h"
+#include "harness/cli/bench/bench.h"
 
 #include <stdlib.h>
 

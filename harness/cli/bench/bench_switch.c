@@ -9,7 +9,7 @@
  * polls for a while after each frame and need not be woken.
  *
  * The receiver of small frames polls every millisecond, so that the cost of waking it is not charged to the switch. */
-#include "harness/cli/bench/bench_internal.h"
+#include "harness/cli/bench/bench.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>

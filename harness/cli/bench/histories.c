@@ -1,142 +1,51 @@
-/* Generates histories of registers, collections and transactions. The invocation, effect and completion of an operation
- * are three events on one heap, with random delays between them. */
-#include "harness/cli/bench/histories.h"
+/* Generates histories of registers, collections and transactions: those of bench_history, and those for the checks of
+ * transaction patterns, such as write skew. */
+#include "harness/cli/bench/simulation_internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
-#define STEP_MEAN_NS (200 * NS_PER_US) /* the mean time between two consecutive events of one client */
-#define TIMEOUT_NS (5 * NS_PER_MS)     /* an operation on a register is unknown after this time */
-#define LATE_MEAN_NS (20 * NS_PER_MS)  /* the mean delay of a late effect */
-#define STALE_DISTANCE 1000u           /* operations between a stale value and its reader */
-#define HALF_PPM 500000u
-
-enum step { STEP_INVOKE, STEP_EFFECT, STEP_END };
-
-struct simulation;
-typedef void step_function(struct simulation *s, uint64_t now_ns, uint32_t subject);
-
-struct simulation { /* the state that all kinds of object share */
-    const struct bench_shape *shape;
-    step_function *const *steps; /* indexed by enum step; `subject` is a client for STEP_INVOKE, else an operation */
-    struct history *h;
-    struct prng prng;
-    struct heap events;
-    uint64_t sequence;
-    uint32_t *process_of, *client_of; /* the process of each client; the client of each operation */
-    bool *unknown;                    /* for each operation: whether its outcome will be unknown */
-    uint32_t processes;
-};
-
-static void schedule(struct simulation *s, uint64_t time_ns, enum step step, uint32_t subject) {
-    heap_push(&s->events, (struct heap_item){time_ns, s->sequence++, (uint64_t)step << 32 | subject});
-}
-
-static uint64_t add_delay(struct simulation *s, uint64_t now_ns, uint64_t mean_ns) {
-    return now_ns + 1 + prng_exponential(&s->prng, mean_ns);
-}
-
-static uint32_t invoke_op(struct simulation *s, uint64_t now_ns, uint32_t client, uint16_t f, uint32_t key,
-                          struct value argument) {
-    uint32_t op = history_invoke(s->h, now_ns, now_ns, s->process_of[client], NODE_NONE, f, key, argument);
-    s->client_of[op] = client;
-    return op;
-}
-
-static void finish_op(struct simulation *s, uint64_t now_ns, uint32_t op, enum op_status status, struct value result) {
-    history_complete(s->h, op, now_ns, status, result, NO_STRING);
-    if (status == OP_INFO) s->process_of[s->client_of[op]] = s->processes++;
-}
-
-static void run_simulation(struct simulation *s, uint64_t pause_mean_ns) {
-    size_t ops = (size_t)s->shape->ops + s->shape->clients;
-    s->processes = s->shape->clients;
-    s->process_of = xmalloc(s->shape->clients * sizeof *s->process_of);
-    s->client_of = xmalloc(ops * sizeof *s->client_of);
-    s->unknown = xcalloc(ops, sizeof *s->unknown);
-    for (uint32_t c = 0; c < s->shape->clients; c++) {
-        s->process_of[c] = c;
-        schedule(s, add_delay(s, 0, pause_mean_ns), STEP_INVOKE, c);
-    }
-    while (s->events.count) {
-        struct heap_item event = heap_pop(&s->events);
-        enum step step = (enum step)(event.payload >> 32);
-        if (step == STEP_INVOKE && s->h->count >= s->shape->ops) continue;
-        s->steps[step](s, event.time_ns, (uint32_t)event.payload);
-    }
-    heap_free(&s->events);
-    free(s->process_of);
-    free(s->client_of);
-    free(s->unknown);
-}
+#define STALE_DISTANCE 1000u /* operations between a stale value and its reader */
 
 struct registers {
     struct simulation base;
-    int64_t *state;   /* the value of each key; 0 means no value */
-    int64_t *seen;    /* the last value that each client saw in each key; 0 means no value */
-    uint32_t *key_id; /* the interned name of each key */
-    uint32_t *key_of; /* the key of each operation */
-    int64_t value_next;
+    struct value *state; /* the value of each key */
+    struct value *seen;  /* the last value that each client saw in each key */
+    int64_t writes;
 };
 
-static struct value int_or_nil(int64_t x) {
-    return x ? VALUE_OF_INT(x) : VALUE_OF_NIL;
-}
-
-static int64_t *value_seen_by(const struct registers *r, uint32_t client, uint32_t key) {
+static struct value *value_seen_by(const struct registers *r, uint32_t client, uint32_t key) {
     return &r->seen[(size_t)client * r->base.shape->keys + key];
 }
 
-static void register_invoke(struct simulation *s, uint64_t now_ns, uint32_t client) {
+static void register_begin(struct simulation *s, uint32_t client) {
     struct registers *r = (struct registers *)s;
-    const struct bench_shape *shape = s->shape;
-    uint32_t key = (uint32_t)prng_below(&s->prng, shape->keys);
-    bool read = prng_chance(&s->prng, HALF_PPM), cas = shape->object == BENCH_CAS_REGISTER;
-    int64_t value = shape->values ? 1 + (int64_t)prng_below(&s->prng, shape->values) : r->value_next;
-    if (!read) r->value_next++;
-    struct value argument = read ? VALUE_OF_NIL : int_or_nil(value);
-    if (!read && cas) argument = history_pair(s->h, int_or_nil(*value_seen_by(r, client, key)), argument);
-    uint32_t op = invoke_op(s, now_ns, client, read ? OP_READ : cas ? OP_CAS : OP_WRITE, r->key_id[key], argument);
-    r->key_of[op] = key;
-    s->unknown[op] = prng_chance(&s->prng, shape->info_ppm);
-    if (s->unknown[op]) {
-        schedule(s, now_ns + TIMEOUT_NS, STEP_END, op);
-        if (prng_below(&s->prng, 3) == 0) return; /* the operation never takes effect */
+    uint32_t key = (uint32_t)prng_below(&s->prng, s->shape->keys), values = s->shape->values;
+    if (prng_chance(&s->prng, HALF_PPM)) {
+        start_call(s, client, "read", key, VALUE_OF_NIL);
+        return;
     }
-    bool late = s->unknown[op] && prng_below(&s->prng, 2);
-    schedule(s, add_delay(s, now_ns, late ? LATE_MEAN_NS : STEP_MEAN_NS), STEP_EFFECT, op);
+    struct value value = VALUE_OF_INT(values ? 1 + (int64_t)prng_below(&s->prng, values) : ++r->writes);
+    if (s->shape->object == BENCH_CAS_REGISTER)
+        start_call(s, client, "cas", key, history_pair(s->h, *value_seen_by(r, client, key), value));
+    else
+        start_call(s, client, "write", key, value);
 }
 
-static void register_effect(struct simulation *s, uint64_t now_ns, uint32_t op) {
-    struct registers *r = (struct registers *)s;
-    struct history *h = s->h;
-    int64_t *state = &r->state[r->key_of[op]];
-    if (!s->unknown[op]) {
-        h->result[op] = int_or_nil(*state); /* register_end decides whether to report this value */
-        schedule(s, add_delay(s, now_ns, STEP_MEAN_NS), STEP_END, op);
-    }
-    if (h->f[op] == OP_WRITE) *state = h->argument[op].integer;
-    if (h->f[op] != OP_CAS) return;
-    const struct value *pair = &h->pool[h->argument[op].first];
-    if (history_value_equal(h, pair[0], int_or_nil(*state))) *state = pair[1].integer;
+static struct value register_effect(struct simulation *s, uint32_t op) {
+    const struct history *h = s->h;
+    struct value *state = &((struct registers *)s)->state[s->calls[op].key], argument = h->argument[op];
+    bool cas = h->f[op] == OP_CAS;
+    s->calls[op].failed = cas && !history_value_equal(h, h->pool[argument.first], *state);
+    if (h->f[op] == OP_READ || s->calls[op].failed) return *state;
+    *state = cas ? h->pool[argument.first + 1] : argument;
+    return VALUE_OF_NIL;
 }
 
-static void register_end(struct simulation *s, uint64_t now_ns, uint32_t op) {
-    struct registers *r = (struct registers *)s;
-    struct history *h = s->h;
-    int64_t *seen = value_seen_by(r, s->client_of[op], r->key_of[op]);
-    struct value found = h->result[op];
-    if (s->unknown[op]) {
-        finish_op(s, now_ns, op, OP_INFO, VALUE_OF_NIL);
-    } else if (h->f[op] == OP_WRITE) {
-        finish_op(s, now_ns, op, OP_OK, VALUE_OF_NIL);
-    } else {
-        const struct value *pair = h->f[op] == OP_CAS ? &h->pool[h->argument[op].first] : NULL;
-        bool matched = pair && history_value_equal(h, pair[0], found);
-        finish_op(s, now_ns, op, pair && !matched ? OP_FAIL : OP_OK, matched ? VALUE_OF_NIL : found);
-        *seen = matched ? pair[1].integer : found.kind == VALUE_INT ? found.integer : 0;
-    }
-    if (h->count < s->shape->ops) schedule(s, add_delay(s, now_ns, STEP_MEAN_NS), STEP_INVOKE, s->client_of[op]);
+static void register_end(struct simulation *s, uint32_t op) {
+    const struct call *c = &s->calls[op];
+    bool swapped = s->h->f[op] == OP_CAS && !c->failed;
+    *value_seen_by((struct registers *)s, c->client, c->key) =
+        swapped ? s->h->pool[s->h->argument[op].first + 1] : s->h->result[op];
 }
 
 static bool is_read_of_value(const struct history *h, uint32_t op) {
@@ -185,26 +94,16 @@ static void make_stale_with_repeats(struct history *h, uint32_t values) {
     }
 }
 
-static void simulate_registers(struct simulation common) {
-    const struct bench_shape *shape = common.shape;
-    struct registers r = {.base = common, .value_next = 1};
-    r.state = xcalloc(shape->keys, sizeof *r.state);
-    r.seen = xcalloc((size_t)shape->clients * shape->keys, sizeof *r.seen);
-    r.key_id = xmalloc(shape->keys * sizeof *r.key_id);
-    r.key_of = xmalloc(((size_t)shape->ops + shape->clients) * sizeof *r.key_of);
-    for (uint32_t k = 0; k < shape->keys; k++) {
-        char name[16];
-        snprintf(name, sizeof name, "k%u", (unsigned)k);
-        r.key_id[k] = history_intern(common.h, name);
-    }
-    r.base.steps = (step_function *const[]){register_invoke, register_effect, register_end};
-    run_simulation(&r.base, STEP_MEAN_NS);
-    if (shape->stale && shape->values == 0) make_read_stale(common.h);
-    if (shape->stale && shape->values) make_stale_with_repeats(common.h, shape->values);
+static struct history *generate_registers(const struct bench_shape *shape, uint64_t seed) {
+    struct registers r = {.state = xcalloc(shape->keys, sizeof *r.state),
+                          .seen = xcalloc((size_t)shape->clients * shape->keys, sizeof *r.seen)};
+    struct history *h =
+        simulate(&r.base, &(struct service){register_begin, register_effect, register_end}, shape, seed);
+    if (shape->stale && shape->values == 0) make_read_stale(h);
+    if (shape->stale && shape->values) make_stale_with_repeats(h, shape->values);
     free(r.state);
     free(r.seen);
-    free(r.key_id);
-    free(r.key_of);
+    return h;
 }
 
 #define SET_READS 10u      /* reads of a set in the whole history; few, because each returns all elements */
@@ -215,23 +114,22 @@ struct collection {
     struct value *elements;
     uint32_t first, count;   /* `first` is the head of a queue */
     struct heap by_priority; /* the elements of a priority queue */
-    uint16_t put, take;
 };
 
-static void collection_invoke(struct simulation *s, uint64_t now_ns, uint32_t client) {
-    const struct collection *c = (const struct collection *)s;
+static void collection_begin(struct simulation *s, uint32_t client) {
+    static const char *const puts[] = {"enqueue", "push", "insert", "add"};
+    static const char *const takes[] = {"dequeue", "pop", "delete-min", "read"};
     const struct bench_shape *shape = s->shape;
-    uint32_t number = s->h->count;
-    bool drains = shape->object == BENCH_QUEUE && number >= shape->ops / 10 * 9;
+    uint32_t number = s->h->count + 1;
+    bool drains = shape->object == BENCH_QUEUE && number > shape->ops / 10 * 9;
     bool put = prng_chance(&s->prng, HALF_PPM) && !drains;
+    if (shape->object == BENCH_SET) put = number % (shape->ops / SET_READS) != 0;
     /* Multiplying by an odd number gives unique priorities in a scrambled order. */
-    int64_t x =
-        shape->object == BENCH_PRIORITY_QUEUE ? (int64_t)((number + 1) * UINT32_C(2654435761)) : (int64_t)number + 1;
-    if (shape->object == BENCH_SET) put = (number + 1) % (shape->ops / SET_READS) != 0;
-    uint32_t op = invoke_op(s, now_ns, client, put ? c->put : c->take, NO_STRING, put ? VALUE_OF_INT(x) : VALUE_OF_NIL);
-    s->unknown[op] = put && prng_chance(&s->prng, shape->info_ppm);
-    bool never = s->unknown[op] && prng_below(&s->prng, 2);
-    schedule(s, add_delay(s, now_ns, STEP_MEAN_NS), never ? STEP_END : STEP_EFFECT, op);
+    if (shape->object == BENCH_PRIORITY_QUEUE) number *= UINT32_C(2654435761);
+    if (put)
+        start_call(s, client, puts[shape->object - BENCH_QUEUE], NO_KEY, VALUE_OF_INT(number));
+    else
+        start_reliable_call(s, client, takes[shape->object - BENCH_QUEUE], NO_KEY, VALUE_OF_NIL);
 }
 
 static struct value take_element(struct collection *c) {
@@ -241,34 +139,26 @@ static struct value take_element(struct collection *c) {
     return c->elements[c->base.shape->object == BENCH_STACK ? --c->count : c->first++];
 }
 
-static void collection_effect(struct simulation *s, uint64_t now_ns, uint32_t op) {
+static struct value collection_effect(struct simulation *s, uint32_t op) {
     struct collection *c = (struct collection *)s;
     struct value x = s->h->argument[op];
-    if (s->h->f[op] == c->take)
-        s->h->result[op] = take_element(c);
-    else if (s->shape->object == BENCH_PRIORITY_QUEUE)
+    if (x.kind == VALUE_NIL) return take_element(c);
+    if (s->shape->object == BENCH_PRIORITY_QUEUE)
         heap_push(&c->by_priority, (struct heap_item){(uint64_t)x.integer, op, (uint64_t)x.integer});
     else
         c->elements[c->count++] = x;
-    schedule(s, add_delay(s, now_ns, STEP_MEAN_NS), STEP_END, op);
-}
-
-static void collection_end(struct simulation *s, uint64_t now_ns, uint32_t op) {
-    finish_op(s, now_ns, op, s->unknown[op] ? OP_INFO : OP_OK, s->h->result[op]);
-    if (s->h->count < s->shape->ops) schedule(s, add_delay(s, now_ns, STEP_MEAN_NS), STEP_INVOKE, s->client_of[op]);
+    return VALUE_OF_NIL;
 }
 
 /* Returns the first operation from `op` on that removed an element. */
-static uint32_t next_removal(const struct collection *c, uint32_t op) {
-    const struct history *h = c->base.h;
-    while (op < h->count && (h->f[op] != c->take || h->status[op] != OP_OK || h->result[op].kind == VALUE_NIL)) op++;
+static uint32_t next_removal(const struct history *h, uint32_t op) {
+    while (op < h->count && h->result[op].kind == VALUE_NIL) op++;
     return op;
 }
 
-static void corrupt_one_result(const struct collection *c) {
-    struct history *h = c->base.h;
-    uint32_t first = next_removal(c, h->count / 4 * 3), second = next_removal(c, first + SWAP_DISTANCE);
-    if (c->base.shape->object == BENCH_SET && first < h->count) {
+static void corrupt_one_result(struct history *h, enum bench_object object) {
+    uint32_t first = next_removal(h, h->count / 4 * 3), second = next_removal(h, first + SWAP_DISTANCE);
+    if (object == BENCH_SET && first < h->count) {
         h->result[first].first++;
         h->result[first].size--;
     } else if (second < h->count) {
@@ -278,128 +168,193 @@ static void corrupt_one_result(const struct collection *c) {
     }
 }
 
-static void simulate_collection(struct simulation common) {
-    static const char *const puts[] = {"enqueue", "push", "insert", "add"};
-    static const char *const takes[] = {"dequeue", "pop", "delete-min", "read"};
-    struct collection c = {.base = common};
-    c.put = history_function(common.h, puts[common.shape->object - BENCH_QUEUE]);
-    c.take = history_function(common.h, takes[common.shape->object - BENCH_QUEUE]);
-    c.elements = xmalloc(common.shape->ops * sizeof *c.elements);
-    c.base.steps = (step_function *const[]){collection_invoke, collection_effect, collection_end};
-    run_simulation(&c.base, STEP_MEAN_NS);
-    if (common.shape->stale) corrupt_one_result(&c);
+static struct history *generate_collection(const struct bench_shape *shape, uint64_t seed) {
+    struct collection c = {.elements = xmalloc(shape->ops * sizeof *c.elements)};
+    struct history *h = simulate(&c.base, &(struct service){collection_begin, collection_effect}, shape, seed);
+    if (shape->stale) corrupt_one_result(h, shape->object);
     free(c.elements);
     heap_free(&c.by_priority);
+    return h;
 }
 
 #define MICRO_OPS_MAX 4u   /* micro-operations in one transaction */
 #define WRITES_PER_KEY 32u /* after this many writes, a key is replaced by a new key */
-#define DURATION_MEAN_NS (2 * NS_PER_MS)
-#define PAUSE_MEAN_NS (NS_PER_MS / 2)
 
-struct key_in_use {
-    uint32_t key, writes;
+struct list { /* a register is kept as the list of all its values */
+    struct value values[WRITES_PER_KEY];
+    uint32_t size, writes_begun;
 };
 
-struct transactions { /* a register is kept as the list of all its values */
+struct transactions {
     struct simulation base;
-    struct key_in_use *in_use;
-    int64_t *values; /* values[key * WRITES_PER_KEY + i] */
-    uint32_t *sizes; /* the number of values written to each key */
+    uint32_t *in_use;   /* the keys that new transactions use */
+    struct list *lists; /* by key */
     uint32_t keys, keys_capacity;
-    bool stale_done;
-    struct value read, write;
 };
 
-static void replace_key(struct transactions *t, struct key_in_use *place) {
-    if (t->keys == t->keys_capacity) {
-        t->keys_capacity = t->keys_capacity ? 2 * t->keys_capacity : 1024;
-        t->values = xrealloc(t->values, (size_t)t->keys_capacity * WRITES_PER_KEY * sizeof *t->values);
-        t->sizes = xrealloc(t->sizes, t->keys_capacity * sizeof *t->sizes);
-    }
-    t->sizes[t->keys] = 0;
-    *place = (struct key_in_use){.key = t->keys++};
+static uint32_t add_key(struct transactions *t) {
+    ARRAY_ROOM(t->lists, t->keys, t->keys_capacity);
+    t->lists[t->keys] = (struct list){.size = 0};
+    return t->keys++;
 }
 
-static void transaction_invoke(struct simulation *s, uint64_t now_ns, uint32_t client) {
+static void transaction_begin(struct simulation *s, uint32_t client) {
     struct transactions *t = (struct transactions *)s;
+    const char *write = s->shape->object == BENCH_REGISTER_TRANSACTIONS ? "w" : "append";
     struct value parts[MICRO_OPS_MAX];
     uint32_t count = (uint32_t)prng_between(&s->prng, 1, MICRO_OPS_MAX);
     for (uint32_t i = 0; i < count; i++) {
-        struct key_in_use *place = &t->in_use[prng_below(&s->prng, s->shape->keys)];
-        bool write = prng_below(&s->prng, 2);
-        struct value e[3] = {write ? t->write : t->read, VALUE_OF_INT(place->key), VALUE_OF_NIL};
-        if (write) e[2] = VALUE_OF_INT(++place->writes);
-        if (place->writes == WRITES_PER_KEY) replace_key(t, place);
-        parts[i] = history_list(s->h, e, 3);
+        uint32_t *key = &t->in_use[prng_below(&s->prng, s->shape->keys)];
+        bool writes = prng_below(&s->prng, 2);
+        struct value value = writes ? VALUE_OF_INT(++t->lists[*key].writes_begun) : VALUE_OF_NIL;
+        parts[i] = triple(s->h, string_value(s->h, writes ? write : "r"), VALUE_OF_INT(*key), value);
+        if (t->lists[*key].writes_begun == WRITES_PER_KEY) *key = add_key(t);
     }
-    uint32_t op = invoke_op(s, now_ns, client, OP_TXN, NO_STRING, history_list(s->h, parts, count));
-    schedule(s, add_delay(s, now_ns, DURATION_MEAN_NS / 2), STEP_EFFECT, op);
+    start_call(s, client, "txn", NO_KEY, history_list(s->h, parts, count));
 }
 
-static struct value read_key(struct transactions *t, uint32_t key) {
-    const struct simulation *s = &t->base;
-    const int64_t *values = t->values + (size_t)key * WRITES_PER_KEY;
-    uint32_t size = t->sizes[key];
-    if (s->shape->stale && !t->stale_done && s->h->count > s->shape->ops / 4 * 3 && size >= 16) {
-        size /= 2;
-        t->stale_done = true;
-    }
-    if (s->shape->object == BENCH_REGISTER_TRANSACTIONS) return size ? VALUE_OF_INT(values[size - 1]) : VALUE_OF_NIL;
-    struct value elements[WRITES_PER_KEY];
-    for (uint32_t i = 0; i < size; i++) elements[i] = VALUE_OF_INT(values[i]);
-    return history_list(s->h, elements, size);
+static struct value read_list(struct simulation *s, const struct list *l) {
+    uint32_t size = l->size >= WRITES_PER_KEY / 2 && plant_bug_now(s) ? l->size / 2 : l->size;
+    if (s->shape->object == BENCH_REGISTER_TRANSACTIONS) return size ? l->values[size - 1] : VALUE_OF_NIL;
+    return history_list(s->h, l->values, size);
 }
 
-static void transaction_effect(struct simulation *s, uint64_t now_ns, uint32_t op) {
-    struct transactions *t = (struct transactions *)s;
+static struct value transaction_effect(struct simulation *s, uint32_t op) {
     struct history *h = s->h;
     struct value parts[MICRO_OPS_MAX], argument = h->argument[op];
-    s->unknown[op] = prng_chance(&s->prng, s->shape->info_ppm);
-    bool applied = !s->unknown[op] || prng_below(&s->prng, 2);
-    for (uint32_t i = 0; i < argument.size && applied; i++) {
+    for (uint32_t i = 0; i < argument.size; i++) {
         const struct value *given = &h->pool[h->pool[argument.first + i].first];
-        struct value e[3] = {given[0], given[1], given[2]};
-        uint32_t key = (uint32_t)e[1].integer;
-        if (e[2].kind == VALUE_INT)
-            t->values[(size_t)key * WRITES_PER_KEY + t->sizes[key]++] = e[2].integer;
-        else if (!s->unknown[op])
-            e[2] = read_key(t, key);
-        if (!s->unknown[op]) parts[i] = history_list(h, e, 3);
+        struct value f = given[0], key = given[1], value = given[2];
+        struct list *l = &((struct transactions *)s)->lists[key.integer];
+        if (value.kind == VALUE_INT)
+            l->values[l->size++] = value;
+        else if (!s->calls[op].unknown)
+            value = read_list(s, l);
+        parts[i] = triple(h, f, key, value);
     }
-    h->result[op] = s->unknown[op] ? VALUE_OF_NIL : history_list(h, parts, argument.size);
-    schedule(s, add_delay(s, now_ns, DURATION_MEAN_NS / 2), STEP_END, op);
+    return history_list(h, parts, argument.size);
 }
 
-static void transaction_end(struct simulation *s, uint64_t now_ns, uint32_t op) {
-    finish_op(s, now_ns, op, s->unknown[op] ? OP_INFO : OP_OK, s->h->result[op]);
-    if (s->h->count + s->events.count < s->shape->ops)
-        schedule(s, add_delay(s, now_ns, PAUSE_MEAN_NS), STEP_INVOKE, s->client_of[op]);
-}
-
-static void simulate_transactions(struct simulation common) {
-    const char *write = common.shape->object == BENCH_REGISTER_TRANSACTIONS ? "w" : "append";
-    struct transactions t = {.base = common};
-    t.in_use = xcalloc(common.shape->keys, sizeof *t.in_use);
-    t.read = (struct value){.kind = VALUE_STRING, .string = history_intern(common.h, "r")};
-    t.write = (struct value){.kind = VALUE_STRING, .string = history_intern(common.h, write)};
-    for (uint32_t i = 0; i < common.shape->keys; i++) replace_key(&t, &t.in_use[i]);
-    t.base.steps = (step_function *const[]){transaction_invoke, transaction_effect, transaction_end};
-    run_simulation(&t.base, PAUSE_MEAN_NS);
+static struct history *generate_transactions(const struct bench_shape *shape, uint64_t seed) {
+    struct transactions t = {.in_use = xcalloc(shape->keys, sizeof *t.in_use)};
+    for (uint32_t i = 0; i < shape->keys; i++) t.in_use[i] = add_key(&t);
+    struct history *h = simulate(&t.base, &(struct service){transaction_begin, transaction_effect}, shape, seed);
     free(t.in_use);
-    free(t.values);
-    free(t.sizes);
+    free(t.lists);
+    return h;
 }
 
 struct history *bench_history(const struct bench_shape *shape, uint64_t seed) {
-    bool transactions = shape->object >= BENCH_LIST_TRANSACTIONS;
-    struct simulation s = {.shape = shape, .h = history_new()};
-    prng_seed(&s.prng, seed, transactions);
-    if (transactions)
-        simulate_transactions(s);
-    else if (shape->object >= BENCH_QUEUE)
-        simulate_collection(s);
-    else
-        simulate_registers(s);
-    return s.h;
+    if (shape->object >= BENCH_LIST_TRANSACTIONS) return generate_transactions(shape, seed);
+    return shape->object >= BENCH_QUEUE ? generate_collection(shape, seed) : generate_registers(shape, seed);
+}
+
+struct tables { /* the state of all generators of patterns */
+    struct simulation base;
+    struct value *rows; /* room for one row for each operation */
+    uint32_t *sizes;    /* the number of rows with each key */
+};
+
+static struct history *generate_pattern(struct service service, const struct bench_shape *shape, uint64_t seed) {
+    struct tables t = {.rows = xmalloc(shape->ops * sizeof *t.rows), .sizes = xcalloc(shape->ops, sizeof *t.sizes)};
+    struct history *h = simulate(&t.base, &service, shape, seed);
+    free(t.rows);
+    free(t.sizes);
+    return h;
+}
+
+/* Operations 0 and 1 compete for key 0, operations 2 and 3 for key 1, and so on. */
+static void skew_begin(struct simulation *s, uint32_t client) {
+    uint32_t op = s->h->count;
+    struct value id = VALUE_OF_INT(op + 1);
+    struct value row = op % 2 ? history_pair(s->h, VALUE_OF_NIL, id) : history_pair(s->h, id, VALUE_OF_NIL);
+    start_reliable_call(s, client, "insert", NO_KEY, history_pair(s->h, VALUE_OF_INT(op / 2), row));
+}
+
+static struct value skew_effect(struct simulation *s, uint32_t op) {
+    s->calls[op].failed = ((struct tables *)s)->sizes[op / 2]++ > 0 && !plant_bug_now(s);
+    return VALUE_OF_NIL;
+}
+
+struct history *bench_write_skew(const struct bench_shape *shape, uint64_t seed) {
+    return generate_pattern((struct service){skew_begin, skew_effect}, shape, seed);
+}
+
+#define TABLE_READS 4u /* the number of reads of the whole table; the last read sees all rows */
+
+static void monotonic_begin(struct simulation *s, uint32_t client) {
+    bool read = (s->h->count + 1) % (s->shape->ops / TABLE_READS) == 0;
+    start_reliable_call(s, client, read ? "read" : "add", NO_KEY, VALUE_OF_NIL);
+}
+
+/* The planted bug is a last read that lacks a row. Adds fail once that read has begun, since no read would show them. */
+static struct value monotonic_effect(struct simulation *s, uint32_t op) {
+    struct tables *t = (struct tables *)s;
+    uint32_t last_read = s->shape->ops / TABLE_READS * TABLE_READS - 1, size = *t->sizes;
+    if (s->h->f[op] == OP_READ) {
+        uint32_t lost = op == last_read && plant_bug_now(s);
+        return history_list(s->h, t->rows + lost, size - lost);
+    }
+    s->calls[op].failed = s->h->count > last_read;
+    if (s->calls[op].failed) return VALUE_OF_NIL;
+    ++*t->sizes;
+    return t->rows[size] = history_pair(s->h, VALUE_OF_INT(size), VALUE_OF_INT((int64_t)s->now_ns));
+}
+
+struct history *bench_monotonic(const struct bench_shape *shape, uint64_t seed) {
+    return generate_pattern((struct service){monotonic_begin, monotonic_effect}, shape, seed);
+}
+
+#define ROWS_PER_WRITE 5u
+
+static void sequential_begin(struct simulation *s, uint32_t client) {
+    uint32_t op = s->h->count;
+    start_reliable_call(s, client, op % 2 ? "read" : "write", NO_KEY, VALUE_OF_INT(op - op % 2));
+}
+
+/* A read sees some of the rows that the write before it inserts. */
+static struct value sequential_effect(struct simulation *s, uint32_t op) {
+    if (s->h->f[op] != OP_READ) return VALUE_OF_NIL;
+    struct value rows[ROWS_PER_WRITE];
+    uint32_t missing = (uint32_t)prng_below(&s->prng, ROWS_PER_WRITE + 1);
+    for (uint32_t i = 0; i < ROWS_PER_WRITE; i++)
+        rows[i] = i < missing ? VALUE_OF_NIL : VALUE_OF_INT(ROWS_PER_WRITE - i);
+    if (missing == 0 && plant_bug_now(s)) rows[ROWS_PER_WRITE - 1] = VALUE_OF_NIL;
+    return history_pair(s->h, s->h->argument[op], history_list(s->h, rows, ROWS_PER_WRITE));
+}
+
+struct history *bench_sequential_writes(const struct bench_shape *shape, uint64_t seed) {
+    return generate_pattern((struct service){sequential_begin, sequential_effect}, shape, seed);
+}
+
+#define WRITES_PER_READ 20u
+
+static uint32_t ops_per_key(const struct bench_shape *shape) {
+    return (shape->ops + shape->keys - 1) / shape->keys;
+}
+
+/* The clients use one key after the other. A write inserts the number of its operation. */
+static void reverse_begin(struct simulation *s, uint32_t client) {
+    uint32_t op = s->h->count, key = op / ops_per_key(s->shape);
+    bool read = prng_below(&s->prng, WRITES_PER_READ + 1) == 0;
+    start_reliable_call(s, client, read ? "read" : "write", key, read ? VALUE_OF_NIL : VALUE_OF_INT(op));
+}
+
+/* The planted bug is a read that lacks the first write, but has one that began after it had ended. */
+static struct value reverse_effect(struct simulation *s, uint32_t op) {
+    const struct tables *t = (const struct tables *)s;
+    struct history *h = s->h;
+    struct value *rows = t->rows + (size_t)s->calls[op].key * ops_per_key(s->shape);
+    uint32_t *size = &t->sizes[s->calls[op].key];
+    if (h->f[op] == OP_WRITE) {
+        rows[(*size)++] = h->argument[op];
+        return VALUE_OF_NIL;
+    }
+    uint32_t lost =
+        *size && h->complete_ns[rows[0].integer] < h->invoke_ns[rows[*size - 1].integer] && plant_bug_now(s);
+    return history_list(h, rows + lost, *size - lost);
+}
+
+struct history *bench_causal_reverse(const struct bench_shape *shape, uint64_t seed) {
+    return generate_pattern((struct service){reverse_begin, reverse_effect}, shape, seed);
 }

@@ -6,7 +6,7 @@
 #include "history/history.h"
 
 enum bench_object {
-    BENCH_REGISTER,     /* an operation with an unknown outcome takes effect at once, late or never */
+    BENCH_REGISTER,
     BENCH_CAS_REGISTER, /* a cas expects the last value that its client saw; a failed cas returns the value */
     BENCH_QUEUE,        /* the queue is drained at the end; in all collections, only insertions can be unknown */
     BENCH_STACK,
@@ -20,7 +20,7 @@ struct bench_shape {
     enum bench_object object;
     uint32_t ops, clients;
     uint32_t keys;     /* for transactions: the keys in use at one time, which are replaced gradually */
-    uint32_t info_ppm; /* the share of operations with an unknown outcome */
+    uint32_t info_ppm; /* the share of operations with an unknown outcome; they take effect at once, late or never */
     uint32_t values;   /* the number of different values of a register; 0: each is written once */
     /* Makes one result in the last quarter wrong: a read is stale, two removals swap their results, a lock is granted
      * twice, or a watch or poll misses a change. */
