@@ -93,16 +93,10 @@ static void judge_ambiguous(const struct history *h, uint32_t op, const struct e
     check_result_free(out);
     *out = plain;
     if (plain.verdict != VERDICT_INVALID) return;
-    struct buffer text = {0};
-    print_function(h, op, &text);
-    buffer_printf(&text, ") returned ");
-    print_value(h, h->result[op], &text);
     result_start(out, plain.name);
-    result_set(out, VERDICT_UNKNOWN,
-               "operation %u (%s, which may mean that it had no effect; if so, record it as `fail`", op,
-               buffer_text(&text));
-    result_ops(out, &op, 1);
-    buffer_free(&text);
+    result_blame(out, op,
+                 "operation %u (%s) returned %s, which may mean that it had no effect; if so, record it as `fail`", op,
+                 show_function(h, op).text, show_value(h, h->result[op]).text);
     check_result_free(&plain);
 }
 

@@ -31,11 +31,6 @@ static bool returns_tokens(const struct history *h) {
     return differ && !only_flags;
 }
 
-static bool completes_before(const void *history, uint32_t a, uint32_t b) {
-    const struct history *h = history;
-    return h->complete_ns[a] < h->complete_ns[b];
-}
-
 /* A quick test that spares most large histories a second check: integer tokens that grow in the order in which their
  * acquires completed are in order. */
 static bool tokens_may_fall(const struct history *h) {

@@ -5,6 +5,22 @@
 
 #define NONE UINT32_MAX
 
+static inline struct value string_of(uint32_t id) {
+    return (struct value){.kind = VALUE_STRING, .string = id};
+}
+
+static inline bool is_pair(struct value v) {
+    return v.kind == VALUE_LIST && v.size == 2;
+}
+
+static inline uint32_t list_size(struct value v) { /* 0 if it is no list */
+    return v.kind == VALUE_LIST ? v.size : 0;
+}
+
+static inline bool is_ok_read(const struct history *h, uint32_t op) {
+    return h->f[op] == OP_READ && h->status[op] == OP_OK;
+}
+
 enum decision { DECIDED_VALID, DECIDED_INVALID, UNDECIDED };
 
 #define DEADLINE_MS_DEFAULT UINT64_C(60000)
@@ -67,15 +83,21 @@ bool sort_within(struct budget *b, void *items, uint64_t count, size_t size, int
 /* Sorts indexes. Stable, and fast if they are nearly sorted. Fails like sort_within. */
 typedef bool before_function(const void *context, uint32_t a, uint32_t b);
 bool sort_numbers(uint32_t *numbers, uint32_t count, before_function *before, const void *context, struct budget *b);
+before_function completes_before; /* for operations; the context is their history */
 
 void result_start(struct check_result *out, const char *name);
 /* Sets verdict and detail. */
 void result_set(struct check_result *out, enum verdict v, const char *format, ...) PRINTF_LIKE(3, 4);
 void result_explain(struct check_result *out, struct buffer *text);             /* takes over the text */
 void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count); /* sorted, each once */
+/* Like result_ops, and makes a table of these operations the explanation. */
+void result_show_ops(struct check_result *out, const struct history *h, const uint32_t *ops, uint32_t count);
+/* Sets an unknown verdict that is caused by one operation. */
+void result_blame(struct check_result *out, uint32_t op, const char *format, ...) PRINTF_LIKE(3, 4);
 
 /* Records why the verdict on a key is unknown. Only the first reason is kept. */
-void unknown_note(struct buffer *unknown, const struct history *h, uint32_t key, const char *why);
+void unknown_note(struct buffer *unknown, const struct history *h, uint32_t key, const char *format, ...)
+    PRINTF_LIKE(4, 5);
 /* Records that no read followed the last changes (`what`: "adds", ...) of a key. Only the first key is kept. */
 void unread_note(struct buffer *unread, const struct history *h, uint32_t key, const char *what);
 /* Sets a valid verdict with `account` as its detail. If `unread` is not empty, the verdict is unknown instead, or has a

@@ -16,12 +16,7 @@ bool roles_cover(const struct history *h, const uint8_t roles[FUNCTIONS_MAX], st
     for (uint32_t op = 0; op < h->count; op++) {
         ok |= h->status[op] == OP_OK;
         if (roles[h->f[op]] != ROLE_NONE || h->status[op] == OP_FAIL) continue;
-        struct buffer name = {0};
-        print_function(h, op, &name);
-        result_set(out, VERDICT_UNKNOWN, "operation %u is `%s`, which this check does not know", op,
-                   buffer_text(&name));
-        result_ops(out, &op, 1);
-        buffer_free(&name);
+        result_blame(out, op, "operation %u is `%s`, which this check does not know", op, show_function(h, op).text);
         return false;
     }
     if (!ok) result_set(out, VERDICT_UNKNOWN, "no operation succeeded, so there is nothing to check");
@@ -55,8 +50,7 @@ bool finding_name(struct finding *f, const struct history *h, struct value eleme
 void finding_name_key(struct finding *f, const struct history *h, uint32_t key) {
     if (key == NO_STRING) return;
     struct buffer line = {0};
-    print_key(h, key, &line);
-    buffer_printf(&line, ": %.*s", (int)f->line.size, (const char *)f->line.data);
+    buffer_printf(&line, "%s: %.*s", show_key(h, key).text, (int)f->line.size, (const char *)f->line.data);
     buffer_free(&f->line);
     f->line = line;
 }
@@ -120,13 +114,4 @@ bool key_check_end(struct key_check *k, struct check_result *out) {
     finding_free(&k->finding);
     buffer_free(&k->unknown);
     return valid;
-}
-
-struct value find_in_map(const struct history *h, struct value map, const char *name) {
-    for (uint32_t i = 0; map.kind == VALUE_LIST && i < map.size; i++) {
-        struct value pair = h->pool[map.first + i];
-        if (pair.kind != VALUE_LIST || pair.size != 2 || h->pool[pair.first].kind != VALUE_STRING) continue;
-        if (strcmp(history_text(h, h->pool[pair.first].string), name) == 0) return h->pool[pair.first + 1];
-    }
-    return VALUE_OF_NIL;
 }

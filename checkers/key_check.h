@@ -11,9 +11,6 @@ void roles_find(const struct history *h, const char *const *names, uint8_t roles
 /* Returns false, and sets an unknown result, if an operation that did not fail has no role. */
 bool roles_cover(const struct history *h, const uint8_t roles[FUNCTIONS_MAX], struct check_result *out);
 
-/* Returns the value that a map has under this name, or NIL. A history holds a map as a list of pairs. */
-struct value find_in_map(const struct history *h, struct value map, const char *name);
-
 struct finding { /* a violation and its evidence; zero-initialise */
     struct buffer line;
     uint32_t *ops;

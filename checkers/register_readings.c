@@ -18,7 +18,7 @@ typedef bool access_visitor(void *context, uint32_t op, struct access a); /* fal
 
 static bool visit_micros(const struct history *h, uint32_t op, access_visitor *visit, void *context) {
     struct value list = h->status[op] == OP_OK ? h->result[op] : h->argument[op];
-    for (uint32_t i = 0; list.kind == VALUE_LIST && i < list.size; i++) {
+    for (uint32_t i = 0; i < list_size(list); i++) {
         struct value micro = h->pool[list.first + i];
         if (micro.kind != VALUE_LIST || micro.size != 3 || h->pool[micro.first].kind != VALUE_STRING) continue;
         bool write = *history_text(h, h->pool[micro.first].string) != 'r'; /* "r" or "read"; else "w", "append", ... */
@@ -34,14 +34,14 @@ static void visit_accesses(const struct history *h, access_visitor *visit, void 
     bool more = true;
     for (uint32_t op = 0; op < h->count && more; op++) {
         struct value key = VALUE_OF_NIL, argument = h->argument[op];
-        if (h->key[op] != NO_STRING) key = (struct value){.kind = VALUE_STRING, .string = h->key[op]};
+        if (h->key[op] != NO_STRING) key = string_of(h->key[op]);
         if (h->f[op] == OP_TXN) {
             more = visit_micros(h, op, visit, context);
         } else if (h->f[op] == OP_READ && h->status[op] == OP_OK) {
             more = visit(context, op, (struct access){key, h->result[op], false});
         } else if (h->f[op] == OP_WRITE) {
             more = visit(context, op, (struct access){key, argument, true});
-        } else if (h->f[op] == OP_CAS && argument.kind == VALUE_LIST && argument.size == 2) {
+        } else if (h->f[op] == OP_CAS && is_pair(argument)) {
             if (h->status[op] == OP_OK) more = visit(context, op, (struct access){key, h->pool[argument.first], false});
             more = more && visit(context, op, (struct access){key, h->pool[argument.first + 1], true});
         }
@@ -109,7 +109,7 @@ static struct value found_by(const struct history *h, struct value step) {
 /* Of a key two values in one transaction: whoever wrote them, it should have seen but one. */
 static bool contradicts_itself(const struct history *h, uint32_t op) {
     struct value list = h->result[op];
-    for (uint32_t i = 0; list.kind == VALUE_LIST && i < list.size; i++) {
+    for (uint32_t i = 0; i < list_size(list); i++) {
         struct value one = h->pool[list.first + i];
         for (uint32_t k = 0; k < i && one.kind == VALUE_LIST && one.size > 1; k++) {
             struct value other = h->pool[list.first + k];

@@ -59,17 +59,19 @@ void result_explain(struct check_result *out, struct buffer *text) {
     *text = (struct buffer){0};
 }
 
-void unknown_note(struct buffer *unknown, const struct history *h, uint32_t key, const char *why) {
+void unknown_note(struct buffer *unknown, const struct history *h, uint32_t key, const char *format, ...) {
     if (unknown->size) return;
-    print_key(h, key, unknown);
-    buffer_printf(unknown, ": %s", why);
+    va_list args;
+    va_start(args, format);
+    char *why = xvformat(format, args);
+    va_end(args);
+    buffer_printf(unknown, "%s: %s", show_key(h, key).text, why);
+    free(why);
 }
 
 void unread_note(struct buffer *unread, const struct history *h, uint32_t key, const char *what) {
-    if (unread->size) return;
-    print_key(h, key, unread);
-    buffer_printf(unread, ": no read started after the last acknowledged %s, so nothing shows whether they persisted",
-                  what);
+    unknown_note(unread, h, key,
+                 "no read started after the last acknowledged %s, so nothing shows whether they persisted", what);
 }
 
 void result_set_read(struct check_result *out, const struct check_options *o, struct buffer *account,
@@ -92,6 +94,23 @@ void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count) {
         if (i == 0 || out->ops[i] != out->ops[out->ops_count - 1]) out->ops[out->ops_count++] = out->ops[i];
 }
 
+void result_show_ops(struct check_result *out, const struct history *h, const uint32_t *ops, uint32_t count) {
+    struct buffer table = {0};
+    result_ops(out, ops, count);
+    check_print_ops(h, out->ops, out->ops_count, &table);
+    result_explain(out, &table);
+}
+
+void result_blame(struct check_result *out, uint32_t op, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    char *why = xvformat(format, args);
+    va_end(args);
+    result_set(out, VERDICT_UNKNOWN, "%s", why);
+    result_ops(out, &op, 1);
+    free(why);
+}
+
 #define OPS_MAX (UINT32_C(1) << 30) /* positions of events have 32 bits, and two are spoken for */
 
 /* NULL if nothing is. */
@@ -111,8 +130,7 @@ bool history_trusted(const struct history *h, struct check_result *out) {
     for (uint32_t op = 0; op < h->count; op++) {
         const char *wrong = wrong_with(h, op);
         if (!wrong) continue;
-        result_set(out, VERDICT_UNKNOWN, "bad history: operation %u %s", op, wrong);
-        result_ops(out, &op, 1);
+        result_blame(out, op, "bad history: operation %u %s", op, wrong);
         return false;
     }
     return true;

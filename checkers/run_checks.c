@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "checkers/lease_limits.h"
 
 struct availability {
     const struct history *h;
@@ -19,10 +20,6 @@ struct availability {
 
 static uint64_t next_time(const uint64_t *times, uint32_t count, uint64_t t) {
     return times[first_at_or_after(times, count, t)];
-}
-
-static uint64_t plus(uint64_t a, uint64_t b) {
-    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
 
 static void availability_start(struct availability *a) {
@@ -50,7 +47,7 @@ static void availability_start(struct availability *a) {
 static bool answered_in_time(struct availability *a, uint64_t from_ns, uint64_t *tried_ns, uint64_t *ok_ns) {
     *tried_ns = next_time(a->invoke_ns, a->h->count, from_ns);
     *ok_ns = next_time(a->ok_ns, a->ok_count, from_ns);
-    uint64_t due_ns = plus(*tried_ns, a->within_ns);
+    uint64_t due_ns = time_after(*tried_ns, a->within_ns);
     if (due_ns > a->end_ns && *ok_ns > a->end_ns) return true; /* the run ended first: not judged */
     a->judged++;
     return *ok_ns <= due_ns;
@@ -58,20 +55,10 @@ static bool answered_in_time(struct availability *a, uint64_t from_ns, uint64_t 
 
 static void report_silence(const struct availability *a, uint64_t from_ns, uint64_t tried_ns, uint64_t ok_ns,
                            const char *what, struct check_result *out) {
-    struct buffer at = {0}, within = {0}, waited = {0};
-    print_duration(from_ns, &at);
-    print_duration(a->within_ns, &within);
-    if (ok_ns == UINT64_MAX) {
-        buffer_printf(&waited, "never again");
-    } else {
-        print_duration(ok_ns - tried_ns, &waited);
-    }
-    result_set(out, VERDICT_INVALID, "%s at %s: no operation succeeded within %s of the first attempt (%s%s)", what,
-               buffer_text(&at), buffer_text(&within), ok_ns == UINT64_MAX ? "" : "the first took ",
-               buffer_text(&waited));
-    buffer_free(&at);
-    buffer_free(&within);
-    buffer_free(&waited);
+    struct phrase waited =
+        ok_ns == UINT64_MAX ? show("never again") : show("the first took %s", show_duration(ok_ns - tried_ns).text);
+    result_set(out, VERDICT_INVALID, "%s at %s: no operation succeeded within %s of the first attempt (%s)", what,
+               show_duration(from_ns).text, show_duration(a->within_ns).text, waited.text);
 }
 
 /* The start of the run, and each moment at which no fault was left. A new fault that begins before the time is up, and
@@ -84,7 +71,7 @@ static bool available_after_faults(struct availability *a, struct check_result *
         while (started < faults && a->start_ns[started] < from_ns) started++;
         if (started > ended || (ended < faults && a->end_ns_of[ended] == from_ns)) continue;
         uint64_t next_fault_ns = next_time(a->start_ns, faults, from_ns);
-        uint64_t due_ns = plus(next_time(a->invoke_ns, a->h->count, from_ns), a->within_ns);
+        uint64_t due_ns = time_after(next_time(a->invoke_ns, a->h->count, from_ns), a->within_ns);
         if (next_fault_ns <= due_ns && next_time(a->ok_ns, a->ok_count, from_ns) > next_fault_ns) continue;
         if (answered_in_time(a, from_ns, &tried_ns, &ok_ns) || ++a->late <= a->late_max) continue;
         report_silence(a, from_ns, tried_ns, ok_ns, ended ? "after the last fault ended" : "from the start", out);
@@ -96,7 +83,7 @@ static bool available_after_faults(struct availability *a, struct check_result *
 static bool available_throughout(struct availability *a, struct check_result *out) {
     a->late = 0; /* each wait after a fault is one of these, too */
     for (uint32_t i = 0; i <= a->ok_count; i++) {
-        uint64_t from_ns = i ? plus(a->ok_ns[i - 1], 1) : 0, tried_ns, ok_ns;
+        uint64_t from_ns = i ? time_after(a->ok_ns[i - 1], 1) : 0, tried_ns, ok_ns;
         if (from_ns > a->end_ns || answered_in_time(a, from_ns, &tried_ns, &ok_ns) || ++a->late <= a->late_max)
             continue;
         report_silence(a, from_ns, tried_ns, ok_ns, "during the run", out);
@@ -118,11 +105,8 @@ void check_available(const struct history *h, uint64_t within_ns, bool during, u
                    "too early");
         out->reason = "no period could be checked";
     } else if (available && during) {
-        struct buffer within = {0};
-        print_duration(within_ns, &within);
         result_set(out, VERDICT_VALID, "%u of %u operations succeeded; %u gap%s in service longer than %s", a.ok_count,
-                   h->count, a.late, plural(a.late), buffer_text(&within));
-        buffer_free(&within);
+                   h->count, a.late, plural(a.late), show_duration(within_ns).text);
     } else if (available) {
         result_set(out, VERDICT_VALID, "%u of %u operations succeeded; service resumed in time %u of %u time%s",
                    a.ok_count, h->count, a.judged - a.late, a.judged, plural(a.judged));
@@ -171,9 +155,8 @@ void check_faults(const struct history *h, struct check_result *out) {
     struct buffer names = {0};
     for (uint32_t i = 0; i < count; i++) {
         if (kinds[i].effective) continue;
-        buffer_printf(&names, "%s", idle++ ? ", " : "");
-        print_text(h, kinds[i].name, &names);
-        buffer_printf(&names, " (started %u time%s)", kinds[i].times, plural(kinds[i].times));
+        buffer_printf(&names, "%s%s (started %u time%s)", idle++ ? ", " : "", show_text(h, kinds[i].name).text,
+                      kinds[i].times, plural(kinds[i].times));
     }
     if (idle) {
         result_set(out, VERDICT_UNKNOWN, "without any measurable effect: %s", buffer_text(&names));
@@ -195,17 +178,12 @@ void check_latency(const struct history *h, uint64_t p99_limit_ns, struct check_
         result_set(out, VERDICT_UNKNOWN, "no operation succeeded, so there is no latency");
         return;
     }
-    struct buffer p99 = {0}, limit = {0};
-    print_duration(q.p99_ns, &p99);
-    print_duration(p99_limit_ns, &limit);
+    struct phrase p99 = show_duration(q.p99_ns), limit = show_duration(p99_limit_ns);
     bool good = q.p99_ns <= p99_limit_ns;
-    if (!good && strcmp(buffer_text(&p99), buffer_text(&limit)) == 0) { /* rounding hides the difference */
-        p99.size = limit.size = 0;
-        buffer_printf(&p99, "%.12g ms", (double)q.p99_ns / 1e6);
-        buffer_printf(&limit, "%.12g ms", (double)p99_limit_ns / 1e6);
+    if (!good && strcmp(p99.text, limit.text) == 0) { /* rounding hides the difference */
+        p99 = show("%.12g ms", (double)q.p99_ns / 1e6);
+        limit = show("%.12g ms", (double)p99_limit_ns / 1e6);
     }
-    result_set(out, good ? VERDICT_VALID : VERDICT_INVALID, "p99 %s %s %s", buffer_text(&p99),
-               good ? "is within" : "exceeds", buffer_text(&limit));
-    buffer_free(&p99);
-    buffer_free(&limit);
+    result_set(out, good ? VERDICT_VALID : VERDICT_INVALID, "p99 %s %s %s", p99.text, good ? "is within" : "exceeds",
+               limit.text);
 }

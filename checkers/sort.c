@@ -64,3 +64,8 @@ bool sort_numbers(uint32_t *numbers, uint32_t count, before_function *before, co
     memory_free(&memory);
     return b->state == BUDGET_LEFT;
 }
+
+bool completes_before(const void *history, uint32_t a, uint32_t b) {
+    const struct history *h = history;
+    return h->complete_ns[a] < h->complete_ns[b];
+}

@@ -33,7 +33,7 @@ static void for_each_taken(const struct total *t, uint32_t op, void (*see)(struc
     struct value v = t->h->result[op];
     if (t->h->status[op] != OP_OK || v.kind == VALUE_NIL) return;
     if (v.kind != VALUE_LIST) see(out, op, v);
-    for (uint32_t i = 0; v.kind == VALUE_LIST && i < v.size; i++) see(out, op, t->h->pool[v.first + i]);
+    for (uint32_t i = 0; i < list_size(v); i++) see(out, op, t->h->pool[v.first + i]);
 }
 
 /* Adds all elements to the range; false: one cannot be counted. */
@@ -158,12 +158,10 @@ static void judge_total(struct total *t, struct totals *all) {
         all->k.finding = f;
         return;
     }
-    if (t->lost && !all->k.unknown.size) {
-        print_key(t->h, t->h->key[t->ops[0]], &all->k.unknown);
-        buffer_printf(&all->k.unknown, ": %" PRIu64 " missing, but %s", t->missing,
-                      t->drained ? "dequeues with an unknown outcome may have taken them"
-                                 : "the queue was not drained after the last enqueue");
-    }
+    if (t->lost)
+        unknown_note(&all->k.unknown, t->h, t->h->key[t->ops[0]], "%" PRIu64 " missing, but %s", t->missing,
+                     t->drained ? "dequeues with an unknown outcome may have taken them"
+                                : "the queue was not drained after the last enqueue");
     finding_free(&f);
 }
 
@@ -208,9 +206,9 @@ static bool see_ids(const struct history *h, struct ids *ids, struct budget *b, 
         if (ids->table.count > before) {
             ids->first[id] = op;
         } else if (ids->duplicates++ == 0) {
-            print_value(h, h->result[op], &f->line);
-            buffer_printf(&f->line, " was generated twice, by process %u and process %u",
-                          (unsigned)h->process[ids->first[id]], (unsigned)h->process[op]);
+            buffer_printf(&f->line, "%s was generated twice, by process %u and process %u",
+                          show_value(h, h->result[op]).text, (unsigned)h->process[ids->first[id]],
+                          (unsigned)h->process[op]);
             finding_op(f, ids->first[id]);
             finding_op(f, op);
         }
@@ -227,8 +225,7 @@ static void judge_ids(const void *what, const struct history *h, const struct ch
     struct finding f = {0};
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->status[op] != OP_OK || value_is_scalar(h->result[op])) continue;
-        result_set(out, VERDICT_UNKNOWN, "operation %u returned an id that is neither an integer nor a string", op);
-        result_ops(out, &op, 1);
+        result_blame(out, op, "operation %u returned an id that is neither an integer nor a string", op);
         return;
     }
     bool seen = see_ids(h, &ids, &k.budget, &f);

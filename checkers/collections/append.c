@@ -69,16 +69,8 @@ static void note(struct append_check *a, enum anomaly_kind kind, uint32_t op, ui
     if (kind < mildest->kind) *mildest = new;
 }
 
-static uint32_t list_size(struct value v) {
-    return v.kind == VALUE_LIST ? v.size : 0;
-}
-
 static uint32_t work_of(uint64_t values) {
     return values < BUDGET_WORK_MAX ? (uint32_t)values : BUDGET_WORK_MAX;
-}
-
-static bool is_read(const struct history *h, uint32_t op) {
-    return h->f[op] == OP_READ && h->status[op] == OP_OK;
 }
 
 /* Is this key a list, and only that? Keys of other kinds are left to other checks. */
@@ -88,7 +80,7 @@ static bool is_list(struct append_check *a, const struct lists *l) {
         uint32_t op = l->ops[i];
         appends += a->k.h->f[op] == OP_APPEND;
         others += a->k.h->f[op] != OP_APPEND && a->k.h->f[op] != OP_READ;
-        lists_read += is_read(a->k.h, op) && list_size(a->k.h->result[op]) > 0;
+        lists_read += is_ok_read(a->k.h, op) && list_size(a->k.h->result[op]) > 0;
     }
     if (appends && others)
         unknown_note(&a->k.unknown, a->k.h, a->k.h->key[l->ops[0]],
@@ -125,7 +117,7 @@ static void find_longest(struct append_check *a, struct lists *l) {
     uint32_t size = 0;
     for (uint32_t i = 0; i < l->count; i++) {
         uint32_t op = l->ops[i];
-        if (!is_read(h, op)) continue;
+        if (!is_ok_read(h, op)) continue;
         a->reads++;
         if (h->result[op].kind != VALUE_LIST && h->result[op].kind != VALUE_NIL) {
             note(a, READ_NOT_A_LIST, op, NONE, h->result[op]);
@@ -146,7 +138,7 @@ static bool sort_reads(struct append_check *a, struct lists *l) {
     bool in_time = true;
     for (uint32_t i = 0; i < l->count && in_time; i++) {
         struct value read = h->result[l->ops[i]];
-        if (!is_read(h, l->ops[i]) || (read.kind != VALUE_LIST && read.kind != VALUE_NIL)) continue;
+        if (!is_ok_read(h, l->ops[i]) || (read.kind != VALUE_LIST && read.kind != VALUE_NIL)) continue;
         uint32_t length = list_size(read), same = 0;
         while (same < length && history_value_equal(h, h->pool[read.first + same], h->pool[all.first + same])) same++;
         if (same < length) {
@@ -250,61 +242,51 @@ static void judge_key(struct append_check *a, struct lists *l) {
     judge_unseen(a, l, &front, seen);
 }
 
-static void print_gap(const struct history *h, uint32_t earlier, uint32_t later, struct buffer *out) {
-    print_duration(h->invoke_ns[later] - h->complete_ns[earlier], out);
-}
-
 static void print_anomaly(const struct append_check *a, const struct anomaly *n, struct buffer *out) {
     const struct history *h = a->k.h;
     unsigned process = (unsigned)h->process[n->op], other = n->other == NONE ? 0 : (unsigned)h->process[n->other];
-    struct buffer element = {0};
-    print_value(h, n->element, &element);
-    const char *text = buffer_text(&element);
-    print_key(h, h->key[n->op], out);
+    const struct phrase element = show_value(h, n->element);
+    const char *text = element.text;
+    buffer_printf(out, "%s: ", show_key(h, h->key[n->op]).text);
     switch (n->kind) {
     case APPEND_LOST:
-        buffer_printf(out, ": append %s by process %u was acknowledged, but is missing %s process %u that began ", text,
-                      process, h->f[n->other] == OP_READ ? "from a read by" : "before an append by", other);
-        print_gap(h, n->op, n->other, out);
-        buffer_printf(out, " later");
+        buffer_printf(out, "append %s by process %u was acknowledged, but is missing %s process %u that began %s later",
+                      text, process, h->f[n->other] == OP_READ ? "from a read by" : "before an append by", other,
+                      show_gap(h, n->op, n->other).text);
         break;
-    case APPEND_TWICE: buffer_printf(out, ": read by process %u returned %s twice", process, text); break;
+    case APPEND_TWICE: buffer_printf(out, "read by process %u returned %s twice", process, text); break;
     case APPEND_FAILED:
-        buffer_printf(out, ": read by process %u returned %s, whose append by process %u failed", process, text, other);
+        buffer_printf(out, "read by process %u returned %s, whose append by process %u failed", process, text, other);
         break;
     case APPEND_NEVER:
-        buffer_printf(out, ": read by process %u returned %s, which nobody appended", process, text);
+        buffer_printf(out, "read by process %u returned %s, which nobody appended", process, text);
         break;
-    case READ_NOT_A_LIST: buffer_printf(out, ": read by process %u returned %s, not a list", process, text); break;
+    case READ_NOT_A_LIST: buffer_printf(out, "read by process %u returned %s, not a list", process, text); break;
     case READ_DIVERGES:
-        buffer_printf(out,
-                      ": read by process %u returned %s where the longest read, by process %u, has another element",
+        buffer_printf(out, "read by process %u returned %s where the longest read, by process %u, has another element",
                       process, text, other);
         break;
     case APPEND_DISORDER:
-        buffer_printf(out, ": append %s by process %u was acknowledged ", text, other);
-        print_gap(h, n->other, n->op, out);
-        buffer_printf(out, " before an append by process %u began, but comes after it in the list", process);
+        buffer_printf(out,
+                      "append %s by process %u was acknowledged %s before an append by process %u began, but comes "
+                      "after it in the list",
+                      text, other, show_gap(h, n->other, n->op).text, process);
         break;
     case READ_STALE:
-        buffer_printf(out, ": read by process %u lacks ", process);
+        buffer_printf(out, "read by process %u lacks ", process);
         if (h->f[n->other] == OP_READ) {
             buffer_printf(out, "elements that a read by process %u had returned ", other);
         } else {
             buffer_printf(out, "%s, whose append by process %u was acknowledged ", text, other);
         }
-        print_gap(h, n->other, n->op, out);
-        buffer_printf(out, " before it began");
+        buffer_printf(out, "%s before it began", show_gap(h, n->other, n->op).text);
         break;
     case READ_FUTURE:
-        buffer_printf(out, ": read by process %u returned %s, whose append by process %u began only ", process, text,
-                      other);
-        print_gap(h, n->op, n->other, out);
-        buffer_printf(out, " later");
+        buffer_printf(out, "read by process %u returned %s, whose append by process %u began only %s later", process,
+                      text, other, show_gap(h, n->op, n->other).text);
         break;
     case ANOMALY_KINDS: break;
     }
-    buffer_free(&element);
 }
 
 static void report_anomalies(const struct append_check *a, bool verdict_only) {

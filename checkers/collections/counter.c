@@ -56,14 +56,6 @@ static struct sums sums_minus(struct sums a, struct sums b) {
     return (struct sums){a.all - b.all, a.positive - b.positive, a.negative - b.negative};
 }
 
-static bool is_add(const struct history *h, uint32_t op) {
-    return h->f[op] == OP_ADD && h->status[op] != OP_FAIL;
-}
-
-static bool is_read(const struct history *h, uint32_t op) {
-    return h->f[op] == OP_READ && h->status[op] == OP_OK;
-}
-
 static int64_t read_value(const struct history *h, uint32_t op) {
     return h->result[op].kind == VALUE_INT ? h->result[op].integer : 0; /* a missing counter is 0 */
 }
@@ -150,7 +142,7 @@ static void sweep(struct counter_check *k, struct counter *c) {
         bool ends = c->event[at] >= c->count;
         uint32_t i = c->event[at] - (ends ? c->count : 0), op = c->ops[i];
         if (is_add(h, op) && ends) fenwick_add(c, c->invoked[i], h->argument[op].integer);
-        if (!is_read(h, op)) continue;
+        if (!is_ok_read(h, op)) continue;
         if (!ends) {
             latest[i] = since_read(c, last);
             greatest[i] = since_read(c, c->grows && most != last ? most : NONE);
@@ -165,12 +157,10 @@ static void sweep(struct counter_check *k, struct counter *c) {
     }
 }
 
-#define SUM_MAX (INT64_MAX / 4) /* so that no difference of sums overflows */
-
 /* What nobody touched is no counter, unless a read found something there. */
 static bool anything_was_read(const struct history *h, const struct counter *c) {
     for (uint32_t i = 0; i < c->count; i++)
-        if (is_read(h, c->ops[i]) && read_value(h, c->ops[i]) != 0) return true;
+        if (is_ok_read(h, c->ops[i]) && read_value(h, c->ops[i]) != 0) return true;
     return false;
 }
 
@@ -192,13 +182,13 @@ static bool is_counter(struct counter_check *k, struct counter *c) {
             if (total > SUM_MAX || delta == INT64_MIN) wrong = "sums that do not fit in 62 bits";
         } else if (h->f[op] != OP_READ) {
             others++;
-        } else if (is_read(h, op) && h->result[op].kind != VALUE_INT && h->result[op].kind != VALUE_NIL) {
+        } else if (is_ok_read(h, op) && h->result[op].kind != VALUE_INT && h->result[op].kind != VALUE_NIL) {
             wrong = "a read that did not return a number";
         }
     }
     if (adds && others) wrong = "operations other than add and read";
     if (adds && wrong) {
-        unknown_note(&k->k.unknown, k->k.h, k->k.h->key[c->ops[0]], wrong);
+        unknown_note(&k->k.unknown, k->k.h, k->k.h->key[c->ops[0]], "%s", wrong);
         buffer_printf(&k->k.unknown, "; this check cannot judge them");
     }
     k->adds += adds;
@@ -209,7 +199,7 @@ static bool is_counter(struct counter_check *k, struct counter *c) {
 static void look_for_final_read(struct counter_check *k, const struct counter *c) {
     uint32_t last_read = 0;
     for (uint32_t i = 0; i < c->count; i++)
-        if (is_read(k->k.h, c->ops[i])) last_read = c->invoked[i];
+        if (is_ok_read(k->k.h, c->ops[i])) last_read = c->invoked[i];
     for (uint32_t i = 0; i < c->count; i++) {
         uint32_t op = c->ops[i];
         if (!is_add(k->k.h, op) || c->returned[i] == NONE || c->returned[i] < last_read) continue;
@@ -249,18 +239,18 @@ static void report_finding(const struct counter_check *k) {
     const struct wrong_read *f = &k->first;
     struct buffer line = {0}, text = {0};
     int64_t value = read_value(h, f->op);
-    print_key(h, h->key[f->op], &line);
-    buffer_printf(&line, ": read by process %u returned %" PRId64 ", but ", (unsigned)h->process[f->op], value);
+    buffer_printf(&line, "%s: read by process %u returned %" PRId64 ", but ", show_key(h, h->key[f->op]).text,
+                  (unsigned)h->process[f->op], value);
     bool too_low = value < f->low;
     if (f->other == NONE) {
         buffer_printf(&line, "the adds that %s before it %s total at %s %" PRId64,
                       too_low ? "were acknowledged" : "began", too_low ? "began" : "ended", too_low ? "least" : "most",
                       too_low ? f->low : f->high);
     } else {
-        buffer_printf(&line, "process %u had read %" PRId64 " ", (unsigned)h->process[f->other],
-                      read_value(h, f->other));
-        print_duration(h->invoke_ns[f->op] - h->complete_ns[f->other], &line);
-        buffer_printf(&line, " before it began, and with the adds since then it had to be at %s %" PRId64,
+        buffer_printf(&line,
+                      "process %u had read %" PRId64
+                      " %s before it began, and with the adds since then it had to be at %s %" PRId64,
+                      (unsigned)h->process[f->other], read_value(h, f->other), show_gap(h, f->other, f->op).text,
                       too_low ? "least" : "most", too_low ? f->low : f->high);
     }
     if (k->wrong > 1) buffer_printf(&line, " (%" PRIu64 " contradictions in all)", k->wrong);

@@ -5,7 +5,7 @@
 static bool is_echoed(const struct history *h, uint32_t op) {
     struct value sent = h->argument[op], reply = h->result[op];
     return history_value_equal(h, sent, reply) ||
-           (sent.kind != VALUE_NIL && history_value_equal(h, sent, find_in_map(h, reply, "echo")));
+           (sent.kind != VALUE_NIL && history_value_equal(h, sent, history_field(h, reply, "echo")));
 }
 
 void check_echo(const struct history *h, const struct check_options *o, struct check_result *out) {
@@ -17,10 +17,8 @@ void check_echo(const struct history *h, const struct check_options *o, struct c
         if (h->status[op] != OP_OK) continue;
         answered++;
         if (is_echoed(h, op)) continue;
-        buffer_printf(&k.finding.line, "process %u sent ", (unsigned)h->process[op]);
-        print_value(h, h->argument[op], &k.finding.line);
-        buffer_printf(&k.finding.line, ", but the reply was ");
-        print_value(h, h->result[op], &k.finding.line);
+        buffer_printf(&k.finding.line, "process %u sent %s, but the reply was %s", (unsigned)h->process[op],
+                      show_value(h, h->argument[op]).text, show_value(h, h->result[op]).text);
         finding_op(&k.finding, op);
     }
     if (!key_check_end(&k, out)) return;

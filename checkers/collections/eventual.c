@@ -32,10 +32,6 @@ struct eventual_check {
     uint64_t adds, final_reads;
 };
 
-static bool is_add(const struct history *h, uint32_t op) {
-    return h->f[op] == OP_ADD && h->status[op] != OP_FAIL;
-}
-
 static bool is_final_read(const struct history *h, uint32_t op) {
     return h->f[op] == OP_READ && h->status[op] == OP_OK && h->final_phase[op];
 }
@@ -105,9 +101,7 @@ static void report_sum(struct eventual_check *k, uint32_t read, const struct sum
     struct buffer *line = &k->k.finding.line;
     buffer_printf(line, "the final read by process %u", (unsigned)h->process[read]);
     if (h->node[read] != NODE_NONE) buffer_printf(line, " on n%u", h->node[read] + 1u);
-    buffer_printf(line, " returned ");
-    print_value(h, h->result[read], line);
-    buffer_printf(line, ", but the sum of the adds is ");
+    buffer_printf(line, " returned %s, but the sum of the adds is ", show_value(h, h->result[read]).text);
     for (size_t i = 0; i < s->count && i < SPANS_SHOWN_MAX; i++) {
         buffer_printf(line, "%s%" PRId64, i ? " or " : "", s->spans[i].low);
         if (s->spans[i].high > s->spans[i].low) buffer_printf(line, " to %" PRId64, s->spans[i].high);
@@ -148,8 +142,6 @@ static void judge_final_reads(struct eventual_check *k, const struct eventual_co
     }
     sums_free(&s, &k->k.budget);
 }
-
-#define SUM_MAX (INT64_MAX / 4)
 
 static bool are_sums(struct eventual_check *k, const uint32_t *ops, uint32_t count) {
     const struct history *h = k->k.h;

@@ -10,6 +10,12 @@
 #include "checkers/elements.h"
 #include "checkers/key_check.h"
 
+#define SUM_MAX (INT64_MAX / 4) /* of a counter, so that no difference of sums overflows */
+
+static inline bool is_add(const struct history *h, uint32_t op) {
+    return h->f[op] == OP_ADD && h->status[op] != OP_FAIL;
+}
+
 enum action_kind {
     ACTION_PUT,
     ACTION_TAKE,
@@ -76,7 +82,7 @@ enum decision empties_decide(const struct collection *c, struct budget *b, struc
  * NULL, uses only smaller elements. */
 void describe_chain(const struct collection *c, uint32_t low, uint32_t high, const struct value *below,
                     struct finding *f);
-void element_print(const struct collection *c, uint32_t element, struct buffer *out);
+struct phrase show_element(const struct collection *c, uint32_t element);
 
 enum decision bag_decide(const struct collection *c, struct budget *b, struct finding *f, uint8_t *kept);
 enum decision fifo_decide(const struct collection *c, struct budget *b, struct finding *f, uint8_t *kept);

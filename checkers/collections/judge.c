@@ -48,15 +48,14 @@ static bool is_fabricated(const struct collection *c, uint32_t element, struct f
     bool early = item->puts == 1 && item->take_returned < item->put_invoked;
     if (!never && !often && !early) return false;
     if (!f) return true;
-    element_print(c, element, &f->line);
+    buffer_printf(&f->line, "%s was %s", show_element(c, element).text, c->d->taken);
     if (never)
-        buffer_printf(&f->line, " was %s, but %s", c->d->taken,
-                      put_failed(c, element, f) ? "adding it had failed" : "was never added");
+        buffer_printf(&f->line, ", but %s", put_failed(c, element, f) ? "adding it had failed" : "was never added");
     else if (often)
-        buffer_printf(&f->line, " was %s %u times, but %s %s", c->d->taken, item->takes, c->d->put_past,
+        buffer_printf(&f->line, " %u times, but %s %s", item->takes, c->d->put_past,
                       item->puts == 1 ? "once" : "not as often");
     else
-        buffer_printf(&f->line, " was %s before it was %s", c->d->taken, c->d->put_past);
+        buffer_printf(&f->line, " before it was %s", c->d->put_past);
     find_takes(c, element, f);
     return true;
 }
@@ -225,10 +224,7 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
     if (collection_read(&c, j->k.h, j->d, k->roles, &elements, ops, count, &j->k.budget, &why, &op)) {
         judge_collection(j, &c, j->k.h->key[ops[0]]);
     } else if (why) {
-        struct buffer text = {0};
-        buffer_printf(&text, "operation %u %s", op, why);
-        unknown_note(&j->k.unknown, j->k.h, j->k.h->key[ops[0]], buffer_text(&text));
-        buffer_free(&text);
+        unknown_note(&j->k.unknown, j->k.h, j->k.h->key[ops[0]], "operation %u %s", op, why);
     }
     memory_free(&c.memory);
     element_table_free(&elements);

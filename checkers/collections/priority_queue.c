@@ -33,8 +33,9 @@ static void report_not_least(const struct collection *c, uint32_t element, uint3
     const struct item *item = &c->items[element];
     finding_op(f, c->actions[item->put].op);
     if (item->take != NONE) finding_op(f, c->actions[item->take].op);
-    element_print(c, element, &f->line);
-    buffer_printf(&f->line, " was %s, but a smaller element was in the queue all the time: ", c->d->taken);
+    buffer_printf(&f->line,
+                  "%s was %s, but a smaller element was in the queue all the time: ", show_element(c, element).text,
+                  c->d->taken);
     describe_chain(c, low, high, &c->values[element], f);
 }
 

@@ -13,8 +13,8 @@
 
 #include <stdlib.h>
 
-void element_print(const struct collection *c, uint32_t element, struct buffer *out) {
-    print_value(c->h, c->values[element], out);
+struct phrase show_element(const struct collection *c, uint32_t element) {
+    return show_value(c->h, c->values[element]);
 }
 
 static void put_and_take(const struct collection *c, uint32_t element, struct finding *f) {
@@ -56,10 +56,8 @@ void describe_chain(const struct collection *c, uint32_t low, uint32_t high, con
     for (uint32_t gap = low; gap <= high; count++) {
         uint32_t element = longest[gap];
         if (element == NONE || c->items[element].take_invoked < gap) break;
-        if (count < CHAIN_PRINT_MAX) {
-            buffer_printf(&f->line, count ? ", then " : "");
-            element_print(c, element, &f->line);
-        }
+        if (count < CHAIN_PRINT_MAX)
+            buffer_printf(&f->line, "%s%s", count ? ", then " : "", show_element(c, element).text);
         put_and_take(c, element, f);
         again[element] = c->items[element].takes > 1;
         gap = c->items[element].take_invoked + 1;
@@ -112,9 +110,8 @@ enum decision bag_decide(const struct collection *c, struct budget *b, struct fi
 static void report_overtaken(const struct collection *c, uint32_t first, uint32_t second, struct finding *f) {
     const struct item *late = &c->items[first];
     uint8_t *again = xcalloc((size_t)c->elements + 1, 1);
-    element_print(c, first, &f->line);
-    buffer_printf(&f->line, " was %s before ", c->d->put_past);
-    element_print(c, second, &f->line);
+    buffer_printf(&f->line, "%s was %s before %s", show_element(c, first).text, c->d->put_past,
+                  show_element(c, second).text);
     if (late->take == NONE)
         buffer_printf(&f->line, ", which was %s while the first was still in the queue", c->d->taken);
     else

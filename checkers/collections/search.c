@@ -1,104 +1,37 @@
-/* The general case, for elements that are put in more than once, and for takes of unknown result: just-in-time
- * linearization after Lowe, "Testing for linearizability" (2017). At each return all configurations go on in which
- * that action has taken effect: first those where it has already, then those where it does now, perhaps after others
- * that are open. A configuration is which of the open actions have taken effect, and what is inside; equal ones are
- * kept once. */
+/* Decides collections with repeated elements, or with takes of unknown outcome, by just-in-time linearization (Lowe,
+ * "Testing for linearizability", 2017). A configuration is the content of the collection, and the set of open actions
+ * that have taken effect. At each return, the search keeps the configurations in which the returning action has taken
+ * effect, or can do so now, perhaps after other open actions.
+ *
+ * The search of linearizability/ does not serve here. It needs deterministic steps, but a take of unknown outcome may
+ * remove any element of a bag. It also keeps all its states, which for a long queue takes quadratic memory. */
 #include "checkers/collections/internal.h"
 
 #include <stdlib.h>
 
-/* Configurations as words: WORDS_HEAD words, then what is inside; of an at-least-once queue then what was delivered. */
+/* A configuration has WORDS_HEAD words, then the elements inside, and for FIFO_AT_LEAST_ONCE the delivered ones. */
 enum { WORD_DONE_LOW, WORD_DONE_HIGH, WORD_TOTAL, WORD_INSIDE, WORDS_HEAD };
-
-struct generation {
-    uint32_t *words;
-    uint64_t size, capacity; /* in words */
-    uint64_t *starts;
-    uint32_t count, starts_capacity;
-    uint32_t *table; /* open addressing: 1 + index; 0 is free */
-    uint32_t slots;
-};
 
 struct frontier {
     const struct collection *c;
     struct budget *budget;
-    struct generation now, next;
-    uint32_t *scratch, *before;     /* the configuration that is made; the one that it is made from */
-    uint32_t open[SEARCH_OPEN_MAX]; /* actions by slot; NONE */
-    uint64_t claimed;
+    struct history *now, *next;     /* their strings are the configurations before and after the current return */
+    uint32_t *scratch, *before;     /* the configuration that is being made, and the one that it is made from */
+    uint32_t open[SEARCH_OPEN_MAX]; /* actions by slot, or NONE */
+    uint64_t claimed_bytes;
 };
 
-#define WORDS_PER_WORK 4u /* that are copied in the time of one access to memory */
+#define WORDS_PER_WORK 4u /* words that are copied in the time of one access to memory */
 
-static void *grow(struct frontier *s, void *old, uint64_t bytes, uint64_t bytes_new) {
-    if (!budget_claim(s->budget, bytes_new - bytes)) return NULL;
-    s->claimed += bytes_new - bytes;
-    return xrealloc(old, bytes_new);
+static uint64_t generation_bytes(const struct history *g) {
+    const struct strings *s = &g->strings;
+    return s->arena.held_bytes + map64_bytes(&s->by_hash, 1) + 2 * (uint64_t)s->capacity * sizeof *s->texts;
 }
 
-static bool reserve(struct frontier *s, struct generation *g, uint64_t words) {
-    if (g->size + words > g->capacity) {
-        uint64_t capacity = 2 * (g->capacity + words + 64);
-        uint32_t *grown = grow(s, g->words, 4 * g->capacity, 4 * capacity);
-        if (!grown) return false;
-        g->words = grown;
-        g->capacity = capacity;
-    }
-    if (g->count == g->starts_capacity) {
-        uint32_t capacity = 2 * g->starts_capacity + 64;
-        uint64_t *grown = grow(s, g->starts, 8 * (uint64_t)g->starts_capacity, 8 * (uint64_t)capacity);
-        if (!grown) return false;
-        g->starts = grown;
-        g->starts_capacity = capacity;
-    }
-    return true;
-}
-
-static uint64_t hash_of(const uint32_t *config) {
-    return hash_bytes(bytes_of(config, (WORDS_HEAD + config[WORD_TOTAL]) * sizeof *config), 0);
-}
-
-static bool rehash(struct frontier *s, struct generation *g) {
-    if (2 * (uint64_t)(g->count + 1) <= g->slots) return true;
-    uint32_t slots = g->slots ? 2 * g->slots : 64;
-    uint32_t *table = grow(s, g->table, 4 * (uint64_t)g->slots, 4 * (uint64_t)slots);
-    if (!table) return false;
-    memset(table, 0, 4 * (uint64_t)slots);
-    for (uint32_t i = 0; i < g->count; i++) {
-        uint64_t at = hash_of(g->words + g->starts[i]) & (slots - 1);
-        while (table[at]) at = (at + 1) & (slots - 1);
-        table[at] = i + 1;
-    }
-    g->table = table;
-    g->slots = slots;
-    return true;
-}
-
-/* Adds the configuration if it is new. False: the budget is spent. */
-static bool add_config(struct frontier *s, struct generation *g, const uint32_t *config) {
-    uint64_t words = WORDS_HEAD + config[WORD_TOTAL];
-    if (!reserve(s, g, words) || !rehash(s, g)) return false;
-    uint64_t at = hash_of(config) & (g->slots - 1);
-    for (; g->table[at]; at = (at + 1) & (g->slots - 1)) {
-        const uint32_t *other = g->words + g->starts[g->table[at] - 1];
-        if (other[WORD_TOTAL] == config[WORD_TOTAL] && memcmp(other, config, words * sizeof *config) == 0) return true;
-    }
-    memcpy(g->words + g->size, config, words * sizeof *config);
-    g->starts[g->count++] = g->size;
-    g->size += words;
-    g->table[at] = g->count;
-    return true;
-}
-
-static void generation_clear(struct generation *g) {
-    g->size = g->count = 0;
-    if (g->slots) memset(g->table, 0, g->slots * sizeof *g->table);
-}
-
-static void generation_free(struct generation *g) {
-    free(g->words);
-    free(g->starts);
-    free(g->table);
+/* Adds the configuration if it is new. Returns false if the budget is spent. */
+static bool add_config(struct frontier *s, struct history *generation, const uint32_t *config) {
+    history_intern_bytes(generation, bytes_of(config, (WORDS_HEAD + config[WORD_TOTAL]) * sizeof *config));
+    return budget_claim_up_to(s->budget, &s->claimed_bytes, generation_bytes(s->now) + generation_bytes(s->next));
 }
 
 static uint32_t *inside_of(uint32_t *config) {
@@ -169,7 +102,7 @@ static uint32_t *copy_of_before(struct frontier *s) {
 }
 
 /* Has the action take effect in the configuration `before`, in each way it can. */
-static bool step(struct frontier *s, const struct action *a, uint64_t done, struct generation *into) {
+static bool step(struct frontier *s, const struct action *a, uint64_t done, struct history *into) {
     const struct collection *c = s->c;
     uint32_t *made = copy_of_before(s), place;
     if (!made) return false;
@@ -197,29 +130,29 @@ static bool expand(struct frontier *s, uint32_t slot) {
     uint64_t done = done_of(s->before), bit = UINT64_C(1) << slot;
     if (done & bit) {
         set_done(s->before, done & ~bit);
-        return add_config(s, &s->next, s->before);
+        return add_config(s, s->next, s->before);
     }
     for (uint32_t i = 0; i < SEARCH_OPEN_MAX; i++) {
         if (s->open[i] == NONE || (done >> i & 1)) continue;
         const struct action *a = &s->c->actions[s->open[i]];
-        if (!step(s, a, i == slot ? done : done | UINT64_C(1) << i, i == slot ? &s->next : &s->now)) return false;
+        if (!step(s, a, i == slot ? done : done | UINT64_C(1) << i, i == slot ? s->next : s->now)) return false;
     }
     return true;
 }
 
 static enum decision advance(struct frontier *s, uint32_t slot) {
-    generation_clear(&s->next);
-    if (budget_spent_by(s->budget, s->next.slots / WORDS_PER_WORK)) return UNDECIDED;
-    for (uint32_t i = 0; i < s->now.count; i++) {
-        const uint32_t *config = s->now.words + s->now.starts[i];
+    history_clear(s->next);
+    if (budget_spent_by(s->budget, (uint32_t)(s->next->strings.by_hash.capacity / WORDS_PER_WORK))) return UNDECIDED;
+    for (uint32_t i = 0; i < s->now->strings.count; i++) {
+        struct bytes config = history_text_bytes(s->now, i);
         if (budget_spent(s->budget)) return UNDECIDED;
-        memcpy(s->before, config, (WORDS_HEAD + config[WORD_TOTAL]) * sizeof *config);
+        memcpy(s->before, config.data, config.size);
         if (!expand(s, slot)) return UNDECIDED;
     }
-    struct generation swapped = s->now;
+    struct history *swapped = s->now;
     s->now = s->next;
     s->next = swapped;
-    return s->now.count ? DECIDED_VALID : DECIDED_INVALID;
+    return s->now->strings.count ? DECIDED_VALID : DECIDED_INVALID;
 }
 
 static enum decision walk(struct frontier *s, bool *too_wide) {
@@ -240,18 +173,19 @@ static enum decision walk(struct frontier *s, bool *too_wide) {
 }
 
 enum decision collection_search(const struct collection *c, struct budget *b, bool *too_wide) {
-    struct frontier s = {.c = c, .budget = b};
-    uint64_t words = 2 * ((uint64_t)c->count + WORDS_HEAD + 1);
+    struct memory memory = {.budget = b};
+    uint64_t words = (uint64_t)c->count + WORDS_HEAD + 1;
+    uint32_t *scratch = memory_zeros(&memory, 2 * words, sizeof *scratch);
     *too_wide = false;
-    if (!budget_claim(b, 4 * words)) return UNDECIDED;
-    s.claimed = 4 * words;
-    s.scratch = xcalloc(words, sizeof *s.scratch);
-    s.before = s.scratch + words / 2;
+    if (!scratch) return UNDECIDED;
+    struct frontier s = {c, b, history_new(), history_new(), .scratch = scratch, .before = scratch + words};
+    /* A block holds several of the largest configurations, so that it can be reused when they have grown. */
+    s.now->strings.arena.block_size = s.next->strings.arena.block_size = 4 * words * sizeof *scratch;
     memset(s.open, 0xff, sizeof s.open);
-    enum decision d = add_config(&s, &s.now, s.scratch) ? walk(&s, too_wide) : UNDECIDED;
-    generation_free(&s.now);
-    generation_free(&s.next);
-    free(s.scratch);
-    budget_release(b, s.claimed);
+    enum decision d = add_config(&s, s.now, scratch) ? walk(&s, too_wide) : UNDECIDED;
+    history_free(s.now);
+    history_free(s.next);
+    budget_release(b, s.claimed_bytes);
+    memory_free(&memory);
     return d;
 }

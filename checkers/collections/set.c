@@ -20,8 +20,7 @@ static void compare_kinds(const struct set_history *s, uint32_t read, struct fin
     if (s->table.values[read].kind == VALUE_LIST) return;
     for (uint32_t e = 0; e < s->table.count; e++) {
         if (s->members[e].add == NONE || s->table.values[e].kind != VALUE_LIST) continue;
-        buffer_printf(&f->line, "; lists were added, such as ");
-        print_value(s->h, s->table.values[e], &f->line);
+        buffer_printf(&f->line, "; lists were added, such as %s", show_value(s->h, s->table.values[e]).text);
         finding_op(f, s->members[e].add);
         return;
     }
@@ -118,17 +117,14 @@ static bool see_absent(struct set_history *s, struct sight *sights, uint32_t *al
 static void report_lost(const struct set_history *s, uint32_t element, const struct sight *sight, struct finding *f) {
     const struct set_read *absent = &s->reads[sight->absent];
     uint64_t begin_ns = s->h->invoke_ns[absent->op];
-    buffer_printf(&f->line, "lost: ");
-    print_value(s->h, s->table.values[element], &f->line);
+    buffer_printf(&f->line, "lost: %s", show_value(s->h, s->table.values[element]).text);
     if (sight->present == NONE) {
-        buffer_printf(&f->line, ", acknowledged ");
-        print_duration(begin_ns - sight->known_ns, &f->line);
-        buffer_printf(&f->line, " before the start of a read that lacks it; no read ever returned it");
+        buffer_printf(&f->line, ", acknowledged %s before the start of a read that lacks it; no read ever returned it",
+                      show_duration(begin_ns - sight->known_ns).text);
     } else {
         const struct set_read *present = &s->reads[sight->present];
-        buffer_printf(&f->line, ", last seen in a read that began ");
-        print_duration(begin_ns - s->h->invoke_ns[present->op], &f->line);
-        buffer_printf(&f->line, " before one that lacks it");
+        buffer_printf(&f->line, ", last seen in a read that began %s before one that lacks it",
+                      show_duration(begin_ns - s->h->invoke_ns[present->op]).text);
         finding_op(f, present->op);
     }
     const struct member *m = &s->members[element];

@@ -14,32 +14,22 @@ struct levels {
     uint32_t count;
 };
 
-static void describe_read(const struct set_history *s, const struct set_read *r, struct finding *f) {
-    buffer_printf(&f->line, "the read by process %u", (unsigned)s->h->process[r->op]);
+/* These two also add the operation that they mention to the finding. */
+static struct phrase cite_read(const struct set_history *s, const struct set_read *r, struct finding *f) {
     finding_op(f, r->op);
+    return show("the read by process %u", (unsigned)s->h->process[r->op]);
 }
 
-static void describe_element(const struct set_history *s, uint32_t e, struct finding *f) {
-    print_value(s->h, s->table.values[e], &f->line);
+static struct phrase cite_element(const struct set_history *s, uint32_t e, struct finding *f) {
     const struct member *m = &s->members[e];
     finding_op(f, m->sure != NONE ? m->sure : m->add);
+    return show_value(s->h, s->table.values[e]);
 }
 
-/* `sorted` has room for all twice. */
-static void sort_by_size(const struct set_history *s, uint32_t *sorted) {
-    uint32_t *other = sorted + s->reads_count;
-    for (uint32_t r = 0; r < s->reads_count; r++) sorted[r] = r;
-    for (uint32_t width = 1; width < s->reads_count; width *= 2) {
-        for (uint32_t at = 0; at < s->reads_count; at += 2 * width) {
-            uint32_t middle = at + width < s->reads_count ? at + width : s->reads_count;
-            uint32_t end = at + 2 * width < s->reads_count ? at + 2 * width : s->reads_count, a = at, b = middle;
-            for (uint32_t i = at; i < end; i++)
-                other[i] = a < middle && (b == end || s->reads[sorted[a]].size <= s->reads[sorted[b]].size)
-                               ? sorted[a++]
-                               : sorted[b++];
-        }
-        memcpy(sorted, other, s->reads_count * sizeof *sorted);
-    }
+/* The context is the array of reads. */
+static bool is_smaller_read(const void *context, uint32_t a, uint32_t b) {
+    const struct set_read *reads = context;
+    return reads[a].size < reads[b].size;
 }
 
 static void describe_divergent(const struct levels *l, const struct set_read *smaller, const struct set_read *larger,
@@ -55,14 +45,8 @@ static void describe_divergent(const struct levels *l, const struct set_read *sm
     for (uint32_t i = 0; i < larger->size; i++) {
         uint32_t e = element_find(&s->table, larger->elements[i]);
         if (s->stamps[e] == stamp - 1) continue;
-        describe_read(s, smaller, f);
-        buffer_printf(&f->line, " has ");
-        describe_element(s, only, f);
-        buffer_printf(&f->line, " but not ");
-        describe_element(s, e, f);
-        buffer_printf(&f->line, ", and ");
-        describe_read(s, larger, f);
-        buffer_printf(&f->line, " the other way around");
+        buffer_printf(&f->line, "%s has %s but not %s, and %s the other way around", cite_read(s, smaller, f).text,
+                      cite_element(s, only, f).text, cite_element(s, e, f).text, cite_read(s, larger, f).text);
         return;
     }
 }
@@ -97,17 +81,15 @@ static bool make_levels(struct levels *l, struct budget *b, struct finding *f) {
         for (uint32_t k = 0; k < read->size; k++) {
             uint32_t e = element_find(&s->table, read->elements[k]);
             if (s->members[e].add != NONE) continue;
-            describe_read(s, read, f);
-            buffer_printf(&f->line, " has an element that was never added: ");
-            describe_element(s, e, f);
+            buffer_printf(&f->line, "%s has an element that was never added: %s", cite_read(s, read, f).text,
+                          cite_element(s, e, f).text);
             f->violations = SET_NEVER_ADDED;
             return false;
         }
         uint32_t twice = set_read_duplicate(s, read, i + 1);
         if (twice != NONE) {
-            describe_read(s, read, f);
-            buffer_printf(&f->line, " has an element twice: ");
-            describe_element(s, twice, f);
+            buffer_printf(&f->line, "%s has an element twice: %s", cite_read(s, read, f).text,
+                          cite_element(s, twice, f).text);
             f->violations = SET_TWICE;
             return false;
         }
@@ -130,25 +112,18 @@ static void describe_inversion(const struct levels *l, uint32_t high, uint32_t l
     const struct set_read *reads = s->reads;
     uint32_t level = level_of(l, low) / 2;
     if (!(high & SET_READ) && (low & SET_READ)) {
-        describe_element(s, high, f);
-        buffer_printf(&f->line, " was added, but is missing in ");
-        describe_read(s, &reads[low & ~SET_READ], f);
-        buffer_printf(&f->line, ", which began later");
+        buffer_printf(&f->line, "%s was added, but is missing in %s, which began later", cite_element(s, high, f).text,
+                      cite_read(s, &reads[low & ~SET_READ], f).text);
     } else if (low & SET_READ) {
-        describe_read(s, &reads[low & ~SET_READ], f);
-        buffer_printf(&f->line, " lacks elements of an earlier one: ");
-        describe_read(s, &reads[high & ~SET_READ], f);
+        buffer_printf(&f->line, "%s lacks elements of an earlier one: %s",
+                      cite_read(s, &reads[low & ~SET_READ], f).text, cite_read(s, &reads[high & ~SET_READ], f).text);
     } else if (high & SET_READ) {
-        describe_read(s, &reads[high & ~SET_READ], f);
-        buffer_printf(&f->line, " has an element that was added only after it: ");
-        describe_element(s, low, f);
+        buffer_printf(&f->line, "%s has an element that was added only after it: %s",
+                      cite_read(s, &reads[high & ~SET_READ], f).text, cite_element(s, low, f).text);
     } else {
-        describe_element(s, high, f);
-        buffer_printf(&f->line, " was added before ");
-        describe_element(s, low, f);
-        buffer_printf(&f->line, ", but is missing in ");
-        describe_read(s, &reads[l->sample[level]], f);
-        buffer_printf(&f->line, ", which has the latter");
+        buffer_printf(&f->line, "%s was added before %s, but is missing in %s, which has the latter",
+                      cite_element(s, high, f).text, cite_element(s, low, f).text,
+                      cite_read(s, &reads[l->sample[level]], f).text);
     }
 }
 
@@ -174,12 +149,13 @@ static void sweep(const struct levels *l, struct budget *b, struct finding *f) {
 
 static void judge_order(struct set_history *s, struct budget *b, struct set_verdict *v) {
     struct memory *m = &v->k.memory;
-    struct levels l = {.s = s, .sorted = memory_take(m, 2 * (uint64_t)s->reads_count, sizeof *l.sorted)};
+    struct levels l = {.s = s, .sorted = memory_take(m, s->reads_count, sizeof *l.sorted)};
     l.member = memory_nones(m, s->table.count, sizeof *l.member);
     l.read = memory_take(m, s->reads_count, sizeof *l.read);
     l.sample = memory_take(m, s->reads_count, sizeof *l.sample);
     if (b->state != BUDGET_LEFT) return;
-    sort_by_size(s, l.sorted);
+    for (uint32_t r = 0; r < s->reads_count; r++) l.sorted[r] = r;
+    if (!sort_numbers(l.sorted, s->reads_count, is_smaller_read, s->reads, b)) return;
     if (make_levels(&l, b, &v->k.finding)) sweep(&l, b, &v->k.finding);
 }
 

@@ -146,8 +146,7 @@ static void print_account(const struct set_verdict *v, struct buffer *out) {
     if (v->repeating)
         buffer_printf(out, "; %" PRIu64 " read%s with an element twice", v->repeating, plural(v->repeating));
     if (v->stale == 0) return;
-    buffer_printf(out, "; %" PRIu64 " stale, for at most ", v->stale);
-    print_duration(v->stale_ns_max, out);
+    buffer_printf(out, "; %" PRIu64 " stale, for at most %s", v->stale, show_duration(v->stale_ns_max).text);
 }
 
 struct set_check {

@@ -13,8 +13,7 @@ const struct model_option max_ms_option = {
 static bool print_figure(const char *name, uint64_t ns, const struct check_options *o, const struct model_option *limit,
                          struct buffer *out) {
     bool within = !limit || !option_given(o, limit) || ns <= option_value(o, limit) * NS_PER_MS;
-    buffer_printf(out, ", %s ", name);
-    print_duration(ns, out);
+    buffer_printf(out, ", %s %s", name, show_duration(ns).text);
     if (!within) buffer_printf(out, " (over the limit)");
     return within;
 }

@@ -70,14 +70,12 @@ static void report_lost_lease(struct key_check *k, const struct holder *s, uint3
     const uint32_t ops[] = {s->grant, s->renewed, s->last_request, end};
     for (size_t i = 0; i < sizeof ops / sizeof *ops; i++) finding_op(f, ops[i]);
     f->violations = 1;
-    print_key(h, h->key[end], &f->line);
-    buffer_printf(&f->line, ": the lease had expired by ");
-    print_duration(h->complete_ns[end], &f->line);
-    buffer_printf(&f->line, ", although its holder kept asking to renew it; it was last %s at ",
-                  s->renewed == s->grant ? "granted" : "renewed");
-    print_duration(h->invoke_ns[s->renewed], &f->line);
-    buffer_printf(&f->line, " for ");
-    print_duration(s->ttl_ns, &f->line);
+    buffer_printf(
+        &f->line,
+        "%s: the lease had expired by %s, although its holder kept asking to renew it; it was last %s at %s for %s",
+        show_key(h, h->key[end]).text, show_duration(h->complete_ns[end]).text,
+        s->renewed == s->grant ? "granted" : "renewed", show_duration(h->invoke_ns[s->renewed]).text,
+        show_duration(s->ttl_ns).text);
     if (s->tries) buffer_printf(&f->line, ", and %u later request%s did not renew it", s->tries, plural(s->tries));
 }
 

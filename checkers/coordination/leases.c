@@ -96,18 +96,16 @@ static struct buffer *begin_finding(struct lease *l, enum lease_violation violat
     finding_op(f, l->grant);
     finding_op(f, other);
     finding_op(f, op);
-    print_key(l->h, l->h->key[op], &f->line);
-    buffer_printf(&f->line, ": ");
+    buffer_printf(&f->line, "%s: ", show_key(l->h, l->h->key[op]).text);
     return &f->line;
 }
 
 static void report_early_expiry(struct lease *l, const struct renewal *r, uint32_t op) {
     int64_t ttl_ms = lease_ttl_ms(l->h, r->op, l->grant);
     struct buffer *line = begin_finding(l, LEASE_EARLY, r->op, op);
-    buffer_printf(line, "a read found no keys ");
-    print_duration(l->h->complete_ns[op] - l->h->invoke_ns[r->op], line);
-    buffer_printf(line, " after the lease was %s for ", r->op == l->grant ? "granted" : "renewed");
-    print_duration((uint64_t)ttl_ms * NS_PER_MS, line);
+    buffer_printf(line, "a read found no keys %s after the lease was %s for %s",
+                  show_duration(l->h->complete_ns[op] - l->h->invoke_ns[r->op]).text,
+                  r->op == l->grant ? "granted" : "renewed", show_duration((uint64_t)ttl_ms * NS_PER_MS).text);
 }
 
 static void report_revived_lease(struct lease *l, uint32_t op) {
@@ -120,10 +118,9 @@ static void report_revived_lease(struct lease *l, uint32_t op) {
 
 static void report_endless_lease(struct lease *l, uint64_t since_ns, uint32_t op) {
     struct buffer *line = begin_finding(l, LEASE_ENDLESS, l->last, op);
-    buffer_printf(line, "a read found keys ");
-    print_duration(l->h->invoke_ns[op] - since_ns, line);
-    buffer_printf(line, " after the last renewal and the last fault; the lease should live for ");
-    print_duration((uint64_t)l->ttl_ms * NS_PER_MS, line);
+    buffer_printf(line, "a read found keys %s after the last renewal and the last fault; the lease should live for %s",
+                  show_duration(l->h->invoke_ns[op] - since_ns).text,
+                  show_duration((uint64_t)l->ttl_ms * NS_PER_MS).text);
 }
 
 /* Checks the read `op`. `longest` is the renewal, among those completed before the read, whose guarantee ends last. */
@@ -179,9 +176,8 @@ static void judge_lease(struct key_check *k, const uint32_t *ops, uint32_t count
     judge_reads_and_keepalives(&l);
     all->leases++;
     all->unbounded += l.gone == NONE && (l.last_ns == UINT64_MAX || all->faults_end_ns == UINT64_MAX);
-    if (l.gone != NONE || all->unread.size) return;
-    print_key(k->h, k->h->key[l.grant], &all->unread);
-    buffer_printf(&all->unread, ": no read shows that its keys vanished with the lease");
+    if (l.gone == NONE)
+        unknown_note(&all->unread, k->h, k->h->key[l.grant], "no read shows that its keys vanished with the lease");
 }
 
 bool has_leases(const struct history *h) {

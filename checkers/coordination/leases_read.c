@@ -21,7 +21,7 @@ bool lease_succeeded(const struct key_check *k, uint32_t op) {
  * if there is none. */
 int64_t lease_ttl_ms(const struct history *h, uint32_t op, uint32_t grant) {
     struct value v = h->result[op];
-    int64_t ttl_ms = duration_ms(h, v.kind == VALUE_LIST && v.size == 2 ? h->pool[v.first] : v);
+    int64_t ttl_ms = duration_ms(h, is_pair(v) ? h->pool[v.first] : v);
     if (ttl_ms >= 0 || v.kind == VALUE_LIST) return ttl_ms;
     return op == grant ? duration_ms(h, h->argument[op]) : lease_ttl_ms(h, grant, grant);
 }
@@ -65,11 +65,6 @@ uint32_t lease_find_grant(struct key_check *k, const uint32_t *ops, uint32_t cou
         if (grant != NONE) why = "is a second grant for its key, but each key must identify a single lease";
         grant = at;
     }
-    if (why) {
-        struct buffer text = {0};
-        buffer_printf(&text, "operation %u %s", at, why);
-        unknown_note(&k->unknown, k->h, k->h->key[at], buffer_text(&text));
-        buffer_free(&text);
-    }
+    if (why) unknown_note(&k->unknown, k->h, k->h->key[at], "operation %u %s", at, why);
     return !why && grant != NONE && lease_succeeded(k, grant) ? grant : NONE;
 }

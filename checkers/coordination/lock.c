@@ -17,7 +17,7 @@
 static const char *const functions[] = {"acquire", "release", NULL};
 
 static bool is_pair_with_key(const struct history *h, struct value v, const char *name) {
-    return v.kind == VALUE_LIST && v.size == 2 && history_value_is(h, h->pool[v.first], name);
+    return is_pair(v) && history_value_is(h, h->pool[v.first], name);
 }
 
 bool lock_parse_result(const struct history *h, struct value v, struct value *client, int64_t *token) {
@@ -103,9 +103,8 @@ static bool apply_earliest_open(struct semaphore *s, bool acquires) {
 static void report_blocked_operation(const struct semaphore *s, uint32_t i, struct finding *f) {
     const struct lock *l = s->l;
     bool acquires = lock_acquires(l, i);
-    print_key(l->h, l->h->key[l->ops[i]], &f->line);
-    buffer_printf(&f->line, ": process %u %s, but ", (unsigned)l->h->process[l->ops[i]],
-                  acquires ? "acquired" : "released");
+    buffer_printf(&f->line, "%s: process %u %s, but ", show_key(l->h, l->h->key[l->ops[i]]).text,
+                  (unsigned)l->h->process[l->ops[i]], acquires ? "acquired" : "released");
     if (acquires && s->permits == 1)
         buffer_printf(&f->line, "the lock was held, and no release could have taken effect by then");
     else if (acquires)
@@ -153,11 +152,11 @@ void lock_report_tokens(const struct lock *l, uint32_t first, uint32_t second, s
     const struct history *h = l->h;
     uint32_t a = l->ops[first], b = l->ops[second];
     const char *done = lock_acquires(l, first) ? "granted" : "accepted by the resource";
-    print_key(h, h->key[a], &f->line);
+    buffer_printf(&f->line, "%s: ", show_key(h, h->key[a]).text);
     if (l->tokens[first] == l->tokens[second])
-        buffer_printf(&f->line, ": token %" PRId64 " was %s twice", l->tokens[first], done);
+        buffer_printf(&f->line, "token %" PRId64 " was %s twice", l->tokens[first], done);
     else
-        buffer_printf(&f->line, ": token %" PRId64 " was %s after %" PRId64, l->tokens[second], done, l->tokens[first]);
+        buffer_printf(&f->line, "token %" PRId64 " was %s after %" PRId64, l->tokens[second], done, l->tokens[first]);
     buffer_printf(&f->line, ", %s process %u and then %s process %u", lock_acquires(l, first) ? "to" : "from",
                   (unsigned)h->process[a], lock_acquires(l, first) ? "to" : "from", (unsigned)h->process[b]);
     finding_op(f, a);
@@ -229,9 +228,8 @@ static bool count_acquires(const struct lock_check *c, uint64_t *acquired, struc
             any_token |= token != NO_TOKEN;
             continue;
         }
-        result_set(out, VERDICT_UNKNOWN, "%s %u %s no integer token", history_function_name(h, h->f[op]), op,
-                   role == LOCK_ACQUIRE ? "returned" : "has");
-        result_ops(out, &op, 1);
+        result_blame(out, op, "%s %u %s no integer token", history_function_name(h, h->f[op]), op,
+                     role == LOCK_ACQUIRE ? "returned" : "has");
         return false;
     }
     if (c->kind->tokens && *acquired && !any_token) result_caveat(out, "no acquire returned a token");

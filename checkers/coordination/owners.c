@@ -54,8 +54,7 @@ bool owners_find(struct lock_check *c, struct check_result *out) {
     fits = fits && (!named || infer_missing_owners(o, h, &c->k.budget));
     for (uint32_t op = 0; fits && op < h->count; op++) {
         if (o->of[op] != NONE || h->status[op] != OP_OK) continue;
-        result_set(out, VERDICT_UNKNOWN, "operation %u does not name its client, but others do", op);
-        result_ops(out, &op, 1);
+        result_blame(out, op, "operation %u does not name its client, but others do", op);
         return false;
     }
     o->undecided = memory_zeros(&o->memory, h->count, sizeof *o->undecided);
@@ -90,11 +89,9 @@ static struct owner *owner_at(const struct lock_state *s, uint32_t i) {
     return owner;
 }
 
-static void print_owner(const struct lock_state *s, const struct owner *owner) {
+static struct phrase show_owner(const struct lock_state *s, const struct owner *owner) {
     const struct owners *o = &s->c->owners;
-    struct value name = o->names.values[owner - o->all];
-    buffer_printf(&s->f->line, o->named ? "client " : "process ");
-    print_value(s->l->h, name, &s->f->line);
+    return show("%s %s", o->named ? "client" : "process", show_value(s->l->h, o->names.values[owner - o->all]).text);
 }
 
 /* Adds the acquires of all current holders to the finding. Returns a holder other than `acquirer`, or NULL. */
@@ -114,9 +111,7 @@ static void report_acquire_while_held(const struct lock_state *s, uint32_t i, co
     const struct lock_kind *kind = s->c->kind;
     const struct owner *other = add_holders_to_finding(s, owner);
     struct buffer *line = &s->f->line;
-    print_key(s->l->h, s->l->h->key[s->l->ops[i]], line);
-    buffer_printf(line, ": ");
-    print_owner(s, owner);
+    buffer_printf(line, "%s: %s", show_key(s->l->h, s->l->h->key[s->l->ops[i]]).text, show_owner(s, owner).text);
     int64_t amount = lock_amount(s->c, s->l->ops[i]);
     if (amount != 1) {
         buffer_printf(line, " acquired %" PRId64 " permits, but %" PRId64 " of %u were held", amount, s->taken - amount,
@@ -124,9 +119,7 @@ static void report_acquire_while_held(const struct lock_state *s, uint32_t i, co
     } else if (kind->shared) {
         buffer_printf(line, " acquired a permit, but all %u were held", kind->permits);
     } else if (other) {
-        buffer_printf(line, " acquired the lock while ");
-        print_owner(s, other);
-        buffer_printf(line, " held it");
+        buffer_printf(line, " acquired the lock while %s held it", show_owner(s, other).text);
     } else if (kind->permits > 1) {
         buffer_printf(line, " acquired the lock, but already held it %u times (%s:depth=N sets the limit)",
                       kind->permits, kind->name);
@@ -136,11 +129,10 @@ static void report_acquire_while_held(const struct lock_state *s, uint32_t i, co
 }
 
 static void report_release_without_hold(const struct lock_state *s, uint32_t i, const struct owner *owner) {
-    print_key(s->l->h, s->l->h->key[s->l->ops[i]], &s->f->line);
-    buffer_printf(&s->f->line, ": ");
-    print_owner(s, owner);
-    buffer_printf(&s->f->line, s->c->kind->shared ? " released more permits than it can have held"
-                                                  : " released the lock, but cannot have held it");
+    buffer_printf(&s->f->line, "%s: %s%s", show_key(s->l->h, s->l->h->key[s->l->ops[i]]).text,
+                  show_owner(s, owner).text,
+                  s->c->kind->shared ? " released more permits than it can have held"
+                                     : " released the lock, but cannot have held it");
     finding_op(s->f, s->l->ops[i]);
 }
 

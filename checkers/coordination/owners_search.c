@@ -133,10 +133,10 @@ static bool make_undecided_history(struct lock_check *c, struct history *h) {
 static void report_stuck(const struct lock_check *c, uint32_t stuck, struct check_result *out) {
     const struct history *h = c->k.h;
     struct finding f = {.violations = 1}; /* the count reports 0, so a counterexample keeps the unknown outcomes */
-    print_key(h, h->key[stuck], &f.line);
-    buffer_printf(&f.line, ": %s ", c->owners.named ? "client" : "process");
-    print_value(h, c->owners.names.values[c->owners.of[stuck]], &f.line);
-    buffer_printf(&f.line, " %s, but no order allows that, whatever the operations with an unknown outcome did",
+    buffer_printf(&f.line,
+                  "%s: %s %s %s, but no order allows that, whatever the operations with an unknown outcome did",
+                  show_key(h, h->key[stuck]).text, c->owners.named ? "client" : "process",
+                  show_value(h, c->owners.names.values[c->owners.of[stuck]]).text,
                   c->k.roles[h->f[stuck]] == LOCK_ACQUIRE ? "acquired" : "released");
     for (uint32_t op = h->count; op-- > 0 && f.ops_count < EVIDENCE_OPS_MAX;)
         if (c->owners.undecided[op] && h->key[op] == h->key[stuck] && h->invoke_ns[op] <= h->complete_ns[stuck])

@@ -40,9 +40,8 @@ static struct buffer *begin_finding(const struct task_queue *q, uint32_t message
     finding_op(f, q->messages[message].enqueue);
     finding_op(f, first);
     finding_op(f, second);
-    print_key(q->h, q->h->key[q->ops[0]], &f->line);
-    buffer_printf(&f->line, ": ");
-    print_value(q->h, q->names.values[message], &f->line);
+    buffer_printf(&f->line, "%s: %s", show_key(q->h, q->h->key[q->ops[0]]).text,
+                  show_value(q->h, q->names.values[message]).text);
     return &f->line;
 }
 
@@ -100,19 +99,6 @@ static int compare_deliveries_by_count(const void *x, const void *y) {
     return a->op < b->op ? -1 : a->op > b->op;
 }
 
-/* Returns how many deliveries ended before time_ns. They must be sorted by their ends. */
-static uint32_t count_ended_before(const struct delivery *d, uint32_t count, uint64_t time_ns) {
-    uint32_t low = 0;
-    while (low < count) {
-        uint32_t middle = low + (count - low) / 2;
-        if (d[middle].end_ns < time_ns)
-            low = middle + 1;
-        else
-            count = middle;
-    }
-    return low;
-}
-
 /* Adds all extensions of a delivery to the evidence, since the last one may depend on earlier ones. */
 static void add_extensions_to_finding(const struct task_queue *q, const struct delivery *d, struct finding *f) {
     const struct history *h = q->h;
@@ -130,10 +116,10 @@ static void report_delivery_while_hidden(const struct task_queue *q, const struc
     add_extensions_to_finding(q, a, f);
     add_extensions_to_finding(q, b, f);
     struct buffer *line = begin_finding(q, a->message, TASK_HIDDEN, first->op, second->op, f);
-    buffer_printf(line, " was delivered twice within ");
-    print_duration(second->end_ns - first->begin_ns, line);
-    buffer_printf(line, ", but %s hid it for ", first->extension == NONE ? "the first delivery" : "an extension");
-    print_duration(first->hidden_until_ns - first->begin_ns, line);
+    buffer_printf(line, " was delivered twice within %s, but %s hid it for %s",
+                  show_duration(second->end_ns - first->begin_ns).text,
+                  first->extension == NONE ? "the first delivery" : "an extension",
+                  show_duration(first->hidden_until_ns - first->begin_ns).text);
 }
 
 /* Checks that the deliveries of one message respect its visibility timeouts. `longest` is scratch space. */
@@ -141,7 +127,7 @@ static void check_visibility(const struct task_queue *q, struct delivery *d, uin
                              struct key_check *k) {
     if (!sort_within(&k->budget, d, count, sizeof *d, compare_deliveries_by_end)) return;
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t others = count_ended_before(d, i, d[i].hidden_until_ns);
+        BISECT(uint32_t, others, 0, i, d[others].end_ns < d[i].hidden_until_ns);
         const struct delivery *other = others ? &d[longest[others - 1]] : NULL;
         if (other && other->hidden_until_ns > d[i].end_ns) {
             if (q->h->untimed)
@@ -247,21 +233,19 @@ static void check_missing_messages(const struct task_queue *q, struct key_check 
         return;
     }
     finding_free(&f);
-    if (!missing || k->unknown.size) return;
-    print_key(q->h, q->h->key[q->ops[0]], &k->unknown);
-    buffer_printf(&k->unknown, ": %" PRIu64 " message%s missing, but %s", missing, missing == 1 ? " is" : "s are",
-                  lost     ? "operations with an unknown outcome may have removed that many"
-                  : hidden ? "no process found the queue empty late enough to prove a loss"
-                           : "no process found the dead-letter queue empty at the end");
+    if (!missing) return;
+    unknown_note(&k->unknown, q->h, q->h->key[q->ops[0]], "%" PRIu64 " message%s missing, but %s", missing,
+                 missing == 1 ? " is" : "s are",
+                 lost     ? "operations with an unknown outcome may have removed that many"
+                 : hidden ? "no process found the queue empty late enough to prove a loss"
+                          : "no process found the dead-letter queue empty at the end");
 }
 
 static void note_repeated_enqueue(const struct task_queue *q, struct key_check *k) {
     for (uint32_t m = 0; m < q->names.count && !k->unknown.size; m++) {
         if (!q->messages[m].repeated) continue;
-        print_key(q->h, q->h->key[q->ops[0]], &k->unknown);
-        buffer_printf(&k->unknown, ": ");
-        print_value(q->h, q->names.values[m], &k->unknown);
-        buffer_printf(&k->unknown, " was enqueued more than once, so its deliveries cannot be told apart");
+        buffer_printf(&k->unknown, "%s: %s was enqueued more than once, so its deliveries cannot be told apart",
+                      show_key(q->h, q->h->key[q->ops[0]]).text, show_value(q->h, q->names.values[m]).text);
     }
 }
 

@@ -32,7 +32,7 @@ static bool found_queue_empty(const struct history *h, uint32_t op) {
 
 static struct value receipt_of(const struct task_queue *q, uint32_t op) {
     struct value v = q->h->argument[op];
-    return q->roles[q->h->f[op]] == TASK_EXTEND && v.kind == VALUE_LIST && v.size == 2 ? q->h->pool[v.first] : v;
+    return q->roles[q->h->f[op]] == TASK_EXTEND && is_pair(v) ? q->h->pool[v.first] : v;
 }
 
 static const char *delivery_error(const struct task_queue *q, uint32_t op) {
@@ -49,7 +49,7 @@ static const char *delivery_error(const struct task_queue *q, uint32_t op) {
 }
 
 static const char *drain_error(const struct history *h, struct value v) {
-    for (uint32_t i = 0; v.kind == VALUE_LIST && i < v.size; i++)
+    for (uint32_t i = 0; i < list_size(v); i++)
         if (!value_is_scalar(message_of(h, h->pool[v.first + i]))) return "did not return a list of messages";
     return v.kind == VALUE_LIST || v.kind == VALUE_NIL ? NULL : "did not return a list of messages";
 }
@@ -65,8 +65,7 @@ static const char *operation_error(const struct task_queue *q, uint32_t op) {
         return value_is_scalar(argument) ? NULL : "has a message that is neither an integer nor a string";
     case TASK_DEQUEUE: return ok ? delivery_error(q, op) : NULL;
     case TASK_EXTEND:
-        if (argument.kind != VALUE_LIST || argument.size != 2 || duration_ms(h, h->pool[argument.first + 1]) < 0)
-            return "needs [receipt, ms]";
+        if (!is_pair(argument) || duration_ms(h, h->pool[argument.first + 1]) < 0) return "needs [receipt, ms]";
         break;
     case TASK_DEAD_LETTER:
         return !ok || result.kind == VALUE_NIL || value_is_scalar(message_of(h, result)) ? NULL
@@ -227,7 +226,7 @@ static const char *apply_receipt_operation(struct task_queue *q, uint32_t op, en
 
 static void apply_drain(struct task_queue *q, uint32_t op) {
     struct value list = q->h->result[op];
-    for (uint32_t i = 0; list.kind == VALUE_LIST && i < list.size; i++) {
+    for (uint32_t i = 0; i < list_size(list); i++) {
         struct message *m = intern_message(q, message_of(q->h, q->h->pool[list.first + i]));
         add_delivery(q, op, m);
         m->gone = true;
@@ -310,12 +309,7 @@ bool task_queue_read(struct task_queue *q, struct key_check *k, const uint32_t *
     }
     for (uint32_t i = 0; i < count && !why && !budget_spent(&k->budget); i++) why = apply_operation(q, op = ops[i]);
     if (why) {
-        struct buffer text = {0};
-        buffer_printf(&text, "operation %u (", op);
-        print_function(k->h, op, &text);
-        buffer_printf(&text, ") %s", why);
-        unknown_note(&k->unknown, k->h, k->h->key[op], buffer_text(&text));
-        buffer_free(&text);
+        unknown_note(&k->unknown, k->h, k->h->key[op], "operation %u (%s) %s", op, show_function(k->h, op).text, why);
         return false;
     }
     find_last_empty_results(q);

@@ -7,10 +7,6 @@
 
 #define ADDED_MAX 16u
 
-static bool is_pair(struct value v) {
-    return v.kind == VALUE_LIST && v.size == 2;
-}
-
 static bool is_cas(const struct history *h, uint32_t op) {
     return h->f[op] == OP_CAS && h->status[op] != OP_FAIL && is_pair(h->argument[op]);
 }

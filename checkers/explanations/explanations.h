@@ -5,11 +5,23 @@
 
 #include "checkers/internal.h"
 
-#define LIST_PRINT_MAX 16u                                                 /* longer lists are cut in the middle */
-void print_key(const struct history *h, uint32_t key, struct buffer *out); /* `key k3` */
-void print_text(const struct history *h, uint32_t id, struct buffer *out); /* always prints a single line */
-void print_function(const struct history *h, uint32_t op, struct buffer *out);
-void print_duration(uint64_t ns, struct buffer *out); /* `1.2 s`, `35 ms` */
+/* A part of a message. It is returned by value, so that a whole sentence can be one format string:
+ *
+ *     buffer_printf(out, "%s was read after %s", show_value(h, v).text, show_duration(ns).text);
+ *
+ * The text lives until the end of the statement. Long strings and lists are cut, so two values always fit. */
+struct phrase {
+    char text[6144];
+};
+struct phrase show(const char *format, ...) PRINTF_LIKE(1, 2);
+struct phrase show_value(const struct history *h, struct value v);
+struct phrase show_key(const struct history *h, uint32_t key); /* `key k3` */
+struct phrase show_text(const struct history *h, uint32_t id); /* always a single line */
+struct phrase show_function(const struct history *h, uint32_t op);
+struct phrase show_duration(uint64_t ns);                                          /* `1.2 s`, `35 ms` */
+struct phrase show_gap(const struct history *h, uint32_t earlier, uint32_t later); /* from an end to an invocation */
+
+#define LIST_PRINT_MAX 16u /* longer lists are cut in the middle */
 void print_value(const struct history *h, struct value v, struct buffer *out);
 void print_op(const struct history *h, uint32_t op, struct buffer *out); /* `write 5`, `read -> 4` */
 /* Prints a timeline with one lane per process, such as [write 5] above [read -> 4]. Prints nothing if it is too

@@ -2,6 +2,7 @@
 #include "checkers/explanations/explanations.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 const char *buffer_text(struct buffer *b) {
@@ -10,13 +11,22 @@ const char *buffer_text(struct buffer *b) {
     return (const char *)b->data;
 }
 
+struct phrase show(const char *format, ...) {
+    struct phrase p;
+    va_list args;
+    va_start(args, format);
+    vsnprintf(p.text, sizeof p.text, format, args);
+    va_end(args);
+    return p;
+}
+
 #define TEXT_PRINT_MAX 200u   /* bytes of a string; longer ones are cut */
 #define VALUE_PRINT_MAX 2000u /* bytes of a value with all that is in it, about */
 
 /* As a JSON string; not cut within a character or an escape sequence. */
 static void print_string(const struct history *h, uint32_t id, struct buffer *out) {
     size_t begin = out->size, size = begin + TEXT_PRINT_MAX;
-    history_value_print(h, (struct value){.kind = VALUE_STRING, .string = id}, out);
+    history_value_print(h, string_of(id), out);
     if (out->size <= size + 1) return;
     while ((out->data[size] & 0xc0) == 0x80) size--;
     for (size_t at = begin; at < size; at++) {
@@ -29,45 +39,33 @@ static void print_string(const struct history *h, uint32_t id, struct buffer *ou
     buffer_printf(out, "...\" (%zu bytes)", history_text_bytes(h, id).size);
 }
 
-/* Text that fits on a line as it is, or as a JSON string. */
-static void print_line_of(const struct history *h, uint32_t id, bool spaces, struct buffer *out) {
+/* Shows a text as it is if it fits on a line, and otherwise as a JSON string. */
+static struct phrase show_line(const struct history *h, uint32_t id, bool spaces) {
     struct bytes text = history_text_bytes(h, id);
     bool plain = text.size > 0 && text.size <= TEXT_PRINT_MAX;
     for (size_t i = 0; i < text.size; i++)
         plain &= text.data[i] >= (spaces ? ' ' : '!') && text.data[i] != 0x7f && text.data[i] != '"';
-    if (plain) {
-        buffer_append(out, text.data, text.size);
-    } else {
-        print_string(h, id, out);
-    }
+    return plain ? show("%s", history_text(h, id)) : show_value(h, string_of(id));
 }
 
-void print_text(const struct history *h, uint32_t id, struct buffer *out) {
-    print_line_of(h, id, true, out);
+struct phrase show_text(const struct history *h, uint32_t id) {
+    return show_line(h, id, true);
 }
 
 static void print_plain(const char *text, struct buffer *out) {
     buffer_append(out, text, strlen(text));
 }
 
-void print_function(const struct history *h, uint32_t op, struct buffer *out) {
-    if (h->f[op] < OP_CUSTOM) {
-        print_plain(history_function_name(h, h->f[op]), out);
-    } else {
-        print_text(h, h->custom[h->f[op] - OP_CUSTOM], out);
-    }
+struct phrase show_function(const struct history *h, uint32_t op) {
+    uint16_t f = h->f[op];
+    return f < OP_CUSTOM ? show("%s", history_function_name(h, f)) : show_text(h, h->custom[f - OP_CUSTOM]);
 }
 
-void print_key(const struct history *h, uint32_t key, struct buffer *out) {
-    if (key == NO_STRING) {
-        buffer_printf(out, "operations without a key");
-        return;
-    }
-    buffer_printf(out, "key ");
-    print_line_of(h, key, false, out);
+struct phrase show_key(const struct history *h, uint32_t key) {
+    return key == NO_STRING ? show("operations without a key") : show("key %s", show_line(h, key, false).text);
 }
 
-void print_duration(uint64_t ns, struct buffer *out) {
+struct phrase show_duration(uint64_t ns) {
     static const struct {
         uint64_t ns;
         const char *unit;
@@ -75,14 +73,14 @@ void print_duration(uint64_t ns, struct buffer *out) {
     for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
         if (ns < units[i].ns) continue;
         uint64_t whole = ns / units[i].ns, tenth = ns % units[i].ns * 10 / units[i].ns;
-        if (whole < 100 && tenth) {
-            buffer_printf(out, "%" PRIu64 ".%" PRIu64 " %s", whole, tenth, units[i].unit);
-        } else {
-            buffer_printf(out, "%" PRIu64 " %s", whole, units[i].unit);
-        }
-        return;
+        if (whole < 100 && tenth) return show("%" PRIu64 ".%" PRIu64 " %s", whole, tenth, units[i].unit);
+        return show("%" PRIu64 " %s", whole, units[i].unit);
     }
-    buffer_printf(out, "%" PRIu64 " ns", ns);
+    return show("%" PRIu64 " ns", ns);
+}
+
+struct phrase show_gap(const struct history *h, uint32_t earlier, uint32_t later) {
+    return show_duration(h->invoke_ns[later] - h->complete_ns[earlier]);
 }
 
 /* What would go far beyond the end is left out. */
@@ -110,8 +108,12 @@ void print_value(const struct history *h, struct value v, struct buffer *out) {
     print_up_to(h, v, out->size + VALUE_PRINT_MAX, out);
 }
 
-static bool is_pair(struct value v) {
-    return v.kind == VALUE_LIST && v.size == 2;
+struct phrase show_value(const struct history *h, struct value v) {
+    struct buffer text = {0};
+    print_value(h, v, &text);
+    struct phrase p = show("%s", buffer_text(&text));
+    buffer_free(&text);
+    return p;
 }
 
 /* Of other functions the result is the argument again, or nothing. */
@@ -122,20 +124,14 @@ static bool shows_result(const struct history *h, uint32_t op) {
 
 void print_op(const struct history *h, uint32_t op, struct buffer *out) {
     struct value argument = h->argument[op];
-    print_function(h, op, out);
+    print_plain(show_function(h, op).text, out);
     if (h->f[op] == OP_CAS && is_pair(argument)) {
-        buffer_printf(out, " ");
-        print_value(h, h->pool[argument.first], out);
-        buffer_printf(out, " to ");
-        print_value(h, h->pool[argument.first + 1], out);
+        buffer_printf(out, " %s to %s", show_value(h, h->pool[argument.first]).text,
+                      show_value(h, h->pool[argument.first + 1]).text);
     } else if (argument.kind != VALUE_NIL || h->f[op] == OP_WRITE) {
-        buffer_printf(out, " ");
-        print_value(h, argument, out);
+        buffer_printf(out, " %s", show_value(h, argument).text);
     }
-    if (h->status[op] == OP_OK && shows_result(h, op)) {
-        buffer_printf(out, " -> ");
-        print_value(h, h->result[op], out);
-    }
+    if (h->status[op] == OP_OK && shows_result(h, op)) buffer_printf(out, " -> %s", show_value(h, h->result[op]).text);
     if (h->status[op] == OP_FAIL) buffer_printf(out, " failed");
 }
 
@@ -159,15 +155,15 @@ static void print_cell(const struct history *h, uint32_t op, uint32_t column, st
     switch (column) {
     case COLUMN_TIME: buffer_printf(out, "%" PRIu64 ".%06" PRIu64, at / NS_PER_S, at % NS_PER_S / NS_PER_US); break;
     case COLUMN_TOOK:
-        if (h->status[op] != OP_PENDING) print_duration(h->complete_ns[op] - at, out);
+        if (h->status[op] != OP_PENDING) print_plain(show_duration(h->complete_ns[op] - at).text, out);
         break;
     case COLUMN_PROCESS: buffer_printf(out, "%" PRIu32, h->process[op]); break;
     case COLUMN_NODE:
         if (h->node[op] != NODE_NONE) buffer_printf(out, "n%u", h->node[op] + 1u);
         break;
-    case COLUMN_F: print_function(h, op, out); break;
+    case COLUMN_F: print_plain(show_function(h, op).text, out); break;
     case COLUMN_KEY:
-        if (h->key[op] != NO_STRING) print_text(h, h->key[op], out);
+        if (h->key[op] != NO_STRING) print_plain(show_text(h, h->key[op]).text, out);
         break;
     case COLUMN_ARGUMENT:
         if (h->argument[op].kind != VALUE_NIL || h->f[op] == OP_WRITE) print_value(h, h->argument[op], out);
@@ -178,10 +174,7 @@ static void print_cell(const struct history *h, uint32_t op, uint32_t column, st
         break;
     case COLUMN_STATUS:
         print_plain(history_status_names[h->status[op]], out);
-        if (h->error[op] == NO_STRING) break;
-        buffer_printf(out, " (");
-        print_text(h, h->error[op], out);
-        buffer_printf(out, ")");
+        if (h->error[op] != NO_STRING) buffer_printf(out, " (%s)", show_text(h, h->error[op]).text);
         break;
     default: break;
     }

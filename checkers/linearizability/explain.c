@@ -9,14 +9,10 @@
 static void print_observation(const struct history *h, uint32_t op, struct buffer *out) {
     struct value argument = h->argument[op];
     bool cas = h->f[op] == OP_CAS;
-    buffer_printf(out, "%s by process %u ", history_function_name(h, h->f[op]), (unsigned)h->process[op]);
-    if (cas && h->status[op] == OP_OK) {
-        buffer_printf(out, "succeeded on ");
-        print_value(h, h->pool[argument.first], out);
-    } else {
-        buffer_printf(out, cas ? "failed because it saw " : "returned ");
-        print_value(h, h->result[op], out);
-    }
+    bool swapped = cas && h->status[op] == OP_OK;
+    const char *verb = swapped ? "succeeded on" : cas ? "failed because it saw" : "returned";
+    buffer_printf(out, "%s by process %u %s %s", history_function_name(h, h->f[op]), (unsigned)h->process[op], verb,
+                  show_value(h, swapped ? h->pool[argument.first] : h->result[op]).text);
 }
 
 static bool sets_value(const struct call *c, uint32_t value) {
@@ -44,7 +40,7 @@ static uint32_t failed_setter(const struct history *h, uint32_t op) {
     for (uint32_t i = 0; i < h->count; i++) {
         if (h->status[i] != OP_FAIL || h->key[i] != h->key[op]) continue;
         struct value v = h->argument[i];
-        if (h->f[i] == OP_CAS && v.kind == VALUE_LIST && v.size == 2) {
+        if (h->f[i] == OP_CAS && is_pair(v)) {
             v = h->pool[v.first + 1];
         } else if (h->f[i] != OP_WRITE) {
             continue;
@@ -76,9 +72,8 @@ static bool explain_unwritten(const struct partition *whole, const struct call *
         buffer_printf(out, ", which only a failed %s by process %u tried to write",
                       history_function_name(h, h->f[setter]), (unsigned)h->process[setter]);
     } else {
-        buffer_printf(out, ", which process %u began to write only ", (unsigned)h->process[setter]);
-        print_duration(h->invoke_ns[setter] - h->complete_ns[last->op], out);
-        buffer_printf(out, " later");
+        buffer_printf(out, ", which process %u began to write only %s later", (unsigned)h->process[setter],
+                      show_gap(h, last->op, setter).text);
     }
     return true;
 }
@@ -108,8 +103,8 @@ static bool explain_stale(const struct partition *whole, const struct partition 
                   set ? " had been written by process %u and acknowledged "
                       : ", which is newer, had been read by process %u ",
                   (unsigned)h->process[newest->op]);
-    print_duration(h->invoke_ns[last->op] - h->complete_ns[newest->op], out);
-    buffer_printf(out, " before the %s began", history_function_name(h, h->f[last->op]));
+    buffer_printf(out, "%s before the %s began", show_gap(h, newest->op, last->op).text,
+                  history_function_name(h, h->f[last->op]));
     return true;
 }
 
@@ -155,9 +150,8 @@ static bool explain_crossed(const struct partition *whole, const struct partitio
         } else {
             print_op_of(NULL, h, seen->op, out);
         }
-        buffer_printf(out, " ended ");
-        print_duration(h->invoke_ns[last->op] - h->complete_ns[seen->op], out);
-        buffer_printf(out, " before the %s began", history_function_name(h, h->f[last->op]));
+        buffer_printf(out, " ended %s before the %s began", show_gap(h, seen->op, last->op).text,
+                      history_function_name(h, h->f[last->op]));
         return true;
     }
     return false;
@@ -199,12 +193,8 @@ static void print_evidence(const struct counterexample *ce, const struct extent 
                            bool for_all, const struct check_result *out, struct buffer *text) {
     const struct history *h = ce->least.h;
     const struct call *last = &ce->least.calls[ce->last];
-    if (ce->least.key == NO_STRING) {
-        buffer_printf(text, "The history");
-    } else {
-        print_key(h, ce->least.key, text);
-    }
-    buffer_printf(text, " is not linearizable as a %s.\n\n", m->name);
+    struct phrase object = ce->least.key == NO_STRING ? show("The history") : show_key(h, ce->least.key);
+    buffer_printf(text, "%s is not linearizable as a %s.\n\n", object.text, m->name);
     if (whole->position) {
         buffer_printf(text,
                       "Of its %u completed operations, %s the first %u to end are linearizable. The next one is not:\n",
@@ -252,8 +242,7 @@ void counterexample_explain(const struct counterexample *ce, const struct partit
     const struct call *last = &least->calls[ce->last];
     struct buffer line = {0}, text = {0};
     bool observes = p->sets_only && last->guard != GUARD_ANY;
-    print_key(p->h, p->key, &line);
-    buffer_printf(&line, ": ");
+    buffer_printf(&line, "%s: ", show_key(p->h, p->key).text);
     bool for_all = observes && (explain_unwritten(p, last, &line) || explain_stale(p, least, last, &line) ||
                                 explain_crossed(p, least, last, &line));
     bool named = for_all ||

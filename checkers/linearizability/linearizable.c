@@ -160,34 +160,24 @@ bool decide_all(struct linearizability *l, const struct history *by) {
     return count != NONE;
 }
 
-void report_undecided(struct linearizability *l, struct buffer *which, const char *things) {
+void report_undecided(struct linearizability *l, const char *which, const char *things) {
     const struct undecided *u = &l->undecided;
-    struct buffer spent = {0};
-    print_duration(monotonic_ns() - l->budget.start_ns, &spent);
     result_set(l->out, VERDICT_UNKNOWN,
                "%s: the %s limit was reached (%s, %u MiB at most) after %u of %u completed operations had been "
                "ordered; %u of %u %s are linearizable, %u undecided",
-               buffer_text(which), u->state == BUDGET_MEMORY_SPENT ? "memory" : "time", buffer_text(&spent),
-               (unsigned)(l->budget.memory_bytes_max >> 20), u->progress, u->returns, l->valid_count, l->groups.count,
-               things, u->count);
-    buffer_free(&spent);
+               which, u->state == BUDGET_MEMORY_SPENT ? "memory" : "time",
+               show_duration(monotonic_ns() - l->budget.start_ns).text, (unsigned)(l->budget.memory_bytes_max >> 20),
+               u->progress, u->returns, l->valid_count, l->groups.count, things, u->count);
 }
 
 static void conclude(struct linearizability *l) {
-    const struct history *h = l->h;
-    struct buffer text = {0};
-    if (l->undecided.count) {
-        print_key(h, l->groups.key[l->undecided.which], &text);
-        report_undecided(l, &text, "keys");
-    } else if (l->bad_op != NONE) {
-        print_function(h, l->bad_op, &text);
-        result_set(l->out, VERDICT_UNKNOWN, "bad history for the model \"%s\": operation %u, a %s, %s", l->model->name,
-                   l->bad_op, buffer_text(&text), l->bad_why);
-        result_ops(l->out, &l->bad_op, 1);
-    } else {
+    if (l->undecided.count)
+        report_undecided(l, show_key(l->h, l->groups.key[l->undecided.which]).text, "keys");
+    else if (l->bad_op != NONE)
+        result_blame(l->out, l->bad_op, "bad history for the model \"%s\": operation %u, a %s, %s", l->model->name,
+                     l->bad_op, show_function(l->h, l->bad_op).text, l->bad_why);
+    else
         report_valid(l, l->groups.count);
-    }
-    buffer_free(&text);
 }
 
 void linearizability_start(struct linearizability *l, const struct history *h, const struct check_options *o,

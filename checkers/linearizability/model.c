@@ -42,7 +42,7 @@ uint32_t model_initial(const struct model *m, const struct history *h, struct va
 }
 
 static bool encode_cas(const struct history *h, struct value argument, struct values *values, struct call *c) {
-    if (argument.kind != VALUE_LIST || argument.size != 2) return false;
+    if (!is_pair(argument)) return false;
     c->guard = values_intern(values, h, h->pool[argument.first]);
     c->value = values_intern(values, h, h->pool[argument.first + 1]);
     c->effect = c->guard == c->value ? EFFECT_NONE : EFFECT_SET;

@@ -158,7 +158,7 @@ static bool apply_set(const struct object *o, uint32_t op, struct content *c, st
         return true;
     }
     if (h->status[op] != OP_OK || v.kind == VALUE_NIL) return true;
-    for (uint32_t i = 0; v.kind == VALUE_LIST && i < v.size; i++) {
+    for (uint32_t i = 0; i < list_size(v); i++) {
         struct value element = h->pool[v.first + i];
         if (find(h, c, element, 0, c->count) == NONE) return refuse(o, out, "has ", element, ", which is not inside");
         for (uint32_t k = 0; k < i; k++)
@@ -240,10 +240,8 @@ static void rule_print(const struct object *o, uint32_t state, struct buffer *ou
     } else {
         uint32_t from = o->rule->again ? (uint32_t)c.values[0].integer + 1 : 0;
         buffer_printf(out, "[");
-        for (uint32_t i = from; i < c.count; i++) {
-            buffer_printf(out, i > from ? "," : "");
-            print_value(o->h, c.values[i], out);
-        }
+        for (uint32_t i = from; i < c.count; i++)
+            buffer_printf(out, "%s%s", i > from ? "," : "", show_value(o->h, c.values[i]).text);
         buffer_printf(out, "]");
     }
     free(c.values);

@@ -85,7 +85,7 @@ static bool failed_cas_that_saw(const struct history *h, uint32_t op) {
     if (h->status[op] != OP_FAIL || !operation_compares(h->f[op])) return false;
     struct value argument = h->argument[op], seen = h->result[op];
     if (!value_is_scalar(seen)) return false;
-    return argument.kind == VALUE_LIST && argument.size == 2 && !history_value_equal(h, h->pool[argument.first], seen);
+    return is_pair(argument) && !history_value_equal(h, h->pool[argument.first], seen);
 }
 
 static bool returns(const struct history *h, uint32_t op) {

@@ -28,16 +28,11 @@ static bool number_objects(struct linearizability *l, uint32_t *key, struct hist
 }
 
 /* With a partition of the model's own, an object is known by its first operation. */
-static void print_object(const struct linearizability *l, uint32_t group, struct buffer *out) {
+static struct phrase show_object(const struct linearizability *l, uint32_t group) {
     const struct groups *g = &l->groups;
     bool numbered = l->partition.steps->model->partition;
-    if (g->count == 1 && (numbered || g->key[group] == NO_STRING)) {
-        buffer_printf(out, "the history");
-    } else if (!numbered) {
-        print_key(l->h, g->key[group], out);
-    } else {
-        buffer_printf(out, "the object of operation %u", g->ops[g->first[group]]);
-    }
+    if (g->count == 1 && (numbered || g->key[group] == NO_STRING)) return show("the history");
+    return numbered ? show("the object of operation %u", g->ops[g->first[group]]) : show_key(l->h, g->key[group]);
 }
 
 #define ORDER_SHOWN_MAX 12u /* operations of the order; the last of them */
@@ -148,18 +143,18 @@ static void explain_many(struct linearizability *l, uint32_t stuck_at, struct bu
 void steps_explain(struct linearizability *l, uint32_t group) {
     const struct partition *p = &l->partition;
     const struct step_model *m = p->steps->model;
-    struct buffer object = {0}, call = {0}, text = {0};
+    struct phrase object = show_object(l, group);
+    struct buffer call = {0}, text = {0};
     uint32_t stuck_at = search_progress(l->search);
     const struct call *stuck = &p->calls[p->returns[stuck_at]];
-    print_object(l, group, &object);
     print_step(m, l->h, stuck->op, &call);
-    result_set(l->out, VERDICT_INVALID, "%s: no order that %s allows includes %s by process %u", buffer_text(&object),
-               m->name, buffer_text(&call), (unsigned)l->h->process[stuck->op]);
+    result_set(l->out, VERDICT_INVALID, "%s: no order that %s allows includes %s by process %u", object.text, m->name,
+               buffer_text(&call), (unsigned)l->h->process[stuck->op]);
     if (l->verdict_only) goto out;
     buffer_printf(&text,
                   "%s does not follow the model %s.\n\nOf its %u completed operations, the first %u to end have a "
                   "valid order. No valid order includes the next one:\n",
-                  buffer_text(&object), m->name, p->returns_count, stuck_at);
+                  object.text, m->name, p->returns_count, stuck_at);
     check_print_ops(l->h, &stuck->op, 1, &text);
     struct budget b = budget_to_explain(&l->budget);
     l->explaining = &b;
@@ -170,7 +165,6 @@ void steps_explain(struct linearizability *l, uint32_t group) {
     }
     result_explain(l->out, &text);
 out:
-    buffer_free(&object);
     buffer_free(&call);
 }
 
@@ -179,12 +173,10 @@ static void conclude(struct linearizability *l) {
     struct buffer text = {0};
     if (memo->failed) {
         print_step(memo->model, l->h, memo->failed_op, &text);
-        result_set(l->out, VERDICT_UNKNOWN, "%s (asked about operation %u, %s)", memo->error.text, memo->failed_op,
-                   buffer_text(&text));
-        result_ops(l->out, &memo->failed_op, 1);
+        result_blame(l->out, memo->failed_op, "%s (asked about operation %u, %s)", memo->error.text, memo->failed_op,
+                     buffer_text(&text));
     } else if (l->undecided.count) {
-        print_object(l, l->undecided.which, &text);
-        report_undecided(l, &text, "objects");
+        report_undecided(l, show_object(l, l->undecided.which).text, "objects");
     } else {
         result_set(l->out, VERDICT_VALID, "%u operation%s on %u object%s, by %s", l->h->count, plural(l->h->count),
                    l->groups.count, plural(l->groups.count), memo->model->name);

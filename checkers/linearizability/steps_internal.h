@@ -62,7 +62,7 @@ void linearizability_free(struct linearizability *l);
 bool decide_all(struct linearizability *l, const struct history *by);
 /* Implements struct judge. The context is a struct linearizability. */
 enum verdict judge_part(void *context, const struct history *part, uint64_t limit_ns, uint32_t *violations);
-void report_undecided(struct linearizability *l, struct buffer *which, const char *things);
+void report_undecided(struct linearizability *l, const char *which, const char *things);
 void steps_explain(struct linearizability *l, uint32_t group); /* explains why this group is invalid */
 
 void found_order_add(struct found_order *f, const struct search *s); /* after a valid decision on one object */

@@ -44,11 +44,9 @@ bool log_found(struct log *l, enum anomaly a, const uint32_t *ops, uint32_t coun
     return true;
 }
 
-void log_print_message(const struct log *l, uint32_t message, const char *where, struct buffer *out) {
+struct phrase show_message(const struct log *l, uint32_t message, const char *where) {
     const struct message *m = &l->messages[message];
-    print_value(l->h, m->value, out);
-    buffer_printf(out, " %s key ", where);
-    print_value(l->h, l->keys.keys[m->key], out);
+    return show("%s %s key %s", show_value(l->h, m->value).text, where, show_value(l->h, l->keys.keys[m->key]).text);
 }
 
 static void judge(struct log *l) {
@@ -67,7 +65,7 @@ static void judge(struct log *l) {
 
 /* The gravest anomaly with its reason, and the names of the others. */
 static bool report_found(struct log *l) {
-    struct buffer others = {0}, table = {0};
+    struct buffer others = {0};
     const struct found *gravest = NULL;
     for (uint32_t a = 0; a < ANOMALIES; a++) {
         const struct found *f = &l->found[a];
@@ -79,19 +77,9 @@ static bool report_found(struct log *l) {
     if (!gravest) return false;
     result_set(l->out, VERDICT_INVALID, "%s: %.*s%s", names[gravest - l->found], (int)gravest->why.size,
                (const char *)gravest->why.data, others.size ? buffer_text(&others) : "");
-    result_ops(l->out, gravest->ops, gravest->ops_count);
-    check_print_ops(l->h, l->out->ops, l->out->ops_count, &table);
-    result_explain(l->out, &table);
+    result_show_ops(l->out, l->h, gravest->ops, gravest->ops_count);
     buffer_free(&others);
     return true;
-}
-
-static void report_unfit(struct log *l) {
-    struct buffer name = {0};
-    print_function(l->h, l->unfit_op, &name);
-    result_set(l->out, VERDICT_UNKNOWN, "operation %u (%s) %s", l->unfit_op, buffer_text(&name), l->unfit);
-    result_ops(l->out, &l->unfit_op, 1);
-    buffer_free(&name);
 }
 
 /* Subscribers may belong to different groups, or promise only to process each message at least once. */
@@ -107,7 +95,8 @@ static void conclude(struct log *l, const struct check_options *o) {
     struct buffer account = {0};
     if (!option_value(o, &exactly_once_option)) allow_processed_twice(l);
     if (l->unfit) {
-        report_unfit(l);
+        result_blame(l->out, l->unfit_op, "operation %u (%s) %s", l->unfit_op, show_function(l->h, l->unfit_op).text,
+                     l->unfit);
     } else if (report_found(l)) {
         return;
     } else if (l->budget.state != BUDGET_LEFT) {

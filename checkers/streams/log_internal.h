@@ -117,5 +117,4 @@ bool log_lacks_result(const struct log *l, uint32_t op);
 
 /* Counts an anomaly. Returns true for the first of its kind; the caller must then write its `why`. */
 bool log_found(struct log *l, enum anomaly a, const uint32_t *ops, uint32_t count);
-/* Prints `3 from key 1` if `where` is "from". */
-void log_print_message(const struct log *l, uint32_t message, const char *where, struct buffer *out);
+struct phrase show_message(const struct log *l, uint32_t message, const char *where); /* `3 from key 1` */

@@ -14,11 +14,8 @@ static void report_inconsistent(struct log *l, uint32_t a, uint32_t b) {
     if (!log_found(l, INCONSISTENT_OFFSETS, (const uint32_t[]){x->sender, x->offset_op, y->sender, y->offset_op}, 4))
         return;
     struct buffer *why = &l->found[INCONSISTENT_OFFSETS].why;
-    buffer_printf(why, "offset %" PRId64 " has ", x->offset);
-    log_print_message(l, a, "of", why);
-    buffer_printf(why, " (operation %u), and ", x->offset_op);
-    print_value(l->h, y->value, why);
-    buffer_printf(why, " (operation %u)", y->offset_op);
+    buffer_printf(why, "offset %" PRId64 " has %s (operation %u), and %s (operation %u)", x->offset,
+                  show_message(l, a, "of").text, x->offset_op, show_value(l->h, y->value).text, y->offset_op);
 }
 
 /* The messages with offsets, key by key. Of one key they are nearly in order, since they were sent so. */
@@ -53,9 +50,8 @@ static bool is_missing(const struct log *l, const struct message *m) {
 }
 
 static void print_missing(const struct log *l, uint32_t message, struct buffer *why) {
-    buffer_printf(why, "no poll returned ");
-    log_print_message(l, message, "of", why);
-    buffer_printf(why, ", which operation %u had sent", l->messages[message].sender);
+    buffer_printf(why, "no poll returned %s, which operation %u had sent", show_message(l, message, "of").text,
+                  l->messages[message].sender);
 }
 
 /* Starts the reason for a verdict that is not invalid. Returns false if it already names another message. */
@@ -84,9 +80,8 @@ static void report_lost(struct log *l, uint32_t lost, uint32_t beyond) {
     if (may_be_polled(l, lost) || !log_found(l, LOST_WRITE, ops, sizeof ops / sizeof *ops)) return;
     struct buffer *why = &l->found[LOST_WRITE].why;
     print_missing(l, lost, why);
-    buffer_printf(why, ", but operation %u polled ", later->seen_by);
-    print_value(l->h, later->value, why);
-    buffer_printf(why, ", which comes after it");
+    buffer_printf(why, ", but operation %u polled %s, which comes after it", later->seen_by,
+                  show_value(l->h, later->value).text);
 }
 
 /* Did a final poll find nothing more, although the message had been acknowledged when it began? */
@@ -133,10 +128,7 @@ void log_compare_sends(struct log *l) {
         if (!log_found(l, kind, (const uint32_t[]){before->sender, before->offset_op, m->sender, m->offset_op}, 4))
             continue;
         struct buffer *why = &l->found[kind].why;
-        buffer_printf(why, "process %u sent ", l->h->process[m->sender]);
-        log_print_message(l, m->before, "to", why);
-        buffer_printf(why, " and then ");
-        print_value(l->h, m->value, why);
-        buffer_printf(why, ", which comes before it");
+        buffer_printf(why, "process %u sent %s and then %s, which comes before it", l->h->process[m->sender],
+                      show_message(l, m->before, "to").text, show_value(l->h, m->value).text);
     }
 }

@@ -48,17 +48,13 @@ static void judge_step(struct log *l, const struct polled *a, const struct polle
                             to->sender, to->offset_op, s->sender,    s->offset_op};
     if (!log_found(l, kind, ops, sizeof ops / sizeof *ops)) return;
     struct buffer *why = &l->found[kind].why;
-    buffer_printf(why, same ? "operation %u polled " : "process %u polled ", same ? b->op : l->h->process[b->op]);
-    log_print_message(l, a->message, "from", why);
-    buffer_printf(why, " and then ");
-    print_value(l->h, to->value, why);
-    if (!skips) {
+    buffer_printf(why, "%s %u polled %s and then %s", same ? "operation" : "process",
+                  same ? b->op : l->h->process[b->op], show_message(l, a->message, "from").text,
+                  show_value(l->h, to->value).text);
+    if (skips)
+        buffer_printf(why, ", but not %s between them", show_value(l->h, s->value).text);
+    else
         buffer_printf(why, to == from ? " again" : ", which comes before it");
-        return;
-    }
-    buffer_printf(why, ", but not ");
-    print_value(l->h, s->value, why);
-    buffer_printf(why, " between them");
 }
 
 static uint32_t subscribe_before(const struct log *l, uint32_t poll) {
@@ -78,9 +74,9 @@ static void note_taken(struct log *l, const struct polled *polled) {
                             first ? subscribe_before(l, polled->op) : NONE};
     if (!log_found(l, PROCESSED_TWICE, ops, sizeof ops / sizeof *ops)) return;
     struct buffer *why = &l->found[PROCESSED_TWICE].why;
-    buffer_printf(why, "operations %u and %u of %s both consumed ", m->taken_by, polled->op,
-                  process[m->taken_by] == process[polled->op] ? "one subscriber" : "two subscribers");
-    log_print_message(l, polled->message, "of", why);
+    buffer_printf(why, "operations %u and %u of %s both consumed %s", m->taken_by, polled->op,
+                  process[m->taken_by] == process[polled->op] ? "one subscriber" : "two subscribers",
+                  show_message(l, polled->message, "of").text);
 }
 
 static void follow(struct polls *p, const struct polled *polled) {
@@ -116,7 +112,7 @@ static void note_end(struct log *l, uint32_t key, uint32_t poll, uint32_t reads)
 static void note_ends(struct log *l, const struct consumer *c) {
     if ((c->end == NONE && c->perhaps == NONE) || c->assigned == NONE) return;
     struct value keys = l->h->argument[c->assigned];
-    for (uint32_t i = 0; keys.kind == VALUE_LIST && i < keys.size && !budget_spent(&l->budget); i++) {
+    for (uint32_t i = 0; i < list_size(keys) && !budget_spent(&l->budget); i++) {
         uint32_t key = key_number(&l->keys, l->h->pool[keys.first + i]);
         if (c->end != NONE) note_end(l, key, c->end, c->assigned);
         if (c->end == NONE && key < l->ends_count) l->ends[key].perhaps = c->perhaps;
@@ -126,7 +122,7 @@ static void note_ends(struct log *l, const struct consumer *c) {
 /* Where a consumer is in a key that it had assigned before, it stays. */
 static void keep_positions(struct polls *p, const struct consumer *c, struct value keys) {
     struct log *l = p->l;
-    for (uint32_t i = 0; keys.kind == VALUE_LIST && i < keys.size && !budget_spent(&l->budget); i++) {
+    for (uint32_t i = 0; i < list_size(keys) && !budget_spent(&l->budget); i++) {
         uint32_t key = key_number(&l->keys, l->h->pool[keys.first + i]);
         const uint64_t *number = key == NONE ? NULL : map64_get(&p->by_key, (uint64_t)p->consumer << 32 | key);
         struct position *at = number ? &p->positions[*number] : NULL;
@@ -164,9 +160,7 @@ static void follow_polls(struct polls *p, struct consumer *c, uint32_t op) {
     if (p->next != before && c->assigned != NONE) c->end = c->perhaps = NONE;
     if (p->next != before || p->resultless || l->roles[h->f[op]] != ROLE_POLL || h->status[op] != OP_OK) return;
     if (h->key[op] != NO_STRING && log_is_plain(l, op)) {
-        if (final)
-            note_end(l, key_number(&l->keys, (struct value){.kind = VALUE_STRING, .string = h->key[op]}), op,
-                     c->assigned);
+        if (final) note_end(l, key_number(&l->keys, string_of(h->key[op])), op, c->assigned);
     } else if (final) {
         c->end = op;
     } else if (late) {

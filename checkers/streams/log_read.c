@@ -12,7 +12,7 @@ static bool visit_send(struct log *l, struct item *item, struct value step, item
     const struct value *parts = &l->h->pool[step.first];
     if (step.size != 3) return false;
     struct value payload = parts[2];
-    bool pair = l->h->result[item->op].kind == VALUE_LIST && payload.kind == VALUE_LIST && payload.size == 2;
+    bool pair = l->h->result[item->op].kind == VALUE_LIST && is_pair(payload);
     item->key = parts[1];
     item->offset = pair ? l->h->pool[payload.first] : VALUE_OF_NIL;
     item->value = pair ? l->h->pool[payload.first + 1] : payload;
@@ -25,7 +25,7 @@ static bool visit_polled(struct log *l, struct item *item, struct value messages
     if (messages.kind != VALUE_LIST) return messages.kind == VALUE_NIL;
     for (uint32_t i = 0; i < messages.size && !log_stops(l); i++) {
         struct value pair = pool[messages.first + i];
-        if (pair.kind != VALUE_LIST || pair.size != 2) return false;
+        if (!is_pair(pair)) return false;
         item->offset = pool[pair.first];
         item->value = pool[pair.first + 1];
         visit(l, item, context);
@@ -39,7 +39,7 @@ static bool visit_keys(struct log *l, struct item *item, struct value keys, item
     if (keys.kind != VALUE_LIST) return keys.kind == VALUE_NIL;
     for (uint32_t i = 0; i < keys.size; i++) {
         struct value of_key = pool[keys.first + i];
-        if (of_key.kind != VALUE_LIST || of_key.size != 2) return false;
+        if (!is_pair(of_key)) return false;
         item->key = pool[of_key.first];
         if (!visit_polled(l, item, pool[of_key.first + 1], visit, context)) return false;
     }
@@ -56,7 +56,7 @@ static bool visit_poll(struct log *l, struct item *item, struct value step, item
 
 bool log_lacks_result(const struct log *l, uint32_t op) {
     struct value steps = l->resultless != NONE && l->h->status[op] == OP_OK ? l->h->result[op] : VALUE_OF_NIL;
-    for (uint32_t i = 0; steps.kind == VALUE_LIST && i < steps.size; i++)
+    for (uint32_t i = 0; i < list_size(steps); i++)
         if (l->h->pool[steps.first + i].size == 1) return true;
     return false;
 }
@@ -65,13 +65,12 @@ bool log_lacks_result(const struct log *l, uint32_t op) {
 static bool visit_plain(struct log *l, struct item *item, item_visitor *visit, void *context) {
     const struct history *h = l->h;
     struct value argument = h->argument[item->op], result = h->result[item->op];
-    item->key = (struct value){.kind = VALUE_STRING, .string = h->key[item->op]};
+    item->key = string_of(h->key[item->op]);
     if (!item->sent && argument.kind != VALUE_NIL)
         return false; /* perhaps an offset, which the positions would ignore */
     if (!item->sent)
         return (h->key[item->op] == NO_STRING ? visit_keys : visit_polled)(l, item, result, visit, context);
-    bool pair =
-        result.kind == VALUE_LIST && result.size == 2 && history_value_equal(h, h->pool[result.first + 1], argument);
+    bool pair = is_pair(result) && history_value_equal(h, h->pool[result.first + 1], argument);
     item->offset = pair ? h->pool[result.first] : history_value_equal(h, result, argument) ? VALUE_OF_NIL : result;
     item->value = argument;
     visit(l, item, context);
@@ -160,9 +159,8 @@ static void report_duplicate(struct log *l, uint32_t message, uint32_t op, int64
     const struct message *m = &l->messages[message];
     if (!log_found(l, DUPLICATE, (const uint32_t[]){m->sender, m->offset_op, op}, 3)) return;
     struct buffer *why = &l->found[DUPLICATE].why;
-    log_print_message(l, message, "of", why);
-    buffer_printf(why, " is at offset %" PRId64 " (operation %u) and at offset %" PRId64 " (operation %u)", m->offset,
-                  m->offset_op, offset, op);
+    buffer_printf(why, "%s is at offset %" PRId64 " (operation %u) and at offset %" PRId64 " (operation %u)",
+                  show_message(l, message, "of").text, m->offset, m->offset_op, offset, op);
 }
 
 static void take_offset(struct log *l, uint32_t message, const struct item *item) {
@@ -236,9 +234,7 @@ static void compare_with_sender(struct log *l, uint32_t message, uint32_t op) {
     }
     if (!what || !log_found(l, a, (const uint32_t[]){sender, op}, 2)) return;
     struct buffer *why = &l->found[a].why;
-    buffer_printf(why, "operation %u polled ", op);
-    log_print_message(l, message, "from", why);
-    buffer_printf(why, ", %s", what);
+    buffer_printf(why, "operation %u polled %s, %s", op, show_message(l, message, "from").text, what);
     if (sender != NONE && sender != op) buffer_printf(why, " operation %u%s", sender, a == G1A ? " failed" : "");
 }
 

@@ -57,10 +57,8 @@ static void judge_read(struct key_check *k, const struct writes *w, uint32_t op)
     k->finding.violations = 1;
     finding_op(&k->finding, op);
     finding_op(&k->finding, last);
-    print_key(h, h->key[op], line);
-    buffer_printf(line, ": operation %u read ", op);
-    print_value(h, found, line);
-    buffer_printf(line, " at revision %" PRId64 ", but ", asked);
+    buffer_printf(line, "%s: operation %u read %s at revision %" PRId64 ", but ", show_key(h, h->key[op]).text, op,
+                  show_value(h, found).text, asked);
     if (last == NONE)
         buffer_printf(line, "the key was not written up to that revision");
     else

@@ -66,10 +66,8 @@ static struct buffer *violate(struct revisions *r, enum revisions_rule rule, uin
 static void violate_row(struct revisions *r, enum revisions_rule rule, const struct state *s, const struct row *found,
                         uint32_t other, const struct row *expected, const char *why) {
     struct buffer *line = violate(r, rule, s->op, other);
-    buffer_printf(line, "found ");
-    row_print(r->k.h, found, line);
-    buffer_printf(line, " at revision %" PRIu64 ", but %s ", s->revision, why);
-    row_print(r->k.h, expected, line);
+    buffer_printf(line, "found %s at revision %" PRIu64 ", but %s %s", show_row(r->k.h, found).text, s->revision, why,
+                  show_row(r->k.h, expected).text);
 }
 
 static bool are_writes(struct revisions *r, struct value writes) {
@@ -160,13 +158,12 @@ static void judge_branch(struct revisions *r, uint32_t op, struct value conditio
     }
     if (!goes_on(r) || first == (broken == NONE)) return;
     struct buffer *line = violate(r, BRANCH, op, NONE);
-    buffer_printf(line, "took its %s branch, although ", first ? "first" : "second");
-    print_value(r->k.h, first ? parts_of(r, conditions)[broken] : conditions, line);
-    buffer_printf(line, first ? " did not hold" : " held");
+    buffer_printf(line, "took its %s branch, although %s%s", first ? "first" : "second",
+                  show_value(r->k.h, first ? parts_of(r, conditions)[broken] : conditions).text,
+                  first ? " did not hold" : " held");
     if (!list_size(conditions)) return;
     struct row row = row_find(r->k.h, rows, key_at(r->k.h, conditions, first ? broken : 0));
-    buffer_printf(line, ": it found ");
-    row_print(r->k.h, &row, line);
+    buffer_printf(line, ": it found %s", show_row(r->k.h, &row).text);
 }
 
 static bool changes_something(const struct revisions *r, struct value writes, struct value rows) {
@@ -214,17 +211,12 @@ static void read_operation(struct revisions *r, uint32_t op) {
     }
 }
 
-static bool ends_earlier(const void *context, uint32_t a, uint32_t b) {
-    const struct history *h = context;
-    return h->complete_ns[a] < h->complete_ns[b];
-}
-
 static void judge_real_time(struct revisions *r) {
     const struct history *h = r->k.h;
     uint32_t ended = 0, latest = NONE, *by_end = memory_take(&r->k.memory, r->answered_count, sizeof *by_end);
     if (!by_end) return;
     memcpy(by_end, r->answered, r->answered_count * sizeof *by_end);
-    if (!sort_numbers(by_end, r->answered_count, ends_earlier, h, &r->k.budget)) return;
+    if (!sort_numbers(by_end, r->answered_count, completes_before, h, &r->k.budget)) return;
     for (uint32_t i = 0; i < r->answered_count && goes_on(r); i++) {
         uint32_t op = r->answered[i];
         for (; h->complete_ns[by_end[ended]] < h->invoke_ns[op]; ended++)
@@ -299,8 +291,7 @@ static void judge_list(struct revisions *r, uint32_t op) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < list_size(s->rows) && count < limit && goes_on(r); i++) {
         struct value key = key_at(h, s->rows, i);
-        struct bytes text = history_text_bytes(h, key.string);
-        if (text.size < prefix.size || !bytes_equal(bytes_of(text.data, prefix.size), prefix)) continue;
+        if (!begins_with(history_text_bytes(h, key.string), prefix)) continue;
         struct row found = row_find(h, listed.rows, key), expected = row_find(h, s->rows, key);
         if (!rows_equal(h, &found, &expected))
             violate_row(r, RANGE, &listed, &found, s->op, &expected, "should have listed");
@@ -317,14 +308,12 @@ static void judge_old_read(struct revisions *r, uint32_t op) {
     const struct history *h = r->k.h;
     const struct state *s = state_at(r, (uint64_t)h->argument[op].integer);
     if (!s) return;
-    struct row row = row_find(h, s->rows, (struct value){.kind = VALUE_STRING, .string = h->key[op]});
+    struct row row = row_find(h, s->rows, string_of(h->key[op]));
     r->old_reads++;
     if (history_value_equal(h, row.of[ROW_VALUE], h->result[op])) return;
     struct buffer *line = violate(r, PAST, op, s->op);
-    buffer_printf(line, "read ");
-    print_value(h, h->result[op], line);
-    buffer_printf(line, " at revision %" PRIu64 ", but that revision has ", s->revision);
-    row_print(h, &row, line);
+    buffer_printf(line, "read %s at revision %" PRIu64 ", but that revision has %s", show_value(h, h->result[op]).text,
+                  s->revision, show_row(h, &row).text);
 }
 
 static void judge(struct revisions *r) {

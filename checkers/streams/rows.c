@@ -25,9 +25,7 @@ bool are_rows(const struct history *h, struct value rows, struct budget *b) {
 }
 
 static int key_order(const struct history *h, struct value a, struct value b) {
-    struct bytes x = history_text_bytes(h, a.string), y = history_text_bytes(h, b.string);
-    int order = memcmp(x.data, y.data, x.size < y.size ? x.size : y.size);
-    return order ? order : (x.size > y.size) - (x.size < y.size);
+    return order_texts(history_text_bytes(h, a.string), history_text_bytes(h, b.string));
 }
 
 bool keys_ascend(const struct history *h, struct value list, struct budget *b) {
@@ -37,16 +35,8 @@ bool keys_ascend(const struct history *h, struct value list, struct budget *b) {
 }
 
 const struct value *entry_find(const struct history *h, struct value list, struct value key) {
-    for (uint32_t low = 0, high = list_size(list); low < high;) {
-        uint32_t middle = low + (high - low) / 2;
-        int order = key_order(h, key_at(h, list, middle), key);
-        if (order == 0) return &h->pool[list.first + middle];
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return NULL;
+    BISECT(uint32_t, at, 0, list_size(list), key_order(h, key_at(h, list, at), key) < 0);
+    return at < list_size(list) && key_order(h, key_at(h, list, at), key) == 0 ? &h->pool[list.first + at] : NULL;
 }
 
 struct row row_absent(struct value key) {
@@ -66,14 +56,11 @@ bool rows_equal(const struct history *h, const struct row *a, const struct row *
     return true;
 }
 
-void row_print(const struct history *h, const struct row *r, struct buffer *out) {
-    if (!row_exists(r)) buffer_printf(out, "no key ");
-    print_value(h, r->of[ROW_KEY], out);
-    if (!row_exists(r)) return;
-    buffer_printf(out, " = ");
-    print_value(h, r->of[ROW_VALUE], out);
-    buffer_printf(out, " (changed %" PRId64 ", created %" PRId64 ", version %" PRId64 ")", r->of[ROW_CHANGED].integer,
-                  r->of[ROW_CREATED].integer, r->of[ROW_VERSION].integer);
+struct phrase show_row(const struct history *h, const struct row *r) {
+    if (!row_exists(r)) return show("no key %s", show_value(h, r->of[ROW_KEY]).text);
+    return show("%s = %s (changed %" PRId64 ", created %" PRId64 ", version %" PRId64 ")",
+                show_value(h, r->of[ROW_KEY]).text, show_value(h, r->of[ROW_VALUE]).text, r->of[ROW_CHANGED].integer,
+                r->of[ROW_CREATED].integer, r->of[ROW_VERSION].integer);
 }
 
 static int word_index(const struct history *h, struct value word, const char *const *words, size_t count) {

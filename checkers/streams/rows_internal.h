@@ -14,10 +14,6 @@ static inline bool row_exists(const struct row *r) {
     return r->of[ROW_VALUE].kind != VALUE_NIL;
 }
 
-/* Nil counts as an empty list. */
-static inline uint32_t list_size(struct value list) {
-    return list.kind == VALUE_LIST ? list.size : 0;
-}
 /* Is it a list of lists that begin with a string and have from `least` to `most` elements? */
 bool is_list_by_key(const struct history *h, struct value list, uint32_t least, uint32_t most, struct budget *b);
 bool are_rows(const struct history *h, struct value rows, struct budget *b);
@@ -33,7 +29,7 @@ struct row row_absent(struct value key);
 struct row row_find(const struct history *h, struct value rows, struct value key);
 bool rows_equal(const struct history *h, const struct row *a, const struct row *b);
 /* `"k" = 5 (changed 9, created 4, version 2)`, or `no key "k"` */
-void row_print(const struct history *h, const struct row *r, struct buffer *out);
+struct phrase show_row(const struct history *h, const struct row *r);
 
 /* A condition is [key, field, comparison, operand]. 1: it holds, 0: it does not, -1: it is no condition. */
 int condition_holds(const struct history *h, struct value condition, struct value rows);

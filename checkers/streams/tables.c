@@ -2,7 +2,18 @@
 #include "checkers/streams/internal.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+int order_texts(struct bytes a, struct bytes b) {
+    size_t common = a.size < b.size ? a.size : b.size;
+    int order = common ? memcmp(a.data, b.data, common) : 0;
+    return order ? order : (a.size > b.size) - (a.size < b.size);
+}
+
+bool begins_with(struct bytes text, struct bytes prefix) {
+    return text.size >= prefix.size && bytes_equal(bytes_of(text.data, prefix.size), prefix);
+}
 
 uint64_t *map_put(struct map64 *m, uint64_t key, bool *fresh, struct budget *b, uint64_t *claimed) {
     if (!budget_claim_up_to(b, claimed, map64_bytes(m, 1))) return NULL;
@@ -19,18 +30,11 @@ bool key_table_make(struct key_table *t, const struct history *h, struct budget 
     return true;
 }
 
-/* Is this how the integer is written? */
+/* Returns whether the text is an integer in its shortest form. */
 static bool is_integer(struct bytes text, int64_t *integer) {
-    char *end, again[24];
-    if (text.size == 0 || text.size >= sizeof again ||
-        (text.data[0] != '-' && (text.data[0] < '0' || text.data[0] > '9')))
-        return false;
-    *integer = strtoll((const char *)text.data, &end, 10);
-    struct buffer b = {0};
-    buffer_printf(&b, "%" PRId64, *integer);
-    bool same = bytes_equal(text, bytes_of(b.data, b.size));
-    buffer_free(&b);
-    return same;
+    char again[24];
+    *integer = strtoll((const char *)text.data, NULL, 10);
+    return bytes_equal(text, bytes_of(again, (size_t)snprintf(again, sizeof again, "%" PRId64, *integer)));
 }
 
 static uint32_t key_add(struct key_table *t, struct value key) {

@@ -35,24 +35,17 @@ static const char *const rules[] = {
 
 void watches_unfit(struct watches *w, uint32_t op, const char *why) {
     if (watches_stop(w)) return;
-    struct buffer name = {0};
-    print_function(w->h, op, &name);
-    result_set(w->out, VERDICT_UNKNOWN, "operation %u (%s) %s", op, buffer_text(&name), why);
-    result_ops(w->out, &op, 1);
-    buffer_free(&name);
+    result_blame(w->out, op, "operation %u (%s) %s", op, show_function(w->h, op).text, why);
     w->decided = true;
 }
 
 void watches_violate(struct watches *w, enum watch_rule rule, const uint32_t *ops, uint32_t count, struct buffer *why) {
     uint32_t named[WITNESSES_MAX + 2], named_count = 0;
-    struct buffer table = {0};
     assert(count <= sizeof named / sizeof *named);
     for (uint32_t i = 0; i < count; i++)
         if (ops[i] != NONE) named[named_count++] = ops[i];
     result_set(w->out, VERDICT_INVALID, "%s: %s", rules[rule], buffer_text(why));
-    result_ops(w->out, named, named_count);
-    check_print_ops(w->h, w->out->ops, w->out->ops_count, &table);
-    result_explain(w->out, &table);
+    result_show_ops(w->out, w->h, named, named_count);
     w->out->violations = 1u << rule;
     buffer_free(why);
     w->decided = true;

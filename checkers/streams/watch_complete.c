@@ -86,12 +86,12 @@ static void report_missing(struct watches *w, uint32_t op, const struct answer *
                            bool partly) {
     const struct revision *r = &w->revisions[missing->revision];
     struct buffer why = {0};
+    struct phrase change = show_change(w->h, r->number, w->keys.keys[missing->key], missing->value);
     if (partly)
-        buffer_printf(&why, "operation %u did not return all changes of one revision: it lacks ", op);
+        buffer_printf(&why, "operation %u did not return all changes of one revision: it lacks %s", op, change.text);
     else
-        buffer_printf(&why, "operation %u returned the changes from revision %" PRId64 " to %" PRId64 ", but not ", op,
-                      a->from, a->upto);
-    print_change(w->h, r->number, w->keys.keys[missing->key], missing->value, &why);
+        buffer_printf(&why, "operation %u returned the changes from revision %" PRId64 " to %" PRId64 ", but not %s",
+                      op, a->from, a->upto, change.text);
     if (r->op != NONE) buffer_printf(&why, ", which operation %u made", r->op);
     watches_violate(w, partly ? RULE_ATOMIC : RULE_RELIABLE, (const uint32_t[]){op, r->op, witness_of(w, r)}, 3, &why);
 }

@@ -27,8 +27,7 @@ struct watch { /* while it is read */
 /* `operation 7 returned "a" = 1 in revision 5, ...` */
 static struct buffer begin_why(const struct watch *x, const struct event *e) {
     struct buffer why = {0};
-    buffer_printf(&why, "operation %u returned ", x->op);
-    print_change(x->w->h, e->revision, e->key, e->value, &why);
+    buffer_printf(&why, "operation %u returned %s", x->op, show_change(x->w->h, e->revision, e->key, e->value).text);
     return why;
 }
 

@@ -171,7 +171,6 @@ typedef bool change_visitor(struct watches *w, uint32_t op, uint32_t key, struct
 bool changes_visit(struct watches *w, uint32_t op, change_visitor *visit, void *context);
 
 struct bytes key_text(const struct history *h, struct value key, char digits[24]);
-int order_texts(struct bytes a, struct bytes b);
 /* The operation's key, as its fields "prefix" and "end" modify it. */
 struct scope scope_of(const struct history *h, uint32_t op, bool prefix_by_default);
 bool scope_has(const struct history *h, const struct scope *s, struct value key);
@@ -187,7 +186,6 @@ bool may_change_unseen(struct watches *w, uint32_t key, struct value value);
 int64_t known_up_to(struct watches *w, const struct scope *s, int64_t from, int64_t wanted, uint32_t *ops);
 /* The same for one key, after one of its changes, or from the beginning if that is NONE. */
 bool is_known_since(struct watches *w, uint32_t key, uint32_t change, int64_t wanted, uint32_t *ops);
-bool begins_with(struct bytes text, struct bytes prefix);
 
 struct span { /* of ranks, the end not included */
     uint32_t begin, end;
@@ -204,7 +202,7 @@ void key_count(struct key_counts *c, uint32_t key, int32_t by);
 uint32_t keys_counted(const struct key_counts *c, struct span keys);
 
 /* `"a" = 1 in revision 5` */
-void print_change(const struct history *h, int64_t revision, struct value key, struct value value, struct buffer *out);
+struct phrase show_change(const struct history *h, int64_t revision, struct value key, struct value value);
 
 void watches_unfit(struct watches *w, uint32_t op, const char *why);
 #define WITNESSES_MAX 8u /* operations that a violation names to show that the sequence is complete */

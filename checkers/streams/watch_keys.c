@@ -6,12 +6,6 @@ static struct bytes text_of(const struct watches *w, uint32_t key, char digits[2
     return key_text(w->h, w->keys.keys[key], digits);
 }
 
-int order_texts(struct bytes a, struct bytes b) {
-    size_t common = a.size < b.size ? a.size : b.size;
-    int order = common ? memcmp(a.data, b.data, common) : 0;
-    return order ? order : (a.size > b.size) - (a.size < b.size);
-}
-
 static bool is_lower_key(const void *context, uint32_t a, uint32_t b) {
     char digits_a[24], digits_b[24];
     return order_texts(text_of(context, a, digits_a), text_of(context, b, digits_b)) < 0;
@@ -32,23 +26,11 @@ bool key_counts_make(struct key_counts *c, struct watches *w) {
 
 /* The keys of a scope follow all lower ones. */
 struct span keys_in(const struct key_counts *c, const struct scope *scope) {
+    const struct key_table *t = &c->w->keys;
     char digits[24];
-    struct span s = {0, c->w->keys.count};
-    for (uint32_t high = s.end; s.begin < high;) {
-        uint32_t middle = s.begin + (high - s.begin) / 2;
-        if (order_texts(text_of(c->w, c->keys[middle], digits), scope->key) < 0)
-            s.begin = middle + 1;
-        else
-            high = middle;
-    }
-    for (uint32_t low = s.begin; low < s.end;) {
-        uint32_t middle = low + (s.end - low) / 2;
-        if (scope_has(c->w->h, scope, c->w->keys.keys[c->keys[middle]]))
-            low = middle + 1;
-        else
-            s.end = middle;
-    }
-    return s;
+    BISECT(uint32_t, begin, 0, t->count, order_texts(text_of(c->w, c->keys[begin], digits), scope->key) < 0);
+    BISECT(uint32_t, end, begin, t->count, scope_has(t->h, scope, t->keys[c->keys[end]]));
+    return (struct span){begin, end};
 }
 
 void key_count(struct key_counts *c, uint32_t key, int32_t by) {

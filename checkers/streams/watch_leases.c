@@ -25,7 +25,7 @@ static void count_unknown_removes(struct watches *w, struct registered *keys) {
     for (uint32_t op = 0; op < h->count && !budget_spent(&w->budget); op++) {
         if (w->roles[h->f[op]] != ROLE_REMOVE || h->status[op] == OP_OK || h->status[op] == OP_FAIL) continue;
         if (h->key[op] == NO_STRING) continue;
-        uint32_t key = key_number(&w->keys, (struct value){.kind = VALUE_STRING, .string = h->key[op]});
+        uint32_t key = key_number(&w->keys, string_of(h->key[op]));
         if (key != NONE) keys[key].unknown_removes++;
     }
 }
@@ -44,10 +44,10 @@ static void judge_removal(struct watches *w, struct registered *key, uint32_t re
         return;
     }
     struct buffer why = {0};
-    print_value(h, w->keys.keys[removal->key], &why);
-    buffer_printf(&why, " vanished in revision %" PRId64 ", at most ", w->revisions[removal->revision].number);
-    print_duration(lived_ns, &why);
-    buffer_printf(&why, " after operation %u registered it for %" PRId64 " ms", registration, ttl_ms);
+    buffer_printf(&why,
+                  "%s vanished in revision %" PRId64 ", at most %s after operation %u registered it for %" PRId64 " ms",
+                  show_value(h, w->keys.keys[removal->key]).text, w->revisions[removal->revision].number,
+                  show_duration(lived_ns).text, registration, ttl_ms);
     watches_violate(w, RULE_EARLY, (const uint32_t[]){registration, removal->watch, witness}, 3, &why);
 }
 
@@ -63,11 +63,10 @@ static void judge_listed(struct watches *w, const struct list *list, const struc
         uint64_t since_ns = h->complete_ns[latest->op] > faults_end_ns ? h->complete_ns[latest->op] : faults_end_ns;
         if (h->invoke_ns[list->op] <= time_after(since_ns, lease_ends_within_ns(ttl_ms))) continue;
         struct buffer why = {0};
-        buffer_printf(&why, "operation %u listed ", list->op);
-        print_value(h, pair[0], &why);
-        buffer_printf(&why, " ");
-        print_duration(h->invoke_ns[list->op] - since_ns, &why);
-        buffer_printf(&why, " after its registration and the last fault; it should live for %" PRId64 " ms", ttl_ms);
+        buffer_printf(
+            &why,
+            "operation %u listed %s %s after its registration and the last fault; it should live for %" PRId64 " ms",
+            list->op, show_value(h, pair[0]).text, show_duration(h->invoke_ns[list->op] - since_ns).text, ttl_ms);
         watches_violate(w, RULE_ENDLESS, (const uint32_t[]){latest->op, list->op}, 2, &why);
     }
 }

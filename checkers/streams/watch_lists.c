@@ -79,13 +79,9 @@ static bool is_shown(struct listing *l, const struct list *list) {
 static struct buffer begin_why(const struct watches *w, const struct list *list, const char *without, uint32_t key,
                                struct value value) {
     struct buffer why = {0};
-    buffer_printf(&why, "operation %u listed the keys at revision %" PRId64 " with%s ", list->op, list->revision,
-                  without);
-    print_value(w->h, w->keys.keys[key], &why);
-    if (value.kind != VALUE_NIL) {
-        buffer_printf(&why, " = ");
-        print_value(w->h, value, &why);
-    }
+    buffer_printf(&why, "operation %u listed the keys at revision %" PRId64 " with%s %s", list->op, list->revision,
+                  without, show_value(w->h, w->keys.keys[key]).text);
+    if (value.kind != VALUE_NIL) buffer_printf(&why, " = %s", show_value(w->h, value).text);
     return why;
 }
 
@@ -98,8 +94,8 @@ static void report_inconsistent(struct listing *l, const struct list *list, uint
     const struct change *c = l->latest[key] == NONE ? NULL : &w->changes[l->latest[key]];
     struct buffer why = begin_why(w, list, l->listed[key] != list->op ? "out" : "", key, listed);
     if (c) {
-        buffer_printf(&why, ", but the latest change of that key is ");
-        print_change(w->h, w->revisions[c->revision].number, w->keys.keys[key], c->value, &why);
+        buffer_printf(&why, ", but the latest change of that key is %s",
+                      show_change(w->h, w->revisions[c->revision].number, w->keys.keys[key], c->value).text);
         ops[WITNESSES_MAX] = w->revisions[c->revision].op;
     } else {
         buffer_printf(&why, ", but no watch returned a change of that key");

@@ -31,8 +31,8 @@ static uint32_t find_request(struct watches *w, const struct change *c, uint32_t
 
 static struct buffer begin_why(const struct watches *w, const struct revision *r, const struct change *c) {
     struct buffer why = {0};
-    buffer_printf(&why, "operation %u returned ", c->watch);
-    print_change(w->h, r->number, w->keys.keys[c->key], c->value, &why);
+    buffer_printf(&why, "operation %u returned %s", c->watch,
+                  show_change(w->h, r->number, w->keys.keys[c->key], c->value).text);
     return why;
 }
 
@@ -54,9 +54,9 @@ static void report_not_written(struct watches *w, const struct revision *r, cons
 static void report_not_together(struct watches *w, const struct revision *r, const struct change *a,
                                 const struct change *b) {
     struct buffer why = begin_why(w, r, a);
-    buffer_printf(&why, ", and operation %u a change of ", b->watch);
-    print_value(w->h, w->keys.keys[b->key], &why);
-    buffer_printf(&why, " in the same revision, but no operation requested both changes");
+    buffer_printf(&why,
+                  ", and operation %u a change of %s in the same revision, but no operation requested both changes",
+                  b->watch, show_value(w->h, w->keys.keys[b->key]).text);
     watches_violate(w, RULE_RELIABLE, (const uint32_t[]){a->watch, b->watch}, 2, &why);
 }
 

@@ -43,8 +43,11 @@ static uint32_t place_after(const struct past *p, uint32_t key, int64_t revision
 static void report(struct watches *w, enum watch_rule rule, uint32_t op, uint32_t latest, uint32_t *ops,
                    struct buffer *why) {
     const struct change *c = latest == NONE ? NULL : &w->changes[latest];
-    buffer_printf(why, c ? ", but the latest change before it is " : ", but the key was not written before");
-    if (c) print_change(w->h, w->revisions[c->revision].number, w->keys.keys[c->key], c->value, why);
+    if (c)
+        buffer_printf(why, ", but the latest change before it is %s",
+                      show_change(w->h, w->revisions[c->revision].number, w->keys.keys[c->key], c->value).text);
+    else
+        buffer_printf(why, ", but the key was not written before");
     ops[WITNESSES_MAX] = !c ? NONE : c->watch != NONE ? c->watch : w->revisions[c->revision].op;
     ops[WITNESSES_MAX + 1] = op;
     watches_violate(w, rule, ops, WITNESSES_MAX + 2, why);
@@ -68,11 +71,10 @@ static void judge_event(struct past *p, uint32_t op, const struct event *e) {
         return;
     }
     struct buffer why = {0};
-    buffer_printf(&why, "operation %u returned ", op);
-    print_change(w->h, e->revision, e->key, e->value, &why);
-    buffer_printf(&why, wrong_previous ? " with the previous value "
-                        : existed      ? " as a new key"
-                                       : " as a change of an existing key");
+    buffer_printf(&why, "operation %u returned %s%s", op, show_change(w->h, e->revision, e->key, e->value).text,
+                  wrong_previous ? " with the previous value "
+                  : existed      ? " as a new key"
+                                 : " as a change of an existing key");
     if (wrong_previous) print_value(w->h, e->previous, &why);
     if (wrong_previous && e->previous_revision) buffer_printf(&why, " of revision %" PRId64, e->previous_revision);
     report(w, wrong_previous ? RULE_PREVIOUS : RULE_CREATED, op, latest, ops, &why);
@@ -95,7 +97,7 @@ static int64_t ceiling_of(const struct past *p, uint32_t op) {
 static void judge_get(struct past *p, uint32_t op, struct mark floor) {
     struct watches *w = p->w;
     struct value found = w->h->result[op];
-    uint32_t key = key_number(&w->keys, (struct value){.kind = VALUE_STRING, .string = w->h->key[op]});
+    uint32_t key = key_number(&w->keys, string_of(w->h->key[op]));
     uint32_t latest, ops[WITNESSES_MAX + 2], place = place_after(p, key, floor.revision, &latest);
     if (history_value_equal(w->h, found, latest == NONE ? VALUE_OF_NIL : w->changes[latest].value)) return;
     int64_t ceiling = ceiling_of(p, op), start = floor.op == NONE ? ceiling : floor.revision;
@@ -111,8 +113,7 @@ static void judge_get(struct past *p, uint32_t op, struct mark floor) {
     w->gets_open += open;
     if (open || watches_stop(w)) return;
     struct buffer why = {0};
-    buffer_printf(&why, "operation %u read ", op);
-    print_value(w->h, found, &why);
+    buffer_printf(&why, "operation %u read %s", op, show_value(w->h, found).text);
     ops[WITNESSES_MAX - 1] = floor.op;
     report(w, RULE_CONSISTENT, op, latest, ops, &why);
 }

@@ -2,29 +2,17 @@
 #include "checkers/streams/watch_internal.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 struct bytes key_text(const struct history *h, struct value key, char digits[24]) {
     if (key.kind == VALUE_STRING) return history_text_bytes(h, key.string);
-    struct buffer text = {0};
-    buffer_printf(&text, "%" PRId64, key.integer);
-    size_t size = text.size;
-    memcpy(digits, text.data, size);
-    buffer_free(&text);
-    return bytes_of(digits, size);
+    return bytes_of(digits, (size_t)snprintf(digits, 24, "%" PRId64, key.integer));
 }
 
-bool begins_with(struct bytes text, struct bytes prefix) {
-    return text.size >= prefix.size && bytes_equal(bytes_of(text.data, prefix.size), prefix);
-}
-
-void print_change(const struct history *h, int64_t revision, struct value key, struct value value, struct buffer *out) {
-    if (value.kind == VALUE_NIL) buffer_printf(out, "the removal of ");
-    print_value(h, key, out);
-    if (value.kind != VALUE_NIL) {
-        buffer_printf(out, " = ");
-        print_value(h, value, out);
-    }
-    buffer_printf(out, " in revision %" PRId64, revision);
+struct phrase show_change(const struct history *h, int64_t revision, struct value key, struct value value) {
+    if (value.kind == VALUE_NIL)
+        return show("the removal of %s in revision %" PRId64, show_value(h, key).text, revision);
+    return show("%s = %s in revision %" PRId64, show_value(h, key).text, show_value(h, value).text, revision);
 }
 
 static void note_mortal(struct watches *w, struct value key) {
@@ -54,7 +42,7 @@ bool changes_visit(struct watches *w, uint32_t op, change_visitor *visit, void *
     if (w->roles[h->f[op]] == ROLE_PUT_ALL) return visit_pairs(w, op, visit, context);
     if (removes && is_sweep(w, op)) return true;
     if (h->key[op] == NO_STRING || (!removes && h->argument[op].kind == VALUE_NIL)) return false;
-    uint32_t key = key_number(&w->keys, (struct value){.kind = VALUE_STRING, .string = h->key[op]});
+    uint32_t key = key_number(&w->keys, string_of(h->key[op]));
     return key != NONE && visit(w, op, key, removes ? VALUE_OF_NIL : h->argument[op], context);
 }
 
@@ -120,7 +108,7 @@ static void report_made_twice(struct watches *w, uint32_t op, const struct revis
 static void read_acknowledged(struct watches *w, uint32_t op) {
     struct value made = w->h->result[op];
     if (made.kind == VALUE_NIL && w->roles[w->h->f[op]] == ROLE_REMOVE) return;
-    bool with_ttl = w->roles[w->h->f[op]] == ROLE_REGISTER && made.kind == VALUE_LIST && made.size == 2;
+    bool with_ttl = w->roles[w->h->f[op]] == ROLE_REGISTER && is_pair(made);
     int64_t made_number;
     if (with_ttl && history_integer(w->h, w->h->pool[made.first + 1], &made_number)) made = w->h->pool[made.first];
     if (!history_integer(w->h, made, &made_number)) {
@@ -159,7 +147,7 @@ static void read_get(struct watches *w, uint32_t op) {
     if (w->h->key[op] == NO_STRING)
         watches_unfit(w, op, "has no key");
     else
-        (void)key_number(&w->keys, (struct value){.kind = VALUE_STRING, .string = w->h->key[op]});
+        (void)key_number(&w->keys, string_of(w->h->key[op]));
 }
 
 static void note_sweep(struct watches *w, uint32_t op) {
@@ -176,8 +164,7 @@ void watches_read(struct watches *w) {
         if (role == ROLE_COMPACT) read_compaction(w, op);
         if (role == ROLE_GET && h->status[op] == OP_OK) read_get(w, op);
         if (!role_changes_keys(role) || h->status[op] == OP_FAIL) continue;
-        if (role == ROLE_REGISTER && h->key[op] != NO_STRING)
-            note_mortal(w, (struct value){.kind = VALUE_STRING, .string = h->key[op]});
+        if (role == ROLE_REGISTER && h->key[op] != NO_STRING) note_mortal(w, string_of(h->key[op]));
         if (role != ROLE_PUT && is_sweep(w, op)) note_sweep(w, op);
         if (h->status[op] == OP_OK)
             read_acknowledged(w, op);

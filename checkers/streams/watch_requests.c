@@ -24,7 +24,7 @@ bool has_only_fields(const struct history *h, struct value map, const char *cons
     for (uint32_t i = 0; i < map.size; i++) {
         struct value pair = h->pool[map.first + i];
         const char *const *name = names;
-        if (pair.kind != VALUE_LIST || pair.size != 2) return false;
+        if (!is_pair(pair)) return false;
         while (*name && !history_value_is(h, h->pool[pair.first], *name)) name++;
         if (!*name) return false;
     }
@@ -34,7 +34,7 @@ bool has_only_fields(const struct history *h, struct value map, const char *cons
 static const char *result_read(const struct history *h, struct answer *a) {
     static const char wrong[] = "did not return a pair [revision, events]";
     struct value result = h->result[a->op];
-    if (result.kind != VALUE_LIST || result.size != 2) return wrong;
+    if (!is_pair(result)) return wrong;
     struct value first = h->pool[result.first], second = h->pool[result.first + 1];
     a->refused = history_value_is(h, first, "compacted");
     a->has_compacted = a->refused && history_integer(h, second, &a->compacted);
@@ -109,9 +109,9 @@ void watches_read_answers(struct watches *w) {
 static bool lists_removal(struct watches *w, uint32_t op, uint32_t key) {
     const struct history *h = w->h;
     struct value all = h->argument[op];
-    for (uint32_t i = 0; all.kind == VALUE_LIST && i < all.size && !budget_spent_by(&w->budget, 1); i++) {
+    for (uint32_t i = 0; i < list_size(all) && !budget_spent_by(&w->budget, 1); i++) {
         struct value pair = h->pool[all.first + i];
-        if (pair.kind != VALUE_LIST || pair.size != 2 || h->pool[pair.first + 1].kind != VALUE_NIL) continue;
+        if (!is_pair(pair) || h->pool[pair.first + 1].kind != VALUE_NIL) continue;
         if (key == NONE || key_number(&w->keys, h->pool[pair.first]) == key) return true;
     }
     return false;

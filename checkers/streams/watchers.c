@@ -38,11 +38,8 @@ static bool judge_values(struct watchers *w, uint32_t op, struct value log, uint
         if (place == w->values_count) w->values[w->values_count++] = (struct seen){value, op};
         if (history_value_equal(h, value, w->values[place].value)) continue;
         struct buffer *line = violate(w, op, w->values[place].op);
-        buffer_printf(line, "saw ");
-        print_value(h, value, line);
-        buffer_printf(line, " as change %u of the key, but process %u saw ", place + 1,
-                      h->process[w->values[place].op]);
-        print_value(h, w->values[place].value, line);
+        buffer_printf(line, "saw %s as change %u of the key, but process %u saw %s", show_value(h, value).text,
+                      place + 1, h->process[w->values[place].op], show_value(h, w->values[place].value).text);
         return false;
     }
     return true;

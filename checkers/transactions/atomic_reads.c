@@ -22,18 +22,17 @@ static uint32_t version_in(const struct atomic_reads *a, const struct micro *m, 
     return a->lists ? tables_find(a->t, m->key, a->t->h->pool[m->value.first + i]) : m->version;
 }
 
-static void set_fractured(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *why,
+static void set_fractured(const struct tables *t, const uint32_t *txns, uint32_t count, const char *why,
                           struct check_result *out) {
     struct buffer text = {0};
     uint32_t *ops = xmalloc(count * sizeof *ops);
     for (uint32_t i = 0; i < count; i++) ops[i] = t->op[txns[i]];
     buffer_printf(&text, "fractured-read:\n");
     transactions_print_list(t, txns, count, &text);
-    buffer_printf(&text, "  %s\n", buffer_text(why));
+    buffer_printf(&text, "  %s\n", why);
     result_ops(out, ops, count);
     result_explain(out, &text);
     out->violations = 1u << ANOMALIES_END;
-    buffer_free(why);
     free(ops);
 }
 
@@ -61,12 +60,9 @@ static bool is_fractured(struct atomic_reads *a, uint32_t txn, uint32_t read, ui
         for (uint32_t i = 0; m != r && i < versions_in(a, m) && !budget_spent(t->budget); i++) {
             uint32_t writer = t->writer[version_in(a, m, i)];
             if (writer == NONE || writer == txn || !misses(a, read, writer)) continue;
-            struct buffer why = {0};
-            buffer_printf(&why, "T2 saw what T1 wrote to ");
-            transactions_print_key(t, m->key, &why);
-            buffer_printf(&why, ", but another of its reads missed what T1 wrote to ");
-            transactions_print_key(t, r->key, &why);
-            set_fractured(t, (uint32_t[]){writer, txn}, 2, &why, a->out);
+            struct phrase why = show("T2 saw what T1 wrote to %s, but another of its reads missed what T1 wrote to %s",
+                                     show_table_key(t, m->key).text, show_table_key(t, r->key).text);
+            set_fractured(t, (uint32_t[]){writer, txn}, 2, why.text, a->out);
             return true;
         }
     }
@@ -82,9 +78,8 @@ static void set_cyclic(const struct tables *t, const uint32_t *component, struct
             named |= m->external && m->version >= t->keys && component[t->writer[m->version]] == 1;
         if (named) txns[count++] = txn;
     }
-    struct buffer why = {0};
-    buffer_printf(&why, "In every order of the writes, a transaction sees one write of another and misses a second.");
-    set_fractured(t, txns, count, &why, out);
+    set_fractured(t, txns, count,
+                  "In every order of the writes, a transaction sees one write of another and misses a second.", out);
     free(txns);
 }
 

@@ -12,9 +12,9 @@ static struct value copied(const struct history *h, struct value v, struct histo
 /* [["r", account, balance], ...]; what is no pair reads nothing. */
 static struct value read_of(const struct history *h, struct value pairs, struct history *into) {
     struct buffer micros = {0};
-    for (uint32_t i = 0; pairs.kind == VALUE_LIST && i < pairs.size; i++) {
+    for (uint32_t i = 0; i < list_size(pairs); i++) {
         struct value pair = h->pool[pairs.first + i];
-        if (pair.kind != VALUE_LIST || pair.size != 2) continue;
+        if (!is_pair(pair)) continue;
         struct value name = {.kind = VALUE_STRING, .string = history_intern(into, READ_NAME)};
         const struct value parts[] = {name, copied(h, h->pool[pair.first], into),
                                       copied(h, h->pool[pair.first + 1], into)};
@@ -32,7 +32,7 @@ static bool are_balances(const struct history *h, struct value v) {
     if (v.kind != VALUE_LIST || v.size < 2) return false;
     for (uint32_t i = 0; i < v.size; i++) {
         struct value pair = h->pool[v.first + i];
-        if (pair.kind != VALUE_LIST || pair.size != 2) return false;
+        if (!is_pair(pair)) return false;
         if (h->pool[pair.first].kind == VALUE_LIST || h->pool[pair.first + 1].kind != VALUE_INT) return false;
     }
     return true;

@@ -37,7 +37,7 @@ static bool below_zero(const struct tables *t, uint32_t txn, struct check_result
         history_value_print(t->h, t->key_value[m->key], &key);
         result_set(out, VERDICT_INVALID, "operation %u read %" PRId64 " from account %s, which is negative", t->op[txn],
                    m->value.integer, buffer_text(&key));
-        result_ops(out, &t->op[txn], 1);
+        result_show_ops(out, t->h, &t->op[txn], 1);
         buffer_free(&key);
         return true;
     }
@@ -57,14 +57,8 @@ static bool differs(struct bank *b, uint32_t txn, struct check_result *out) {
     uint32_t ops[2] = {t->op[b->first], t->op[txn]};
     result_set(out, VERDICT_INVALID, "the accounts held %" PRId64 " in operation %u, but %" PRId64 " in operation %u",
                b->total, ops[0], total, ops[1]);
-    result_ops(out, ops, 2);
+    result_show_ops(out, t->h, ops, 2);
     return true;
-}
-
-static void explain(const struct tables *t, struct check_result *out) {
-    struct buffer text = {0};
-    check_print_ops(t->h, out->ops, out->ops_count, &text);
-    result_explain(out, &text);
 }
 
 static void judge(struct bank *b, struct check_result *out) {
@@ -74,9 +68,7 @@ static void judge(struct bank *b, struct check_result *out) {
             tables_unknown(t, out);
             return;
         }
-        if (t->status[txn] != OP_OK || (!below_zero(t, txn, out) && !differs(b, txn, out))) continue;
-        explain(t, out);
-        return;
+        if (t->status[txn] == OP_OK && (below_zero(t, txn, out) || differs(b, txn, out))) return;
     }
     if (b->complete < 2) {
         result_set(out, VERDICT_UNKNOWN,

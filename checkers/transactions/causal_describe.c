@@ -81,16 +81,10 @@ static void mention(struct causal_description *x, uint32_t txn) {
     if (txn != NONE && number_of(x, txn) > x->txns_count) x->txns[x->txns_count++] = txn;
 }
 
-static void describe_read(struct causal_description *x, uint32_t micro) {
-    const struct tables *t = x->s->t;
-    transactions_print_key(t, t->micros[micro].key, &x->text);
-    buffer_printf(&x->text, " ");
-    if (t->micros[micro].version < t->keys) {
-        buffer_printf(&x->text, "in its initial state");
-    } else {
-        buffer_printf(&x->text, "at ");
-        print_value(t->h, t->micros[micro].value, &x->text);
-    }
+static struct phrase show_read(const struct tables *t, uint32_t micro) {
+    const struct micro *m = &t->micros[micro];
+    if (m->version < t->keys) return show("%s in its initial state", show_table_key(t, m->key).text);
+    return show("%s at %s", show_table_key(t, m->key).text, show_value(t->h, m->value).text);
 }
 
 static void describe_step(struct causal_description *x, const struct order_step *p, struct check_result *out) {
@@ -104,14 +98,11 @@ static void describe_step(struct causal_description *x, const struct order_step 
     } else if (p->why.kind == CAUSE_READ) {
         uint32_t i = t->first[p->to];
         while (!t->micros[i].external || t->writer[t->micros[i].version] != p->from) i++;
-        buffer_printf(&x->text, "T%u read ", to);
-        describe_read(x, i);
-        buffer_printf(&x->text, ", which T%u wrote", from);
+        buffer_printf(&x->text, "T%u read %s, which T%u wrote", to, show_read(x->s->t, i).text, from);
     } else {
         const struct causal_extra *e = &x->s->extras[p->why.extra];
         uint32_t reader = number_of(x, e->reader), source = t->writer[t->micros[e->micro].version];
-        buffer_printf(&x->text, "T%u read ", reader);
-        describe_read(x, e->micro);
+        buffer_printf(&x->text, "T%u read %s", reader, show_read(x->s->t, e->micro).text);
         if (e->from == e->reader && source == NONE) {
             buffer_printf(&x->text, ", and T%u wrote it", to);
         } else if (e->from == e->reader) {
@@ -131,9 +122,8 @@ static void describe_conclusion(struct causal_description *x, const struct causa
         buffer_printf(&x->text, "  So T%u would come before itself.\n", number_of(x, f->on));
         return;
     }
-    buffer_printf(&x->text, "  But T%u read ", number_of(x, f->reader));
-    describe_read(x, f->micro);
-    buffer_printf(&x->text, ", although T%u, which comes before it, wrote another value", number_of(x, f->older));
+    buffer_printf(&x->text, "  But T%u read %s, although T%u, which comes before it, wrote another value",
+                  number_of(x, f->reader), show_read(x->s->t, f->micro).text, number_of(x, f->older));
     if (f->source != NONE) buffer_printf(&x->text, ", and after T%u", number_of(x, f->source));
     buffer_printf(&x->text, ".\n");
 }

@@ -31,7 +31,7 @@ bool is_causal_reverse(const struct history *h) {
     for (uint32_t op = 0; op < h->count; op++) {
         struct value v = h->result[op];
         written |= h->f[op] == OP_WRITE;
-        if (!is_answered_read(h, op) || v.kind == VALUE_NIL) continue;
+        if (!is_ok_read(h, op) || v.kind == VALUE_NIL) continue;
         if (v.kind != VALUE_LIST || (v.size && !value_is_scalar(h->pool[v.first + v.size - 1]))) return false;
         read = true;
     }
@@ -58,34 +58,28 @@ static void take_write(struct reverse *r, uint32_t i) {
 
 static void report_unwritten(struct reverse *r, uint32_t read, struct value v) {
     const struct history *h = r->p->k.h;
-    struct buffer why = {0};
     uint32_t ops[2] = {read}, count = 1;
     for (uint32_t op = 0; op < h->count && count == 1; op++)
         if (h->f[op] == OP_WRITE && h->key[op] == r->p->key && history_value_equal(h, h->argument[op], v))
             ops[count++] = op;
-    buffer_printf(&why, "read %u saw ", read);
-    print_value(h, v, &why);
+    struct buffer *why = pattern_wrong(r->p, ops, count);
+    buffer_printf(why, "read %u saw %s", read, show_value(h, v).text);
     if (count == 1)
-        buffer_printf(&why, ", which nobody wrote");
+        buffer_printf(why, ", which nobody wrote");
     else if (h->status[ops[1]] == OP_FAIL)
-        buffer_printf(&why, ", but write %u of it failed", ops[1]);
+        buffer_printf(why, ", but write %u of it failed", ops[1]);
     else
-        buffer_printf(&why, " before write %u of it began", ops[1]);
+        buffer_printf(why, " before write %u of it began", ops[1]);
     r->p->k.finding.violations = 1;
-    pattern_wrong(r->p, &why, ops, count);
 }
 
 static void report_missing(struct reverse *r, uint32_t read, const struct write *seen, const struct write *missing) {
     const struct history *h = r->p->k.h;
-    struct buffer why = {0};
-    uint32_t ops[] = {missing->sure, seen->op, read};
-    buffer_printf(&why, "read %u saw ", read);
-    print_value(h, h->argument[seen->op], &why);
-    buffer_printf(&why, " but not ");
-    print_value(h, h->argument[missing->sure], &why);
-    buffer_printf(&why, ", although write %u had ended before write %u began", missing->sure, seen->op);
     r->p->k.finding.violations = 2;
-    pattern_wrong(r->p, &why, ops, 3);
+    buffer_printf(pattern_wrong(r->p, (uint32_t[]){missing->sure, seen->op, read}, 3),
+                  "read %u saw %s but not %s, although write %u had ended before write %u began", read,
+                  show_value(h, h->argument[seen->op]).text, show_value(h, h->argument[missing->sure]).text,
+                  missing->sure, seen->op);
 }
 
 /* The write of what the read saw that began last, or NULL. What it saw must have been written by then. */
@@ -157,7 +151,7 @@ static void judge_key(struct pattern *p, const uint32_t *ops, uint32_t count) {
     struct reverse r = {.p = p};
     bool taken = take_writes(&r, ops, count);
     for (uint32_t i = 0; i < count && taken && pattern_continues(p); i++)
-        if (is_answered_read(p->k.h, ops[i])) judge_read(&r, i);
+        if (is_ok_read(p->k.h, ops[i])) judge_read(&r, i);
     values_free(&r.values);
 }
 

@@ -15,54 +15,33 @@ struct description {
     struct check_result *out; /* gets the edges of a cycle */
 };
 
-void transactions_print_key(const struct tables *t, uint32_t key, struct buffer *out) {
+struct phrase show_table_key(const struct tables *t, uint32_t key) {
     struct value v = t->key_value[key];
-    if (v.kind == VALUE_STRING) {
-        print_text(t->h, v.string, out);
-    } else {
-        print_value(t->h, v, out);
-    }
+    return v.kind == VALUE_STRING ? show_text(t->h, v.string) : show_value(t->h, v);
 }
 
-static void print_txn_key(struct description *s, uint32_t key) {
-    transactions_print_key(s->t, key, &s->text);
-}
-
-static void describe_micro(struct description *s, const struct micro *m) {
-    bool lists = s->t->workload == TRANSACTIONS_LIST_APPEND;
-    buffer_printf(&s->text, m->kind == MICRO_READ ? "r " : lists ? "append " : "w ");
-    print_txn_key(s, m->key);
-    buffer_printf(&s->text, " ");
-    if (m->kind == MICRO_READ && !m->known) {
-        buffer_printf(&s->text, "?");
-    } else {
-        print_value(s->t->h, m->value, &s->text);
-    }
-}
-
-static void describe_transactions(struct description *s) {
-    const struct tables *t = s->t;
-    for (uint32_t i = 0; i < s->count; i++) {
-        uint32_t txn = s->txns[i], op = t->op[txn];
-        static const char *const states[] = {"", "", " (failed)", " (outcome unknown)"};
-        buffer_printf(&s->text, "  T%u = operation %u of process %u%s: ", i + 1, op, t->h->process[op],
-                      states[t->status[txn]]);
-        for (uint32_t m = t->first[txn]; m < t->first[txn + 1]; m++) {
-            if (m - t->first[txn] == MICROS_SHOWN_MAX) {
-                buffer_printf(&s->text, ", and %u more", t->first[txn + 1] - m);
-                break;
-            }
-            if (m > t->first[txn]) buffer_printf(&s->text, ", ");
-            describe_micro(s, &t->micros[m]);
-        }
-        buffer_printf(&s->text, "\n");
-    }
+static void print_micro(const struct tables *t, const struct micro *m, struct buffer *out) {
+    const char *f = m->kind == MICRO_READ ? "r" : t->workload == TRANSACTIONS_LIST_APPEND ? "append" : "w";
+    struct phrase value = m->kind == MICRO_READ && !m->known ? show("?") : show_value(t->h, m->value);
+    buffer_printf(out, "%s %s %s", f, show_table_key(t, m->key).text, value.text);
 }
 
 void transactions_print_list(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out) {
-    struct description s = {.t = t, .txns = txns, .count = count, .text = *out};
-    describe_transactions(&s);
-    *out = s.text;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t txn = txns[i], op = t->op[txn];
+        static const char *const states[] = {"", "", " (failed)", " (outcome unknown)"};
+        buffer_printf(out, "  T%u = operation %u of process %u%s: ", i + 1, op, t->h->process[op],
+                      states[t->status[txn]]);
+        for (uint32_t m = t->first[txn]; m < t->first[txn + 1]; m++) {
+            if (m - t->first[txn] == MICROS_SHOWN_MAX) {
+                buffer_printf(out, ", and %u more", t->first[txn + 1] - m);
+                break;
+            }
+            if (m > t->first[txn]) buffer_printf(out, ", ");
+            print_micro(t, &t->micros[m], out);
+        }
+        buffer_printf(out, "\n");
+    }
 }
 
 /* Returns the first direct successor of version v that b wrote, or VERSION_NONE. */
@@ -72,16 +51,8 @@ static uint32_t followed_by(const struct tables *t, uint32_t v, uint32_t b) {
     return VERSION_NONE;
 }
 
-static struct value value_of(const struct tables *t, uint32_t version) {
-    return version < t->keys ? VALUE_OF_NIL : t->micros[t->written[version]].value;
-}
-
-static void describe_version(struct description *s, uint32_t version) {
-    if (version < s->t->keys) {
-        buffer_printf(&s->text, "in its initial state");
-    } else {
-        print_value(s->t->h, value_of(s->t, version), &s->text);
-    }
+static struct phrase show_version(const struct tables *t, uint32_t version) {
+    return version < t->keys ? show("in its initial state") : show_value(t->h, t->micros[t->written[version]].value);
 }
 
 /* Among the transactions that wrote or read the version, finds the first to end and the last to begin, or NONE. */
@@ -109,11 +80,9 @@ static void describe_inferred(struct description *s, uint32_t v, uint32_t next) 
     find_first_and_last_access(t, v, &ended, &other);
     find_first_and_last_access(t, NEXT_VERSION(next), &other, &began);
     if (ended == NONE || began == NONE) return;
-    buffer_printf(&s->text, " (in that order: operation %u, which had ", t->op[ended]);
-    describe_version(s, v);
-    buffer_printf(&s->text, ", ended before operation %u began, which had ", t->op[began]);
-    describe_version(s, NEXT_VERSION(next));
-    buffer_printf(&s->text, ")");
+    buffer_printf(&s->text,
+                  " (in that order: operation %u, which had %s, ended before operation %u began, which had %s)",
+                  t->op[ended], show_version(t, v).text, t->op[began], show_version(t, NEXT_VERSION(next)).text);
 }
 
 static bool describe_ww(struct description *s, uint32_t a, uint32_t b, const char *from, const char *to) {
@@ -123,13 +92,10 @@ static bool describe_ww(struct description *s, uint32_t a, uint32_t b, const cha
         if (t->micros[i].kind != MICRO_WRITE) continue;
         uint32_t v = t->micros[i].version, next = followed_by(t, v, b);
         if (next == VERSION_NONE) continue;
-        buffer_printf(&s->text, "%s %s ", from, lists ? "appended" : "wrote");
-        describe_version(s, v);
-        buffer_printf(&s->text, " to ");
-        print_txn_key(s, t->micros[i].key);
-        buffer_printf(&s->text, ", and %s %s ", to, lists ? "appended" : "overwrote it with");
-        describe_version(s, NEXT_VERSION(next));
-        buffer_printf(&s->text, lists ? " after it" : "");
+        buffer_printf(&s->text, "%s %s %s to %s, and %s %s %s%s", from, lists ? "appended" : "wrote",
+                      show_version(t, v).text, show_table_key(s->t, t->micros[i].key).text, to,
+                      lists ? "appended" : "overwrote it with", show_version(t, NEXT_VERSION(next)).text,
+                      lists ? " after it" : "");
         describe_inferred(s, v, next);
         return true;
     }
@@ -142,11 +108,8 @@ static bool describe_wr(struct description *s, uint32_t a, uint32_t b, const cha
         const struct micro *m = &t->micros[i];
         if (!m->external || m->version == VERSION_NONE || t->writer[m->version] != a) continue;
         bool lists = t->workload == TRANSACTIONS_LIST_APPEND;
-        buffer_printf(&s->text, "%s %s ", from, lists ? "appended" : "wrote");
-        describe_version(s, m->version);
-        buffer_printf(&s->text, " to ");
-        print_txn_key(s, m->key);
-        buffer_printf(&s->text, ", and %s read it", to);
+        buffer_printf(&s->text, "%s %s %s to %s, and %s read it", from, lists ? "appended" : "wrote",
+                      show_version(t, m->version).text, show_table_key(t, m->key).text, to);
         return true;
     }
     return false;
@@ -160,13 +123,10 @@ static bool describe_rw(struct description *s, uint32_t a, uint32_t b, const cha
         if (!m->external || m->version == VERSION_NONE) continue;
         uint32_t next = followed_by(t, m->version, b);
         if (next == VERSION_NONE) continue;
-        buffer_printf(&s->text, "%s read ", from);
-        print_txn_key(s, m->key);
-        buffer_printf(&s->text, m->version < t->keys ? " " : lists ? " up to " : " at ");
-        describe_version(s, m->version);
-        buffer_printf(&s->text, ", and %s %s ", to, lists ? "appended" : "wrote");
-        describe_version(s, NEXT_VERSION(next));
-        buffer_printf(&s->text, ", which %s did not see", from);
+        const char *at = m->version < t->keys ? "" : lists ? " up to" : " at";
+        buffer_printf(&s->text, "%s read %s%s %s, and %s %s %s, which %s did not see", from,
+                      show_table_key(s->t, m->key).text, at, show_version(t, m->version).text, to,
+                      lists ? "appended" : "wrote", show_version(t, NEXT_VERSION(next)).text, from);
         describe_inferred(s, m->version, next);
         return true;
     }
@@ -186,9 +146,7 @@ static void describe_edge(struct description *s, uint32_t i, uint32_t kind) {
                      : kind == EDGE_RW ? describe_rw(s, a, b, from, to)
                                        : false;
     if (!described && kind == EDGE_REALTIME) {
-        buffer_printf(&s->text, "%s had ended ", from);
-        print_duration(t->h->invoke_ns[t->op[b]] - t->h->complete_ns[t->op[a]], &s->text);
-        buffer_printf(&s->text, " before %s began", to);
+        buffer_printf(&s->text, "%s had ended %s before %s began", from, show_gap(t->h, t->op[a], t->op[b]).text, to);
     } else if (!described) {
         buffer_printf(&s->text, "process %u did %s first", t->h->process[t->op[a]], from);
     }
@@ -225,13 +183,10 @@ static void describe_without_cycle(struct description *s, uint32_t anomaly, cons
         [LOST_UPDATE] = {"both read the same version, and both overwrote it", NULL},
     };
     assert(anomaly < CYCLES_FIRST);
-    buffer_printf(&s->text, "  Of ");
-    print_txn_key(s, s->t->micros[f->micro].key);
-    buffer_printf(&s->text, ": %s", phrases[anomaly].before);
-    if (phrases[anomaly].after) {
-        print_value(s->t->h, f->value, &s->text);
-        buffer_printf(&s->text, "%s", phrases[anomaly].after);
-    }
+    buffer_printf(&s->text, "  Of %s: %s", show_table_key(s->t, s->t->micros[f->micro].key).text,
+                  phrases[anomaly].before);
+    if (phrases[anomaly].after)
+        buffer_printf(&s->text, "%s%s", show_value(s->t->h, f->value).text, phrases[anomaly].after);
     buffer_printf(&s->text, "\n");
 }
 
@@ -246,9 +201,7 @@ void findings_explain(const struct tables *t, const struct findings *f, uint32_t
     anomaly_print(anomaly, &s.text);
     buffer_printf(&s.text, ":\n");
     uint32_t all = s.count;
-    if (all > CYCLE_SHOWN_MAX + 1) s.count = CYCLE_SHOWN_MAX + 1;
-    describe_transactions(&s);
-    s.count = all;
+    transactions_print_list(t, s.txns, all > CYCLE_SHOWN_MAX ? CYCLE_SHOWN_MAX + 1 : all, &s.text);
     if (n->cycle) {
         describe_cycle(&s, n);
     } else {

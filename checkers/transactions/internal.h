@@ -283,7 +283,7 @@ const char *causal_kind_name(enum causal_kind kind);
 /* Fills the whole result. Call it after rw_register_reads has found no anomaly. */
 void causal_judge(const struct tables *t, enum causal_kind kind, struct check_result *out);
 
-void transactions_print_key(const struct tables *t, uint32_t key, struct buffer *out);
+struct phrase show_table_key(const struct tables *t, uint32_t key);
 /* `T1 = operation 5 of process 2: r x 1, w y 2`, a line for each. */
 void transactions_print_list(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out);
 void findings_explain(const struct tables *t, const struct findings *f, uint32_t anomaly, struct check_result *out);

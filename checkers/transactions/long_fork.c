@@ -70,14 +70,12 @@ static bool forked(struct forks *f, const struct seen *a, const struct seen *b, 
     uint32_t x = only_in(f, a, b), y = only_in(f, b, a), ops[2] = {t->op[a->txn], t->op[b->txn]};
     f->compared++;
     if (x == NONE || y == NONE) return false;
-    struct buffer kx = {0}, ky = {0}, text = {0};
+    struct buffer kx = {0}, ky = {0};
     history_value_print(t->h, t->key_value[x], &kx);
     history_value_print(t->h, t->key_value[y], &ky);
     result_set(out, VERDICT_INVALID, "long fork: operation %u saw %s but not %s, operation %u saw %s but not %s",
                ops[0], buffer_text(&kx), buffer_text(&ky), ops[1], buffer_text(&ky), buffer_text(&kx));
-    result_ops(out, ops, 2);
-    check_print_ops(t->h, out->ops, 2, &text);
-    result_explain(out, &text);
+    result_show_ops(out, t->h, ops, 2);
     buffer_free(&kx);
     buffer_free(&ky);
     return true;

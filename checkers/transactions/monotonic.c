@@ -47,8 +47,8 @@ static bool read_row(const struct history *h, struct value v, struct row *row) {
     if (v.kind != VALUE_LIST || v.size < 2) return false;
     struct value value = h->pool[v.first], time = h->pool[v.first + 1];
     if (value.kind == VALUE_LIST) {
-        value = find_in_map(h, v, "val");
-        time = find_in_map(h, v, "sts");
+        value = history_field(h, v, "val");
+        time = history_field(h, v, "sts");
     }
     row->value = value.integer;
     row->add = NONE;
@@ -59,7 +59,7 @@ static bool read_row(const struct history *h, struct value v, struct row *row) {
 static struct value first_row(const struct history *h) {
     for (uint32_t op = 0; op < h->count; op++) {
         struct value v = h->result[op];
-        if (!is_answered_read(h, op) || v.kind == VALUE_NIL) continue;
+        if (!is_ok_read(h, op) || v.kind == VALUE_NIL) continue;
         if (v.kind != VALUE_LIST) break;
         if (v.size) return h->pool[v.first];
     }
@@ -99,20 +99,15 @@ static const struct value *elements_of(const struct history *h, uint32_t op, uin
     return v.kind == VALUE_LIST ? &h->result[op] : &h->argument[op];
 }
 
-static void print_element(const struct history *h, uint32_t op, const struct row *row, struct buffer *out) {
+static struct phrase show_element(const struct history *h, uint32_t op, const struct row *row) {
     uint32_t count;
-    print_value(h, elements_of(h, op, &count)[row->at], out);
+    return show_value(h, elements_of(h, op, &count)[row->at]);
 }
 
 static void report_disorder(struct pattern *p, uint32_t op, const struct row *a, const struct row *b) {
-    struct buffer why = {0};
-    buffer_printf(&why, "read %u returned ", op);
-    print_element(p->k.h, op, a, &why);
-    buffer_printf(&why, " and ");
-    print_element(p->k.h, op, b, &why);
-    buffer_printf(&why, a->value == b->value ? ", the same value twice"
-                                             : ", but the value with the later time must be greater");
-    pattern_wrong(p, &why, &op, 1);
+    buffer_printf(pattern_wrong(p, &op, 1), "read %u returned %s and %s, %s", op, show_element(p->k.h, op, a).text,
+                  show_element(p->k.h, op, b).text,
+                  a->value == b->value ? "the same value twice" : "but the value with the later time must be greater");
 }
 
 /* False: the rows are wrong, or not understood, or the budget is spent. */
@@ -141,27 +136,15 @@ static bool rows_read(struct pattern *p, uint32_t op, struct rows *rows) {
 
 /* Values have mostly no gaps, so the distance to the first one tells the place. */
 static struct row *find_value(const struct rows *rows, int64_t value) {
-    uint32_t low = 0, high = rows->count;
     uint64_t guess = rows->count ? (uint64_t)value - (uint64_t)rows->all[0].value : 0;
     if (guess < rows->count && rows->all[guess].value == value) return &rows->all[guess];
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (rows->all[middle].value == value) return &rows->all[middle];
-        if (rows->all[middle].value < value)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return NULL;
+    BISECT(uint32_t, at, 0, rows->count, rows->all[at].value < value);
+    return at < rows->count && rows->all[at].value == value ? &rows->all[at] : NULL;
 }
 
 static void report_conflict(struct pattern *p, uint32_t op, const struct row *row, const char *what, uint32_t other) {
-    struct buffer why = {0};
-    uint32_t ops[] = {op, other};
-    buffer_printf(&why, "operation %u returned ", op);
-    print_element(p->k.h, op, row, &why);
-    buffer_printf(&why, ", but %s (operation %u)", what, other);
-    pattern_wrong(p, &why, ops, 2);
+    buffer_printf(pattern_wrong(p, (uint32_t[]){op, other}, 2), "operation %u returned %s, but %s (operation %u)", op,
+                  show_element(p->k.h, op, row).text, what, other);
 }
 
 /* What an operation returned, against the last read. */
@@ -187,7 +170,7 @@ static void judge_key(struct pattern *p, const uint32_t *ops, uint32_t count) {
     const struct history *h = p->k.h;
     uint32_t final = NONE, size_max = 1, size = 0;
     for (uint32_t i = 0; i < count; i++) {
-        if (!is_answered_read(h, ops[i])) continue;
+        if (!is_ok_read(h, ops[i])) continue;
         (void)elements_of(h, ops[i], &size);
         size_max = size > size_max ? size : size_max;
         final = i;

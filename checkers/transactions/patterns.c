@@ -3,11 +3,11 @@
 
 #include <inttypes.h>
 
-void pattern_wrong(struct pattern *p, struct buffer *why, const uint32_t *ops, uint32_t count) {
+struct buffer *pattern_wrong(struct pattern *p, const uint32_t *ops, uint32_t count) {
     struct finding *f = &p->k.finding;
-    f->line = *why;
-    if (p->key != NO_STRING) finding_name_key(f, p->k.h, p->key);
     for (uint32_t i = 0; i < count; i++) finding_op(f, ops[i]);
+    if (p->key != NO_STRING) buffer_printf(&f->line, "%s: ", show_key(p->k.h, p->key).text);
+    return &f->line;
 }
 
 void pattern_unfit(struct pattern *p, uint32_t op, const char *does) {

@@ -25,16 +25,12 @@ struct pattern_kind {
 void pattern_check(const struct pattern_kind *kind, const struct history *h, const struct check_options *o,
                    struct check_result *out);
 
-/* Reports a violation on the current key. Takes over the buffer `why`. */
-void pattern_wrong(struct pattern *p, struct buffer *why, const uint32_t *ops, uint32_t count);
+/* Reports a violation on the current key. Returns its line, for the caller to finish. */
+struct buffer *pattern_wrong(struct pattern *p, const uint32_t *ops, uint32_t count);
 /* Reports a malformed operation. `does` completes the sentence "operation 5 ...", as in "returned no list". */
 void pattern_unfit(struct pattern *p, uint32_t op, const char *does);
 
 /* Returns false once a violation is found or the budget is spent. */
 static inline bool pattern_continues(struct pattern *p) {
     return !p->k.finding.line.size && !budget_spent(&p->k.budget);
-}
-
-static inline bool is_answered_read(const struct history *h, uint32_t op) {
-    return h->f[op] == OP_READ && h->status[op] == OP_OK;
 }

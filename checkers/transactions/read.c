@@ -133,8 +133,7 @@ static bool read_cas(struct reader_state *r, uint32_t txn) {
     const struct history *h = t->h;
     uint32_t op = t->op[txn];
     struct value key = {.kind = VALUE_STRING, .string = h->key[op]}, pair = h->argument[op];
-    if (pair.kind != VALUE_LIST || pair.size != 2)
-        return unfit(t, op, "does not have a pair [expected, new] as its value");
+    if (!is_pair(pair)) return unfit(t, op, "does not have a pair [expected, new] as its value");
     if (t->status[txn] == OP_FAIL && value_is_scalar(h->result[op]) &&
         !same_scalar(h->result[op], h->pool[pair.first])) {
         t->status[txn] = OP_OK;
@@ -155,7 +154,7 @@ static void load_block(const struct history *h, uint32_t op) {
     uint64_t sum = 0;
     for (; op < end; op++) {
         struct value list = h->status[op] == OP_OK ? h->result[op] : h->argument[op];
-        for (uint32_t i = 0; list.kind == VALUE_LIST && i < list.size && count < BLOCK_MICROS; i++) {
+        for (uint32_t i = 0; i < list_size(list) && count < BLOCK_MICROS; i++) {
             const struct value *part = &h->pool[list.first + i];
             if (part->kind == VALUE_LIST && part->size == 3) parts[count++] = part->first;
         }

@@ -15,7 +15,7 @@ static bool rows_of(const struct history *h, struct value v, struct value *rows)
 bool is_sequential_writes(const struct history *h) {
     for (uint32_t op = 0; op < h->count; op++) {
         struct value v = h->result[op], rows;
-        if (!is_answered_read(h, op)) continue;
+        if (!is_ok_read(h, op)) continue;
         if (!rows_of(h, v, &rows) || rows.first == v.first) return false;
         if (h->pool[v.first].kind != VALUE_NIL) return value_is_scalar(h->pool[v.first]); /* nil: nothing written yet */
     }
@@ -23,11 +23,9 @@ bool is_sequential_writes(const struct history *h) {
 }
 
 static void report_missing(struct pattern *p, uint32_t op, struct value found, uint32_t place) {
-    struct buffer why = {0};
-    buffer_printf(&why, "read %u found ", op);
-    print_value(p->k.h, found, &why);
-    buffer_printf(&why, ", but row %u is missing, although it had been inserted earlier", place + 1);
-    pattern_wrong(p, &why, &op, 1);
+    buffer_printf(pattern_wrong(p, &op, 1),
+                  "read %u found %s, but row %u is missing, although it had been inserted earlier", op,
+                  show_value(p->k.h, found).text, place + 1);
 }
 
 static void judge_read(struct pattern *p, uint32_t op) {
@@ -46,7 +44,7 @@ static void judge_read(struct pattern *p, uint32_t op) {
 
 static void judge_reads(struct pattern *p, const uint32_t *ops, uint32_t count) {
     for (uint32_t i = 0; i < count && pattern_continues(p); i++)
-        if (is_answered_read(p->k.h, ops[i])) judge_read(p, ops[i]);
+        if (is_ok_read(p->k.h, ops[i])) judge_read(p, ops[i]);
 }
 
 void check_sequential_writes(const struct history *h, const struct check_options *o, struct check_result *out) {

@@ -158,30 +158,21 @@ static void shortest_cycle(struct sessions *s) {
     free(before);
 }
 
-static void report_version(const struct tables *t, uint32_t version, struct buffer *out) {
-    if (version < t->keys) {
-        buffer_printf(out, "what it was at first");
-    } else {
-        print_value(t->h, t->micros[t->written[version]].value, out);
-    }
+static struct phrase show_version(const struct tables *t, uint32_t version) {
+    return version < t->keys ? show("what it was at first") : show_value(t->h, t->micros[t->written[version]].value);
 }
 
 static void report_relation(const struct tables *t, const struct relate *r, struct buffer *out) {
     bool wrote_first = r->relation == READ_YOUR_WRITES || r->relation == MONOTONIC_WRITES;
     bool wrote_then = r->relation == MONOTONIC_WRITES || r->relation == WRITES_FOLLOW_READS;
-    buffer_printf(out, "  ");
     if (r->relation == KNOWN) {
-        report_version(t, r->to, out);
-        buffer_printf(out, " came after ");
-        report_version(t, r->from, out);
-        buffer_printf(out, "\n");
+        buffer_printf(out, "  %s came after %s\n", show_version(t, r->to).text, show_version(t, r->from).text);
         return;
     }
-    buffer_printf(out, "process %u %s ", t->h->process[t->op[r->later]], wrote_first ? "wrote" : "saw");
-    report_version(t, r->from, out);
-    buffer_printf(out, " (operation %u), then %s ", t->op[r->earlier], wrote_then ? "wrote" : "saw");
-    report_version(t, r->to, out);
-    buffer_printf(out, " (operation %u): %s\n", t->op[r->later], relation_names[r->relation]);
+    buffer_printf(out, "  process %u %s %s (operation %u), then %s %s (operation %u): %s\n",
+                  t->h->process[t->op[r->later]], wrote_first ? "wrote" : "saw", show_version(t, r->from).text,
+                  t->op[r->earlier], wrote_then ? "wrote" : "saw", show_version(t, r->to).text, t->op[r->later],
+                  relation_names[r->relation]);
 }
 
 static void set_broken(const struct sessions *s, struct check_result *out) {

@@ -33,13 +33,10 @@ static void print_findings(const struct findings *f, struct buffer *out) {
 }
 
 void tables_unknown(const struct tables *t, struct check_result *out) {
-    if (t->unfit) {
-        result_set(out, VERDICT_UNKNOWN, "operation %u %s", t->unfit_op, t->unfit);
-        result_ops(out, &t->unfit_op, 1);
-    } else {
-        result_set(out, VERDICT_UNKNOWN, "the %s limit was reached",
-                   t->budget->state == BUDGET_MEMORY_SPENT ? "memory" : "time");
-    }
+    if (t->unfit)
+        result_blame(out, t->unfit_op, "operation %u %s", t->unfit_op, t->unfit);
+    else
+        result_set_budget_spent(t->budget, out);
 }
 
 static void set_invalid(const struct tables *t, const struct findings *f, uint32_t model, uint32_t ruled_out,

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 static bool asks_for_read(const struct history *h, struct value steps) {
-    for (uint32_t i = 0; steps.kind == VALUE_LIST && i < steps.size; i++) {
+    for (uint32_t i = 0; i < list_size(steps); i++) {
         struct value step = h->pool[steps.first + i];
         struct value f = step.kind == VALUE_LIST && step.size ? h->pool[step.first] : VALUE_OF_NIL;
         if (f.kind == VALUE_STRING && history_text(h, f.string)[0] == 'r') return true;
@@ -34,10 +34,8 @@ void unanswered_report(const struct history *h, struct history *judged, uint32_t
     if (op == NONE) return;
     free(judged->status);
     if (out->verdict == VERDICT_INVALID) return;
-    result_set(out, VERDICT_UNKNOWN, "operation %u asked for %u step%s, but its answer has %u", op,
-               h->argument[op].size, plural(h->argument[op].size),
-               h->result[op].kind == VALUE_LIST ? h->result[op].size : 0);
-    result_ops(out, &op, 1);
+    result_blame(out, op, "operation %u asked for %u step%s, but its answer has %u", op, h->argument[op].size,
+                 plural(h->argument[op].size), h->result[op].kind == VALUE_LIST ? h->result[op].size : 0);
 }
 
 void check_transactions_answered(const struct history *h, const struct evidence *e, const struct check_options *o,

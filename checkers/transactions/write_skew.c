@@ -6,7 +6,7 @@
 
 /* The row of one of two tables: [id, null] or [null, id]. */
 static bool is_row(const struct history *h, struct value v) {
-    if (v.kind != VALUE_LIST || v.size != 2) return false;
+    if (!is_pair(v)) return false;
     struct value a = h->pool[v.first], b = h->pool[v.first + 1];
     return (value_is_scalar(a) && b.kind == VALUE_NIL) || (a.kind == VALUE_NIL && value_is_scalar(b));
 }
@@ -15,7 +15,7 @@ static bool is_row(const struct history *h, struct value v) {
 static bool find_key(const struct history *h, struct value v, struct value *key) {
     *key = VALUE_OF_NIL;
     if (is_row(h, v)) return true;
-    if (v.kind != VALUE_LIST || v.size != 2 || !is_row(h, h->pool[v.first + 1])) return false;
+    if (!is_pair(v) || !is_row(h, h->pool[v.first + 1])) return false;
     *key = h->pool[v.first];
     return value_is_scalar(*key);
 }
@@ -47,20 +47,14 @@ static int by_key(const void *x, const void *y) {
 
 /* Some clients record an insert that was refused as an ok one that returned false. */
 static bool has_succeeded(const struct history *h, uint32_t op) {
-    struct value v = h->result[op];
-    return h->status[op] == OP_OK && (v.kind != VALUE_STRING || strcmp(history_text(h, v.string), "false") != 0);
+    return h->status[op] == OP_OK && !history_value_is(h, h->result[op], "false");
 }
 
 static void report_skew(struct pattern *p, const struct insert *a, const struct insert *b) {
-    struct buffer why = {0};
-    uint32_t ops[] = {a->op, b->op};
-    buffer_printf(&why, "inserts %u and %u", a->op, b->op);
-    if (a->key.kind != VALUE_NIL) {
-        buffer_printf(&why, " for key ");
-        print_value(p->k.h, a->key, &why);
-    }
-    buffer_printf(&why, " both succeeded, so neither saw the other's row");
-    pattern_wrong(p, &why, ops, 2);
+    struct buffer *why = pattern_wrong(p, (uint32_t[]){a->op, b->op}, 2);
+    buffer_printf(why, "inserts %u and %u", a->op, b->op);
+    if (a->key.kind != VALUE_NIL) buffer_printf(why, " for key %s", show_value(p->k.h, a->key).text);
+    buffer_printf(why, " both succeeded, so neither saw the other's row");
 }
 
 static void judge_inserts(struct pattern *p, const uint32_t *ops, uint32_t count) {
