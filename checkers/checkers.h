@@ -174,6 +174,11 @@ bool checker_understands(const struct checker *c, const struct history *h);
 const struct checker *checker_guess(const struct history *h, bool consistency);
 const struct model *model_for(const struct history *h); /* the same among the built-in models */
 
+/* Checks a history for which the user named no check. Runs `first`, which checker_guess chose, and turns an invalid
+ * verdict into unknown if another plausible check accepts the history, or cannot decide it within the limits. */
+void check_chosen(const struct checker *first, const struct history *h, const struct check_options *o,
+                  struct check_result *out);
+
 /* Finds a valid order for a history that the check accepts. Returns false and sets e if it finds none. */
 bool find_order(const struct checker *c, const struct history *h, const struct check_options *o, struct found_order *f,
                 struct error *e);
@@ -184,7 +189,7 @@ struct harrow_history;
 struct harrow_result;
 struct history *library_history(struct harrow_history *h);
 struct harrow_result *library_result(const struct check_result *r);
-/* Like harrow_check with a guessed check, but unknown if the history is ambiguous (choose.h). */
+/* Like harrow_check with a guessed check, but unknown if the history is ambiguous (check_chosen). */
 struct harrow_options;
 struct harrow_result *library_choose(struct harrow_history *h, const struct harrow_options *o);
 /* find_order for a handle. If it returns false, harrow_history_error has the reason. */

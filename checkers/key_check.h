@@ -1,5 +1,6 @@
-/* The common driver of checks that judge each key separately. It maps operations to roles, visits the keys until one is
- * invalid, and builds the result. */
+/* What the checks of queues, locks and the like share. The driver (key_check.c) maps operations to roles, visits the
+ * keys until one is invalid, and builds the result. answers.c interprets results such as `false` or "empty", which
+ * clients copy from their library. */
 #pragma once
 
 #include "checkers/explanations/explanations.h"
@@ -46,3 +47,15 @@ bool key_check_all(struct key_check *k, void (*judge)(struct key_check *k, const
                    struct check_result *out);
 /* The last step of key_check_all, for a check that does not visit the keys one by one. */
 bool key_check_end(struct key_check *k, struct check_result *out);
+
+/* Like check_with_evidence, but an operation that returned `false` counts as failed. If a result is ambiguous, the
+ * verdict is invalid only if it is invalid with either meaning. */
+void check_answered(const struct history *h, const struct evidence *e, const struct check_options *o,
+                    struct check_result *out);
+
+/* Corrects `status` from the results: an ok operation that returned `false` failed. Returns the first operation with an
+ * ambiguous result, or NONE. With `doubt`, such operations become info. */
+uint32_t answers_to_statuses(const struct history *h, uint8_t *status, bool doubt);
+
+/* Returns false if every operation that got an answer only changes the state, as a write or an enqueue does. */
+bool has_observations(const struct history *h);

@@ -2,10 +2,10 @@
  * takes, what the library offers. To add one: a row, where the order is that of guessing (the smallest first). */
 #include <stdio.h>
 
-#include "checkers/answers.h"
 #include "checkers/collections/collections.h"
 #include "checkers/coordination/coordination.h"
 #include "checkers/explanations/explanations.h"
+#include "checkers/key_check.h"
 #include "checkers/streams/streams.h"
 #include "checkers/transactions/patterns.h"
 #include "checkers/transactions/transactions.h"

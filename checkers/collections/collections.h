@@ -9,7 +9,7 @@
  * add, read                 add takes an element, and read returns a list of all elements
  * generate                  returns an id: an integer or a string
  *
- * Except for add and read, an ok operation that returned the string "false" had no effect (checkers/answers.h). */
+ * Except for add and read, an ok operation that returned the string "false" had no effect (checkers/answers.c). */
 #pragma once
 
 #include "checkers/checkers.h"

@@ -1,11 +1,9 @@
 /* What the checks of collections share.
  *
  * judge.c drives the check of a queue or stack. read.c builds a `collection` from the operations of one key, and its
- * discipline decides it (queue.c, stack.c, priority_queue.c). Cases that the discipline cannot decide go to
- * search.c. */
+ * discipline decides it (queue.c, stack.c). Cases that the discipline cannot decide go to search.c. */
 #pragma once
 
-#include "checkers/answers.h"
 #include "checkers/collections/collections.h"
 #include "checkers/elements.h"
 #include "checkers/key_check.h"
@@ -78,10 +76,6 @@ bool collection_subset(const struct collection *c, const uint8_t *keep, struct c
 /* Checks that each take that found nothing overlaps a gap in which the collection may be empty. Gap g lies between the
  * events at positions g - 1 and g. */
 enum decision empties_decide(const struct collection *c, struct budget *b, struct finding *f);
-/* Names a chain of elements such that one of them is in the collection in every gap from low to high. If `below` is not
- * NULL, uses only smaller elements. */
-void describe_chain(const struct collection *c, uint32_t low, uint32_t high, const struct value *below,
-                    struct finding *f);
 struct phrase show_element(const struct collection *c, uint32_t element);
 
 enum decision bag_decide(const struct collection *c, struct budget *b, struct finding *f, uint8_t *kept);

@@ -4,8 +4,8 @@
  * `acquire`, which returns a fencing token (an integer) or nil, and `release`. An ok operation that returned `false`
  * had no effect.
  *
- * lock.c checks locks that anyone may release, and owners.c those with an owner. leases.c and kept_alive.c check
- * leases, and tasks.c task queues. coordination.def has rows for the registry. */
+ * lock.c checks locks that anyone may release, and owners.c those with an owner. leases.c checks leases, and
+ * tasks.c task queues. coordination.def has rows for the registry. */
 #pragma once
 
 #include "checkers/checkers.h"

@@ -12,7 +12,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "checkers/answers.h"
+#include "checkers/key_check.h"
 
 static const char *const functions[] = {"acquire", "release", NULL};
 

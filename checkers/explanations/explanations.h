@@ -1,5 +1,5 @@
 /* Explains an invalid verdict, in the same way for every check. evidence.c is the entry point. minimal.c reduces the
- * counterexample to a few operations, print.c and lanes.c print them, and picture.c steps a sequential object through
+ * counterexample to a few operations, print.c prints them, and picture.c steps a sequential object through
  * them to find the longest valid orders. */
 #pragma once
 
@@ -58,6 +58,15 @@ void add_evidence(const struct history *h, const struct evidence *e, const struc
  * Returns false if `ops` is not a counterexample. Sets *maybe_fewer if the budget ran out. */
 bool minimize_ops(const struct history *h, const struct judge *judge, const struct check_result *named, uint32_t *ops,
                   uint32_t *count, bool *maybe_fewer, struct budget *b);
+/* Adds a few operations that explain what those in `ops` observed, such as the write of a value that was read. `ops`
+ * has room for the whole history, which must be small. Returns the new count. */
+uint32_t add_explanations(const struct history *h, const struct judge *judge, uint32_t *ops, uint32_t count,
+                          struct budget *b);
+/* Returns whether these operations explain each other's observations. If so, their violation is real, and not caused by
+ * omitting other operations. */
+bool explain_each_other(const struct history *h, const struct judge *judge, const uint32_t *ops, uint32_t count,
+                        struct budget *b);
+
 /* Creates a sequential object for a few operations, from `model` or from a name such as "register" or "queue". Returns
  * NULL if there is none. Defined in linearizability/objects.c. */
 struct object *object_make(const char *name, const struct model *model, const struct history *h);

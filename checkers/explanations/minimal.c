@@ -13,7 +13,7 @@
  *
  * Of an observation that nothing explains, for it is what is wrong, nobody knows what it rests on. Without that it is
  * wrong in another way: a read of what nobody wrote. So the rest has to be invalid in the way in which the whole is. */
-#include "checkers/explanations/internal.h"
+#include "checkers/explanations/explanations.h"
 
 #include <stdlib.h>
 

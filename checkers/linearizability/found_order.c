@@ -3,8 +3,8 @@
  * Wing, theorem 1): each operation takes effect right behind the latest invocation among those that stand before it. */
 #include <stdlib.h>
 
-#include "checkers/answers.h"
-#include "checkers/linearizability/steps_internal.h"
+#include "checkers/key_check.h"
+#include "checkers/linearizability/search_internal.h"
 
 void found_order_add(struct found_order *f, const struct search *s) {
     uint32_t count = f->count + s->undo_count;

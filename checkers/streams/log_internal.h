@@ -1,7 +1,6 @@
-/* How logs are judged, in steps. log_read.c collects the messages that were sent, and compares with them what was
- * polled. log_order.c puts the messages of each key in order, and looks for those that are missing, and for those that
- * their process sent in another order. log_polls.c follows each process through that order. log_cycles.c looks for
- * transactions that polled each other's messages. log.c runs these steps. */
+/* The steps of the check of logs, which log.c runs. log_read.c collects the messages that were sent, and compares
+ * what was polled with them. log_order.c puts the messages of each key in order, and looks for missing messages,
+ * reordered sends and cycles. log_polls.c follows each process through that order. */
 #pragma once
 
 #include "checkers/streams/internal.h"

@@ -1,11 +1,161 @@
-/* Watches: did each return all changes that it had to?
+/* Watches: where the sequence of changes is known to be complete, the removals that follow from that, and whether
+ * each watch returned all changes that it had to.
  *
- * What a watch returned is by now known to be a part of the sequence, in the range and with the prefix that it asked
- * for. So it is enough to count. One pass over the sequence counts changes by key, and each watch looks at the count
- * before and after its range. */
+ * Earlier steps have shown that what a watch returned is a part of the sequence, within the revisions and keys that
+ * it asked for. So it is enough to count. One pass over the sequence counts changes by key, and each watch looks at
+ * the count before and after its range. The keys are sorted by their text, so that a prefix is a range of them, and
+ * their counts are in a Fenwick tree (1994). */
 #include "checkers/streams/watch_internal.h"
 
 #include <inttypes.h>
+
+static struct bytes text_of(const struct watches *w, uint32_t key, char digits[24]) {
+    return key_text(w->h, w->keys.keys[key], digits);
+}
+
+static bool is_lower_key(const void *context, uint32_t a, uint32_t b) {
+    char digits_a[24], digits_b[24];
+    return order_texts(text_of(context, a, digits_a), text_of(context, b, digits_b)) < 0;
+}
+
+bool key_counts_make(struct key_counts *c, struct watches *w) {
+    uint32_t count = w->keys.count;
+    *c = (struct key_counts){.w = w};
+    c->keys = memory_take(&w->memory, count, sizeof *c->keys);
+    c->rank_of_key = memory_take(&w->memory, count, sizeof *c->rank_of_key);
+    c->tree = memory_zeros(&w->memory, count, sizeof *c->tree);
+    if (w->budget.state != BUDGET_LEFT) return false;
+    for (uint32_t i = 0; i < count; i++) c->keys[i] = i;
+    if (!sort_numbers(c->keys, count, is_lower_key, w, &w->budget)) return false;
+    for (uint32_t i = 0; i < count; i++) c->rank_of_key[c->keys[i]] = i;
+    return true;
+}
+
+/* The keys of a scope follow all lower ones. */
+struct span keys_in(const struct key_counts *c, const struct scope *scope) {
+    const struct key_table *t = &c->w->keys;
+    char digits[24];
+    BISECT(uint32_t, begin, 0, t->count, order_texts(text_of(c->w, c->keys[begin], digits), scope->key) < 0);
+    BISECT(uint32_t, end, begin, t->count, scope_has(t->h, scope, t->keys[c->keys[end]]));
+    return (struct span){begin, end};
+}
+
+void key_count(struct key_counts *c, uint32_t key, int32_t by) {
+    for (uint32_t at = c->rank_of_key[key] + 1; at <= c->w->keys.count; at += at & -at) c->tree[at] += (uint32_t)by;
+}
+
+static uint32_t counted_below(const struct key_counts *c, uint32_t rank) {
+    uint32_t sum = 0;
+    for (uint32_t at = rank; at > 0; at -= at & -at) sum += c->tree[at];
+    return sum;
+}
+
+uint32_t keys_counted(const struct key_counts *c, struct span keys) {
+    return counted_below(c, keys.end) - counted_below(c, keys.begin);
+}
+
+static bool covers_earlier(const void *context, uint32_t a, uint32_t b) {
+    const struct answer *answers = context;
+    return answers[a].from < answers[b].from;
+}
+
+static bool sort_answers(struct watches *w) {
+    if (w->answers_by_from) return true;
+    w->answers_by_from = memory_take(&w->memory, w->watches_count, sizeof *w->answers_by_from);
+    if (!w->answers_by_from) return false;
+    for (uint32_t i = 0; i < w->watches_count; i++) w->answers_by_from[i] = i;
+    return sort_numbers(w->answers_by_from, w->watches_count, covers_earlier, w->answers, &w->budget);
+}
+
+/* Does the watch certainly include all keys of the scope? */
+static bool covers(const struct watches *w, const struct answer *a, const struct scope *s) {
+    const struct scope *own = &a->scope;
+    bool same_key = bytes_equal(own->key, s->key);
+    if (a->refused) return false;
+    if (same_key && own->kind == s->kind && bytes_equal(own->end, s->end)) return true;
+    if (own->kind != SCOPE_PREFIX || !begins_with(s->key, own->key)) return false;
+    if (s->kind == SCOPE_RANGE && !begins_with(s->end, own->key)) return false;
+    return !a->guessed || same_key || w->is_prefix[w->h->key[a->op]];
+}
+
+/* Returns the acknowledged operation that made the revision, or NONE. */
+static uint32_t acknowledged_maker(const struct watches *w, int64_t number) {
+    const uint64_t *found = map64_get(&w->by_number, (uint64_t)number);
+    uint32_t op = found ? w->revisions[*found].op : NONE;
+    return op != NONE && w->h->status[op] == OP_OK ? op : NONE;
+}
+
+int64_t known_up_to(struct watches *w, const struct scope *s, int64_t from, int64_t wanted, uint32_t *ops) {
+    int64_t reached = from - (from > INT64_MIN);
+    const struct answer *best = NULL;
+    uint32_t i = 0, count = 0;
+    while (reached < wanted && !budget_spent(&w->budget) && sort_answers(w)) {
+        for (; i < w->watches_count && !budget_spent(&w->budget); i++) {
+            const struct answer *a = &w->answers[w->answers_by_from[i]];
+            if (a->from > reached + 1) break;
+            if ((!best || a->upto > best->upto) && covers(w, a, s)) best = a;
+        }
+        bool watched = best && best->upto > reached;
+        uint32_t op = watched ? best->op : acknowledged_maker(w, reached + 1);
+        bool empty_store = reached == 0 && w->candidates_count == 0; /* etcd begins at revision 1 */
+        if (op == NONE && !empty_store) break;
+        ops[count++ % WITNESSES_MAX] = op;
+        reached = watched ? best->upto : reached + 1;
+    }
+    return reached;
+}
+
+bool is_known_since(struct watches *w, uint32_t key, uint32_t change, int64_t wanted, uint32_t *ops) {
+    char digits[24];
+    struct scope s = {.kind = SCOPE_KEY, .key = key_text(w->h, w->keys.keys[key], digits)};
+    int64_t since = change == NONE ? w->first_possible : w->revisions[w->changes[change].revision].number;
+    if (change != NONE && since >= wanted) return true;
+    return known_up_to(w, &s, since + (change != NONE), wanted, ops) >= wanted;
+}
+
+bool may_change_unseen(struct watches *w, uint32_t key, struct value value) {
+    if (pair_find(&w->pairs, key, value) != NONE) return true;
+    return value.kind == VALUE_NIL && (w->unknown_sweeps_count || map64_get(&w->mortal, key));
+}
+
+/* A sweep certainly removed a key only if the key certainly existed. */
+static void sweep_key(struct watches *w, uint32_t revision, uint32_t key, uint32_t latest) {
+    uint32_t ops[WITNESSES_MAX];
+    if (latest == NONE || w->changes[latest].value.kind == VALUE_NIL || change_find(w, revision, key) != NONE) return;
+    bool old = w->revisions[w->changes[latest].revision].op == NONE;
+    if ((old || may_change_unseen(w, key, VALUE_OF_NIL)) &&
+        !is_known_since(w, key, latest, w->revisions[revision].number - 1, ops))
+        return;
+    (void)change_add(w, revision, key, VALUE_OF_NIL, NONE);
+}
+
+static void sweep(struct watches *w, const struct key_counts *sorted, uint32_t revision, const uint32_t *latest) {
+    const struct history *h = w->h;
+    uint32_t op = w->revisions[revision].op;
+    if (w->roles[h->f[op]] == ROLE_REMOVE) {
+        struct scope s = scope_of(h, op, false);
+        for (struct span keys = keys_in(sorted, &s); keys.begin < keys.end && !budget_spent(&w->budget); keys.begin++)
+            sweep_key(w, revision, sorted->keys[keys.begin], latest[sorted->keys[keys.begin]]);
+        return;
+    }
+    for (uint32_t i = 0; i < h->argument[op].size && !budget_spent(&w->budget); i++) {
+        const struct value *pair = &h->pool[h->pool[h->argument[op].first + i].first];
+        uint32_t key = key_number(&w->keys, pair[0]);
+        if (pair[1].kind == VALUE_NIL) sweep_key(w, revision, key, latest[key]);
+    }
+}
+
+void watches_sweep(struct watches *w, const uint32_t *ranks) {
+    struct key_counts sorted;
+    if (!w->sweeps) return;
+    uint32_t *latest = memory_nones(&w->memory, w->keys.count, sizeof *latest);
+    if (!key_counts_make(&sorted, w)) return;
+    for (uint32_t rank = 0; rank < w->revisions_count && !budget_spent(&w->budget); rank++) {
+        const struct revision *r = &w->revisions[ranks[rank]];
+        if (r->op != NONE && is_sweep(w, r->op)) sweep(w, &sorted, ranks[rank], latest);
+        for (uint32_t c = r->first; c != NONE; c = w->changes[c].next) latest[w->changes[c].key] = c;
+    }
+}
 
 struct range { /* what a watch covers */
     const struct answer *answer;

@@ -5,7 +5,7 @@
  * - witness.c tries to find a serial order quickly.
  * - graph.c builds the dependency graph, cycles.c finds its cycles, and names.c names them.
  * - certify.c confirms a graph without cycles, and describe.c explains an anomaly.
- * Causal consistency has causal.c and causal_describe.c, atomic visibility has atomic_reads.c, and sequential.c
+ * Causal consistency has causal.c, atomic visibility has atomic_reads.c, and sequential.c
  * searches for an order if values repeat. */
 #pragma once
 
@@ -96,10 +96,6 @@ void tables_observe(struct tables *t, uint32_t version);
 static inline bool tables_committed(const struct tables *t, uint32_t version) {
     return t->writer[version] != NONE && t->happened[t->writer[version]];
 }
-
-/* Converts a history in Jepsen's bank format to transactions on registers, with the same operation numbers. The caller
- * frees it. Returns NULL if the budget does not allow it. */
-struct history *balances_as_transactions(const struct history *h, struct budget *b);
 
 enum anomaly {
     DUPLICATE_ELEMENTS,
@@ -273,8 +269,6 @@ enum decision order_unread_appends(const struct graph *g, enum order order);
 /* Searches for a serial order of all transactions that respects `order`. The history must have no recorded anomaly. For
  * registers, a known order of versions helps but is not needed. */
 enum decision witness_find(const struct tables *t, enum order order);
-/* Like certify_snapshots, but tries all orders. UNDECIDED if the history is too large or the search too slow. */
-enum decision try_snapshots(const struct tables *t, enum order order);
 bool transaction_writes(const struct tables *t, uint32_t txn, uint32_t key);
 
 enum causal_kind { CAUSAL, CAUSAL_MEMORY, CAUSAL_CONVERGENCE, CAUSAL_KINDS };

@@ -1,7 +1,52 @@
-/* The check of transactions: its steps, and the verdict. */
+/* The check of transactions: its steps, and the verdict.
+ *
+ * A transaction may end ok with an answer that lacks some of its steps. Their fate is unknown, so the transaction
+ * counts as info, and the history cannot be valid. */
 #include "checkers/transactions/internal.h"
 
 #include <stdlib.h>
+
+static bool asks_for_read(const struct history *h, struct value steps) {
+    for (uint32_t i = 0; i < list_size(steps); i++) {
+        struct value step = h->pool[steps.first + i];
+        struct value f = step.kind == VALUE_LIST && step.size ? h->pool[step.first] : VALUE_OF_NIL;
+        if (f.kind == VALUE_STRING && history_text(h, f.string)[0] == 'r') return true;
+    }
+    return false;
+}
+
+static bool lacks_steps(const struct history *h, uint32_t op) {
+    if (h->f[op] != OP_TXN || h->status[op] != OP_OK || h->argument[op].kind != VALUE_LIST) return false;
+    if (h->result[op].kind == VALUE_LIST) return h->result[op].size < h->argument[op].size;
+    return asks_for_read(h, h->argument[op]);
+}
+
+uint32_t unanswered_find(const struct history *h, struct history *judged) {
+    uint32_t first = 0;
+    *judged = *h;
+    while (first < h->count && !lacks_steps(h, first)) first++;
+    if (first == h->count) return NONE;
+    judged->status = memcpy(xmalloc_large(h->count), h->status, h->count);
+    for (uint32_t op = first; op < h->count; op++)
+        if (lacks_steps(h, op)) judged->status[op] = OP_INFO;
+    return first;
+}
+
+void unanswered_report(const struct history *h, struct history *judged, uint32_t op, struct check_result *out) {
+    if (op == NONE) return;
+    free(judged->status);
+    if (out->verdict == VERDICT_INVALID) return;
+    result_blame(out, op, "operation %u asked for %u step%s, but its answer has %u", op, h->argument[op].size,
+                 plural(h->argument[op].size), list_size(h->result[op]));
+}
+
+void check_transactions_answered(const struct history *h, const struct evidence *e, const struct check_options *o,
+                                 struct check_result *out) {
+    struct history judged;
+    uint32_t unanswered = unanswered_find(h, &judged);
+    check_with_evidence(&judged, e, o, out);
+    unanswered_report(h, &judged, unanswered, out);
+}
 
 /* Records pairs of transactions that read and overwrote the same version. */
 static void lost_updates(struct tables *t, struct findings *f) {

@@ -1,7 +1,7 @@
 /* Which check a history gets of which nobody said what it is about, and which doubts count: what a file leaves open,
  * but nothing that would excuse a system. */
 /* Tier: check */
-#include "checkers/choose.h"
+#include "checkers/checkers.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
