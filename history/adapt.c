@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "history/events_internal.h"
+#include "history/import_internal.h"
 
 #define FUNCTIONS_MAX (OP_CUSTOM + 256)
 #define FUNCTION_DROPPED (FUNCTION_NONE - 1)

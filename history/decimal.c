@@ -1,5 +1,5 @@
-/* Numbers with a point or an exponent, and dates, as text (decimal_internal.h): exact, and the same in every locale. */
-#include "history/decimal_internal.h"
+/* Numbers with a point or an exponent, and dates, as text (syntax_internal.h): exact, and the same in every locale. */
+#include "history/syntax_internal.h"
 
 #include <stdio.h>
 #include <time.h>

@@ -1,6 +1,6 @@
-/* The EDN scanner (edn_internal.h): linear in the text, recursion bounded by VALUE_DEPTH_MAX. Skipping and reading are
+/* The EDN scanner (syntax_internal.h): linear in the text, recursion bounded by VALUE_DEPTH_MAX. Skipping and reading are
  * one walk over the same grammar, so that what was skipped once is sound. */
-#include "history/edn_internal.h"
+#include "history/import_internal.h"
 
 #include <stdlib.h>
 

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "history/import_internal.h"
-#include "history/json_internal.h"
 
 struct call { /* an operation; they are added to the history when all are known and sorted */
     uint64_t begin_ns, end_ns;

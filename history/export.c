@@ -6,7 +6,6 @@
  * values are [key value]. */
 #include <errno.h>
 
-#include "history/events_internal.h"
 #include "history/import_internal.h"
 
 #define OUTPUT_BYTES ((size_t)1 << 16)

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "history/import_internal.h"
-#include "history/jsonl_internal.h"
 
 static bool read_process(struct events *ev, struct line *l) {
     struct json *j = &ev->json;

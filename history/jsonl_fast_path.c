@@ -4,7 +4,7 @@
  *
  * Every loop stops at a newline, so none needs a bounds check. Field names and numbers are read eight bytes at a time,
  * the numbers by Lemire's method ("Number parsing at a gigabyte per second", 2021). */
-#include "history/jsonl_internal.h"
+#include "history/import_internal.h"
 
 #define DIGITS_MAX 19 /* always fit 64 bits without a sign */
 #define LIST_ELEMENTS_MAX 8u

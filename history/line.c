@@ -1,5 +1,5 @@
-/* What the fields of an event mean, in JSON and in EDN (line_internal.h). */
-#include "history/edn_internal.h"
+/* What the fields of an event mean, in JSON and in EDN (import_internal.h). */
+#include "history/import_internal.h"
 
 const struct bytes line_field_names[FIELD_COUNT + 1] = {
 #define NAMED(text)                                                                                                    \

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "history/json_internal.h"
 #include "history/rundb/internal.h"
+#include "history/syntax_internal.h"
 
 #define MATCHING_RUNS_SHOWN 5
 

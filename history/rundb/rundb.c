@@ -3,8 +3,14 @@
  * It uses WAL with synchronous=NORMAL. A commit reaches the kernel, so it survives the death of harrow. The log is
  * synced only at checkpoints, so a crash of the machine may lose the last transactions, but does not damage the file.
  * An fsync every second would disturb the disks of the nodes under test, to save data that such a crash makes doubtful
- * anyway. */
+ * anyway.
+ *
+ * The writer of a run locks the run's byte of DIR/harrow.lock, and the kernel releases the lock when the process
+ * exits. So readers can tell whether the writer is alive. Unlike a pid, this works across pid namespaces. */
+#include "history/rundb/internal.h"
+
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +18,6 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "history/rundb/internal.h"
 #include "history/rundb/schema_internal.h"
 
 #define BUSY_RETRY_US 20000
@@ -268,4 +273,40 @@ int rundb_run_folder(const struct rundb *s, const char *run, char *path, size_t 
     if (length < 0 || (size_t)length >= path_size)
         return error_set(e, "the path %s/%s is too long; choose a shorter one with --out", s->dir, run);
     return make_folders(path, e);
+}
+
+static int open_lock_file(struct rundb *s) {
+    if (s->lock_fd >= 0) return s->lock_fd;
+    char *path = xformat("%s/harrow.lock", s->dir);
+    s->lock_fd = open(path, s->read_only ? O_RDONLY | O_CLOEXEC : O_RDWR | O_CREAT | O_CLOEXEC, 0666);
+    free(path);
+    return s->lock_fd;
+}
+
+static int lock_byte(int fd, int command, uint64_t run_id, short *type) {
+    struct flock lock = {.l_type = *type, .l_whence = SEEK_SET, .l_start = (off_t)run_id, .l_len = 1};
+    int rc = fcntl(fd, command, &lock);
+    *type = lock.l_type;
+    return rc;
+}
+
+bool writer_is_alive(struct rundb *s, uint64_t run_id) {
+    short type = F_WRLCK;
+    for (const struct run_writer *w = s->writers; w; w = w->next)
+        if (w->id == run_id) return true; /* F_OFD_GETLK does not report this handle's own locks */
+    int fd = open_lock_file(s);
+    return fd >= 0 && lock_byte(fd, F_OFD_GETLK, run_id, &type) == 0 && type != F_UNLCK;
+}
+
+int writer_lock(struct rundb *s, uint64_t run_id, struct error *e) {
+    short type = F_WRLCK;
+    int fd = open_lock_file(s);
+    if (fd < 0 || lock_byte(fd, F_OFD_SETLK, run_id, &type))
+        return error_set(e, "cannot lock %s/harrow.lock: %s", s->dir, strerror(errno));
+    return 0;
+}
+
+void writer_unlock(struct rundb *s, uint64_t run_id) {
+    short type = F_UNLCK;
+    if (s->lock_fd >= 0) lock_byte(s->lock_fd, F_OFD_SETLK, run_id, &type);
 }

@@ -1,12 +1,17 @@
 /* Writes a run. rundb_begin, rundb_progress and rundb_finish are one transaction each. The record of what is saved
- * changes only after a commit, so after a failure (a full disk) the next call writes the same rows again. */
+ * changes only after a commit, so after a failure (a full disk) the next call writes the same rows again.
+ *
+ * This file also removes runs, for `harrow runs prune`. */
+#include "history/rundb/internal.h"
+
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "history/json_internal.h"
-#include "history/rundb/internal.h"
+#include "base/file.h"
+#include "history/syntax_internal.h"
 
 #define RUN_NAME_MAX 200u
 /* While a run is being written, checkpoints (which call fsync) happen only every 64 MiB. */
@@ -377,4 +382,28 @@ int rundb_finish(struct rundb *s, const struct run_info *run, const struct histo
     if (h) batch_end(&p, &w->done, rc == 0);
     if (rc == 0) writer_forget(s, at);
     return rc;
+}
+
+int rundb_remove_folder(const char *dir, const char *run, struct error *e) {
+    if (!*run || *run == '.' || strchr(run, '/')) return error_set(e, "\"%s\" is not the name of a run", run);
+    char *folder = xformat("%s/%s", dir, run);
+    int failed =
+        folder_remove(folder) && errno != ENOENT ? error_set(e, "cannot remove %s: %s", folder, strerror(errno)) : 0;
+    free(folder);
+    return failed;
+}
+
+/* Removes the folder first: if that fails, the run is still listed, and the user can try again. This works on a nearly
+ * full disk, because freed pages are not overwritten and the log is checkpointed after each run. */
+int rundb_remove(struct rundb *s, const char *run, struct error *e) {
+    if (rundb_remove_folder(s->dir, run, e)) return -1;
+    char *sql = sqlite3_mprintf("PRAGMA secure_delete=OFF; DELETE FROM runs WHERE run = %Q", run);
+    int failed = rundb_sql(s, sql, "removing a run", e);
+    sqlite3_free(sql);
+    sqlite3_wal_checkpoint_v2(s->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    return failed;
+}
+
+int rundb_compact(struct rundb *s, struct error *e) {
+    return rundb_sql(s, "VACUUM", "compacting the run database", e);
 }

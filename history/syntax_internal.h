@@ -1,0 +1,98 @@
+/* The scanners of decimal numbers, JSON and EDN.
+ *
+ * Both notations have decimal numbers such as 1.0, -2.50 and 1.0E7. Whole numbers become integers in a history.
+ * Others become strings in a canonical form, so that equal numbers give equal strings.
+ *
+ * In JSON, integers, strings, lists and null become values as they are; true and false become strings, and objects
+ * become lists of [key value].
+ *
+ * Strings of a history are bytes. What is not UTF-8 is written as lone surrogates, "\udc80" to "\udcff" for the bytes
+ * 0x80 to 0xff (as Python's surrogateescape, PEP 383), and read back as those bytes: two different strings never
+ * become one on the way through a file.
+ *
+ * EDN is the notation in which Jepsen and Elle keep histories (github.com/edn-format/edn), with what Clojure's printer
+ * adds to it. The scanner is that of JSON (struct json) with another grammar.
+ *
+ * A history holds less than EDN can say, so:
+ *   keywords, symbols, booleans, characters  become strings: :x is "x"
+ *   numbers that are not 64-bit integers     become strings of their text
+ *   vectors and lists                        become lists
+ *   sets                                     become lists in ascending order
+ *   maps                                     become lists of pairs [key value] in ascending order
+ *   tagged literals                          become what is tagged
+ * Two values that EDN tells apart must not become one: a file in which, say, both :x and "x" stand as values is
+ * refused. */
+#pragma once
+
+#include "history/history.h"
+
+struct decimal { /* digits * 10^exponent, without zeros at the end */
+    uint64_t digits;
+    int32_t exponent;
+    bool negative, full, rounded; /* full: 64 bits hold no more digits; rounded: there were more */
+};
+
+bool decimal_of(struct bytes text, struct decimal *out);        /* false: not such a number */
+bool decimal_magnitude(const struct decimal *d, uint64_t *out); /* false: not whole, or too large */
+bool decimal_integer(const struct decimal *d, int64_t *out);
+uint64_t decimal_times(const struct decimal *d, uint64_t unit); /* |d| * unit, rounded down; UINT64_MAX on overflow */
+
+#define DECIMAL_TEXT_BYTES 48
+struct bytes decimal_print(const struct decimal *d, char text[static DECIMAL_TEXT_BYTES]);
+
+/* Parses an ISO 8601 time such as "2026-03-04T05:06:07.25Z" into nanoseconds since 1970. The fraction and the zone are
+ * optional. */
+bool decimal_date(struct bytes text, uint64_t *out_ns);
+
+/* A scanner over one text. Functions that return bool advance `at`, or return false and set `why`. Strings with escapes
+ * are decoded into `decoded`, which does not move while one text is scanned. */
+struct json {
+    const uint8_t *at, *end;
+    bool ran_out; /* the failure was that the text ended */
+    struct error why;
+    struct history *h; /* takes the strings and lists of values */
+    struct buffer decoded;
+    struct value *stack; /* elements of lists that are still open */
+    size_t stack_count, stack_capacity;
+};
+
+void json_start(struct json *j, struct bytes text);
+void json_free(struct json *j);
+bool json_fail(struct json *j, const char *format, ...) PRINTF_LIKE(2, 3);
+bool json_expected(struct json *j, const char *what); /* fails with a message that `what` was expected */
+
+void json_space(struct json *j);
+bool json_take(struct json *j, char c); /* skips space, then c; does not set `why` if c is missing */
+/* After an element: returns whether another follows. A trailing comma is allowed. */
+static inline bool json_has_next(struct json *j, uint8_t close) {
+    if (!json_take(j, ',')) return false;
+    json_space(j);
+    return j->at == j->end || *j->at != close;
+}
+bool json_string_token(struct json *j, struct bytes *out);
+bool json_escape(struct json *j); /* decodes the escape after a backslash into `decoded` */
+bool json_u64(struct json *j, uint64_t *out);
+bool json_value(struct json *j, struct value *out);
+bool json_number(struct json *j, struct bytes text, struct value *out); /* false: the text is no number */
+int json_compare_values(const void *a, const void *b, void *history);   /* an order of all values, for qsort_r */
+bool json_skip(struct json *j, struct bytes *raw); /* any JSON value, also those that no history holds */
+bool json_done(struct json *j);                    /* nothing but space is left */
+
+void json_print_string(struct bytes text, struct buffer *out);
+void json_print_u64(uint64_t number, struct buffer *out);
+
+/* Records which kind of EDN value each string came from, to detect two kinds with the same text. */
+struct edn_kinds {
+    uint8_t *of; /* by string id */
+    uint32_t capacity;
+};
+
+/* Skips space, commas, comments and discarded forms. False: a discarded form is broken, or the text may end within a
+ * comment; then ran_out is set. */
+bool edn_space(struct json *j);
+bool edn_skip(struct json *j, struct bytes *raw); /* any form, as it stands */
+bool edn_value(struct json *j, struct edn_kinds *kinds, struct value *out);
+/* A keyword, symbol or string, without its colon or quotes. */
+bool edn_name(struct json *j, struct bytes *out);
+bool edn_u64(struct json *j, uint64_t *out);
+bool edn_is_delimiter(uint8_t c); /* ends a keyword, symbol or number */
