@@ -101,9 +101,6 @@ struct run_request cli_request(const struct cli *c);
 struct run_batch cli_batch(const struct cli *c);
 int cli_source_load(struct source *s, const char *argument, struct error *e);
 struct run_options cli_source_options(struct source *s, const struct cli *c); /* source_options, for cli_request */
-/* bench/ uses these two names. */
-#define cli_source_free scenario_source_free
-#define cli_prepare_process prepare_process
 
 /* Appends the result of a hunt or a test to journal.jsonl, if there is a run database next to it, and frees `row`. That
  * has why and wall_seconds, and may have verdict, seeds, run, shrunk and figures. `o` is NULL if it could not run. */

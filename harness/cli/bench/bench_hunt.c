@@ -95,6 +95,6 @@ int bench_hunt(struct cli *c) {
     }
     fprintf(cli_out(c), "%-43s", "all");
     bench_print_figures(c, "hunt", add_medians(c, json_pack("{s:o}", "mutants", rows), rows));
-    cli_source_free(&source);
+    scenario_source_free(&source);
     return failed ? cli_fail(EXIT_INTERNAL, c, &e) : interrupt_count ? EXIT_UNKNOWN : EXIT_VALID;
 }

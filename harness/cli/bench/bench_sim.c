@@ -52,7 +52,7 @@ static int run_seeds_for(struct cli *c, struct runner *r, const char *scenario, 
     }
     t->wall_seconds = (double)(now_ns - start_ns) / 1e9;
     t->cpu_seconds = cpu_now_seconds() - cpu_start;
-    cli_source_free(&source);
+    scenario_source_free(&source);
     return failed;
 }
 

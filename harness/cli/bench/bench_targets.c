@@ -38,7 +38,7 @@ static int measure_case(struct cli *c, struct runner *r, struct load_case *cell,
     o.seed = 1;
     o.time_ns = cli_number(c, OPTION_FOR, CASE_DEFAULT_NS);
     struct run_result result;
-    int failed = cli_prepare_process(&o, e);
+    int failed = prepare_process(&o, e);
     if (!failed && !(o.rundb = cli_open_rundb(c, false, e))) failed = -1;
     if (!failed) failed = runner_run(r, &o, &result, e);
     if (!failed) {
@@ -51,7 +51,7 @@ static int measure_case(struct cli *c, struct runner *r, struct load_case *cell,
         run_result_free(&result);
     }
     if (o.rundb) rundb_close(o.rundb);
-    cli_source_free(&source);
+    scenario_source_free(&source);
     return failed;
 }
 
@@ -130,7 +130,7 @@ static int time_run(struct cli *c, const char *world, const char *rate, uint64_t
     o.target = cli_text(c, OPTION_TARGET, "etcd");
     o.seed = 1;
     struct run_result result;
-    int failed = cli_prepare_process(&o, e);
+    int failed = prepare_process(&o, e);
     if (!failed && !(o.rundb = cli_open_rundb(c, false, e))) failed = -1;
     struct runner *r = runner_new();
     uint64_t before_ns = total_cpu_ns();
@@ -139,7 +139,7 @@ static int time_run(struct cli *c, const char *world, const char *rate, uint64_t
     *used_ns = total_cpu_ns() - before_ns;
     if (!failed) run_result_free(&result);
     if (o.rundb) rundb_close(o.rundb);
-    cli_source_free(&source);
+    scenario_source_free(&source);
     return failed;
 }
 
