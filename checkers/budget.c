@@ -12,9 +12,16 @@
 #define WORK_TICK_NS (25 * NS_PER_US) /* about what BUDGET_WORK_MAX takes */
 
 static _Thread_local uint64_t work_clock_ns; /* 0: real time counts */
+static _Thread_local uint64_t work_tick_ns;  /* 0 unless the work clock runs */
 
 void checks_use_work_clock(bool on) {
     work_clock_ns = on ? WORK_CLOCK_START_NS : 0;
+    work_tick_ns = on ? WORK_TICK_NS : 0;
+}
+
+void checks_stop_clock(void) {
+    work_clock_ns = WORK_CLOCK_START_NS;
+    work_tick_ns = 0;
 }
 
 static uint64_t now_ns(clockid_t clock) {
@@ -77,7 +84,7 @@ struct check_options budget_left_as_options(const struct budget *b, const struct
 }
 
 bool budget_spent_now(struct budget *b) {
-    if (work_clock_ns) work_clock_ns += WORK_TICK_NS;
+    work_clock_ns += work_tick_ns;
     if (b->state == BUDGET_LEFT && budget_now_ns() >= b->deadline_ns) b->state = BUDGET_TIME_SPENT;
     return b->state != BUDGET_LEFT;
 }

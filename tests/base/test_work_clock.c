@@ -1,6 +1,6 @@
 /* With the work clock, a check that reaches its time limit gets equally far, however slow the machine is. */
 /* Tier: check */
-#include "checkers/checkers.h"
+#include "checkers/internal.h"
 #include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 
@@ -55,7 +55,16 @@ static void a_slow_machine_gets_as_far_as_a_fast_one(void **state) {
     assert_int_equal(steps_until_the_limit(50000), steps);
 }
 
+static void a_stopped_clock_reaches_no_time_limit(void **state) {
+    checks_stop_clock();
+    struct budget b = budget_of(&(struct check_options){.deadline_ms = 1});
+    usleep(20000);
+    for (uint32_t i = 0; i < 1000; i++) assert_false(budget_spent_now(&b));
+    checks_use_work_clock(false);
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_slow_machine_gets_as_far_as_a_fast_one)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_slow_machine_gets_as_far_as_a_fast_one),
+                                       cmocka_unit_test(a_stopped_clock_reaches_no_time_limit)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

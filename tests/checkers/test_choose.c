@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/support.h"
 
@@ -291,5 +292,6 @@ int main(void) {
         cmocka_unit_test(a_long_counter_history_shows_the_missed_adds),
         cmocka_unit_test(a_large_history_names_the_rivals_that_it_skips),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

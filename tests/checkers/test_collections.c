@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/checkers/collection_histories.h"
@@ -470,5 +471,6 @@ int main(void) {
         cmocka_unit_test(test_set_full_agrees_with_its_definition),
         cmocka_unit_test(test_locks_agree_with_the_oracle),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "checkers/work_clock.h"
 #include "harness/cli/bench/histories.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
@@ -357,5 +358,6 @@ int main(void) {
         cmocka_unit_test(test_queues_of_tasks_say_what_is_wrong),
         cmocka_unit_test(test_a_lost_task_needs_proof),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "checkers/collections/collections.h"
+#include "checkers/work_clock.h"
 #include "harness/script/script.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/collection_histories.h"
@@ -139,17 +140,10 @@ static void expect_needed(const struct subject *s, const struct history *h, uint
     fail_msg("operation %u can be spared", op);
 }
 
-#define CHECKS_MAX 20
-
-/* True if the history is invalid. That there may be fewer is said when time was short: where the machine stood still
- * meanwhile it is not the next time. */
+/* Returns whether the history is invalid. */
 static bool expect_minimal(const struct subject *s, const struct history *h) {
     struct check_result r;
     s->check(s->what, h, NULL, &r);
-    for (int i = 1; i < CHECKS_MAX && r.maybe_fewer; i++) {
-        check_result_free(&r);
-        s->check(s->what, h, NULL, &r);
-    }
     bool invalid = r.verdict == VERDICT_INVALID;
     if (invalid) {
         struct history *least = history_of(h, r.ops, r.ops_count);
@@ -579,5 +573,6 @@ int main(void) {
         cmocka_unit_test(the_verdict_alone_has_no_counterexample),
         cmocka_unit_test(a_cas_from_a_value_that_nothing_shows_is_explained),
     };
+    checks_stop_clock(); /* some trials of the queue in Lua come close to their time limit */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

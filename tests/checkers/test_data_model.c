@@ -1,5 +1,6 @@
 /* The checks revisions, old-reads and kept-alive, and the rules of watch about leases, on histories by hand. */
 /* Tier: check */
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_results.h"
 
 #include <setjmp.h>
@@ -228,5 +229,6 @@ int main(void) {
         cmocka_unit_test(a_lease_is_lost_only_if_its_holder_asked_in_time),
         cmocka_unit_test(a_lease_that_expires_while_harrow_is_late_is_unknown),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/support.h"
@@ -253,5 +254,6 @@ int main(void) {
         cmocka_unit_test(each_final_read_has_every_element),
         cmocka_unit_test(stable_latencies_end_at_the_last_read_that_lacks_the_element),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

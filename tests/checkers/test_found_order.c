@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "checkers/checkers.h"
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/support.h"
 
@@ -89,5 +90,6 @@ int main(void) {
         cmocka_unit_test(of_registers_it_is_a_proof),
         cmocka_unit_test(it_is_said_where_there_is_none),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
  * guess, and an error for whatever makes no sense. */
 /* Tier: check */
 #include "checkers/harrow-check.h"
+#include "checkers/work_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -301,5 +302,6 @@ int main(void) {
         cmocka_unit_test(checks_answer_to_the_names_that_others_gave_them),
         cmocka_unit_test(the_guess_and_other_fitting_checks_are_reported),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests_name("library", tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 /* Tier: ci */
 #include "base/clock.h"
 #include "checkers/checkers.h"
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/support.h"
@@ -480,6 +481,7 @@ static struct history *history_hard(uint32_t writers, uint32_t layers) {
 }
 
 static void is_unknown_in_time_when_the_time_is_spent(void **state) {
+    checks_use_work_clock(false);
     struct history *h = history_hard(28, 4);
     struct check_result r;
     uint64_t begin = monotonic_ns(), cpu = clock_ns(CLOCK_THREAD_CPUTIME_ID);
@@ -491,6 +493,7 @@ static void is_unknown_in_time_when_the_time_is_spent(void **state) {
     assert_true(took >= 490 * NS_PER_MS && cpu < 5 * NS_PER_S); /* all orders would take hours */
     check_result_free(&r);
     history_free(h);
+    checks_use_work_clock(true);
 }
 
 static void is_unknown_when_the_memory_is_spent(void **state) {
@@ -565,5 +568,6 @@ int main(void) {
         cmocka_unit_test(a_hard_key_hides_no_violation_on_another),
         cmocka_unit_test(knows_its_models),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

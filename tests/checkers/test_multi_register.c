@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "checkers/work_clock.h"
 #include "tests/checkers/transaction_histories.h"
 #include "tests/support.h"
 
@@ -127,5 +128,6 @@ int main(void) {
         cmocka_unit_test(what_is_no_read_or_write_is_unknown),
         cmocka_unit_test(jepsens_bank_is_judged_by_its_balances),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests_name("multi-register", tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* Elle's models between read committed and serializable: against examples, against the oracles of a weaker and a
  * stronger model, and for atomic reads of registers against all orders of commits. */
 /* Tier: check */
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/checkers/transaction_internal.h"
@@ -153,5 +154,6 @@ int main(void) {
         cmocka_unit_test(each_model_lies_between_two_oracles),
         cmocka_unit_test(atomic_reads_of_registers_agree_with_all_orders),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

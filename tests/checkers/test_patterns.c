@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "checkers/work_clock.h"
 #include "harness/cli/bench/histories.h"
 #include "history/import.h"
 #include "tests/checkers/check_histories.h"
@@ -471,5 +472,6 @@ int main(void) {
         cmocka_unit_test(limits_are_kept),
         cmocka_unit_test(histories_of_other_objects_are_left_to_their_checks),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
  * proofs of which nothing can be left out. HARROW_TEST_LONG=1 tries a million histories. */
 /* Tier: check */
 #include "checkers/linearizability/search_internal.h"
+#include "checkers/work_clock.h"
 #include "harness/cli/bench/histories.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/support.h"
@@ -576,5 +577,6 @@ int main(void) {
         cmocka_unit_test(takes_unknown_ends_as_they_come),
         cmocka_unit_test(leaves_undecided_what_values_do_not_determine),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

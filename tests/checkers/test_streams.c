@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "checkers/streams/log_internal.h"
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/checkers/stream_histories.h"
@@ -410,5 +411,6 @@ int main(void) {
         cmocka_unit_test(test_logs_agree_with_their_definitions),
         cmocka_unit_test(test_watches_agree_with_the_oracle),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
  * HARROW_TEST_LONG=1 tries a million of these. */
 /* Tier: check HARROW_TEST_QUICK=1 */
 /* Tier: ci */
+#include "checkers/work_clock.h"
 #include "harness/cli/bench/histories.h"
 #include "history/import.h"
 #include "tests/checkers/check_histories.h"
@@ -528,5 +529,6 @@ int main(void) {
         cmocka_unit_test(test_lists_agree_with_the_oracle),
         cmocka_unit_test(test_registers_agree_with_the_oracle),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* Snapshot isolation of lists whose last appends nobody read: by hand, and on histories of a store with snapshots. */
 /* Tier: check */
 #include "checkers/transactions/transactions.h"
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_results.h"
 #include "tests/support.h"
 
@@ -210,5 +211,6 @@ int main(void) {
         cmocka_unit_test(writers_of_one_key_that_must_overlap_are_invalid),
         cmocka_unit_test(the_search_agrees_with_trying_all_orders),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 /* Tier: check HARROW_TEST_QUICK=1 */
 /* Tier: ci */
 #include "checkers/collections/collections.h"
+#include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/support.h"
@@ -504,5 +505,6 @@ int main(void) {
         cmocka_unit_test(faults_without_effect_are_named),
         cmocka_unit_test(latency_is_bounded_by_p99),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

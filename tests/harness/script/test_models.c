@@ -2,6 +2,7 @@
  * They name the first operation that cannot be linearized, and a faulty model gets a clear error. */
 /* Tier: check HARROW_TEST_QUICK=1 */
 /* Tier: ci */
+#include "checkers/work_clock.h"
 #include "harness/script/script.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
@@ -519,11 +520,13 @@ static double seconds_since(struct timespec start) {
 }
 
 static void the_deadline_holds_within_a_step(void **state) {
+    checks_use_work_clock(false);
     struct timespec start;
     clock_gettime(CLOCK_MONOTONIC, &start);
     expect_unknown(STEP("while true do end"), &(struct check_options){.deadline_ms = 50},
                    "model.lua:3: the time limit was reached here");
     assert_true(seconds_since(start) < PATIENCE_S);
+    checks_use_work_clock(true);
 }
 
 /* Concurrent operations for which every order gives a new state, so the search never finishes. */
@@ -544,6 +547,7 @@ static const char remembers_all[] = "return {\n"
                                     "}\n";
 
 static void the_deadline_holds_between_steps(void **state) {
+    checks_use_work_clock(false);
     struct timespec start;
     struct script *s = model_of(remembers_all);
     struct history *h = many_at_once(20);
@@ -555,6 +559,7 @@ static void the_deadline_holds_between_steps(void **state) {
     check_result_free(&r);
     history_free(h);
     script_free(s);
+    checks_use_work_clock(true);
 }
 
 static void the_memory_cap_holds(void **state) {
@@ -614,5 +619,6 @@ int main(void) {
         cmocka_unit_test(the_memory_cap_holds),
         cmocka_unit_test(a_scenario_may_hold_a_model),
     };
+    checks_use_work_clock(true);
     return cmocka_run_group_tests_name("models", tests, NULL, NULL);
 }
