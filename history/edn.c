@@ -1,5 +1,5 @@
-/* The EDN scanner (syntax_internal.h): linear in the text, recursion bounded by VALUE_DEPTH_MAX. Skipping and reading are
- * one walk over the same grammar, so that what was skipped once is sound. */
+/* The EDN scanner (syntax_internal.h): linear in the text, recursion bounded by VALUE_DEPTH_MAX. Skipping and reading
+ * use the same walk, so a form that could be skipped can also be read. */
 #include "history/import_internal.h"
 
 #include <stdlib.h>

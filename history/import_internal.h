@@ -275,7 +275,8 @@ bool line_record(struct events *ev, struct line *l, uint32_t pool_count);
 bool line_nemesis(struct events *ev, const struct line *l, uint32_t text, bool *known);
 bool line_import_json(struct events *ev, struct line *l, uint32_t pool_count); /* imports a JSON line of any kind */
 
-/* The fast path (jsonl_fast_path.c). A joint is the text between two values of a line, such as `, "time": `, or the end of the line. */
+/* The fast path (jsonl_fast_path.c). A joint is the text between two values of a line, such as `, "time": `, or the
+ * end of the line. */
 #define JOINT_BYTES_MAX 16u
 enum { JOINT_OTHER = FIELD_COUNT, JOINT_END };
 struct joint {

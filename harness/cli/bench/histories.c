@@ -287,7 +287,7 @@ static void monotonic_begin(struct simulation *s, uint32_t client) {
     start_reliable_call(s, client, read ? "read" : "add", NO_KEY, VALUE_OF_NIL);
 }
 
-/* The planted bug is a last read that lacks a row. Adds fail once that read has begun, since no read would show them. */
+/* The planted bug is a last read that lacks a row. Adds fail once it has begun, since no read would show them. */
 static struct value monotonic_effect(struct simulation *s, uint32_t op) {
     struct tables *t = (struct tables *)s;
     uint32_t last_read = s->shape->ops / TABLE_READS * TABLE_READS - 1, size = *t->sizes;
