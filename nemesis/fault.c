@@ -12,7 +12,9 @@ const struct fault_kind_row fault_kinds[FAULT_KINDS] = {
 
 const struct fault_field fault_fields[] = {
 #define FAULT_FIELD(kinds, member, name, unit, low, high, combination, needs, sentence)                                \
-    {kinds, needs, FAULT_##unit, COMBINES_##combination, name, sentence, PLACE_OF(member, unit), low, high},
+    {kinds, needs, FAULT_##unit, name, sentence, PLACE_OF(member, unit), low, high},
+#define AIM_FIELD(kinds, member, unit, low, high, needs, sentence)                                                     \
+    {kinds, needs, FAULT_##unit, #member, sentence, PLACE_OF(member, unit), low, high, .aims = true},
 #include "nemesis/faults.def"
 };
 const size_t fault_fields_count = sizeof fault_fields / sizeof *fault_fields;

@@ -118,18 +118,10 @@ struct fault_field {
         FAULT_MOMENT,
         FAULT_TEXT
     } unit;
-    enum {
-        COMBINES_OWN,
-        COMBINES_AIM,
-        COMBINES_ANY,
-        COMBINES_CHANCE,
-        COMBINES_SUM,
-        COMBINES_LEAST,
-        COMBINES_LATEST
-    } how;
     const char *name, *sentence;
     size_t offset, size; /* the field's position and size in struct fault_spec */
     double low, high;    /* for a text, `high` is the size of its array */
+    bool aims;           /* the field says what the fault is aimed at, and not how strong it is */
 };
 extern const struct fault_kind_row fault_kinds[FAULT_KINDS];
 extern const struct fault_field fault_fields[];

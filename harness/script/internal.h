@@ -138,5 +138,6 @@ bool script_run_file(lua_State *L);
 bool modules_find(lua_State *L, const char *name); /* pushes a global of a module that is loaded on demand */
 const char *modules_nearest(const char *name);     /* returns the most similar on-demand global, or NULL */
 void modules_push(lua_State *L, const char *file); /* pushes the table of a module, and loads it on first use */
+void modules_push_field(lua_State *L, const char *file, const char *field); /* pushes only this field of the table */
 /* Checks and compiles the text of a scenario, and pushes its function. */
 void modules_compile(lua_State *L, struct bytes text);

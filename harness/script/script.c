@@ -61,16 +61,13 @@ static void load_chunk(lua_State *L, const void *code, size_t size, const char *
 void modules_compile(lua_State *L, struct bytes text) {
     struct script *s = script_of(L);
     struct error e;
-    if (source_check(s->name, text, &e)) {
-        lua_pushstring(L, e.text);
-        lua_error(L);
-    }
+    if (source_check(s->name, text, &e)) script_raise(L, e.text);
     load_chunk(L, text.data, text.size, s->chunk, "t");
     s->load.needs = source_needs(text);
 }
 
 /* Like modules_compile, but caches the last result. */
-static void modules_compile_cached(lua_State *L, struct bytes text) {
+static void compile_cached(lua_State *L, struct bytes text) {
     struct script *s = script_of(L);
     if (!last_compiled.chunk || strcmp(last_compiled.chunk, s->chunk) != 0 ||
         !bytes_equal(bytes_of(last_compiled.text.data, last_compiled.text.size), text)) {
@@ -93,7 +90,7 @@ static void compile_required(lua_State *L, const char *chunk, struct bytes text)
     if (source_check(chunk + 1, text, &e)) luaL_error(L, "%s", e.text);
     load_chunk(L, text.data, text.size, chunk, "t");
     s->load.needs.possible |= source_needs(text).possible;
-    s->nemeses.expectations.written |= source_calls(text, "expect") && !source_calls(text, "function expect");
+    s->nemeses.expectations.written |= source_calls_expect(text);
 }
 
 /* The faults that a scenario names must be known before the run starts, so it cannot require a file later. */
@@ -142,6 +139,12 @@ void modules_push(lua_State *L, const char *file) {
     lua_setfield(L, LUA_REGISTRYINDEX, file);
 }
 
+void modules_push_field(lua_State *L, const char *file, const char *field) {
+    modules_push(L, file);
+    lua_getfield(L, -1, field);
+    lua_remove(L, -2);
+}
+
 const char *modules_nearest(const char *name) {
     const char *names[ON_DEMAND_MODULES * MODULE_GLOBALS_MAX];
     size_t count = 0;
@@ -154,9 +157,7 @@ bool modules_find(lua_State *L, const char *name) {
     for (size_t i = 0; i < ON_DEMAND_MODULES; i++) {
         for (const char *const *global = modules_on_demand[i].globals; *global; global++) {
             if (strcmp(*global, name) != 0) continue;
-            modules_push(L, modules_on_demand[i].file);
-            lua_getfield(L, -1, name);
-            lua_remove(L, -2);
+            modules_push_field(L, modules_on_demand[i].file, name);
             mistakes_guard(L, name);
             return true;
         }
@@ -169,36 +170,26 @@ static void modules_open(lua_State *L) {
     lua_pushcfunction(L, require_file);
     lua_setfield(L, -2, "require");
     for (const struct module *m = modules; m < modules + sizeof modules / sizeof *modules; m++) {
-        modules_push(L, m->file);
         for (const char *const *global = m->globals; *global; global++) {
-            lua_getfield(L, -1, *global);
+            modules_push_field(L, m->file, *global);
             mistakes_guard(L, *global);
-            lua_setfield(L, -3, *global);
+            lua_setfield(L, -2, *global);
         }
-        lua_pop(L, 1);
     }
-}
-
-/* Raises in L the error that ended the coroutine, with its line number. */
-_Noreturn static void raise_coroutine_error(lua_State *L, lua_State *co, int status) {
-    struct error e;
-    script_error_of_thread(script_of(L), co, status, &e);
-    lua_pushstring(L, e.text);
-    lua_error(L);
-    abort();
 }
 
 /* Runs the file in a coroutine, because a coroutine keeps its stack after an error, so the line can be found. */
 bool script_run_file(lua_State *L) {
+    struct error e;
     lua_State *co = lua_newthread(L);
-    modules_compile_cached(L, script_of(L)->text);
+    compile_cached(L, script_of(L)->text);
     lua_xmove(L, co, 1);
     int count, status = lua_resume(co, L, 0, &count);
     if (status == LUA_YIELD) {
         lua_pushliteral(co, "coroutine.yield cannot be called while the file is being loaded");
         status = LUA_ERRRUN;
     }
-    if (status != LUA_OK) raise_coroutine_error(L, co, status);
+    if (status != LUA_OK && script_error_of_thread(script_of(L), co, status, &e)) script_raise(L, e.text);
     lua_settop(co, count ? 1 - count + lua_gettop(co) : 0);
     if (count == 0) lua_pushnil(co);
     lua_xmove(co, L, 1);
@@ -233,7 +224,7 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
     if (!e) e = &ignored;
     s->load.options = o ? o : &defaults;
     s->seed = s->load.options->seed;
-    s->name = arena_copy(&s->arena, name, strlen(name) + 1);
+    s->name = script_keep(s, name);
     s->scenario.name = s->name;
     s->text = text;
     const struct embedded_file *own = find_shipped(name);

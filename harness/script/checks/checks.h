@@ -11,6 +11,8 @@
 #define STATE_BYTES_MAX ((size_t)1 << 20) /* approximate limit of a serialized state */
 #define STATE_SET 'S'                     /* no serialized value starts with this byte */
 
+/* Pushes a table with the fields of an operation that checks and maps have in common. */
+void operation_push(lua_State *L, const struct history *h, uint32_t op, enum op_status status);
 void model_check_table(lua_State *L, int at, const char *what); /* raises an error unless the table is a model */
 /* Serializes the value at `at`. Raises an error unless it is plain data; `what` names it in the message. */
 void state_write(lua_State *L, int at, struct buffer *out, const char *what);

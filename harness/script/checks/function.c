@@ -26,21 +26,25 @@ static const struct record_type op_type = {.metatable = "harrow.operation",
                                            .fields = op_fields,
                                            .fields_count = sizeof op_fields / sizeof *op_fields};
 
-static void push_op(lua_State *L, const struct history *h, uint32_t op) {
-    lua_createtable(L, 0, 13);
-    set_integer(L, "index", (lua_Integer)op + 1);
+void operation_push(lua_State *L, const struct history *h, uint32_t op, enum op_status status) {
+    lua_createtable(L, 0, (int)op_type.fields_count);
     set_integer(L, "process", h->process[op]);
-    if (h->node[op] != NODE_NONE) set_integer(L, "node", h->node[op] + 1);
     set_string(L, "f", history_function_name(h, h->f[op]));
     set_text(L, "key", h, h->key[op]);
     set_value(L, "argument", h, h->argument[op]);
     set_value(L, "result", h, h->result[op]);
-    set_string(L, "status", history_status_names[h->status[op]]);
+    set_string(L, "status", history_status_names[status]);
     set_text(L, "error", h, h->error[op]);
+    set_boolean(L, "final", h->final_phase[op]);
+}
+
+static void push_op(lua_State *L, const struct history *h, uint32_t op) {
+    operation_push(L, h, op, h->status[op]);
+    set_integer(L, "index", (lua_Integer)op + 1);
+    if (h->node[op] != NODE_NONE) set_integer(L, "node", h->node[op] + 1);
     set_seconds(L, "intended", h->intended_ns[op]);
     set_seconds(L, "invoked", h->invoke_ns[op]);
     set_seconds(L, "completed", h->complete_ns[op]);
-    set_boolean(L, "final", h->final_phase[op]);
     script_restrict_fields(L, &op_type);
 }
 
@@ -236,8 +240,7 @@ static int view_faults(lua_State *L) {
         set_seconds(L, "ended", fault->end_ns);
         set_integer(L, "affected", (lua_Integer)fault->affected);
         set_integer(L, "offered", (lua_Integer)fault->offered);
-        nodes_to_lua(L, checked_fault_scope(L, i)->nodes);
-        lua_setfield(L, -2, "nodes");
+        set_nodes(L, "nodes", checked_fault_scope(L, i)->nodes);
         if (checked_fault_scope(L, i)->cuts) {
             push_partition_sides(L, checked_fault_scope(L, i)->links, non_members_at(L, h, h->faults[i].start_ns));
             lua_setfield(L, -2, "sides");

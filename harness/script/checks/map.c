@@ -19,19 +19,6 @@ static const struct record_type op_type = {.metatable = "harrow.mapped-operation
                                            .fields = op_fields,
                                            .fields_count = sizeof op_fields / sizeof *op_fields};
 
-static void push_op(lua_State *L, const struct history *h, uint32_t op) {
-    lua_createtable(L, 0, 8);
-    set_string(L, "f", history_function_name(h, h->f[op]));
-    set_text(L, "key", h, h->key[op]);
-    set_value(L, "argument", h, h->argument[op]);
-    set_value(L, "result", h, h->result[op]);
-    set_string(L, "status", history_status_names[h->status[op] == OP_PENDING ? OP_INFO : h->status[op]]);
-    set_text(L, "error", h, h->error[op]);
-    set_integer(L, "process", h->process[op]);
-    set_boolean(L, "final", h->final_phase[op]);
-    script_restrict_fields(L, &op_type);
-}
-
 /* Whether the top value is still v. Such a value is not copied, because reads of a growing list share their memory. */
 static bool is_unchanged(lua_State *L, struct history *h, struct value v) {
     if (v.kind != VALUE_LIST || !lua_istable(L, -1))
@@ -105,7 +92,9 @@ static int map_protected(lua_State *L) {
     struct map_call *call = lua_touserdata(L, 1);
     lua_settop(L, 0);
     lua_rawgeti(L, LUA_REGISTRYINDEX, call->script->checks_ref);
-    push_op(L, call->h, call->op);
+    enum op_status status = call->h->status[call->op];
+    operation_push(L, call->h, call->op, status == OP_PENDING ? OP_INFO : status);
+    script_restrict_fields(L, &op_type);
     lua_call(L, 1, 1);
     call->edit = lua_istable(L, 1) ? EDIT_KEEP : EDIT_DROP;
     if (call->edit == EDIT_KEEP)
@@ -144,7 +133,7 @@ int script_map_history(const char *name, struct bytes text, struct history *h, s
     int rc = history_edit(h, map_operation, &call, e);
     script_free(call.script);
     if (rc == 0)
-        history_caveat(h, "%s changed %u operation%s and dropped %u", name, call.changed, call.changed == 1 ? "" : "s",
+        history_caveat(h, "%s changed %u operation%s and dropped %u", name, call.changed, plural(call.changed),
                        call.dropped);
     return rc;
 }

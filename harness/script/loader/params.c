@@ -171,7 +171,7 @@ void params_finish(lua_State *L) {
     if (out->world.spares) json_object_set_new(all, "spares", json_integer(out->world.spares));
     json_object_update(all, s->load.params);
     char *text = shorten_json_numbers(json_dumps(all, JSON_COMPACT));
-    out->options_json = arena_copy(&s->arena, text, strlen(text) + 1);
+    out->options_json = script_keep(s, text);
     free(text);
     json_decref(all);
 }
@@ -199,8 +199,7 @@ static int draw_between(lua_State *L) {
     const char *text = text_of(L, lua_gettop(L));
     struct script_place at = script_place(s, L);
     ARRAY_ROOM(s->load.betweens, s->load.betweens_count, s->load.betweens_capacity);
-    s->load.betweens[s->load.betweens_count++] =
-        (struct between){at.required ? 0 : at.line, arena_copy(&s->arena, text, strlen(text) + 1)};
+    s->load.betweens[s->load.betweens_count++] = (struct between){at.required ? 0 : at.line, script_keep(s, text)};
     lua_pop(L, 1);
     return 1;
 }

@@ -115,8 +115,8 @@ const char *checks_keep_model(lua_State *L, const char *model, const char *consi
     history_free(scratch);
     if (failed) script_fail(L, "check: %s", e.text);
     if (o.initial.kind == VALUE_LIST) script_fail(L, "check: initial must be a number or a string");
-    const char *kept = lua_pushfstring(L, "%s%s", checker_find(model)->name, o.settings ? o.settings : "");
-    kept = arena_copy(&script_of(L)->arena, kept, strlen(kept) + 1);
+    lua_pushfstring(L, "%s%s", checker_find(model)->name, o.settings ? o.settings : "");
+    const char *kept = script_keep(script_of(L), lua_tostring(L, -1));
     lua_pop(L, 1);
     return kept;
 }
@@ -156,9 +156,7 @@ static int new_lua_check(lua_State *L) {
                        "in check(\"name\", function(history) ... end)");
     }
     if (named) return new_named_check(L);
-    size_t size;
-    const char *name = lua_tolstring(L, 1, &size);
-    push_new_check(L, CHECK_LUA, arena_copy(&script_of(L)->arena, name, size + 1));
+    push_new_check(L, CHECK_LUA, script_keep(script_of(L), lua_tostring(L, 1)));
     lua_pushvalue(L, 2);
     lua_setiuservalue(L, -2, 1);
     return 1;
@@ -235,18 +233,8 @@ void checks_open(lua_State *L) {
     luaL_setfuncs(L, functions, 0);
     for (enum service_kind kind = 0; kind < SERVICE_KINDS; kind++) {
         lua_pushinteger(L, kind);
-        lua_pushcclosure(L, new_service_check, 1);
-        lua_setfield(L, -2, service_name(kind));
+        set_closure(L, service_name(kind), new_service_check);
     }
-}
-
-static void add_check(struct script *s, struct scenario_check check) {
-    struct scenario_check *grown = arena_alloc(&s->arena, (s->scenario.checks_count + 1) * sizeof *s->scenario.checks);
-    if (s->scenario.checks_count) {
-        memcpy(grown, s->scenario.checks, s->scenario.checks_count * sizeof *grown);
-    }
-    grown[s->scenario.checks_count++] = check;
-    s->scenario.checks = grown;
 }
 
 static void add_check_named(struct script *s, const char *name) {
@@ -256,7 +244,7 @@ static void add_check_named(struct script *s, const char *name) {
         c.name = checker_find(name)->name;
         c.model = name;
     }
-    add_check(s, c);
+    s->scenario.checks[s->scenario.checks_count++] = c;
 }
 
 /* Adds the workload's default checks, for a scenario that lists none. */
@@ -272,19 +260,19 @@ static void add_default_checks(struct script *s) {
 }
 
 /* Pops an element of `checks` and adds it. A workload such as append() stands for the check of the same name. */
-static void read_check(struct fields *f, lua_Integer number, int functions, int *functions_count) {
+static void read_check(struct fields *f, lua_Integer number, int functions) {
     lua_State *L = f->L;
     struct script *s = script_of(L);
     const struct scenario_check *c = luaL_testudata(L, -1, CHECK_TYPE);
     const struct workload_config *w = luaL_testudata(L, -1, WORKLOAD_TYPE);
     if (c) {
-        struct scenario_check check = *c;
-        if (check.kind == CHECK_LUA || check.kind == CHECK_MODEL) {
-            check.lua_index = (*functions_count)++;
+        struct scenario_check *check = &s->scenario.checks[s->scenario.checks_count++];
+        *check = *c;
+        if (c->kind == CHECK_LUA || c->kind == CHECK_MODEL) {
+            check->lua_index = (int)lua_rawlen(L, functions);
             lua_getiuservalue(L, -1, 1);
-            lua_rawseti(L, functions, check.lua_index + 1);
+            lua_rawseti(L, functions, check->lua_index + 1);
         }
-        add_check(s, check);
     } else if (w && w->kind != WORKLOAD_REGISTER) {
         add_check_named(s, workload_kinds[w->kind].check);
     } else if (lua_isfunction(L, -1)) {
@@ -303,20 +291,20 @@ void checks_read(struct fields *f) {
     lua_State *L = f->L;
     struct script *s = script_of(L);
     lua_newtable(L);
-    int functions = lua_gettop(L), functions_count = 0;
-    if (fields_any(f, "checks")) {
-        if (!lua_istable(L, -1)) {
-            fields_fail(f, "checks", "checks must be a list, as in checks = { linearizable() }, not %s",
-                        describe_value(L, -1));
-        }
-        lua_Integer count = fields_list_length(f, "checks", "{ linearizable() }");
-        if (count > 100) fields_fail(f, "checks", "checks: there can be at most 100");
-        for (lua_Integer i = 1; i <= count; i++) {
-            lua_geti(L, -1, i);
-            read_check(f, i, functions, &functions_count);
-        }
-        lua_pop(L, 1);
+    int functions = lua_gettop(L);
+    bool given = fields_any(f, "checks");
+    if (given && !lua_istable(L, -1))
+        fields_fail(f, "checks", "checks must be a list, as in checks = { linearizable() }, not %s",
+                    describe_value(L, -1));
+    lua_Integer count = given ? fields_list_length(f, "checks", "{ linearizable() }") : 0;
+    if (count > 100) fields_fail(f, "checks", "checks: there can be at most 100");
+    size_t room = count > 0 ? (size_t)count : WORKLOAD_CHECKS_MAX;
+    s->scenario.checks = arena_alloc(&s->arena, room * sizeof *s->scenario.checks);
+    for (lua_Integer i = 1; i <= count; i++) {
+        lua_geti(L, -1, i);
+        read_check(f, i, functions);
     }
+    lua_settop(L, functions);
     s->scenario.own_checks = s->scenario.checks_count > 0;
     if (!s->scenario.own_checks) add_default_checks(s);
     s->checks_ref = luaL_ref(L, LUA_REGISTRYINDEX);

@@ -9,14 +9,12 @@
 static bool convert_top_to_nemesis(lua_State *L) {
     if (lua_isfunction(L, -1)) return true;
     if (!script_is_fault(L, -1)) return false;
-    modules_push(L, "nemesis/schedule.lua");
-    lua_getfield(L, -1, "every");
+    modules_push_field(L, "nemesis/schedule.lua", "every");
     lua_createtable(L, 0, 1);
-    lua_pushvalue(L, -4);
+    lua_pushvalue(L, -3);
     lua_setfield(L, -2, "fault");
     lua_call(L, 1, 1);
-    lua_replace(L, -3);
-    lua_pop(L, 1);
+    lua_replace(L, -2);
     return true;
 }
 
@@ -99,8 +97,8 @@ static void refuse_misplaced_fields(const struct fields *f) {
 
 static void read_nodes(struct fields *f, struct world_config *w) {
     const struct script_options *o = script_of(f->L)->load.options;
-    bool is_program = o->supports && o->supports(o->target, "maelstrom");
-    fields_count(f, "nodes", 1, is_program ? RUN_NODES_MAX : NODES_MAX, &w->nodes);
+    bool allows_more = o->supports && o->supports(o->target, "maelstrom");
+    fields_count(f, "nodes", 1, allows_more ? RUN_NODES_MAX : NODES_MAX, &w->nodes);
 }
 
 /* Adds the spare places to world.nodes. What is read before this call sees only the first nodes. */
@@ -152,5 +150,5 @@ void scenario_read(lua_State *L) {
     params_finish(L);
     out->needs = s->load.needs.possible | s->load.needs.certain;
     out->certain_needs = s->load.needs.certain;
-    s->nemeses.expectations.written |= source_calls(s->text, "expect") && !source_calls(s->text, "function expect");
+    s->nemeses.expectations.written |= source_calls_expect(s->text);
 }

@@ -93,8 +93,7 @@ static int new_workload(lua_State *L) {
 void workloads_open(lua_State *L) {
     for (size_t kind = 0; kind < workload_kinds_count; kind++) {
         lua_pushinteger(L, (lua_Integer)kind);
-        lua_pushcclosure(L, new_workload, 1);
-        lua_setfield(L, -2, workload_kinds[kind].name);
+        set_closure(L, workload_kinds[kind].name, new_workload);
     }
 }
 
@@ -178,18 +177,16 @@ static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_State *L = f->L;
     struct script *s = script_of(L);
     int value = lua_gettop(L);
-    modules_push(L, "harness/script/generators/generator.lua");
-    lua_getfield(L, -1, "prepare");
+    modules_push_field(L, "harness/script/generators/generator.lua", "prepare");
     lua_pushvalue(L, value);
     lua_pushinteger(L, clients);
     lua_pushboolean(L, clients_given);
     lua_call(L, 3, 6);
-    if (lua_isstring(L, -1))
-        s->scenario.workload_source = arena_copy(&s->arena, lua_tostring(L, -1), lua_rawlen(L, -1) + 1);
+    if (lua_isstring(L, -1)) s->scenario.workload_source = script_keep(s, lua_tostring(L, -1));
     lua_pop(L, 1);
     save_default_checks(L);
     lua_pop(L, 1);
-    int generator = value + 2;
+    int generator = value + 1;
     s->scenario.world.clients = (uint32_t)lua_tointeger(L, generator + 1);
     s->workload.is_lua = true;
     if (lua_istable(L, generator + 3)) {

@@ -331,11 +331,6 @@ static int core_change(lua_State *L) {
     return 2;
 }
 
-static void set_nodes(lua_State *L, const char *field, uint32_t mask) {
-    nodes_to_lua(L, mask);
-    lua_setfield(L, -2, field);
-}
-
 /* members(): returns the lists of struct places. */
 static int core_members(lua_State *L) {
     const struct script *s = script_of(L);

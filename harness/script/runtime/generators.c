@@ -4,8 +4,6 @@
 
 #include <stdlib.h>
 
-static const char generator_module[] = "harness/script/generators/generator.lua";
-
 struct generator_call { /* arguments and results of one protected call */
     struct lua_generator *g;
     const struct gen_context *context;
@@ -214,8 +212,7 @@ void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream s
     int value = lua_gettop(L) - 1;
     *g = (struct lua_generator){.base = {&ops}, .script = s};
     prng_seed(&g->prng, s->seed, stream);
-    modules_push(L, generator_module);
-    lua_getfield(L, -1, "driver");
+    modules_push_field(L, "harness/script/generators/generator.lua", "driver");
     lua_pushvalue(L, value);
     lua_pushinteger(L, s->scenario.world.clients);
     lua_pushvalue(L, value + 1);

@@ -61,8 +61,7 @@ static void push_regions(lua_State *L, const struct world_config *w) {
     for (uint32_t i = 0; i < w->regions.count; i++) {
         lua_createtable(L, 0, 2);
         set_string(L, "name", w->regions.name[i]);
-        nodes_to_lua(L, regions_nodes(&w->regions, w->nodes, w->regions.name[i]));
-        lua_setfield(L, -2, "nodes");
+        set_nodes(L, "nodes", regions_nodes(&w->regions, w->nodes, w->regions.name[i]));
         lua_rawseti(L, -2, (lua_Integer)i + 1);
     }
 }
@@ -75,9 +74,7 @@ static void start_nemesis(lua_State *L) {
     *n = (struct nemesis){.co_ref = LUA_NOREF};
     lua_State *co = lua_newthread(L);
     lua_pushvalue(L, function);
-    modules_push(L, cluster_module);
-    lua_getfield(L, -1, "new");
-    lua_remove(L, -2);
+    modules_push_field(L, cluster_module, "new");
     lua_pushinteger(L, s->scenario.world.nodes);
     lua_pushinteger(L, s->scenario.world.clock_drift_ppm_max);
     push_regions(L, &s->scenario.world);
@@ -104,13 +101,10 @@ static int nemesis_spawn(lua_State *L) {
 /* Starts the coroutine that keeps the leader on scenario.leader_nodes. It starts last, so that the scenario's nemeses
  * keep their random streams. Its transfers are not recorded as faults. */
 static void start_leader_keeper(lua_State *L) {
-    struct script *s = script_of(L);
-    modules_push(L, cluster_module);
-    lua_getfield(L, -1, "keep_leader");
-    nodes_to_lua(L, s->scenario.leader_nodes);
+    modules_push_field(L, cluster_module, "keep_leader");
+    nodes_to_lua(L, script_of(L)->scenario.leader_nodes);
     lua_call(L, 1, 1);
     start_nemesis(L);
-    lua_pop(L, 1);
 }
 
 static int start_nemeses_protected(lua_State *L) {
@@ -126,16 +120,10 @@ static int start_nemeses_protected(lua_State *L) {
 
 int script_start(struct script *s, struct script_cluster *cluster, struct error *e) {
     assert(!s->world);
-    struct history *h = s->history = cluster->history;
+    s->history = cluster->history;
     s->world = cluster->world;
     s->cluster = cluster;
-    uint64_t now_ns = world_now_ns(s->world);
-    for (uint32_t i = 0; i < s->prints.early_count; i++) {
-        history_sample(h, (struct sample){.time_ns = now_ns,
-                                          .kind = SAMPLE_LOG,
-                                          .node = NODE_NONE,
-                                          .text = history_intern_bytes(h, s->prints.early[i])});
-    }
+    for (uint32_t i = 0; i < s->prints.early_count; i++) script_log(s, s->prints.early[i]);
     return script_protect(s, &s->load.prng, start_nemeses_protected, NULL, e);
 }
 
@@ -199,7 +187,7 @@ static int record_expectation(lua_State *L, bool holds) {
                  lua_tostring(L, TEXT));
         x->began_ns = began_ns;
         x->failed_ns = now_ns;
-        world_sample(s->world, (struct sample){.kind = SAMPLE_LOG, .node = NODE_NONE}, x->failure);
+        script_log(s, bytes_str(x->failure));
     }
     lua_pushboolean(L, holds);
     return 1;

@@ -168,9 +168,7 @@ bool fields_string(struct fields *f, const char *field, const char **out) {
     if (lua_type(f->L, -1) != LUA_TSTRING) {
         fields_fail(f, field, "%s must be a string, not %s", field, describe_value(f->L, -1));
     }
-    size_t size;
-    const char *text = lua_tolstring(f->L, -1, &size);
-    *out = arena_copy(&script_of(f->L)->arena, text, size + 1);
+    *out = script_keep(script_of(f->L), lua_tostring(f->L, -1));
     lua_pop(f->L, 1);
     return true;
 }

@@ -1,6 +1,7 @@
-/* Lua's libraries `string`, `utf8`, `table` and `math`, tostring and print, made deterministic and limited. No address
- * is ever shown, print writes to the history, and calls are charged for the elements that they process. Each nemesis,
- * generator and check draws random numbers from its own stream, so the draws of one do not affect the others. */
+/* Lua's libraries `string`, `utf8`, `table`, `coroutine` and `math`, tostring and print, made deterministic and
+ * limited. No address is ever shown, print writes to the history, and calls are charged for the elements that they
+ * process. Each nemesis, generator and check draws random numbers from its own stream, so the draws of one do not
+ * affect the others. */
 #include "harness/script/sandbox/sandbox.h"
 
 #include <lualib.h>
@@ -9,6 +10,22 @@
 #define PRINT_BYTES_MAX 1000
 #define TRUNCATION_MARK " [cut]"
 #define PRINTS_MAX 10000 /* limit on the printed lines that one run records */
+
+/* Replaces functions of the top table by wrappers. Upvalue 1 of a wrapper is the original, and upvalue 2 its name. */
+static void wrap_functions(lua_State *L, const luaL_Reg *wrappers) {
+    for (; wrappers->name; wrappers++) {
+        lua_getfield(L, -1, wrappers->name);
+        lua_pushstring(L, wrappers->name);
+        lua_pushcclosure(L, wrappers->func, 2);
+        lua_setfield(L, -2, wrappers->name);
+    }
+}
+
+static void push_library(lua_State *L, lua_CFunction open, const luaL_Reg *wrappers) {
+    lua_pushcfunction(L, open);
+    lua_call(L, 0, 1);
+    wrap_functions(L, wrappers);
+}
 
 const char *text_of(lua_State *L, int at) {
     at = lua_absindex(L, at);
@@ -31,6 +48,13 @@ static int safe_tostring(lua_State *L) {
     luaL_checkany(L, 1);
     text_of(L, 1);
     return 1;
+}
+
+void script_log(struct script *s, struct bytes line) {
+    uint32_t text = history_intern_bytes(s->history, line);
+    history_sample(
+        s->history,
+        (struct sample){.time_ns = world_now_ns(s->world), .kind = SAMPLE_LOG, .node = NODE_NONE, .text = text});
 }
 
 static int record_print(lua_State *L) {
@@ -60,14 +84,10 @@ static int record_print(lua_State *L) {
     }
     struct bytes line =
         lines + 1 < lines_max ? bytes_of(text, size) : bytes_str("print: further lines are not recorded");
-    if (running) {
-        history_sample(s->history, (struct sample){.time_ns = world_now_ns(s->world),
-                                                   .kind = SAMPLE_LOG,
-                                                   .node = NODE_NONE,
-                                                   .text = history_intern_bytes(s->history, line)});
-    } else {
+    if (running)
+        script_log(s, line);
+    else
         s->prints.early[s->prints.early_count++] = bytes_of(arena_copy(&s->arena, line.data, line.size), line.size);
-    }
     return 0;
 }
 
@@ -130,8 +150,8 @@ static int call_tonumber_charged(lua_State *L) {
 }
 
 static void open_strings(lua_State *L) {
-    static const luaL_Reg base[] = {{"tostring", safe_tostring}, {"print", record_print}, {NULL, NULL}};
-    static const luaL_Reg number[] = {{"tonumber", call_tonumber_charged}, {NULL, NULL}};
+    static const luaL_Reg base[] = {
+        {"tostring", safe_tostring}, {"print", record_print}, {"tonumber", call_tonumber_charged}, {NULL, NULL}};
     static const luaL_Reg strings[] = {{"find", pattern_call},
                                        {"match", pattern_call},
                                        {"gmatch", pattern_call},
@@ -141,17 +161,12 @@ static void open_strings(lua_State *L) {
                                        {NULL, NULL}};
     static const luaL_Reg utf8[] = {
         {"len", charge_utf8_call}, {"offset", charge_utf8_call}, {"codepoint", charge_utf8_call}, {NULL, NULL}};
-    luaL_setfuncs(L, base, 0);
-    script_wrap(L, number);
-    lua_pushcfunction(L, luaopen_string);
-    lua_call(L, 0, 1);
-    script_wrap(L, strings);
+    wrap_functions(L, base);
+    push_library(L, luaopen_string, strings);
     lua_pushnil(L);
     lua_setfield(L, -2, "dump");
     lua_setfield(L, -2, "string");
-    lua_pushcfunction(L, luaopen_utf8);
-    lua_call(L, 0, 1);
-    script_wrap(L, utf8);
+    push_library(L, luaopen_utf8, utf8);
     lua_setfield(L, -2, "utf8");
 }
 
@@ -181,9 +196,7 @@ static void open_tables(lua_State *L) {
     static const luaL_Reg bounded[] = {{"insert", limit_list_call},  {"remove", limit_list_call},
                                        {"concat", limit_range_call}, {"unpack", limit_range_call},
                                        {"move", limit_range_call},   {NULL, NULL}};
-    lua_pushcfunction(L, luaopen_table);
-    lua_call(L, 0, 1);
-    script_wrap(L, bounded);
+    push_library(L, luaopen_table, bounded);
     lua_setfield(L, -2, "table");
     order_open(L, script_charge);
 }
@@ -305,18 +318,25 @@ static void open_random(lua_State *L) {
     static const char *const inexact[] = {"acos", "asin",  "atan", "cos", "cosh", "deg",  "exp", "frexp", "ldexp",
                                           "log",  "log10", "pow",  "rad", "sin",  "sinh", "tan", "tanh"};
     luaL_setfuncs(L, draws, 0);
-    lua_pushcfunction(L, luaopen_math);
-    lua_call(L, 0, 1);
+    push_library(L, luaopen_math, replaced);
     for (size_t i = 0; i < sizeof inexact / sizeof *inexact; i++) {
         lua_pushstring(L, inexact[i]);
-        lua_pushcclosure(L, refuse_inexact_function, 1);
-        lua_setfield(L, -2, inexact[i]);
+        set_closure(L, inexact[i], refuse_inexact_function);
     }
-    luaL_setfuncs(L, replaced, 0);
     lua_setfield(L, -2, "math");
 }
 
+/* Charges the budget for a new coroutine, then creates it. Each coroutine counts its instructions from zero, so a short
+ * one never reaches the hook. */
+static int charge_coroutine(lua_State *L) {
+    script_charge(L, INSTRUCTIONS_PER_HOOK);
+    return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
 void sandbox_open_libraries(lua_State *L) {
+    static const luaL_Reg coroutines[] = {{"create", charge_coroutine}, {"wrap", charge_coroutine}, {NULL, NULL}};
+    push_library(L, luaopen_coroutine, coroutines);
+    lua_setfield(L, -2, "coroutine");
     open_strings(L);
     open_tables(L);
     open_random(L);

@@ -77,11 +77,9 @@ void mistakes_guard(lua_State *L, const char *name) {
     if (!lua_istable(L, -1) || lua_getmetatable(L, -1)) return;
     lua_createtable(L, 0, 3);
     lua_pushstring(L, name);
-    lua_pushcclosure(L, fail_unknown_member, 1);
-    lua_setfield(L, -2, "__index");
+    set_closure(L, "__index", fail_unknown_member);
     lua_pushstring(L, name);
-    lua_pushcclosure(L, fail_table_call, 1);
-    lua_setfield(L, -2, "__call");
+    set_closure(L, "__call", fail_table_call);
     set_boolean(L, "__metatable", false);
     lua_setmetatable(L, -2);
 }

@@ -10,7 +10,6 @@
 
 #define INSTRUCTIONS_MAX_DEFAULT UINT64_C(50000000)
 #define MEMORY_MAX_DEFAULT ((size_t)256 << 20)
-#define INSTRUCTIONS_PER_HOOK 1000
 #define GC_PAUSE_PERCENT 800 /* most objects die young, so collect only when memory has grown eightfold */
 #define CAUGHT_ERROR_INSTRUCTIONS 1000
 #define PCALL_DEPTH_MAX 1000
@@ -98,16 +97,17 @@ int script_protect(struct script *s, struct prng *random, lua_CFunction body, vo
     return result;
 }
 
+_Noreturn void script_raise(lua_State *L, const char *message) {
+    lua_pushstring(L, message);
+    lua_error(L);
+    abort();
+}
+
 _Noreturn static void raise_at(lua_State *L, struct script_place at, const char *format, va_list args) {
     char text[sizeof((struct error *)0)->text];
     vsnprintf(text, sizeof text, format, args);
-    if (at.line) {
-        lua_pushfstring(L, "%s:%d: %s", at.file, at.line, text);
-    } else {
-        lua_pushfstring(L, "%s: %s", at.file, text);
-    }
-    lua_error(L);
-    abort();
+    if (at.line) script_raise(L, lua_pushfstring(L, "%s:%d: %s", at.file, at.line, text));
+    script_raise(L, lua_pushfstring(L, "%s: %s", at.file, text));
 }
 
 _Noreturn void script_fail(lua_State *L, const char *format, ...) {
@@ -145,9 +145,7 @@ _Noreturn static void raise_limit_error(lua_State *L) {
     }
     s->limits.exhausted = true;
     lua_sethook(L, instruction_count_hook, LUA_MASKCOUNT, 1);
-    lua_pushstring(L, s->limits.exhausted_text);
-    lua_error(L);
-    abort();
+    script_raise(L, s->limits.exhausted_text);
 }
 
 static void instruction_count_hook(lua_State *L, lua_Debug *frame) {
@@ -170,15 +168,6 @@ void script_enter(struct script *s, struct prng *random) {
                 INSTRUCTIONS_PER_HOOK);
 }
 
-void script_wrap(lua_State *L, const luaL_Reg *functions) {
-    for (; functions->name; functions++) {
-        lua_getfield(L, -1, functions->name);
-        lua_pushstring(L, functions->name);
-        lua_pushcclosure(L, functions->func, 2);
-        lua_setfield(L, -2, functions->name);
-    }
-}
-
 static int refuse_global_write(lua_State *L) {
     script_fail(L, "assignment to undeclared global '%s'; declare it with local", text_of(L, 2));
 }
@@ -198,8 +187,7 @@ static int read_unknown_field(lua_State *L) {
 void script_restrict_fields(lua_State *L, const struct record_type *type) {
     if (luaL_newmetatable(L, type->metatable)) {
         lua_pushlightuserdata(L, (void *)type);
-        lua_pushcclosure(L, read_unknown_field, 1);
-        lua_setfield(L, -2, "__index");
+        set_closure(L, "__index", read_unknown_field);
         set_boolean(L, "__metatable", false);
     }
     lua_setmetatable(L, -2);
@@ -288,13 +276,6 @@ static int guarded_xpcall(lua_State *L) {
     return finish_xpcall(L, lua_pcallk(L, arguments, LUA_MULTRET, 0, 0, finish_xpcall), 0);
 }
 
-/* Charges the budget for a new coroutine, then creates it. Each coroutine counts its instructions from zero, so a short
- * one never reaches the hook. */
-static int charge_coroutine(lua_State *L) {
-    script_charge(L, INSTRUCTIONS_PER_HOOK);
-    return lua_tocfunction(L, lua_upvalueindex(1))(L);
-}
-
 static void open_base_library(lua_State *L) {
     static const char *const refused[] = {"collectgarbage", "dofile", "loadfile", "load", "warn"};
     lua_pushcfunction(L, luaopen_base);
@@ -317,15 +298,10 @@ static int read_missing_global(lua_State *L) {
 }
 
 static int open_all_libraries(lua_State *L) {
-    static const luaL_Reg coroutines[] = {{"create", charge_coroutine}, {"wrap", charge_coroutine}, {NULL, NULL}};
     static const luaL_Reg guards[] = {
         {"__index", read_missing_global}, {"__newindex", refuse_global_write}, {NULL, NULL}};
     void (**open_globals)(lua_State *) = lua_touserdata(L, 1);
     open_base_library(L);
-    lua_pushcfunction(L, luaopen_coroutine);
-    lua_call(L, 0, 1);
-    script_wrap(L, coroutines);
-    lua_setfield(L, -2, "coroutine");
     sandbox_open_libraries(L);
     (*open_globals)(L);
     lua_createtable(L, 0, 3);
@@ -356,10 +332,8 @@ int sandbox_open(struct script *s, void (*open_globals)(lua_State *L), struct er
     const struct script_options *o = s->load.options;
     s->limits.instructions_max = o->instructions_max ? o->instructions_max : INSTRUCTIONS_MAX_DEFAULT;
     s->limits.memory_max = o->memory_bytes_max ? o->memory_bytes_max : MEMORY_MAX_DEFAULT;
-    size_t size = strlen(s->name);
-    char *chunk = arena_alloc(&s->arena, size + 2);
-    chunk[0] = '@';
-    memcpy(chunk + 1, s->name, size + 1);
+    char *chunk = arena_alloc(&s->arena, strlen(s->name) + 2);
+    sprintf(chunk, "@%s", s->name);
     s->chunk = chunk;
     s->short_name = shorten_file_name(s, s->name);
     s->L = allocator_open(s);

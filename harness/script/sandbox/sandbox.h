@@ -10,6 +10,7 @@
 
 #define SCRIPT_STRING_BYTES_MAX ((size_t)256 << 10) /* longer strings make single operations slow */
 #define SCRIPT_SOURCE_BYTES_MAX ((size_t)1 << 20)
+#define INSTRUCTIONS_PER_HOOK 1000
 #define SECONDS_MAX 1e9 /* 31 years: fits in 64 bits of nanoseconds, with room for sums */
 
 /* Metatables of the userdata that register(), linearizable() and the other constructors return. */
@@ -24,6 +25,7 @@ void script_enter(struct script *s, struct prng *random);
 int script_protect(struct script *s, struct prng *random, lua_CFunction body, void *arg, struct error *e);
 /* Sets e to the error that ended a coroutine, with file and line. Returns -1. */
 int script_error_of_thread(struct script *s, lua_State *co, int status, struct error *e);
+_Noreturn void script_raise(lua_State *L, const char *message); /* for a message that already names its file */
 /* Raises an error at the line of the scenario that is being executed. */
 _Noreturn void script_fail(lua_State *L, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Raises an error at the given line. With line 0, the message names only the file. */
@@ -37,8 +39,6 @@ struct script_place {
 struct script_place script_place(struct script *s, lua_State *L);
 /* Charges the budget for work in C, which Lua's instruction count does not include. */
 void script_charge(lua_State *L, uint64_t instructions);
-/* Replaces functions of the top table by wrappers. Upvalue 1 of a wrapper is the original, and upvalue 2 its name. */
-void script_wrap(lua_State *L, const luaL_Reg *functions);
 
 struct record_type {
     const char *metatable;
@@ -54,21 +54,23 @@ lua_State *allocator_open(struct script *s);
 void allocator_save(struct script *s);  /* takes the snapshot that allocator_open restores */
 void allocator_close(struct script *s); /* discards the state without lua_close: no object has a finalizer */
 
-/* Adds Lua's standard libraries, made deterministic and limited, to the top table. */
+/* Adds Lua's standard libraries, made deterministic and limited, to the top table, which is the base library. */
 void sandbox_open_libraries(lua_State *L);
-int pattern_call(lua_State *L); /* the wrapper of string.find, match, gmatch and gsub */
+void script_log(struct script *s, struct bytes line); /* adds a line to the history of the run */
+int pattern_call(lua_State *L);                       /* the wrapper of string.find, match, gmatch and gsub */
 
 /* Returns -1 with e set if the text uses something that scenarios may not use, else 0. */
 int source_check(const char *name, struct bytes text, struct error *e);
 /* Returns the line of `field =` in the scenario's table, or in its subtable `outer` if given. 0 means not found. */
 uint32_t source_field_line(struct bytes text, const char *outer, const char *field);
-bool source_calls(struct bytes text, const char *function);
+bool source_calls_expect(struct bytes text);  /* harrow's expect(), and not a function that the text defines */
 struct needs source_needs(struct bytes text); /* from the names in the text */
 
 /* Pushes and returns the value as a string that contains no address. Uses __tostring. */
 const char *text_of(lua_State *L, int at);
 /* Describes the value for an error message: "the string \"5s\"", "a function", "nothing". May push a value. */
 const char *describe_value(lua_State *L, int at);
+const char *script_keep(struct script *s, const char *text); /* returns a copy that lasts as long as the script */
 const char *join_names(lua_State *L, const char *const *names, size_t count); /* pushes and returns "a, b, c" */
 bool script_is_fault(lua_State *L, int at); /* allocates nothing, so it is safe outside of a protected call */
 /* Guards the library table on top, such as `partition`: a call of the table or an unknown member raises a hint. */
@@ -92,6 +94,8 @@ void set_boolean(lua_State *L, const char *field, bool value);
 void set_string(lua_State *L, const char *field, const char *text);
 void set_text(lua_State *L, const char *field, const struct history *h, uint32_t id);
 void set_value(lua_State *L, const char *field, const struct history *h, struct value v);
+void set_nodes(lua_State *L, const char *field, uint32_t mask);
+void set_closure(lua_State *L, const char *field, lua_CFunction function); /* first pops its only upvalue */
 
 /* Reads a Lua table field by field, and raises errors for wrong types, ranges and names. */
 struct fields {

@@ -145,7 +145,7 @@ uint32_t source_field_line(struct bytes text, const char *outer, const char *fie
     return line;
 }
 
-bool source_calls(struct bytes text, const char *function) {
+static bool source_calls(struct bytes text, const char *function) {
     if (!memmem(text.data, text.size, function, strlen(function))) return false;
     struct bytes code = blank_strings_and_comments(text);
     bool found = false;
@@ -155,6 +155,10 @@ bool source_calls(struct bytes text, const char *function) {
     }
     free((void *)(uintptr_t)code.data);
     return found;
+}
+
+bool source_calls_expect(struct bytes text) {
+    return source_calls(text, "expect") && !source_calls(text, "function expect");
 }
 
 /* Kinds of faults, and the functions with which a scenario creates them. */

@@ -109,6 +109,20 @@ void set_value(lua_State *L, const char *field, const struct history *h, struct 
     lua_setfield(L, -2, field);
 }
 
+void set_nodes(lua_State *L, const char *field, uint32_t mask) {
+    nodes_to_lua(L, mask);
+    lua_setfield(L, -2, field);
+}
+
+void set_closure(lua_State *L, const char *field, lua_CFunction function) {
+    lua_pushcclosure(L, function, 1);
+    lua_setfield(L, -2, field);
+}
+
+const char *script_keep(struct script *s, const char *text) {
+    return arena_copy(&s->arena, text, strlen(text) + 1);
+}
+
 bool seconds_to_ns(double seconds, double low, int64_t *ns) {
     if (!(seconds >= low && seconds <= SECONDS_MAX)) return false;
     int exponent;

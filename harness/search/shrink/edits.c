@@ -312,7 +312,7 @@ static bool simplify_event(struct plan *p, uint32_t number) {
     if (n < NON_FIELD_EDITS) return e->lasts_ns != before.lasts_ns || event_nodes(e) != event_nodes(&before);
     const struct fault_field *row = &fault_fields[n - NON_FIELD_EDITS];
     fault_field_set(row, &e->spec, 0);
-    return row->how != COMBINES_AIM && row->unit != FAULT_NODES && fault_field_get(row, &before.spec) != 0;
+    return !row->aims && row->unit != FAULT_NODES && fault_field_get(row, &before.spec) != 0;
 }
 
 static bool round_time(uint64_t *ns, uint64_t precision_ns) {
