@@ -86,7 +86,7 @@ int loop_check_function(const struct runner *r, uint16_t f, struct error *e) {
 }
 
 bool is_for_one_node(const struct runner *r, uint32_t key) {
-    return r->target->is_program && key == NO_STRING;
+    return r->target->maelstrom_workloads && key == NO_STRING;
 }
 
 static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {

@@ -85,8 +85,8 @@ static void run_final_reads(struct runner *r) {
         tries++;
         loop_run(r, g, now_ns(r) + FINAL_PHASE_MAX_NS, true);
         collect_failed_reads(&a, first);
-        /* A node program does not report whether it has recovered, so its tries are spread over the time for that. */
-        if (r->target->is_program) a.due_ns = now_ns(r) + r->recovery.allowed_ns / (FINAL_READ_TRIES - 1);
+        /* Maelstrom's protocol does not report recovery, so the tries are spread over the time for that. */
+        if (r->target->maelstrom_workloads) a.due_ns = now_ns(r) + r->recovery.allowed_ns / (FINAL_READ_TRIES - 1);
         g = a.count ? &a.base : NULL;
     }
     const struct history *h = r->history;

@@ -108,10 +108,7 @@ static int check_membership(const struct runner *r, struct error *e) {
     bool changes = certain_needs(r) >> FAULT_MEMBERS & 1;
     if (t->changes_members || (!changes && !r->scenario->world.spares)) return 0;
     return error_set(e, "%s %s, but %s has a fixed membership: %s", r->options->scenario_name,
-                     changes ? "changes the members" : "has spare places", t->name,
-                     t->protocol     ? "the protocol has no reconfiguration; use raft or multipaxos"
-                     : t->is_program ? "Maelstrom's protocol names all nodes in `init`"
-                                     : "its target file has no functions to list, add and remove members");
+                     changes ? "changes the members" : "has spare places", t->name, t->why_fixed);
 }
 
 /* Refuses what needs packets or harrow's own nodes. */
@@ -167,7 +164,7 @@ static int make_folder(struct runner *r, struct error *e) {
 
 /* Refuses a workload with an operation that the target lacks. That operation would always fail and test nothing. */
 static int check_workload(const struct runner *r, struct error *e) {
-    if (scenario_needs_program(r->scenario) && !r->target->is_program)
+    if (scenario_needs_program(r->scenario) && !r->target->maelstrom_workloads)
         return error_set(e, "%s needs a node program, which %s is not; give one, as in --target ./node.py",
                          r->options->scenario_name, r->options->target);
     const struct generator *const generators[] = {r->scenario->workload, r->scenario->final_reads};
@@ -200,10 +197,7 @@ _Static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of 
 
 struct script *run_load_script(const struct run_options *o, struct error *e) {
     const char *moments[MOMENTS_MAX];
-    const struct target *target = target_of(o->target);
-    const struct protocol *p = world_is_real_time(o->world) ? NULL : target->protocol;
-    if (p) protocol_moments(p, moments);
-    size_t moments_count = p ? MOMENTS_MAX : target_moments(target, moments);
+    size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,
@@ -225,7 +219,7 @@ static int prepare_run(struct runner *r, struct error *e) {
     r->script = run_load_script(o, e);
     if (!r->script) return -1;
     r->scenario = script_scenario(r->script);
-    if (check_membership(r, e) || (r->target->is_program && check_node_program(r, e))) return -1;
+    if (check_membership(r, e) || (r->target->routed && check_node_program(r, e))) return -1;
     if (certain_needs(r) & FAULT_NEW_CLUSTER && o->hosts.names)
         return error_set(
             e, "%s restores one node's backup on all nodes, which harrow cannot do across hosts; remove --hosts",
@@ -278,7 +272,7 @@ static void clean_up_run(struct runner *r, bool failed) {
 }
 
 const char *run_size_warning(const struct target *target, uint32_t nodes) {
-    if (target->is_program) return NULL; /* most of their protocols need no majority */
+    if (target->maelstrom_workloads) return NULL; /* most of them need no majority */
     switch (nodes) {
     case 1: return "a cluster of 1 node cannot serve while that node is down; test fault tolerance with 3 or 5 nodes";
     case 2: return "a majority of 2 nodes needs both, so it survives no crash and no partition; use 3 or 5 nodes";

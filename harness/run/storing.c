@@ -2,16 +2,14 @@
  * and its checks and report at the end. A failure to store does not end the run, but makes its verdict unknown. */
 #include "harness/run/judge/judge.h"
 
+#include <ctype.h>
 #include <errno.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/json.h"
-#include "harness/run/run.h"
 #include "history/import.h"
 #include "reports/reports.h"
 
@@ -24,10 +22,8 @@ static char *safe_scenario_name(const char *scenario) {
     char *name = xstrdup(slash ? slash + 1 : scenario);
     size_t size = strlen(name);
     if (size > 4 && strcmp(name + size - 4, ".lua") == 0) name[size - 4] = 0;
-    for (char *c = name; *c; c++) {
-        bool plain = (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') || (*c >= '0' && *c <= '9') || *c == '-';
-        if (!plain) *c = '_';
-    }
+    for (char *c = name; *c; c++)
+        if (!isalnum((unsigned char)*c) && *c != '-') *c = '_';
     if (strlen(name) > 64) name[64] = 0;
     return name;
 }

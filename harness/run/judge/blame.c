@@ -27,6 +27,9 @@ static void add_cause(struct check_list *c, struct check_result cause, enum chec
     checks_insert(c, 0, cause, 0);
 }
 
+#define BLAME_SETTING(c, ...)                                                                                          \
+    add_cause(c, check_result_new("settings", VERDICT_UNKNOWN, __VA_ARGS__), TRAIT_NEEDS_SPEED)
+
 struct duration_setting {
     const char *name;
     uint64_t ns, limit_ns;
@@ -52,42 +55,22 @@ static struct duration_setting find_overlong_setting(const struct runner *r) {
     return (struct duration_setting){delay_ns > s->settle_ns ? "a delay" : NULL, delay_ns};
 }
 
-static void blame_settings(const struct runner *r, struct check_list *c) {
-    struct duration_setting s = find_overlong_setting(r);
-    if (!s.name) return;
-    struct check_result cause =
-        check_result_new("settings", VERDICT_UNKNOWN,
-                         "the cluster cannot recover in time with %s of %g seconds; write %g if you meant milliseconds",
-                         s.name, seconds(s.ns), (double)s.ns / 1e12);
-    add_cause(c, cause, TRAIT_NEEDS_SPEED);
-}
-
-/* A cluster may fail to recover only because its work or its messages take too long. */
-static void blame_costs(const struct runner *r, struct check_list *c) {
+/* A cluster may fail to recover only because a setting makes its work or its messages take too long. */
+static void blame_slowness(const struct runner *r, struct check_list *c) {
     const struct world_config *w = &r->scenario->world;
+    struct duration_setting s = find_overlong_setting(r);
     uint8_t node = overloaded_after_faults(r);
+    if (s.name)
+        BLAME_SETTING(c, "the cluster cannot recover in time with %s of %g seconds; write %g if you meant milliseconds",
+                      s.name, seconds(s.ns), (double)s.ns / 1e12);
     if (node != NODE_NONE)
-        add_cause(c,
-                  check_result_new("settings", VERDICT_UNKNOWN,
-                                   "the processor of n%u was still busy after the main phase; use lower costs, longer "
-                                   "timeouts or a longer settle",
-                                   node + 1u),
-                  TRAIT_NEEDS_SPEED);
+        BLAME_SETTING(c,
+                      "the processor of n%u was still busy after the main phase; use lower costs, longer timeouts or a "
+                      "longer settle",
+                      node + 1u);
     else if (w->bandwidth && (double)w->bandwidth * seconds(w->heartbeat_ns) < w->message_bytes)
-        add_cause(
-            c,
-            check_result_new("settings", VERDICT_UNKNOWN,
-                             "with a bandwidth of %lu bytes per second, one message can take longer than a heartbeat",
-                             w->bandwidth),
-            TRAIT_NEEDS_SPEED);
-}
-
-static void blame_forced_change(const struct runner *r, struct check_list *c) {
-    if (!r->recovery.members.state.quorum_lost || r->recovery.recovered) return;
-    add_cause(c,
-              check_result_new("settings", VERDICT_UNKNOWN,
-                               "a change with force = true left no majority of the voters alive"),
-              TRAIT_NEEDS_SPEED);
+        BLAME_SETTING(c, "with a bandwidth of %lu bytes per second, one message can take longer than a heartbeat",
+                      w->bandwidth);
 }
 
 /* Returns the first error that the target file itself caused, in an operation or in the last probe, or NULL. */
@@ -117,10 +100,9 @@ static void blame_target_file(const struct runner *r, struct check_list *c) {
     } else if (never_answered(r)) {
         struct failures why;
         failures_find(r->history, FUNCTION_NONE, &why);
-        cause =
-            check_result_new("target", VERDICT_UNKNOWN, "no operation succeeded%s: %s (%u)",
-                             r->target->is_program ? "" : ", so the system or its target file may be set up wrongly",
-                             why.items[0].reason, why.items[0].count);
+        cause = check_result_new("target", VERDICT_UNKNOWN, "no operation succeeded%s: %s (%u)",
+                                 r->target->text.size ? ", so the system or its target file may be set up wrongly" : "",
+                                 why.items[0].reason, why.items[0].count);
         failures_free(&why);
     } else {
         return;
@@ -206,11 +188,9 @@ static void check_findings(const struct runner *r, struct check_list *c) {
 void check_outside_causes(const struct runner *r, struct check_list *c) {
     const char *fault = r->world->machine_fault;
     const struct recovery *v = &r->recovery;
-    if (v->tried && !v->recovered && !v->dead && !v->diverged && !runner_stopped(r)) {
-        blame_settings(r, c);
-        blame_costs(r, c);
-    }
-    blame_forced_change(r, c);
+    if (v->tried && !v->recovered && !v->dead && !v->diverged && !runner_stopped(r)) blame_slowness(r, c);
+    if (v->members.state.quorum_lost && !v->recovered)
+        BLAME_SETTING(c, "a change with force = true left no majority of the voters alive");
     if (fault && !r->world->host_problem)
         add_cause(c, check_result_new("machine", VERDICT_VALID, "%s", fault), TRAIT_EXCUSABLE);
     if (!r->world->mistake.text) blame_target_file(r, c);

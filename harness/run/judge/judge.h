@@ -3,8 +3,7 @@
  *   judge.c            lists all checks in their order, and merges their verdicts
  *   scenario_checks.c  runs the checks that the scenario lists, against what the target promises
  *   service/           those of them that are about leaders, outages, lag and speed
- *   builtin_checks.c   the checks of every run: invariants, recovers, members, expectations, load and faults
- *   node_checks.c      the checks of how nodes exit, and of what they say about themselves
+ *   builtin_checks.c   the checks of every run: invariants, recovers, members, load, faults, exits, logs and others
  *   settings_check.c   the check "settings"
  *   excuses.c          makes a missed time limit unknown if harrow was late or had too few clients
  *   blame.c            makes violations unknown if a setting, the machine, the target file or the simulator is wrong */

@@ -212,8 +212,7 @@ static void note_unpromised(const struct target *t, const char *model, const str
     bool weakened = (p->stale_reads && !t->default_promises.stale_reads) ||
                     (model && strcmp(model, t->default_promises.transactions) != 0);
     detail_append(out, " (%sthe check asks for more than %s promises%s: ",
-                  weakened ? "" : "unknown instead of invalid: ", t->protocol ? t->variant : t->name,
-                  weakened ? " with these settings" : "");
+                  weakened ? "" : "unknown instead of invalid: ", t->title, weakened ? " with these settings" : "");
     if (p->stale_reads) detail_append(out, "its reads may be stale%s", model ? " and " : "");
     if (model) detail_append(out, "its transactions are %s", model);
     if (promised->verdict == VERDICT_VALID)
@@ -243,7 +242,7 @@ static bool check_sequential(const struct runner *r, const struct scenario_check
     scenario_check_run(r, r->history, &sequential, out);
     free(out->name);
     out->name = xstrdup("sequential");
-    detail_append(out, " (checked as sequential, which is what %s promises)", r->target->variant);
+    detail_append(out, " (checked as sequential, which is what %s promises)", r->target->title);
     return true;
 }
 
@@ -254,7 +253,7 @@ static void promises_review(const struct runner *r, const struct scenario_check 
     bool of_transactions = k->kind == CHECK_NAMED && checker_find(k->model)->takes_consistency;
     const char *model = of_transactions && *p->transactions ? p->transactions : NULL;
     if (out->verdict == VERDICT_VALID && p->session_order)
-        detail_append(out, " (%s promises only sequential consistency)", r->target->variant);
+        detail_append(out, " (%s promises only sequential consistency)", r->target->title);
     if (out->verdict != VERDICT_INVALID || (!p->stale_reads && !model)) return;
     struct scenario_check weaker = *k;
     struct check_result promised;

@@ -18,14 +18,14 @@ static const char *why_time_rounded(const struct runner *r, uint64_t ns) {
 }
 
 static const char *why_timeout_changed(const struct runner *r, uint64_t ns, const char *reason_of_file) {
-    if (r->target->protocol) return why_time_rounded(r, ns);
+    if (r->target->takes_settings) return why_time_rounded(r, ns);
     if (!r->target->takes_timeouts) return own_configuration;
     return *reason_of_file ? reason_of_file : NULL;
 }
 
 static const char *why_read_mode_ignored(const struct target *t, enum read_mode mode) {
     if (t->promises.session_order) return mode == READ_LOCAL ? NULL : "the target's setting makes reads local";
-    return t->protocol->reads_known >> mode & 1 ? NULL : "the protocol has no such reads, and reads through its log";
+    return t->read_modes >> mode & 1 ? NULL : "the protocol has no such reads, and reads through its log";
 }
 
 static const char *why_snapshot_entries_capped(const struct world_config *w, bool simulator) {
@@ -35,23 +35,30 @@ static const char *why_snapshot_entries_capped(const struct world_config *w, boo
     return w->snapshot_entries > REPLICA_SNAPSHOT_ENTRIES_MAX ? "it can be at most 16384" : NULL;
 }
 
+static bool has_peers(const struct history *h) { /* the role of the nodes of a leaderless protocol */
+    for (uint32_t i = 0; i < h->samples_count; i++)
+        if (h->samples[i].kind == SAMPLE_ROLE && h->samples[i].role == ROLE_PEER) return true;
+    return false;
+}
+
 static bool in_simulator(const struct runner *r) {
-    return r->target->protocol && !r->world->real_time;
+    return r->target->runs_in_process && !r->world->real_time;
 }
 
 /* The next two functions return NULL if the setting is applied. */
 static const char *why_out_of_scope(const struct runner *r, enum setting_scope scope) {
-    bool bundled = r->target->protocol, simulator = in_simulator(r);
+    bool simulator = in_simulator(r);
     const char *only_simulator = simulator ? NULL : "only for bundled protocols in the simulator";
     switch (scope) {
-    case SCOPE_BUNDLED: return bundled ? NULL : own_configuration;
+    case SCOPE_BUNDLED: return r->target->takes_settings ? NULL : own_configuration;
     case SCOPE_SIMULATOR: return only_simulator;
     case SCOPE_COSTS: return world_has_costs(&r->scenario->world) ? only_simulator : NULL;
     case SCOPE_FUSE:
         if (simulator) return "the simulator of the bundled protocols has its own disks";
         return r->world->capabilities & FAULT_WHOLE_DISKS ? NULL : "it needs FUSE; see `harrow doctor`";
-    case SCOPE_KERNEL: return bundled || r->world->real_time ? "only for third-party systems in simulated time" : NULL;
-    case SCOPE_NODE_PROGRAMS: return r->target->is_program ? NULL : "only for node programs";
+    case SCOPE_KERNEL:
+        return simulator || r->world->real_time ? "only for third-party systems in simulated time" : NULL;
+    case SCOPE_NODE_PROGRAMS: return r->target->maelstrom_workloads ? NULL : "only for node programs";
     case SCOPE_EVERYWHERE:
     case SCOPE_VARIES: break;
     }
@@ -62,7 +69,7 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id,
                                    const struct third_party_changed_timeouts *changed) {
     const struct scenario *s = r->scenario;
     const struct world_config *w = &s->world;
-    const struct protocol *p = r->target->protocol;
+    const struct target *t = r->target;
     const char *out_of_scope = why_out_of_scope(r, script_settings[id].scope);
     const char *no_latency = in_simulator(r) && w->latency_ns == 0 && w->regions.count == 0
                                  ? "the simulator needs a latency above 0, and uses its default network"
@@ -70,17 +77,19 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id,
     if (out_of_scope) return out_of_scope;
     switch (id) {
     case SETTING_TIME: return r->time_ns == s->time_ns ? NULL : "--time replaces it";
-    case SETTING_READS: return why_read_mode_ignored(r->target, w->reads);
+    case SETTING_READS: return why_read_mode_ignored(t, w->reads);
     case SETTING_LEADER:
-        if (!s->leader_nodes || r->target->transfers) return NULL;
-        if (p) return p->leaderless ? "the protocol has no leader" : "the protocol cannot transfer leadership";
-        return "the target file has no transfer";
+        if (!s->leader_nodes || t->transfers) return NULL;
+        if (t->third_party) return "the target file has no transfer";
+        return has_peers(r->history) ? "the protocol has no leader" : "the protocol cannot transfer leadership";
     case SETTING_SYNC: return r->world->real_time ? why_out_of_scope(r, SCOPE_FUSE) : NULL;
     case SETTING_ELECTION_TIMEOUT: return why_timeout_changed(r, w->election_timeout_ns, changed->election_timeout);
     case SETTING_HEARTBEAT: return why_timeout_changed(r, w->heartbeat_ns, changed->heartbeat);
     case SETTING_SNAPSHOT_ENTRIES: return why_snapshot_entries_capped(w, in_simulator(r));
-    case SETTING_TRY_TIMEOUT: return p ? NULL : "a client of a third-party system waits for its node until the timeout";
-    case SETTING_TRACEPARENT: return p && w->traceparent ? "clients of the bundled protocols do not use HTTP" : NULL;
+    case SETTING_TRY_TIMEOUT:
+        return t->retries ? NULL : "a client of a third-party system waits for its node until the timeout";
+    case SETTING_TRACEPARENT:
+        return !t->third_party && w->traceparent ? "clients of the bundled protocols do not use HTTP" : NULL;
     case SETTING_LATENCY: return w->regions.count ? "the regions have their own latencies" : no_latency;
     case SETTING_JITTER: return w->jitter_ns ? no_latency : NULL;
     default: assert(script_settings[id].scope != SCOPE_VARIES);

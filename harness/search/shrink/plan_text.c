@@ -142,7 +142,7 @@ static void put_workload(struct buffer *out, const struct plan *p) {
         unsigned long key = op->key == NO_STRING ? 0 : strtoul(history_text(p->origin->history, op->key) + 1, NULL, 10);
         if (key >= keys) keys = key + 1;
     }
-    if (p->has_ops && p->ops_count == 0 && !target_of(p->origin->options.target)->is_program)
+    if (p->has_ops && p->ops_count == 0 && !target_of(p->origin->options.target)->maelstrom_workloads)
         buffer_printf(out, "  workload = register { keys = 1 },\n");
     else if (c)
         buffer_printf(out, "  workload = %s { keys = %lu%s },\n", workload_kinds[c->kind].name, keys,

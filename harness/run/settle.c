@@ -7,7 +7,6 @@
 
 #include "history/members.h"
 
-#define SETTLE_DEFAULT_NS (10 * NS_PER_S)
 #define SETTLE_POLL_NS (100 * NS_PER_MS)
 /* If harrow itself is late, the time to recover is extended, up to this factor. */
 #define SETTLE_LATE_FACTOR 2u
@@ -190,7 +189,7 @@ void recovery_await(struct runner *r) {
     struct recovery *v = &r->recovery;
     v->tried = true;
     v->healed_ns = now_ns(r);
-    v->allowed_ns = r->scenario->settle_ns ? r->scenario->settle_ns : SETTLE_DEFAULT_NS;
+    v->allowed_ns = r->scenario->settle_ns;
     await_health(r);
 }
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/json.h"
 #include "history/members.h"
 
 json_t *lost_files_json(const struct history *h) {
