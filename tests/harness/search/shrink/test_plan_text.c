@@ -133,13 +133,14 @@ static void every_setting_survives_a_shrunk_scenario(void **state) {
 }
 
 static void settings_with_several_members_survive_too(void **state) {
+    static const char regions[] =
+        "network = { regions = { names = { 'a', 'b' }, placement = { 1, 1, 2, 2, 2 }, rtt = { { 0, 1 }, { 1, 0 } } } }";
     static const char *const fields[] = {"cluster = { sync = { 0.0002, 0.5 } }",
                                          "cluster = { heartbeat = 0.05 }",
                                          "cluster = { costs = 'measured', read_cost = 0 }",
                                          "client = { pinned = 'side' }",
                                          "network = { latency = 0.0001, jitter = 0.0002 }",
-                                         "network = { regions = { names = { 'a', 'b' }, placement = { 1, 1, 2, 2, 2 }, "
-                                         "rtt = { { 0, 1 }, { 1, 0 } } } }"};
+                                         regions};
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         char *text = xformat("return { workload = register {}, %s }", fields[i]);
         struct script *s = load_text(text, NULL, NULL);
