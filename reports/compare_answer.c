@@ -8,7 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "reports/compare_internal.h"
+#include "reports/internal.h"
 
 #define SIGNIFICANT 2.3       /* standard deviations; four runs of each target can reach it */
 #define NEGLIGIBLE 0.05       /* of the better median */
@@ -303,17 +303,16 @@ static void print_undecided(const struct answer *a) {
         buffer_printf(a->out, "Throughput is not compared: no node is saturated, so the clients set it.\n");
 }
 
-void compare_print_answer(const struct comparison *c, struct buffer *out) {
-    struct answer a = {c, compare_conditions(c), out};
-    for (uint32_t t = 0; t < c->targets_count; t++) {
-        if (c->targets[t].valid == c->targets[t].runs_count) continue;
-        buffer_printf(out, "Some runs are not valid, so their figures are not comparable.\n");
-        return;
-    }
+const char *compare_conclusions(const struct comparison *c) {
+    struct buffer out = {0};
+    struct answer a = {c, compare_conditions(c), &out};
+    for (uint32_t t = 0; t < c->targets_count; t++)
+        if (c->targets[t].valid < c->targets[t].runs_count)
+            return "Some runs are not valid, so their figures are not comparable.\n";
     print_settings(&a);
     if (c->targets[0].runs_count < COMPARE_RUNS_MIN) {
-        buffer_printf(out, "It takes at least %u seeds to tell a difference from noise.\n", COMPARE_RUNS_MIN);
-        return;
+        buffer_printf(&out, "It takes at least %u seeds to tell a difference from noise.\n", COMPARE_RUNS_MIN);
+        return text_finish(&out);
     }
     for (size_t k = 0; k < CLAIMS; k++) {
         a.rows[k] = claims[k].measure == MEASURES ? compare_key_figure(1) : compare_row_of(claims[k].measure);
@@ -325,10 +324,11 @@ void compare_print_answer(const struct comparison *c, struct buffer *out) {
         bool last = true; /* of the sentences with these winners */
         for (size_t later = k + 1; later < CLAIMS; later++)
             last &= !has_sentence(&a, later) || a.rankings[later].best != a.rankings[k].best;
-        compare_print_claim(c, &a.rows[k], &a.rankings[k], claims[k].best, out);
+        compare_print_claim(c, &a.rows[k], &a.rankings[k], claims[k].best, &out);
         if (last) print_price(&a, a.rankings[k].best);
-        buffer_printf(out, "\n");
+        buffer_printf(&out, "\n");
     }
     print_timeouts(&a);
     print_undecided(&a);
+    return text_finish(&out);
 }

@@ -4,7 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "reports/compare_internal.h"
+#include "reports/internal.h"
 
 #define RECOVERY_POINTS_MAX 600u /* of one target and one kind of time */
 #define LEAST_RECOVERY_NS NS_PER_MS
@@ -181,8 +181,7 @@ static struct plot recovery_plot(const struct comparison *c) {
 enum verdict compare_worst(const struct comparison *c) {
     enum verdict worst = VERDICT_VALID;
     for (uint32_t t = 0; t < c->targets_count; t++) {
-        if (c->targets[t].valid + c->targets[t].slow < c->targets[t].runs_count)
-            worst = verdict_merge(worst, VERDICT_UNKNOWN);
+        if (compare_not_valid(&c->targets[t])) worst = verdict_merge(worst, VERDICT_UNKNOWN);
         if (c->targets[t].invalid) worst = VERDICT_INVALID;
     }
     return worst;
@@ -197,15 +196,14 @@ void compare_print_banner(struct buffer *out, enum verdict verdict, const char *
 }
 
 static void banner(struct buffer *out, const struct comparison *c) {
-    struct buffer answer = {0}, body = {0};
+    struct buffer body = {0};
     for (uint32_t t = 0; t < c->targets_count; t++)
         buffer_printf(&body, t ? ", %s" : "<h1>%s", html(c->targets[t].name));
     buffer_printf(&body, "</h1>");
-    compare_print_answer(c, &answer);
-    for (const char *line = (const char *)text_keep(&answer).data, *end; (end = strchr(line, '\n')); line = end + 1)
+    for (const char *line = compare_conclusions(c), *end; (end = strchr(line, '\n')); line = end + 1)
         buffer_printf(&body, "<p class=why>%s</p>\n", html_clip(bytes_of(line, (size_t)(end - line)), TEXT_BYTES_MAX));
     compare_print_banner(out, compare_worst(c), text_printf("%s \u00b7 %s world", html(c->scenario), c->world),
-                         c->targets, (const char *)text_keep(&body).data, c->command);
+                         c->targets, text_finish(&body), c->command);
 }
 
 static double greatest(const struct comparison *c, const struct compare_row *row) {
@@ -288,7 +286,7 @@ static void figure_cells(struct buffer *out, const struct compare_row *row, cons
 
 static void table(struct buffer *out, const struct comparison *c) {
     uint32_t count = 0;
-    struct compare_row *rows = compare_rows(c, &count);
+    struct compare_row *rows = compare_rows(c, 1, &count);
     buffer_printf(out, "<section id=figures><details><summary>All figures<small>median of the runs, with minimum and "
                        "maximum</small></summary><div class=wide><table><thead><tr><th></th>");
     for (uint32_t t = 0; t < c->targets_count; t++)

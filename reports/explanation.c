@@ -66,7 +66,7 @@ static const char *runs_text(const json_t *c) {
                       count(c, "not_counted"));
     if (later) buffer_printf(&b, " %d more fault%s began after the failure.", later, plural((uint64_t)later));
     if (json_true_at(c, "stopped_early")) buffer_printf(&b, " It stopped early; a longer --for may decide more.");
-    return (const char *)text_keep(&b).data;
+    return text_finish(&b);
 }
 
 static const char *legend(const json_t *c) {
@@ -76,7 +76,7 @@ static const char *legend(const json_t *c) {
     if (count_faults(c, "no")) buffer_printf(&b, "no: a run without this one fault failed, too. ");
     if (count_faults(c, "unknown")) buffer_printf(&b, "unknown: too few runs failed with it, or passed without it. ");
     b.size -= b.size > 0;
-    return text_or((const char *)text_keep(&b).data, "");
+    return text_or(text_finish(&b), "");
 }
 
 static const char *lines_note(const json_t *x) {
@@ -115,7 +115,7 @@ static const char *late_packets_text(const json_t *x) {
                       json_number_at(link, "last_sent"), json_number_at(link, "delay"));
     }
     if (json_array_size(links) > LINKS_MAX) buffer_printf(&b, " In all, %zu links had some.", json_array_size(links));
-    return (const char *)text_keep(&b).data;
+    return text_finish(&b);
 }
 
 static void add_finding(json_t *findings, const char *text) {
@@ -153,7 +153,7 @@ static const char *for_terminal(const char *text) {
         buffer_append(&b, is_safe ? (const void *)before.data : " ", is_safe ? before.size - rest.size : 1);
     }
     buffer_printf(&b, "%s", rest.size ? "..." : "");
-    return (const char *)text_keep(&b).data;
+    return text_finish(&b);
 }
 
 static void contrast_text(const json_t *x, struct buffer *out) {
@@ -357,7 +357,7 @@ static void curve_print(struct buffer *out, const struct view *v) {
             out, "<circle class=none cx=\"%.1f\" cy=\"%.1f\" r=\"3\"><title>from %.4f s: %.0f fail</title></circle>",
             left, top, json_number_at(point, "time"), json_number_at(point, "failed"));
     }
-    buffer_printf(out, "<polyline class=risk points=\"%s\"/></svg></div>\n", text_keep(&line).data);
+    buffer_printf(out, "<polyline class=risk points=\"%s\"/></svg></div>\n", text_finish(&line));
 }
 
 /* The diagram stands beside the rows of text, which all have one height; so its coordinates are percentages. */

@@ -37,7 +37,7 @@ const char *plot_name(const char *name) {
     struct buffer out = {0};
     for (size_t i = 0; i < NAME_BYTES_MAX && name[i]; i++)
         buffer_printf(&out, "%c", strchr(plain, name[i]) ? name[i] : '?');
-    return (const char *)text_keep(&out).data;
+    return text_finish(&out);
 }
 
 void plot_curve(struct plot *p, const char *curve) {

@@ -1,6 +1,6 @@
 /* The index of all runs: failures, then trends, then everything else, each with the latest first. */
 #include "base/json.h"
-#include "reports/compare_internal.h"
+#include "reports/internal.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/version.h"
+#include "reports/compare.h"
 #include "reports/reports.h"
 
 #define CHART_WIDTH 1120
@@ -34,13 +35,11 @@
 #define LINK_ROWS_MAX 300u                            /* directed links */
 
 const char *text_or(const char *text, const char *fallback); /* fallback for NULL and "" */
-/* These return temporary strings. They are valid until texts_free, which each public function calls before it
- * returns. */
-const char *text_printf(const char *format, ...) PRINTF_LIKE(1, 2);
-struct bytes text_keep(struct buffer *b); /* takes the contents of b, and adds a NUL */
-void texts_free(void);
-const char *count_text(uint64_t count); /* "1,234,567" */
-const char *duration_text(uint64_t ns); /* "1.25 s", "3.4 ms" */
+/* These return temporary strings, like text_printf. */
+struct bytes text_keep(struct buffer *b);  /* takes the contents of b, and adds a NUL */
+const char *text_finish(struct buffer *b); /* the same, as a string */
+const char *count_text(uint64_t count);    /* "1,234,567" */
+const char *duration_text(uint64_t ns);    /* "1.25 s", "3.4 ms" */
 /* Escapes text for HTML and quoted attributes, and makes control characters, bidirectional characters and invalid UTF-8
  * visible. If the text is longer than bytes_max, a note replaces its middle. */
 const char *html_clip(struct bytes text, size_t bytes_max);
@@ -53,7 +52,6 @@ const char *html_start(struct bytes text, size_t characters_max, size_t *charact
 /* Appends a JSON string that is safe inside a script element, and shows the same characters as html_clip. It ends with
  * an ellipsis after bytes_max bytes of output; then the result is true. */
 bool script_string(struct buffer *out, struct bytes text, size_t bytes_max);
-const char *csv_field(const char *text);
 /* Takes one code point off the front; U+FFFD (and one byte) where the bytes are not UTF-8. */
 uint32_t utf8_take(struct bytes *b);
 bool character_misleads(uint32_t c); /* it is invisible or changes the direction of text, and is no ASCII control */
@@ -246,3 +244,43 @@ void section_opening(struct buffer *out, const struct view *v);
 /* explanation.c */
 void explanation_load(struct view *v); /* also marks the time of the failure in the charts */
 void section_explanation(struct buffer *out, const struct view *v);
+
+/* figures.c */
+struct compare_row compare_row_of(enum measure measure);
+double *compare_values(const struct compare_row *row, const struct compared_target *t,
+                       uint32_t *count); /* to be freed */
+
+/* compare_answer.c */
+struct conditions {      /* of a comparison; they decide which figures can tell the targets apart */
+    bool faults;         /* some began in the measured time */
+    bool saturated;      /* a node's processor may limit the throughput */
+    bool few_operations; /* too few for a p99 */
+    bool mixed;          /* simulated time, with bundled and third-party targets */
+};
+struct conditions compare_conditions(const struct comparison *c);
+bool compare_is_apt(const struct comparison *c, const struct compare_row *row);
+struct ranking {
+    uint32_t first; /* the target with the best median */
+    /* Masks of targets. One that is neither best nor worse has a worse median, but its runs vary too much. */
+    uint32_t measured, best, worse;
+};
+struct ranking compare_rank(const struct comparison *c, const struct compare_row *row, uint32_t among);
+
+#define COMPARE_RUNS_MIN 4u /* of each target; fewer cannot tell a difference from noise */
+const char *compare_list(const char *const *words, uint32_t count); /* "a, b and c" */
+/* "2.41 ms", or "2.41 to 2.50 ms" if the medians of the targets in the mask differ. */
+const char *compare_medians(const struct comparison *c, const struct compare_row *row, uint32_t targets);
+/* Says who has `best` ("the lowest p99"), who comes next, and who is worst. Some target must be worse. */
+void compare_print_claim(const struct comparison *c, const struct compare_row *row, const struct ranking *r,
+                         const char *best, struct buffer *out);
+
+/* compare_page.c. Draws a bar for each target, and marks those in the mask as best. */
+void compare_print_bars(struct buffer *out, const struct comparison *c, const struct compare_row *row, uint32_t marked);
+enum verdict compare_worst(const struct comparison *c); /* runs that were not done are unknown */
+
+/* `setup` and `body` are HTML. The banner names the seeds of the target `t`. */
+void compare_print_banner(struct buffer *out, enum verdict verdict, const char *setup, const struct compared_target *t,
+                          const char *body, const char *command);
+/* Saves FOLDER/compare.html. Sets `warning` if `why` says that plots are missing. */
+int compare_page_save(struct buffer *page, const char *folder, const struct error *why, struct error *warning,
+                      struct error *e);

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "reports/compare_internal.h"
+#include "reports/internal.h"
 
 #define KEEPING_UP 0.9 /* the share of the due operations that must end in the measured time */
 

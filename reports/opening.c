@@ -333,7 +333,6 @@ void section_opening(struct buffer *out, const struct view *v) {
     if (*states)
         buffer_printf(out, "<li class=is-state>%s<b></b><div>As last reported: %s</div></li>\n",
                       time_link(o.failure.end_ns), states);
-    buffer_printf(out, "</ol><p class=note>Times are harrow's, in seconds.%s</p></section>\n",
-                  text_keep(&o.notes).data);
+    buffer_printf(out, "</ol><p class=note>Times are harrow's, in seconds.%s</p></section>\n", text_finish(&o.notes));
     free(o.rows);
 }

@@ -63,5 +63,10 @@ void op_print_briefly(const struct history *h, uint32_t op, struct buffer *out);
 /* Lists at most `limit` changes that were not done, of those that history_changes returned. */
 void report_changes(FILE *out, const json_t *changes, size_t limit);
 
+/* These return temporary strings. They are valid until texts_free, which the functions above also call. */
+const char *text_printf(const char *format, ...) PRINTF_LIKE(1, 2);
+const char *csv_field(const char *text);
+void texts_free(void);
+
 /* Writes a temporary file and renames it, so that a reader sees either the old or the whole new file. */
 int file_replace(const char *path, const struct buffer *content, struct error *e);

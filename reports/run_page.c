@@ -319,7 +319,7 @@ static const char *link_to(const char *name) {
                      (*name >= '0' && *name <= '9') || strchr("-_.~", *name);
         buffer_printf(&out, plain ? "%c" : "%%%02X", (unsigned char)*name);
     }
-    return (const char *)text_keep(&out).data;
+    return text_finish(&out);
 }
 
 static void file_link(struct buffer *out, const char *folder, const char *name) {

@@ -7,8 +7,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "reports/compare_internal.h"
-#include "reports/sweep.h"
+#include "reports/internal.h"
 
 #define WIDTH 420
 #define PLOT_HEIGHT 276 /* without the key */
@@ -122,10 +121,10 @@ static bool add_target(struct plot *p, const struct sweep *s, const struct sweep
         struct estimate y = sweep_estimate(&plot->row, t);
         double x = plot->against_throughput ? sweep_estimate(&throughput, t).median : s->axes[0].numbers[i];
         if (y.count == 0) continue;
-        lines = text_printf("%s%.9g %.6g %.6g %.6g %d %d\n", lines, x, y.median, y.low, y.high, y.overloaded,
+        lines = text_printf("%s%.9g %.6g %.6g %.6g %d %d\n", lines, x, y.median, y.low, y.high, sweep_overloaded(t),
                             knee.found && knee.point == i);
         /* Under overload the throughput no longer rises, so a band along it would fold over. */
-        banded += banded == count++ && !(plot->against_throughput && y.overloaded);
+        banded += banded == count++ && !(plot->against_throughput && sweep_overloaded(t));
     }
     if (count == 0) return false;
     buffer_printf(&p->data, "# %s\n%s\n\n", name, lines);
@@ -330,8 +329,10 @@ static void table(struct page *p, const struct compare_row *row, uint32_t panel)
     buffer_printf(&p->out, "</tr></thead><tbody>\n");
     for (uint32_t i = 0; i < s->axes[0].count; i++) {
         buffer_printf(&p->out, "<tr><td class=k>%s</td>", html(s->axes[0].values[i]));
-        for (uint32_t t = 0; t < s->points->targets_count; t++)
-            buffer_printf(&p->out, "<td class=r>%s</td>", sweep_cell(row, &sweep_point(s, panel, i)->targets[t]));
+        const struct comparison *c = sweep_point(s, panel, i);
+        for (const struct compared_target *t = c->targets; t < c->targets + c->targets_count; t++)
+            buffer_printf(&p->out, "<td class=r>%s%s</td>", compare_figure(sweep_estimate(row, t).median),
+                          sweep_mark(t));
         buffer_printf(&p->out, "</tr>\n");
     }
     buffer_printf(&p->out, "</tbody></table></div>\n");

@@ -40,7 +40,7 @@ static const char *without_attachments(const char *text) {
     struct buffer out = {0};
     for (const char *at = text; *at; at++)
         buffer_printf(&out, "%s%c", at > text && strncmp(at - 1, "[[ATTACHMENT|", 13) == 0 ? " " : "", *at);
-    return (const char *)text_keep(&out).data;
+    return text_finish(&out);
 }
 
 static void add_junit_case(struct buffer *out, const json_t *c) {
@@ -107,7 +107,7 @@ int report_summary(const char *path, const json_t *cases, struct error *e) {
 static const char *encoded(const char *text, const char *special) {
     struct buffer out = {0};
     for (; *text; text++) buffer_printf(&out, strchr(special, *text) ? "%%%02X" : "%c", *text);
-    return (const char *)text_keep(&out).data;
+    return text_finish(&out);
 }
 
 void report_annotations(FILE *out, const json_t *cases) {

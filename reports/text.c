@@ -31,6 +31,10 @@ struct bytes text_keep(struct buffer *b) {
     return kept;
 }
 
+const char *text_finish(struct buffer *b) {
+    return (const char *)text_keep(b).data;
+}
+
 const char *text_printf(const char *format, ...) {
     va_list args;
     va_start(args, format);
@@ -112,7 +116,7 @@ const char *html_clip(struct bytes text, size_t bytes_max) {
         buffer_printf(&out, " <i class=cut>\u2026 %zu bytes more \u2026</i> ", tail - head);
         escape(&out, bytes_of(text.data + tail, text.size - tail));
     }
-    return (const char *)text_keep(&out).data;
+    return text_finish(&out);
 }
 
 const char *html(const char *text) {
@@ -143,10 +147,10 @@ const char *csv_field(const char *text) {
     char first = text[strspn(text, " \t\n")];
     if (first && strchr("=+-@", first)) buffer_printf(&plain, "'");
     console_escape(bytes_str(text), &plain);
-    text = (const char *)text_keep(&plain).data;
+    text = text_finish(&plain);
     if (!strpbrk(text, ",;\"\t\n")) return text; /* some spreadsheets also split at semicolons and tabs */
     for (; *text; text++) buffer_printf(&out, "%s%c", *text == '"' ? "\"" : "", *text);
-    return text_printf("\"%s\"", (const char *)text_keep(&out).data);
+    return text_printf("\"%s\"", text_finish(&out));
 }
 
 const char *duration_text(uint64_t ns) {

@@ -385,7 +385,7 @@ static void links_print(struct buffer *out, const struct fault_record *f, uint32
 const char *nodes_text(uint32_t mask) {
     struct buffer text = {0};
     endpoints_print(&text, mask, FAULT_ENDPOINTS_MAX);
-    return (const char *)text_keep(&text).data;
+    return text_finish(&text);
 }
 
 const char *fault_links_text(const struct view *v, const struct fault_record *f) {
@@ -393,7 +393,7 @@ const char *fault_links_text(const struct view *v, const struct fault_record *f)
     json_t *options = json_loads(text_or(v->run->options_json, "{}"), 0, NULL);
     links_print(&text, f, v->in->nodes + (uint32_t)json_integer_at(options, "spares"));
     json_decref(options);
-    return (const char *)text_keep(&text).data;
+    return text_finish(&text);
 }
 
 static void fault_print(struct buffer *out, const struct view *v, const struct fault_record *f) {

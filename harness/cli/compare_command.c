@@ -1,107 +1,239 @@
-/* harrow compare and harrow tradeoffs: run comparisons, and print and write their results. Runs that are not valid are
- * reported prominently, because the figures of an incorrect system are not comparable. */
+/* harrow compare and harrow tradeoffs: run comparisons, and print their JSON as tables and as CSV. Runs that are not
+ * valid are reported prominently, because the figures of an incorrect system are not comparable.
+ * search/compare/comparison.h describes the unprinted parts of the JSON. */
 #include "harness/cli/cli.h"
 
 #include <errno.h>
-#include <stdlib.h>
+#include <math.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
-#include "harness/search/compare/compare.h"
+#include "harness/search/compare/comparison.h"
 #include "targets/node/catalogue.h"
 
 #define TABLE_COLUMNS 100u
+#define CELL_COLUMNS_MIN 8  /* in the tables of sweeps and tradeoffs */
+#define TITLE_COLUMNS 42    /* in the table of tradeoffs */
 #define MANY_OPERATIONS 2e7 /* several minutes of one processor */
 #define NOT_VALID_SHOWN_MAX 10u
 
-/* Also checks that the folder is writable, so that an error is reported before the runs start. */
-static int make_output_folder(const char *path, struct error *e) {
-    if (mkdir(path, 0755) != 0 && errno != EEXIST)
-        return error_set(e, "cannot create the folder %s: %s; choose another one with --out", path, strerror(errno));
-    char *probe = xformat("%s/compare.csv", path);
-    int failed = result_check_writable(probe, e);
-    free(probe);
-    return failed;
+static size_t count_at(const json_t *object, const char *key) {
+    return json_array_size(json_object_get(object, key));
 }
 
-static void print_csv(const struct sweep *w, struct buffer *out) {
-    if (w->axes_count)
-        sweep_print_csv(w, out);
-    else
-        compare_print_csv(w->points, out);
+static const json_t *item_at(const json_t *object, const char *key, size_t index) {
+    return json_array_get(json_object_get(object, key), index);
 }
 
-static int write_result_files(const struct cli *c, const struct sweep *w, json_t *root, struct error *e) {
-    const char *folder = c->given[OPTION_OUT];
-    struct buffer csv = {0};
-    struct error warning = {{0}};
-    char *json_path = xformat("%s/compare.json", folder), *csv_path = xformat("%s/compare.csv", folder);
-    print_csv(w, &csv);
-    int failed =
-        file_replace(csv_path, &csv, e) || result_write_json(json_path, root, e) ||
-        (w->axes_count ? sweep_write_page(w, folder, &warning, e) : compare_write_page(w->points, folder, &warning, e));
-    if (*warning.text) fprintf(cli_out(c), "note     %s\n", warning.text);
-    if (!failed) fprintf(cli_out(c), "page     %s/compare.html\n", folder);
-    buffer_free(&csv);
-    free(csv_path);
-    free(json_path);
-    return failed ? -1 : 0;
+static const json_t *unprinted(const json_t *object) {
+    return json_object_get(object, UNPRINTED);
 }
 
-/* Breaks long lines at spaces, and indents their continuations. */
-static void wrap_lines(struct buffer *text) {
-    struct buffer out = {0};
-    for (const char *word = (const char *)text->data, *line = word; *word;) {
-        int size = (int)strcspn(word + 1, " \n") + 1;
-        if (*word == '\n') line = word + 1;
+static const char *target_name(const json_t *comparison, size_t target) {
+    return json_text_at(item_at(comparison, "targets", target), "name");
+}
+
+/* Returns the target's figure with the metric, operation and region of `wanted`, or NULL. */
+static const json_t *find_figure(const json_t *target, const json_t *wanted) {
+    static const char *const keys[] = {"metric", "operation", "region"};
+    for (size_t i = 0; i < count_at(target, "figures"); i++) {
+        const json_t *figure = item_at(target, "figures", i);
+        size_t same = 0;
+        while (same < 3 && strcmp(json_text_at(figure, keys[same]), json_text_at(wanted, keys[same])) == 0) same++;
+        if (same == 3) return figure;
+    }
+    return NULL;
+}
+
+static const char *median_text(const json_t *figure) {
+    return compare_figure(json_integer_at(figure, "runs") ? json_number_at(figure, "median") : NAN);
+}
+
+/* Column 0 has the labels. Rows 0 and 1 have the names and the verdicts of the targets. */
+static const char *table_cell(const json_t *comparison, size_t row, size_t column) {
+    const json_t *target = item_at(comparison, "targets", column ? column - 1 : 0);
+    if (row == 0) return column ? json_text_at(target, "name") : "";
+    if (row == 1) return column ? json_text_at(unprinted(target), "verdicts") : "runs";
+    const json_t *figure = item_at(target, "figures", row - 2);
+    double min = json_number_at(figure, "min"), max = json_number_at(figure, "max");
+    if (column == 0) return json_text_at(unprinted(figure), "label");
+    if (min == max) return median_text(figure);
+    return text_printf("%s  %s..%s", median_text(figure), compare_figure(min), compare_figure(max));
+}
+
+void print_comparison_table(const json_t *comparison, size_t width_max, struct buffer *out) {
+    size_t rows = count_at(item_at(comparison, "targets", 0), "figures") + 2;
+    size_t columns = count_at(comparison, "targets") + 1, widths[COMPARE_TARGETS_MAX + 1] = {0};
+    for (size_t row = 0; row < rows; row++)
+        for (size_t column = 0; column < columns; column++)
+            widths[column] = MAX(widths[column], strlen(table_cell(comparison, row, column)));
+    for (size_t first = 1, end; first < columns; first = end) {
+        size_t width = widths[0] + 2 + widths[first];
+        for (end = first + 1; end < columns && width + 2 + widths[end] <= width_max; end++) width += 2 + widths[end];
+        if (first > 1) buffer_printf(out, "\n");
+        for (size_t row = 0; row < rows; row++) {
+            buffer_printf(out, "%-*s", (int)widths[0], table_cell(comparison, row, 0));
+            for (size_t column = first; column < end; column++)
+                buffer_printf(out, "  %-*s", column + 1 < end ? (int)widths[column] : 0,
+                              table_cell(comparison, row, column));
+            buffer_printf(out, "\n");
+        }
+    }
+}
+
+/* Breaks a long line at spaces, and indents its continuations. */
+static void print_wrapped(const char *text, struct buffer *out) {
+    for (const char *word = text, *line = text; *word;) {
+        int size = (int)strcspn(word + 1, " ") + 1;
         if (*word == ' ' && word + size - line > TABLE_COLUMNS) {
-            buffer_printf(&out, "\n ");
+            buffer_printf(out, "\n ");
             line = word - 1;
         }
-        buffer_printf(&out, "%.*s", size, word);
+        buffer_printf(out, "%.*s", size, word);
         word += size;
     }
-    buffer_free(text);
-    *text = out;
+    buffer_printf(out, "\n");
 }
 
-static void print_tables(const struct cli *c, const struct sweep *w) {
-    struct buffer text = {0};
-    if (c->given[OPTION_CSV]) {
-        print_csv(w, &text);
-    } else if (!c->json && w->axes_count) {
-        sweep_print_tables(w, TABLE_COLUMNS, &text);
-        if (w->axes[0].is_load) buffer_printf(&text, "\n");
-        sweep_print_answer(w, &text);
-    } else if (!c->json) {
-        compare_print_answer(w->points, &text);
-        wrap_lines(&text);
-        buffer_printf(&text, "\n");
-        compare_print_table(w->points, TABLE_COLUMNS, &text);
+static void print_comparison(const json_t *comparison, struct buffer *out) {
+    for (size_t i = 0; i < count_at(comparison, "conclusions"); i++)
+        print_wrapped(json_string_value(item_at(comparison, "conclusions", i)), out);
+    buffer_printf(out, "\n");
+    print_comparison_table(comparison, TABLE_COLUMNS, out);
+}
+
+static int column_width(const char *heading) {
+    return MAX((int)strlen(heading), CELL_COLUMNS_MIN);
+}
+
+static const char *point_value(const json_t *point, size_t axis) {
+    return json_string_value(item_at(unprinted(point), "values", axis));
+}
+
+/* Prints one figure for the panel that begins at the point `start`, with the targets from `first` on that fit into the
+ * width. Returns the next target. */
+static size_t print_sweep_table(const json_t *sweep, const json_t *figure, size_t start, size_t first,
+                                struct buffer *out) {
+    const json_t *point = item_at(sweep, "points", start);
+    const char *axis = json_string_value(item_at(sweep, "sweep", 0));
+    const char *panel = json_text_at(unprinted(point), "panel");
+    size_t stop = start + (size_t)json_integer_at(unprinted(sweep), "panel_points"), end = first;
+    int left = column_width(axis);
+    for (size_t i = start; i < stop; i++) left = MAX(left, column_width(point_value(item_at(sweep, "points", i), 0)));
+    buffer_printf(out, "\n%s%s%s\n%*s", json_text_at(unprinted(figure), "label"), *panel ? ", with " : "", panel, left,
+                  axis);
+    for (int width = left; end < count_at(point, "targets"); end++) {
+        width += 3 + column_width(target_name(point, end));
+        if (end > first && width > (int)TABLE_COLUMNS) break;
+        buffer_printf(out, "   %*s", CELL_COLUMNS_MIN, target_name(point, end));
     }
-    if (text.size) printf("%.*s", (int)text.size, (char *)text.data);
-    buffer_free(&text);
+    for (size_t i = start; i < stop; i++) {
+        point = item_at(sweep, "points", i);
+        buffer_printf(out, "\n%*s ", left, point_value(point, 0));
+        for (size_t t = first; t < end; t++) {
+            const json_t *target = item_at(point, "targets", t);
+            buffer_printf(out, "%*s%s", 2 + column_width(target_name(point, t)),
+                          median_text(find_figure(target, figure)), json_text_at(unprinted(target), "mark"));
+        }
+        out->size -= out->data[out->size - 1] == ' ';
+    }
+    buffer_printf(out, "\n");
+    return end;
+}
+
+static void print_sweep(const json_t *sweep, struct buffer *out) {
+    const json_t *more = unprinted(sweep);
+    size_t targets = count_at(item_at(sweep, "points", 0), "targets");
+    for (size_t i = 0; i < count_at(more, "figures"); i++) {
+        const json_t *figure = item_at(more, "figures", i);
+        if (!json_true_at(unprinted(figure), "is_key")) continue;
+        for (size_t start = 0; start < count_at(sweep, "points");
+             start += (size_t)json_integer_at(more, "panel_points"))
+            for (size_t t = 0; t < targets;) t = print_sweep_table(sweep, figure, start, t, out);
+    }
+    for (size_t i = 0; i < count_at(more, "knees"); i++)
+        buffer_printf(out, "%s%s\n", i ? "" : "\n", json_string_value(item_at(more, "knees", i)));
+}
+
+static const char *csv_at(const json_t *object, const char *key) {
+    return csv_field(json_text_at(object, key));
+}
+
+static const char *csv_of_figure(const json_t *figure) {
+    return text_printf("%s,%s,%s,%s", json_text_at(figure, "metric"), csv_at(figure, "operation"),
+                       csv_at(figure, "region"), json_text_at(figure, "unit"));
+}
+
+void print_comparison_csv(const json_t *comparison, struct buffer *out) {
+    size_t t, r, f;
+    const json_t *target, *run, *figure;
+    buffer_printf(out, "scenario,world,target,seed,verdict,metric,operation,region,unit,value\n");
+    json_array_foreach(json_object_get(comparison, "targets"), t, target) {
+        json_array_foreach(json_object_get(target, "runs"), r, run) {
+            json_array_foreach(json_object_get(run, "figures"), f, figure) {
+                buffer_printf(out, "%s,%s,%s,%lld,%s,%s,%.9g\n", csv_at(comparison, "scenario"),
+                              csv_at(comparison, "world"), csv_at(target, "name"), json_integer_at(run, "seed"),
+                              json_text_at(run, "verdict"), csv_of_figure(figure), json_number_at(figure, "value"));
+            }
+        }
+    }
+}
+
+static void print_point_csv(const json_t *sweep, const json_t *point, struct buffer *out) {
+    size_t t, f;
+    const json_t *target, *wanted;
+    const char *start = text_printf("%s,%s", csv_at(point, "scenario"), csv_at(point, "world"));
+    for (size_t a = 0; a < count_at(sweep, "sweep"); a++) {
+        const char *name = json_string_value(item_at(sweep, "sweep", a)), *value = point_value(point, a);
+        /* A negative number is no formula, so it needs no protection. */
+        bool numeric = json_is_number(json_object_get(json_object_get(point, "parameters"), name));
+        start = text_printf("%s,%s", start, numeric ? value : csv_field(value));
+    }
+    json_array_foreach(json_object_get(point, "targets"), t, target) {
+        json_array_foreach(json_object_get(unprinted(sweep), "figures"), f, wanted) {
+            const json_t *figure = find_figure(target, wanted), *interval = unprinted(figure);
+            if (!json_integer_at(figure, "runs")) continue;
+            buffer_printf(out, "%s,%s,%s,%.9g,%.9g,%.9g,%lld,%lld,%d\n", start, csv_at(target, "name"),
+                          csv_of_figure(figure), json_number_at(figure, "median"), json_number_at(interval, "low"),
+                          json_number_at(interval, "high"), json_integer_at(figure, "runs"),
+                          json_integer_at(unprinted(target), "not_valid"),
+                          json_true_at(unprinted(target), "overloaded"));
+        }
+    }
+}
+
+static void print_csv(const json_t *root, struct buffer *out) {
+    if (!json_object_get(root, "sweep")) {
+        print_comparison_csv(root, out);
+        return;
+    }
+    buffer_printf(out, "scenario,world,");
+    for (size_t a = 0; a < count_at(root, "sweep"); a++)
+        buffer_printf(out, "%s,", csv_field(json_string_value(item_at(root, "sweep", a))));
+    buffer_printf(out, "target,metric,operation,region,unit,median,low,high,runs,not_valid,overloaded\n");
+    for (size_t i = 0; i < count_at(root, "points"); i++) print_point_csv(root, item_at(root, "points", i), out);
 }
 
 struct run_tally {
     uint32_t runs, slow, not_valid;
     const json_t *first_slow;
-    struct {
-        const json_t *target, *run;
-    } shown[NOT_VALID_SHOWN_MAX]; /* the first that are not valid */
+    struct buffer lines; /* about the first runs that are not valid */
 };
 
-static void tally_runs(struct run_tally *t, const json_t *comparison) {
+static void tally_runs(struct run_tally *t, const json_t *comparison, FILE *out) {
     size_t i, n;
     const json_t *target, *run;
     json_array_foreach(json_object_get(comparison, "targets"), i, target) {
         json_array_foreach(json_object_get(target, "runs"), n, run) {
+            const char *verdict = json_text_at(run, "verdict");
             t->runs++;
             if (json_true_at(run, "slow")) {
                 if (t->slow++ == 0) t->first_slow = run;
-            } else if (cli_parse_verdict(json_text_at(run, "verdict")) != VERDICT_VALID &&
-                       t->not_valid++ < NOT_VALID_SHOWN_MAX) {
-                t->shown[t->not_valid - 1].target = target;
-                t->shown[t->not_valid - 1].run = run;
+            } else if (cli_parse_verdict(verdict) != VERDICT_VALID && t->not_valid++ < NOT_VALID_SHOWN_MAX) {
+                verdict = strcmp(verdict, "none") == 0 ? "no run" : cli_verdict_text(cli_parse_verdict(verdict), out);
+                buffer_printf(&t->lines, "  %s, seed %lld: %s: %s\n      %s\n", json_text_at(target, "name"),
+                              json_integer_at(run, "seed"), verdict, json_text_at(run, "why"),
+                              json_text_at(run, "replay"));
             }
         }
     }
@@ -110,44 +242,64 @@ static void tally_runs(struct run_tally *t, const json_t *comparison) {
 /* `root` is a comparison, or has an array of them under `key`. */
 static void print_runs_not_valid(FILE *out, const json_t *root, const char *key, bool with_slow) {
     struct run_tally t = {0};
-    const json_t *list = json_object_get(root, key);
-    tally_runs(&t, root);
-    for (size_t i = 0; i < json_array_size(list); i++) tally_runs(&t, json_array_get(list, i));
+    tally_runs(&t, root, out);
+    for (size_t i = 0; i < count_at(root, key); i++) tally_runs(&t, item_at(root, key, i), out);
     if (t.slow && with_slow)
         fprintf(out,
                 "\nnote     %u run%s missed the scenario's limits on speed, which a sweep allows. The first:\n"
                 "         %s\n         %s\n",
                 t.slow, plural(t.slow), json_text_at(t.first_slow, "why"), json_text_at(t.first_slow, "replay"));
     if (t.not_valid)
-        fprintf(out, "\nNOT A FAIR COMPARISON: %u of %u runs are not valid, so their figures are not comparable.\n",
-                t.not_valid, t.runs);
-    for (uint32_t i = 0; i < t.not_valid && i < NOT_VALID_SHOWN_MAX; i++) {
-        const json_t *run = t.shown[i].run;
-        const char *verdict = json_text_at(run, "verdict");
-        fprintf(out, "  %s, seed %lld: %s: %s\n      %s\n", json_text_at(t.shown[i].target, "name"),
-                json_integer_at(run, "seed"),
-                strcmp(verdict, "none") == 0 ? "no run" : cli_verdict_text(cli_parse_verdict(verdict), out),
-                json_text_at(run, "why"), json_text_at(run, "replay"));
-    }
+        fprintf(out, "\nNOT A FAIR COMPARISON: %u of %u runs are not valid, so their figures are not comparable.\n%s",
+                t.not_valid, t.runs, (char *)t.lines.data);
     if (t.not_valid > NOT_VALID_SHOWN_MAX) fprintf(out, "  and %u more\n", t.not_valid - NOT_VALID_SHOWN_MAX);
+    buffer_free(&t.lines);
+}
+
+static int write_result_files(const struct cli *c, const struct sweep *w, json_t *root, const struct buffer *csv,
+                              struct error *e) {
+    const char *folder = c->given[OPTION_OUT];
+    struct error warning = {{0}};
+    int failed =
+        file_replace(text_printf("%s/compare.csv", folder), csv, e) ||
+        result_write_json(text_printf("%s/compare.json", folder), root, e) ||
+        (w->axes_count ? sweep_write_page(w, folder, &warning, e) : compare_write_page(w->points, folder, &warning, e));
+    if (*warning.text) fprintf(cli_out(c), "note     %s\n", warning.text);
+    if (!failed) fprintf(cli_out(c), "page     %s/compare.html\n", folder);
+    return failed;
 }
 
 static int print_results(const struct cli *c, const struct grid *s) {
     FILE *out = cli_out(c);
     struct error e = {{0}};
+    struct buffer text = {0}, csv = {0};
     bool whole = !shard_is_part(c->shard); /* a shard has too few of the runs for a table */
-    bool writes = whole && c->given[OPTION_OUT];
+    bool writes = whole && c->given[OPTION_OUT], needs_csv = writes || c->given[OPTION_CSV];
     uint64_t done = s->batch.totals.done;
     int status = compares_status(s->points, s->sweep.points_count);
-    json_t *root = grid_json(s, c->json || writes);
-    if (whole) print_tables(c, &s->sweep);
+    json_t *root = grid_json(s, c->json || needs_csv);
+    if (needs_csv) print_csv(root, &csv);
+    if (whole && !c->json && s->sweeps_count) print_sweep(root, &text);
+    if (whole && !c->json && !s->sweeps_count) print_comparison(root, &text);
+    const struct buffer *shown = c->given[OPTION_CSV] ? &csv : &text;
+    if (shown->size) fwrite(shown->data, 1, shown->size, stdout);
     print_runs_not_valid(out, root, "points", whole);
     if (!whole) fprintf(out, "%lu run%s recorded%s\n", done, plural(done), interrupt_count ? ", interrupted" : "");
     if (whole && interrupt_count) fprintf(out, "interrupted\n");
     cli_print_json(c, json_copy(root)); /* the file does not get the key "shards" */
-    if (writes && write_result_files(c, &s->sweep, root, &e)) status = cli_write_failed(status, c, &e);
+    if (writes && write_result_files(c, &s->sweep, root, &csv, &e)) status = cli_write_failed(status, c, &e);
     json_decref(root);
+    buffer_free(&text);
+    buffer_free(&csv);
+    texts_free();
     return status;
+}
+
+/* Also checks that the folder is writable, so that an error is reported before the runs start. */
+static int make_output_folder(const char *path, struct error *e) {
+    if (mkdir(path, 0755) != 0 && errno != EEXIST)
+        return error_set(e, "cannot create the folder %s: %s; choose another one with --out", path, strerror(errno));
+    return result_check_writable(text_printf("%s/compare.csv", path), e);
 }
 
 static void print_heading(const struct cli *c, const struct grid *s) {
@@ -204,23 +356,45 @@ int command_compare(struct cli *c) {
     return cli_run_shard(c, compare_targets);
 }
 
+/* Prints the names of the protocols if `evidence` is NULL. */
+static void print_tradeoffs_row(const json_t *study, const json_t *evidence) {
+    const json_t *comparison = item_at(study, "comparisons", (size_t)json_integer_at(evidence, "comparison"));
+    printf("%-*s", TITLE_COLUMNS, evidence ? json_text_at(unprinted(evidence), "title") : "medians");
+    for (size_t i = 0; i < (size_t)json_integer_at(unprinted(study), "protocols"); i++) {
+        const char *name = target_name(comparison, i);
+        printf("%*s", MAX((int)strlen(name) + 1, CELL_COLUMNS_MIN),
+               evidence ? median_text(find_figure(item_at(comparison, "targets", i), evidence)) : name);
+    }
+    putchar('\n');
+}
+
+static void print_tradeoffs(const json_t *study) {
+    size_t i;
+    const json_t *question, *questions = json_object_get(study, "questions");
+    json_array_foreach(questions, i, question) {
+        printf("%s\n%s\n", json_text_at(question, "question"), json_text_at(question, "answer"));
+    }
+    print_tradeoffs_row(study, NULL);
+    json_array_foreach(questions, i, question) {
+        for (size_t n = 0; n < count_at(question, "evidence"); n++)
+            print_tradeoffs_row(study, item_at(question, "evidence", n));
+    }
+    puts("\nThe simulator is a model; the page says what these figures leave out.");
+}
+
 static int print_answers(const struct cli *c, const struct study *s) {
     const char *folder = cli_rundb_path(c);
-    char *json_path = xformat("%s/tradeoffs.json", folder);
-    struct buffer text = {0};
     struct error e = {{0}};
     json_t *root = study_json(s);
     int status = compares_status(s->compares, s->count);
-    tradeoffs_print(&s->tradeoffs, &text);
-    if (!c->json && !c->quiet) printf("%s\n", (char *)text.data);
+    if (!c->json && !c->quiet) print_tradeoffs(root);
     print_runs_not_valid(cli_out(c), root, "comparisons", false);
-    if (result_write_json(json_path, root, &e) || tradeoffs_write_page(&s->tradeoffs, folder, &e))
+    if (result_write_json(text_printf("%s/tradeoffs.json", folder), root, &e) ||
+        tradeoffs_write_page(&s->tradeoffs, folder, &e))
         status = cli_write_failed(status, c, &e);
     else
         fprintf(cli_out(c), "page     %s/tradeoffs.html\n", folder);
     cli_print_json(c, root);
-    buffer_free(&text);
-    free(json_path);
     return status;
 }
 

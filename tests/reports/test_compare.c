@@ -12,8 +12,9 @@
 
 #include <cmocka.h>
 
-#include "harness/run/run.h"
-#include "reports/compare_internal.h"
+#include "harness/cli/cli.h"
+#include "harness/search/compare/comparison.h"
+#include "reports/internal.h"
 #include "tests/support.h"
 
 #define MS NS_PER_MS
@@ -458,7 +459,7 @@ static void a_run_that_was_not_done_has_no_figures(void **state) {
     make_pair(&p);
     p.runs[1].done = false;
     uint32_t count = 0;
-    struct compare_row *rows = compare_rows(&p.c, &count);
+    struct compare_row *rows = compare_rows(&p.c, 1, &count);
     for (uint32_t i = 0; i < count; i++) {
         assert_int_equal(compare_spread(&rows[i], &p.targets[0]).count, 1);
         assert_int_equal(compare_spread(&rows[i], &p.targets[1]).count, 2);
@@ -473,13 +474,24 @@ static uint32_t lines_of(const char *text) {
     return count;
 }
 
+static json_t *pair_json(const struct pair *p) {
+    struct shared_result *results = xcalloc(4, sizeof *results);
+    struct compare k = {
+        .sides = {{.mutant = ""}, {.mutant = ""}}, .sides_count = 2, .results = results, .comparison = p->c};
+    json_t *root = compare_json(&k, true);
+    free(results);
+    return root;
+}
+
 static void the_csv_is_a_line_per_target_seed_and_figure(void **state) {
     struct pair p;
     make_pair(&p);
     uint32_t rows = 0;
-    free(compare_rows(&p.c, &rows));
+    free(compare_rows(&p.c, 1, &rows));
     struct buffer out = {0};
-    compare_print_csv(&p.c, &out);
+    json_t *root = pair_json(&p);
+    print_comparison_csv(root, &out);
+    json_decref(root);
     buffer_append(&out, "", 1);
     const char *text = (const char *)out.data;
     assert_int_equal(lines_of(text), 1 + 4 * rows);
@@ -494,8 +506,10 @@ static void the_table_breaks_where_it_would_be_too_wide(void **state) {
     struct pair p;
     make_pair(&p);
     struct buffer wide = {0}, narrow = {0};
-    compare_print_table(&p.c, 100, &wide);
-    compare_print_table(&p.c, 50, &narrow);
+    json_t *root = pair_json(&p);
+    print_comparison_table(root, 100, &wide);
+    print_comparison_table(root, 50, &narrow);
+    json_decref(root);
     buffer_append(&wide, "", 1);
     buffer_append(&narrow, "", 1);
     assert_int_equal(lines_of((const char *)narrow.data), 2 * lines_of((const char *)wide.data) + 1);

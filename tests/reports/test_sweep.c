@@ -9,8 +9,7 @@
 
 #include <cmocka.h>
 
-#include "reports/compare_internal.h"
-#include "reports/sweep.h"
+#include "reports/internal.h"
 
 static void expect_interval(uint32_t runs, uint32_t trimmed, double confidence) {
     uint32_t found;

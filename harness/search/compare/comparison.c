@@ -1,11 +1,13 @@
-/* Turns each name in --targets into the options of its runs, and runs comparisons in one batch. Each worker writes the
- * figures of its runs to shared memory. */
-#include "harness/search/compare/compare.h"
+/* Turns each name in --targets into the options of its runs, runs comparisons in one batch, and gives their results
+ * as JSON. Each worker writes the figures of its runs to shared memory. */
+#include "harness/search/compare/comparison.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "reports/reports.h"
 #include "targets/node/catalogue.h"
 
 const char *keep_text(struct arena *memory, char *text) {
@@ -245,4 +247,111 @@ int compares_status(const struct compare *all, size_t count) {
             lost += !k->results[i].reported && !k->results[i].elsewhere;
     if (!b->totals.crashed && !b->totals.refused && compares_not_valid(all, count) > lost) return EXIT_INVALID;
     return batch_status(b, lost || *shard_gaps(b->shard) ? VERDICT_UNKNOWN : VERDICT_VALID);
+}
+
+json_t *with_unprinted(json_t *object, json_t *unprinted) {
+    json_object_set_new_nocheck(object, UNPRINTED, unprinted);
+    return object;
+}
+
+json_t *figure_json(const struct compare_row *row) {
+    return json_pack("{s:s, s:o, s:o, s:s}", "metric", row->metric, "operation",
+                     result_text(*row->operation ? row->operation : NULL), "region",
+                     result_text(*row->region ? row->region : NULL), "unit", row->unit);
+}
+
+static json_t *spread_json(const struct compare_row *row, const struct compared_target *t) {
+    struct spread s = compare_spread(row, t);
+    struct estimate x = sweep_estimate(row, t);
+    json_t *o = figure_json(row);
+    json_object_set_new(o, "runs", json_integer(s.count));
+    if (s.count)
+        json_object_update_new(o, json_pack("{s:f, s:f, s:f, s:f, s:f}", "median", s.median, "min", s.min, "q1", s.q1,
+                                            "q3", s.q3, "max", s.max));
+    return with_unprinted(o, json_pack("{s:o, s:o*, s:o*}", "label", result_text(compare_row_label(row)), "low",
+                                       json_real(x.low), "high", json_real(x.high)));
+}
+
+static json_t *time_json(uint64_t ns) {
+    return ns == MEASURE_NEVER ? json_null() : json_real((double)ns / 1e6);
+}
+
+static json_t *faults_json(const struct measured *m) {
+    json_t *array = json_array();
+    for (uint32_t i = 0; i < m->faults_count; i++) {
+        const struct fault_time *f = &m->faults[i];
+        json_array_append_new(array,
+                              json_pack("{s:o, s:f, s:f, s:o, s:o}", "name", json_text(f->name), "start_ms",
+                                        (double)f->start_ns / 1e6, "end_ms", (double)f->end_ns / 1e6, "failover_ms",
+                                        time_json(f->failover_ns), "recovery_ms", time_json(f->recovery_ns)));
+    }
+    return array;
+}
+
+static json_t *run_json(const struct compared_run *run, const struct pool_report *r, const struct compare_row *rows,
+                        uint32_t count) {
+    json_t *o = json_pack("{s:I, s:s, s:o, s:o}", "seed", (json_int_t)run->seed, "verdict",
+                          run->done ? verdict_name(run->verdict) : "none", "why", result_text(run->why), "replay",
+                          result_text(run->replay));
+    if (!run->done) return o;
+    json_object_set_new(o, "overloaded", json_boolean(run->measured->overloaded));
+    if (run->slow) json_object_set_new(o, "slow", json_true());
+    if (!rows) return o;
+    json_t *figures = json_array();
+    for (uint32_t i = 0; i < count; i++) {
+        double value = compare_value(&rows[i], run->measured);
+        if (isnan(value)) continue;
+        json_t *figure = figure_json(&rows[i]);
+        json_object_set_new(figure, "value", json_real(value));
+        json_array_append_new(figures, figure);
+    }
+    json_object_set_new(o, "trace_hash", json_sprintf("%016lx", r->trace_hash));
+    if (*r->run) json_object_set_new(o, "run", json_text(r->run));
+    json_object_set_new(o, "committed", json_integer((json_int_t)run->measured->committed));
+    json_object_set_new(o, "warmup_seconds", json_real((double)run->measured->warmup_ns / 1e9));
+    json_object_set_new(o, "main_seconds", json_real((double)run->measured->main_ns / 1e9));
+    json_t *settings = json_object();
+    for (size_t i = 0; i < COMPARED_SETTINGS; i++)
+        if (*run->measured->settings[i])
+            json_object_set_new(settings, compared_setting_names[i], json_text(run->measured->settings[i]));
+    json_object_set_new(o, "settings", settings);
+    json_object_set_new(o, "figures", figures);
+    json_object_set_new(o, "faults", faults_json(run->measured));
+    return o;
+}
+
+static json_t *target_json(const struct compare *k, uint32_t number, const struct compare_row *rows, uint32_t count,
+                           bool with_details) {
+    const struct compared_target *t = &k->comparison.targets[number];
+    const struct target_runs *s = &k->sides[number];
+    json_t *figures = json_array(), *runs = json_array();
+    for (uint32_t i = 0; i < count; i++) json_array_append_new(figures, spread_json(&rows[i], t));
+    for (uint32_t i = 0; i < t->runs_count; i++) {
+        const struct shared_result *r = &k->results[i * k->sides_count + number];
+        if (!r->elsewhere)
+            json_array_append_new(runs, run_json(&t->runs[i], &r->report, with_details ? rows : NULL, count));
+    }
+    json_t *o = json_pack("{s:o, s:o, s:o, s:{s:i, s:i, s:i, s:i, s:o*}, s:o, s:o}", "name", result_text(t->name),
+                          "target", json_text(s->target), "mutant", json_text_or_null(s->mutant), "verdicts", "valid",
+                          t->valid, "invalid", t->invalid, "unknown", t->unknown, "none", t->broken, "slow",
+                          t->slow ? json_integer(t->slow) : NULL, "figures", figures, "runs", runs);
+    return with_unprinted(o, json_pack("{s:s, s:i, s:b, s:s}", "verdicts", compare_verdicts(t), "not_valid",
+                                       compare_not_valid(t), "overloaded", sweep_overloaded(t), "mark", sweep_mark(t)));
+}
+
+json_t *compare_json(const struct compare *k, bool with_details) {
+    uint32_t count;
+    struct compare_row *rows = compare_rows(&k->comparison, 1, &count);
+    json_t *targets = json_array(), *conclusions = json_array();
+    for (uint32_t i = 0; i < k->sides_count; i++)
+        json_array_append_new(targets, target_json(k, i, rows, count, with_details));
+    for (const char *line = compare_conclusions(&k->comparison), *end; (end = strchr(line, '\n')); line = end + 1)
+        json_array_append_new(conclusions, json_stringn_nocheck(line, (size_t)(end - line)));
+    free(rows);
+    texts_free();
+    return json_pack("{s:o, s:s, s:[I, I], s:b, s:b, s:f, s:o, s:o, s:o}", "scenario",
+                     result_text(k->comparison.scenario), "world", k->comparison.world, "seeds",
+                     (json_int_t)k->seeds.first, (json_int_t)k->seeds.last, "all_valid", !compares_not_valid(k, 1),
+                     "interrupted", (int)interrupt_count, "availability_window_ms", (double)MEASURE_WINDOW_NS / 1e6,
+                     "again", json_text(k->comparison.command), "conclusions", conclusions, "targets", targets);
 }

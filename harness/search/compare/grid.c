@@ -1,9 +1,11 @@
 /* Makes the comparisons that one command line asks for: one for each point of its sweeps, or else a single one. The
  * values of a sweep are a list of words, numbers and ranges: A..B, A..B:STEP or A..B:xFACTOR. */
-#include "harness/search/compare/compare.h"
+#include "harness/search/compare/comparison.h"
 
 #include <math.h>
 #include <stdlib.h>
+
+#include "reports/reports.h"
 
 #define STEPS_USUAL 10        /* at most, of a linear range without a step */
 #define DECADES_FROM 20       /* the ratio of the ends from which a range goes 1, 2, 5, 10, ... */
@@ -305,6 +307,12 @@ static int check_not_overridden(const struct compare *k, struct script_set swept
     return 0;
 }
 
+/* Returns the value that a point has on an axis. */
+static const char *grid_value(const struct grid *s, uint32_t point, uint32_t axis) {
+    const struct sweep_axis *axes = s->sweep.axes;
+    return axes[axis].values[axis ? point / axes[0].count : point % axes[0].count];
+}
+
 /* Prepares a point twice: first to see the scenario with the point's values, then with the settings that fit them. */
 static int prepare_point(struct grid *s, uint32_t index, struct error *e) {
     const struct sweep *w = &s->sweep;
@@ -374,4 +382,66 @@ void grid_free(struct grid *s) {
     scenario_source_free(&s->source);
     arena_free(&s->memory);
     free(s->points);
+}
+
+static json_t *parameters_json(const struct grid *s, uint32_t point) {
+    json_t *o = json_object();
+    for (uint32_t a = 0; a < s->sweep.axes_count; a++) {
+        const char *value = grid_value(s, point, a);
+        json_object_set_new(o, s->sweep.axes[a].name,
+                            s->sweep.axes[a].numeric ? json_real(strtod(value, NULL)) : json_text(value));
+    }
+    return o;
+}
+
+static json_t *point_json(const struct grid *s, uint32_t point, bool with_details) {
+    json_t *o = json_pack("{s:o}", "parameters", parameters_json(s, point)), *values = json_array();
+    json_object_update_new(o, compare_json(&s->points[point], with_details));
+    for (uint32_t a = 0; a < s->sweep.axes_count; a++)
+        json_array_append_new(values, result_text(grid_value(s, point, a)));
+    const char *panel = sweep_panel_name(&s->sweep, point / s->sweep.axes[0].count);
+    return with_unprinted(o, json_pack("{s:o, s:o}", "values", values, "panel", result_text(panel)));
+}
+
+static void add_knee(const struct grid *s, uint32_t panel, uint32_t target, json_t *knees, json_t *sentences) {
+    const struct sweep *w = &s->sweep;
+    const char *name = w->points->targets[target].name;
+    const char *sentence = text_printf("%s%s%s: %s", name, w->axes_count == 2 ? " with " : "",
+                                       sweep_panel_name(w, panel), sweep_knee_text(w, panel, target));
+    json_array_append_new(sentences, result_text(sentence));
+    struct knee k = sweep_knee(w, panel, target);
+    if (!k.found) return;
+    json_array_append_new(knees, json_pack("{s:o, s:o, s:f, s:f, s:f, s:b}", "target", json_text(name), "parameters",
+                                           parameters_json(s, panel * w->axes[0].count + k.point), "throughput",
+                                           k.throughput, "latency_p50", k.latency_ms, "highest_throughput", k.most,
+                                           "limited_by_clients", k.by_clients));
+}
+
+static json_t *figures_json(const struct sweep *w) {
+    uint32_t count;
+    struct compare_row *rows = sweep_rows(w, &count);
+    json_t *figures = json_array();
+    for (uint32_t i = 0; i < count; i++) {
+        json_t *more = json_pack("{s:o, s:b}", "label", result_text(compare_row_label(&rows[i])), "is_key",
+                                 sweep_is_key_figure(&rows[i]));
+        json_array_append_new(figures, with_unprinted(figure_json(&rows[i]), more));
+    }
+    free(rows);
+    return figures;
+}
+
+json_t *grid_json(const struct grid *s, bool with_details) {
+    const struct sweep *w = &s->sweep;
+    if (w->axes_count == 0) return compare_json(s->points, with_details);
+    json_t *names = json_array(), *points = json_array(), *knees = json_array(), *sentences = json_array();
+    for (uint32_t a = 0; a < w->axes_count; a++) json_array_append_new(names, result_text(w->axes[a].name));
+    for (uint32_t i = 0; i < w->points_count; i++) json_array_append_new(points, point_json(s, i, with_details));
+    for (uint32_t panel = 0; w->axes[0].is_load && panel < sweep_panels(w); panel++)
+        for (uint32_t t = 0; t < w->points->targets_count; t++) add_knee(s, panel, t, knees, sentences);
+    json_t *o =
+        json_pack("{s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o}", "scenario", json_text(s->source.name), "sweep", names,
+                  "all_valid", !compares_not_valid(s->points, w->points_count), "interrupted", (int)interrupt_count,
+                  "again", json_text(w->command), "method", json_text(w->method), "knees", knees, "points", points);
+    return with_unprinted(o, json_pack("{s:i, s:o, s:o}", "panel_points", w->axes[0].count, "knees", sentences,
+                                       "figures", figures_json(w)));
 }

@@ -1,6 +1,6 @@
 /* What `harrow tradeoffs` asks, and the comparisons that measure each answer. Evidence with the same scenario and
  * settings shares its runs. */
-#include "harness/search/compare/compare.h"
+#include "harness/search/compare/comparison.h"
 
 #include <stdlib.h>
 
@@ -9,7 +9,7 @@
 #define DEFAULT_SEEDS 4u /* fewer seeds cannot tell a difference from noise */
 #define COMPARISONS_MAX 32u
 
-static const struct question questions[] = {
+static const struct tradeoff_question questions[] = {
     {"Load on the leader", "How many writes can the cluster take, and how much falls on one node?",
      "Five nodes. Clients that never pause write keys of their own, so no two writes conflict.",
      .evidence = {{"writes at full load", "throughput", "saturation"},
@@ -81,7 +81,7 @@ static int list_protocols(struct study *s, const char *given, struct error *e) {
     return failed;
 }
 
-static bool same_runs(const struct evidence *a, const struct evidence *b) {
+static bool same_runs(const struct tradeoff_evidence *a, const struct tradeoff_evidence *b) {
     for (size_t i = 0; i < EVIDENCE_SETS_MAX && (a->sets[i][0] || b->sets[i][0]); i++)
         for (size_t part = 0; part < 2; part++)
             if (!a->sets[i][part] || !b->sets[i][part] || strcmp(a->sets[i][part], b->sets[i][part]) != 0) return false;
@@ -89,7 +89,8 @@ static bool same_runs(const struct evidence *a, const struct evidence *b) {
 }
 
 /* Finds or prepares the comparison that yields this evidence. Returns NULL after an error. */
-static struct compare *compare_for(struct study *s, const struct evidence *v, const char *targets, struct error *e) {
+static struct compare *compare_for(struct study *s, const struct tradeoff_evidence *v, const char *targets,
+                                   struct error *e) {
     for (uint32_t i = 0; i < s->count; i++)
         if (same_runs(s->inputs[i].evidence, v) && s->compares[i].names == targets) return &s->compares[i];
     assert(s->count < COMPARISONS_MAX);
@@ -109,11 +110,11 @@ int study_prepare(struct study *s, const char *names, struct error *e) {
     if (list_protocols(s, names, e)) return -1;
     s->compares = xcalloc(COMPARISONS_MAX, sizeof *s->compares);
     s->inputs = xcalloc(COMPARISONS_MAX, sizeof *s->inputs);
-    struct answer *answers = arena_alloc(&s->memory, QUESTIONS * sizeof *answers);
+    struct tradeoff *answers = arena_alloc(&s->memory, QUESTIONS * sizeof *answers);
     for (uint32_t i = 0; i < QUESTIONS; i++) {
-        const struct question *q = &questions[i];
+        const struct tradeoff_question *q = &questions[i];
         const char *targets = (char *)(q->with_session_reads ? s->with_session_reads : s->protocols).data;
-        answers[i] = (struct answer){q};
+        answers[i] = (struct tradeoff){q};
         for (size_t n = 0; n < EVIDENCE_MAX && q->evidence[n].label; n++) {
             struct compare *k = compare_for(s, &q->evidence[n], targets, e);
             if (!k) return -1;
@@ -126,21 +127,18 @@ int study_prepare(struct study *s, const char *names, struct error *e) {
     return 0;
 }
 
-static json_t *answer_json(const struct study *s, const struct answer *a) {
-    const struct question *q = a->question;
-    struct buffer sentences = {0};
+static json_t *answer_json(const struct study *s, const struct tradeoff *a) {
+    const struct tradeoff_question *q = a->question;
     json_t *evidence = json_array();
     for (size_t n = 0; a->comparisons[n]; n++) {
         int number = 0;
         while (&s->compares[number].comparison != a->comparisons[n]) number++;
-        json_array_append_new(evidence, json_pack("{s:s, s:s, s:i}", "label", q->evidence[n].label, "metric",
-                                                  q->evidence[n].metric, "comparison", number));
+        json_t *o = json_pack("{s:s, s:s, s:i}", "label", q->evidence[n].label, "metric", q->evidence[n].metric,
+                              "comparison", number);
+        json_array_append_new(evidence, with_unprinted(o, json_pack("{s:s}", "title", tradeoffs_title(a, n))));
     }
-    tradeoffs_print_answer(&s->tradeoffs, a, &sentences);
-    json_t *o = json_pack("{s:s, s:s, s:s, s:s%, s:o}", "topic", q->topic, "question", q->text, "method", q->method,
-                          "answer", sentences.size ? (char *)sentences.data : "", sentences.size, "evidence", evidence);
-    buffer_free(&sentences);
-    return o;
+    return json_pack("{s:s, s:s, s:s, s:s, s:o}", "topic", q->topic, "question", q->text, "method", q->method, "answer",
+                     tradeoffs_answer(&s->tradeoffs, a), "evidence", evidence);
 }
 
 json_t *study_json(const struct study *s) {
@@ -148,7 +146,8 @@ json_t *study_json(const struct study *s) {
     json_t *answers = json_array(), *comparisons = json_array();
     for (uint32_t i = 0; i < t->answers_count; i++) json_array_append_new(answers, answer_json(s, &t->answers[i]));
     for (uint32_t i = 0; i < s->count; i++) json_array_append_new(comparisons, compare_json(&s->compares[i], true));
-    return json_pack("{s:s, s:o, s:o}", "again", t->command, "questions", answers, "comparisons", comparisons);
+    json_t *o = json_pack("{s:s, s:o, s:o}", "again", t->command, "questions", answers, "comparisons", comparisons);
+    return with_unprinted(o, json_pack("{s:i}", "protocols", t->protocols_count));
 }
 
 void study_free(struct study *s) {

@@ -1,10 +1,8 @@
-/* Several targets side by side: which figures there are, their statistics over the runs of a target, the table for a
- * terminal, and CSV. */
-#include <inttypes.h>
+/* The figures by which targets are compared: their names, their order, and their statistics over several runs. */
 #include <math.h>
 #include <stdlib.h>
 
-#include "reports/compare_internal.h"
+#include "reports/internal.h"
 
 /* Between the neighbours of rank (count - 1) * share: Hyndman and Fan (The American Statistician, 1996), definition
  * 7. */
@@ -110,61 +108,50 @@ double compare_value(const struct compare_row *row, const struct measured *m) {
     return (double)ns / (double)NS_PER_MS;
 }
 
-struct rows {
+struct rows { /* in the order of the table */
     struct compare_row *items;
-    uint32_t count;
+    uint32_t count, capacity;
 };
 
-static void add_row(struct rows *r, struct compare_row row) {
-    r->items = xrealloc(r->items, (r->count + (size_t)1) * sizeof *r->items);
-    r->items[r->count++] = row;
+/* The latencies come between the throughput and the next measure. */
+static int place_of(const struct compare_row *row) {
+    return row->measure == MEASURES ? 2 * MEASURE_THROUGHPUT + 1 : 2 * (int)row->measure;
 }
 
-static bool has_row(const struct rows *r, const struct latency *l) {
-    for (uint32_t i = 0; i < r->count; i++)
-        if (r->items[i].measure == MEASURES && strcmp(r->items[i].operation, l->operation) == 0 &&
-            strcmp(r->items[i].region, l->region) == 0)
-            return true;
-    return false;
-}
-
-static void add_latencies(struct rows *r, const struct measured *m) {
-    for (uint32_t i = 0; i < m->latencies_count; i++) {
-        if (has_row(r, &m->latencies[i])) continue;
-        for (size_t q = 0; q < sizeof quantiles / sizeof *quantiles; q++) {
-            struct compare_row row = latency_row(q);
-            memcpy(row.operation, m->latencies[i].operation, sizeof row.operation);
-            memcpy(row.region, m->latencies[i].region, sizeof row.region);
-            add_row(r, row);
-        }
-    }
-}
-
-static bool any_has(const struct comparison *c, enum measure measure) {
-    for (uint32_t t = 0; t < c->targets_count; t++)
-        for (uint32_t i = 0; i < c->targets[t].runs_count; i++)
-            if (c->targets[t].runs[i].done && !isnan(c->targets[t].runs[i].measured->values[measure])) return true;
-    return false;
-}
-
-static int by_operation(const void *left, const void *right) {
-    const struct compare_row *a = left, *b = right;
-    int order = strcmp(a->operation, b->operation);
+static int order_rows(const struct compare_row *a, const struct compare_row *b) {
+    int order = place_of(a) - place_of(b);
+    if (order == 0) order = strcmp(a->operation, b->operation);
     if (order == 0) order = strcmp(a->region, b->region);
     return order ? order : (int)a->permille - (int)b->permille;
 }
 
-struct compare_row *compare_rows(const struct comparison *c, uint32_t *count) {
-    struct rows r = {0}, latencies = {0};
-    for (uint32_t t = 0; t < c->targets_count; t++)
-        for (uint32_t i = 0; i < c->targets[t].runs_count; i++)
-            if (c->targets[t].runs[i].done) add_latencies(&latencies, c->targets[t].runs[i].measured);
-    if (latencies.count) qsort(latencies.items, latencies.count, sizeof *latencies.items, by_operation);
-    for (enum measure m = 0; m < MEASURES; m++) {
-        if (any_has(c, m)) add_row(&r, compare_row_of(m));
-        for (uint32_t i = 0; m == MEASURE_THROUGHPUT && i < latencies.count; i++) add_row(&r, latencies.items[i]);
+static void add_row_once(struct rows *r, struct compare_row row) {
+    BISECT(uint32_t, at, 0, r->count, order_rows(&r->items[at], &row) < 0);
+    if (at < r->count && order_rows(&r->items[at], &row) == 0) return;
+    ARRAY_ROOM(r->items, r->count, r->capacity);
+    memmove(r->items + at + 1, r->items + at, (r->count++ - at) * sizeof row);
+    r->items[at] = row;
+}
+
+static void add_rows_of_run(struct rows *r, const struct measured *m) {
+    for (enum measure measure = 0; measure < MEASURES; measure++)
+        if (!isnan(m->values[measure])) add_row_once(r, compare_row_of(measure));
+    for (uint32_t i = 0; i < m->latencies_count; i++) {
+        for (size_t q = 0; q < sizeof quantiles / sizeof *quantiles; q++) {
+            struct compare_row row = latency_row(q);
+            memcpy(row.operation, m->latencies[i].operation, sizeof row.operation);
+            memcpy(row.region, m->latencies[i].region, sizeof row.region);
+            add_row_once(r, row);
+        }
     }
-    free(latencies.items);
+}
+
+struct compare_row *compare_rows(const struct comparison *all, size_t all_count, uint32_t *count) {
+    struct rows r = {0};
+    for (const struct comparison *c = all; c < all + all_count; c++)
+        for (const struct compared_target *t = c->targets; t < c->targets + c->targets_count; t++)
+            for (uint32_t i = 0; i < t->runs_count; i++)
+                if (t->runs[i].done) add_rows_of_run(&r, t->runs[i].measured);
     *count = r.count;
     return r.items;
 }
@@ -190,20 +177,13 @@ struct spread compare_spread(const struct compare_row *row, const struct compare
 const char *compare_figure(double value) {
     double size = fabs(value);
     int decimals = size >= 99.95 || value == 0 ? 0 : size >= 9.995 ? 1 : size >= 0.9995 ? 2 : 3;
-    return text_printf("%.*f", decimals, value);
+    return isnan(value) ? "-" : text_printf("%.*f", decimals, value);
 }
 
 const char *compare_row_label(const struct compare_row *row) {
     if (row->measure != MEASURES) return text_printf("%s, %s", row->label, row->unit);
     return text_printf("%s%s%s %s, %s", text_or(row->operation, "latency"), *row->region ? " in " : "", row->region,
                        row->label, row->unit);
-}
-
-static const char *cell_text(const struct compare_row *row, const struct compared_target *t) {
-    struct spread s = compare_spread(row, t);
-    if (s.count == 0) return "-";
-    if (s.min == s.max) return compare_figure(s.median);
-    return text_printf("%s  %s..%s", compare_figure(s.median), compare_figure(s.min), compare_figure(s.max));
 }
 
 const char *compare_verdicts(const struct compared_target *t) {
@@ -215,80 +195,4 @@ const char *compare_verdicts(const struct compared_target *t) {
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         if (parts[i].count) text = text_printf("%s%s%u %s", text, *text ? ", " : "", parts[i].count, parts[i].name);
     return text_or(text, "no run");
-}
-
-struct table {          /* of texts, made once to know how wide they are */
-    const char **cells; /* row after row; the first column is the labels */
-    uint32_t rows, columns;
-};
-
-static const char **cell(const struct table *t, uint32_t row, uint32_t column) {
-    return &t->cells[row * t->columns + column];
-}
-
-static uint32_t width_of(const struct table *t, uint32_t column) {
-    size_t width = 0;
-    for (uint32_t row = 0; row < t->rows; row++)
-        if (strlen(*cell(t, row, column)) > width) width = strlen(*cell(t, row, column));
-    return (uint32_t)width;
-}
-
-static struct table make_table(const struct comparison *c) {
-    uint32_t count = 0;
-    struct compare_row *rows = compare_rows(c, &count);
-    struct table t = {.rows = count + 2, .columns = c->targets_count + 1};
-    t.cells = xcalloc((size_t)t.rows * t.columns, sizeof *t.cells);
-    *cell(&t, 0, 0) = "";
-    *cell(&t, 1, 0) = "runs";
-    for (uint32_t i = 0; i < count; i++) *cell(&t, i + 2, 0) = compare_row_label(&rows[i]);
-    for (uint32_t n = 0; n < c->targets_count; n++) {
-        *cell(&t, 0, n + 1) = c->targets[n].name;
-        *cell(&t, 1, n + 1) = compare_verdicts(&c->targets[n]);
-        for (uint32_t i = 0; i < count; i++) *cell(&t, i + 2, n + 1) = cell_text(&rows[i], &c->targets[n]);
-    }
-    free(rows);
-    return t;
-}
-
-static void print_line(const struct table *t, uint32_t row, uint32_t first, uint32_t end, struct buffer *out) {
-    buffer_printf(out, "%-*s", (int)width_of(t, 0), *cell(t, row, 0));
-    for (uint32_t column = first; column < end; column++) {
-        bool last = column + 1 == end;
-        buffer_printf(out, "  %-*s", last ? 0 : (int)width_of(t, column), *cell(t, row, column));
-    }
-    buffer_printf(out, "\n");
-}
-
-void compare_print_table(const struct comparison *c, uint32_t columns, struct buffer *out) {
-    struct table t = make_table(c);
-    for (uint32_t first = 1, end; first < t.columns; first = end) {
-        uint32_t width = width_of(&t, 0);
-        for (end = first; end < t.columns && (end == first || width + 2 + width_of(&t, end) <= columns); end++)
-            width += 2 + width_of(&t, end);
-        if (first > 1) buffer_printf(out, "\n");
-        for (uint32_t row = 0; row < t.rows; row++) print_line(&t, row, first, end, out);
-    }
-    free(t.cells);
-    texts_free();
-}
-
-void compare_print_csv(const struct comparison *c, struct buffer *out) {
-    uint32_t count = 0;
-    struct compare_row *rows = compare_rows(c, &count);
-    buffer_printf(out, "scenario,world,target,seed,verdict,metric,operation,region,unit,value\n");
-    for (uint32_t t = 0; t < c->targets_count; t++) {
-        for (uint32_t i = 0; i < c->targets[t].runs_count; i++) {
-            const struct compared_run *run = &c->targets[t].runs[i];
-            for (uint32_t r = 0; r < count && run->done; r++) {
-                double value = compare_value(&rows[r], run->measured);
-                if (isnan(value)) continue;
-                buffer_printf(out, "%s,%s,%s,%" PRIu64 ",%s,%s,%s,%s,%s,%.9g\n", csv_field(c->scenario),
-                              csv_field(c->world), csv_field(c->targets[t].name), run->seed, verdict_name(run->verdict),
-                              rows[r].metric, csv_field(rows[r].operation), csv_field(rows[r].region), rows[r].unit,
-                              value);
-            }
-        }
-    }
-    free(rows);
-    texts_free();
 }

@@ -1,14 +1,20 @@
-/* A comparison runs one scenario with the same seeds on several targets, and measures them.
+/* A comparison runs one scenario with the same seeds on several targets, and measures them. Each file here prepares
+ * its runs, and sums them up as JSON.
  *
- *   comparison.c    turns the list of targets into the options of their runs, runs them, and collects the results
- *   grid.c          a sweep: parses its values, and makes a comparison with a fitted scenario for each point
- *   questions.c     the comparisons that `harrow tradeoffs` runs
- *   compare_json.c  comparisons and sweeps as JSON */
+ *   comparison.c  turns the list of targets into the options of their runs, runs them, and collects the results
+ *   grid.c        a sweep: parses its values, and makes a comparison with a fitted scenario for each point
+ *   questions.c   the comparisons that `harrow tradeoffs` runs
+ *
+ * For the tables and for CSV, these objects of the JSON have an unprinted part:
+ *   a figure  label; `low` and `high`, the confidence interval of its median
+ *   a target  verdicts (as text), not_valid, overloaded, mark (see sweep_mark)
+ *   a point   values (as they were typed, one for each parameter), panel (see sweep_panel_name)
+ *   a sweep   panel_points (their number), knees (sentences), figures (see sweep_rows; `is_key` if it gets a table)
+ *   evidence  title
+ *   a study   protocols (their number; they are the first targets of each comparison) */
 #pragma once
 
 #include "harness/search/run_batch.h"
-#include "reports/sweep.h"
-#include "reports/tradeoffs.h"
 
 #define RUNS_MAX 10000u
 static_assert(REGIONS_MAX <= MEASURE_REGIONS_MAX, "every region has its figures");
@@ -78,22 +84,19 @@ struct grid { /* a comparison for each point of the sweeps, or else a single one
 int grid_prepare(struct grid *s, struct error *e); /* call grid_free also after an error */
 int grid_run(struct grid *s, struct error *e);
 void grid_free(struct grid *s);
-/* Returns the value that a point has on an axis. */
-static inline const char *grid_value(const struct grid *s, uint32_t point, uint32_t axis) {
-    const struct sweep_axis *axes = s->sweep.axes;
-    return axes[axis].values[axis ? point / axes[0].count : point % axes[0].count];
-}
 
-/* Without `with_figures`, these return only the verdicts. They leave out the runs of other shards. */
-json_t *compare_json(const struct compare *k, bool with_figures);
-json_t *grid_json(const struct grid *s, bool with_figures);
+/* These leave out the runs of other shards. Without `with_details`, a single run has only its verdict. */
+json_t *compare_json(const struct compare *k, bool with_details);
+json_t *grid_json(const struct grid *s, bool with_details);
+json_t *figure_json(const struct compare_row *row);        /* says which figure it is */
+json_t *with_unprinted(json_t *object, json_t *unprinted); /* returns `object` */
 
 struct study { /* answers the questions of `harrow tradeoffs` */
     struct run_batch batch;
     struct buffer protocols, with_session_reads; /* two lists of targets */
     struct compare *compares;
     struct study_input {
-        const struct evidence *evidence; /* the first that needs this comparison */
+        const struct tradeoff_evidence *evidence; /* the first that needs this comparison */
         struct source source;
     } * inputs; /* of each comparison */
     uint32_t count;
