@@ -12,6 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define BLOCK_BYTES 65536
+#define OPEN_FOLDERS_MAX 16
+
 int file_read(const char *path, size_t bytes_max, struct buffer *out) {
     FILE *in = fopen(path, "re");
     if (!in) return -1;
@@ -21,6 +24,12 @@ int file_read(const char *path, size_t bytes_max, struct buffer *out) {
     buffer_append(out, "", 1);
     out->size--;
     return file_close(in);
+}
+
+char *file_text(const char *path) {
+    struct buffer text = {0};
+    file_read(path, BLOCK_BYTES, &text);
+    return text.data ? (char *)text.data : xstrdup("");
 }
 
 int file_write(const char *path, struct bytes content) {
@@ -53,8 +62,17 @@ int user_namespace_map(uid_t uid, gid_t gid, unsigned inner) {
     return proc_file_write("/proc/self/gid_map", gids);
 }
 
-#define BLOCK_BYTES 65536
-#define OPEN_FOLDERS_MAX 16
+bool is_folder(const char *path) {
+    struct stat info;
+    return stat(path, &info) == 0 && S_ISDIR(info.st_mode);
+}
+
+bool folder_has(const char *folder, const char *name) {
+    char *path = xformat("%s/%s", folder, name);
+    bool found = access(path, F_OK) == 0;
+    free(path);
+    return found;
+}
 
 int folder_make_parents(char *path) {
     for (char *at = strchr(path + 1, '/'); at; at = strchr(at + 1, '/')) {

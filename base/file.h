@@ -9,6 +9,8 @@
 /* Appends the file to `out`, followed by a NUL that `size` does not count. Stops once it has read more than
  * `bytes_max`, so that the caller can refuse a file that is too large. */
 int file_read(const char *path, size_t bytes_max, struct buffer *out);
+/* Returns the first 64 KiB or so of a file, or "" if it cannot be read. The caller frees it. */
+char *file_text(const char *path);
 int file_write(const char *path, struct bytes content);
 /* Closes a stream; fails also if an earlier write to it failed, or if it is NULL. */
 int file_close(FILE *file);
@@ -16,6 +18,9 @@ int file_close(FILE *file);
 int proc_file_write(const char *path, const char *text); /* to an existing file in one call, as /proc requires */
 /* Maps these outer ids to `inner` in the caller's new user namespace. */
 int user_namespace_map(uid_t uid, gid_t gid, unsigned inner);
+
+bool is_folder(const char *path);
+bool folder_has(const char *folder, const char *name);
 
 /* The functions on folders follow no symbolic link below the folder. */
 int folder_make_parents(char *path); /* creates the folders that lead to `path`, which it restores */

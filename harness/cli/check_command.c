@@ -13,15 +13,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "checkers/harrow-check.h"
 #include "checkers/synonyms.h"
 
 #define SEARCH_DEPTH_MAX 3 /* deep enough for Jepsen's layout, store/TEST/RUN */
-
-static bool is_folder(const char *path) {
-    struct stat info;
-    return stat(path, &info) == 0 && S_ISDIR(info.st_mode);
-}
 
 static char *join_path(const char *folder, const char *name) {
     size_t size = strlen(folder);
@@ -42,13 +38,11 @@ static char *find_history_in(const char *folder) {
 
 /* Returns the sibling folder that the text file `latest` names, or NULL. */
 static char *folder_named_by_latest(const char *folder) {
-    char name[1024] = "", *path = join_path(folder, "latest");
-    FILE *file = is_folder(path) ? NULL : fopen(path, "re");
-    if (file && !fgets(name, sizeof name, file)) *name = 0;
-    if (file) fclose(file);
+    char *link = join_path(folder, "latest"), *name = file_text(link);
     name[strcspn(name, "\r\n")] = 0;
-    free(path);
-    path = *name ? join_path(folder, name) : NULL;
+    char *path = *name ? join_path(folder, name) : NULL;
+    free(link);
+    free(name);
     if (path && is_folder(path)) return path;
     free(path);
     return NULL;
@@ -226,12 +220,6 @@ static harrow_result *check_with_lua_model(struct cli *c, struct check_state *k,
     return result;
 }
 
-/* Finds a valid order of the operations for --order. If that fails, prints the reason; the verdict stays valid. */
-static void find_order_to_print(struct check_state *k, const harrow_options *o) {
-    k->ordered = library_order(k->history, k->model, o, &k->order);
-    if (!k->ordered) fprintf(stderr, "harrow check: --order: %s\n", harrow_history_error(k->history));
-}
-
 /* Checks against a built-in model. Returns NULL on an error. */
 static harrow_result *check_with_builtin_model(struct cli *c, struct check_state *k, struct error *e) {
     const harrow_options o = {.size = sizeof o,
@@ -245,7 +233,9 @@ static harrow_result *check_with_builtin_model(struct cli *c, struct check_state
     k->model = c->given[OPTION_MODEL] ? c->given[OPTION_MODEL] : harrow_check_guess(k->history, &o);
     harrow_result *r = choose ? library_choose(k->history, &o) : harrow_check(k->history, k->model, &o);
     if (!r) error_set(e, "%s", harrow_history_error(k->history));
-    if (r && c->given[OPTION_ORDER] && harrow_result_verdict(r) == HARROW_VALID) find_order_to_print(k, &o);
+    if (!r || !c->given[OPTION_ORDER] || harrow_result_verdict(r) != HARROW_VALID) return r;
+    k->ordered = library_order(k->history, k->model, &o, &k->order); /* if that fails, the verdict stays valid */
+    if (!k->ordered) fprintf(stderr, "harrow check: --order: %s\n", harrow_history_error(k->history));
     return r;
 }
 
@@ -273,13 +263,13 @@ static json_t *integers_json(const uint32_t *ops, size_t count) {
 static void print_check_json(const struct cli *c, const struct check_state *k, const harrow_result *r) {
     const uint32_t *ops;
     size_t ops_count = harrow_result_operations(r, &ops);
-    const char *explanation = *harrow_result_explanation(r) ? harrow_result_explanation(r) : NULL;
-    json_t *root = json_pack(
-        "{s:o, s:o, s:o, s:s, s:o, s:o, s:I, s:b, s:o, s:s}", "history", json_text(k->name), "model",
-        json_text(k->model), "check", json_text(harrow_result_check(r)), "verdict",
-        harrow_verdict_name(harrow_result_verdict(r)), "detail", json_text(harrow_result_detail(r)), "explanation",
-        json_text(explanation), "operations", (json_int_t)harrow_history_count(k->history), "cut_short",
-        harrow_history_cut_short(k->history), "ops", integers_json(ops, ops_count), "format", format_name(k));
+    json_t *root =
+        json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:I, s:b, s:o, s:s}", "history", json_text(k->name), "model",
+                  json_text(k->model), "check", json_text(harrow_result_check(r)), "verdict",
+                  harrow_verdict_name(harrow_result_verdict(r)), "detail", json_text(harrow_result_detail(r)),
+                  "explanation", json_text(harrow_result_explanation(r)), "operations",
+                  (json_int_t)harrow_history_count(k->history), "cut_short", harrow_history_cut_short(k->history),
+                  "ops", integers_json(ops, ops_count), "format", format_name(k));
     if (c->given[OPTION_ORDER])
         json_object_set_new(root, "order", k->ordered ? integers_json(k->order.ops, k->order.count) : json_null());
     cli_print_json(c, root);
@@ -378,13 +368,6 @@ static int load_to_convert(struct cli *c, struct history *h, char **name, struct
     return failed;
 }
 
-static void print_converted(const struct cli *c, const char *name, const struct history *h,
-                            const struct import_result *r) {
-    if (c->quiet) return;
-    fprintf(stderr, "%s: %s, %u operations%s%s\n", name, r->lines ? history_format_name(r->format) : "store", h->count,
-            h->caveats ? "; " : "", h->caveats ? h->caveats : "");
-}
-
 int command_convert(struct cli *c) {
     struct history *h = history_new();
     struct import_result r = {0};
@@ -397,7 +380,9 @@ int command_convert(struct cli *c) {
         apply_renamings(c, name, h, &e)) {
         status = cli_fail(EXIT_USAGE, c, &e);
     } else {
-        print_converted(c, name, h, &r);
+        if (!c->quiet)
+            fprintf(stderr, "%s: %s, %u operations%s%s\n", name, r.lines ? history_format_name(r.format) : "store",
+                    h->count, h->caveats ? "; " : "", h->caveats ? h->caveats : "");
         int rc = output ? export_to_file(h, to, output, &e) : history_export(h, to, stdout, &e);
         if (rc) status = cli_write_failed(status, c, &e);
     }

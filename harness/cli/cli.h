@@ -63,6 +63,7 @@ void options_print(const struct command *k, FILE *out);
 int parse_seconds(const char *text, uint64_t *ns);
 int parse_u64(const char *text, uint64_t max, uint64_t *out, const char **end); /* reads the leading digits */
 int parse_choice(const char *text, const char *const *choices, size_t count, uint64_t *index);
+bool word_is_among(const char *name, const char *list); /* spaces separate the words of the list */
 static inline uint64_t cli_number(const struct cli *c, uint32_t option, uint64_t otherwise) {
     return c->given[option] ? c->number[option] : otherwise;
 }

@@ -66,10 +66,8 @@ static void print_command_help(const struct command *k, FILE *out) {
         fprintf(out, "\nOptions:\n");
         options_print(k, out);
     }
-    static const char *const with_verdict[] = {"run",     "test",      "hunt",  "check",    "replay",
-                                               "compare", "tradeoffs", "merge", "maelstrom"};
-    for (size_t i = 0; i < sizeof with_verdict / sizeof *with_verdict; i++)
-        if (strcmp(k->name, with_verdict[i]) == 0) fprintf(out, "\n%s", exit_statuses);
+    if (word_is_among(k->name, "run test hunt check replay compare tradeoffs merge maelstrom"))
+        fprintf(out, "\n%s", exit_statuses);
 }
 
 int command_help(struct cli *c) {

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/embedded.h"
+#include "base/file.h"
 #include "base/resources.h"
 #include "harness/kernel/kernel.h"
 #include "harness/worlds/hosts/local/namespaces.h"
@@ -37,12 +38,30 @@ struct doctor {
     const char *host; /* that the next lines are about, or NULL */
     bool broken;
 };
-struct probe_result {
-    bool tried;
-    struct error why; /* empty if the feature works */
+
+enum { PROBE_CONFINE, PROBE_NETWORK, PROBE_CAPTURE, PROBES_NEEDED }; /* every local run needs these first three */
+static const struct mechanism {
+    const char *what, *use;
+    const char *(*unavailable)(void); /* returns the reason; NULL for the two that run_all_probes tries itself */
+    const char *fix;
+} mechanisms[] = {
+    {"confine", "nodes cannot change the clock, settings, devices or processes of this machine",
+     confinement_unavailable},
+    {"network", "virtual network links (veth) between the nodes and the switch",
+     .fix = "use a kernel with veth (CONFIG_VETH)"},
+    {"libpcap", "packet capture: the switch forwarded a test frame",
+     .fix = "use a kernel with packet sockets (CONFIG_PACKET) and a seccomp profile that allows them"},
+    {"clocks", "clock faults: change the clock that a process sees", process_clock_unavailable},
+    {"syncs", "disk stalls and failed syncs: intercept the sync calls of a process (seccomp)",
+     process_syncs_unavailable},
+    {"fuse", "power loss, full disks and read errors: a FUSE file system for the nodes", filesystem_unavailable},
+    {"programs", "third-party systems in simulated time: a program slept for an hour in no time", kernel_unavailable},
 };
-struct probe_results {
-    struct probe_result confinement, network, capture, clocks, syncs, fuse, programs;
+enum { MECHANISMS = sizeof mechanisms / sizeof *mechanisms };
+
+struct probe_result { /* one for each mechanism */
+    bool tried;
+    struct error why; /* empty if it works */
 };
 
 /* Prints one line of the report. `fix` is the remedy, or NULL if the feature works. */
@@ -52,6 +71,12 @@ static void report_feature(struct doctor *d, const char *what, const char *state
     if (d->c->json) return;
     printf("%-14s %-8s %s\n", what, state, detail);
     if (fix) printf("%-14s %-8s -> %s\n", "", "", fix);
+}
+
+/* Reports a feature that is missing if it has a `fix`. Returns whether it works. */
+static bool report_need(struct doctor *d, const char *what, const char *detail, const char *fix) {
+    report_feature(d, what, fix ? "missing" : "ok", detail, fix);
+    return !fix;
 }
 
 /* Sends a datagram between two endpoints. It arrives only if the switch forwards it. */
@@ -70,34 +95,31 @@ static int send_through_switch(const struct network *n, struct error *e) {
     return failed;
 }
 
-static void set_probe_result(struct probe_result *out, const char *why) {
-    if (why) error_set(&out->why, "%s", why);
-    out->tried = true;
-}
-
-static void run_all_probes(struct probe_results *f) {
+static void run_all_probes(struct probe_result *results) {
+    struct probe_result *network = &results[PROBE_NETWORK], *capture = &results[PROBE_CAPTURE];
     struct network n;
-    set_probe_result(&f->confinement, confinement_unavailable());
-    set_probe_result(&f->clocks, process_clock_unavailable());
-    set_probe_result(&f->syncs, process_syncs_unavailable());
-    set_probe_result(&f->fuse, filesystem_unavailable());
-    set_probe_result(&f->programs, kernel_unavailable());
-    f->network.tried = true;
-    if (network_make(&n, &(struct network_options){.endpoints = 2}, &f->network.why)) return;
-    struct net_switch *s = network_switch(&n, &(struct switch_options){0}, &f->capture.why);
-    if (s) (void)send_through_switch(&n, &f->capture.why);
+    for (size_t i = 0; i < MECHANISMS; i++) {
+        if (!mechanisms[i].unavailable) continue;
+        const char *why = mechanisms[i].unavailable();
+        if (why) error_set(&results[i].why, "%s", why);
+        results[i].tried = true;
+    }
+    network->tried = true;
+    if (network_make(&n, &(struct network_options){.endpoints = 2}, &network->why)) return;
+    struct net_switch *s = network_switch(&n, &(struct switch_options){0}, &capture->why);
+    if (s) (void)send_through_switch(&n, &capture->why);
     if (s) switch_free(s);
-    f->capture.tried = true;
+    capture->tried = true;
     network_free(&n);
 }
 
-static void probe_in_child(struct probe_results *f) {
+static void probe_in_child(struct probe_result *results) {
     fflush(NULL); /* otherwise the child would print buffered output again */
     pid_t pid = fork();
     if (pid == 0) {
         struct error e;
         if (namespaces_enter(&e)) _exit(1);
-        run_all_probes(f);
+        run_all_probes(results);
         _exit(0);
     }
     if (pid > 0) waitpid(pid, NULL, 0);
@@ -112,11 +134,9 @@ static bool can_use_realtime_priority(void) {
 
 /* Returns the value of a sysctl, or -1 if the kernel does not have it. */
 static long sysctl_value(const char *path) {
-    long value = -1;
-    FILE *in = fopen(path, "r");
-    if (!in) return -1;
-    if (fscanf(in, "%ld", &value) != 1) value = -1;
-    fclose(in);
+    char *text = file_text(path);
+    long value = *text ? strtol(text, NULL, 10) : -1;
+    free(text);
     return value;
 }
 
@@ -129,24 +149,13 @@ static void check_user_namespaces(struct doctor *d) {
                       : cloned == 0     ? "sysctl kernel.unprivileged_userns_clone=1"
                       : restricted == 1 ? "sysctl kernel.apparmor_restrict_unprivileged_userns=0"
                                         : NULL;
-    report_feature(d, "userns", fix ? "missing" : "ok", "user namespaces: let ordinary users run the local world", fix);
+    report_need(d, "userns", "user namespaces: let ordinary users run the local world", fix);
 }
 
-static void report_probe(struct doctor *d, const char *what, const char *use, const struct probe_result *f,
-                         const char *fix) {
-    if (!f->tried) {
-        report_feature(d, what, "missing", use, "not tested, because something above is missing; fix that first");
-    } else if (*f->why.text) {
-        char text[2 * sizeof f->why.text];
-        snprintf(text, sizeof text, "%s%s%s", f->why.text, fix ? "; " : "", fix ? fix : "");
-        report_feature(d, what, "missing", use, text);
-    } else {
-        report_feature(d, what, "ok", use, NULL);
-    }
-}
-
-static bool probe_succeeded(const struct probe_result *f) {
-    return f->tried && !*f->why.text;
+static bool report_probe(struct doctor *d, const struct mechanism *m, const struct probe_result *r) {
+    char fix[2 * sizeof r->why.text] = "not tested, because something above is missing; fix that first";
+    if (r->tried) snprintf(fix, sizeof fix, "%s%s%s", r->why.text, m->fix ? "; " : "", m->fix ? m->fix : "");
+    return report_need(d, m->what, m->use, r->tried && !*r->why.text ? NULL : fix);
 }
 
 static void check_targets(struct doctor *d) {
@@ -155,13 +164,11 @@ static void check_targets(struct doctor *d) {
         struct error e = {{0}};
         if (!embedded_is_in(file, "targets")) continue;
         struct third_party_target *t = third_party_load(file->name, bytes_of(file->text, file->size), &e);
-        if (t) {
-            const char *missing = third_party_missing(t);
-            report_feature(d, third_party_name(t), missing ? "missing" : "ok", third_party_doc(t), missing);
-        } else {
+        if (t)
+            report_need(d, third_party_name(t), third_party_doc(t), third_party_missing(t));
+        else
             report_feature(d, file->name, "broken", e.text,
                            "a target file that comes with harrow cannot be loaded; please report this bug");
-        }
         third_party_free(t);
     }
 }
@@ -176,48 +183,31 @@ static void check_limits(struct doctor *d) {
 /* Returns whether the features that every local run needs are available. */
 static bool check_local_world(struct doctor *d) {
     const char *why = namespaces_unavailable();
-    report_feature(d, "local", why ? "missing" : "ok",
-                   geteuid() == 0 ? "local world: real processes in namespaces, created as root"
-                                  : "local world: real processes in namespaces, created as an ordinary user",
-                   why);
+    report_need(d, "local",
+                geteuid() == 0 ? "local world: real processes in namespaces, created as root"
+                               : "local world: real processes in namespaces, created as an ordinary user",
+                why);
     check_user_namespaces(d);
-    struct probe_results *f = shared_calloc(sizeof *f);
-    if (!why) probe_in_child(f);
-    report_probe(d, "confine", "nodes cannot change the clock, settings, devices or processes of this machine",
-                 &f->confinement, NULL);
-    report_probe(d, "network", "virtual network links (veth) between the nodes and the switch", &f->network,
-                 "use a kernel with veth (CONFIG_VETH)");
-    report_probe(d, "libpcap", "packet capture: the switch forwarded a test frame", &f->capture,
-                 "use a kernel with packet sockets (CONFIG_PACKET) and a seccomp profile that allows them");
-    report_probe(d, "clocks", "clock faults: change the clock that a process sees", &f->clocks, NULL);
-    report_probe(d, "syncs", "disk stalls and failed syncs: intercept the sync calls of a process (seccomp)", &f->syncs,
-                 NULL);
-    report_probe(d, "fuse", "power loss, full disks and read errors: a FUSE file system for the nodes", &f->fuse, NULL);
-    report_probe(d, "programs", "third-party systems in simulated time: a program slept for an hour in no time",
-                 &f->programs, NULL);
-    bool realtime = can_use_realtime_priority();
-    report_feature(
-        d, "realtime", realtime ? "ok" : "missing",
-        "real-time priority (SCHED_FIFO) for the switch, so that it forwards frames on time",
-        realtime ? NULL : "run harrow as root or set `ulimit -r 1`; otherwise, frames can be late on a busy machine");
+    struct probe_result *results = shared_calloc(MECHANISMS * sizeof *results);
+    bool enough = true;
+    if (!why) probe_in_child(results);
+    for (size_t i = 0; i < MECHANISMS; i++)
+        if (!report_probe(d, &mechanisms[i], &results[i]) && i < PROBES_NEEDED) enough = false;
+    munmap(results, MECHANISMS * sizeof *results);
+    const char *fix = "run harrow as root or set `ulimit -r 1`; otherwise, frames can be late on a busy machine";
+    report_need(d, "realtime", "real-time priority (SCHED_FIFO) for the switch, so that it forwards frames on time",
+                can_use_realtime_priority() ? NULL : fix);
     check_targets(d);
-    bool enough = probe_succeeded(&f->confinement) && probe_succeeded(&f->network) && probe_succeeded(&f->capture);
-    munmap(f, sizeof *f);
     return enough;
 }
 
 static void check_gnuplot(struct doctor *d) {
     char line[128] = "";
     FILE *in = popen("gnuplot --version 2>/dev/null", "r");
-    if (in) {
-        if (!fgets(line, sizeof line, in)) line[0] = 0;
-        pclose(in);
-    }
-    line[strcspn(line, "\n")] = 0;
-    if (*line)
-        report_feature(d, "gnuplot", "ok", line, NULL);
-    else
-        report_feature(d, "gnuplot", "missing", "reports will not contain plots", "apt-get install gnuplot-nox");
+    bool found = in && fscanf(in, "%127[^\n]", line) == 1;
+    if (in) pclose(in);
+    report_need(d, "gnuplot", found ? line : "reports will not contain plots",
+                found ? NULL : "apt-get install gnuplot-nox");
 }
 
 /* Returns the path or its nearest ancestor that exists. The first run creates the missing folders. */
@@ -257,32 +247,25 @@ static void check_output_folder(struct doctor *d) {
     free(folder);
 }
 
-static bool is_among(const char *word, const char *const *words) {
-    while (*words && strcmp(*words, word) != 0) words++;
-    return *words;
-}
-
 /* Repeats what the host's own doctor says. Returns whether nodes can run there. */
 static bool check_host(struct doctor *d, const struct host_list *hosts, uint32_t host) {
-    static const char *const needed[] = {"limits", "local", "confine", "network", "libpcap", NULL};
-    static const char *const unused[] = {"harrow",   "lua", "sqlite",   "gnuplot", "store",
-                                         "terminal", "sim", "programs", NULL};
+    static const char needed[] = "limits local confine network libpcap";
+    static const char unused[] = "harrow lua sqlite gnuplot store terminal sim programs";
     struct error e;
     d->host = hosts->host[host].name;
     if (!d->c->json) putchar('\n');
     fflush(stdout);
     json_t *rows = host_examine(hosts, host, &e);
-    report_feature(d, "host", rows ? "ok" : "missing", d->host, rows ? NULL : e.text);
-    bool enough = rows;
+    bool enough = report_need(d, "host", d->host, rows ? NULL : e.text);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const char *what, *state, *detail;
         json_t *fix;
         if (json_unpack(json_array_get(rows, i), "{s:s, s:s, s:s, s:o}", "what", &what, "state", &state, "detail",
                         &detail, "fix", &fix) ||
-            is_among(what, unused))
+            word_is_among(what, unused))
             continue;
         report_feature(d, what, state, detail, json_string_value(fix));
-        if (is_among(what, needed) && strcmp(state, "missing") == 0) enough = false;
+        if (word_is_among(what, needed) && strcmp(state, "missing") == 0) enough = false;
     }
     json_decref(rows);
     return enough;

@@ -61,21 +61,13 @@ static void add(struct words *w, const char *name, char *value) {
     free(value);
 }
 
-static bool is_among(const char *name, const char *list) {
-    char *all = xformat(" %s ", list), *one = xformat(" %s ", name);
-    bool found = !strchr(name, ' ') && strstr(all, one);
-    free(all);
-    free(one);
-    return found;
-}
-
 static void add_plain_flags(const struct cli *c, const char *workload, struct words *w) {
     for (size_t i = 0; i < FLAGS; i++) {
         const char *becomes = meanings[i].becomes, *name = maelstrom_options[i].name;
         if (!c->given[i] || !becomes) continue;
         if (*becomes == '!')
             printf("note     --%s is ignored: %s\n", name, becomes + 1);
-        else if (meanings[i].workloads && !is_among(workload, meanings[i].workloads))
+        else if (meanings[i].workloads && !word_is_among(workload, meanings[i].workloads))
             printf("note     --%s is ignored: it does not apply to %s\n", name, workload);
         else
             add(w, becomes, xstrdup(c->given[i]));
@@ -146,7 +138,7 @@ static int run_test(const struct cli *c, const char *workload, uint64_t seed) {
 static int check_test(const struct cli *c, const char *workload) {
     const char *bin = c->given[FLAG_BIN], *suffix = bin ? strrchr(bin, '.') : NULL;
     if (!bin) return cli_usage(c, "test needs --bin FILE, the program of a node");
-    if (!is_among(workload, WORKLOADS))
+    if (!word_is_among(workload, WORKLOADS))
         return cli_usage(c, "there is no workload \"%s\"; use one of: " WORKLOADS, workload);
     if (strchr(bin, ':') || (suffix && strcmp(suffix, ".lua") == 0))
         return cli_usage(c, "the path of a node program cannot contain a colon or end in .lua; make a link to %s", bin);

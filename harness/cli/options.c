@@ -71,6 +71,14 @@ int parse_choice(const char *text, const char *const *choices, size_t count, uin
     return -1;
 }
 
+bool word_is_among(const char *name, const char *list) {
+    char *all = xformat(" %s ", list), *one = xformat(" %s ", name);
+    bool found = !strchr(name, ' ') && strstr(all, one);
+    free(all);
+    free(one);
+    return found;
+}
+
 static int parse_outcome(const char *text, uint64_t *number) {
     static const char *const names[] = {"valid", "invalid", "unknown", "running", "interrupted", "failed"};
     return parse_choice(text, names, sizeof names / sizeof *names, number);
@@ -91,16 +99,13 @@ static int parse_seeds(const char *text, struct seed_range *out) {
 
 static int parse_fault_kinds(const char *text, uint64_t *mask) {
     char *copy = xstrdup(text), *rest = NULL;
-    int failed = 0;
-    for (char *name = strtok_r(copy, ",", &rest); name && !failed; name = strtok_r(NULL, ",", &rest)) {
-        int kind = fault_kind_find(name);
-        if (kind < 0)
-            failed = -1;
-        else
-            *mask |= 1u << kind;
+    int kind = 0;
+    for (char *name = strtok_r(copy, ",", &rest); name && kind >= 0; name = strtok_r(NULL, ",", &rest)) {
+        kind = fault_kind_find(name);
+        if (kind >= 0) *mask |= 1u << kind;
     }
     free(copy);
-    return failed;
+    return kind < 0 ? -1 : 0;
 }
 
 static int parse_op_count(const char *text, uint64_t *count) {
@@ -287,16 +292,10 @@ uint32_t cli_jobs(const struct cli *c) {
 }
 
 void cli_machine(char *text, size_t size) {
-    char line[256], model[200] = "unknown processor";
-    FILE *in = fopen("/proc/cpuinfo", "r");
-    while (in && fgets(line, sizeof line, in)) {
-        char *colon = strchr(line, ':');
-        if (strncmp(line, "model name", 10) != 0 || !colon) continue;
-        line[strcspn(line, "\n")] = 0;
-        snprintf(model, sizeof model, "%s", colon + 2);
-        break;
-    }
-    if (in) fclose(in);
+    char model[200] = "unknown processor", *processors = file_text("/proc/cpuinfo");
+    const char *line = strstr(processors, "model name");
+    if (line) sscanf(line, "%*[^:]: %199[^\n]", model);
+    free(processors);
     snprintf(text, size, "%s, %ld processors", model, processor_count());
 }
 

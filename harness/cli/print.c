@@ -113,11 +113,9 @@ void print_failures(FILE *out, const struct failures *f, enum op_status status, 
 void print_lost_files(FILE *out, const json_t *files, size_t limit) {
     size_t count = json_array_size(files);
     for (size_t i = 0; i < count && i < limit; i++) {
-        double time = 0;
-        const char *node = "", *file = "", *what = "";
-        json_unpack(json_array_get(files, i), "{s:F, s:s, s:s, s:s}", "time", &time, "node", &node, "file", &file,
-                    "what", &what);
-        fprintf(out, "    power loss of %s at %.3f s: %s %s\n", node, time, file, what);
+        const json_t *f = json_array_get(files, i);
+        fprintf(out, "    power loss of %s at %.3f s: %s %s\n", json_text_at(f, "node"), json_number_at(f, "time"),
+                json_text_at(f, "file"), json_text_at(f, "what"));
     }
     if (count > limit) fprintf(out, "    and %zu more; `harrow show` lists them\n", count - limit);
 }

@@ -43,18 +43,15 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     bool repeated = c->given[OPTION_REPEAT];
     int status = repeated ? run_repeatedly(c, o, &result, &repeats, &e) : run_once(o, &result, &e);
     progress_line_clear(&line);
-    if (status) {
-        cli_fail(status, c, &e);
-    } else {
-        status = verdict_status(result.verdict);
-        print_result(out, &result, o, c->quiet);
-        if (repeated) repeats_print(out, &repeats);
-        if (status == EXIT_VALID && repeats.runs < c->number[OPTION_REPEAT]) status = EXIT_UNKNOWN;
-        if (repeats.first_hash != repeats.last_hash) status = EXIT_INTERNAL;
-        if (c->json) print_result_json(&result, o, repeated ? &repeats : NULL);
-        free(repeats.difference);
-        run_result_free(&result);
-    }
+    if (status) return cli_fail(status, c, &e);
+    status = verdict_status(result.verdict);
+    print_result(out, &result, o, c->quiet);
+    if (repeated) repeats_print(out, &repeats);
+    if (status == EXIT_VALID && repeats.runs < c->number[OPTION_REPEAT]) status = EXIT_UNKNOWN;
+    if (repeats.first_hash != repeats.last_hash) status = EXIT_INTERNAL;
+    if (c->json) print_result_json(&result, o, repeated ? &repeats : NULL);
+    free(repeats.difference);
+    run_result_free(&result);
     return status;
 }
 

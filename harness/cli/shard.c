@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#include "base/file.h"
+
 static int read_variable(const char *name, uint64_t *out, struct error *e) {
     const char *text = getenv(name), *end;
     if (!text) return error_set(e, "--shard auto needs the variable %s; or use --shard I/N", name);

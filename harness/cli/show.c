@@ -127,9 +127,8 @@ static void show_text(struct cli *c, const struct stored_run *r) {
     printf("\n%.*s", (int)plot.size, plot.data ? (const char *)plot.data : "");
     buffer_free(&plot);
     print_ops(r->history, (uint32_t)cli_number(c, OPTION_OPS, OPS_SHOWN_DEFAULT));
-    struct error ignored;
     struct run_options o;
-    struct stored_options *stored = run_options_of(&r->info, &o, &ignored);
+    struct stored_options *stored = run_options_of(&r->info, &o, NULL);
     if (!stored) return;
     char *replay = run_replay_command(&o);
     printf("\nreplay    %s\n", replay);

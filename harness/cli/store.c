@@ -26,16 +26,11 @@ int cli_check_rundb(const struct cli *c, struct error *e) {
     return s ? 0 : -1;
 }
 
-static char *settings_of(const struct run_info *r) {
-    struct run_options o;
-    struct stored_options *stored = run_options_of(r, &o, NULL);
-    char *settings = stored ? run_settings(&o) : xstrdup("");
-    stored_options_free(stored);
-    return settings;
-}
-
 json_t *cli_run_json(const struct run_info *r) {
-    char *settings = settings_of(r), *build = run_build(r);
+    struct run_options options;
+    struct stored_options *stored = run_options_of(r, &options, NULL);
+    char *settings = stored ? run_settings(&options) : NULL, *build = run_build(r);
+    stored_options_free(stored);
     json_t *o = json_object();
     json_object_set_new(o, "run", json_text(r->run));
     json_object_set_new(o, "scenario", json_text(r->scenario));
@@ -56,7 +51,7 @@ json_t *cli_run_json(const struct run_info *r) {
     json_object_set_new(o, "events", json_integer((json_int_t)r->events));
     json_object_set_new(o, "trace_hash", json_sprintf("%016lx", r->trace_hash));
     json_object_set_new(o, "file", json_text(r->scenario_path));
-    json_object_set_new(o, "settings", json_text(settings));
+    json_object_set_new(o, "settings", result_text(settings ? settings : ""));
     json_object_set_new(o, "version", json_text(HARROW_VERSION));
     json_object_set_new(o, "build", json_text_or_null(build));
     free(build);
@@ -113,15 +108,12 @@ static void print_runs(const struct cli *c, const struct run_info *runs, size_t 
                "ops ok", "faults", "started (UTC)", "took", "size", "settings");
     for (size_t i = 0; i < count; i++) {
         const struct run_info *r = &runs[i];
-        if (c->json) {
-            json_array_append_new(array, cli_run_json(r));
-            continue;
-        }
-        char *settings = settings_of(r);
-        printf("%-*s %-11s %-10s %10lu %7lu %6lu  %-16.16s %7.1f s %6.1f MB  %s%s\n", width, r->run, run_outcome(r),
-               r->target, r->seed, r->ops_ok, r->faults, r->started_at, r->wall_seconds,
-               (double)bytes_of_run(c, r) / 1e6, r->world, settings);
-        free(settings);
+        json_t *row = cli_run_json(r);
+        json_array_append_new(array, row);
+        if (!c->json)
+            printf("%-*s %-11s %-10s %10lu %7lu %6lu  %-16.16s %7.1f s %6.1f MB  %s%s\n", width, r->run, run_outcome(r),
+                   r->target, r->seed, r->ops_ok, r->faults, r->started_at, r->wall_seconds,
+                   (double)bytes_of_run(c, r) / 1e6, r->world, json_text_at(row, "settings"));
     }
     cli_print_json(c, array);
 }

@@ -36,7 +36,6 @@ void print_replay_difference(FILE *out, const struct run_options *o, const char 
                              const struct history *replayed, uint64_t replayed_hash);
 
 /* A store is the folder of a run database. */
-bool folder_has(const char *folder, const char *name);
 /* Opens the database that has the run `name`: an id in the store, or the path of a run's folder. `info` may be NULL. */
 struct rundb *store_find_run(const char *store, const char *name, bool read_only, struct run_info *info,
                              struct error *e);

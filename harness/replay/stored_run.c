@@ -6,16 +6,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "harness/replay/graph/graph.h"
 #include "harness/worlds/hosts/programs.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
-
-bool folder_has(const char *folder, const char *name) {
-    char *path = xformat("%s/%s", folder, name);
-    bool found = access(path, F_OK) == 0;
-    free(path);
-    return found;
-}
 
 /* Sets `run` to the name of the run in the database. A folder of an earlier release needs the store around it. */
 static struct rundb *open_folder(char *folder, bool read_only, char real[PATH_MAX], const char **run, struct error *e) {

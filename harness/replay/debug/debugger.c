@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/program.h"
 
 #define ATTACH_POLL_US 10000
@@ -96,12 +97,10 @@ int debugger_run(const char *command, const struct debuggee *d) {
 }
 
 static bool is_traced(void) {
-    char line[256];
-    int tracer = 0;
-    FILE *in = fopen("/proc/self/status", "re");
-    while (in && fgets(line, sizeof line, in) && sscanf(line, "TracerPid: %d", &tracer) != 1) continue;
-    if (in) fclose(in);
-    return tracer != 0;
+    char *status = file_text("/proc/self/status"), *line = strstr(status, "TracerPid:");
+    bool traced = line && strtol(line + strlen("TracerPid:"), NULL, 10) != 0;
+    free(status);
+    return traced;
 }
 
 void debugger_await(const char *command) {

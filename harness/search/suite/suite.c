@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/embedded.h"
+#include "base/file.h"
 #include "targets/node/catalogue.h"
 
 #define SEEDS_MAX UINT64_C(1000000000)
