@@ -115,8 +115,8 @@ struct view { /* what every section needs, computed once */
     /* What the charts mark red: the window, or each operation where the window is most of the run. */
     struct span marks[LANE_OPS_MAX];
     uint32_t marks_count;
-    json_t *explanation; /* may be NULL */
-    bool real_time;      /* the run was in real time, so harrow may have been late */
+    json_t *options, *explanation; /* may be NULL */
+    bool real_time;                /* the run was in real time, so harrow may have been late */
     struct late *late;
     uint32_t late_count; /* windows, in order of time */
     struct span bands[LATE_BANDS_MAX];
@@ -166,10 +166,6 @@ void plot_print(struct buffer *out, const struct buffer *svg, const char *title,
 /* Draws the plot, if it has curves, and appends it to a page, or else the reason why it is missing. Frees it. */
 void plot_show(struct buffer *page, const char *folder, struct plot *p, const char *title, struct error *why);
 const char *time_label(uint64_t ns, uint64_t step_ns);
-
-/* hdr.c: `sorted` has at least one latency; `tag` may be "". */
-void hdr_print_header(struct buffer *out, int64_t start_s);
-void hdr_print_interval(struct buffer *out, const char *tag, struct span when, const uint64_t *sorted, size_t count);
 
 /* style.c */
 struct colour { /* one entry of the palette; plots use the light one, the page maps it back to var(--name) */

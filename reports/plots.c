@@ -297,45 +297,34 @@ static int throughput_plot(const struct view *v, const struct series *s, struct 
     return plot_draw(v->in->folder, v->in->plot_timeout_ms, &p, &out->throughput, &out->why);
 }
 
-struct timed {
-    uint64_t latency_ns;
-    uint16_t f;
-};
-
-static int by_function_latency(const void *left, const void *right) {
-    const struct timed *a = left, *b = right;
-    if (a->f != b->f) return a->f < b->f ? -1 : 1;
-    return a->latency_ns < b->latency_ns ? -1 : a->latency_ns > b->latency_ns;
-}
-
 /* Quantile q stands at x = -log10(1 - q), so that each nine more is as wide as the one before; the curve ends at the
  * slowest. */
-static void quantile_curve(struct plot *p, const struct timed *t, size_t n) {
+static void quantile_curve(struct plot *p, const uint64_t *sorted, size_t n) {
     double above = 1;
     uint32_t k = 0;
     for (; above * (double)n >= 1; k++, above *= STEP_FACTOR)
         buffer_printf(&p->data, "%.4f %.6g\n", (double)k / STEPS_PER_DECADE,
-                      plot_ms(p, t[(size_t)((1 - above) * (double)n)].latency_ns));
-    buffer_printf(&p->data, "%.4f %.6g\n\n\n", (double)k / STEPS_PER_DECADE, plot_ms(p, t[n - 1].latency_ns));
+                      plot_ms(p, sorted[(size_t)((1 - above) * (double)n)]));
+    buffer_printf(&p->data, "%.4f %.6g\n\n\n", (double)k / STEPS_PER_DECADE, plot_ms(p, sorted[n - 1]));
 }
 
 static int quantiles_plot(const struct view *v, struct plots *out) {
     const struct history *h = v->h;
     struct plot p = {.name = "quantiles", .height = 260};
-    struct timed *all = xmalloc((h->count + (size_t)1) * sizeof *all);
-    size_t count = 0;
-    for (uint32_t i = 0; i < h->count; i++)
-        if (h->status[i] == OP_OK) all[count++] = (struct timed){h->complete_ns[i] - h->intended_ns[i], h->f[i]};
-    qsort(all, count, sizeof *all, by_function_latency);
+    uint64_t *latencies = xmalloc((h->count + (size_t)1) * sizeof *latencies);
     buffer_printf(&p.data, "# -log10(1 - quantile) latency_ms, one block per function\n");
-    uint32_t curves = 0;
-    for (size_t first = 0, next; first < count && curves < CURVES_MAX; first = next, curves++) {
-        for (next = first; next < count && all[next].f == all[first].f;) next++;
-        quantile_curve(&p, all + first, next - first);
+    for (uint32_t f = 0, curves = 0; f < OP_CUSTOM + h->custom_count && curves < CURVES_MAX; f++) {
+        size_t count = 0;
+        for (uint32_t i = 0; i < h->count; i++)
+            if (h->f[i] == f && h->status[i] == OP_OK) latencies[count++] = h->complete_ns[i] - h->intended_ns[i];
+        if (count == 0) continue;
+        qsort(latencies, count, sizeof *latencies, order_u64);
+        quantile_curve(&p, latencies, count);
         plot_curve(&p, text_printf("\"quantiles.dat\" index %u with lines lw 1.8 lc rgb \"%s\" title \"%s\"", curves,
-                                   palette_curve(curves), plot_name(history_function_name(h, all[first].f))));
+                                   palette_curve(curves), plot_name(history_function_name(h, (uint16_t)f))));
+        curves++;
     }
-    free(all);
+    free(latencies);
     plot_latency_axis(&p, 'y');
     buffer_printf(&p.settings, "set xtics (\"p0\" 0, \"p50\" 0.30103, \"p90\" 1, \"p99\" 2, \"p99.9\" 3, \"p99.99\" 4, "
                                "\"p99.999\" 5, \"p99.9999\" 6)\nset xrange [0:*]\n");

@@ -40,6 +40,7 @@ void view_init(struct view *v, const struct report_input *in) {
         const struct check_result *c = &in->checks[i];
         if (c->verdict != VERDICT_VALID && (!v->culprit || c->verdict > v->culprit->verdict)) v->culprit = c;
     }
+    v->options = json_loads(v->run->options_json, 0, NULL);
     if (v->culprit) marks_collect(v);
     explanation_load(v);
     v->shown = in->span.end_ns ? in->span : (struct span){0, v->end_ns};
@@ -48,6 +49,7 @@ void view_init(struct view *v, const struct report_input *in) {
 
 void view_free(struct view *v) {
     free(v->late);
+    json_decref(v->options);
     json_decref(v->explanation);
 }
 
@@ -131,11 +133,11 @@ static const char *regions_text(const json_t *regions) {
     return text;
 }
 
-/* Options that say nothing: absent, empty, zero, off, or told elsewhere in the list. */
+/* Options that say nothing: absent, empty, zero, off, or shown in another fact or in the replay command. */
 static bool option_is_silent(const char *key, const json_t *value) {
-    if (strcmp(key, "nodes") == 0 || strcmp(key, "time") == 0 || strcmp(key, "sets") == 0) return true;
-    if (strcmp(key, "spares") == 0) return true;
-    if (strcmp(key, "without") == 0 || strcmp(key, "pcap_snap_bytes") == 0) return true; /* in the replay command */
+    static const char *const elsewhere[] = {"nodes", "time", "sets", "spares", "without", "pcap_snap_bytes"};
+    for (size_t i = 0; i < sizeof elsewhere / sizeof *elsewhere; i++)
+        if (strcmp(key, elsewhere[i]) == 0) return true;
     if (strcmp(key, "invariants") == 0) return json_is_true(value); /* on is the rule; off must be told */
     return json_is_null(value) || json_is_false(value) || (json_is_integer(value) && json_integer_value(value) == 0) ||
            (json_is_array(value) && json_array_size(value) == 0);
@@ -202,7 +204,7 @@ static void ops_share(struct buffer *out, const struct history *h) {
 
 static void section_facts(struct buffer *out, const struct view *v) {
     const struct run_info *run = v->run;
-    json_t *options = json_loads(text_or(run->options_json, "{}"), 0, NULL);
+    uint64_t spares = (uint64_t)json_integer_at(v->options, "spares");
     buffer_printf(out, "<section id=run><h2>What was run</h2>\n");
     if (text_or(v->in->doc, NULL)) buffer_printf(out, "<p class=doc>%s</p>\n", html(v->in->doc));
     buffer_printf(out, "<dl class=facts>\n");
@@ -212,8 +214,7 @@ static void section_facts(struct buffer *out, const struct view *v) {
     fact(out, "seed", text_printf("%" PRIu64, run->seed));
     fact_text(out, "mutant", text_or(run->mutant, "none"));
     fact(out, "nodes", text_printf("%u%s", v->in->nodes, members_range_text(v->h)));
-    if (json_integer_at(options, "spares"))
-        fact(out, "spares", count_text((uint64_t)json_integer_at(options, "spares")));
+    if (spares) fact(out, "spares", count_text(spares));
     fact_text(out, "started", run->started_at);
     fact(out, "ran for",
          text_printf("%.6g s <small>in %.3g s of wall time</small>",
@@ -221,9 +222,7 @@ static void section_facts(struct buffer *out, const struct view *v) {
     fact(out, "events", count_text(run->events));
     fact(out, "faults", count_text(v->h->faults_count));
     if (!v->real_time) fact(out, "trace hash", text_printf("<code>%016" PRIx64 "</code>", run->trace_hash));
-    size_t shown = 0;
-    option_facts(out, options, false, &shown);
-    json_decref(options);
+    option_facts(out, v->options, false, &(size_t){0});
     buffer_printf(out, "</dl>\n");
     ops_share(out, v->h);
     buffer_printf(out, "</section>\n");

@@ -390,9 +390,7 @@ const char *nodes_text(uint32_t mask) {
 
 const char *fault_links_text(const struct view *v, const struct fault_record *f) {
     struct buffer text = {0};
-    json_t *options = json_loads(text_or(v->run->options_json, "{}"), 0, NULL);
-    links_print(&text, f, v->in->nodes + (uint32_t)json_integer_at(options, "spares"));
-    json_decref(options);
+    links_print(&text, f, v->in->nodes + (uint32_t)json_integer_at(v->options, "spares"));
     return text_finish(&text);
 }
 

@@ -5,7 +5,6 @@
 #include "reports/internal.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdlib.h>
 
 static json_t *sample_object(const struct history *h, const struct sample *s) {

@@ -1,9 +1,11 @@
-/* The latency report: percentiles of some runs as a whole, over time, and around each fault; for all operations, for
- * each kind and for each region. An operation belongs to the time at which it was due, and its latency counts from
- * then. So a stall shows where it began, and delayed operations are not omitted. */
+/* The latency report, as a page, as CSV and as HdrHistogram logs: percentiles of some runs as a whole, over time, and
+ * around each fault; for all operations, for each kind and for each region. An operation belongs to the time at which
+ * it was due, and its latency counts from then. So a stall shows where it began, and delayed operations are not
+ * omitted. */
 #include <math.h>
 #include <stdlib.h>
 #include <time.h>
+#include <zlib.h>
 
 #include "base/clock.h"
 #include "base/json.h"
@@ -13,6 +15,15 @@
 #define FAULTS_SHOWN_MAX 40u /* on the page; the CSV has all */
 #define ALL UINT32_MAX
 
+/* HdrHistogram's interval log (format 1.3, encoding V2), for nanoseconds with three significant digits. The layout
+ * follows HistogramLogWriter and AbstractHistogram of the Java library; Debian has none for C. */
+#define COOKIE 0x1c849313u
+#define COOKIE_COMPRESSED 0x1c849314u
+#define DIGITS 3u
+#define PART_BITS 10u                  /* with these, harrow's buckets are those of three digits */
+#define HIGHEST_NS (UINT64_C(1) << 50) /* thirteen days */
+#define ONE_AS_DOUBLE UINT64_C(0x3ff0000000000000)
+
 #define OVERLAY_INTERVALS_MAX 60u
 #define STEPS_PER_NINE 16
 
@@ -20,7 +31,7 @@ static const struct {
     uint32_t permille;
     const char *name;
 } ranks[] = {{500, "p50"}, {900, "p90"}, {990, "p99"}, {999, "p99.9"}, {1000, "max"}};
-enum { RANKS = sizeof ranks / sizeof *ranks };
+enum { P50 = 0, P99 = 2, RANKS = sizeof ranks / sizeof *ranks };
 
 struct group {
     uint32_t f, region; /* or ALL */
@@ -46,8 +57,64 @@ struct picked {
     uint64_t ns[RANKS];
 };
 
-/* Also writes their row of the CSV. */
-static struct picked pick(struct work *w, const struct group *g, struct span when, const char *phase, uint32_t fault) {
+static void put_big_endian(struct buffer *out, uint64_t value, size_t size) {
+    while (size-- > 0) buffer_append(out, &(uint8_t){(uint8_t)(value >> 8 * size)}, 1);
+}
+
+static void put_leb128(struct buffer *out, uint64_t value) {
+    for (; value >= 0x80; value >>= 7) put_big_endian(out, value | 0x80, 1);
+    put_big_endian(out, value, 1);
+}
+
+/* In zigzag coding: an even number is a count, and an odd one stands for a run of empty buckets. */
+static void put_counts(struct buffer *out, const uint64_t *sorted, size_t count) {
+    for (size_t first = 0, end = 0, next_bucket = 0; first < count; first = end) {
+        uint32_t bucket = histogram_bucket(sorted[first], PART_BITS);
+        while (end < count && histogram_bucket(sorted[end], PART_BITS) == bucket) end++;
+        if (bucket > next_bucket) put_leb128(out, 2 * (bucket - next_bucket) - 1);
+        put_leb128(out, 2 * (end - first));
+        next_bucket = bucket + 1;
+    }
+}
+
+static void hdr_print_header(struct buffer *out, int64_t start_s) {
+    buffer_printf(out,
+                  "#[Written by harrow %s; values are nanoseconds]\n#[Histogram log format version 1.3]\n"
+                  "#[StartTime: %ld.000 (seconds since epoch)]\n"
+                  "\"StartTimestamp\",\"Interval_Length\",\"Interval_Max\",\"Interval_Compressed_Histogram\"\n",
+                  HARROW_VERSION, start_s);
+}
+
+/* `sorted` has at least one latency; `tag` may be "". */
+static void hdr_print_interval(struct buffer *out, const char *tag, struct span when, const uint64_t *sorted,
+                               size_t count) {
+    struct buffer counts = {0}, plain = {0}, packed = {0};
+    put_counts(&counts, sorted, count);
+    const uint64_t header[] = {COOKIE, counts.size, 0, DIGITS, 1, HIGHEST_NS, ONE_AS_DOUBLE};
+    for (size_t i = 0; i < sizeof header / sizeof *header; i++) put_big_endian(&plain, header[i], i < 4 ? 4 : 8);
+    buffer_append(&plain, counts.data, counts.size);
+    uLongf size = compressBound(plain.size);
+    uint8_t *deflated = xmalloc(size);
+    if (compress(deflated, &size, plain.data, plain.size) != Z_OK) out_of_memory(size);
+    put_big_endian(&packed, COOKIE_COMPRESSED, 4);
+    put_big_endian(&packed, size, 4);
+    buffer_append(&packed, deflated, size);
+    if (*tag) buffer_printf(out, "Tag=");
+    for (const char *at = tag; *at; at++) buffer_printf(out, "%c", *at == ',' || (uint8_t)*at <= ' ' ? '_' : *at);
+    buffer_printf(out, "%s%.3f,%.3f,%.3f,", *tag ? "," : "", seconds(when.start_ns),
+                  seconds(when.end_ns - when.start_ns), (double)sorted[count - 1] / 1e6);
+    buffer_reserve(out, BASE64_SIZE(packed.size));
+    base64_encode(bytes_of(packed.data, packed.size), (char *)out->data + out->size);
+    out->size += BASE64_SIZE(packed.size);
+    buffer_printf(out, "\n");
+    free(deflated);
+    buffer_free(&counts);
+    buffer_free(&plain);
+    buffer_free(&packed);
+}
+
+/* Finds the group's operations that were due in `when`, and leaves their latencies in w->sorted. */
+static struct picked pick(struct work *w, const struct group *g, struct span when) {
     const struct history *h = w->view.h;
     struct picked p = {0};
     for (size_t i = first_at_or_after(w->due_ns, w->ops_count, when.start_ns);
@@ -60,14 +127,19 @@ static struct picked pick(struct work *w, const struct group *g, struct span whe
             p.not_ok++;
     }
     qsort(w->sorted, p.ok, sizeof *w->sorted, order_u64);
+    for (size_t r = 0; p.ok && r < RANKS; r++) p.ns[r] = w->sorted[(p.ok * ranks[r].permille + 999) / 1000 - 1];
+    return p;
+}
+
+static struct picked pick_for_csv(struct work *w, const struct group *g, struct span when, const char *phase,
+                                  uint32_t fault) {
+    const struct history *h = w->view.h;
+    struct picked p = pick(w, g, when);
     buffer_printf(
         &w->csv, "%s,%s,%s,%.6f,%.6f,%s,%s,%zu,%zu", csv_field(w->view.run->run), phase,
         fault == ALL ? "," : text_printf("%u,%s", fault + 1, csv_field(history_text(h, h->faults[fault].name))),
         seconds(when.start_ns), seconds(when.end_ns), csv_field(g->operation), csv_field(g->place), p.ok, p.not_ok);
-    for (size_t r = 0; r < RANKS; r++) {
-        if (p.ok) p.ns[r] = w->sorted[(p.ok * ranks[r].permille + 999) / 1000 - 1];
-        buffer_printf(&w->csv, p.ok ? ",%.6f" : ",", (double)p.ns[r] / 1e6);
-    }
+    for (size_t r = 0; r < RANKS; r++) buffer_printf(&w->csv, p.ok ? ",%.6f" : ",", (double)p.ns[r] / 1e6);
     buffer_printf(&w->csv, "\n");
     return p;
 }
@@ -133,7 +205,7 @@ static void whole_run(struct work *w) {
     buffer_printf(&w->page, "<h3>The whole run</h3>");
     table_open(&w->page);
     for (const struct group *g = w->groups; g < w->groups + w->groups_count; g++)
-        row_print(&w->page, html(g->name), pick(w, g, (struct span){0, w->view.end_ns + 1}, "run", ALL));
+        row_print(&w->page, html(g->name), pick_for_csv(w, g, (struct span){0, w->view.end_ns + 1}, "run", ALL));
     buffer_printf(&w->page, "</tbody></table>\n");
 }
 
@@ -159,7 +231,7 @@ static void over_time(struct work *w, const struct group *g) {
     buffer_printf(&p.data, "# middle_s, then in ms: p50 p90 p99 p99.9 max\n");
     for (struct span when = {0, step_ns}; when.start_ns <= w->view.end_ns;
          when.start_ns = when.end_ns, when.end_ns += step_ns) {
-        struct picked got = pick(w, g, when, "interval", ALL);
+        struct picked got = pick_for_csv(w, g, when, "interval", ALL);
         if (got.ok) hdr_print_interval(&w->log, g == w->groups ? "" : g->name, when, w->sorted, got.ok);
         buffer_printf(&p.data, "%.6f", seconds(when.start_ns + step_ns / 2));
         for (size_t r = 0; r < RANKS; r++)
@@ -187,8 +259,8 @@ static void around_faults(struct work *w, const struct group *g) {
         const char *row = text_printf("<td class=k>%s</td><td class=r>%.1f s</td>", html_string(h, h->faults[i].name),
                                       seconds(start));
         for (size_t k = 0; k < 3; k++) {
-            struct picked p = pick(w, g, (struct span){edges[k], edges[k + 1]}, phases[k], i);
-            row = text_printf("%s<td class=r>%s / %s%s</td>", row, cell(&p, 0), cell(&p, 2),
+            struct picked p = pick_for_csv(w, g, (struct span){edges[k], edges[k + 1]}, phases[k], i);
+            row = text_printf("%s<td class=r>%s / %s%s</td>", row, cell(&p, P50), cell(&p, P99),
                               p.not_ok ? text_printf(" <span class=quiet>(%zu not answered)</span>", p.not_ok) : "");
         }
         if (i < FAULTS_SHOWN_MAX) buffer_printf(&w->page, "<tr>%s</tr>\n", row);
@@ -201,9 +273,8 @@ static int add_run(struct work *w, const struct report_input *in, struct error *
     const struct run_info *run = in->run;
     const char *verdict = html(text_or(run->verdict, "unknown"));
     struct tm started = {0};
-    json_t *options = json_loads(run->options_json, 0, NULL);
     view_init(&w->view, in);
-    collect(w, json_object_get(options, "regions"));
+    collect(w, json_object_get(w->view.options, "regions"));
     w->log.size = 0;
     hdr_print_header(&w->log, strptime(run->started_at, "%FT%TZ", &started) ? timegm(&started) : 0);
     buffer_printf(&w->page,
@@ -221,7 +292,6 @@ static int add_run(struct work *w, const struct report_input *in, struct error *
     }
     buffer_printf(&w->page, "</section>\n");
     view_free(&w->view);
-    json_decref(options);
     return file_replace(text_printf("%s/run%zu.hlog", w->folder, w->number), &w->log, e);
 }
 
@@ -230,22 +300,6 @@ struct overlay {
     uint64_t end_ns, step_ns;
     size_t most; /* operations of one run */
 };
-
-/* Returns the sorted latencies of the answered operations that were due in `when`. The caller frees them. */
-static uint64_t *latencies_of(const struct history *h, struct span when, size_t *count) {
-    uint64_t *ns = xmalloc((h->count + (size_t)1) * sizeof *ns);
-    *count = 0;
-    for (uint32_t op = 0; op < h->count; op++)
-        if (!h->final_phase[op] && h->intended_ns[op] >= when.start_ns && h->intended_ns[op] < when.end_ns &&
-            history_answered(h, op))
-            ns[(*count)++] = h->complete_ns[op] - h->intended_ns[op];
-    qsort(ns, *count, sizeof *ns, order_u64);
-    return ns;
-}
-
-static uint64_t at_share(const uint64_t *sorted, size_t count, double share) {
-    return sorted[(size_t)fmax(1, ceil(share * (double)count - 1e-9)) - 1];
-}
 
 static uint64_t main_end_ns(const struct history *h) {
     uint32_t op = h->count;
@@ -259,40 +313,34 @@ static void add_curve(struct plot *p, uint32_t number, const char *name) {
                               palette_curve(number), plot_name(name)));
 }
 
-static void add_curves(struct overlay *o, const struct history *h, const uint64_t *sorted, size_t count) {
+/* w->sorted has `count` latencies of the whole run. */
+static void add_curves(struct work *w, struct overlay *o, size_t count) {
     for (int step = 1; count && pow(10, (double)(step - 1) / STEPS_PER_NINE) <= (double)count; step++) {
         double one_in = pow(10, (double)step / STEPS_PER_NINE);
-        buffer_printf(&o->ranks.data, "%.6g %.6g\n", one_in,
-                      plot_ms(&o->ranks, at_share(sorted, count, 1 - 1 / one_in)));
+        size_t rank = (size_t)fmax(1, ceil((1 - 1 / one_in) * (double)count - 1e-9));
+        buffer_printf(&o->ranks.data, "%.6g %.6g\n", one_in, plot_ms(&o->ranks, w->sorted[rank - 1]));
     }
     if (count > o->most) o->most = count;
     for (uint64_t at_ns = 0; at_ns < o->end_ns; at_ns += o->step_ns) {
-        uint64_t *part = latencies_of(h, (struct span){at_ns, at_ns + o->step_ns}, &count);
-        buffer_printf(&o->over_time.data, count ? "%.6f %.6g\n" : "%.6f NaN\n", seconds(at_ns + o->step_ns / 2),
-                      count ? plot_ms(&o->over_time, at_share(part, count, 0.99)) : 0);
-        free(part);
+        struct picked p = pick(w, w->groups, (struct span){at_ns, at_ns + o->step_ns});
+        buffer_printf(&o->over_time.data, p.ok ? "%.6f %.6g\n" : "%.6f NaN\n", seconds(at_ns + o->step_ns / 2),
+                      p.ok ? plot_ms(&o->over_time, p.ns[P99]) : 0);
     }
 }
 
-static void overlay_add_run(struct buffer *page, struct overlay *o, const struct report_input *in, uint32_t number) {
-    const struct history *h = in->history;
+static void overlay_add_run(struct work *w, struct overlay *o, const struct report_input *in, uint32_t number) {
+    const struct history *h = w->view.h = in->history;
     const char *name = text_printf("%u %s", number + 1, in->run->target);
-    uint64_t start_ns = history_start_ns(h, main_end_ns(h));
-    size_t count, due = 0;
-    uint64_t *sorted = latencies_of(h, (struct span){start_ns, UINT64_MAX}, &count);
-    for (uint32_t op = 0; op < h->count; op++) due += !h->final_phase[op] && h->intended_ns[op] >= start_ns;
-    struct picked p = {count, due - count};
-    for (size_t r = 0; count && r < RANKS; r++) p.ns[r] = at_share(sorted, count, ranks[r].permille / 1000.0);
-    row_print(page,
+    collect(w, NULL);
+    struct picked p = pick(w, w->groups, (struct span){history_start_ns(h, main_end_ns(h)), UINT64_MAX});
+    row_print(&w->page,
               text_printf("%s <span class=quiet>%s, %s world, seed %lu</span>", html(name), html(in->run->scenario),
                           html(in->run->world), in->run->seed),
               p);
-    if (number < CURVES_MAX) {
-        add_curves(o, h, sorted, count);
-        add_curve(&o->ranks, number, name);
-        add_curve(&o->over_time, number, name);
-    }
-    free(sorted);
+    if (number >= CURVES_MAX) return;
+    add_curves(w, o, p.ok);
+    add_curve(&o->ranks, number, name);
+    add_curve(&o->over_time, number, name);
 }
 
 static void overlay_draw(struct work *w, struct plot *p, const char *title) {
@@ -313,7 +361,7 @@ static void section_overlay(struct work *w, const struct report_input *runs, siz
     buffer_printf(page, "<section id=overlay><h2>All runs <small>the table and the percentiles leave out the start of "
                         "each run</small></h2><div class=wide>");
     table_open(page);
-    for (uint32_t i = 0; i < count; i++) overlay_add_run(page, &o, &runs[i], i);
+    for (uint32_t i = 0; i < count; i++) overlay_add_run(w, &o, &runs[i], i);
     buffer_printf(page, "</tbody></table></div>\n");
     if (count > CURVES_MAX) buffer_printf(page, "<p class=note>The plots show the first %u runs.</p>\n", CURVES_MAX);
     buffer_printf(&o.ranks.settings,
