@@ -26,7 +26,7 @@ int file_read(const char *path, size_t bytes_max, struct buffer *out) {
     return file_close(in);
 }
 
-char *file_text(const char *path) {
+char *file_read_text(const char *path) {
     struct buffer text = {0};
     file_read(path, BLOCK_BYTES, &text);
     return text.data ? (char *)text.data : xstrdup("");

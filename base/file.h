@@ -10,7 +10,7 @@
  * `bytes_max`, so that the caller can refuse a file that is too large. */
 int file_read(const char *path, size_t bytes_max, struct buffer *out);
 /* Returns the first 64 KiB or so of a file, or "" if it cannot be read. The caller frees it. */
-char *file_text(const char *path);
+char *file_read_text(const char *path);
 int file_write(const char *path, struct bytes content);
 /* Closes a stream; fails also if an earlier write to it failed, or if it is NULL. */
 int file_close(FILE *file);

@@ -152,7 +152,7 @@ struct spread compare_spread(const struct compare_row *row, const struct compare
 double rank_distance(const double *a, uint32_t a_count, const double *b, uint32_t b_count);
 
 /* These texts are temporary, like those of text_printf. */
-const char *compare_figure(double value); /* at least three significant digits; "-" for NAN */
+const char *figure_text(double value); /* at least three significant digits; "-" for NAN */
 const char *compare_row_label(const struct compare_row *row);
 const char *compare_verdicts(const struct compared_target *t); /* "19 valid, 1 invalid" */
 const char *compare_conclusions(const struct comparison *c);   /* one on each line */

@@ -153,7 +153,7 @@ const char *compare_medians(const struct comparison *c, const struct compare_row
         least = fmin(least, median);
         most = fmax(most, median);
     }
-    const char *from = compare_figure(least), *to = compare_figure(most);
+    const char *from = figure_text(least), *to = figure_text(most);
     const char *unit = strcmp(row->unit, "1/op") ? text_printf(" %s", row->unit) : "";
     return strcmp(from, to) ? text_printf("%s to %s%s", from, to, unit) : text_printf("%s%s", from, unit);
 }

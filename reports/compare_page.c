@@ -223,9 +223,8 @@ void compare_print_bars(struct buffer *out, const struct comparison *c, const st
                       "<p class=pair><span>%s</span><span>%s%s</span></p><svg class=\"bar%s\"><rect height=\"10\" "
                       "width=\"%.1f%%\"/>"
                       "<line y1=\"5\" y2=\"5\" x1=\"%.1f%%\" x2=\"%.1f%%\"/></svg>\n",
-                      html(c->targets[t].name), best ? "<b>best</b> " : "",
-                      s.count ? compare_figure(s.median) : "\u2013", best ? " best" : "", 100 * s.median / most,
-                      100 * s.min / most, 100 * s.max / most);
+                      html(c->targets[t].name), best ? "<b>best</b> " : "", s.count ? figure_text(s.median) : "\u2013",
+                      best ? " best" : "", 100 * s.median / most, 100 * s.min / most, 100 * s.max / most);
     }
 }
 
@@ -279,9 +278,9 @@ static void faulty_runs(struct buffer *out, const struct comparison *c) {
 static void figure_cells(struct buffer *out, const struct compare_row *row, const struct compared_target *t) {
     struct spread s = compare_spread(row, t);
     const char *range = "";
-    if (s.min < s.max) range = text_printf("%s\u2026%s", compare_figure(s.min), compare_figure(s.max));
-    buffer_printf(out, "<td class=r>%s</td><td class=\"r quiet\">%s</td>",
-                  s.count ? compare_figure(s.median) : "\u2013", range);
+    if (s.min < s.max) range = text_printf("%s\u2026%s", figure_text(s.min), figure_text(s.max));
+    buffer_printf(out, "<td class=r>%s</td><td class=\"r quiet\">%s</td>", s.count ? figure_text(s.median) : "\u2013",
+                  range);
 }
 
 static void table(struct buffer *out, const struct comparison *c) {

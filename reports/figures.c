@@ -174,7 +174,7 @@ struct spread compare_spread(const struct compare_row *row, const struct compare
     return s;
 }
 
-const char *compare_figure(double value) {
+const char *figure_text(double value) {
     double size = fabs(value);
     int decimals = size >= 99.95 || value == 0 ? 0 : size >= 9.995 ? 1 : size >= 0.9995 ? 2 : 3;
     return isnan(value) ? "-" : text_printf("%.*f", decimals, value);

@@ -85,7 +85,7 @@ static void print_trend(struct buffer *out, const json_t *series, struct compare
                   "<p class=pair><span>%s</span><span><b>%s</b> <span class=quiet>%s\u2026%s</span></span></p>"
                   "<svg class=trend viewBox=\"0 0 100 30\" preserveAspectRatio=none role=img "
                   "aria-label=trend><polyline points=\"",
-                  compare_row_label(&figure), compare_figure(values[0]), compare_figure(least), compare_figure(most));
+                  compare_row_label(&figure), figure_text(values[0]), figure_text(least), figure_text(most));
     for (uint32_t i = 0; i < count; i++)
         buffer_printf(out, "%.1f,%.1f ", 100 - 100.0 * i / (count - 1), 29 - 26 * values[i] / most);
     buffer_printf(out, "\"/></svg>\n");

@@ -73,7 +73,7 @@ struct knee sweep_knee(const struct sweep *s, uint32_t panel, uint32_t target) {
 }
 
 static const char *rate_text(double per_second) {
-    if (per_second < 100) return compare_figure(per_second);
+    if (per_second < 100) return figure_text(per_second);
     double unit = pow(10, floor(log10(per_second)) - 2);
     return count_text((uint64_t)(round(per_second / unit) * unit));
 }
@@ -83,7 +83,7 @@ const char *sweep_knee_text(const struct sweep *s, uint32_t panel, uint32_t targ
     const char *text = text_printf("no knee up to %s ops/s", rate_text(k.most));
     if (k.found)
         text = text_printf("knee at %s ops/s with a p50 of %s ms; peak %s ops/s", rate_text(k.throughput),
-                           compare_figure(k.latency_ms), rate_text(k.most));
+                           figure_text(k.latency_ms), rate_text(k.most));
     else if (k.throughput == 0)
         text = k.most > 0 ? text_printf("overloaded at every value; peak %s ops/s", rate_text(k.most)) : "no figures";
     for (uint32_t i = 0; i < s->axes[0].count; i++)

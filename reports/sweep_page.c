@@ -313,7 +313,7 @@ static void figures(struct page *p) {
         if (isnan(constant))
             plot_figure(p, row, false);
         else
-            constants = text_printf("%s; %s: %s", constants, html(compare_row_label(row)), compare_figure(constant));
+            constants = text_printf("%s; %s: %s", constants, html(compare_row_label(row)), figure_text(constant));
     }
     buffer_printf(&p->out, "</div>");
     if (*constants) buffer_printf(&p->out, "<p class=note>The same in all runs that have them: %s.</p>", constants + 2);
@@ -331,8 +331,7 @@ static void table(struct page *p, const struct compare_row *row, uint32_t panel)
         buffer_printf(&p->out, "<tr><td class=k>%s</td>", html(s->axes[0].values[i]));
         const struct comparison *c = sweep_point(s, panel, i);
         for (const struct compared_target *t = c->targets; t < c->targets + c->targets_count; t++)
-            buffer_printf(&p->out, "<td class=r>%s%s</td>", compare_figure(sweep_estimate(row, t).median),
-                          sweep_mark(t));
+            buffer_printf(&p->out, "<td class=r>%s%s</td>", figure_text(sweep_estimate(row, t).median), sweep_mark(t));
         buffer_printf(&p->out, "</tr>\n");
     }
     buffer_printf(&p->out, "</tbody></table></div>\n");

@@ -38,7 +38,7 @@ static char *find_history_in(const char *folder) {
 
 /* Returns the sibling folder that the text file `latest` names, or NULL. */
 static char *folder_named_by_latest(const char *folder) {
-    char *link = join_path(folder, "latest"), *name = file_text(link);
+    char *link = join_path(folder, "latest"), *name = file_read_text(link);
     name[strcspn(name, "\r\n")] = 0;
     char *path = *name ? join_path(folder, name) : NULL;
     free(link);

@@ -292,7 +292,7 @@ uint32_t cli_jobs(const struct cli *c) {
 }
 
 void cli_machine(char *text, size_t size) {
-    char model[200] = "unknown processor", *processors = file_text("/proc/cpuinfo");
+    char model[200] = "unknown processor", *processors = file_read_text("/proc/cpuinfo");
     const char *line = strstr(processors, "model name");
     if (line) sscanf(line, "%*[^:]: %199[^\n]", model);
     free(processors);

@@ -46,7 +46,7 @@ static const json_t *find_figure(const json_t *target, const json_t *wanted) {
 }
 
 static const char *median_text(const json_t *figure) {
-    return compare_figure(json_integer_at(figure, "runs") ? json_number_at(figure, "median") : NAN);
+    return figure_text(json_integer_at(figure, "runs") ? json_number_at(figure, "median") : NAN);
 }
 
 /* Column 0 has the labels. Rows 0 and 1 have the names and the verdicts of the targets. */
@@ -58,7 +58,7 @@ static const char *table_cell(const json_t *comparison, size_t row, size_t colum
     double min = json_number_at(figure, "min"), max = json_number_at(figure, "max");
     if (column == 0) return json_text_at(unprinted(figure), "label");
     if (min == max) return median_text(figure);
-    return text_printf("%s  %s..%s", median_text(figure), compare_figure(min), compare_figure(max));
+    return text_printf("%s  %s..%s", median_text(figure), figure_text(min), figure_text(max));
 }
 
 void print_comparison_table(const json_t *comparison, size_t width_max, struct buffer *out) {

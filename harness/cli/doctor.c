@@ -134,7 +134,7 @@ static bool can_use_realtime_priority(void) {
 
 /* Returns the value of a sysctl, or -1 if the kernel does not have it. */
 static long sysctl_value(const char *path) {
-    char *text = file_text(path);
+    char *text = file_read_text(path);
     long value = *text ? strtol(text, NULL, 10) : -1;
     free(text);
     return value;

@@ -97,7 +97,7 @@ int debugger_run(const char *command, const struct debuggee *d) {
 }
 
 static bool is_traced(void) {
-    char *status = file_text("/proc/self/status"), *line = strstr(status, "TracerPid:");
+    char *status = file_read_text("/proc/self/status"), *line = strstr(status, "TracerPid:");
     bool traced = line && strtol(line + strlen("TracerPid:"), NULL, 10) != 0;
     free(status);
     return traced;
