@@ -140,12 +140,16 @@ struct compare_row compare_key_figure(size_t number);
 struct compare_row *compare_rows(const struct comparison *all, size_t all_count, uint32_t *count);
 double compare_value(const struct compare_row *row, const struct measured *m); /* NAN if the run lacks this figure */
 
-struct spread {     /* a figure over the runs of one target; quartiles are interpolated */
-    uint32_t count; /* runs that have the figure; if 0, the other members are meaningless */
+struct spread {     /* of a figure over the runs of one target; quartiles are interpolated */
+    uint32_t count; /* runs that have the figure */
     double min, q1, median, q3, max;
+    double low, high; /* the confidence interval of the median; only compare_spread sets it */
 };
-struct spread spread_of(double *values, uint32_t count); /* sorts them */
+struct spread spread_of(double *values, uint32_t count); /* sorts them; all zero if there are none */
+/* If no run has the figure, the numbers are NAN. */
 struct spread compare_spread(const struct compare_row *row, const struct compared_target *t);
+/* Returns the confidence, from 0 to 1, of the interval for this many runs. It leaves out *trimmed runs at each end. */
+double median_confidence(uint32_t runs, uint32_t *trimmed);
 
 #define RANK_VALUES_MIN 8u /* in each sample; with fewer, rank_distance errs towards "no difference" */
 /* Returns the z-score of a rank test: by how many standard deviations the values of `a` rank above those of `b`. */
@@ -190,14 +194,7 @@ static inline const struct comparison *sweep_point(const struct sweep *s, uint32
     return &s->points[panel * s->axes[0].count + value];
 }
 
-struct estimate {             /* a figure of one target at one point */
-    uint32_t count;           /* runs that have the figure; if 0, the numbers are NAN */
-    double median, low, high; /* low and high bound the confidence interval of the median */
-};
-struct estimate sweep_estimate(const struct compare_row *row, const struct compared_target *t);
 bool sweep_overloaded(const struct compared_target *t); /* in at least half of the runs */
-/* Returns the confidence, from 0 to 1, of the interval for this many runs. It leaves out *trimmed runs at each end. */
-double sweep_confidence(uint32_t runs, uint32_t *trimmed);
 
 struct knee {        /* the point with the highest ratio of throughput to median latency */
     bool found;      /* false if the curve does not bend, or if the target is overloaded from the start */

@@ -23,8 +23,7 @@
 /* NAN if no run has the figure. */
 static double compare_median(enum measure measure, const struct compared_target *t) {
     struct compare_row row = compare_row_of(measure);
-    struct spread s = compare_spread(&row, t);
-    return s.count ? s.median : NAN;
+    return compare_spread(&row, t).median;
 }
 
 struct conditions compare_conditions(const struct comparison *c) {
@@ -80,9 +79,8 @@ struct ranking compare_rank(const struct comparison *c, const struct compare_row
     struct ranking r = {0};
     double sign = row->more_is_better ? -1 : 1, medians[COMPARE_TARGETS_MAX];
     for (uint32_t t = 0; t < c->targets_count; t++) {
-        struct spread s = compare_spread(row, &c->targets[t]);
-        medians[t] = s.median;
-        if (s.count == 0 || !(among >> t & 1)) continue;
+        medians[t] = compare_spread(row, &c->targets[t]).median;
+        if (isnan(medians[t]) || !(among >> t & 1)) continue;
         if (!r.measured || sign * medians[t] < sign * medians[r.first]) r.first = t;
         r.measured |= 1u << t;
     }

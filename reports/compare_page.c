@@ -95,10 +95,7 @@ static double faulty_share(const struct compared_target *t, uint64_t start_ns, u
 static double highest_rate(const struct comparison *c) {
     double highest = 0;
     for (uint32_t t = 0; t < c->targets_count; t++)
-        for (uint32_t bin = 0; bin < MEASURE_BINS_MAX; bin++) {
-            struct spread s = rate_of(&c->targets[t], bin);
-            if (s.count && s.max > highest) highest = s.max;
-        }
+        for (uint32_t bin = 0; bin < MEASURE_BINS_MAX; bin++) highest = fmax(highest, rate_of(&c->targets[t], bin).max);
     return highest;
 }
 
@@ -218,6 +215,7 @@ void compare_print_bars(struct buffer *out, const struct comparison *c, const st
     if (most == 0) most = 1;
     for (uint32_t t = 0; t < c->targets_count; t++) {
         struct spread s = compare_spread(row, &c->targets[t]);
+        if (s.count == 0) s = (struct spread){0};
         bool best = marked >> t & 1;
         buffer_printf(out,
                       "<p class=pair><span>%s</span><span>%s%s</span></p><svg class=\"bar%s\"><rect height=\"10\" "

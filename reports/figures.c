@@ -4,6 +4,8 @@
 
 #include "reports/internal.h"
 
+#define CONFIDENCE 0.95
+
 /* Between the neighbours of rank (count - 1) * share: Hyndman and Fan (The American Statistician, 1996), definition
  * 7. */
 static double quantile_of(const double *sorted, uint32_t count, double share) {
@@ -22,6 +24,18 @@ struct spread spread_of(double *values, uint32_t count) {
                            .median = quantile_of(values, count, 0.5),
                            .q3 = quantile_of(values, count, 0.75),
                            .max = values[count - 1]};
+}
+
+/* The number of runs below the true median is binomial, whatever their distribution is. */
+double median_confidence(uint32_t runs, uint32_t *trimmed) {
+    double outside = 2 * pow(0.5, runs);
+    for (*trimmed = 0; 2 * (*trimmed + 1) < runs; ++*trimmed) {
+        double k = *trimmed + 1;
+        double more = 2 * exp(lgamma(runs + 1) - lgamma(k + 1) - lgamma(runs - k + 1) - runs * log(2));
+        if (outside + more > 1 - CONFIDENCE) break;
+        outside += more;
+    }
+    return 1 - outside;
 }
 
 static uint32_t count_equal(const double *values, uint32_t count, double value) {
@@ -167,17 +181,17 @@ double *compare_values(const struct compare_row *row, const struct compared_targ
 }
 
 struct spread compare_spread(const struct compare_row *row, const struct compared_target *t) {
-    uint32_t count;
+    uint32_t count, trimmed;
     double *values = compare_values(row, t, &count);
-    struct spread s = spread_of(values, count);
+    struct spread s = {0, NAN, NAN, NAN, NAN, NAN, NAN, NAN};
+    if (count) {
+        s = spread_of(values, count);
+        median_confidence(count, &trimmed);
+        s.low = values[trimmed];
+        s.high = values[count - 1 - trimmed];
+    }
     free(values);
     return s;
-}
-
-const char *figure_text(double value) {
-    double size = fabs(value);
-    int decimals = size >= 99.95 || value == 0 ? 0 : size >= 9.995 ? 1 : size >= 0.9995 ? 2 : 3;
-    return isnan(value) ? "-" : text_printf("%.*f", decimals, value);
 }
 
 const char *compare_row_label(const struct compare_row *row) {

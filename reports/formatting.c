@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -153,16 +154,28 @@ const char *csv_field(const char *text) {
     return text_printf("\"%s\"", text_finish(&out));
 }
 
+const char *figure_text(double value) {
+    double size = fabs(value);
+    int decimals = size >= 99.95 || value == 0 ? 0 : size >= 9.995 ? 1 : size >= 0.9995 ? 2 : 3;
+    return isnan(value) ? "-" : text_printf("%.*f", decimals, value);
+}
+
+struct time_unit time_unit_of(uint64_t ns) {
+    if (ns >= NS_PER_S) return (struct time_unit){NS_PER_S, "s"};
+    if (ns >= NS_PER_MS) return (struct time_unit){NS_PER_MS, "ms"};
+    return ns >= NS_PER_US ? (struct time_unit){NS_PER_US, "\u00b5s"} : (struct time_unit){1, "ns"};
+}
+
 const char *duration_text(uint64_t ns) {
-    static const struct {
-        uint64_t ns;
-        const char *name;
-    } units[] = {{NS_PER_S, "s"}, {NS_PER_MS, "ms"}, {NS_PER_US, "\u00b5s"}, {1, "ns"}};
-    size_t u = 0;
-    while (u < 3 && ns < units[u].ns) u++;
-    double figure = (double)ns / (double)units[u].ns;
-    int decimals = units[u].ns == 1 || figure >= 99.95 ? 0 : figure >= 9.995 ? 1 : 2;
-    return text_printf("%.*f %s", decimals, figure, units[u].name);
+    struct time_unit unit = time_unit_of(ns);
+    if (unit.ns == 1) return text_printf("%" PRIu64 " ns", ns);
+    return text_printf("%s %s", figure_text((double)ns / (double)unit.ns), unit.name);
+}
+
+const char *time_label(uint64_t ns, uint64_t step_ns) {
+    struct time_unit unit = time_unit_of(step_ns < NS_PER_US ? NS_PER_US : 10 * step_ns);
+    int decimals = step_ns >= unit.ns ? 0 : step_ns * 10 < unit.ns ? 2 : 1;
+    return text_printf("%.*f %s", decimals, (double)ns / (double)unit.ns, unit.name);
 }
 
 const char *html_duration(uint64_t ns) {

@@ -74,13 +74,6 @@ static void shade_faults(struct plot *p, const struct view *v) {
     }
 }
 
-const char *time_label(uint64_t ns, uint64_t step_ns) {
-    uint64_t unit = step_ns >= NS_PER_S / 10 ? NS_PER_S : step_ns >= NS_PER_MS / 10 ? NS_PER_MS : NS_PER_US;
-    const char *name = unit == NS_PER_S ? "s" : unit == NS_PER_MS ? "ms" : "\u00b5s";
-    int decimals = step_ns >= unit ? 0 : step_ns * 10 < unit ? 2 : 1;
-    return text_printf("%.*f %s", decimals, (double)ns / (double)unit, name);
-}
-
 void plot_time_axis(struct plot *p, const struct view *v) {
     uint64_t step = nice_step(shown_ns(v), CHART_TICKS_MAX), first = (v->shown.start_ns + step - 1) / step * step;
     p->when = v->shown;
@@ -112,10 +105,9 @@ void plot_latency_axis(struct plot *p, char axis) {
     buffer_printf(&p->settings, "set logscale %c\nset %crange [%.9g:%.9g]\nset %ctics (", axis, axis,
                   (double)low / 1.4e6, (double)high * 1.4e-6, axis);
     for (uint64_t at = fine || low == decade ? low : 10 * decade, first = at; at <= high; at = next) {
-        uint64_t unit = at >= NS_PER_S ? NS_PER_S : at >= NS_PER_MS ? NS_PER_MS : at >= NS_PER_US ? NS_PER_US : 1;
-        const char *name = unit == NS_PER_S ? "s" : unit == NS_PER_MS ? "ms" : unit == NS_PER_US ? "\u00b5s" : "ns";
-        buffer_printf(&p->settings, "%s\"%.0f %s\" %.9g", at > first ? ", " : "", (double)at / (double)unit, name,
-                      (double)at / (double)NS_PER_MS);
+        struct time_unit unit = time_unit_of(at);
+        buffer_printf(&p->settings, "%s\"%.0f %s\" %.9g", at > first ? ", " : "", (double)at / (double)unit.ns,
+                      unit.name, (double)at / (double)NS_PER_MS);
         next = fine ? nice_step(at + 1, 1) : at * 10;
         if (next <= at) break; /* beyond 64 bits */
     }

@@ -36,10 +36,16 @@
 
 const char *text_or(const char *text, const char *fallback); /* fallback for NULL and "" */
 /* These return temporary strings, like text_printf. */
-struct bytes text_keep(struct buffer *b);  /* takes the contents of b, and adds a NUL */
-const char *text_finish(struct buffer *b); /* the same, as a string */
-const char *count_text(uint64_t count);    /* "1,234,567" */
-const char *duration_text(uint64_t ns);    /* "1.25 s", "3.4 ms" */
+struct bytes text_keep(struct buffer *b);              /* takes the contents of b, and adds a NUL */
+const char *text_finish(struct buffer *b);             /* the same, as a string */
+const char *count_text(uint64_t count);                /* "1,234,567" */
+const char *duration_text(uint64_t ns);                /* "1.25 s", "3.4 ms" */
+const char *time_label(uint64_t ns, uint64_t step_ns); /* of a tick on an axis with this step */
+struct time_unit {
+    uint64_t ns;
+    const char *name;
+};
+struct time_unit time_unit_of(uint64_t ns); /* the largest that is not above ns */
 /* Escapes text for HTML and quoted attributes, and makes control characters, bidirectional characters and invalid UTF-8
  * visible. If the text is longer than bytes_max, a note replaces its middle. */
 const char *html_clip(struct bytes text, size_t bytes_max);
@@ -165,7 +171,6 @@ void plot_free(struct plot *p);
 void plot_print(struct buffer *out, const struct buffer *svg, const char *title, const struct error *why);
 /* Draws the plot, if it has curves, and appends it to a page, or else the reason why it is missing. Frees it. */
 void plot_show(struct buffer *page, const char *folder, struct plot *p, const char *title, struct error *why);
-const char *time_label(uint64_t ns, uint64_t step_ns);
 
 /* style.c */
 struct colour { /* one entry of the palette; plots use the light one, the page maps it back to var(--name) */

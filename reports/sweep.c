@@ -1,23 +1,9 @@
-/* The numbers of a sweep: confidence intervals, overload and knees. */
+/* What a sweep shows: its figures, overload and knees. */
 #include <math.h>
-#include <stdlib.h>
 
 #include "reports/internal.h"
 
-#define CONFIDENCE 0.95
 #define BENT 0.75 /* a curve has bent if its ratio of throughput to latency falls to this share of the highest */
-
-/* The number of runs below the true median is binomial, whatever their distribution is. */
-double sweep_confidence(uint32_t runs, uint32_t *trimmed) {
-    double outside = 2 * pow(0.5, runs);
-    for (*trimmed = 0; 2 * (*trimmed + 1) < runs; ++*trimmed) {
-        double k = *trimmed + 1;
-        double more = 2 * exp(lgamma(runs + 1) - lgamma(k + 1) - lgamma(runs - k + 1) - runs * log(2));
-        if (outside + more > 1 - CONFIDENCE) break;
-        outside += more;
-    }
-    return 1 - outside;
-}
 
 bool sweep_overloaded(const struct compared_target *t) {
     uint32_t done = 0, overloaded = 0;
@@ -32,20 +18,6 @@ const char *sweep_mark(const struct compared_target *t) {
     return compare_not_valid(t) ? "!" : sweep_overloaded(t) ? "*" : " ";
 }
 
-struct estimate sweep_estimate(const struct compare_row *row, const struct compared_target *t) {
-    struct estimate x = {0, NAN, NAN, NAN};
-    uint32_t trimmed;
-    double *values = compare_values(row, t, &x.count);
-    if (x.count) {
-        x.median = spread_of(values, x.count).median;
-        sweep_confidence(x.count, &trimmed);
-        x.low = values[trimmed];
-        x.high = values[x.count - 1 - trimmed];
-    }
-    free(values);
-    return x;
-}
-
 /* The ratio of throughput to latency is Kleinrock's "power". By Little's law, n clients complete at most n operations
  * per latency. So a target that comes near this bound at its lowest latency was waiting for the clients. */
 struct knee sweep_knee(const struct sweep *s, uint32_t panel, uint32_t target) {
@@ -55,7 +27,7 @@ struct knee sweep_knee(const struct sweep *s, uint32_t panel, uint32_t target) {
     bool was_overloaded = false;
     for (uint32_t i = 0; s->axes[0].is_load && i < s->axes[0].count; i++) {
         const struct compared_target *t = &sweep_point(s, panel, i)->targets[target];
-        struct estimate x = sweep_estimate(&throughput, t), y = sweep_estimate(&p50, t);
+        struct spread x = compare_spread(&throughput, t), y = compare_spread(&p50, t);
         k.most = fmax(k.most, x.median);
         lowest_ms = fmin(lowest_ms, y.median);
         bool overloaded = sweep_overloaded(t);

@@ -30,9 +30,9 @@ struct range {
     double low, high;
 };
 
-static void widen(struct range *r, struct estimate x) {
-    r->low = fmin(r->low, x.low);
-    r->high = fmax(r->high, x.high);
+static void widen(struct range *r, double low, double high) { /* ignores NAN */
+    r->low = fmin(r->low, low);
+    r->high = fmax(r->high, high);
 }
 
 static const char *tick_text(double value) {
@@ -118,8 +118,8 @@ static bool add_target(struct plot *p, const struct sweep *s, const struct sweep
     uint32_t count = 0, banded = 0;
     for (uint32_t i = 0; i < s->axes[0].count; i++) {
         const struct compared_target *t = &sweep_point(s, plot->panel, i)->targets[target];
-        struct estimate y = sweep_estimate(&plot->row, t);
-        double x = plot->against_throughput ? sweep_estimate(&throughput, t).median : s->axes[0].numbers[i];
+        struct spread y = compare_spread(&plot->row, t);
+        double x = plot->against_throughput ? compare_spread(&throughput, t).median : s->axes[0].numbers[i];
         if (y.count == 0) continue;
         lines = text_printf("%s%.9g %.6g %.6g %.6g %d %d\n", lines, x, y.median, y.low, y.high, sweep_overloaded(t),
                             knee.found && knee.point == i);
@@ -153,16 +153,14 @@ static void set_axes(struct plot *p, const struct sweep *s, const struct sweep_p
     struct range x = {INFINITY, -INFINITY}, y = x;
     for (const struct comparison *c = s->points; c < s->points + s->points_count; c++) {
         for (uint32_t t = 0; t < c->targets_count; t++) {
-            struct estimate value = sweep_estimate(&plot->row, &c->targets[t]),
-                            at = sweep_estimate(&throughput, &c->targets[t]);
-            widen(&y, value);
-            if (value.count && at.median > 0) widen(&x, (struct estimate){.low = at.median, .high = at.median});
+            struct spread value = compare_spread(&plot->row, &c->targets[t]);
+            double at = compare_spread(&throughput, &c->targets[t]).median;
+            widen(&y, value.low, value.high);
+            if (value.count && at > 0) widen(&x, at, at);
         }
     }
     struct compare_row row = plot->row;
-    char operation[MEASURE_NAME_BYTES];
-    snprintf(operation, sizeof operation, "%s", plot_name(row.operation));
-    memcpy(row.operation, operation, sizeof operation);
+    snprintf(row.operation, sizeof row.operation, "%s", plot_name(plot->row.operation));
     snprintf(row.region, sizeof row.region, "%s", plot_name(plot->row.region));
     set_axis(p, 'y', y, compare_row_label(&row));
     if (plot->against_throughput)
@@ -191,7 +189,7 @@ static void sweep_plot(struct buffer *page, const struct sweep *s, const struct 
 static void sweep_legend(struct buffer *page, const struct sweep *s) {
     uint32_t runs = s->points->targets->runs_count, trimmed;
     const char *band = text_printf("Lines are medians of %u runs, and bands are their %.0f %% confidence intervals.",
-                                   runs, 100 * sweep_confidence(runs, &trimmed));
+                                   runs, 100 * median_confidence(runs, &trimmed));
     buffer_printf(page,
                   "<p class=note>%s A hollow marker means overload: the target fell behind the rate. Its latency then "
                   "includes the estimated wait of operations that could not be sent, and grows with the length of the "
@@ -290,15 +288,14 @@ static void knees(struct page *p) {
 
 /* Returns the value that a figure has in all runs, or NAN. */
 static double constant_value(const struct sweep *s, const struct compare_row *row) {
-    double low = INFINITY, high = -INFINITY;
+    struct range r = {INFINITY, -INFINITY};
     for (const struct comparison *c = s->points; c < s->points + s->points_count; c++) {
         for (uint32_t t = 0; t < c->targets_count; t++) {
             struct spread x = compare_spread(row, &c->targets[t]);
-            low = x.count ? fmin(low, x.min) : low;
-            high = x.count ? fmax(high, x.max) : high;
+            widen(&r, x.min, x.max);
         }
     }
-    return low == high ? low : NAN;
+    return r.low == r.high ? r.low : NAN;
 }
 
 static void figures(struct page *p) {
@@ -331,7 +328,7 @@ static void table(struct page *p, const struct compare_row *row, uint32_t panel)
         buffer_printf(&p->out, "<tr><td class=k>%s</td>", html(s->axes[0].values[i]));
         const struct comparison *c = sweep_point(s, panel, i);
         for (const struct compared_target *t = c->targets; t < c->targets + c->targets_count; t++)
-            buffer_printf(&p->out, "<td class=r>%s%s</td>", figure_text(sweep_estimate(row, t).median), sweep_mark(t));
+            buffer_printf(&p->out, "<td class=r>%s%s</td>", figure_text(compare_spread(row, t).median), sweep_mark(t));
         buffer_printf(&p->out, "</tr>\n");
     }
     buffer_printf(&p->out, "</tbody></table></div>\n");

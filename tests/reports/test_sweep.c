@@ -13,7 +13,7 @@
 
 static void expect_interval(uint32_t runs, uint32_t trimmed, double confidence) {
     uint32_t found;
-    assert_true(fabs(sweep_confidence(runs, &found) - confidence) < 0.0001);
+    assert_true(fabs(median_confidence(runs, &found) - confidence) < 0.0001);
     assert_int_equal(found, trimmed);
 }
 
@@ -23,7 +23,7 @@ static void intervals_follow_the_binomial_distribution(void **state) {
     expect_interval(9, 1, 1 - 2 * (1 + 9) / 512.0);
     expect_interval(100, 39, 0.9648);
     uint32_t trimmed;
-    assert_true(sweep_confidence(5000, &trimmed) < 0.96);
+    assert_true(median_confidence(5000, &trimmed) < 0.96);
 }
 
 /* One client, a service time of 10 ms, and an operation due every `interval_ms`. Records those that start in 10 s. */

@@ -262,14 +262,13 @@ json_t *figure_json(const struct compare_row *row) {
 
 static json_t *spread_json(const struct compare_row *row, const struct compared_target *t) {
     struct spread s = compare_spread(row, t);
-    struct estimate x = sweep_estimate(row, t);
     json_t *o = figure_json(row);
     json_object_set_new(o, "runs", json_integer(s.count));
     if (s.count)
         json_object_update_new(o, json_pack("{s:f, s:f, s:f, s:f, s:f}", "median", s.median, "min", s.min, "q1", s.q1,
                                             "q3", s.q3, "max", s.max));
     return with_unprinted(o, json_pack("{s:o, s:o*, s:o*}", "label", result_text(compare_row_label(row)), "low",
-                                       json_real(x.low), "high", json_real(x.high)));
+                                       json_real(s.low), "high", json_real(s.high)));
 }
 
 static json_t *time_json(uint64_t ns) {
