@@ -40,13 +40,29 @@ _Noreturn void schema_fail(const struct schema_reader *r, const char *field, con
 }
 
 /* Describes the value on top of the stack. May push the text. */
-static const char *describe_value(lua_State *L) {
+static const char *describe(const struct schema_reader *r) {
+    lua_State *L = r->L;
     char shown[41];
+    if (r->describe) return r->describe(L, -1);
     if (lua_isnil(L, -1)) return "nothing";
     if (lua_isboolean(L, -1) || lua_type(L, -1) == LUA_TNUMBER) return luaL_tolstring(L, -1, NULL);
     if (!lua_isstring(L, -1)) return lua_pushfstring(L, "a %s", luaL_typename(L, -1));
     snprintf(shown, sizeof shown, "%s", lua_tostring(L, -1));
     return lua_pushfstring(L, "the string \"%s\"", shown);
+}
+
+/* The same where a number or a boolean belongs. For a string such as "5", "true" or "5ms", adds what to write. */
+static const char *describe_with_hint(const struct schema_reader *r) {
+    const char *text = lua_type(r->L, -1) == LUA_TSTRING ? lua_tostring(r->L, -1) : "", *shown = describe(r);
+    char *unit, number[32];
+    double value = strtod(text, &unit);
+    if ((unit > text && !*unit) || strcmp(text, "true") == 0 || strcmp(text, "false") == 0)
+        return lua_pushfstring(r->L, "%s; write %s without quotes", shown, text);
+    if (unit == text) return shown;
+    unit += *unit == ' ';
+    double factor = strcmp(unit, "ms") == 0 ? 0.001 : strcmp(unit, "s") == 0 ? 1 : strcmp(unit, "m") == 0 ? 60 : 0;
+    snprintf(number, sizeof number, "%g", value * factor);
+    return factor > 0 ? lua_pushfstring(r->L, "%s; write %s", shown, number) : shown;
 }
 
 static bool has_type(lua_State *L, enum schema_type type) {
@@ -67,8 +83,9 @@ static bool has_type(lua_State *L, enum schema_type type) {
 
 static void check_type(const struct schema_reader *r, enum schema_type type, bool or_function) {
     if (has_type(r->L, type)) return;
+    bool is_unquoted = type >= SCHEMA_BOOLEAN && type <= SCHEMA_SECONDS;
     schema_fail(r, r->field, "%s must be %s%s, not %s", r->name, type_names[type], or_function ? " or a function" : "",
-                describe_value(r->L));
+                is_unquoted ? describe_with_hint(r) : describe(r));
 }
 
 static bool is_in_range(const struct schema_field *row, double value) {
@@ -78,8 +95,15 @@ static bool is_in_range(const struct schema_field *row, double value) {
 static double read_number(const struct schema_reader *r, const struct schema_field *row) {
     double value = lua_tonumber(r->L, -1);
     if (is_in_range(row, value)) return value;
-    schema_fail(r, r->field, "%s = %s is out of range; it must be from %.14g to %.14g", r->name, describe_value(r->L),
-                row->low, row->high);
+    if (row->type != SCHEMA_INTEGER && row->high == 1 && value >= 5 && value <= 100)
+        schema_fail(r, r->field, "%s = %g is out of range; it must be from %g to 1; for %g %%, write %g", r->name,
+                    value, row->low, value, value / 100);
+    if (row->type != SCHEMA_INTEGER && row->high == 3600 && value > row->high && value <= 1000 * row->high)
+        schema_fail(r, r->field,
+                    "%s = %g is out of range; it must be from %g to %g seconds; for milliseconds, write %g", r->name,
+                    value, row->low, row->high, value / 1000);
+    schema_fail(r, r->field, "%s = %s is out of range; it must be from %.14g to %.14g", r->name, describe(r), row->low,
+                row->high);
 }
 
 static struct bytes read_text(const struct schema_reader *r) {
@@ -121,25 +145,28 @@ static uint64_t row_bit(const struct schema_field *fields, const char *name) {
     return 0;
 }
 
-static void report_unknown_field(const struct schema_reader *r, const struct schema_field *fields, const char *name) {
-    const char *known[ROWS_MAX];
-    size_t count = 0;
-    for (; fields[count].name; count++) known[count] = fields[count].name;
+const char *join_names(lua_State *L, const char *const *names, size_t count) {
+    lua_pushliteral(L, "");
+    for (size_t i = 0; i < count; i++, lua_concat(L, 2)) lua_pushfstring(L, "%s%s", i ? ", " : "", names[i]);
+    return lua_tostring(L, -1);
+}
+
+void schema_report_unknown(const struct schema_reader *r, const char *name, const char *const *known, size_t count) {
     const char *nearest = nearest_name(name, known, count);
-    lua_pushfstring(r->L, "%sunknown field '%s'; ", r->tolerant ? "harrow ignores the " : "", name);
-    lua_pushfstring(r->L, nearest ? "did you mean '%s'?" : "the fields are: ", nearest);
-    for (size_t i = 0; !nearest && i < count; i++, lua_concat(r->L, 2))
-        lua_pushfstring(r->L, "%s%s", i ? ", " : "", known[i]);
-    lua_concat(r->L, 2);
-    report(r, name, lua_tostring(r->L, -1), !r->tolerant);
+    const char *hint = nearest ? lua_pushfstring(r->L, "did you mean '%s'?", nearest)
+                               : lua_pushfstring(r->L, "the fields are: %s", join_names(r->L, known, count));
+    report(r, name,
+           lua_pushfstring(r->L, "%sunknown field '%s'; %s", r->tolerant ? "harrow ignores the " : "", name, hint),
+           !r->tolerant);
 }
 
 static void report_unknown_keys(const struct schema_reader *r, const struct schema_field *fields, size_t items_count) {
     int table = lua_gettop(r->L);
-    size_t names_count, keys_count;
-    const char **names = sorted_names(r, &names_count, &keys_count);
+    size_t names_count, keys_count, known_count = 0;
+    const char **names = sorted_names(r, &names_count, &keys_count), *known[ROWS_MAX];
+    for (; fields[known_count].name; known_count++) known[known_count] = fields[known_count].name;
     for (size_t i = 0; i < names_count; i++, lua_settop(r->L, table))
-        if (!row_bit(fields, names[i])) report_unknown_field(r, fields, names[i]);
+        if (!row_bit(fields, names[i])) schema_report_unknown(r, names[i], known, known_count);
     if (keys_count > names_count + items_count)
         report(r, NULL, lua_pushfstring(r->L, "every field needs a name, as in { %s = ... }", fields->name),
                !r->tolerant);

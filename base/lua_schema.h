@@ -52,12 +52,13 @@ struct schema_reader {
     /* Adds the file and line to a message about `field`, which is NULL if it is about the whole table. Then raises
      * the message as a Lua error if `fatal` is set, and otherwise shows it as a warning. */
     void (*report)(const struct schema_reader *r, const char *field, const char *text, bool fatal);
-    const void *context; /* for `report` */
-    bool tolerant;       /* as in a row */
-    const char *what;    /* begins each message, unless it is NULL; within a nested table, it is the table's path */
-    const char *name;    /* of the current value, for messages: "argv[2]" */
-    const char *field;   /* the field that holds the current value: "argv" */
-    const char *outer;   /* in a nested table or a map, the outermost field that holds it; otherwise NULL */
+    const char *(*describe)(lua_State *L, int at); /* names a value in a message; NULL: by its type in Lua */
+    const void *context;                           /* for `report` */
+    bool tolerant;                                 /* as in a row */
+    const char *what;  /* begins each message, unless it is NULL; within a nested table, it is the table's path */
+    const char *name;  /* of the current value, for messages: "argv[2]" */
+    const char *field; /* the field that holds the current value: "argv" */
+    const char *outer; /* in a nested table or a map, the outermost field that holds it; otherwise NULL */
 };
 
 /* Both read the value on top of the stack, and leave it there. schema_read returns the mask of the rows that the table
@@ -65,6 +66,9 @@ struct schema_reader {
 uint64_t schema_read(const struct schema_reader *r, const struct schema_field *fields, void *out);
 void schema_read_value(const struct schema_reader *r, const struct schema_field *row, void *out);
 _Noreturn void schema_fail(const struct schema_reader *r, const char *field, const char *format, ...) PRINTF_LIKE(3, 4);
+/* Reports a field that is none of the known ones, and suggests the one that was meant. */
+void schema_report_unknown(const struct schema_reader *r, const char *name, const char *const *known, size_t count);
+const char *join_names(lua_State *L, const char *const *names, size_t count); /* pushes and returns "a, b, c" */
 
 /* Returns the index of the last element that is not nil. (The `#` of { nil, 5 } depends on the version of Lua.) `at` is
  * an absolute stack index. */

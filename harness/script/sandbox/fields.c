@@ -1,20 +1,11 @@
-/* Reads a Lua table field by field. The caller asks for each field with its type and range, and any other field is an
- * error. Messages name the line of the constructor's call; for the scenario's table, they name the field's line. */
+/* Gives a scenario's table to the schema reader one row at a time, since the range of a field may depend on earlier
+ * fields. Messages name the line of the constructor's call; for the scenario's table, they name the field's line. */
 #include "harness/script/sandbox/sandbox.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
-const char *join_names(lua_State *L, const char *const *names, size_t count) {
-    luaL_Buffer all;
-    luaL_buffinit(L, &all);
-    for (size_t i = 0; i < count; i++) {
-        if (i) luaL_addstring(&all, ", ");
-        luaL_addstring(&all, names[i]);
-    }
-    luaL_pushresult(&all);
-    return lua_tostring(L, -1);
-}
+#define CHOICES_MAX 32
+#define LIST_SECONDS_MAX 3600.0
 
 struct fields fields_of(lua_State *L, int at, const char *what) {
     return (struct fields){.L = L, .table = lua_absindex(L, at), .what = what};
@@ -70,76 +61,54 @@ bool fields_any(struct fields *f, const char *field) {
     return true;
 }
 
-/* Describes the wrongly typed value on top. For a string such as "5", "true" or "5ms", adds what to write instead. */
-static const char *describe_with_hint(const struct fields *f) {
-    const char *text = lua_type(f->L, -1) == LUA_TSTRING ? lua_tostring(f->L, -1) : "",
-               *shown = describe_value(f->L, -1);
-    char *unit, number[32];
-    double value = strtod(text, &unit);
-    if ((unit > text && !*unit) || strcmp(text, "true") == 0 || strcmp(text, "false") == 0)
-        return lua_pushfstring(f->L, "%s; write %s without quotes", shown, text);
-    if (unit == text) return shown;
-    unit += *unit == ' ';
-    double factor = strcmp(unit, "ms") == 0 ? 0.001 : strcmp(unit, "s") == 0 ? 1 : strcmp(unit, "m") == 0 ? 60 : 0;
-    snprintf(number, sizeof number, "%g", value * factor);
-    return factor > 0 ? lua_pushfstring(f->L, "%s; write %s", shown, number) : shown;
+static void report(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
+    assert(fatal);
+    fields_fail(r->context, field, "%s", text);
+}
+
+static struct schema_reader reader_of(const struct fields *f, const char *field) {
+    return (struct schema_reader){f->L, &script_of(f->L)->arena, report,        describe_value,
+                                  f,    .name = field,           .field = field};
+}
+
+/* Pushes the field and reads it by its row, unless it is nil. */
+static bool push_field(struct fields *f, const struct schema_field *row, void *out) {
+    if (!fields_any(f, row->name)) return false;
+    struct schema_reader r = reader_of(f, row->name);
+    schema_read_value(&r, row, out);
+    return true;
+}
+
+static bool read_field(struct fields *f, const struct schema_field *row, void *out) {
+    bool given = push_field(f, row, out);
+    lua_pop(f->L, given);
+    return given;
 }
 
 bool fields_integer(struct fields *f, const char *field, int64_t low, int64_t high, int64_t *out) {
-    if (!fields_any(f, field)) return false;
-    int is_integer;
-    lua_Integer value = lua_type(f->L, -1) == LUA_TNUMBER ? lua_tointegerx(f->L, -1, &is_integer) : (is_integer = 0);
-    if (!is_integer) fields_fail(f, field, "%s must be a whole number, not %s", field, describe_with_hint(f));
-    if (value < low || value > high) {
-        fields_fail(f, field, "%s = %lld is out of range; it must be from %lld to %lld", field, (long long)value,
-                    (long long)low, (long long)high);
-    }
-    *out = value;
-    lua_pop(f->L, 1);
-    return true;
+    struct schema_field row = {field, SCHEMA_INTEGER, .size = sizeof *out, .low = (double)low, .high = (double)high};
+    return read_field(f, &row, out);
 }
 
 bool fields_count(struct fields *f, const char *field, uint32_t low, uint32_t high, uint32_t *out) {
-    int64_t count;
-    if (!fields_integer(f, field, low, high, &count)) return false;
-    *out = (uint32_t)count;
-    return true;
-}
-
-static bool read_number(struct fields *f, const char *field, const char *what, double low, double high, double *out) {
-    if (!fields_any(f, field)) return false;
-    if (lua_type(f->L, -1) != LUA_TNUMBER)
-        fields_fail(f, field, "%s must be %s, not %s", field, what, describe_with_hint(f));
-    double value = lua_tonumber(f->L, -1);
-    if (high == 1 && value >= 5 && value <= 100)
-        fields_fail(f, field, "%s = %g is out of range; it must be from %g to 1; for %g %%, write %g", field, value,
-                    low, value, value / 100);
-    if (high == 3600 && value > high && value <= 1000 * high)
-        fields_fail(f, field, "%s = %g is out of range; it must be from %g to %g seconds; for milliseconds, write %g",
-                    field, value, low, high, value / 1000);
-    if (!(value >= low && value <= high)) {
-        fields_fail(f, field, "%s = %s is out of range; it must be from %.14g to %.14g", field, text_of(f->L, -1), low,
-                    high);
-    }
-    *out = value;
-    lua_pop(f->L, 1);
-    return true;
+    return read_field(f, &(struct schema_field){field, SCHEMA_INTEGER, .size = sizeof *out, .low = low, .high = high},
+                      out);
 }
 
 bool fields_number(struct fields *f, const char *field, double low, double high, double *out) {
-    return read_number(f, field, "a number", low, high, out);
+    return read_field(f, &(struct schema_field){field, SCHEMA_NUMBER, .size = sizeof *out, .low = low, .high = high},
+                      out);
 }
 
+/* Rounds as all times of a scenario are rounded; trace hashes depend on it. */
 bool fields_seconds(struct fields *f, const char *field, double low, double high, uint64_t *out_ns) {
-    double seconds;
     int64_t ns;
-    if (!read_number(f, field, "a number of seconds", low, high, &seconds)) return false;
-    if (!seconds_to_ns(seconds, 0, &ns)) fields_fail(f, field, "%s is out of range", field);
+    if (!push_field(f, &(struct schema_field){field, SCHEMA_SECONDS, .low = low, .high = high}, &ns)) return false;
+    if (!seconds_to_ns(lua_tonumber(f->L, -1), 0, &ns)) fields_fail(f, field, "%s is out of range", field);
     *out_ns = (uint64_t)ns;
+    lua_pop(f->L, 1);
     return true;
 }
-
-#define LIST_SECONDS_MAX 3600.0
 
 uint64_t fields_list_seconds(const struct fields *f, const char *field, int at, lua_Integer i) {
     int64_t ns = 0;
@@ -154,48 +123,22 @@ uint64_t fields_list_seconds(const struct fields *f, const char *field, int at, 
 }
 
 bool fields_boolean(struct fields *f, const char *field, bool *out) {
-    if (!fields_any(f, field)) return false;
-    if (!lua_isboolean(f->L, -1)) {
-        fields_fail(f, field, "%s must be true or false, not %s", field, describe_with_hint(f));
-    }
-    *out = lua_toboolean(f->L, -1);
-    lua_pop(f->L, 1);
-    return true;
+    return read_field(f, &(struct schema_field){field, SCHEMA_BOOLEAN, .size = sizeof *out}, out);
 }
 
 bool fields_string(struct fields *f, const char *field, const char **out) {
-    if (!fields_any(f, field)) return false;
-    if (lua_type(f->L, -1) != LUA_TSTRING) {
-        fields_fail(f, field, "%s must be a string, not %s", field, describe_value(f->L, -1));
-    }
-    *out = script_keep(script_of(f->L), lua_tostring(f->L, -1));
-    lua_pop(f->L, 1);
-    return true;
+    return read_field(f, &(struct schema_field){field, SCHEMA_STRING, .size = sizeof *out}, out);
 }
 
 bool fields_choice(struct fields *f, const char *field, const char *const *options, size_t count, size_t *out) {
-    const char *text;
-    if (!fields_string(f, field, &text)) return false;
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(text, options[i]) == 0) {
-            *out = i;
-            return true;
-        }
-    }
-    char list[200] = "";
-    for (size_t i = 0; i < count; i++) {
-        size_t used = strlen(list);
-        snprintf(list + used, sizeof list - used, "%s\"%s\"", i == 0 ? "" : i + 1 == count ? " or " : ", ", options[i]);
-    }
-    fields_fail(f, field, "%s must be %s, not \"%s\"", field, list, text);
+    const char *choices[CHOICES_MAX + 1] = {0};
+    assert(count <= CHOICES_MAX);
+    memcpy(choices, options, count * sizeof *options);
+    return read_field(f, &(struct schema_field){field, SCHEMA_CHOICE, .size = sizeof *out, .choices = choices}, out);
 }
 
 bool fields_table(struct fields *f, const char *field) {
-    if (!fields_any(f, field)) return false;
-    if (!lua_istable(f->L, -1)) {
-        fields_fail(f, field, "%s must be a table, not %s", field, describe_value(f->L, -1));
-    }
-    return true;
+    return push_field(f, &(struct schema_field){field, SCHEMA_TABLE}, &(char){0});
 }
 
 /* Whether the key at `at` is a field that was asked for. */
@@ -218,9 +161,8 @@ void fields_end(struct fields *f) {
     if (lua_type(L, -1) != LUA_TSTRING)
         fields_fail(f, "", "every field needs a name, as in { %s = ... }; element %s has none",
                     f->known_count ? f->known[0] : "NAME", text_of(L, -1));
-    const char *field = lua_tostring(L, -1), *nearest = nearest_name(field, f->known, f->known_count);
-    if (nearest) fields_fail(f, field, "unknown field '%s'; did you mean '%s'?", field, nearest);
-    fields_fail(f, field, "unknown field '%s'; the fields are: %s", field, join_names(L, f->known, f->known_count));
+    struct schema_reader r = reader_of(f, NULL);
+    schema_report_unknown(&r, lua_tostring(L, -1), f->known, f->known_count);
 }
 
 struct fields fields_of_argument(lua_State *L, const char *what, const char *example) {

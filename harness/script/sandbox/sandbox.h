@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/lua_order.h"
+#include "base/lua_schema.h"
 #include "harness/script/internal.h"
 
 #define SCRIPT_STRING_BYTES_MAX ((size_t)256 << 10) /* longer strings make single operations slow */
@@ -71,7 +72,6 @@ const char *text_of(lua_State *L, int at);
 /* Describes the value for an error message: "the string \"5s\"", "a function", "nothing". May push a value. */
 const char *describe_value(lua_State *L, int at);
 const char *script_keep(struct script *s, const char *text); /* returns a copy that lasts as long as the script */
-const char *join_names(lua_State *L, const char *const *names, size_t count); /* pushes and returns "a, b, c" */
 bool script_is_fault(lua_State *L, int at); /* allocates nothing, so it is safe outside of a protected call */
 /* Guards the library table on top, such as `partition`: a call of the table or an unknown member raises a hint. */
 void mistakes_guard(lua_State *L, const char *name);
