@@ -8,8 +8,9 @@
 
 /* The limits on the endpoints of a run: its nodes, and then the clients of each region. A set of them is a 32-bit mask.
  *
- * There are two limits on nodes. NODES_MAX holds wherever there are ballots or a `struct members`, whose masks have 16
- * bits: for protocols and for target files. Node programs have neither, so code that serves them uses RUN_NODES_MAX. */
+ * RUN_NODES_MAX is the limit on the nodes of a run, and sizes every array by node. The lower NODES_MAX is part of the
+ * formats of ballots and of `struct members`, so it limits protocols and target files. Only the bundled store and the
+ * code that runs nothing else may size an array by it; tests/project/wording.sh checks that. */
 #define REGIONS_MAX 15
 #define ENDPOINTS_MAX (NODES_MAX + REGIONS_MAX)
 #define RUN_NODES_MAX (ENDPOINTS_MAX - 1) /* the clients need one endpoint */

@@ -128,6 +128,7 @@ static int describe_protocol(struct target *t, struct error *e) {
     t->why_fixed = "the protocol has no reconfiguration; use raft or multipaxos";
     t->read_modes = p->reads_known;
     t->partial_order = !p->orders_all;
+    t->reads_elsewhere = p->reads_elsewhere;
     t->runs_in_process = t->takes_settings = true;
     t->transparent = t->known_store = t->retries = t->checksums = true;
     t->transfers = !p->leaderless && !p->lacks_transfer;
@@ -208,7 +209,7 @@ static int describe_node_program(struct target *t, struct error *e) {
     }
     t->driver = DRIVER_NODE_PROGRAM;
     t->why_fixed = "Maelstrom's protocol names all nodes in `init`";
-    t->is_program = t->maelstrom_workloads = t->routed = true;
+    t->maelstrom_workloads = t->routed = true;
     t->third_party = t->has_own_folder = t->polls_wait = t->assertions = true;
     return 0;
 }
@@ -291,7 +292,7 @@ void target_use_file(const char *spec, const char *path) {
 }
 
 size_t target_moments(const struct target *t, const char **names) {
-    if (!t->is_program) return t->file ? third_party_log_moments(t->file, names) : 0;
+    if (t->driver != DRIVER_NODE_PROGRAM) return t->file ? third_party_log_moments(t->file, names) : 0;
     names[0] = MOMENT_ANSWERS;
     names[1] = MOMENT_SENDS;
     return 2;
@@ -303,12 +304,16 @@ size_t target_all_moments(const struct target *t, bool in_process, const char *n
     return MOMENTS_MAX;
 }
 
+bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out) {
+    return !t->file || third_party_outline(t->file, t->spec, size, out);
+}
+
 const char *target_missing(const struct target *t) {
     return t->file ? third_party_missing(t->file) : NULL;
 }
 
 int target_need_file(const struct target *t, struct error *e) {
-    if (t->is_program)
+    if (t->driver == DRIVER_NODE_PROGRAM)
         return error_set(e, "%s is a node program, not a target file; try it with `harrow run`", t->spec);
     return t->file ? 0 : error_set(e, "%s is a bundled protocol, not a target file", t->spec);
 }
@@ -322,12 +327,12 @@ int target_timeouts(const struct target *t, uint64_t election_timeout_ns, uint64
 }
 
 bool target_has_operation(const struct target *t, const char *name) {
-    if (t->is_program) return program_has_operation(name);
+    if (t->driver == DRIVER_NODE_PROGRAM) return program_has_operation(name);
     return t->file && third_party_has_operation(t->file, name);
 }
 
 bool target_names_leader(const struct target *t) {
-    if (t->is_program) return false;
+    if (t->driver == DRIVER_NODE_PROGRAM) return false;
     return !t->file || third_party_has(t->file, "leader") || third_party_has(t->file, "leaders") ||
            third_party_has(t->file, "status");
 }
@@ -339,7 +344,7 @@ bool target_supports(const struct target *t, const char *feature) {
     if (strcmp(feature, "forgets") == 0) return t->forgets;
     if (strcmp(feature, "session_reads") == 0) return t->promises.session_order;
     if (strcmp(feature, "maelstrom") == 0) return t->maelstrom_workloads;
-    if (t->is_program)
+    if (t->driver == DRIVER_NODE_PROGRAM)
         return program_has_operation(feature) || strcmp(feature, "failover") == 0 || strcmp(feature, "disorder") == 0;
     if (t->file) return third_party_supports(t->file, feature);
     if (strcmp(feature, "slow_minority") == 0) return !t->protocol || !t->protocol->waits_for_all;

@@ -42,6 +42,7 @@ struct target {
     bool maelstrom_workloads; /* it serves one of Maelstrom's workloads, most of which need no leader or majority */
     bool partial_order;       /* it orders only conflicting commands */
     bool retries;             /* a client tries another node after try_timeout; otherwise it waits until the timeout */
+    bool reads_elsewhere;     /* one node serves its reads, and another its writes */
     bool has_client_program;  /* each client has a program, which must be started */
     uint32_t read_modes;      /* mask of the values of the setting `reads` that it implements */
 
@@ -66,7 +67,6 @@ struct target {
     struct third_party_target *file; /* for DRIVER_TARGET_FILE */
 
     /* For DRIVER_NODE_PROGRAM: each node is one process that speaks Maelstrom's protocol. */
-    bool is_program;
     char **argv, **env;    /* of that process: an absolute path and the setting `args`; the other settings */
     bool counts_from_0;    /* the setting first_id=0: in messages, the last node is called n0 */
     bool instant_clients;  /* the setting client_latency=0: `latency` and `jitter` spare the messages of clients */
@@ -94,6 +94,8 @@ size_t target_moments(const struct target *t, const char **names);
 /* The same, but with the moments of the target's own code if it runs in process. Unused names are NULL. */
 size_t target_all_moments(const struct target *t, bool in_process, const char *names[MOMENTS_MAX]);
 
+/* See third_party_outline. It leaves `out` unchanged if the target has no kinds of nodes and no named programs. */
+bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out);
 const char *target_missing(const struct target *t); /* NULL if it is installed here, or else how to install it */
 /* Returns -1 unless a target file describes it. The error says what it is instead. */
 int target_need_file(const struct target *t, struct error *e);

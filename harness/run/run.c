@@ -189,8 +189,7 @@ static bool supports_feature(const void *options, const char *feature) {
 }
 
 static bool outline_nodes(const void *options, uint32_t size, struct third_party_outline *out) {
-    const struct target *target = target_of(((const struct run_options *)options)->target);
-    return !target->file || third_party_outline(target->file, target->spec, size, out);
+    return target_outline(target_of(((const struct run_options *)options)->target), size, out);
 }
 
 _Static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of any target");

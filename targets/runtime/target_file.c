@@ -388,7 +388,7 @@ const char *third_party_missing(struct third_party_target *t) {
 
 int third_party_kinds(const struct third_party_target *t, uint32_t size, struct third_party_kinds *out,
                       struct error *e) {
-    uint32_t fixed = 0, open = 0, node = 0, of_kind[NODES_MAX] = {0};
+    uint32_t fixed = 0, open = 0, node = 0, of_kind[RUN_NODES_MAX] = {0};
     *out = (struct third_party_kinds){0};
     for (size_t i = 0; i < t->kinds_count; i++) {
         fixed += t->kinds[i].nodes;

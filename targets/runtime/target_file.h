@@ -173,7 +173,7 @@ struct third_party_outline { /* a node's kind, or "", and its named programs */
  * the network and without writing files; if that fails, the node has no programs. Returns false if the kinds do not fit
  * `size`. */
 bool third_party_outline(const struct third_party_target *t, const char *spec, uint32_t size,
-                         struct third_party_outline out[NODES_MAX]);
+                         struct third_party_outline out[RUN_NODES_MAX]);
 
 struct third_party_text { /* a file, a variable or a header */
     const char *name;
@@ -194,7 +194,7 @@ struct third_party_preparation { /* what prepare() returned for a node */
 };
 /* Calls prepare() for each node. `all` must be zeroed. */
 int third_party_preparations(const struct third_party_target *t, const struct third_party_cluster *c,
-                             struct third_party_preparation all[NODES_MAX], struct error *e);
+                             struct third_party_preparation all[RUN_NODES_MAX], struct error *e);
 /* The same for one node that joins later. */
 int third_party_joining_preparation(const struct third_party_target *t, const struct third_party_cluster *c,
                                     uint32_t node, struct third_party_preparation *out, struct error *e);
@@ -248,7 +248,7 @@ struct third_party_node_state { /* the result of polling one node */
 struct third_party_members {   /* what list_members returned for a node */
     uint32_t voters, learners; /* masks; no voters if it returned nothing */
     uint64_t version;
-    char id[NODES_MAX][THIRD_PARTY_ID_MAX]; /* the system's own names for them, or "" */
+    char id[RUN_NODES_MAX][THIRD_PARTY_ID_MAX]; /* the system's own names for them, or "" */
     struct error error;
     bool mistake; /* the error is a bug in the target file */
 };

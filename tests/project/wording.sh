@@ -49,6 +49,14 @@ external_reads='^checkers/transactions/[^:]*:[0-9]+:.*external'
         grep -EnH '(cmp|equal)\((.*[^-])?world|world[a-z_]*(\(\))? *[=~]= *"|world[a-z_]*\[0\] *[=!]= *'\' "$@" |
             grep -v '^base/cluster\.c:'
     }
+    # Code asks what a target can do (targets/target.h). Only the cluster picks a driver.
+    target_kinds() {
+        grep -EnH '\bDRIVER_[A-Z]|target(_of\(.*\))?->(protocol|driver)\b' "$@" |
+            grep -Ev '^harness/worlds/cluster/(cluster\.c|bundled/)'
+    }
+    small_arrays() {
+        grep -EnH '\[NODES_MAX\]' "$@" | grep -Ev '^harness/(cli/kv|worlds/sim|worlds/cluster/bundled)/'
+    }
 }
 
 prefixes=$(IFS='|' && echo "$*")
@@ -67,6 +75,9 @@ check banners "no banners" '\.([ch]|def|lua|sh|bash|awk|css|js|yml)$|^\.ci/|^Mak
 check ignored_results "no result of fwrite or ptrace is ignored" '\.[ch]$'
 check world_names "only base/cluster.c compares the name of a world" \
     '^(base|checkers|harness|history|nemesis|reports|targets)/.*\.([ch]|lua)$'
+check target_kinds "nothing outside targets/ asks for the kind of a target" '^(harness|nemesis|reports)/.*\.[ch]$'
+check small_arrays "an array by node holds RUN_NODES_MAX (base/cluster.h)" \
+    '^(checkers|harness|history|nemesis|reports|targets/runtime)/.*\.[ch]$'
 
 cd "$temporary"
 try() { # rule, file, line
@@ -101,6 +112,11 @@ rejects ignored_results a.c '    if (stopped(t)) ptrace(PTRACE_CONT, tid, NULL, 
 rejects ignored_results a.c '    (void)ptrace(PTRACE_CONT, tid,'
 accepts ignored_results a.c '    if (ptrace(PTRACE_CONT, tid, NULL, 0)) fail(t);'
 accepts ignored_results a.c '    if (f) return fwrite(data, 1, size, f) == sizeof(x);'
+rejects target_kinds a.c 'if (t->driver == DRIVER_NODE_PROGRAM)'
+rejects target_kinds a.c 'if (!target_of(o->target)->protocol)'
+accepts target_kinds a.c 'if (r->target->routed)'
+rejects small_arrays a.c 'uint32_t cut[NODES_MAX];'
+accepts small_arrays a.c 'uint32_t cut[RUN_NODES_MAX];'
 rejects world_names a.c 'if (strcmp(o->world, "sim") == 0)'
 rejects world_names a.c 'if (strcmp(world, "sim") == 0)'
 rejects world_names a.lua 'if run.world ~= "local" then'

@@ -81,7 +81,7 @@ static int target_supports(lua_State *L) {
 /* nodes_of(size): returns { kind =, programs = } for each node of a cluster, or nil if it cannot have that size. */
 static int describe_nodes(lua_State *L) {
     struct script *s = script_of(L);
-    struct third_party_outline nodes[NODES_MAX] = {0};
+    struct third_party_outline nodes[RUN_NODES_MAX] = {0};
     if (s->loaded) script_fail(L, "nodes_of: can only be called while the scenario is being loaded");
     lua_Integer size = lua_tointeger(L, 1);
     lua_pushnil(L);

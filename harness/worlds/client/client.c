@@ -11,8 +11,7 @@ struct client_rules client_rules_of(const struct world_config *c, const struct w
     const struct mutant *m = c->mutant && *c->mutant ? mutant_find(c->mutant) : NULL;
     const struct target *t = target_of(target_for_mutant(c->target ? c->target : "", c->mutant));
     return (struct client_rules){.nodes = c->nodes,
-                                 .two_hints =
-                                     t->promises.session_order || (t->protocol && t->protocol->reads_elsewhere),
+                                 .two_hints = t->promises.session_order || t->reads_elsewhere,
                                  .session_reads = t->promises.session_order,
                                  .timeout_fails = m && m->kv_rules && m->kv_rules->timeout_fails,
                                  .pinned = c->clients_pinned,

@@ -272,7 +272,7 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
 
 struct world *cluster_new(const struct world_config *config, struct world_caller caller, host_maker *make_host,
                           struct error *e) {
-    static const struct driver *const drivers[] = {[DRIVER_BUNDLED] = &wire_driver,
+    static const struct driver *const drivers[] = {[DRIVER_BUNDLED] = &bundled_driver,
                                                    [DRIVER_TARGET_FILE] = &target_file_driver,
                                                    [DRIVER_NODE_PROGRAM] = &node_program_driver};
     const struct target *t = target_get(config->target, e);

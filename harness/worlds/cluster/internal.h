@@ -63,7 +63,7 @@ struct driver { /* how the cluster talks to the nodes of a target */
     void (*call)(struct cluster *c, uint32_t client, uint64_t token, const struct third_party_call *call);
     void (*abandon)(struct cluster *c, uint32_t client);
 };
-extern const struct driver wire_driver, target_file_driver, node_program_driver;
+extern const struct driver bundled_driver, target_file_driver, node_program_driver;
 
 struct program_state {
     char name[PROGRAM_NAME_MAX]; /* "" for number 0 */
@@ -205,27 +205,27 @@ void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct 
 void inside_poll(struct cluster *c); /* handles TIMER_LOGS, and each step of simulated time */
 
 /* bundled/members.c */
-#define WIRE_CHANGES_TIMER UINT32_MAX /* in place of a client's number */
+#define BUNDLED_CHANGES_TIMER UINT32_MAX /* in place of a client's number */
 struct channel;
-struct wire_changes {
-    struct wire_change *open;
+struct bundled_changes {
+    struct bundled_change *open;
     uint64_t token;
 };
-void wire_changes_ask(struct cluster *c, struct wire_changes *all, struct channel *control,
-                      const struct member_change *change, uint64_t tag);
+void bundled_changes_ask(struct cluster *c, struct bundled_changes *all, struct channel *control,
+                         const struct member_change *change, uint64_t tag);
 /* Gives this answer soon, without asking a node. */
-void wire_changes_answer(struct cluster *c, struct wire_changes *all, uint64_t tag, enum change_answer answer,
-                         const char *text);
-void wire_changes_on_reply(struct cluster *c, struct wire_changes *all, struct bytes payload);
-void wire_changes_on_timer(struct cluster *c, struct wire_changes *all);
-void wire_changes_free(struct wire_changes *all);
+void bundled_changes_answer(struct cluster *c, struct bundled_changes *all, uint64_t tag, enum change_answer answer,
+                            const char *text);
+void bundled_changes_on_reply(struct cluster *c, struct bundled_changes *all, struct bytes payload);
+void bundled_changes_on_timer(struct cluster *c, struct bundled_changes *all);
+void bundled_changes_free(struct bundled_changes *all);
 
 /* bundled/clients.c */
-struct wire_clients;
-struct wire_clients *wire_clients_new(struct cluster *c);
-void wire_clients_free(struct wire_clients *all);
-uint8_t wire_clients_submit(struct wire_clients *all, uint32_t client, const struct world_op *op);
-void wire_clients_on_timer(struct wire_clients *all, uint32_t client, bool send);
+struct bundled_clients;
+struct bundled_clients *bundled_clients_new(struct cluster *c);
+void bundled_clients_free(struct bundled_clients *all);
+uint8_t bundled_clients_submit(struct bundled_clients *all, uint32_t client, const struct world_op *op);
+void bundled_clients_on_timer(struct bundled_clients *all, uint32_t client, bool send);
 
 /* log_times.c */
 int log_times_open(struct cluster *c, struct error *e);

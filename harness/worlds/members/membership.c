@@ -67,7 +67,7 @@ void membership_free(struct membership *m) {
     free(m);
 }
 
-void membership_set_cuts(struct membership *m, const uint32_t cut[NODES_MAX]) {
+void membership_set_cuts(struct membership *m, const uint32_t cut[RUN_NODES_MAX]) {
     memcpy(m->cut, cut, sizeof m->cut);
 }
 

@@ -9,28 +9,28 @@
 
 #define SEND_BUFFER_BYTES_MAX (4u << 20)
 
-struct wire_client {
+struct bundled_client {
     struct client_slot slot;
     struct channel *channels[NODES_MAX]; /* NULL if the client is not connected to that node */
 };
 
-struct wire_clients {
+struct bundled_clients {
     struct client_slots slots;
-    struct wire_client client[];
+    struct bundled_client client[];
 };
 
 static struct cluster *cluster_of(const struct client_slot *c) {
     return (struct cluster *)c->all->world;
 }
 
-static uint8_t node_of(const struct wire_client *c, const struct channel *channel) {
+static uint8_t node_of(const struct bundled_client *c, const struct channel *channel) {
     uint8_t node = 0;
     while (c->channels[node] != channel) node++;
     return node;
 }
 
 static void on_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
-    struct wire_client *c = ctx;
+    struct bundled_client *c = ctx;
     struct client_slot *slot = &c->slot;
     struct cluster *cluster = cluster_of(slot);
     struct wire_reply r;
@@ -44,7 +44,7 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
 }
 
 static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
-    struct wire_client *c = ctx;
+    struct bundled_client *c = ctx;
     struct client_slot *slot = &c->slot;
     struct cluster *cluster = cluster_of(slot);
     uint8_t node = node_of(c, channel);
@@ -59,7 +59,7 @@ static void on_close(void *ctx, struct channel *channel, const char *why, bool s
 
 static const struct channel_events channel_events = {.on_frame = on_frame, .on_close = on_close};
 
-static struct channel *get_or_open_channel(struct wire_client *c, uint8_t node) {
+static struct channel *get_or_open_channel(struct bundled_client *c, uint8_t node) {
     struct cluster *cluster = cluster_of(&c->slot);
     struct host *h = cluster->host;
     if (c->channels[node]) return c->channels[node];
@@ -76,7 +76,7 @@ static struct channel *get_or_open_channel(struct wire_client *c, uint8_t node) 
 }
 
 static bool send_command(struct client_slot *c) {
-    struct channel *channel = get_or_open_channel((struct wire_client *)c, c->client.node);
+    struct channel *channel = get_or_open_channel((struct bundled_client *)c, c->client.node);
     uint8_t token[8];
     memcpy(token, &c->token, 8);
     struct bytes parts[2] = {bytes_of(token, 8), bytes_of(c->client.command.data, c->client.command.size)};
@@ -89,16 +89,16 @@ static uint64_t schedule_client_timer(struct world *w, uint64_t time_ns, bool se
     return time_ns; /* the due time also serves as the timer's id, in slot->send_sequence */
 }
 
-struct wire_clients *wire_clients_new(struct cluster *c) {
-    struct wire_clients *all = xcalloc(1, sizeof *all + c->config.clients * sizeof *all->client);
+struct bundled_clients *bundled_clients_new(struct cluster *c) {
+    struct bundled_clients *all = xcalloc(1, sizeof *all + c->config.clients * sizeof *all->client);
     all->slots = (struct client_slots){&c->world, &c->config, client_rules_of(&c->config, &c->world), send_command,
                                        schedule_client_timer};
     for (uint32_t i = 0; i < c->config.clients; i++) slot_reset(&all->client[i].slot, &all->slots, i);
     return all;
 }
 
-void wire_clients_free(struct wire_clients *all) {
-    for (struct wire_client *c = all->client; c < all->client + all->slots.config->clients; c++) {
+void bundled_clients_free(struct bundled_clients *all) {
+    for (struct bundled_client *c = all->client; c < all->client + all->slots.config->clients; c++) {
         for (uint32_t node = 0; node < NODES_MAX; node++)
             if (c->channels[node]) channel_close(c->channels[node]);
         client_free(&c->slot.client);
@@ -106,11 +106,11 @@ void wire_clients_free(struct wire_clients *all) {
     free(all);
 }
 
-uint8_t wire_clients_submit(struct wire_clients *all, uint32_t client, const struct world_op *op) {
+uint8_t bundled_clients_submit(struct bundled_clients *all, uint32_t client, const struct world_op *op) {
     return slot_submit(&all->client[client].slot, op);
 }
 
-void wire_clients_on_timer(struct wire_clients *all, uint32_t client, bool send) {
+void bundled_clients_on_timer(struct bundled_clients *all, uint32_t client, bool send) {
     struct client_slot *slot = &all->client[client].slot;
     if (!send)
         slot_on_timer(slot);

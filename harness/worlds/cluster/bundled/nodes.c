@@ -15,8 +15,8 @@
 #define CONTROL_BYTES_MAX (256u << 10)
 #define ARGUMENTS_MAX 48u
 
-struct wire_nodes {
-    struct wire_node {
+struct bundled_nodes {
+    struct bundled_node {
         struct cluster *cluster;
         uint8_t id;
         struct channel *control; /* NULL: the node is down */
@@ -26,15 +26,15 @@ struct wire_nodes {
         bool has_view;
         uint32_t starts; /* how often the node was started; numbers its recording files */
     } node[NODES_MAX];
-    struct wire_clients *clients;
-    struct wire_changes changes;
+    struct bundled_clients *clients;
+    struct bundled_changes changes;
 };
 
-static struct wire_nodes *nodes_of(const struct cluster *c) {
+static struct bundled_nodes *nodes_of(const struct cluster *c) {
     return c->driver_state;
 }
 
-static void on_view(struct wire_node *n, const struct wire_members *m) {
+static void on_view(struct bundled_node *n, const struct wire_members *m) {
     struct cluster *c = n->cluster;
     n->view = (struct members_view){m->members, m->committed, m->index};
     n->has_view = true;
@@ -43,11 +43,11 @@ static void on_view(struct wire_node *n, const struct wire_members *m) {
 }
 
 static void on_control_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
-    struct wire_node *n = ctx;
+    struct bundled_node *n = ctx;
     struct cluster *c = n->cluster;
     struct wire_status s;
     struct wire_members m;
-    if (type == WIRE_REPLY) wire_changes_on_reply(c, &nodes_of(c)->changes, payload);
+    if (type == WIRE_REPLY) bundled_changes_on_reply(c, &nodes_of(c)->changes, payload);
     if (type == WIRE_HELLO && wire_members_decode(payload, &m)) on_view(n, &m);
     if (type != WIRE_STATUS || !wire_status_decode(payload, &s)) return;
     if (!s.serving && n->status.serving) log_node_event(c, n->id, s.reason);
@@ -63,15 +63,15 @@ static void on_control_frame(void *ctx, struct channel *channel, enum wire_type 
 }
 
 static void on_control_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
-    ((struct wire_node *)ctx)->control = NULL;
+    ((struct bundled_node *)ctx)->control = NULL;
 }
 
 static const struct channel_events control_events = {.on_frame = on_control_frame, .on_close = on_control_close};
 
 static void reset_node(struct cluster *c, uint8_t node) {
-    struct wire_node *n = &nodes_of(c)->node[node];
+    struct bundled_node *n = &nodes_of(c)->node[node];
     if (n->control) channel_close(n->control);
-    *n = (struct wire_node){c, node, .status.leader = NODE_NONE, .starts = n->starts};
+    *n = (struct bundled_node){c, node, .status.leader = NODE_NONE, .starts = n->starts};
 }
 
 static int open_nodes(struct cluster *c, struct error *e) {
@@ -80,15 +80,15 @@ static int open_nodes(struct cluster *c, struct error *e) {
     assert(c->host->hub);
     if (target_find(c->target->name, c->config.mutant, &protocol, &mutant, e)) return -1;
     if (protocol->change) c->world.membership = &cluster_membership_ops;
-    c->driver_state = xcalloc(1, sizeof(struct wire_nodes));
+    c->driver_state = xcalloc(1, sizeof(struct bundled_nodes));
     for (uint8_t node = 0; node < c->config.nodes; node++) reset_node(c, node);
-    nodes_of(c)->clients = wire_clients_new(c);
+    nodes_of(c)->clients = bundled_clients_new(c);
     return 0;
 }
 
 static void close_nodes(struct cluster *c) {
-    wire_clients_free(nodes_of(c)->clients);
-    wire_changes_free(&nodes_of(c)->changes);
+    bundled_clients_free(nodes_of(c)->clients);
+    bundled_changes_free(&nodes_of(c)->changes);
     for (uint8_t node = 0; node < c->config.nodes; node++) reset_node(c, node);
     free(nodes_of(c));
 }
@@ -131,7 +131,7 @@ static void add_identity(const struct cluster *c, uint8_t node, struct arguments
     add_argument(a, "--peers", (char *)peers.data);
 }
 
-static void make_arguments(const struct cluster *c, const struct wire_node *n, struct arguments *a) {
+static void make_arguments(const struct cluster *c, const struct bundled_node *n, struct arguments *a) {
     const struct world_config *w = &c->config;
     const struct third_party_node *places = c->host->layout.nodes;
     const char *bin = node_target(c, n->id)->bin;
@@ -156,7 +156,7 @@ static void make_arguments(const struct cluster *c, const struct wire_node *n, s
 }
 
 static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
-    struct wire_node *n = &nodes_of(c)->node[node];
+    struct bundled_node *n = &nodes_of(c)->node[node];
     struct arguments a = {.count = 0};
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0)
@@ -176,7 +176,7 @@ static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct e
 }
 
 static struct node_report report_node(const struct cluster *c, uint8_t node) {
-    const struct wire_node *n = &nodes_of(c)->node[node];
+    const struct bundled_node *n = &nodes_of(c)->node[node];
     const struct wire_status *s = &n->status;
     return (struct node_report){{.up = s->serving,
                                  .recovering = s->recovering,
@@ -191,8 +191,8 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
 }
 
 static uint8_t current_leader(const struct cluster *c) {
-    const struct wire_node *all = nodes_of(c)->node, *found = NULL;
-    for (const struct wire_node *n = all; n < all + c->config.nodes; n++)
+    const struct bundled_node *all = nodes_of(c)->node, *found = NULL;
+    for (const struct bundled_node *n = all; n < all + c->config.nodes; n++)
         if (n->status.role == ROLE_LEADER && !(c->world.non_members >> n->id & 1) &&
             (!found || n->status.term > found->status.term))
             found = n;
@@ -206,18 +206,18 @@ static bool transfer_leadership(struct cluster *c, uint8_t from, uint8_t to) {
 }
 
 static uint8_t submit_operation(struct cluster *c, uint32_t client, const struct world_op *op) {
-    return wire_clients_submit(nodes_of(c)->clients, client, op);
+    return bundled_clients_submit(nodes_of(c)->clients, client, op);
 }
 
 static void on_timer(struct cluster *c, uint32_t client, bool send) {
-    if (client == WIRE_CHANGES_TIMER)
-        wire_changes_on_timer(c, &nodes_of(c)->changes);
+    if (client == BUNDLED_CHANGES_TIMER)
+        bundled_changes_on_timer(c, &nodes_of(c)->changes);
     else
-        wire_clients_on_timer(nodes_of(c)->clients, client, send);
+        bundled_clients_on_timer(nodes_of(c)->clients, client, send);
 }
 
 static bool read_view(struct cluster *c, uint8_t node, struct members_view *out) {
-    const struct wire_node *n = &nodes_of(c)->node[node];
+    const struct bundled_node *n = &nodes_of(c)->node[node];
     *out = n->view;
     if (!n->has_view)
         *out = (struct members_view){.members.voters = mask_of_first(founders_count(c)), .committed = true};
@@ -233,19 +233,19 @@ static bool enlist_node(struct cluster *c, uint8_t node, struct member_id *id) {
 }
 
 static void ask_for_change(struct cluster *c, uint8_t via, const struct member_change *change, uint64_t tag) {
-    const struct wire_node *n = &nodes_of(c)->node[via];
-    struct wire_changes *all = &nodes_of(c)->changes;
+    const struct bundled_node *n = &nodes_of(c)->node[via];
+    struct bundled_changes *all = &nodes_of(c)->changes;
     if (n->control && n->has_view)
-        wire_changes_ask(c, all, n->control, change, tag);
+        bundled_changes_ask(c, all, n->control, change, tag);
     else if (n->status.role == ROLE_LEADER && !n->has_view)
-        wire_changes_answer(c, all, tag, ANSWER_REFUSED,
-                            "the leader runs an earlier release of harrow, which has a fixed membership");
+        bundled_changes_answer(c, all, tag, ANSWER_REFUSED,
+                               "the leader runs an earlier release of harrow, which has a fixed membership");
     else
-        wire_changes_answer(c, all, tag, ANSWER_TRY_AGAIN, "the node is down, or is not the leader");
+        bundled_changes_answer(c, all, tag, ANSWER_TRY_AGAIN, "the node is down, or is not the leader");
 }
 
 static const struct driver_members members = {.view = read_view, .enlist = enlist_node, .ask = ask_for_change};
 
-const struct driver wire_driver = {open_nodes,     close_nodes,         start_node,         reset_node, report_node,
-                                   current_leader, transfer_leadership, submit_operation,   on_timer,   NULL,
-                                   NULL,           20 * NS_PER_S,       .members = &members};
+const struct driver bundled_driver = {open_nodes,     close_nodes,         start_node,         reset_node, report_node,
+                                      current_leader, transfer_leadership, submit_operation,   on_timer,   NULL,
+                                      NULL,           20 * NS_PER_S,       .members = &members};
