@@ -93,7 +93,7 @@ static void report_at_caller(const struct schema_reader *r, const char *field, c
 
 struct schema_reader result_reader(lua_State *L, const char *function) {
     arena_reset(&state_of(L)->scratch);
-    return (struct schema_reader){L, &state_of(L)->scratch, report_in_file, function, .name = "the result"};
+    return (struct schema_reader){L, &state_of(L)->scratch, report_in_file, .context = function, .name = "the result"};
 }
 
 struct schema_reader argument_reader(lua_State *L, const char *what) {
