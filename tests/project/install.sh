@@ -35,6 +35,7 @@ expect_none "install: the installed program knows every target, and its file can
         grep -q "^$name " "$temporary/listed" || echo "$name is not listed"
         cmp -s "$target" "$top/share/harrow/targets/$name.lua" || echo "$name.lua is not installed"
     done
+    diff -r targets/lib "$top/share/harrow/targets/lib" 2>&1 || true
 )"
 if ! command -v tshark >/dev/null; then
     skip "install: tshark takes the dissector: tshark is not installed"
