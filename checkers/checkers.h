@@ -166,8 +166,7 @@ void checker_check(const struct checker *c, const struct history *h, const struc
 bool is_word_of(const char *words, const char *word); /* the words are separated by spaces */
 const struct checker *checkers_all(size_t *count);
 const struct checker *checker_find(const char *model); /* by name or alias, which options may follow; or NULL */
-bool checker_knows_operations(const struct checker *c, const struct history *h); /* every one in h? */
-/* Knows the operations, and `fits` accepts h. */
+/* Returns whether the check knows all operations of h, and `fits` accepts it. */
 bool checker_understands(const struct checker *c, const struct history *h);
 /* Returns the first checker that understands the history, or NULL. With `consistency`, only checkers that take a
  * consistency model are considered. */

@@ -21,6 +21,17 @@ static inline bool is_ok_read(const struct history *h, uint32_t op) {
     return h->f[op] == OP_READ && h->status[op] == OP_OK;
 }
 
+bool has_function(const struct history *h, enum op_function f);
+
+/* Returns the root of an item in a forest of disjoint sets (Tarjan 1975), and shortens the path to it. */
+static inline uint32_t find_root(uint32_t *parent, uint32_t item) {
+    while (parent[item] != item) {
+        parent[item] = parent[parent[item]];
+        item = parent[item];
+    }
+    return item;
+}
+
 enum decision { DECIDED_VALID, DECIDED_INVALID, UNDECIDED };
 
 #define DEADLINE_MS_DEFAULT UINT64_C(60000)
@@ -80,6 +91,11 @@ void result_set_budget_spent(const struct budget *b, struct check_result *out); 
 
 /* Like qsort. Returns false if the budget ran out; the array is then garbage, with some items lost or duplicated. */
 bool sort_within(struct budget *b, void *items, uint64_t count, size_t size, int (*order)(const void *, const void *));
+struct ranked_index {
+    int64_t rank;
+    uint32_t index;
+};
+int order_ranks(const void *a, const void *b); /* compares two ranked_index, first by rank */
 /* Sorts indexes. Stable, and fast if they are nearly sorted. Fails like sort_within. */
 typedef bool before_function(const void *context, uint32_t a, uint32_t b);
 bool sort_numbers(uint32_t *numbers, uint32_t count, before_function *before, const void *context, struct budget *b);
@@ -100,10 +116,10 @@ void unknown_note(struct buffer *unknown, const struct history *h, uint32_t key,
     PRINTF_LIKE(4, 5);
 /* Records that no read followed the last changes (`what`: "adds", ...) of a key. Only the first key is kept. */
 void unread_note(struct buffer *unread, const struct history *h, uint32_t key, const char *what);
-/* Sets a valid verdict with `account` as its detail. If `unread` is not empty, the verdict is unknown instead, or has a
- * remark if unread_is_valid is set. */
-void result_set_read(struct check_result *out, const struct check_options *o, struct buffer *account,
-                     struct buffer *unread);
+/* Sets a valid verdict with this detail. If `unread` is not empty, the verdict is unknown instead, or has a remark if
+ * unread_is_valid is set. */
+void result_set_read(struct check_result *out, const struct check_options *o, struct buffer *unread, const char *format,
+                     ...) PRINTF_LIKE(4, 5);
 
 const char *buffer_text(struct buffer *b); /* NUL-terminated; valid until the buffer changes */
 

@@ -20,7 +20,7 @@ static void by_rw_register(const struct history *h, const struct check_options *
 
 /* Whether a row fits, where the names of the operations do not tell. */
 
-static bool has_function(const struct history *h, enum op_function f) {
+bool has_function(const struct history *h, enum op_function f) {
     for (uint32_t op = 0; op < h->count; op++)
         if (h->f[op] == f) return true;
     return false;
@@ -350,7 +350,7 @@ const struct checker *checker_find(const char *model) {
     return NULL;
 }
 
-bool checker_knows_operations(const struct checker *c, const struct history *h) {
+static bool checker_knows_operations(const struct checker *c, const struct history *h) {
     bool seen[OP_CUSTOM + sizeof h->custom / sizeof *h->custom] = {false};
     for (uint32_t op = 0; op < h->count; op++) seen[h->f[op]] = true;
     for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++)

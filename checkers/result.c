@@ -74,14 +74,19 @@ void unread_note(struct buffer *unread, const struct history *h, uint32_t key, c
                  "no read started after the last acknowledged %s, so nothing shows whether they persisted", what);
 }
 
-void result_set_read(struct check_result *out, const struct check_options *o, struct buffer *account,
-                     struct buffer *unread) {
-    bool valid = !unread->size || (o && o->unread_is_valid);
-    const char *remark = unread->size ? buffer_text(unread) : "";
-    if (valid)
-        result_set(out, VERDICT_VALID, "%s%s%s", buffer_text(account), unread->size ? "; " : "", remark);
+void result_set_read(struct check_result *out, const struct check_options *o, struct buffer *unread, const char *format,
+                     ...) {
+    va_list args;
+    va_start(args, format);
+    char *account = xvformat(format, args);
+    va_end(args);
+    if (!unread->size)
+        result_set(out, VERDICT_VALID, "%s", account);
+    else if (o && o->unread_is_valid)
+        result_set(out, VERDICT_VALID, "%s; %s", account, buffer_text(unread));
     else
-        result_set(out, VERDICT_UNKNOWN, "%s", remark);
+        result_set(out, VERDICT_UNKNOWN, "%s", buffer_text(unread));
+    free(account);
 }
 
 void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count) {

@@ -36,6 +36,12 @@ bool sort_within(struct budget *b, void *items, uint64_t count, size_t size, ord
     return b->state == BUDGET_LEFT;
 }
 
+int order_ranks(const void *a, const void *b) {
+    const struct ranked_index *x = a, *y = b;
+    if (x->rank != y->rank) return x->rank < y->rank ? -1 : 1;
+    return x->index < y->index ? -1 : x->index > y->index;
+}
+
 /* Runs that are in order already stay as they are, so what is nearly sorted takes nearly linear time. */
 static void merge_numbers(const uint32_t *from, uint32_t middle, uint32_t count, uint32_t *to, before_function *before,
                           const void *context) {

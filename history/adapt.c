@@ -9,14 +9,6 @@
 #define FUNCTIONS_MAX (OP_CUSTOM + 256)
 #define FUNCTION_DROPPED (FUNCTION_NONE - 1)
 
-static void move_operation(struct history *h, uint32_t to, uint32_t from) {
-#define MOVE(column) h->column[to] = h->column[from]
-    MOVE(process), MOVE(node), MOVE(f), MOVE(status), MOVE(key), MOVE(argument), MOVE(result);
-    MOVE(intended_ns), MOVE(invoke_ns), MOVE(complete_ns), MOVE(error), MOVE(final_phase);
-    if (h->overridden) MOVE(overridden);
-#undef MOVE
-}
-
 /* For an operation that has become a write or the like. Its ok value is the system's reply, such as a revision or the
  * previous value, unless the invocation had no value. */
 static void interpret_completion(struct history *h, uint32_t op) {
@@ -66,7 +58,9 @@ int history_edit(struct history *h, edit_function *edit, void *context, struct e
     for (uint32_t op = 0; op < h->count; op++) {
         enum edit what = edit_operation(h, op, edit, context);
         if (what == EDIT_FAILED) return -1;
-        if (what == EDIT_KEEP) move_operation(h, kept++, op);
+        if (what != EDIT_KEEP) continue;
+        if (h->overridden) h->overridden[kept] = h->overridden[op];
+        history_copy_op(h, kept++, h, op);
     }
     h->count = kept;
     forget_unused_functions(h);

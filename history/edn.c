@@ -8,6 +8,7 @@
 #define DIGITS_SAFE 19u /* so many fit 64 bits */
 
 enum kind { KIND_NONE, KIND_STRING, KIND_KEYWORD, KIND_OTHER };
+static const char *const kind_names[] = {"", "a string", "a keyword", "a symbol or number"};
 
 /* How a form is walked: into a value, or past it. */
 struct walk {
@@ -191,21 +192,13 @@ static bool claim_kind(struct json *j, struct edn_kinds *kinds, uint32_t id, enu
     if (kinds->of[id] == kind) return true;
     struct bytes text = history_text_bytes(j->h, id);
     return json_fail(j, "%.*s is %s here, but was %s earlier; harrow cannot distinguish them, so rename one of them",
-                     (int)(text.size < 100 ? text.size : 100), (const char *)text.data,
-                     kind == KIND_STRING    ? "a string"
-                     : kind == KIND_KEYWORD ? "a keyword"
-                                            : "a symbol or number",
-                     kinds->of[id] == KIND_STRING    ? "a string"
-                     : kinds->of[id] == KIND_KEYWORD ? "a keyword"
-                                                     : "a symbol or number");
+                     (int)(text.size < 100 ? text.size : 100), (const char *)text.data, kind_names[kind],
+                     kind_names[kinds->of[id]]);
 }
 
 static bool text_value(struct walk *w, struct bytes text, enum kind kind, struct value *out) {
-    struct json *j = w->j;
     if (!w->kinds) return true;
-    if (j->h->strings.count == UINT32_MAX - 1 || text.size >= UINT32_MAX) return json_fail(j, "too many strings");
-    *out = (struct value){.kind = VALUE_STRING, .string = history_intern_bytes(j->h, text)};
-    return kind == KIND_NONE || claim_kind(j, w->kinds, out->string, kind);
+    return json_intern(w->j, text, out) && (kind == KIND_NONE || claim_kind(w->j, w->kinds, out->string, kind));
 }
 
 /* 1.0 is 1, as for most databases; 1/2 and 0x1F stay as they are. */
@@ -239,22 +232,6 @@ static bool atom(struct walk *w, bool name, struct value *out) {
     return text_value(w, text, KIND_OTHER, out);
 }
 
-static void push(struct json *j, struct value v) {
-    ARRAY_ROOM(j->stack, j->stack_count, j->stack_capacity);
-    j->stack[j->stack_count++] = v;
-}
-
-static bool pop_list(struct json *j, size_t bottom, bool sorted, struct value *out) {
-    struct history *h = j->h;
-    size_t count = j->stack_count - bottom;
-    if (count > UINT32_MAX - 1 - h->pool_count) return json_fail(j, "too many list elements");
-    struct value *first = count ? j->stack + bottom : NULL;
-    if (sorted && count) qsort_r(first, count, sizeof *first, json_compare_values, h);
-    *out = history_list(h, first, (uint32_t)count);
-    j->stack_count = bottom;
-    return true;
-}
-
 /* Behind the opening bracket. A map's elements are its keys and values in turn. */
 static bool elements(struct walk *w, uint32_t depth, uint8_t close, bool map, bool sorted, struct value *out) {
     struct json *j = w->j;
@@ -271,12 +248,12 @@ static bool elements(struct walk *w, uint32_t depth, uint8_t close, bool map, bo
         bool name = count == 0 && depth > 0 && !map && !sorted;
         if (!form(w, depth + 1 + map, name, &element)) return false;
         if (!w->kinds) continue;
-        push(j, element);
-        if (map && count % 2 && !pop_list(j, j->stack_count - 2, false, &element)) return false;
-        if (map && count % 2) push(j, element);
+        json_push(j, element);
+        if (map && count % 2 && !json_pop_list(j, j->stack_count - 2, false, &element)) return false;
+        if (map && count % 2) json_push(j, element);
     }
     j->at++;
-    return w->kinds ? pop_list(j, bottom, map || sorted, out) : true;
+    return w->kinds ? json_pop_list(j, bottom, map || sorted, out) : true;
 }
 
 /* Behind a '#': sets, tags, regular expressions, ##Inf. */

@@ -208,7 +208,7 @@ static bool says(struct bytes text, const char *what) {
 }
 
 static void take_mark(struct edn_importer *in, struct bytes comment) {
-    if (comment.size < sizeof mark - 1 || memcmp(comment.data, mark, sizeof mark - 1) != 0) return;
+    if (!text_begins_with(comment, bytes_str(mark))) return;
     if (says(comment, mark_times)) in->events.clock = EVENTS_TIMES;
     if (says(comment, mark_keys)) in->keyed = true;
 }

@@ -418,7 +418,7 @@ bool events_fault_stop(struct events *ev, uint64_t number, uint64_t now_ns, uint
 
 static bool begins(struct bytes text, const char *with, struct bytes *rest) {
     size_t size = strlen(with);
-    if (text.size < size || memcmp(text.data, with, size) != 0) return false;
+    if (!text_begins_with(text, bytes_str(with))) return false;
     *rest = bytes_of(text.data + size, text.size - size);
     return true;
 }

@@ -252,20 +252,15 @@ static int put_until(struct exporter *x, uint64_t time_ns, uint32_t op, struct e
 
 static int put_all(struct exporter x, struct error *e) {
     const struct history *h = x.h;
-    int rc = -1;
+    int rc = 0;
     expect_asides(&x);
-    for (uint32_t op = 0; op < h->count; op++) {
-        if (put_until(&x, h->invoke_ns[op], op, e)) goto done;
+    for (uint32_t op = 0; op < h->count && (rc = put_until(&x, h->invoke_ns[op], op, e)) == 0; op++) {
         put_invocation(&x, op);
         if (h->status[op] != OP_PENDING) expect(&x, h->complete_ns[op], COMPLETION, op);
     }
-    if (put_until(&x, UINT64_MAX, UINT32_MAX, e) || flush(&x, 0, e)) goto done;
-    if (fflush(x.out)) {
-        error_set(e, "cannot write the history: %s", strerror(errno));
-        goto done;
-    }
-    rc = 0;
-done:
+    if (rc == 0) rc = put_until(&x, UINT64_MAX, UINT32_MAX, e);
+    if (rc == 0) rc = flush(&x, 0, e);
+    if (rc == 0 && fflush(x.out)) rc = error_set(e, "cannot write the history: %s", strerror(errno));
     heap_free(&x.events);
     map64_free(&x.lists_read);
     buffer_free(&x.text);

@@ -33,8 +33,12 @@ static uint32_t grown(uint32_t capacity) {
     return capacity > UINT32_MAX / 2 ? UINT32_MAX : capacity * 2;
 }
 
-/* The columns of the operations stand in one block, for the small ones would not fill large pages by themselves; those
- * of the largest elements come first, so that each is aligned. */
+/* The columns of the operations share one block, because the small ones would not fill large pages. Those with the
+ * largest elements come first, so that each is aligned. */
+#define EACH_COLUMN(X)                                                                                                 \
+    (X(argument), X(result), X(intended_ns), X(invoke_ns), X(complete_ns), X(process), X(key), X(error), X(f),         \
+     X(node), X(status), X(final_phase))
+
 struct block {
     uint8_t *at;
     uint32_t count, capacity;
@@ -50,18 +54,8 @@ static void *moved(struct block *to, const void *old, size_t element) {
 static void ops_grow(struct history *h, uint32_t capacity) {
     void *columns = xmalloc_large(history_reserve_bytes(capacity));
     struct block b = {.at = columns, .count = h->count, .capacity = capacity};
-    h->argument = moved(&b, h->argument, sizeof *h->argument);
-    h->result = moved(&b, h->result, sizeof *h->result);
-    h->intended_ns = moved(&b, h->intended_ns, sizeof *h->intended_ns);
-    h->invoke_ns = moved(&b, h->invoke_ns, sizeof *h->invoke_ns);
-    h->complete_ns = moved(&b, h->complete_ns, sizeof *h->complete_ns);
-    h->process = moved(&b, h->process, sizeof *h->process);
-    h->key = moved(&b, h->key, sizeof *h->key);
-    h->error = moved(&b, h->error, sizeof *h->error);
-    h->f = moved(&b, h->f, sizeof *h->f);
-    h->node = moved(&b, h->node, sizeof *h->node);
-    h->status = moved(&b, h->status, sizeof *h->status);
-    h->final_phase = moved(&b, h->final_phase, sizeof *h->final_phase);
+#define MOVE(column) (h->column = moved(&b, h->column, sizeof *h->column))
+    EACH_COLUMN(MOVE);
     free(h->columns);
     h->columns = columns;
     h->capacity = capacity;
@@ -82,10 +76,15 @@ void history_reserve_values(struct history *h, uint32_t values) {
 
 uint64_t history_reserve_bytes(uint32_t ops) {
     const struct history *h = NULL; /* only asked for the sizes of its elements */
-    uint64_t each = sizeof *h->process + sizeof *h->node + sizeof *h->f + sizeof *h->status + sizeof *h->key +
-                    sizeof *h->argument + sizeof *h->result + sizeof *h->intended_ns + sizeof *h->invoke_ns +
-                    sizeof *h->complete_ns + sizeof *h->error + sizeof *h->final_phase;
+    uint64_t each = 0;
+#define ADD_SIZE(column) (each += sizeof *h->column)
+    EACH_COLUMN(ADD_SIZE);
     return ops * each;
+}
+
+void history_copy_op(struct history *to, uint32_t at, const struct history *from, uint32_t op) {
+#define COPY(column) (to->column[at] = from->column[op])
+    EACH_COLUMN(COPY);
 }
 
 struct history *history_new(void) {
@@ -244,6 +243,28 @@ bool history_value_equal(const struct history *h, struct value a, struct value b
     for (uint32_t i = 0; i < a.size; i++)
         if (!history_value_equal(h, h->pool[a.first + i], h->pool[b.first + i])) return false;
     return true;
+}
+
+int text_order(struct bytes a, struct bytes b) {
+    size_t common = a.size < b.size ? a.size : b.size;
+    int order = common ? memcmp(a.data, b.data, common) : 0;
+    return order ? order : (a.size > b.size) - (a.size < b.size);
+}
+
+bool text_begins_with(struct bytes text, struct bytes prefix) {
+    return text.size >= prefix.size && bytes_equal(bytes_of(text.data, prefix.size), prefix);
+}
+
+int history_value_order(const struct history *h, struct value a, struct value b) {
+    if (a.kind != b.kind) return a.kind < b.kind ? -1 : 1;
+    if (a.kind == VALUE_NIL) return 0;
+    if (a.kind == VALUE_INT) return a.integer < b.integer ? -1 : a.integer > b.integer;
+    if (a.kind == VALUE_STRING) return text_order(history_text_bytes(h, a.string), history_text_bytes(h, b.string));
+    for (uint32_t i = 0; i < a.size && i < b.size; i++) {
+        int order = history_value_order(h, h->pool[a.first + i], h->pool[b.first + i]);
+        if (order) return order;
+    }
+    return a.size < b.size ? -1 : a.size > b.size;
 }
 
 /* How many elements from `a` on equal those from `b` on. Most do: eight at once are compared as bytes. */

@@ -158,6 +158,8 @@ void history_caveat(struct history *h, const char *format, ...) PRINTF_LIKE(2, 3
 void caveat_append(char **text, const char *clause);
 
 int history_name_index(struct bytes name, const char *const *names, size_t count); /* -1 if not found */
+int text_order(struct bytes a, struct bytes b);                                    /* like strcmp */
+bool text_begins_with(struct bytes text, struct bytes prefix);
 
 struct history *history_new(void);
 void history_free(struct history *h);
@@ -197,6 +199,7 @@ struct value history_list_after(struct history *h, struct value before, uint32_t
 bool history_list_read(struct history *h, uint32_t key, uint32_t count, struct value *list);
 uint32_t history_list_common(const struct history *h, struct value a, struct value b); /* length of the common prefix */
 bool history_value_equal(const struct history *h, struct value a, struct value b);     /* deep */
+int history_value_order(const struct history *h, struct value a, struct value b);      /* like strcmp */
 void history_value_print(const struct history *h, struct value v, struct buffer *out); /* as JSON */
 int history_value_parse(struct history *h, struct bytes json, struct value *out, struct error *e); /* from JSON */
 const char *history_function_name(const struct history *h, uint16_t f);
@@ -208,6 +211,8 @@ uint16_t history_function(struct history *h, const char *name);
 /* Records an invocation; returns the operation's number. intended_ns <= now_ns. */
 uint32_t history_invoke(struct history *h, uint64_t now_ns, uint64_t intended_ns, uint32_t process, uint8_t node,
                         uint16_t f, uint32_t key, struct value argument);
+/* Overwrites operation `at`. The two histories must share their strings and lists. */
+void history_copy_op(struct history *to, uint32_t at, const struct history *from, uint32_t op);
 /* Records a completion; status is OK, FAIL or INFO. The result matters only with OK, with two exceptions: the value
  * that a failed cas saw, and the partial result of an operation on a log. */
 void history_complete(struct history *h, uint32_t op, uint64_t now_ns, enum op_status status, struct value result,

@@ -244,38 +244,25 @@ static bool word(struct json *j, const char *text) {
     return true;
 }
 
-static bool text_value(struct json *j, struct bytes text, struct value *out) {
+bool json_intern(struct json *j, struct bytes text, struct value *out) {
     if (!out) return true;
     if (j->h->strings.count == UINT32_MAX - 1 || text.size >= UINT32_MAX) return json_fail(j, "too many strings");
     *out = (struct value){.kind = VALUE_STRING, .string = history_intern_bytes(j->h, text)};
     return true;
 }
 
-static bool pop_list(struct json *j, size_t base, struct value *out) {
+static int order_values(const void *a, const void *b, void *history) {
+    return history_value_order(history, *(const struct value *)a, *(const struct value *)b);
+}
+
+bool json_pop_list(struct json *j, size_t base, bool sorted, struct value *out) {
     size_t count = j->stack_count - base;
     if (count >= UINT32_MAX - j->h->pool_count)
         return json_fail(j, "more than 4294967294 list elements in one history");
+    if (sorted && count) qsort_r(j->stack + base, count, sizeof *j->stack, order_values, j->h);
     *out = history_list(j->h, count ? j->stack + base : NULL, (uint32_t)count);
     j->stack_count = base;
     return true;
-}
-
-int json_compare_values(const void *a, const void *b, void *history) {
-    const struct value *x = a, *y = b;
-    const struct history *h = history;
-    if (x->kind != y->kind) return x->kind < y->kind ? -1 : 1;
-    if (x->kind == VALUE_NIL) return 0;
-    if (x->kind == VALUE_INT) return x->integer < y->integer ? -1 : x->integer > y->integer;
-    if (x->kind == VALUE_STRING) {
-        struct bytes s = history_text_bytes(h, x->string), t = history_text_bytes(h, y->string);
-        int order = memcmp(s.data, t.data, s.size < t.size ? s.size : t.size);
-        return order ? order : s.size < t.size ? -1 : s.size > t.size;
-    }
-    for (uint32_t i = 0; i < x->size && i < y->size; i++) {
-        int order = json_compare_values(&h->pool[x->first + i], &h->pool[y->first + i], history);
-        if (order) return order;
-    }
-    return x->size < y->size ? -1 : x->size > y->size;
 }
 
 /* "12", but neither "012" nor "1e3". */
@@ -293,7 +280,7 @@ static bool name_value(struct json *j, struct value *out) {
     struct bytes name;
     if (!json_string_token(j, &name)) return false;
     if (!json_take(j, ':')) return json_expected(j, "':'");
-    return !out || is_integer(name, out) || text_value(j, name, out);
+    return !out || is_integer(name, out) || json_intern(j, name, out);
 }
 
 /* Long lists mostly consist of integers, which need no recursion. False: something else comes. */
@@ -301,8 +288,7 @@ static bool push_integer(struct json *j) {
     bool negative;
     uint64_t magnitude;
     if (!read_short_integer(j, &negative, &magnitude)) return false;
-    ARRAY_ROOM(j->stack, j->stack_count, j->stack_capacity);
-    j->stack[j->stack_count++] = VALUE_OF_INT((int64_t)(negative ? 0 - magnitude : magnitude));
+    json_push(j, VALUE_OF_INT((int64_t)(negative ? 0 - magnitude : magnitude)));
     return true;
 }
 
@@ -318,15 +304,11 @@ static bool list_value(struct json *j, uint32_t depth, bool object, struct value
             struct value pair[2];
             if (object && !name_value(j, out ? &pair[0] : NULL)) return false;
             if (!value_in(j, depth + 1 + pairs, out ? &pair[1] : NULL)) return false;
-            if (!out) continue;
-            ARRAY_ROOM(j->stack, j->stack_count, j->stack_capacity);
-            j->stack[j->stack_count++] = pairs ? history_pair(j->h, pair[0], pair[1]) : pair[1];
+            if (out) json_push(j, pairs ? history_pair(j->h, pair[0], pair[1]) : pair[1]);
         } while (json_has_next(j, (uint8_t)close));
         if (!json_take(j, close)) return json_expected(j, object ? "',' or '}'" : "',' or ']'");
     }
-    if (pairs && j->stack_count > base)
-        qsort_r(j->stack + base, j->stack_count - base, sizeof *j->stack, json_compare_values, j->h);
-    return !out || pop_list(j, base, out);
+    return !out || json_pop_list(j, base, pairs, out);
 }
 
 static bool value_in(struct json *j, uint32_t depth, struct value *out) {
@@ -334,15 +316,15 @@ static bool value_in(struct json *j, uint32_t depth, struct value *out) {
     json_space(j);
     if (j->at == j->end) return ran_out(j);
     switch (*j->at) {
-    case '"': return json_string_token(j, &text) && text_value(j, text, out);
+    case '"': return json_string_token(j, &text) && json_intern(j, text, out);
     case '[':
     case '{': return list_value(j, depth, *j->at++ == '{', out);
     case 'n':
         if (out) *out = VALUE_OF_NIL;
         return word(j, "null");
     /* As in EDN, "true" is what a history can hold of it. */
-    case 't': return word(j, "true") && text_value(j, bytes_str("true"), out);
-    case 'f': return word(j, "false") && text_value(j, bytes_str("false"), out);
+    case 't': return word(j, "true") && json_intern(j, bytes_str("true"), out);
+    case 'f': return word(j, "false") && json_intern(j, bytes_str("false"), out);
     default: return number_value(j, out);
     }
 }

@@ -165,19 +165,10 @@ struct pieces {
     size_t count;
 };
 
-static int compare_bytes(struct bytes a, struct bytes b) {
-    int order = memcmp(a.data, b.data, a.size < b.size ? a.size : b.size);
-    return order ? order : a.size < b.size ? -1 : a.size > b.size;
-}
-
 static int compare_pieces(const void *a, const void *b, void *history) {
     const struct piece *x = a, *y = b;
     if (x->key != y->key) return x->key < y->key ? -1 : 1;
-    return compare_bytes(history_text_bytes(history, x->string), history_text_bytes(history, y->string));
-}
-
-static bool begins_with(struct bytes text, struct bytes with) {
-    return text.size >= with.size && memcmp(text.data, with.data, with.size) == 0;
+    return text_order(history_text_bytes(history, x->string), history_text_bytes(history, y->string));
 }
 
 static bool is_text(const struct history *h, struct value v) {
@@ -202,7 +193,7 @@ static int refuse_prefixes(const struct pieces *p, const char *name, struct erro
     for (size_t i = 1; i < p->count; i++) {
         struct bytes a = history_text_bytes(p->h, p->all[i - 1].string);
         struct bytes b = history_text_bytes(p->h, p->all[i].string);
-        if (p->all[i].key != p->all[i - 1].key || !begins_with(b, a)) continue;
+        if (p->all[i].key != p->all[i - 1].key || !text_begins_with(b, a)) continue;
         return error_set(e,
                          "%s: \"%.40s\" and \"%.40s\" are written to key \"%.40s\"; because one is a prefix of the "
                          "other, harrow cannot tell which of them a read returned",
@@ -211,21 +202,15 @@ static int refuse_prefixes(const struct pieces *p, const char *name, struct erro
     return 0;
 }
 
-/* The piece of this key that the text begins with: the greatest that is not greater than the text, if any. */
+static bool is_not_greater(const struct pieces *p, struct piece piece, uint32_t key, struct bytes text) {
+    return piece.key != key ? piece.key < key : text_order(history_text_bytes(p->h, piece.string), text) <= 0;
+}
+
+/* Returns the key's piece that the text begins with, or NULL. It is the greatest that is not greater than the text. */
 static const struct piece *first_piece(const struct pieces *p, uint32_t key, struct bytes text) {
-    size_t low = 0, high = p->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        const struct piece *piece = &p->all[middle];
-        bool before =
-            piece->key != key ? piece->key < key : compare_bytes(history_text_bytes(p->h, piece->string), text) <= 0;
-        if (before)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low == 0 || p->all[low - 1].key != key) return NULL;
-    return begins_with(text, history_text_bytes(p->h, p->all[low - 1].string)) ? &p->all[low - 1] : NULL;
+    BISECT(size_t, at, 0, p->count, is_not_greater(p, p->all[at], key, text));
+    if (at == 0 || p->all[at - 1].key != key) return NULL;
+    return text_begins_with(text, history_text_bytes(p->h, p->all[at - 1].string)) ? &p->all[at - 1] : NULL;
 }
 
 /* The pieces of a string in a row; what is no piece stays one element, which nobody wrote. "" is nothing, as is a key

@@ -69,12 +69,18 @@ static inline bool json_has_next(struct json *j, uint8_t close) {
     json_space(j);
     return j->at == j->end || *j->at != close;
 }
+static inline void json_push(struct json *j, struct value v) {
+    ARRAY_ROOM(j->stack, j->stack_count, j->stack_capacity);
+    j->stack[j->stack_count++] = v;
+}
 bool json_string_token(struct json *j, struct bytes *out);
 bool json_escape(struct json *j); /* decodes the escape after a backslash into `decoded` */
 bool json_u64(struct json *j, uint64_t *out);
 bool json_value(struct json *j, struct value *out);
 bool json_number(struct json *j, struct bytes text, struct value *out); /* false: the text is no number */
-int json_compare_values(const void *a, const void *b, void *history);   /* an order of all values, for qsort_r */
+bool json_intern(struct json *j, struct bytes text, struct value *out);
+/* Makes a list of the elements on the stack from `base` on, and removes them. */
+bool json_pop_list(struct json *j, size_t base, bool sorted, struct value *out);
 bool json_skip(struct json *j, struct bytes *raw); /* any JSON value, also those that no history holds */
 bool json_done(struct json *j);                    /* nothing but space is left */
 

@@ -126,11 +126,8 @@ static int refuse_other(struct bytes begin, const char *name, struct error *e) {
                    "run has none: name an older run, or write it in the REPL of the test with "
                    "(jepsen.store/write-history! (jepsen.store/test \"FOLDER\"))"},
     };
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        size_t size = strlen(others[i].magic);
-        if (begin.size >= size && memcmp(begin.data, others[i].magic, size) == 0)
-            return error_set(e, "%s %s", name, others[i].what);
-    }
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (text_begins_with(begin, bytes_str(others[i].magic))) return error_set(e, "%s %s", name, others[i].what);
     return 0;
 }
 

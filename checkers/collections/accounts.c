@@ -29,14 +29,6 @@ struct total {
     uint64_t lost, missing, unexpected, duplicated, recovered, taken; /* lost: how many different ones are missing */
 };
 
-static void for_each_taken(const struct total *t, uint32_t op, void (*see)(struct total *, uint32_t, struct value),
-                           struct total *out) {
-    struct value v = t->h->result[op];
-    if (t->h->status[op] != OP_OK || v.kind == VALUE_NIL) return;
-    if (v.kind != VALUE_LIST) see(out, op, v);
-    for (uint32_t i = 0; i < list_size(v); i++) see(out, op, t->h->pool[v.first + i]);
-}
-
 /* Adds all elements to the range; false: one cannot be counted. */
 static bool total_fit(const struct total *t, struct element_range *range, uint32_t *bad_op) {
     for (uint32_t i = 0; i < t->count; i++) {
@@ -64,6 +56,7 @@ static void see_taken(struct total *t, uint32_t op, struct value v) {
 static void account_op(struct total *t, uint32_t op) {
     const struct history *h = t->h;
     uint8_t role = t->roles[h->f[op]];
+    struct value result = h->result[op];
     if (role == TOTAL_PUT) {
         if (h->status[op] == OP_FAIL) return;
         struct account *a = &t->accounts[element_intern(&t->elements, h->argument[op])];
@@ -71,7 +64,8 @@ static void account_op(struct total *t, uint32_t op) {
         a->sure += h->status[op] == OP_OK;
         a->put = op;
     } else if (h->status[op] == OP_OK) {
-        for_each_taken(t, op, see_taken, t);
+        if (value_is_scalar(result)) see_taken(t, op, result);
+        for (uint32_t i = 0; i < list_size(result); i++) see_taken(t, op, h->pool[result.first + i]);
     } else if (h->status[op] != OP_FAIL && t->unknown_takes != UINT64_MAX) {
         t->unknown_takes = role == TOTAL_DRAIN ? UINT64_MAX : t->unknown_takes + 1;
     }
@@ -187,60 +181,47 @@ void check_total_queue(const struct history *h, const struct check_options *o, s
     check_answered(h, &e, o, out);
 }
 
-struct ids {
-    struct element_table table;
-    uint32_t *first; /* by element: the operation that got it */
-    uint64_t count, duplicates;
-};
-
-static bool see_ids(const struct history *h, struct ids *ids, struct budget *b, struct finding *f) {
+/* Returns how many ids were generated. */
+static uint32_t find_duplicate_ids(struct key_check *k, struct element_table *ids) {
+    const struct history *h = k->h;
     struct element_range range = {0};
+    uint32_t count = 0;
     for (uint32_t op = 0; op < h->count; op++)
         if (h->status[op] == OP_OK) element_range_add(&range, h->result[op]);
-    uint64_t most = range.integers + range.strings;
-    if (!element_table_make(&ids->table, h, &range, b) || !budget_claim(b, 4 * most)) return false;
-    ids->first = xmalloc_large((most + 1) * sizeof *ids->first);
-    for (uint32_t op = 0; op < h->count && !budget_spent(b); op++) {
+    uint32_t *first = memory_take(&k->memory, range.integers + range.strings, sizeof *first); /* by id: who got it */
+    if (!first || !element_table_make(ids, h, &range, &k->budget)) return 0;
+    for (uint32_t op = 0; op < h->count && !budget_spent(&k->budget); op++) {
         if (h->status[op] != OP_OK) continue;
-        uint32_t before = ids->table.count, id = element_intern(&ids->table, h->result[op]);
-        ids->count++;
-        if (ids->table.count > before) {
-            ids->first[id] = op;
-        } else if (ids->duplicates++ == 0) {
-            buffer_printf(&f->line, "%s was generated twice, by process %u and process %u",
-                          show_value(h, h->result[op]).text, (unsigned)h->process[ids->first[id]],
-                          (unsigned)h->process[op]);
-            finding_op(f, ids->first[id]);
-            finding_op(f, op);
+        uint32_t before = ids->count, id = element_intern(ids, h->result[op]);
+        count++;
+        if (ids->count > before) {
+            first[id] = op;
+        } else if (k->finding.line.size) {
+            k->finding.more++;
+        } else {
+            buffer_printf(&k->finding.line, "%s was generated twice, by process %u and process %u",
+                          show_value(h, h->result[op]).text, (unsigned)h->process[first[id]], (unsigned)h->process[op]);
+            finding_op(&k->finding, first[id]);
+            finding_op(&k->finding, op);
         }
     }
-    return b->state == BUDGET_LEFT;
+    return count;
 }
 
 static void judge_ids(const void *what, const struct history *h, const struct check_options *o,
                       struct check_result *out) {
     static const char *const names[] = {"generate", NULL};
     struct key_check k = {.keys = 0};
+    struct element_table ids = {.count = 0};
     if (!key_check_start(&k, "unique-ids", names, h, o, out)) return;
-    struct ids ids = {.count = 0};
-    struct finding f = {0};
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->status[op] != OP_OK || value_is_scalar(h->result[op])) continue;
         result_blame(out, op, "operation %u returned an id that is neither an integer nor a string", op);
         return;
     }
-    bool seen = see_ids(h, &ids, &k.budget, &f);
-    if (ids.duplicates) {
-        f.more = ids.duplicates - 1;
-        finding_report(&f, h, out);
-    } else if (!seen) {
-        result_set_budget_spent(&k.budget, out);
-    } else {
-        result_set(out, VERDICT_VALID, "%" PRIu64 " id%s, all different", ids.count, plural(ids.count));
-    }
-    element_table_free(&ids.table);
-    free(ids.first);
-    finding_free(&f);
+    uint32_t count = find_duplicate_ids(&k, &ids);
+    if (key_check_end(&k, out)) result_set(out, VERDICT_VALID, "%u id%s, all different", count, plural(count));
+    element_table_free(&ids);
 }
 
 void check_unique_ids(const struct history *h, const struct check_options *o, struct check_result *out) {

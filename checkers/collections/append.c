@@ -362,11 +362,8 @@ static void judge(const void *what, const struct history *h, const struct check_
         result_set(out, VERDICT_UNKNOWN, "no read succeeded");
         result_caveat(out, "%s", buffer_text(&a.unread));
     } else if (known) {
-        struct buffer account = {0};
-        buffer_printf(&account, "%llu append%s, %llu read%s, %u key%s", (unsigned long long)a.appends,
-                      plural(a.appends), (unsigned long long)a.reads, plural(a.reads), a.k.keys, plural(a.k.keys));
-        result_set_read(out, o, &account, &a.unread);
-        buffer_free(&account);
+        result_set_read(out, o, &a.unread, "%llu append%s, %llu read%s, %u key%s", (unsigned long long)a.appends,
+                        plural(a.appends), (unsigned long long)a.reads, plural(a.reads), a.k.keys, plural(a.k.keys));
     }
     buffer_free(&a.unread);
     values_free(&a.values);

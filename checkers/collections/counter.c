@@ -278,12 +278,9 @@ static void judge_all(const void *what, const struct history *h, const struct ch
         result_set(out, VERDICT_UNKNOWN, "no read succeeded");
         result_caveat(out, "%s", buffer_text(&k.unread));
     } else if (known) {
-        struct buffer account = {0};
-        buffer_printf(&account, "%" PRIu64 " add%s, %" PRIu64 " read%s, %u key%s", k.adds, plural(k.adds), k.reads,
-                      plural(k.reads), k.k.keys, plural(k.k.keys));
-        buffer_printf(&account, "; only the bounds of each read were checked");
-        result_set_read(out, o, &account, &k.unread);
-        buffer_free(&account);
+        result_set_read(out, o, &k.unread,
+                        "%" PRIu64 " add%s, %" PRIu64 " read%s, %u key%s; only the bounds of each read were checked",
+                        k.adds, plural(k.adds), k.reads, plural(k.reads), k.k.keys, plural(k.k.keys));
     }
     buffer_free(&k.unread);
 }

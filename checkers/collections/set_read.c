@@ -161,7 +161,7 @@ static void judge_sets(const void *what, const struct history *h, const struct c
     if (set_judge_keys(&v, check->name, h, o, out)) {
         struct buffer account = {0};
         print_account(&v, &account);
-        result_set_read(out, o, &account, &v.unread);
+        result_set_read(out, o, &v.unread, "%s", buffer_text(&account));
         buffer_free(&account);
     }
     buffer_free(&v.unread);

@@ -125,14 +125,6 @@ static uint32_t pop_end_of(const struct item *item) {
     return item->take_returned == NONE ? NONE - 1 : item->take_returned;
 }
 
-static uint32_t next_there(struct stack *s, uint32_t index) {
-    while (s->next[index] != index) {
-        s->next[index] = s->next[s->next[index]];
-        index = s->next[index];
-    }
-    return index;
-}
-
 static void fill(struct stack *s) {
     for (uint32_t i = 0; i < s->leaves; i++)
         s->nodes[s->leaves + i] = (struct node){.inside = INT32_MAX / 2, .push_begin = NONE};
@@ -212,19 +204,20 @@ static bool take_lowest(struct stack *s, struct range part) {
 /* False: the part has no lowest element; it is left in `part`. */
 static bool decide_range(struct stack *s, struct range r, struct range *part) {
     struct range all = {0, s->leaves - 1};
-    for (uint32_t first = next_there(s, r.first); first <= r.last;) {
+    for (uint32_t first = find_root(s->next, r.first); first <= r.last;) {
         uint32_t open = first < r.last ? find_open(s, 1, all, (struct range){first + 1, r.last}, 0) : NONE;
         *part = (struct range){first, open == NONE ? r.last : open - 1};
         if (!take_lowest(s, *part)) return false;
         if (part->last > part->first) s->parts[s->parts_count++] = *part;
-        first = open == NONE ? r.last + 1 : next_there(s, open);
+        first = open == NONE ? r.last + 1 : find_root(s->next, open);
     }
     return true;
 }
 
 static void report_no_lowest(struct stack *s, struct range part, uint8_t *kept) {
     memset(kept, 0, s->c->elements);
-    for (uint32_t i = next_there(s, part.first); i <= part.last; i = next_there(s, i + 1)) kept[s->element[i]] = 1;
+    for (uint32_t i = find_root(s->next, part.first); i <= part.last; i = find_root(s->next, i + 1))
+        kept[s->element[i]] = 1;
 }
 
 enum decision stack_decide(const struct collection *c, struct budget *b, struct finding *f, uint8_t *kept) {

@@ -14,9 +14,6 @@
 extern const struct model_option permits_option, amounts_option, depth_option;
 extern const struct model_option visibility_option, final_ack_option, counts_option, outdated_ack_option;
 
-/* Returns whether the acquires answer 1 for yes and 0 for no, as GET_LOCK and SETNX do, and not with tokens. */
-bool lock_answers_one_or_zero(const struct history *h);
-
 /* Checks a linearizable lock with one holder at a time, which anyone may release. Exact, in near-linear time. */
 void check_mutex(const struct history *h, const struct check_options *o, struct check_result *out);
 /* Like check_mutex, with up to `permits` holders; permits > 0. */

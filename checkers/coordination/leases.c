@@ -273,7 +273,6 @@ bool has_leases(const struct history *h) {
 
 void check_leases(const struct history *h, const struct check_options *o, struct check_result *out) {
     struct leases all = {.faults_end_ns = last_fault_end_ns(h), .imported = o && o->unread_is_valid};
-    struct buffer summary = {0};
     bool valid =
         key_check_start(&all.k, "leases", lease_functions, h, o, out) && key_check_all(&all.k, judge_lease, out);
     if (valid && !all.reads) {
@@ -282,16 +281,14 @@ void check_leases(const struct history *h, const struct check_options *o, struct
         result_set(out, VERDICT_UNKNOWN,
                    "the history has no times, so nothing shows how long a lease lived; the other rules hold");
     } else if (valid) {
-        buffer_printf(&summary,
-                      "%" PRIu64 " read%s of %" PRIu64 " lease%s found no keys that vanished early or came back",
-                      all.reads, plural(all.reads), all.leases, plural(all.leases));
-        result_set_read(out, o, &summary, &all.unread);
+        result_set_read(out, o, &all.unread,
+                        "%" PRIu64 " read%s of %" PRIu64 " lease%s found no keys that vanished early or came back",
+                        all.reads, plural(all.reads), all.leases, plural(all.leases));
         if (all.unbounded)
             result_caveat(out,
                           "the end of %" PRIu64 " lease%s is not checked, because a renewal or a fault never ended",
                           all.unbounded, plural(all.unbounded));
     }
-    buffer_free(&summary);
     buffer_free(&all.unread);
 }
 

@@ -12,8 +12,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "checkers/key_check.h"
-
 static const char *const functions[] = {"acquire", "release", NULL};
 
 static bool is_pair_with_key(const struct history *h, struct value v, const char *name) {
@@ -163,21 +161,12 @@ void lock_report_tokens(const struct lock *l, uint32_t first, uint32_t second, s
     finding_op(f, b);
 }
 
-struct grant {
-    int64_t token;
-    uint32_t index;
-};
-
-static int compare_grants_by_token(const void *x, const void *y) {
-    const struct grant *a = x, *b = y;
-    if (a->token != b->token) return a->token < b->token ? -1 : 1;
-    return a->index < b->index ? -1 : a->index > b->index;
-}
-
-static void find_duplicate_token(const struct lock *l, struct grant *grants, uint32_t count, struct key_check *k) {
-    if (!sort_within(&k->budget, grants, count, sizeof *grants, compare_grants_by_token)) return;
+/* The rank of a grant is its token. */
+static void find_duplicate_token(const struct lock *l, struct ranked_index *grants, uint32_t count,
+                                 struct key_check *k) {
+    if (!sort_within(&k->budget, grants, count, sizeof *grants, order_ranks)) return;
     for (uint32_t i = 1; i < count; i++) {
-        if (grants[i].token != grants[i - 1].token) continue;
+        if (grants[i].rank != grants[i - 1].rank) continue;
         lock_report_tokens(l, grants[i - 1].index, grants[i].index, &k->finding);
         return;
     }
@@ -185,7 +174,7 @@ static void find_duplicate_token(const struct lock *l, struct grant *grants, uin
 
 /* Checks the tokens of one role. An acquire needs a new token, but a use may repeat one. */
 static void check_tokens_increase(const struct lock *l, enum lock_role role, struct key_check *k) {
-    struct grant *grants = memory_take(&k->memory, l->count, sizeof *grants);
+    struct ranked_index *grants = memory_take(&k->memory, l->count, sizeof *grants);
     uint32_t count = 0, greatest = NONE;
     for (uint32_t at = 0; at < l->positions && grants && !budget_spent(&k->budget); at++) {
         bool ends = l->event[at] >= l->count;
@@ -193,7 +182,7 @@ static void check_tokens_increase(const struct lock *l, enum lock_role role, str
         if (l->roles[i] != role || l->returned[i] == NONE || l->tokens[i] == NO_TOKEN) continue;
         int64_t token = l->tokens[i], most = greatest == NONE ? 0 : l->tokens[greatest];
         if (ends) {
-            grants[count++] = (struct grant){token, i};
+            grants[count++] = (struct ranked_index){token, i};
             if (greatest == NONE || token > most) greatest = i;
         } else if (greatest != NONE && (most > token || (most == token && role == LOCK_ACQUIRE))) {
             lock_report_tokens(l, greatest, i, &k->finding);
@@ -254,7 +243,8 @@ static void judge_locks(const void *what, const struct history *h, const struct 
                       c.owners.held_max, c.kind->name);
 }
 
-bool lock_answers_one_or_zero(const struct history *h) {
+/* Returns whether the acquires answer 1 for yes and 0 for no, as GET_LOCK and SETNX do, and not with tokens. */
+static bool lock_answers_one_or_zero(const struct history *h) {
     uint8_t roles[FUNCTIONS_MAX];
     uint32_t first[2] = {NONE, NONE}, holder = NONE; /* the first acquire that may have got the lock */
     bool repeats_argument = true;

@@ -29,19 +29,7 @@ static struct history part_make(const struct history *h, uint32_t capacity) {
 }
 
 static void part_add(struct history *p, const struct history *h, uint32_t op) {
-    uint32_t at = p->count++;
-    p->process[at] = h->process[op];
-    p->node[at] = h->node[op];
-    p->f[at] = h->f[op];
-    p->status[at] = h->status[op];
-    p->key[at] = h->key[op];
-    p->argument[at] = h->argument[op];
-    p->result[at] = h->result[op];
-    p->intended_ns[at] = h->intended_ns[op];
-    p->invoke_ns[at] = h->invoke_ns[op];
-    p->complete_ns[at] = h->complete_ns[op];
-    p->error[at] = h->error[op];
-    p->final_phase[at] = h->final_phase[op];
+    history_copy_op(p, p->count++, h, op);
 }
 
 /* As if its end were not known. */

@@ -24,28 +24,19 @@ void found_order_free(struct found_order *f) {
     *f = (struct found_order){0};
 }
 
-struct place {
-    uint32_t behind, index; /* the event; the place in the orders as they were found */
-};
-
-static int by_place(const void *a, const void *b) {
-    const struct place *x = a, *y = b;
-    if (x->behind != y->behind) return x->behind < y->behind ? -1 : 1;
-    return x->index < y->index ? -1 : x->index > y->index;
-}
-
+/* The rank of an operation is the position of the invocation after which it takes effect. */
 void found_order_merge(struct found_order *f, const struct history *h) {
     uint32_t *all = xmalloc_large(3 * ((size_t)h->count + 1) * sizeof *all), *invoked = all + h->count;
-    struct place *places = xmalloc_large(((size_t)f->count + 1) * sizeof *places);
+    struct ranked_index *places = xmalloc_large(((size_t)f->count + 1) * sizeof *places);
     uint32_t *merged = xmalloc_large(((size_t)f->count + 1) * sizeof *merged);
     for (uint32_t op = 0; op < h->count; op++) all[op] = op;
     order_events(h, all, h->count, invoked, invoked + h->count);
     for (uint32_t i = 0; i < f->count; i++) {
-        places[i] = (struct place){invoked[f->ops[i]], i};
+        places[i] = (struct ranked_index){invoked[f->ops[i]], i};
         bool follows = i > 0 && f->objects[i] == f->objects[i - 1];
-        if (follows && places[i - 1].behind > places[i].behind) places[i].behind = places[i - 1].behind;
+        if (follows && places[i - 1].rank > places[i].rank) places[i].rank = places[i - 1].rank;
     }
-    qsort(places, f->count, sizeof *places, by_place);
+    qsort(places, f->count, sizeof *places, order_ranks);
     for (uint32_t i = 0; i < f->count; i++) merged[i] = f->ops[places[i].index];
     free(f->ops);
     f->ops = merged;

@@ -73,18 +73,6 @@ static bool is_function(const struct object *o, uint32_t op, const char *name) {
     return strcmp(history_function_name(o->h, o->h->f[op]), name) == 0;
 }
 
-static int compare(const struct history *h, struct value a, struct value b) {
-    if (a.kind != b.kind) return a.kind < b.kind ? -1 : 1;
-    if (a.kind == VALUE_INT) return a.integer < b.integer ? -1 : a.integer > b.integer;
-    if (a.kind == VALUE_STRING) return strcmp(history_text(h, a.string), history_text(h, b.string));
-    if (a.kind == VALUE_NIL) return 0;
-    for (uint32_t i = 0; i < a.size && i < b.size; i++) {
-        int order = compare(h, h->pool[a.first + i], h->pool[b.first + i]);
-        if (order) return order;
-    }
-    return a.size < b.size ? -1 : a.size > b.size;
-}
-
 static void insert(struct content *c, uint32_t at, struct value v) {
     memmove(c->values + at + 1, c->values + at, (c->count - at) * sizeof v);
     c->values[at] = v;
@@ -93,7 +81,7 @@ static void insert(struct content *c, uint32_t at, struct value v) {
 
 static void insert_sorted(const struct history *h, struct content *c, struct value v) {
     uint32_t at = 0;
-    while (at < c->count && compare(h, c->values[at], v) < 0) at++;
+    while (at < c->count && history_value_order(h, c->values[at], v) < 0) at++;
     insert(c, at, v);
 }
 

@@ -17,9 +17,6 @@ bool key_table_make(struct key_table *t, const struct history *h, struct budget 
 uint32_t key_number(struct key_table *t, struct value key); /* NONE for nil and lists, or if the budget is spent */
 void key_table_free(struct key_table *t);
 
-int order_texts(struct bytes a, struct bytes b); /* bytewise, as a store orders its keys */
-bool begins_with(struct bytes text, struct bytes prefix);
-
 /* map64_put within the budget; *claimed is what the map has claimed so far. NULL: the budget is spent. */
 uint64_t *map_put(struct map64 *m, uint64_t key, bool *fresh, struct budget *b, uint64_t *claimed);
 

@@ -92,7 +92,6 @@ static void allow_processed_twice(struct log *l) {
 }
 
 static void conclude(struct log *l, const struct check_options *o) {
-    struct buffer account = {0};
     if (!option_value(o, &exactly_once_option)) allow_processed_twice(l);
     if (l->unfit) {
         result_blame(l->out, l->unfit_op, "operation %u (%s) %s", l->unfit_op, show_function(l->h, l->unfit_op).text,
@@ -106,14 +105,12 @@ static void conclude(struct log *l, const struct check_options *o) {
     } else if (l->answers_count == 0) {
         result_set(l->out, VERDICT_UNKNOWN, "no poll returned a message, so there is nothing to check");
     } else {
-        buffer_printf(&account, "%u message%s, polled %u time%s", l->messages_count, plural(l->messages_count),
-                      l->answers_count, plural(l->answers_count));
-        result_set_read(l->out, o, &account, &l->unseen);
+        result_set_read(l->out, o, &l->unseen, "%u message%s, polled %u time%s", l->messages_count,
+                        plural(l->messages_count), l->answers_count, plural(l->answers_count));
         if (l->resultless != NONE)
             result_caveat(l->out, "polls that ended ok without a result, such as operation %u, were not checked",
                           l->resultless);
     }
-    buffer_free(&account);
 }
 
 static void log_free(struct log *l) {

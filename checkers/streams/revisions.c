@@ -50,7 +50,7 @@ static bool are_rows(const struct history *h, struct value rows, struct budget *
 }
 
 static int key_order(const struct history *h, struct value a, struct value b) {
-    return order_texts(history_text_bytes(h, a.string), history_text_bytes(h, b.string));
+    return text_order(history_text_bytes(h, a.string), history_text_bytes(h, b.string));
 }
 
 static bool keys_ascend(const struct history *h, struct value list, struct budget *b) {
@@ -390,7 +390,7 @@ static void judge_list(struct revisions *r, uint32_t op) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < list_size(s->rows) && count < limit && goes_on(r); i++) {
         struct value key = key_at(h, s->rows, i);
-        if (!begins_with(history_text_bytes(h, key.string), prefix)) continue;
+        if (!text_begins_with(history_text_bytes(h, key.string), prefix)) continue;
         struct row found = row_find(h, listed.rows, key), expected = row_find(h, s->rows, key);
         if (!rows_equal(h, &found, &expected))
             violate_row(r, RANGE, &listed, &found, s->op, &expected, "should have listed");

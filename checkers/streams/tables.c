@@ -5,16 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-int order_texts(struct bytes a, struct bytes b) {
-    size_t common = a.size < b.size ? a.size : b.size;
-    int order = common ? memcmp(a.data, b.data, common) : 0;
-    return order ? order : (a.size > b.size) - (a.size < b.size);
-}
-
-bool begins_with(struct bytes text, struct bytes prefix) {
-    return text.size >= prefix.size && bytes_equal(bytes_of(text.data, prefix.size), prefix);
-}
-
 uint64_t *map_put(struct map64 *m, uint64_t key, bool *fresh, struct budget *b, uint64_t *claimed) {
     if (!budget_claim_up_to(b, claimed, map64_bytes(m, 1))) return NULL;
     return map64_put(m, key, fresh);

@@ -15,7 +15,7 @@ static struct bytes text_of(const struct watches *w, uint32_t key, char digits[2
 
 static bool is_lower_key(const void *context, uint32_t a, uint32_t b) {
     char digits_a[24], digits_b[24];
-    return order_texts(text_of(context, a, digits_a), text_of(context, b, digits_b)) < 0;
+    return text_order(text_of(context, a, digits_a), text_of(context, b, digits_b)) < 0;
 }
 
 bool key_counts_make(struct key_counts *c, struct watches *w) {
@@ -35,7 +35,7 @@ bool key_counts_make(struct key_counts *c, struct watches *w) {
 struct span keys_in(const struct key_counts *c, const struct scope *scope) {
     const struct key_table *t = &c->w->keys;
     char digits[24];
-    BISECT(uint32_t, begin, 0, t->count, order_texts(text_of(c->w, c->keys[begin], digits), scope->key) < 0);
+    BISECT(uint32_t, begin, 0, t->count, text_order(text_of(c->w, c->keys[begin], digits), scope->key) < 0);
     BISECT(uint32_t, end, begin, t->count, scope_has(t->h, scope, t->keys[c->keys[end]]));
     return (struct span){begin, end};
 }
@@ -73,8 +73,8 @@ static bool covers(const struct watches *w, const struct answer *a, const struct
     bool same_key = bytes_equal(own->key, s->key);
     if (a->refused) return false;
     if (same_key && own->kind == s->kind && bytes_equal(own->end, s->end)) return true;
-    if (own->kind != SCOPE_PREFIX || !begins_with(s->key, own->key)) return false;
-    if (s->kind == SCOPE_RANGE && !begins_with(s->end, own->key)) return false;
+    if (own->kind != SCOPE_PREFIX || !text_begins_with(s->key, own->key)) return false;
+    if (s->kind == SCOPE_RANGE && !text_begins_with(s->end, own->key)) return false;
     return !a->guessed || same_key || w->is_prefix[w->h->key[a->op]];
 }
 

@@ -17,9 +17,10 @@ struct scope scope_of(const struct history *h, uint32_t op, bool prefix_by_defau
 bool scope_has(const struct history *h, const struct scope *s, struct value key) {
     char digits[24];
     struct bytes text = key_text(h, key, digits);
-    if (s->kind != SCOPE_RANGE) return s->kind == SCOPE_KEY ? bytes_equal(text, s->key) : begins_with(text, s->key);
+    if (s->kind != SCOPE_RANGE)
+        return s->kind == SCOPE_KEY ? bytes_equal(text, s->key) : text_begins_with(text, s->key);
     bool endless = s->end.size == 1 && s->end.data[0] == 0; /* etcd's convention */
-    return order_texts(text, s->key) >= 0 && (endless || order_texts(text, s->end) < 0);
+    return text_order(text, s->key) >= 0 && (endless || text_order(text, s->end) < 0);
 }
 
 bool has_only_fields(const struct history *h, struct value map, const char *const *names) {

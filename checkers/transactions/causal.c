@@ -69,10 +69,6 @@ struct cause {
 
 #define AT_END UINT32_MAX
 
-static bool is_dependency(const struct micro *m) {
-    return m->external && m->version != VERSION_NONE;
-}
-
 /* Iterates over the direct predecessors of txn. *at starts at 0. */
 static struct cause causal_before(const struct causal *s, uint32_t txn, uint32_t *at) {
     const struct tables *t = s->t;
@@ -315,17 +311,8 @@ static void list_writes(struct causal *s) {
 
 /* The last write of the group that is among the first `place` transactions of its process; NONE. */
 static uint32_t last_write(const struct causal *s, uint32_t group, uint32_t place) {
-    uint32_t low = s->groups[group], high = s->groups[group + 1];
-    if (s->writes[low].place > place) return NONE;
-    while (high - low > 1) {
-        uint32_t middle = low + (high - low) / 2;
-        if (s->writes[middle].place <= place) {
-            low = middle;
-        } else {
-            high = middle;
-        }
-    }
-    return s->writes[low].txn;
+    BISECT(uint32_t, at, s->groups[group], s->groups[group + 1], s->writes[at].place <= place);
+    return at > s->groups[group] ? s->writes[at - 1].txn : NONE;
 }
 
 static void enter(struct causal *s, uint32_t txn, uint32_t *depth) {

@@ -106,7 +106,7 @@ static bool describe_wr(struct description *s, uint32_t a, uint32_t b, const cha
     const struct tables *t = s->t;
     for (uint32_t i = t->first[b]; i < t->first[b + 1]; i++) {
         const struct micro *m = &t->micros[i];
-        if (!m->external || m->version == VERSION_NONE || t->writer[m->version] != a) continue;
+        if (!is_dependency(m) || t->writer[m->version] != a) continue;
         bool lists = t->workload == TRANSACTIONS_LIST_APPEND;
         buffer_printf(&s->text, "%s %s %s to %s, and %s read it", from, lists ? "appended" : "wrote",
                       show_version(t, m->version).text, show_table_key(t, m->key).text, to);
@@ -120,7 +120,7 @@ static bool describe_rw(struct description *s, uint32_t a, uint32_t b, const cha
     bool lists = t->workload == TRANSACTIONS_LIST_APPEND;
     for (uint32_t i = t->first[a]; i < t->first[a + 1]; i++) {
         const struct micro *m = &t->micros[i];
-        if (!m->external || m->version == VERSION_NONE) continue;
+        if (!is_dependency(m)) continue;
         uint32_t next = followed_by(t, m->version, b);
         if (next == VERSION_NONE) continue;
         const char *at = m->version < t->keys ? "" : lists ? " up to" : " at";
@@ -190,7 +190,8 @@ static void describe_without_cycle(struct description *s, uint32_t anomaly, cons
     buffer_printf(&s->text, "\n");
 }
 
-void findings_explain(const struct tables *t, const struct findings *f, uint32_t anomaly, struct check_result *out) {
+void findings_explain(const struct tables *t, const struct findings *f, uint32_t anomalies, struct check_result *out) {
+    uint32_t anomaly = (uint32_t)__builtin_ctz(anomalies);
     const struct finding *n = &f->of[anomaly];
     struct description s = {
         .t = t, .out = out, .txns = n->txns, .count = n->txns[1] == NONE || n->txns[1] == n->txns[0] ? 1 : 2};

@@ -54,7 +54,7 @@ static bool all_edges(struct maker *m) {
     for (uint32_t txn = 0; txn < t->count && !budget_spent(t->budget); txn++) {
         if (!t->happened[txn]) continue;
         for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++)
-            if (t->micros[i].external && t->micros[i].version != VERSION_NONE) edges_of_read(m, txn, &t->micros[i]);
+            if (is_dependency(&t->micros[i])) edges_of_read(m, txn, &t->micros[i]);
     }
     return t->budget->state == BUDGET_LEFT;
 }

@@ -53,10 +53,6 @@ static bool turn_edges(struct inference *s) {
     return true;
 }
 
-static bool is_dependency(const struct tables *t, uint32_t txn, uint32_t micro) {
-    return t->happened[txn] && t->micros[micro].external && t->micros[micro].version != VERSION_NONE;
-}
-
 static bool turn_reads(struct inference *s) {
     const struct tables *t = s->t;
     struct reverse *r = &s->r;
@@ -65,11 +61,12 @@ static bool turn_reads(struct inference *s) {
     if (t->budget->state != BUDGET_LEFT) return false;
     for (uint32_t txn = 0; txn < t->count; txn++)
         for (uint32_t m = t->first[txn]; m < t->first[txn + 1]; m++)
-            if (is_dependency(t, txn, m)) r->readers_first[t->micros[m].version + 2]++;
+            if (t->happened[txn] && is_dependency(&t->micros[m])) r->readers_first[t->micros[m].version + 2]++;
     for (uint32_t v = 0; v <= t->versions; v++) r->readers_first[v + 1] += r->readers_first[v];
     for (uint32_t txn = 0; txn < t->count; txn++)
         for (uint32_t m = t->first[txn]; m < t->first[txn + 1]; m++)
-            if (is_dependency(t, txn, m)) r->readers[r->readers_first[t->micros[m].version + 1]++] = txn;
+            if (t->happened[txn] && is_dependency(&t->micros[m]))
+                r->readers[r->readers_first[t->micros[m].version + 1]++] = txn;
     return true;
 }
 

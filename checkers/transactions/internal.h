@@ -35,6 +35,10 @@ struct micro {
     struct value value;    /* written, or seen */
 };
 
+static inline bool is_dependency(const struct micro *m) {
+    return m->external && m->version != VERSION_NONE;
+}
+
 enum order { ORDER_DATA, ORDER_PROCESS, ORDER_REALTIME, ORDERS };
 
 /* Versions: first the initial one of each key (its number is the key's), then one for each write. */
@@ -146,7 +150,6 @@ const struct other_model *other_model_find(const char *name); /* NULL for all ot
 /* If it finds one, fills the result except for verdict and detail. The history must be read-committed. */
 bool fractured_read_find(struct tables *t, enum atomicity atomicity, struct check_result *out);
 
-bool has_transactions(const struct history *h);
 /* Decides sequential consistency for tables of registers without versions, and fills the whole result. */
 void sequential_judge(struct tables *t, struct check_result *out);
 
@@ -280,4 +283,5 @@ void causal_judge(const struct tables *t, enum causal_kind kind, struct check_re
 struct phrase show_table_key(const struct tables *t, uint32_t key);
 /* `T1 = operation 5 of process 2: r x 1, w y 2`, a line for each. */
 void transactions_print_list(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out);
-void findings_explain(const struct tables *t, const struct findings *f, uint32_t anomaly, struct check_result *out);
+/* Explains the most serious anomaly in the mask. */
+void findings_explain(const struct tables *t, const struct findings *f, uint32_t anomalies, struct check_result *out);

@@ -31,8 +31,7 @@ static void take(struct forks *f, uint32_t txn) {
     struct seen s = {.txn = txn, .first = f->keys_count};
     for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++) {
         const struct micro *m = &t->micros[i];
-        if (m->external && m->version != VERSION_NONE)
-            f->keys[f->keys_count++] = (uint64_t)m->key << 1 | (m->version >= t->keys);
+        if (is_dependency(m)) f->keys[f->keys_count++] = (uint64_t)m->key << 1 | (m->version >= t->keys);
     }
     qsort(f->keys + s.first, f->keys_count - s.first, sizeof *f->keys, order_u64);
     uint32_t kept = s.first;
@@ -122,6 +121,7 @@ static void judge_long_fork(const void *what, const struct history *h, const str
     struct budget budget = budget_of(o);
     struct tables t;
     struct findings found = {0};
+    const uint32_t wrong = 1u << GARBAGE_READ | 1u << G1A;
     struct pairs updates = {.budget = &budget};
     bool read = tables_read(&t, h, TRANSACTIONS_RW_REGISTER, true, &budget);
     if (read) t.unfit = written_twice(&t, &t.unfit_op);
@@ -130,8 +130,8 @@ static void judge_long_fork(const void *what, const struct history *h, const str
     f.keys = memory_take(&t.memory, read ? t.first[t.count] : 0, sizeof *f.keys);
     if (!read || budget.state != BUDGET_LEFT) {
         tables_unknown(&t, out);
-    } else if (found.seen & (1u << GARBAGE_READ | 1u << G1A)) {
-        findings_explain(&t, &found, found.seen >> GARBAGE_READ & 1 ? GARBAGE_READ : G1A, out);
+    } else if (found.seen & wrong) {
+        findings_explain(&t, &found, found.seen & wrong, out);
         result_set(out, VERDICT_INVALID, "a read returned a value that nobody wrote, or whose write failed");
     } else {
         judge(&f, out);

@@ -122,7 +122,7 @@ static bool read_list(struct reader_state *r, uint32_t txn) {
 static bool read_single(struct reader_state *r, uint32_t txn) {
     const struct history *h = r->t->h;
     uint32_t op = r->t->op[txn];
-    struct value key = {.kind = VALUE_STRING, .string = h->key[op]};
+    struct value key = string_of(h->key[op]);
     bool read = h->f[op] == OP_READ;
     return add_micro(r, txn, read ? MICRO_READ : MICRO_WRITE, key, read ? h->result[op] : h->argument[op]);
 }
@@ -132,7 +132,7 @@ static bool read_cas(struct reader_state *r, uint32_t txn) {
     struct tables *t = r->t;
     const struct history *h = t->h;
     uint32_t op = t->op[txn];
-    struct value key = {.kind = VALUE_STRING, .string = h->key[op]}, pair = h->argument[op];
+    struct value key = string_of(h->key[op]), pair = h->argument[op];
     if (!is_pair(pair)) return unfit(t, op, "does not have a pair [expected, new] as its value");
     if (t->status[txn] == OP_FAIL && value_is_scalar(h->result[op]) &&
         !same_scalar(h->result[op], h->pool[pair.first])) {
@@ -269,15 +269,8 @@ static uint32_t first_after(const struct tables *t, uint32_t txn) {
         step *= 2;
     }
     uint32_t high = low + step < t->count ? low + step : t->count;
-    while (high - low > 1) {
-        uint32_t middle = low + (high - low) / 2;
-        if (invoke_ns[t->op[middle]] <= end_ns) {
-            low = middle;
-        } else {
-            high = middle;
-        }
-    }
-    return high;
+    BISECT(uint32_t, first, low + 1, high, invoke_ns[t->op[first]] <= end_ns);
+    return first;
 }
 
 static void order_in_time(struct tables *t) {

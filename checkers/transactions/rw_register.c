@@ -185,8 +185,7 @@ static bool order_in_realtime(const struct tables *t, bool late_reads, struct pa
     }
     for (uint32_t txn = 0; txn < t->count; txn++)
         for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++)
-            if (t->micros[i].external && t->micros[i].version != VERSION_NONE)
-                touch(&of[t->micros[i].version], t->after[txn], late_reads ? txn : 0);
+            if (is_dependency(&t->micros[i])) touch(&of[t->micros[i].version], t->after[txn], late_reads ? txn : 0);
     for (uint32_t k = 0; k <= t->keys; k++) first[k + 1] += first[k];
     for (uint32_t v = t->keys; v < t->versions; v++)
         if (t->last_of_writer[v] && tables_committed(t, v)) zones[first[t->micros[t->written[v]].key + 1]++] = of[v];

@@ -317,16 +317,10 @@ static enum decision decide(struct merge *s, const struct groups *keys, struct c
     return d;
 }
 
-bool has_transactions(const struct history *h) {
-    uint32_t op = 0;
-    while (op < h->count && h->f[op] != OP_TXN) op++;
-    return op < h->count;
-}
-
 void sequential_judge(struct tables *t, struct check_result *out) {
     struct merge s;
     struct groups keys = {0};
-    bool plain = !has_transactions(t->h);
+    bool plain = !has_function(t->h, OP_TXN);
     if (!merge_start(&s, t) || (plain && !groups_make(&keys, t->h, t->budget))) {
         tables_unknown(t, out);
     } else if (!finds_garbage(&s, out)) {

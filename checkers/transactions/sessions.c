@@ -246,10 +246,8 @@ static void judge_sessions(const void *what, const struct history *h, const stru
     if (!read || !collect(&s)) {
         tables_unknown(&t, out);
     } else if (f.seen & wrong) {
-        uint32_t gravest = 0;
-        while (!((f.seen & wrong) >> gravest & 1)) gravest++;
         result_set(out, VERDICT_INVALID, "no order of the versions explains the values that were read");
-        findings_explain(&t, &f, gravest, out);
+        findings_explain(&t, &f, f.seen & wrong, out);
     } else {
         judge(&s, out);
     }

@@ -67,6 +67,7 @@ static void lost_updates(struct tables *t, struct findings *f) {
     }
 }
 
+/* Prints the names of the anomalies, and a colon. */
 static void print_findings(const struct findings *f, struct buffer *out) {
     const char *separator = "";
     for (uint32_t a = 0; a < ANOMALIES_END; a++) {
@@ -75,6 +76,7 @@ static void print_findings(const struct findings *f, struct buffer *out) {
         anomaly_print(a, out);
         separator = ", ";
     }
+    buffer_printf(out, ": ");
 }
 
 void tables_unknown(const struct tables *t, struct check_result *out) {
@@ -87,16 +89,13 @@ void tables_unknown(const struct tables *t, struct check_result *out) {
 static void set_invalid(const struct tables *t, const struct findings *f, uint32_t model, uint32_t ruled_out,
                         struct check_result *out) {
     struct buffer what = {0};
-    uint32_t gravest = 0;
     for (uint32_t a = 0; a < ANOMALIES_END; a++)
         if ((f->seen >> a & 1) && (consistency_ruled_out(1u << a, t->workload) >> model & 1))
             out->violations |= 1u << a;
-    while (!(out->violations >> gravest & 1)) gravest++;
     print_findings(f, &what);
-    buffer_printf(&what, ": ");
     consistency_bounds(ruled_out, &what);
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&what));
-    findings_explain(t, f, gravest, out);
+    findings_explain(t, f, out->violations, out);
     buffer_free(&what);
 }
 
@@ -123,7 +122,6 @@ static void set_valid(const struct tables *t, const struct findings *f, const ch
     if (ruled_out) {
         buffer_printf(&more, "; but ");
         print_findings(f, &more);
-        buffer_printf(&more, ": ");
         consistency_bounds(ruled_out, &more);
     }
     result_set(out, VERDICT_VALID, "%s: %u transaction%s, %u key%s%s", name, happened, plural(happened), t->keys,
@@ -174,8 +172,8 @@ void findings_refute(const struct tables *t, const struct findings *f, uint32_t 
                      struct check_result *out) {
     struct buffer what = {0};
     print_findings(f, &what);
-    result_set(out, VERDICT_INVALID, "%s: not %s", buffer_text(&what), name);
-    findings_explain(t, f, (uint32_t)__builtin_ctz(forbidden), out);
+    result_set(out, VERDICT_INVALID, "%snot %s", buffer_text(&what), name);
+    findings_explain(t, f, forbidden, out);
     buffer_free(&what);
 }
 
@@ -306,7 +304,7 @@ void check_transactions(const struct history *h, enum transactions_workload work
         question.search = true;
         check_result_free(out);
         check_transactions_answered(h, &e, o, out);
-    } else if (model == consistency_find("strict-serializable") && !has_transactions(h)) {
+    } else if (model == consistency_find("strict-serializable") && !has_function(h, OP_TXN)) {
         check_result_free(out);
         check_model("cas-register", h, o, out);
     } else {

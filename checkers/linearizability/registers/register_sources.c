@@ -42,21 +42,13 @@ struct sources { /* times are positions plus 2 */
 #define WORDS_PER_CALL 6u
 #define WORDS_PER_VALUE 2u
 
-static uint32_t group_of(const struct sources *s, uint32_t set) {
-    while (s->group[set] != set) {
-        s->group[set] = s->group[s->group[set]];
-        set = s->group[set];
-    }
-    return set;
-}
-
 static void set_invoked(struct sources *s, uint32_t set, uint32_t value, uint32_t returned) {
     uint32_t older = s->youngest[value];
     s->older[set] = older;
     s->group[set] = set;
     s->returned_max[set] = older != NONE && s->returned_max[older] > returned ? s->returned_max[older] : returned;
     s->youngest[value] = set;
-    if (s->whole[value] && older != NONE) s->group[set] = group_of(s, older);
+    if (s->whole[value] && older != NONE) s->group[set] = find_root(s->group, older);
 }
 
 /* False if there is nothing that it can have seen. */
@@ -65,9 +57,9 @@ static bool observer_returned(struct sources *s, uint32_t observer, uint32_t val
     if (set == NONE || s->returned_max[set] < replaced) return false;
     s->source[observer] = set;
     for (;;) {
-        uint32_t oldest = group_of(s, set), older = s->older[oldest];
+        uint32_t oldest = find_root(s->group, set), older = s->older[oldest];
         if (older == NONE || s->returned_max[older] < replaced) return true;
-        s->group[oldest] = group_of(s, older);
+        s->group[oldest] = find_root(s->group, older);
     }
 }
 
@@ -116,8 +108,8 @@ static uint32_t name_groups(struct sources *s) {
 static void rename_calls(const struct sources *s, struct partition *renamed) {
     for (uint32_t c = 0; c < renamed->count; c++) {
         struct call *call = &renamed->calls[c];
-        if (call->guard != GUARD_ANY && !call->optional) call->guard = s->name[group_of(s, s->source[c])];
-        if (call->effect == EFFECT_SET) call->value = s->name[group_of(s, c)];
+        if (call->guard != GUARD_ANY && !call->optional) call->guard = s->name[find_root(s->group, s->source[c])];
+        if (call->effect == EFFECT_SET) call->value = s->name[find_root(s->group, c)];
     }
 }
 
