@@ -7,11 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "checkers/collections/collections.h"
-#include "checkers/coordination/coordination.h"
-#include "checkers/streams/streams.h"
-#include "checkers/transactions/patterns.h"
-#include "checkers/transactions/transactions.h"
+#include "checkers/checkers.h"
 #include "harness/cli/bench/bench.h"
 #include "harness/cli/bench/histories.h"
 
@@ -23,8 +19,7 @@
 #define MEMORY_MIB_GOAL 256.0
 
 struct row {
-    const char *name;
-    void (*check)(const struct history *h, const struct check_options *o, struct check_result *out);
+    const char *name, *check;
     struct bench_shape shape;
     struct history *(*make)(const struct bench_shape *shape, uint64_t seed); /* NULL selects bench_history */
     double check_ms_goal;                                                    /* the CPU time allowed */
@@ -32,22 +27,6 @@ struct row {
     bool with_stale; /* adds the row NAME-stale, whose history is invalid */
     bool in_memory;  /* the history is too large for a file, so one process generates and checks it */
 };
-
-static void check_register(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_linearizable(h, model_find("register"), o, out);
-}
-
-static void check_cas_register(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_linearizable(h, model_find("cas-register"), o, out);
-}
-
-static void check_list_append(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_transactions(h, TRANSACTIONS_LIST_APPEND, "strict-serializable", o, out);
-}
-
-static void check_rw_register(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_transactions(h, TRANSACTIONS_RW_REGISTER, "strict-serializable", o, out);
-}
 
 static struct history *generate_history(const struct row *row, bool stale) {
     struct bench_shape shape = row->shape;
@@ -61,12 +40,12 @@ static struct history *generate_history(const struct row *row, bool stale) {
           .shape.clients = client_count, .shape.keys = key_count
 /* Defines a row in which each value is written only once, which is the fastest case for the checker. */
 #define UNIQUE_ROW(name, clients, keys, info)                                                                          \
-    ROW(name, check_register, 50, BENCH_REGISTER, MILLION, clients, keys),                                             \
+    ROW(name, "register", 50, BENCH_REGISTER, MILLION, clients, keys),                                                 \
         .shape.info_ppm = info, .parse_ms_goal = PARSE_MS_GOAL, .memory_mib_goal = MEMORY_MIB_GOAL, .with_stale = true
-/* Defines a row that has its own generator of histories. */
-#define GENERATED(name, checker, generator, keys)                                                                      \
-    ROW(name, checker, 1000, BENCH_REGISTER, MILLION, 10, keys), .make = generator, .memory_mib_goal = 1024,           \
-                                                                 .with_stale = true
+/* Defines the row of a check that has its own generator of histories. */
+#define GENERATED(name, generator, keys)                                                                               \
+    ROW(name, name, 1000, BENCH_REGISTER, MILLION, 10, keys), .make = generator, .memory_mib_goal = 1024,              \
+                                                              .with_stale = true
 
 static const struct row rows[] = {
     {UNIQUE_ROW("register-10", 10, 1, 0)},
@@ -78,38 +57,38 @@ static const struct row rows[] = {
     {UNIQUE_ROW("register-100", 100, 1, 0)},
     {UNIQUE_ROW("register-100-info-1", 100, 1, 10000)},
     {UNIQUE_ROW("register-100-info-5", 100, 1, 50000)},
-    {ROW("register-large", check_register, 1000, BENCH_REGISTER, 10 * MILLION, 10, 1), .with_stale = true,
+    {ROW("register-large", "register", 1000, BENCH_REGISTER, 10 * MILLION, 10, 1), .with_stale = true,
      .in_memory = true},
     {UNIQUE_ROW("keys-1000", 50, 1000, 0)},
-    {ROW("cas-chains", check_cas_register, 200, BENCH_CAS_REGISTER, MILLION, 10, 1), .with_stale = true},
-    {ROW("five-values-10", check_register, 2000, BENCH_REGISTER, MILLION, 10, 1), .shape.values = 5},
-    {ROW("five-values-50", check_register, 10000, BENCH_REGISTER, MILLION / 10, 50, 1), .shape.values = 5,
+    {ROW("cas-chains", "cas-register", 200, BENCH_CAS_REGISTER, MILLION, 10, 1), .with_stale = true},
+    {ROW("five-values-10", "register", 2000, BENCH_REGISTER, MILLION, 10, 1), .shape.values = 5},
+    {ROW("five-values-50", "register", 10000, BENCH_REGISTER, MILLION / 10, 50, 1), .shape.values = 5,
      .with_stale = true},
-    {ROW("list-append", check_list_append, 1000, BENCH_LIST_TRANSACTIONS, MILLION, 10, 10), .memory_mib_goal = 1024,
+    {ROW("list-append", "list-append", 1000, BENCH_LIST_TRANSACTIONS, MILLION, 10, 10), .memory_mib_goal = 1024,
      .with_stale = true},
-    {ROW("rw-register", check_rw_register, 200, BENCH_REGISTER_TRANSACTIONS, MILLION / 10, 10, 10), .with_stale = true},
-    {ROW("fifo", check_fifo, 1000, BENCH_QUEUE, MILLION, 10, 1), .with_stale = true},
-    {ROW("fifo-info-1", check_fifo, 1000, BENCH_QUEUE, MILLION, 50, 1), .shape.info_ppm = 10000, .with_stale = true},
-    {ROW("queue", check_bag, 1000, BENCH_QUEUE, MILLION, 10, 1)},
-    {ROW("total-queue", check_total_queue, 1000, BENCH_QUEUE, MILLION, 10, 1)},
-    {ROW("stack", check_stack, 1000, BENCH_STACK, MILLION, 10, 1), .with_stale = true},
-    {ROW("priority-queue", check_priority_queue, 1000, BENCH_PRIORITY_QUEUE, MILLION, 10, 1), .with_stale = true},
-    {ROW("linearizable-set", check_linearizable_set, 1000, BENCH_SET, MILLION, 10, 1), .with_stale = true},
-    {ROW("set-full", check_set_full, 1000, BENCH_SET, MILLION, 10, 1), .shape.info_ppm = 10000},
-    {GENERATED("owned-mutex", check_owned_mutex, bench_mutexes, 10)},
-    {GENERATED("reentrant-mutex", check_reentrant_mutex, bench_reentrant_mutexes, 10)},
-    {GENERATED("semaphore", check_owned_semaphore, bench_semaphores, 5)},
-    {GENERATED("fenced-mutex", check_fenced_mutex, bench_mutexes, 10)},
-    {GENERATED("reentrant-fenced-mutex", check_reentrant_fenced_mutex, bench_reentrant_mutexes, 10)},
-    {GENERATED("fencing", check_fencing, bench_fencing, 10)},
-    {GENERATED("leases", check_leases, bench_leases, 40000)},
-    {GENERATED("tasks", check_tasks, bench_tasks, 10)},
-    {GENERATED("write-skew", check_write_skew, bench_write_skew, 0)},
-    {GENERATED("monotonic", check_monotonic, bench_monotonic, 1)},
-    {GENERATED("sequential-writes", check_sequential_writes, bench_sequential_writes, 0)},
-    {GENERATED("causal-reverse", check_causal_reverse, bench_causal_reverse, 5000)},
-    {GENERATED("log", check_log, bench_logs, 10), .shape.info_ppm = 10000},
-    {GENERATED("watch", check_watch, bench_watches, 10), .shape.info_ppm = 10000},
+    {ROW("rw-register", "rw-register", 200, BENCH_REGISTER_TRANSACTIONS, MILLION / 10, 10, 10), .with_stale = true},
+    {ROW("fifo", "fifo", 1000, BENCH_QUEUE, MILLION, 10, 1), .with_stale = true},
+    {ROW("fifo-info-1", "fifo", 1000, BENCH_QUEUE, MILLION, 50, 1), .shape.info_ppm = 10000, .with_stale = true},
+    {ROW("queue", "queue", 1000, BENCH_QUEUE, MILLION, 10, 1)},
+    {ROW("total-queue", "total-queue", 1000, BENCH_QUEUE, MILLION, 10, 1)},
+    {ROW("stack", "stack", 1000, BENCH_STACK, MILLION, 10, 1), .with_stale = true},
+    {ROW("priority-queue", "priority-queue", 1000, BENCH_PRIORITY_QUEUE, MILLION, 10, 1), .with_stale = true},
+    {ROW("linearizable-set", "linearizable-set", 1000, BENCH_SET, MILLION, 10, 1), .with_stale = true},
+    {ROW("set-full", "set-full", 1000, BENCH_SET, MILLION, 10, 1), .shape.info_ppm = 10000},
+    {GENERATED("owned-mutex", bench_mutexes, 10)},
+    {GENERATED("reentrant-mutex", bench_reentrant_mutexes, 10)},
+    {GENERATED("semaphore", bench_semaphores, 5)},
+    {GENERATED("fenced-mutex", bench_mutexes, 10)},
+    {GENERATED("reentrant-fenced-mutex", bench_reentrant_mutexes, 10)},
+    {GENERATED("fencing", bench_fencing, 10)},
+    {GENERATED("leases", bench_leases, 40000)},
+    {GENERATED("tasks", bench_tasks, 10)},
+    {GENERATED("write-skew", bench_write_skew, 0)},
+    {GENERATED("monotonic", bench_monotonic, 1)},
+    {GENERATED("sequential-writes", bench_sequential_writes, 0)},
+    {GENERATED("causal-reverse", bench_causal_reverse, 5000)},
+    {GENERATED("log", bench_logs, 10), .shape.info_ppm = 10000},
+    {GENERATED("watch", bench_watches, 10), .shape.info_ppm = 10000},
 };
 
 struct row_figures { /* a child process sends this struct to its parent through a pipe */
@@ -139,7 +118,7 @@ static void measure_check(const struct row *row, const struct history *h, struct
     while (checks < REPETITIONS && all < TOTAL_MS_MAX) {
         struct check_result r = {0};
         double begin = cpu_ms();
-        row->check(h, &o, &r);
+        checker_check(checker_find(row->check), h, &o, &r);
         all += times_ms[checks++] = cpu_ms() - begin;
         f->verdict = r.verdict;
         snprintf(f->detail, sizeof f->detail, "%s", r.detail);
