@@ -17,7 +17,7 @@
  * The verdict on a malformed history (time runs backwards, an operation ends before it begins) is unknown. */
 #pragma once
 
-#include "checkers/options.h"
+#include "checkers/model_options.h"
 #include "history/history.h"
 
 enum verdict { VERDICT_VALID, VERDICT_UNKNOWN, VERDICT_INVALID }; /* from best to worst */
@@ -34,7 +34,7 @@ struct check_options {         /* pass NULL for all defaults */
     uint64_t deadline_ms;      /* wall time for this check; 0 means 60,000 */
     uint64_t memory_bytes_max; /* not counting the history; 0 means 2 GiB */
     const char *consistency;   /* the model for transactions; NULL means strict serializability */
-    const char *settings;      /* the options of the model, such as ":permits=3" (options.h); may be NULL */
+    const char *settings;      /* the options of the model, such as ":permits=3" (model_options.h); may be NULL */
     bool verdict_only;         /* no counterexample: explanation, ops and picture may be missing */
     /* The value of a register before its first write; default NIL. With another value, a result of NIL is ignored. */
     struct value initial;

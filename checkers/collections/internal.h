@@ -1,7 +1,7 @@
 /* What the checks of collections share.
  *
- * judge.c drives the check of a queue or stack. read.c builds a `collection` from the operations of one key, and its
- * discipline decides it (queue.c, stack.c). Cases that the discipline cannot decide go to search.c. */
+ * collection_check.c drives the check of a queue or stack. read_actions.c builds a `collection` from the operations of
+ * one key, and its discipline decides it (queue.c, stack.c). Cases that the discipline cannot decide go to search.c. */
 #pragma once
 
 #include "checkers/collections/collections.h"

@@ -9,7 +9,6 @@
 #pragma once
 
 #include "checkers/checkers.h"
-#include "checkers/options.h"
 
 extern const struct model_option permits_option, amounts_option, depth_option;
 extern const struct model_option visibility_option, final_ack_option, counts_option, outdated_ack_option;

@@ -1,5 +1,5 @@
 /* Explains an invalid verdict, in the same way for every check. evidence.c is the entry point. minimal.c reduces the
- * counterexample to a few operations, print.c prints them, and picture.c steps a sequential object through
+ * counterexample to a few operations, print_operations.c prints them, and picture.c steps a sequential object through
  * them to find the longest valid orders. */
 #pragma once
 

@@ -1,8 +1,8 @@
 /* How the linearizability check decides a history: register_scan.c decides ordinary registers straight from the
  * columns. Otherwise partition.c groups the operations by key, order.c orders their events, and model.c translates each
  * into a `call`. linearizable.c gives each partition to a list of deciders; register.c is linear, and search.c comes
- * last. If the history is invalid, shrink.c narrows it down to a few calls, explanations/minimal.c leaves out what is
- * not needed, and explain.c describes the rest. */
+ * last. If the history is invalid, narrow_violation.c narrows it down to a few calls, explanations/minimal.c leaves out
+ * what is not needed, and explain_violation.c describes the rest. */
 #pragma once
 
 #include "checkers/internal.h"

@@ -1,4 +1,4 @@
-/* The steps of the check of logs, which log.c runs. log_read.c collects the messages that were sent, and compares
+/* The steps of the check of logs, which log_check.c runs. log_read.c collects the messages that were sent, and compares
  * what was polled with them. log_order.c puts the messages of each key in order, and looks for missing messages,
  * reordered sends and cycles. log_polls.c follows each process through that order. */
 #pragma once

@@ -1,6 +1,6 @@
-/* The steps of the check of watches, which watch.c runs. watch_read.c collects the changes that operations ask for, and
- * watch_events.c those that watches return. Together they are one sequence. watch_order.c finds out who made the
- * revisions that only watches show, and compares the sequence with real time. watch_complete.c counts whether each
+/* The steps of the check of watches, which watch_check.c runs. watch_read.c collects the changes that operations ask
+ * for, and watch_events.c those that watches return. Together they are one sequence. watch_order.c finds out who made
+ * the revisions that only watches show, and compares the sequence with real time. watch_complete.c counts whether each
  * watch returned all that it had to. watch_lists.c compares lists of keys with the sequence, watch_past.c gets and
  * previous values, and watch_leases.c the lives of keys with their leases. */
 #pragma once

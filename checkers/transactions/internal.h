@@ -1,12 +1,12 @@
 /* What the checks of transactions share. A history passes through these steps:
- * - read.c builds flat tables of transactions, micro-operations, keys and versions.
+ * - read_tables.c builds flat tables of transactions, micro-operations, keys and versions.
  * - list_append.c or rw_register.c finds the version that each read saw, the order of versions, and the anomalies that
  *   are not cycles.
  * - witness.c tries to find a serial order quickly.
- * - graph.c builds the dependency graph, cycles.c finds its cycles, and names.c names them.
- * - certify.c confirms a graph without cycles, and describe.c explains an anomaly.
- * Causal consistency has causal.c, atomic visibility has atomic_reads.c, and sequential.c
- * searches for an order if values repeat. */
+ * - dependency_graph.c builds the dependency graph, cycles.c finds its cycles, and names.c names them.
+ * - certify.c confirms a graph without cycles, and explain_anomaly.c explains an anomaly.
+ * Causal consistency has causal.c, atomic visibility has atomic_reads.c, and sequential.c searches for an order if
+ * values repeat. */
 #pragma once
 
 #include "checkers/explanations/explanations.h"

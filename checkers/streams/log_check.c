@@ -1,4 +1,4 @@
-/* Kafka's logs: leads through the steps of log_internal.h, and makes the result. */
+/* The check of logs like Kafka's: runs the steps in log_internal.h, and sets the result. */
 #include "checkers/streams/log_internal.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* The lead of the checks of bags, queues, stacks and priority queues: each key by itself, quick answers first, then the
- * search. What is wrong is cut down to few elements. */
+/* Checks bags, queues, stacks and priority queues, one key at a time. It tries the fast decisions first, and then the
+ * search. It reduces a violation to a few elements. */
 #include "checkers/collections/internal.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* Watches of a store with revisions: leads through the steps of watch_internal.h, and makes the result. */
+/* The check of watches of a store with revisions: runs the steps in watch_internal.h, and sets the result. */
 #include "checkers/streams/watch_internal.h"
 
 #include <stdlib.h>
