@@ -514,7 +514,7 @@ static void a_hard_key_hides_no_violation_on_another(void **state) {
         add_op(h, 1, now + 20 * i, now + 20 * i + 10, OP_ADD, "y", INT(1), OP_OK, NIL);
     add_op(h, 1, now + 9000, now + 9010, OP_READ, "y", NIL, OP_OK, INT(399));
     struct check_result r;
-    check_linearizable(h, model_find("counter"), &(struct check_options){.deadline_ms = 16000}, &r);
+    check_linearizable(h, model_find("counter"), &(struct check_options){.deadline_ms = 1600}, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_non_null(strstr(r.detail, "key y: read by process 1 returned 399"));
     check_result_free(&r);
