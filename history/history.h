@@ -71,7 +71,7 @@ enum sample_kind {
     SAMPLE_APPLIED, /* in all worlds; text is a JSON list of each node's applied index, or null */
     SAMPLE_LOSS,    /* a power loss changed a file of `node`; text is a JSON object: file, what, writes_lost, ... */
     SAMPLE_FINDING, /* of the simulated kernel; text is a JSON object: kind, program, what, node, time, count */
-    SAMPLE_MEMBERS, /* this and the next: see history/members.h */
+    SAMPLE_MEMBERS, /* this and the next: see history/member_samples.h */
     SAMPLE_CHANGE,
     SAMPLE_KINDS
 };

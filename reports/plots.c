@@ -3,7 +3,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 #include "reports/internal.h"
 
 #define LAG_ROWS_MAX 600u /* of the data; each has the worst lag of the samples in its time */

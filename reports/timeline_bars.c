@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/json.h"
-#include "history/members.h"
+#include "history/member_samples.h"
 #include "reports/internal.h"
 
 #define NODE_NUMBERS 256u

@@ -7,7 +7,7 @@
 
 #include "base/embedded.h"
 #include "checkers/transactions/transactions.h"
-#include "harness/cli/kv/kv.h"
+#include "harness/cli/kv/kv_command.h"
 #include "harness/worlds/hosts/remote/remote.h"
 #include "targets/node/catalogue.h"
 

@@ -28,7 +28,7 @@
 
 #include "harness/kernel/kernel.h"
 #include "nemesis/filesystem/filesystem.h"
-#include "nemesis/switch/network.h"
+#include "nemesis/switch/endpoints.h"
 
 #define NEVER UINT64_MAX
 #define HOST_NONE UINT8_MAX

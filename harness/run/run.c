@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "checkers/transactions/transactions.h"
-#include "harness/worlds/cluster/cluster.h"
+#include "harness/worlds/cluster/cluster_world.h"
 #include "harness/worlds/hosts/remote/remote.h"
 #include "targets/node/catalogue.h"
 #include "targets/runtime/target_file.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 
 json_t *lost_files_json(const struct history *h) {
     json_t *array = json_array();

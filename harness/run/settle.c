@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 
 #define SETTLE_POLL_NS (100 * NS_PER_MS)
 /* If harrow itself is late, the time to recover is extended, up to this factor. */

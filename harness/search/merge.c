@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
-#include "history/rundb/import.h"
+#include "history/rundb/join_stores.h"
 
 struct record {
     char *folder, *path;

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "history/rundb/import.h"
+#include "history/rundb/join_stores.h"
 
 /* The copy gets the schema of the store, which may be an older one. The table `runs` comes first. */
 static int copy_tables(sqlite3 *db, const char *run) {

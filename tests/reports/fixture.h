@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 #include "reports/internal.h"
 #include "tests/support.h"
 

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "harness/cli/bench/bench.h"
-#include "harness/cli/kv/kv.h"
+#include "harness/cli/kv/kv_command.h"
 #include "nemesis/process/process.h"
 #include "targets/node/catalogue.h"
 

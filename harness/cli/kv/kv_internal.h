@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "harness/cli/kv/kv.h"
+#include "harness/cli/kv/kv_command.h"
 
 /* Blocks SIGINT, SIGTERM and SIGCHLD, so that kv_pause and kv_call can receive them. Long-running verbs call this. */
 void kv_block_signals(void);

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 
 #define LATENESS_EFFECT_NS (10 * NS_PER_S) /* how long a delay of harrow may affect the state of a cluster */
 

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 
 static const struct history *checked_history(lua_State *L) {
     const struct history *h = script_of(L)->checked_history;

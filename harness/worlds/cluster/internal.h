@@ -1,16 +1,16 @@
 /* Private to harness/worlds/cluster.
- *   cluster.c      the world: time, timers, and the start of a run
- *   supervisor.c   starts, stops, restarts and replaces nodes
- *   faults.c       applies faults to the nodes
- *   clients.c      the clients of third-party nodes
- *   inside.c       follows the logs and assertions of third-party nodes
- *   log_times.c    gives the lines of all logs their times
- *   bundled/       the driver for the bundled protocols, whose nodes speak harrow's wire protocol
- *   target_file/   the driver for nodes that a target file describes
- *   node_program/  the driver for node programs */
+ *   cluster_world.c  the world: time, timers, and the start of a run
+ *   supervisor.c     starts, stops, restarts and replaces nodes
+ *   faults.c         applies faults to the nodes
+ *   clients.c        the clients of third-party nodes
+ *   inside.c         follows the logs and assertions of third-party nodes
+ *   log_times.c      gives the lines of all logs their times
+ *   bundled/         the driver for the bundled protocols, whose nodes speak harrow's wire protocol
+ *   target_file/     the driver for nodes that a target file describes
+ *   node_program/    the driver for node programs */
 #pragma once
 
-#include "harness/worlds/cluster/cluster.h"
+#include "harness/worlds/cluster/cluster_world.h"
 
 struct cluster;
 
@@ -204,7 +204,7 @@ void inside_on_moment(struct cluster *c, uint8_t node, const char *moment);
 void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct bytes text);
 void inside_poll(struct cluster *c); /* handles TIMER_LOGS, and each step of simulated time */
 
-/* bundled/members.c */
+/* bundled/change_members.c */
 #define BUNDLED_CHANGES_TIMER UINT32_MAX /* in place of a client's number */
 struct channel;
 struct bundled_changes {

@@ -1,8 +1,8 @@
 /* Carries out changes of a cluster's members, in every world, with the mechanisms of struct membership_ops.
  *
- *   views.c       merges what the nodes say into the current members
- *   guard.c       decides whether a change, or the loss of a node, would leave a quorum
- *   membership.c  takes each change to its outcome: enlists new nodes, asks, and retires the nodes that have left
+ *   views.c            merges what the nodes say into the current members
+ *   guard.c            decides whether a change, or the loss of a node, would leave a quorum
+ *   change_progress.c  takes each change to its outcome: enlists new nodes, asks, and retires the nodes that have left
  *
  * A change is done when a quorum of the members shows it, whatever its request was answered. A change that has another
  * outcome may still take effect, so it stays open, and counts for the guard, until all members show that it has not. */

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 
 #define CALM_NS NS_PER_S
 

@@ -1,13 +1,13 @@
 /* The simulator's private declarations. It has one thread, one event heap and one clock. Its files are:
- *   sim.c        the loop, wake-ups at times and moments, the trace hash, the world interface
- *   nodes.c      replicas with their disks and clocks: boot, crash, pause, slow
- *   processor.c  the queue and the processor time of a node, if the scenario has costs
- *   network.c    frames and links
- *   clients.c    the clients' requests and answers
- *   faults.c     what faults do to links, processes, clocks and disks
- *   members.c    nodes that join and leave, and requests for changes of the members
- *   trace.c      events as text, as notes and as captured frames
- *   oracle.c     the invariants */
+ *   sim.c             the loop, wake-ups at times and moments, the trace hash, the world interface
+ *   nodes.c           replicas with their disks and clocks: boot, crash, pause, slow
+ *   processor.c       the queue and the processor time of a node, if the scenario has costs
+ *   network.c         frames and links
+ *   clients.c         the clients' requests and answers
+ *   faults.c          what faults do to links, processes, clocks and disks
+ *   change_members.c  nodes that join and leave, and requests for changes of the members
+ *   trace.c           events as text, as notes and as captured frames
+ *   oracle.c          the invariants */
 #pragma once
 
 #include "harness/worlds/client/slot.h"
@@ -269,7 +269,7 @@ void sim_faults_reset(struct sim *s);
 uint32_t sim_fault_begin(struct world *w, const struct fault_spec *spec, struct error *e);
 struct fault_evidence sim_fault_end(struct world *w, uint32_t id);
 
-/* members.c */
+/* change_members.c */
 extern const struct membership_ops sim_membership;
 void members_on_request(struct sim_node *n, const struct frame *f);
 void members_on_answer(struct sim *s, const struct frame *f);

@@ -4,7 +4,7 @@
  *   recovery.c      explicit prepare and TryPreAccept (SOSP'13 Figure 3, OPODIS'25 Figure 3)
  *   execution.c     strongly connected components of the dependency graph (SOSP'13 4.3.2)
  *   catchup.c       fetching missed commits; taking, sending and receiving snapshots
- *   log.c           instances in memory, their commands, and their records
+ *   instances.c     instances in memory, their commands, and their records
  *   interference.c  attributes and conflicts
  *   message.c       the wire, and the records
  *   rules.c         the decisions of the proof, and planted bugs that break them */
@@ -157,7 +157,7 @@ uint32_t epaxos_rule_fast_quorum(uint8_t nodes);
 size_t epaxos_message_describe(struct bytes message, char *out, size_t capacity);
 size_t epaxos_header_encode(const struct epaxos *e, uint8_t *out, size_t capacity);
 
-/* log.c */
+/* instances.c */
 size_t epaxos_log_memory(const struct config *c);
 void epaxos_log_init(struct epaxos *e, uint8_t *memory);
 /* Returns NULL if the number is below the row's base or above its high. */

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "harness/run/judge/service/internal.h"
-#include "history/members.h"
+#include "history/member_samples.h"
 #include "tests/harness/run/run_bench.h"
 
 #define S NS_PER_S

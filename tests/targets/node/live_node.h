@@ -4,7 +4,7 @@
 
 #include <sys/resource.h>
 
-#include "harness/cli/kv/kv.h"
+#include "harness/cli/kv/kv_command.h"
 #include "targets/node/node.h"
 
 struct live_node {

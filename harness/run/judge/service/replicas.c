@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 
 /* Sets the result and returns false if the target has no leader or does not report it. */
 static bool has_leaders(const struct history *h, struct check_result *out) {

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 
 #define FAILOVER_DEFAULT_NS (5 * NS_PER_S) /* used if the target file does not set `failover` */
 

@@ -1,7 +1,7 @@
 /* Private to the driver for nodes that a target file describes.
- *   nodes.c    the driver: starts the nodes, reads their state, and passes on the clients' calls
- *   members.c  changes the members
- *   prepare.c  runs the commands of `prepare`, and caches their results
+ *   nodes.c           the driver: starts the nodes, reads their state, and passes on the clients' calls
+ *   change_members.c  changes the members
+ *   prepare.c         runs the commands of `prepare`, and caches their results
  * The pool of calls has a slot for each client, and after them one for each node's changes. */
 #pragma once
 
@@ -18,7 +18,7 @@ static inline struct target_file_nodes *nodes_of(const struct cluster *c) {
     return c->driver_state;
 }
 
-/* members.c */
+/* change_members.c */
 extern const struct driver_members target_file_driver_members;
 struct target_file_members *target_file_members_new(void);
 void target_file_members_free(struct target_file_members *m);

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "nemesis/switch/network.h"
+#include "nemesis/switch/endpoints.h"
 
 /*
  * Forks twice, and returns 0 in the inner process, which has new namespaces and its own /proc. The calling process does

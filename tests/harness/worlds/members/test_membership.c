@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "harness/worlds/members/membership.h"
-#include "history/members.h"
+#include "history/member_samples.h"
 
 #define PLACES 9
 #define STEP_NS (10 * NS_PER_MS)

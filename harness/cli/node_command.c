@@ -2,7 +2,7 @@
  * they describe one member of a cluster and not a run. */
 #include "harness/cli/cli.h"
 
-#include "harness/cli/kv/kv.h"
+#include "harness/cli/kv/kv_command.h"
 #include "targets/node/catalogue.h"
 #include "targets/node/node.h"
 

@@ -1,5 +1,5 @@
 /* Writes and reads the samples about members. */
-#include "history/members.h"
+#include "history/member_samples.h"
 #include "base/json.h"
 
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "history/members.h"
+#include "history/member_samples.h"
 
 #define BUSY_STEP_NS (20 * NS_PER_MS) /* between two readings of the views while a change is open */
 #define IDLE_STEP_NS (200 * NS_PER_MS)

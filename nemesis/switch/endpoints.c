@@ -3,7 +3,7 @@
  * switch. Descriptors keep the namespaces alive, so they need no names in the file system. Each veth pair is created in
  * its endpoint's namespace, with its peer in the fabric.
  */
-#include "nemesis/switch/network.h"
+#include "nemesis/switch/endpoints.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
