@@ -60,7 +60,8 @@ check_settings_and_refusals() {
     out=$(for seed in {1..10}; do "$harrow" draw --target ./cas.lua --seed "$seed" --set faults=preempt; done)
     expect_says "hunts draw preemption and processors" "${out//$'\n'/}" 'processors = [24].*process\.preempt'
     target endless 'compute_limit = 0,' '"true"'
-    expect_refused "a limit of 0 is refused" "'compute_limit' must be from" run short.lua --target ./endless.lua
+    expect_refused "a limit of 0 is refused" "compute_limit = 0 is out of range" \
+        run short.lua --target ./endless.lua
 }
 
 check_standstills() {
