@@ -252,6 +252,7 @@ static const struct target *load(const char *spec, const char *path, struct erro
     t->title = t->name = xformat("%.*s", (int)third_party_name_size(spec), spec);
     t->settings = xstrdup("");
     if (describe(t, path, e) == 0) {
+        t->copy = path ? xstrdup(path) : NULL;
         t->next = loaded;
         return loaded = t;
     }
@@ -265,9 +266,13 @@ static const struct target *load(const char *spec, const char *path, struct erro
 }
 
 const struct target *target_get(const char *spec, struct error *e) {
-    for (const struct target *t = loaded; t; t = t->next)
+    size_t size = third_party_name_size(spec);
+    const char *copy = NULL;
+    for (const struct target *t = loaded; t; t = t->next) {
         if (strcmp(t->spec, spec) == 0) return t;
-    return load(spec, NULL, e);
+        if (!copy && strlen(t->name) == size && strncmp(t->name, spec, size) == 0) copy = t->copy;
+    }
+    return load(spec, copy, e);
 }
 
 const struct target *target_of(const char *spec) {
@@ -289,6 +294,15 @@ const char *target_for_mutant(const char *spec, const char *mutant) {
 void target_use_file(const char *spec, const char *path) {
     struct error ignored;
     if (access(path, R_OK) == 0) load(spec, path, &ignored);
+}
+
+const char *target_reachable_spec(const char *spec) {
+    const struct target *t = target_of(spec);
+    if (!t->copy || !t->has_own_folder || access(t->name, F_OK) == 0) return spec;
+    char *other = xformat("%s%s", t->copy, spec + strlen(t->name));
+    t = target_of(other);
+    free(other);
+    return t->file ? t->spec : spec;
 }
 
 size_t target_moments(const struct target *t, const char **names) {

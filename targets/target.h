@@ -12,6 +12,7 @@ struct target {
     char *spec;          /* as the user named it: "raft", "etcd:reads=serializable", "./store.lua" */
     char *name;          /* without the settings */
     struct bytes text;   /* of its file; empty if it has none */
+    char *copy;          /* the path from which that was read instead, see target_use_file; or NULL */
     char *settings;      /* the names of its own settings, separated by commas */
     const char *title;   /* for messages: its name, or its variant if it has one */
     const char *program; /* what each machine must have installed to run a node; NULL or "" if that is not known */
@@ -84,8 +85,10 @@ const struct target *target_of(const char *spec);
 /* Returns `spec` with the settings that a planted bug needs. The text lasts until the process ends, or is `spec`. */
 const char *target_for_mutant(const char *spec, const char *mutant);
 bool target_exists(const char *spec); /* it names a bundled or shipped target, or a file that may be one */
-/* From now on, the file of this target is the one at `path`, if that can be read. */
+/* From now on, the file of this target, with any settings, is the one at `path`, if that can be read. */
 void target_use_file(const char *spec, const char *path);
+/* Returns the spec by which another command finds the target: it names the copy if the file itself is gone. */
+const char *target_reachable_spec(const char *spec);
 
 #define MOMENT_ANSWERS "it answers a client" /* the moments of each node program */
 #define MOMENT_SENDS "it sends a message"    /* to a node or a service */

@@ -50,7 +50,7 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
 /* Returns the command that runs the shrunk scenario. It omits options such as --set, which the file itself sets. */
 static char *replay_command_for(const char *path, const struct run_options *o) {
     return run_replay_command(&(struct run_options){.scenario_name = path,
-                                                    .target = o->target,
+                                                    .target = target_reachable_spec(o->target),
                                                     .world = o->world,
                                                     .mutant = o->mutant,
                                                     .seed = o->seed,

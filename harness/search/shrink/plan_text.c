@@ -292,8 +292,10 @@ static struct run_options run_options_for(const struct plan *p, bool standalone)
 
 struct run_options plan_write(const struct plan *p, struct buffer *out) {
     bool standalone = plan_is_standalone(p);
-    struct run_options o = run_options_for(p, standalone);
-    pragma_write(&o, p->origin->script, out);
+    struct run_options o = run_options_for(p, standalone), pinned = o;
+    const char *reachable = target_reachable_spec(o.target);
+    if (!strpbrk(reachable, " \t\r\n")) pinned.target = reachable; /* a pragma cannot quote */
+    pragma_write(&pinned, p->origin->script, out);
     if (standalone) {
         buffer_printf(out, "return {\n  nodes = %u", plan_founders(p));
         if (p->world.spares) buffer_printf(out, ", spares = %u", p->world.spares);
