@@ -283,6 +283,7 @@ static int print_results(const struct cli *c, const struct grid *s) {
     if (whole && !c->json && !s->sweeps_count) print_comparison(root, &text);
     const struct buffer *shown = c->given[OPTION_CSV] ? &csv : &text;
     if (shown->size) printf("%.*s", (int)shown->size, (char *)shown->data);
+    warnings_report(out, root);
     print_runs_not_valid(out, root, "points", whole);
     if (!whole) fprintf(out, "%lu run%s recorded%s\n", done, plural(done), interrupt_count ? ", interrupted" : "");
     if (whole && interrupt_count) fprintf(out, "interrupted\n");

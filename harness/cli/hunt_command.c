@@ -159,6 +159,7 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
             json_number_at(hunt, "schedules_per_minute"), json_number_at(hunt, "events") / seconds,
             json_integer_at(more, "ops_ok"));
     findings_print(out, json_object_get(hunt, "findings"));
+    warnings_report(out, hunt);
     if (json_true_at(hunt, "interrupted")) fprintf(out, "interrupted\n");
     if (failed) print_causes(out, hunt);
     if (!c->quiet && (!failed || c->given[OPTION_KEEP_GOING])) print_coverage(out, hunt);

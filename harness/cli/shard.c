@@ -57,9 +57,20 @@ static int parse_shard(struct shard *s, const char *text, struct error *e) {
     return 0;
 }
 
+/* A JSON string must be UTF-8, so any other word becomes an array of its bytes. */
 static void add_word(json_t *words, char *word) {
-    json_array_append_new(words, json_text(word));
+    json_t *text = json_string(word), *item = text ? text : json_array();
+    for (const char *at = word; !text && *at; at++) json_array_append_new(item, json_integer((uint8_t)*at));
+    json_array_append_new(words, item);
     free(word);
+}
+
+static char *read_word(const json_t *item, struct arena *memory) {
+    if (json_is_string(item)) return arena_copy(memory, json_string_value(item), json_string_length(item) + 1);
+    size_t size = json_array_size(item);
+    char *word = arena_alloc(memory, size + 1);
+    for (size_t i = 0; i <= size; i++) word[i] = (char)json_integer_value(json_array_get(item, i));
+    return word;
 }
 
 static json_t *command_words(const struct cli *c) {
@@ -106,12 +117,11 @@ static int parse_job(struct cli *job, struct arena *memory, struct merge *m, con
     if (strcmp(build, harrow_build) != 0)
         return error_set(e, "the shards are from harrow %s, but this is harrow %s; merge them with their own build",
                          build, harrow_build);
+    if (json_integer_at(m->header, "format") != SHARD_FORMAT)
+        return error_set(e, "the records of the shards have another format; run the shards again in a new folder");
     size_t count = json_array_size(words);
     char **argv = xcalloc(count, sizeof *argv);
-    for (size_t i = 0; i < count; i++) {
-        const char *word = json_string_value(json_array_get(words, i));
-        argv[i] = arena_copy(memory, word, strlen(word) + 1);
-    }
+    for (size_t i = 0; i < count; i++) argv[i] = read_word(json_array_get(words, i), memory);
     const struct command *k = job->command = command_find(argv[0]);
     bool help_asked = false;
     int failed = !k || !(k->options & OPTION_BIT(OPTION_SHARD)) ||

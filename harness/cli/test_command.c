@@ -227,6 +227,7 @@ static int run_suite(const struct cli *c, struct suite *s) {
         write_failed |= interrupt_count < 2 && cli_write_index(c, &e);
         cli_warn_if_rundb_large(c);
     }
+    warnings_report(cli_out(c), suite);
     print_end(cli_out(c), suite);
     cli_print_json(c, suite);
     return write_failed ? cli_write_failed(status, c, &e) : status;

@@ -26,7 +26,7 @@ static bool header_is_sound(json_t *header) {
                     &inputs, "words", &words))
         return false;
     for (size_t i = 0; i < json_array_size(words); i++)
-        if (!json_is_string(json_array_get(words, i))) return false;
+        if (!json_is_string(json_array_get(words, i)) && !json_is_array(json_array_get(words, i))) return false;
     return json_array_size(words) && number >= 1 && number <= count && count <= SHARDS_MAX;
 }
 
@@ -37,7 +37,7 @@ static struct record read_record(const char *folder) {
     char *line = NULL;
     for (size_t size = 0; in && getline(&line, &size, in) > 0;) {
         if (r.lines++ == 0) r.header = json_loads(line, 0, NULL);
-        r.complete = strncmp(line, end, strlen(end)) == 0;
+        r.complete = strncmp(line, end, strlen(end)) == 0 && strchr(line, '}');
     }
     if (in) fclose(in);
     free(line);
@@ -68,17 +68,19 @@ static int find_records(struct merge *m, const char *folder, struct error *e) {
                  : 0;
 }
 
-/* Returns a record of the job that has the most records, or NULL. */
+/* Returns a record of the job that has the most records, or NULL. This build wins a tie, and another format loses. */
 static const struct record *most_common_job(const struct merge *m) {
     json_t *counts = json_object();
     const struct record *best = NULL;
-    json_int_t most = 0;
+    json_int_t most = -1;
     for (const struct record *x = m->records; x < m->records + m->count; x++) {
         if (!x->job) continue;
         json_int_t count = json_integer_at(counts, x->job) + 1;
         json_object_set_new(counts, x->job, json_integer(count));
-        if (count <= most) continue;
-        most = count;
+        json_int_t rank = 2 * count + (strcmp(json_text_at(x->header, "build"), harrow_build) == 0);
+        if (json_integer_at(x->header, "format") != SHARD_FORMAT) rank = 0;
+        if (rank <= most) continue;
+        most = rank;
         best = x;
     }
     json_decref(counts);
@@ -89,6 +91,7 @@ static const char *why_unrelated(const struct record *x, const json_t *header) {
     static const char *const keys[][2] = {{"words", "is from another command"},
                                           {"shards", "is one of another number of shards"},
                                           {"build", "is from another build of harrow"},
+                                          {"format", "has a record of another format"},
                                           {"inputs", "is from another scenario or target file"}};
     if (!x->job) return "has a damaged " SHARD_FILE;
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
@@ -138,8 +141,8 @@ int merge_find(struct merge *m, const char *const *folders, size_t count, struct
     m->header = model->header;
     m->shards = (uint64_t)json_integer_at(m->header, "shards");
     m->chosen = xcalloc(m->shards, sizeof *m->chosen);
-    m->shard.summary = json_pack("{s:I, s:[], s:[], s:[], s:[]}", "count", (json_int_t)m->shards, "missing",
-                                 "unfinished", "repeated", "unrelated");
+    m->shard.summary = json_pack("{s:I, s:[], s:[], s:[], s:[], s:[]}", "count", (json_int_t)m->shards, "missing",
+                                 "unfinished", "repeated", "unrelated", "damaged");
     for (struct record *x = m->records; x < m->records + m->count; x++) {
         const char *why = why_unrelated(x, m->header);
         if (why)
@@ -154,8 +157,7 @@ int merge_find(struct merge *m, const char *const *folders, size_t count, struct
     describe_numbers(m, "missing");
     describe_numbers(m, "unfinished");
     for (const char *line = (char *)m->problems.data; line && *line; line = strchr(line, '\n') + 1)
-        buffer_printf(&m->gaps, "%s%.*s", m->gaps.size ? "; " : "", (int)strcspn(line, "\n"), line);
-    m->shard.gaps = (char *)m->gaps.data;
+        buffer_printf(&m->shard.gaps, "%s%.*s", m->shard.gaps.size ? "; " : "", (int)strcspn(line, "\n"), line);
     return 0;
 }
 
@@ -188,7 +190,6 @@ void merge_free(struct merge *m) {
     free(m->chosen);
     json_decref(m->shard.summary);
     buffer_free(&m->problems);
-    buffer_free(&m->gaps);
     free(m->shard.merged);
     shard_close(&m->shard);
 }

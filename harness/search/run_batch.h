@@ -63,8 +63,9 @@ int batch_status(const struct run_batch *b, enum verdict verdict); /* returns th
  * A record has one JSON object on each line:
  *   {"format":2, "shard":2, "shards":8, "build":"...", "inputs":"HASH", "words":["hunt","--seeds=1..99"]}   first
  *   {"index":9, "verdict":0, ..., "detail":..., "at_ns":123}   for each run: its pool_report, without empty members
- *   {"complete":true, "at_ns":456}                             last, unless the shard was killed or interrupted
- * A line that a kill has cut is ignored, so that run is repeated. */
+ *   {"complete":true, "runs":12, "repaired":false, "at_ns":456}   last, unless the shard was killed or interrupted
+ * A line that a kill has cut is ignored, so that run is repeated; the next start ends the line with a mark. Any other
+ * line that cannot be read, or fewer runs than "runs", make the record damaged until a start has "repaired" it. */
 #define SHARD_FILE "shard.jsonl"
 #define SHARD_FORMAT 2 /* a record of format 1 has no "format" key */
 #define SHARDS_MAX 100000u
@@ -80,11 +81,12 @@ struct shard {
 
     char **merged; /* the paths of the records to merge */
     size_t merged_count;
-    const char *gaps; /* what is wrong with the set of merged shards, or NULL */
-    json_t *summary;  /* the same as JSON */
+    struct buffer gaps; /* what is wrong with the records, in one line */
+    json_t *summary;    /* the same as JSON */
 
     /* The remaining members are set by the functions below. */
-    FILE *record;
+    FILE *record, *out;
+    bool repairs; /* the record is damaged, and this start repeats the lost runs */
     struct map64 done;
     json_t *crashes; /* recorded only at the end, because a scheduler may kill a worker just before its parent */
     uint64_t spent_ns, start_ns; /* the time that earlier starts have used (the longest, in a merge); this start */
@@ -96,7 +98,7 @@ static inline bool shard_is_part(const struct shard *s) { /* false for a merge *
     return s && s->count;
 }
 static inline const char *shard_gaps(const struct shard *s) { /* unless it is "", no verdict is valid */
-    return s && s->gaps ? s->gaps : "";
+    return s && s->gaps.size ? (const char *)s->gaps.data : "";
 }
 void shard_add_input(struct shard *s, const struct run_options *o);
 /* Creates or continues the record. Call it after shard_add_input and prepare_process. A merge checks its inputs. */
@@ -112,10 +114,10 @@ bool measured_from_json(const json_t *detail, struct measured *m);
 
 /* For the pool. */
 typedef bool shard_listener(void *ctx, const struct pool_report *r); /* returns false to ignore a damaged report */
-int shard_replay(struct shard *s, shard_listener *on_report, void *ctx, struct error *e);
+int shard_replay(struct shard *s, bool timed, shard_listener *on_report, void *ctx, struct error *e);
 int shard_append(struct shard *s, const struct pool_report *r, struct error *e);
 void shard_add_crash(struct shard *s, const struct pool_report *r);
-int shard_complete(struct shard *s, struct error *e);
+int shard_complete(struct shard *s, uint64_t runs, struct error *e);
 
 struct merge {          /* zero-initialise it, and call merge_free also after an error */
     struct shard shard; /* replays the chosen records, once merge_stores has run */
@@ -125,7 +127,6 @@ struct merge {          /* zero-initialise it, and call merge_free also after an
     uint64_t shards;        /* how many that job has */
     struct record **chosen; /* for each of its shards, the record to merge, or NULL */
     struct buffer problems; /* a line for each kind of problem, and for each folder that is left out */
-    struct buffer gaps;     /* the same in one line */
 };
 int merge_find(struct merge *m, const char *const *folders, size_t count, struct error *e);
 int merge_stores(struct merge *m, const char *store, struct error *e); /* copies the shards' runs into the store */

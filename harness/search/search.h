@@ -35,7 +35,7 @@ struct pool_report {
     char run[128];           /* the id of the run, if it was stored */
     bool measured;           /* `figures` is set */
     double figures[KEY_FIGURES];
-    char findings[2048]; /* for findings_collect */
+    char findings[2048]; /* for findings_collect and warnings_collect */
 };
 #define POOL_NO_INDEX UINT64_MAX
 struct pool_totals { /* of the reports so far */
@@ -73,6 +73,10 @@ void worker_measure(const char *rundb_path, const struct run_options *o, bool fi
 
 /* Adds the findings of a run to the array *all, which it creates if needed: kind, program, what, seed and seeds. */
 void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed);
+/* The pool collects the warnings about target files from all reports. If there are any, warnings_report prints them,
+ * and adds them to the result as "warnings". */
+void warnings_collect(const struct pool_report *r);
+void warnings_report(FILE *out, json_t *result);
 
 /* Returns the value of run_options.interrupted for a run that repeats a failure. A bundled target's run is quick, so it
  * is finished; that of a third-party system may take minutes. */

@@ -11,6 +11,8 @@
 #include "base/clock.h"
 #include "base/file.h"
 
+#define CUT_MARK " (cut)\n"
+
 struct member { /* of a struct that is recorded as a JSON object; a table ends with a row without a name */
     const char *name;
     size_t offset, size; /* `size` is that of one item of an array */
@@ -205,18 +207,20 @@ void shard_add_crash(struct shard *s, const struct pool_report *r) {
     json_array_append_new(s->crashes, struct_to_json(report_members, r));
 }
 
-int shard_complete(struct shard *s, struct error *e) {
+int shard_complete(struct shard *s, uint64_t runs, struct error *e) {
     for (size_t i = 0; i < json_array_size(s->crashes); i++)
         if (write_timed_line(s, json_incref(json_array_get(s->crashes, i)), e)) return -1;
-    return write_timed_line(s, json_pack("{s:b}", "complete", true), e);
+    return write_timed_line(
+        s, json_pack("{s:b, s:I, s:b}", "complete", true, "runs", (json_int_t)runs, "repaired", s->repairs), e);
 }
 
-/* Sets *out to the next line, or to NULL if that is damaged. Returns false at the end of the file. */
+/* Sets *out to the next line: NULL if it is damaged, JSON null if a kill has cut it. Returns false at the end. */
 static bool read_line(FILE *in, json_t **out) {
     char *text = NULL;
     size_t capacity = 0;
     ssize_t size = getline(&text, &capacity, in);
     *out = size > 0 ? json_loadb(text, (size_t)size, 0, NULL) : NULL;
+    if (size > 0 && !*out && (text[size - 1] != '\n' || strstr(text, CUT_MARK))) *out = json_null();
     free(text);
     return size > 0;
 }
@@ -256,7 +260,7 @@ static int continue_record(struct shard *s, const char *path, struct error *e) {
     json_decref(found);
     if (difference) return -1;
     bool cut = fseek(s->record, -1, SEEK_END) == 0 && fgetc(s->record) != '\n';
-    if (cut && write(fileno(s->record), "\n", 1) != 1)
+    if (cut && write(fileno(s->record), CUT_MARK, strlen(CUT_MARK)) != (ssize_t)strlen(CUT_MARK))
         return error_set(e, "cannot write %s: %s", path, strerror(errno));
     return 0;
 }
@@ -274,6 +278,7 @@ static int check_merged_inputs(const struct shard *s, struct error *e) {
 }
 
 int shard_open(struct shard *s, FILE *out, struct error *e) {
+    if (s) s->out = out;
     if (s && s->merged_count) return check_merged_inputs(s, e);
     if (!shard_is_part(s)) return 0;
     char *path = xformat("%s/" SHARD_FILE, s->folder);
@@ -292,13 +297,26 @@ int shard_open(struct shard *s, FILE *out, struct error *e) {
     return failed;
 }
 
-static int replay_record(struct shard *s, FILE *in, const char *name, shard_listener *on_report, void *ctx,
+/* A shard without a time limit repeats every run that its record lacks. With one, nobody knows which runs are lost. */
+static void handle_damage(struct shard *s, const char *name, uint64_t number, bool timed) {
+    s->repairs = s->record && !timed;
+    if (s->repairs) return;
+    char *text = xformat("damaged: %s has lost or unreadable lines; %sstart shard %lu again", name,
+                         timed ? "remove the shard's folder, and " : "", number);
+    fprintf(s->out, "    %s\n", text);
+    buffer_printf(&s->gaps, "%s%s", s->gaps.size ? "; " : "", text);
+    json_array_append_new(json_object_get(s->summary, "damaged"), json_integer((json_int_t)number));
+    free(text);
+}
+
+static int replay_record(struct shard *s, FILE *in, const char *name, bool timed, shard_listener *on_report, void *ctx,
                          struct error *e) {
     json_t *line;
     rewind(in);
     read_line(in, &line);
     const char *difference = header_difference(s, line);
-    uint64_t number = (uint64_t)json_integer_at(line, "shard");
+    uint64_t number = (uint64_t)json_integer_at(line, "shard"), before = s->replayed;
+    bool damaged = false;
     json_decref(line);
     if (difference) return error_set(e, "%s is the record of %s", name, difference);
     for (; read_line(in, &line); json_decref(line)) {
@@ -306,24 +324,34 @@ static int replay_record(struct shard *s, FILE *in, const char *name, shard_list
         bool is_new = false;
         uint64_t at_ns = (uint64_t)json_integer_at(line, "at_ns");
         if (at_ns > s->spent_ns) s->spent_ns = at_ns;
-        if (!report_from_json(line, &r)) continue;
+        if (json_true_at(line, "complete")) {
+            if (json_true_at(line, "repaired")) damaged = false;
+            damaged |= s->replayed - before < (uint64_t)json_integer_at(line, "runs");
+            continue;
+        }
+        if (!report_from_json(line, &r)) {
+            damaged |= !json_is_null(line);
+            continue;
+        }
         size_t used = strlen(r.run);
         if (s->merged_count && used) snprintf(r.run + used, sizeof r.run - used, SHARD_RUN_SUFFIX, number);
         s->detail = json_object_get(line, "detail");
         if (!map64_get(&s->done, r.index) && shard_owns(s, r.index) && on_report(ctx, &r))
             map64_put(&s->done, r.index, &is_new);
+        damaged |= !map64_get(&s->done, r.index);
         s->replayed += is_new;
         s->detail = NULL;
     }
+    if (damaged) handle_damage(s, name, number, timed);
     return ferror(in) ? error_set(e, "cannot read %s: %s", name, strerror(errno)) : 0;
 }
 
-int shard_replay(struct shard *s, shard_listener *on_report, void *ctx, struct error *e) {
-    int failed = s->record ? replay_record(s, s->record, s->folder, on_report, ctx, e) : 0;
+int shard_replay(struct shard *s, bool timed, shard_listener *on_report, void *ctx, struct error *e) {
+    int failed = s->record ? replay_record(s, s->record, s->folder, timed, on_report, ctx, e) : 0;
     for (size_t i = 0; i < s->merged_count && !failed; i++) {
         FILE *in = fopen(s->merged[i], "re");
         if (!in) return error_set(e, "cannot read %s: %s", s->merged[i], strerror(errno));
-        failed = replay_record(s, in, s->merged[i], on_report, ctx, e);
+        failed = replay_record(s, in, s->merged[i], timed, on_report, ctx, e);
         fclose(in);
     }
     if (s->record && s->replayed)
@@ -334,6 +362,7 @@ int shard_replay(struct shard *s, shard_listener *on_report, void *ctx, struct e
 
 void shard_close(struct shard *s) {
     map64_free(&s->done);
+    buffer_free(&s->gaps);
     if (s->record) fclose(s->record);
     json_decref(s->words);
     json_decref(s->crashes);

@@ -8,6 +8,8 @@
 static struct runner *runner;
 static struct rundb *rundb;
 
+static json_t *warnings; /* of all workers, each once; only their parent has them */
+
 void worker_reset(void) {
     runner = NULL;
     rundb = NULL;
@@ -24,8 +26,8 @@ int run_once(const struct run_options *o, struct run_result *out, struct error *
     return status;
 }
 
-/* Packs the findings of the simulated kernel into the report. */
-static void findings_pack(const json_t *findings, struct pool_report *out) {
+/* Packs into the report the simulated kernel's findings as arrays, then the target's warnings that fit as strings. */
+static void findings_pack(const json_t *findings, const struct third_party_target *file, struct pool_report *out) {
     json_t *packed = json_array();
     for (int kind = FINDING_KINDS - 1; kind >= 0; kind--) { /* the gravest first, in case not all of them fit */
         for (size_t i = 0; i < json_array_size(findings); i++) {
@@ -43,6 +45,11 @@ static void findings_pack(const json_t *findings, struct pool_report *out) {
         json_array_set_new(packed, --kept,
                            json_pack("[s, s, s]", history_finding_names[FINDING_UNSUPPORTED], "some programs",
                                      "more findings than fit here; run a seed to see all of them"));
+    }
+    for (size_t i = 0; third_party_warning(file, i); i++) {
+        json_array_append_new(packed, json_text(third_party_warning(file, i)));
+        if (json_dumpb(packed, NULL, 0, JSON_COMPACT) >= sizeof out->findings) break;
+        size = json_dumpb(packed, out->findings, sizeof out->findings, JSON_COMPACT);
     }
     out->findings[size] = 0;
     json_decref(packed);
@@ -66,7 +73,7 @@ static json_t *find_or_add(json_t *all, const json_t *packed) {
 void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed) {
     json_t *packed = *r->findings ? json_loads(r->findings, 0, NULL) : NULL;
     if (!*all) *all = json_array();
-    for (size_t i = 0; i < json_array_size(packed); i++) {
+    for (size_t i = 0; json_is_array(json_array_get(packed, i)); i++) {
         json_t *known = find_or_add(*all, json_array_get(packed, i));
         json_int_t seeds = json_integer_at(known, "seeds");
         if (!seeds || (json_int_t)seed < json_integer_at(known, "seed"))
@@ -74,6 +81,27 @@ void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed) 
         json_object_set_new(known, "seeds", json_integer(seeds + 1));
     }
     json_decref(packed);
+}
+
+void warnings_collect(const struct pool_report *r) {
+    json_t *item, *packed = *r->findings ? json_loads(r->findings, 0, NULL) : NULL;
+    size_t i;
+    json_array_foreach(packed, i, item) {
+        if (!json_is_string(item)) continue;
+        if (!warnings) warnings = json_object();
+        json_object_set(warnings, json_string_value(item), item);
+    }
+    json_decref(packed);
+}
+
+void warnings_report(FILE *out, json_t *result) {
+    const char *text;
+    json_t *item;
+    if (warnings) json_object_set_new(result, "warnings", json_array());
+    json_object_foreach(warnings, text, item) {
+        fprintf(out, "note     %s\n", text);
+        json_array_append(json_object_get(result, "warnings"), item);
+    }
 }
 
 static void record_unknown_checks(const struct run_result *r, struct pool_report *out) {
@@ -119,7 +147,8 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     snprintf(out->cause, sizeof out->cause, "%s", r->cause);
     snprintf(out->invariant, sizeof out->invariant, "%s", r->invariant);
     record_unknown_checks(r, out);
-    if (json_array_size(r->findings)) findings_pack(r->findings, out);
+    const struct third_party_target *file = target_of(o.target)->file;
+    if (json_array_size(r->findings) || third_party_warning(file, 0)) findings_pack(r->findings, file, out);
     out->events = r->events;
     out->trace_hash = r->trace_hash;
     out->end_ns = (uint64_t)(r->virtual_seconds * 1e9);

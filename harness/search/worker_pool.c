@@ -127,6 +127,7 @@ static void wait_for_worker(struct pool_state *r, uint32_t worker) {
 }
 
 static void deliver_report(struct pool_state *r, const struct pool_report *report) {
+    warnings_collect(report);
     r->totals->done++;
     r->totals->crashed += report->crashed;
     r->totals->refused += report->refused;
@@ -251,12 +252,12 @@ int pool_run(const struct pool *p, struct error *e) {
         .pool = p, .shared = shared_calloc(sizeof *r.shared), .read_end = ends[0], .write_end = ends[1]};
     r.totals = p->totals ? p->totals : &(struct pool_totals){0};
     atomic_store(&r.shared->limit, p->count);
-    if (p->shard) failed = shard_replay(p->shard, replay_report, &r, e);
+    if (p->shard) failed = shard_replay(p->shard, p->deadline_wall_ns != 0, replay_report, &r, e);
     bool merging = p->shard && !shard_is_part(p->shard);
     for (uint32_t i = 0; i < p->jobs && i < p->count && !failed && !merging; i++) failed = start_worker(&r, i, e);
     if (!failed) failed = supervise_workers(&r, e);
     if (!failed && r.shared->cannot_record) failed = error_set(e, "%s", r.shared->error.text);
-    if (!failed && shard_is_part(p->shard) && !interrupt_count) failed = shard_complete(p->shard, e);
+    if (!failed && shard_is_part(p->shard) && !interrupt_count) failed = shard_complete(p->shard, r.totals->done, e);
     if (failed) kill_all_workers(&r);
     close(r.read_end);
     close(r.write_end);

@@ -46,12 +46,38 @@ cp -r good copy
 expect_unknown "a repeated shard" 'repeated: copy/shard-2-of-4 is the same shard as' good copy/shard-2-of-4
 expect_unknown "an unrelated shard" 'unrelated: bug/shard-1-of-3 is from another command' bug/shard-1-of-3 good
 sed -i 2d copy/shard-3-of-4/shard.jsonl
-expect_unknown "a lost line" 'lack some seeds' copy
+expect_unknown "a lost line" 'damaged: copy/shard-3-of-4' copy
 truncate -s -60 copy/shard-3-of-4/shard.jsonl
 expect_unknown "a killed shard" 'unfinished: shard 3 of 4' copy
 run "${good[@]}" --shard 3/4 --out copy
 run merge copy --out all
 expect_status "after that shard has run again, the hunt is valid" 0
+sed -i '2s/^{/#/' copy/shard-4-of-4/shard.jsonl
+expect_unknown "an unreadable line" 'damaged: copy/shard-4-of-4' copy
+run "${good[@]}" --shard 4/4 --out copy
+run merge copy --out all
+expect_status "that shard repairs its record" 0
+cp -r good formats
+sed -i '1s/"format":2/"format":3/' formats/shard-[13]-of-4/shard.jsonl
+expect_unknown "another format" 'unrelated: formats/shard-1-of-4 has a record of another format' formats
+for command in hunt test; do
+    timed=("$command" own.lua --time 1 --seeds 1..3 --for 600 --shard 1/1 -j 1 --out timed)
+    record=timed/shard-1-of-1/shard.jsonl
+    rm -rf timed
+    run "${timed[@]}"
+    sed -i '$d' $record
+    truncate -s -20 $record
+    run "${timed[@]}"
+    run merge timed --out all
+    expect_status "$command --for: a line that a kill has cut is no damage" 0
+    cp $record whole.jsonl
+    for damage in '2s/^{/#/' 2d; do
+        sed "$damage" whole.jsonl >$record
+        expect_unknown "$command --for, $damage" 'damaged: timed/shard-1-of-1' timed
+        run "${timed[@]}"
+        expect_said "nor is it valid when it resumes" 2 "remove the shard's folder"
+    done
+done
 echo nonsense >copy/shard-1-of-4/shard.jsonl
 expect_unknown "a damaged record" 'copy/shard-1-of-4 has a damaged' copy
 
@@ -77,6 +103,9 @@ run test $'odd\xff.lua' --time 1 --seeds 1 --json
 expect_says "a suite's text shows a byte that is not UTF-8" "$err" '^odd\\xff\.lua '
 expect_says "its JSON replaces that byte" "$out" '"scenario": "odd\?\.lua"'
 expect "and lacks what only the text needs" [ "$(grep -c ops_ok_mean <<<"$out")" = 0 ]
+shards 2 odd hunt $'odd\xff.lua' --time 1 --seeds 1..2
+run merge odd --out all
+expect_status "shards of that scenario merge" 0
 
 compare=(compare own.lua --time 1 --seeds 1..2 --targets "raft,vr")
 run "${compare[@]}" --csv
