@@ -56,6 +56,7 @@ static const char *describe_with_hint(const struct schema_reader *r) {
     const char *text = lua_type(r->L, -1) == LUA_TSTRING ? lua_tostring(r->L, -1) : "", *shown = describe(r);
     char *unit, number[32];
     double value = strtod(text, &unit);
+    if (!isfinite(value)) return shown;
     if ((unit > text && !*unit) || strcmp(text, "true") == 0 || strcmp(text, "false") == 0)
         return lua_pushfstring(r->L, "%s; write %s without quotes", shown, text);
     if (unit == text) return shown;
@@ -113,14 +114,21 @@ static struct bytes read_text(const struct schema_reader *r) {
     return bytes_of(arena_copy(r->memory, text, size + 1), size);
 }
 
+const char *did_you_mean(lua_State *L, const char *typed, const char *const *names, size_t count) {
+    const char *nearest = nearest_name(typed, names, count);
+    return nearest ? lua_pushfstring(L, "; did you mean '%s'?", nearest) : "";
+}
+
 static int64_t read_choice(const struct schema_reader *r, const char *const *choices) {
     const char *text = lua_tostring(r->L, -1);
-    for (int64_t i = 0; choices[i]; i++)
-        if (strcmp(choices[i], text) == 0) return i;
+    size_t count = 0;
+    for (; choices[count]; count++)
+        if (strcmp(choices[count], text) == 0) return (int64_t)count;
+    const char *hint = did_you_mean(r->L, text, choices, count);
     lua_pushliteral(r->L, "");
     for (size_t i = 0; choices[i]; i++, lua_concat(r->L, 2))
         lua_pushfstring(r->L, "%s\"%s\"", i == 0 ? "" : choices[i + 1] ? ", " : " or ", choices[i]);
-    schema_fail(r, r->field, "%s must be %s, not \"%s\"", r->name, lua_tostring(r->L, -1), text);
+    schema_fail(r, r->field, "%s must be %s, not \"%s\"%s", r->name, lua_tostring(r->L, -1), text, hint);
 }
 
 static int order_names(const void *a, const void *b) {

@@ -69,6 +69,8 @@ _Noreturn void schema_fail(const struct schema_reader *r, const char *field, con
 /* Reports a field that is none of the known ones, and suggests the one that was meant. */
 void schema_report_unknown(const struct schema_reader *r, const char *name, const char *const *known, size_t count);
 const char *join_names(lua_State *L, const char *const *names, size_t count); /* pushes and returns "a, b, c" */
+/* Returns "; did you mean 'NAME'?" for the end of a message, or "" if no name is similar. May push the text. */
+const char *did_you_mean(lua_State *L, const char *typed, const char *const *names, size_t count);
 
 /* Returns the index of the last element that is not nil. (The `#` of { nil, 5 } depends on the version of Lua.) `at` is
  * an absolute stack index. */

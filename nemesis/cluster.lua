@@ -106,6 +106,11 @@ function Cluster:followers()
   return self:without(several and #several < self.size and several or self:leader())
 end
 
+local function did_you_mean(typed, known)
+  local nearest = core.nearest(tostring(typed), known)
+  return nearest and "; did you mean '" .. nearest .. "'?" or ""
+end
+
 -- The nodes of a kind, as a list.
 function Cluster:kind(name)
   local nodes, kinds = {}, {}
@@ -116,7 +121,8 @@ function Cluster:kind(name)
   end
   if #nodes > 0 then return nodes end
   core.fail("there is no kind of node '" .. tostring(name) .. "'; "
-    .. (kinds[1] and "the kinds are: " .. table.concat(kinds, ", ") or "this target has no kinds"))
+    .. (kinds[1] and "the kinds are: " .. table.concat(kinds, ", ") or "this target has no kinds")
+    .. did_you_mean(name, kinds))
 end
 
 -- The members in a region, as a list.
@@ -124,7 +130,8 @@ function Cluster:region(name)
   local nodes = rawget(self.region_nodes, name)
   if not nodes then
     core.fail("there is no region '" .. tostring(name) .. "'; "
-      .. (self.regions[1] and "the regions are: " .. table.concat(self.regions, ", ") or "the scenario has no regions"))
+      .. (self.regions[1] and "the regions are: " .. table.concat(self.regions, ", ") or "the scenario has no regions")
+      .. did_you_mean(name, self.regions))
   end
   return core.without(nodes, changing and core.without(nodes, self.nodes) or nil)
 end
@@ -188,8 +195,10 @@ local function check_who(who)
   if type(who) == "string" then
     local number = who:match("^n?(%d+)$")
     if number then core.fail("nodes are numbers; write " .. number .. ", not '" .. who .. "'") end
-    core.fail("unknown selection of nodes '" .. who .. "'; use a number, a list, or one of: leader, follower, "
-      .. "followers, leaders, random, minority, majority, some, all, there")
+    local known = { "leader", "follower", "followers", "leaders", "random", "minority", "majority", "some", "all",
+      "there" }
+    core.fail("unknown selection of nodes '" .. who .. "'; use a number, a list, or one of: "
+      .. table.concat(known, ", ") .. did_you_mean(who, known))
   end
   if type(who) == "table" and who.kind ~= nil then
     for key, value in pairs(who) do

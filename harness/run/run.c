@@ -283,7 +283,8 @@ const char *run_size_warning(const struct target *target, uint32_t nodes) {
 
 static void add_warning(struct run_result *out, const char *text) {
     size_t used = strlen(out->warning);
-    if (text) snprintf(out->warning + used, sizeof out->warning - used, "%s%s", used ? ". Also, " : "", text);
+    const char *joint = !used ? "" : strchr(".?", out->warning[used - 1]) ? " Also, " : ". Also, ";
+    if (text) snprintf(out->warning + used, sizeof out->warning - used, "%s%s", joint, text);
 }
 
 static void warn_of_leak(struct run_result *out) {
@@ -318,6 +319,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     warn_of_leak(out);
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         add_warning(out, third_party_warning(r->target->file, i));
+    add_warning(out, script_warning(r->script));
     add_warning(out, r->world->notice);
     if (r->world->no_fuse && !r->world->real_time)
         add_warning(out, "FUSE is missing, so the nodes had plain disks; with FUSE, this seed may run differently");

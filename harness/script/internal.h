@@ -65,11 +65,12 @@ struct script_limits { /* what the sandbox enforces */
     bool shipped;
 };
 
-struct script_loading {                   /* what loading takes and collects */
-    const struct script_options *options; /* valid only while loading */
-    bool *sets_used;                      /* for each element of options->sets, whether the scenario used it */
-    json_t *params;                       /* the names and values that the scenario declared with param() */
-    struct needs needs;                   /* collects scenario.needs while the text is compiled and run */
+struct script_loading {                    /* what loading takes and collects */
+    const struct script_options *options;  /* valid only while loading */
+    bool *sets_used;                       /* for each element of options->sets, whether the scenario used it */
+    const char *overrides[SETTINGS_COUNT]; /* the values that --set has put into the scenario's table, or NULL */
+    json_t *params;                        /* the names and values that the scenario declared with param() */
+    struct needs needs;                    /* collects scenario.needs while the text is compiled and run */
     struct prng prng, between_prng;
     struct between *betweens; /* the results of between() */
     size_t betweens_count, betweens_capacity;
@@ -90,6 +91,7 @@ struct script_nemeses {
     struct nemesis *running; /* or NULL */
     bool stopped, reseeded;
     struct script_expectations expectations;
+    const char *warning;    /* for script_warning */
     json_t *pending_events; /* a set: the names of the timeline events that have not begun yet */
 };
 

@@ -1,41 +1,18 @@
 /* Loads a target file and reads its fields. Errors and warnings about the file's tables get their line here. */
 #include "targets/runtime/internal.h"
 
-#include <ctype.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/lua_bundle.h"
+#include "base/lua_text.h"
 #include "base/program.h"
 
 #define WARNINGS_MAX 64 /* a status() that passes on a whole answer could cause any number of them */
 
 const struct schema_field word_item = {.type = SCHEMA_TEXT, .size = sizeof(char *)};
 const struct schema_field text_item = {.type = SCHEMA_TEXT, SCHEMA_AT(struct third_party_text, text)};
-
-/* Returns the first `name =` from `from` on, or NULL. */
-static const char *find_assignment(const char *text, const char *from, const char *name) {
-    for (const char *at = from; name && *name && (at = strstr(at, name)); at++) {
-        const char *after = at + strlen(name) + strspn(at + strlen(name), " \t");
-        bool starts = at == text || !(isalnum((unsigned char)at[-1]) || strchr("_.", at[-1]));
-        if (starts && *after == '=' && after[1] != '=')
-            return (size_t)(at - text) < lua_bundle_own_size(bytes_str(text)) ? at : NULL;
-    }
-    return NULL;
-}
-
-/* Returns the line of `field =`, if possible after `outer =`; else that of `outer =`, or 1. Both may be NULL. Lua
- * records line numbers only for functions. */
-static int find_field_line(const struct third_party_target *t, const char *outer, const char *field) {
-    const char *text = (const char *)t->text.data, *start = find_assignment(text, text, outer);
-    const char *at = start ? find_assignment(text, start, field) : NULL;
-    if (!at) at = find_assignment(text, text, field);
-    if (!at) at = start;
-    int line = 1;
-    for (const char *c = text; at && c < at; c++) line += *c == '\n';
-    return line;
-}
 
 /* A process loads a file several times, and its threads call the functions again and again. So the warnings belong to
  * the process, which prints each one once. */
@@ -80,10 +57,10 @@ static void report_at(lua_State *L, const char *place, const char *text, bool fa
 static void report_in_file(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
     const struct third_party_target *t = state_of(r->L)->target;
     const char *function = r->context;
-    int line = function && fatal ? definition_line(t->fields, function) : 0;
-    if (!line) line = find_field_line(t, function ? function : r->outer, field);
+    int line = function ? definition_line(t->fields, function) : 0;
+    if (!line) line = (int)lua_text_field_line(third_party_source(t), function ? function : r->outer, field);
     if (function) text = lua_pushfstring(r->L, "%s: %s", function, text);
-    report_at(r->L, lua_pushfstring(r->L, "%s:%d: ", t->file_name, line), text, fatal);
+    report_at(r->L, lua_pushfstring(r->L, line ? "%s:%d: " : "%s: ", t->file_name, line), text, fatal);
 }
 
 static void report_at_caller(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
@@ -298,7 +275,7 @@ struct third_party_target *third_party_load(const char *file_name, struct bytes 
     t->logs = *third_party_log_patterns(NULL);
     if (text.size) buffer_append(&t->text, text.data, text.size);
     lua_bundle_embedded("targets/", &t->text);
-    buffer_append(&t->text, "", 1); /* a NUL for find_field_line; not part of the text */
+    buffer_append(&t->text, "", 1); /* not part of the text; even an empty one must have an address */
     t->text.size--;
     t->hash = hash_bytes(third_party_source(t), hash_bytes(bytes_str(file_name), 0));
     if (state_run(t, NULL, NO_IO_WHILE_LOADING, read_target, t, e) == 0) return t;

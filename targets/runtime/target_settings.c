@@ -36,15 +36,26 @@ void setting_read(const struct schema_reader *r, void *setting) {
     schema_read_value(r, &values, setting);
 }
 
+/* Whether `typed` is `name` with one letter added, dropped or changed, or with two neighbours swapped. Words that begin
+ * differently, such as sort and port, are taken to be different words. */
+static bool is_typo_of(const char *typed, const char *name) {
+    if (*typed != *name || strcmp(typed, name) == 0) return false;
+    while (*typed == *name) typed++, name++;
+    if ((*typed && strcmp(typed + 1, name) == 0) || (*name && strcmp(typed, name + 1) == 0)) return true;
+    if (!*typed || !*name) return false;
+    size_t wrong = typed[0] == name[1] && typed[1] == name[0] ? 2 : 1;
+    return strcmp(typed + wrong, name + wrong) == 0;
+}
+
 /* The __index of cluster.settings. Code that several files share may ask for a setting that this one lacks, so only a
  * name that resembles a declared one gets a warning. */
 static int warn_of_misspelt_setting(lua_State *L) {
     const struct third_party_target *t = state_of(L)->target;
     if (lua_type(L, 2) != LUA_TSTRING) return 0;
-    const char *name = lua_tostring(L, 2), **names = lua_newuserdatauv(L, t->settings_count * sizeof *names, 0);
-    for (size_t i = 0; i < t->settings_count; i++) names[i] = t->settings[i].name;
-    const char *nearest = nearest_name(name, names, t->settings_count);
-    if (!nearest || strcmp(nearest, name) == 0) return 0;
+    const char *name = lua_tostring(L, 2), *nearest = NULL;
+    for (size_t i = 0; i < t->settings_count; i++)
+        if (is_typo_of(name, t->settings[i].name)) nearest = t->settings[i].name;
+    if (!nearest) return 0;
     const char *text = lua_pushfstring(L, "there is no setting '%s', so it is nil; did you mean '%s'?", name, nearest);
     luaL_where(L, 1);
     target_warn(L, lua_tostring(L, -1), text);

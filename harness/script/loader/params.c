@@ -117,6 +117,7 @@ static void override_field(lua_State *L, int table, const struct setting_row *ro
         else if (!lua_stringtonumber(L, text))
             lua_pushstring(L, text);
         lua_setfield(L, -2, row->name);
+        script_of(L)->load.overrides[row->id] = text;
     }
     lua_settop(L, top);
 }

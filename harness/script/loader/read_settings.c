@@ -30,13 +30,25 @@ static void read_region_names(struct fields *f, struct regions *r) {
     lua_pop(L, 1);
 }
 
+static const char *region_hint(lua_State *L, const struct regions *r, const char *typed) {
+    const char *names[REGIONS_MAX] = {0};
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (strcmp(r->name[i], typed) == 0) return "";
+        names[i] = r->name[i];
+    }
+    return did_you_mean(L, typed, names, r->count);
+}
+
 /* Pops the name of a region, or its number from 1, and returns its index. */
 static uint8_t pop_region(const struct fields *f, const char *field, const struct regions *r) {
     lua_State *L = f->L;
     lua_Integer number = lua_type(L, -1) == LUA_TNUMBER ? lua_tointeger(L, -1) : 0;
     for (uint32_t i = 0; i < r->count && lua_type(L, -1) == LUA_TSTRING; i++)
         if (strcmp(r->name[i], lua_tostring(L, -1)) == 0) number = (lua_Integer)i + 1;
-    if (number < 1 || number > r->count) fields_fail(f, field, "%s: there is no region %s", field, text_of(L, -1));
+    if (number < 1 || number > r->count) {
+        const char *typed = text_of(L, -1);
+        fields_fail(f, field, "%s: there is no region %s%s", field, typed, region_hint(L, r, typed));
+    }
     lua_pop(L, 1);
     return (uint8_t)(number - 1);
 }
@@ -191,8 +203,8 @@ static uint32_t read_leader(struct fields *f, const struct world_config *w) {
     uint32_t mask = regions_nodes(&w->regions, w->nodes, region);
     if (!mask && strcmp(region, "any") != 0) {
         fields_fail(f, "leader",
-                    "leader: there is no region '%s' with a node; use a region, the number of a node, or \"any\"",
-                    region);
+                    "leader: there is no region '%s' with a node; use a region, the number of a node, or \"any\"%s",
+                    region, region_hint(f->L, &w->regions, region));
     }
     return mask;
 }

@@ -6,6 +6,8 @@
  * region. */
 #include "harness/script/runtime/runtime.h"
 
+#include <stdio.h>
+
 static lua_Integer list_size(lua_State *L, int list) {
     luaL_checktype(L, list, LUA_TTABLE);
     lua_Unsigned size = lua_rawlen(L, list);
@@ -152,9 +154,9 @@ static uint32_t pop_endpoint_mask(const struct fields *f, const char *field, uin
     return mask;
 }
 
-static void read_links(struct fields *f, struct fault_spec *spec, uint32_t endpoints) {
+static bool read_links(struct fields *f, struct fault_spec *spec, uint32_t endpoints) {
     lua_State *L = f->L;
-    if (!fields_table(f, "links")) return;
+    if (!fields_table(f, "links")) return false;
     for (uint32_t from = 0; from < endpoints; from++) {
         if (lua_rawgeti(L, -1, from + 1) == LUA_TTABLE) {
             spec->links[from] = pop_endpoint_mask(f, "links", endpoints) & ~(UINT32_C(1) << from);
@@ -163,6 +165,7 @@ static void read_links(struct fields *f, struct fault_spec *spec, uint32_t endpo
         }
     }
     lua_pop(L, 1);
+    return true;
 }
 
 uint32_t core_nodes_field(struct fields *f) {
@@ -210,6 +213,23 @@ static struct awaited_moment moment_of_caller(const struct script *s) {
     return s->nemeses.running ? s->nemeses.running->moment : (struct awaited_moment){0};
 }
 
+/* Released versions accepted the fields of other kinds of faults, so these are no error. */
+static void warn_of_ignored_field(const struct fields *f, enum fault_kind kind, const char *field) {
+    struct script *s = script_of(f->L);
+    if (s->nemeses.warning) return;
+    struct script_place at = script_place(s, f->L);
+    struct error text;
+    char line[16] = "";
+    if (at.line) snprintf(line, sizeof line, ":%d", at.line);
+    error_set(&text, "%s%s: %s: harrow ignores the field '%s', which a %s fault does not have", at.file, line, f->what,
+              field, fault_kinds[kind].name);
+    s->nemeses.warning = script_keep(s, text.text);
+}
+
+const char *script_warning(const struct script *s) {
+    return s->nemeses.warning;
+}
+
 /* begin { kind =, name =, nodes = or links =, ... }: injects a fault, and returns its index in the history. */
 static int core_begin_fault(lua_State *L) {
     static const char *const kinds[] = {
@@ -235,8 +255,13 @@ static int core_begin_fault(lua_State *L) {
         script_fail(L, "%s: the kind of fault is missing", r.name);
     r.spec.kind = (enum fault_kind)kind;
     r.spec.nodes = core_nodes_field(&f);
-    read_links(&f, &r.spec, regions_endpoints(&w->regions, w->nodes));
-    for (size_t i = 0; i < fault_fields_count && f.unread; i++) read_fault_field(&f, &fault_fields[i], &r.spec);
+    if (read_links(&f, &r.spec, regions_endpoints(&w->regions, w->nodes)) && kind != FAULT_LINK)
+        warn_of_ignored_field(&f, r.spec.kind, "links");
+    for (const struct fault_field *row = fault_fields; row < fault_fields + fault_fields_count && f.unread; row++) {
+        int unread = f.unread;
+        read_fault_field(&f, row, &r.spec);
+        if (f.unread < unread && !(row->kinds >> kind & 1)) warn_of_ignored_field(&f, r.spec.kind, row->name);
+    }
     fields_end(&f);
     struct error e;
     uint32_t fault;

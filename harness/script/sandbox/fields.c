@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "base/lua_text.h"
+
 #define CHOICES_MAX 32
 #define LIST_SECONDS_MAX 3600.0
 
@@ -26,9 +28,13 @@ _Noreturn void fields_fail(const struct fields *f, const char *field, const char
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     if (!f->in_scenario) script_fail(f->L, "%s: %s", f->what, text);
-    uint32_t line = source_field_line(script_of(f->L)->text, f->outer, field);
-    if (!line && f->outer) line = source_field_line(script_of(f->L)->text, NULL, f->outer);
-    script_fail_at(f->L, line, "%s: %s", f->what, text);
+    const struct script *s = script_of(f->L);
+    EACH_SETTING(row) {
+        const char *value = s->load.overrides[row->id];
+        if (value && strcmp(row->name, field) == 0 && (f->outer ? setting_is_in(row, f->what) : !row->table))
+            script_fail_at(f->L, 0, "--set %s=%s: %s", field, value, text);
+    }
+    script_fail_at(f->L, lua_text_field_line(s->text, f->outer, field), "%s: %s", f->what, text);
 }
 
 static void grow_known_fields(struct fields *f) {

@@ -62,8 +62,6 @@ int pattern_call(lua_State *L);                       /* the wrapper of string.f
 
 /* Returns -1 with e set if the text uses something that scenarios may not use, else 0. */
 int source_check(const char *name, struct bytes text, struct error *e);
-/* Returns the line of `field =` in the scenario's table, or in its subtable `outer` if given. 0 means not found. */
-uint32_t source_field_line(struct bytes text, const char *outer, const char *field);
 bool source_calls_expect(struct bytes text);  /* harrow's expect(), and not a function that the text defines */
 struct needs source_needs(struct bytes text); /* from the names in the text */
 

@@ -218,6 +218,35 @@ static void a_byte_order_mark_or_shebang_may_precede_the_text(void **state) {
     }
 }
 
+static void expect_set_error(const char *text, const char *key, const char *value, const char *message) {
+    struct script_set set = {key, value};
+    struct script_options o = {.sets = &set, .sets_count = 1};
+    struct error e = {""};
+    struct script *s = load_text(text, &o, &e);
+    if (s) fail_msg("no error for --set %s=%s", key, value);
+    if (strncmp(e.text, message, strlen(message)) != 0) fail_msg("expected: %s\n     got: %s", message, e.text);
+}
+
+static void wrong_sets_are_refused(void **state) {
+    const char *text = "local p = param('pause', 8)\nreturn { workload = register {}, nodes = 5 }";
+    expect_set_error(text, "paws", "1",
+                     "test.lua: --set paws: there is no such parameter; did you mean 'pause'? The parameters are: "
+                     "pause, nodes, spares, time, ");
+    expect_set_error(text, "zzzzzz", "1", "test.lua: --set zzzzzz: there is no such parameter. The parameters are: ");
+    expect_set_error(text, "pause", "soon", "test.lua:1: --set pause=soon: expected a number");
+    expect_set_error(text, "rate", "x", "test.lua: --set rate=x: expected a number from 0 to 1000000");
+    expect_set_error(text, "clients", "1.5", "test.lua: --set clients=1.5: expected a whole number from 1 to 4096");
+    expect_set_error(text, "nodes", "many",
+                     "test.lua: --set nodes=many: nodes must be a whole number, not the string \"many\"");
+    expect_set_error(text, "reads", "leese",
+                     "test.lua: --set reads=leese: reads must be \"log\", \"index\", \"lease\" or \"local\", not "
+                     "\"leese\"; did you mean 'lease'?");
+    expect_set_error("return { workload = register {},\ntime = 0 }", "nodes", "3", "test.lua:2: the scenario: time");
+    expect_error("return { workload = register {}, time = 'inf' }",
+                 "test.lua:1: the scenario: time must be a number of seconds, not the string \"inf\"");
+    expect_set_error("local p = param('b', true)", "b", "1", "test.lua:1: --set b=1: expected true or false");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(functions_that_were_not_called),
@@ -230,6 +259,7 @@ int main(void) {
         cmocka_unit_test(files_that_are_not_scenarios),
         cmocka_unit_test(a_nemesis_that_starts_nothing),
         cmocka_unit_test(a_byte_order_mark_or_shebang_may_precede_the_text),
+        cmocka_unit_test(wrong_sets_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -292,15 +292,6 @@ static void mistakes_are_explained(void **state) {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) expect_error(cases[i].text, cases[i].message);
 }
 
-static void expect_set_error(const char *text, const char *key, const char *value, const char *message) {
-    struct script_set set = {key, value};
-    struct script_options o = {.sets = &set, .sets_count = 1};
-    struct error e = {""};
-    struct script *s = load_text(text, &o, &e);
-    if (s) fail_msg("no error for --set %s=%s", key, value);
-    if (strncmp(e.text, message, strlen(message)) != 0) fail_msg("expected: %s\n     got: %s", message, e.text);
-}
-
 static void set_overrides_fields_and_parameters(void **state) {
     static const struct script_set sets[] = {{"nodes", "3"},   {"time", "1.5"},     {"rate", "20"},   {"keys", "2"},
                                              {"clients", "4"}, {"reads", "log"},    {"who", "x\"y"},  {"on", "true"},
@@ -321,20 +312,6 @@ static void set_overrides_fields_and_parameters(void **state) {
                         "{\"nodes\":3,\"time\":1.5,\"clients\":4,\"rate\":20,\"keys\":2,\"who\":\"x\\\"y\",\"on\":true,"
                         "\"pause\":2.5,\"rest\":1,\"count\":16}");
     script_free(s);
-}
-
-static void wrong_sets_are_refused(void **state) {
-    const char *text = "local p = param('pause', 8)\nreturn { workload = register {}, nodes = 5 }";
-    expect_set_error(text, "paws", "1",
-                     "test.lua: --set paws: there is no such parameter; did you mean 'pause'? The parameters are: "
-                     "pause, nodes, spares, time, ");
-    expect_set_error(text, "zzzzzz", "1", "test.lua: --set zzzzzz: there is no such parameter. The parameters are: ");
-    expect_set_error(text, "pause", "soon", "test.lua:1: --set pause=soon: expected a number");
-    expect_set_error(text, "rate", "x", "test.lua: --set rate=x: expected a number from 0 to 1000000");
-    expect_set_error(text, "clients", "1.5", "test.lua: --set clients=1.5: expected a whole number from 1 to 4096");
-    expect_set_error(text, "nodes", "many",
-                     "test.lua:2: the scenario: nodes must be a whole number, not the string \"many\"");
-    expect_set_error("local p = param('b', true)", "b", "1", "test.lua:1: --set b=1: expected true or false");
 }
 
 struct stage {
@@ -410,6 +387,19 @@ static void nemeses_run_side_by_side_and_spawn(void **state) {
     stage_free(&t);
 }
 
+static void a_field_of_another_kind_of_fault_gets_a_warning(void **state) {
+    struct stage t = stage_new("function(c) c:kill(2) c:isolate(3) sleep(2)\n"
+                               "c:inject { kind = 'kill', nodes = { 1 }, loss = 0.5 } end",
+                               1);
+    stage_run(&t, 1);
+    assert_null(script_warning(t.s));
+    stage_run(&t, 3);
+    assert_string_equal(script_warning(t.s),
+                        "test.lua:2: fault: harrow ignores the field 'loss', which a kill fault does not have");
+    assert_int_equal(quiet_world_in_force(t.w), 3);
+    stage_free(&t);
+}
+
 static void errors_in_a_nemesis_name_the_line_and_leave_no_fault(void **state) {
     static const struct {
         const char *nemesis, *message;
@@ -418,6 +408,9 @@ static void errors_in_a_nemesis_name_the_line_and_leave_no_fault(void **state) {
          "test.lua:3: attempt to perform arithmetic on a nil value"},
         {"function(c) c:kill(1)\nc:kill(9) end", "test.lua:2: there is no node 9; nodes are numbered from 1 to 5"},
         {"function(c) c:kill(1)\nc:kill('boss') end", "test.lua:2: unknown selection of nodes 'boss'; use a number..."},
+        {"function(c)\nc:kill('leeder') end",
+         "test.lua:2: unknown selection of nodes 'leeder'; use a number, a list, or one of: leader, follower, "
+         "followers, leaders, random, minority, majority, some, all, there; did you mean 'leader'?"},
         {"function(c)\nc:isolate('all') end",
          "test.lua:2: isolate: all nodes were selected; at least one must remain outside"},
         {"function(c)\nc:partition { { 1, 2 }, { 2 } } end", "test.lua:2: partition: n2 is in two groups"},
@@ -779,9 +772,9 @@ int main(void) {
         cmocka_unit_test(seconds_become_nanoseconds_exactly),
         cmocka_unit_test(mistakes_are_explained),
         cmocka_unit_test(set_overrides_fields_and_parameters),
-        cmocka_unit_test(wrong_sets_are_refused),
         cmocka_unit_test(a_nemesis_sleeps_on_the_worlds_clock),
         cmocka_unit_test(nemeses_run_side_by_side_and_spawn),
+        cmocka_unit_test(a_field_of_another_kind_of_fault_gets_a_warning),
         cmocka_unit_test(errors_in_a_nemesis_name_the_line_and_leave_no_fault),
         cmocka_unit_test(a_refused_fault_is_an_error_at_its_line),
         cmocka_unit_test(after_the_end_nothing_runs),

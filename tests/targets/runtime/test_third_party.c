@@ -34,7 +34,12 @@ static void mistakes_in_a_file_name_the_line(void **state) {
         {"return {\n  doc = 'd',\n  nodes = print,\n}", "x/t.lua:3: unknown field 'nodes'; did you mean 'node'?"},
         {"return 5", "x/t.lua: the file must return a table, not a number"},
         {"return {", "x/t.lua:1: unexpected symbol near <eof>"},
-        {"return { doc = 'd' }", "x/t.lua:1: node is missing; it must be a function"},
+        {"return { doc = 'd' }", "x/t.lua: node is missing; it must be a function"},
+        {"local port = 1 -- port = 2\nreturn { install = { port = 3 },\nport = port }",
+         "x/t.lua:3: unknown field 'port'"},
+        {"local t = { doc = 'd', " REST "}\nt.kinds = { { node = 1 } }\nreturn t",
+         "x/t.lua:2: kinds[1]: unknown field"},
+        {"local t = {\ndoc = 5 }\nlocal other = { doc = 1 }\nreturn t", "x/t.lua:2: doc must be a string"},
         {"return { doc = 'd', node = print, ready = print, open = print,\noperations = {\nread = 1 } }",
          "x/t.lua:3: operations.read must be a function, not 1"},
         {"\nos.execute('true')\nreturn { doc = 'd', " REST "}", "x/t.lua:2: attempt to call a nil value"},
@@ -405,12 +410,13 @@ static void expect_warning(const char *fields, const char *warning) {
 
 static void what_is_ignored_gets_a_warning(void **state) {
     expect_warning("node = function() return { argv = { 'x' },\nfile = {} } end",
-                   "t.lua:5: node: harrow ignores the unknown field 'file'; did you mean 'files'?");
+                   "t.lua:4: node: harrow ignores the unknown field 'file'; did you mean 'files'?");
     expect_warning("status = function() return { role = 'leader',\naplied = 1 } end",
-                   "t.lua:5: status: harrow ignores the unknown field 'aplied'; did you mean 'applied'?");
+                   "t.lua:4: status: harrow ignores the unknown field 'aplied'; did you mean 'applied'?");
     expect_warning("ready = function(c)\nreturn c.settings.flsuh end",
                    "t.lua:5: there is no setting 'flsuh', so it is nil; did you mean 'flush'?");
     expect_warning("ready = function(c) return c.settings.flush or c.settings.reads or c.settings[1] end", "");
+    expect_warning("ready = function(c) return c.settings.flash2 or c.settings.plush or c.settings.f end", "");
     expect_warning("node = function() return setmetatable({}, { __index = { argv = table.pack('x') } }) end", "");
 }
 
