@@ -258,8 +258,10 @@ static void embed_scenario(struct buffer *out, struct bytes text) {
 static void pragma_write(const struct run_options *o, const struct script *drawn, struct buffer *text) {
     buffer_printf(text, PRAGMA " --target %s --seed %lu", o->target, o->seed);
     if (o->time_ns) buffer_seconds(text, " --time ", o->time_ns);
-    for (const struct script_set *s = o->sets; s < o->sets + o->sets_count; s++)
+    for (size_t i = 0; i < o->sets_count; i++) {
+        const struct script_set *s = &o->sets[i];
         if (!script_uses_up(drawn, s->key)) buffer_printf(text, " --set %s=%s", s->key, s->value);
+    }
     for (int k = 0; k < FAULT_KINDS; k++)
         if (o->without >> k & 1) buffer_printf(text, " --without %s", fault_kinds[k].name);
     buffer_printf(text, "\n");
