@@ -11,6 +11,11 @@ void check_result_free(struct check_result *r) {
     free(r->explanation);
     free(r->ops);
     picture_free(r->picture);
+    for (uint32_t i = 0; i < r->left_out_count; i++) {
+        free(r->left_out[i].what);
+        free(r->left_out[i].why);
+    }
+    free(r->left_out);
     *r = (struct check_result){0};
 }
 
@@ -50,6 +55,26 @@ void result_caveat(struct check_result *out, const char *format, ...) {
     caveat_append(&out->caveats, clause);
     caveat_append(&out->detail, clause);
     free(clause);
+}
+
+void result_judged(struct check_result *out, uint64_t count, const char *what) {
+    out->judged = count;
+    out->judged_what = what;
+}
+
+void result_left_out(struct check_result *out, uint64_t count, const char *what, const char *why) {
+    if (count == 0) return;
+    out->left_out = xrealloc(out->left_out, (out->left_out_count + 1) * sizeof *out->left_out);
+    out->left_out[out->left_out_count++] = (struct left_out){count, xstrdup(what), xstrdup(why)};
+    int noun = (int)strcspn(what, " ");
+    bool singular = count == 1 && noun > 0 && what[noun - 1] == 's';
+    result_caveat(out, "left out: %lu %.*s%s (%s)", count, noun - singular, what, what + noun, why);
+}
+
+void result_require_evidence(struct check_result *out) {
+    if (out->verdict != VERDICT_VALID || !out->judged_what || out->judged > 0) return;
+    result_set(out, VERDICT_UNKNOWN, "nothing could be checked: there were no %s to judge", out->judged_what);
+    out->reason = "nothing could be checked";
 }
 
 void result_explain(struct check_result *out, struct buffer *text) {

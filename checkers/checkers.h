@@ -68,6 +68,10 @@ struct picture {
 };
 void picture_free(struct picture *p); /* p may be NULL */
 
+struct left_out { /* things that a check could not judge; it owns both texts */
+    uint64_t count;
+    char *what, *why;
+};
 struct check_result { /* every check initialises this itself */
     char *name;       /* "linearizable", "append", ...; owned */
     enum verdict verdict;
@@ -81,10 +85,23 @@ struct check_result { /* every check initialises this itself */
     uint32_t *ops;
     uint32_t ops_count;
     bool maybe_fewer;
-    uint32_t violations;     /* for an invalid verdict: a bit for each kind of violation, the worst lowest */
-    struct picture *picture; /* for an invalid verdict; may be NULL; owned */
+    uint32_t violations;       /* for an invalid verdict: a bit for each kind of violation, the worst lowest */
+    struct picture *picture;   /* for an invalid verdict; may be NULL; owned */
+    uint64_t judged;           /* the number of things that could have shown a violation */
+    const char *judged_what;   /* a constant plural noun, such as "reads"; NULL if the check has not counted */
+    struct left_out *left_out; /* owned */
+    uint32_t left_out_count;
 };
 void check_result_free(struct check_result *r);
+/* Records what the check judged, in place of an earlier count. `what` is a constant plural noun. */
+void result_judged(struct check_result *out, uint64_t count, const char *what);
+/* Records what the check could not judge, and adds the clause "left out: COUNT WHAT (WHY)" to the reason. `what` is a
+ * phrase whose first word is a plural noun in "s", which is dropped for a count of 1. Both texts are copied. Does
+ * nothing if the count is 0. Call it once for each pair of texts. */
+void result_left_out(struct check_result *out, uint64_t count, const char *what, const char *why);
+/* No verdict without evidence: turns a valid result that counted, and judged nothing, into an unknown one. Apply it to
+ * the verdict on a whole history or run, never to that on a part. */
+void result_require_evidence(struct check_result *out);
 /* Adds a clause to the reason: what the check dropped, guessed or ignored. It may be called before or after the verdict
  * is set. A clause that is repeated appears once. */
 void result_caveat(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
