@@ -1,6 +1,7 @@
 -- The target file of toy.py. Without the setting `bug`, the store is correct.
 -- luacheck: read globals fail info json ok retry tcp
 local PORT = 7000
+local PYTHON = "/usr/bin/python3" -- that of PATH may be a wrapper, which takes ten times as long to start
 
 -- Copies a value, with `change` applied to each string, and `null` in the place of nil.
 local function convert(value, change, null)
@@ -60,7 +61,7 @@ end
 
 return {
   doc = "a replicated store with a switch for each of its defects",
-  install = { package = "python3", command = "python3" },
+  install = { package = "python3", command = PYTHON },
   settings = { bug = "none" },
   lacks = { "compare", "range", "grant" },
   logs = { failures = { "^FATAL" } },
@@ -70,7 +71,7 @@ return {
   starts_before_add = true,
 
   node = function(cluster, node)
-    local argv = { "python3", "-S", cluster.here .. "/toy.py", id_of(node), node.address,
+    local argv = { PYTHON, "-S", cluster.here .. "/toy.py", id_of(node), node.address,
       tostring(cluster.heartbeat or 0.2), tostring(cluster.election_timeout or 0.6) }
     for _, founder in ipairs(cluster.nodes) do argv[#argv + 1] = founder.name .. "=" .. founder.address end
     return { argv = argv, env = { bug = cluster.settings.bug } }

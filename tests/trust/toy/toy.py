@@ -1,4 +1,4 @@
-#!/usr/bin/env -S python3 -S
+#!/usr/bin/python3 -S
 """A replicated store on Raft, with pre-vote and changes of one member at a time. It is correct unless the variable
 `bug` names one of the defects in ../defects.txt. Defects of a single node hit n3, and n1 leads first.
 
