@@ -16,8 +16,8 @@ end
 for exports in text_of("harness/script/script.c"):gmatch('%.lua",%s*(%b{})') do add_names(exports, '"([%w_]+)"') end
 add_names(text_of("harness/script/loader/read_checks.c"), '%] = {"([%w_]+)"')
 
-local target = { "base64", "fail", "http", "info", "json", "ok", "process", "redis", "retry", "sometimes", "tcp",
-  "with_update", os = { fields = { "sleep" } } }
+local target = { "answered_by", "base64", "fail", "http", "info", "json", "ok", "process", "redis", "retry",
+  "sometimes", "tcp", "with_update", os = { fields = { "sleep" } } }
 local wireshark = { "DissectorTable", "Field", "Pref", "Proto", "ProtoExpert", "ProtoField", "base",
   "dissect_tcp_pdus", "expert" }
 

@@ -117,7 +117,7 @@ struct moment_count { /* how often the run reached a situation that tests should
 struct history {
     uint32_t count, capacity;
     uint32_t *process;
-    uint8_t *node;   /* the node first asked, or NODE_NONE */
+    uint8_t *node;   /* the node that answered, or else the last one asked; NODE_NONE if that is unknown */
     uint16_t *f;     /* enum op_function, or OP_CUSTOM + n (name: custom[n]) */
     uint8_t *status; /* enum op_status */
     uint32_t *key;   /* intern id, or NO_STRING */
@@ -229,6 +229,10 @@ void history_add_applied(struct history *h, uint64_t time_ns, const uint64_t *ap
 uint32_t history_sample_applied(const struct history *h, const struct sample *s, uint64_t *applied, uint32_t capacity);
 void history_moment(struct history *h, const char *text, uint64_t count); /* count 0 only registers it */
 
+/* Whether the reason of a failed operation says that its comparison did not match. For a cas, or a transaction with a
+ * comparison, it must contain "mismatch". For an operation that harrow does not know, it must be that word, or the
+ * "cas mismatch" that a recipe passes on from the bundled store. All other operations compare nothing. */
+bool history_means_mismatch(const struct history *h, uint16_t f, struct value argument, const char *reason);
 /* Whether the operation got its result. A comparison that does not match ends as `fail`, but is answered. */
 bool history_answered(const struct history *h, uint32_t op);
 /* Returns when the start of a run is over: the cluster has answered, and the clients have caught up with what was due

@@ -9,10 +9,26 @@ void history_add_try(struct history *h, struct try_record t) {
     h->tries[h->tries_count++] = t;
 }
 
+static bool has_comparison(const struct history *h, struct value steps) {
+    for (uint32_t i = 0; steps.kind == VALUE_LIST && i < steps.size; i++) {
+        struct value step = h->pool[steps.first + i];
+        if (step.kind != VALUE_LIST || step.size == 0) continue;
+        if (history_value_is(h, h->pool[step.first], "cas") || history_value_is(h, h->pool[step.first], "compare"))
+            return true;
+    }
+    return false;
+}
+
+bool history_means_mismatch(const struct history *h, uint16_t f, struct value argument, const char *reason) {
+    if (f >= OP_CUSTOM) return strcmp(reason, "mismatch") == 0 || strcmp(reason, "cas mismatch") == 0;
+    return strstr(reason, "mismatch") && (operation_compares(f) || (f == OP_TXN && has_comparison(h, argument)));
+}
+
 /* fail("mismatch") is part of the documented interface of target files, and the text is all that a stored run keeps. */
 bool history_answered(const struct history *h, uint32_t op) {
     if (h->status[op] != OP_FAIL) return h->status[op] == OP_OK;
-    return h->result[op].kind != VALUE_NIL || strstr(history_text(h, h->error[op]), "mismatch");
+    return h->result[op].kind != VALUE_NIL ||
+           history_means_mismatch(h, h->f[op], h->argument[op], history_text(h, h->error[op]));
 }
 
 uint64_t history_start_ns(const struct history *h, uint64_t main_ns) {

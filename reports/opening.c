@@ -46,7 +46,7 @@ static const char *tries_text(const struct history *h, uint32_t op, uint8_t *nod
     for (uint32_t i = h->tries_count; i-- > 0;) {
         const struct try_record *t = &h->tries[i];
         if (t->op != op || t->outcome == TRY_SESSION || count++ >= TRIES_MAX) continue;
-        if (count == 1) *node = t->node;
+        if (count == 1 && *node != NODE_NONE) *node = t->node; /* earlier releases stored the first node */
         text = text_printf("%s %s%s%s", node_name(t->node), history_try_names[t->outcome], *text ? ", " : "", text);
     }
     return count > 1 ? text_printf("; %u tries: %s%s", count, count > TRIES_MAX ? "\u2026 " : "", text) : "";

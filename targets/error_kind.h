@@ -16,7 +16,8 @@ enum error_kind {
 #define TARGET_FILE_ERROR "mistake in "
 
 /* Classifies a reason that a user's Lua code returned. fail("mismatch") and fail("wrong step 2: ...") are part of the
- * documented interface of target files. */
+ * documented interface of target files. ERROR_MISMATCH is only a claim, which the caller must confirm with
+ * history_means_mismatch. */
 static inline enum error_kind error_kind_of(const char *reason) {
     static const char step[] = "wrong step ";
     if (strstr(reason, "mismatch")) return ERROR_MISMATCH;

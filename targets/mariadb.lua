@@ -52,7 +52,7 @@ def perform(f, key, value, address, **_):
 
 print(json.dumps({"type": "ready"}), flush=True)
 for request in map(json.loads, sys.stdin):
-    print(json.dumps({"id": request["id"], **perform(**request)}), flush=True)
+    print(json.dumps({"id": request["id"], "node": request["node"], **perform(**request)}), flush=True)
 ]]
 
 local schema = [[

@@ -43,10 +43,10 @@ def perform(f, key, value, address, **_):
                 answers.append(run_step(cursor, *step))
                 if answers[-1] is None: raise psycopg2.DataError("mismatch")
             outcome = "info"
-        return {"type": "ok", "value": answers if f == "txn" else answers[0][2]}
+        return {"type": "ok", "value": answers if f == "txn" else answers[0][2], "node": address}
     except psycopg2.Error as error:
         if error.pgcode in ("40001", "40P01"): outcome = "fail"  # a conflict or a deadlock rolled it back
-        return {"type": outcome, "error": str(error).split("\n")[0]}
+        return {"type": outcome, "error": str(error).split("\n")[0], "node": address}
 
 print(json.dumps({"type": "ready"}), flush=True)
 for request in map(json.loads, sys.stdin):

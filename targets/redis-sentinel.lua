@@ -25,10 +25,12 @@ end
 -- Sends a command to the primary, and returns the outcome. `convert` turns the reply into an outcome.
 local function call(client, convert, ...)
   if not client.server then
-    local address = primary_of(client.node).ip
-    client.server = address and redis.connect(address, port)
-    if not client.server then return retry(address and "the primary does not answer" or "no sentinel") end
+    client.primary = primary_of(client.node).ip
+    if not client.primary then return retry("no sentinel") end
   end
+  answered_by(client.primary)
+  client.server = client.server or redis.connect(client.primary, port)
+  if not client.server then return retry("the primary does not answer") end
   local reply, word, sent, text = client.server:command(...)
   if not word then return convert(reply) end
   if word ~= "reply" or not text:find("READONLY", 1, true) then return failure_of(word, sent, text) end

@@ -135,7 +135,11 @@ static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const st
     r->loop.client[client].recipe = NULL;
     bool passed_on = step && step->error == next.answer.error; /* the recipe kept the error of its last step */
     const struct gen_answer *a = &next.answer;
-    enum error_kind kind = passed_on ? step->error_kind : error_kind_of(history_text(r->history, a->error));
+    const struct history *h = r->history;
+    const char *reason = history_text(h, a->error);
+    enum error_kind kind = passed_on ? step->error_kind : error_kind_of(reason);
+    if (!passed_on && kind == ERROR_MISMATCH && !history_means_mismatch(h, h->f[op], h->argument[op], reason))
+        kind = ERROR_OTHER;
     end_operation(r, &(struct completion){op, client, a->status, a->result, a->error, .error_kind = kind});
     return true;
 }
@@ -241,6 +245,14 @@ static void end_operation(struct runner *r, const struct completion *c) {
     finish_if_idle(r);
 }
 
+static void record_nodes(struct runner *r, const struct completion *c) {
+    r->history->node[c->op] = c->has_route ? c->last_node : c->node;
+    if (!c->has_route) return;
+    struct request *request = &r->seen.requests.log[r->seen.requests.open[c->client].index];
+    request->first_node = c->first_node;
+    request->last_node = c->last_node;
+}
+
 static void on_complete(void *ctx, const struct completion *c) {
     struct runner *r = ctx;
     assert(c->client < r->loop.clients && r->loop.busy[c->client]);
@@ -253,6 +265,7 @@ static void on_complete(void *ctx, const struct completion *c) {
     }
     assert(c->op < r->history->count && r->history->process[c->op] == r->loop.process[c->client]);
     requests_ended(r, c);
+    record_nodes(r, c);
     if (r->loop.client[c->client].recipe)
         recipe_step(r, c->client, c->op, c);
     else

@@ -175,6 +175,10 @@ struct completion {
     uint32_t error; /* the id of the interned error text, or NO_STRING */
     uint8_t node;   /* the last node that the client asked */
     enum error_kind error_kind;
+    /* A third-party client may choose other nodes than harrow did. Then these are the node to which the request first
+     * went, and the one that answered or was asked last. Each is NODE_NONE if harrow cannot know it. */
+    bool has_route;
+    uint8_t first_node, last_node;
 };
 
 struct node_exit { /* a node's process ended although harrow did not stop it */

@@ -38,7 +38,7 @@ static const char rundb_schema[] =
     "  run_id INTEGER NOT NULL REFERENCES runs (id) ON DELETE CASCADE,\n"
     "  op INTEGER NOT NULL,                   -- 0, 1, ... in order of invocation\n"
     "  process INTEGER NOT NULL,\n"
-    "  node INTEGER,                          -- from 0; NULL if unknown\n"
+    "  node INTEGER,                          -- the one that answered, from 0; NULL if unknown\n"
     "  f TEXT NOT NULL,                       -- read, write, cas, append, add, delete, txn or a scenario's own\n"
     "  status TEXT NOT NULL,                  -- pending, ok, fail, info\n"
     "  key TEXT,\n"

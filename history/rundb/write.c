@@ -31,7 +31,7 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
     [INSERT_OP] =
         "INSERT INTO ops (run_id, op, process, node, f, status, key, argument, result, intended_ns, invoke_ns,"
         " complete_ns, error, final_phase) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-    [UPDATE_OP] = "UPDATE ops SET status = ?, result = ?, complete_ns = ?, error = ?, final_phase = ?"
+    [UPDATE_OP] = "UPDATE ops SET node = ?, status = ?, result = ?, complete_ns = ?, error = ?, final_phase = ?"
                   " WHERE run_id = ? AND op = ?",
     [INSERT_FAULT] = "INSERT INTO faults (run_id, fault, name, detail, colour, start_ns, end_ns, affected, offered)"
                      " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -157,9 +157,9 @@ static bool insert_op(struct batch *p, uint32_t op) {
 
 static bool update_op(struct batch *p, uint32_t op) {
     const struct history *h = p->h;
-    return WRITE_ROW(p->s, UPDATE_OP, text_cell(history_status_names[h->status[op]]), result_cell(h, op, &p->result),
-                     end_time_cell(h->complete_ns[op]), string_cell(h, h->error[op]), int_cell(h->final_phase[op]),
-                     int_cell(p->run_id), int_cell(op));
+    return WRITE_ROW(p->s, UPDATE_OP, node_cell(h->node[op]), text_cell(history_status_names[h->status[op]]),
+                     result_cell(h, op, &p->result), end_time_cell(h->complete_ns[op]), string_cell(h, h->error[op]),
+                     int_cell(h->final_phase[op]), int_cell(p->run_id), int_cell(op));
 }
 
 static bool insert_scope(struct batch *p, uint32_t i) {

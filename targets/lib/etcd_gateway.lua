@@ -61,7 +61,8 @@ end
 -- A request for all keys with this prefix.
 function gateway.range_request(beginning)
   if beginning == "" then return { key = base64.encode("\0"), range_end = base64.encode("\0") } end
-  local following = beginning:sub(1, -2) .. string.char(beginning:byte(-1) + 1)
+  local stem = beginning:match("^(.*[^\255])") -- the byte 255 has no successor
+  local following = stem and stem:sub(1, -2) .. string.char(stem:byte(-1) + 1) or "\0"
   return { key = base64.encode(beginning), range_end = base64.encode(following) }
 end
 

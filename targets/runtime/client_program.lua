@@ -8,7 +8,8 @@ local REJECTIONS_MAX = 3 -- the first wrong line makes the run unknown, and more
 local MARGIN = 0.9       -- a wait with a reason of its own ends early, or harrow would only record "timeout"
 local FLUSH = "does it end each line with a newline, and flush its standard output?"
 local outcomes = { ok = ok, fail = fail, info = info, retry = retry }
-local answer_fields = { id = true, type = true, value = true, error = true }
+local answer_fields = { id = true, type = true, value = true, error = true, node = true }
+local answered_by = answered_by
 
 local program, started_at, is_ready
 local owes_answer -- the program is in the middle of an operation, so it must not get another one
@@ -85,11 +86,29 @@ local function await_ready(cluster, timeout)
   return true
 end
 
+local function is_value(value)
+  if type(value) ~= "table" then
+    return value == json.null or type(value) == "string" or type(value) == "number" and math.tointeger(value) ~= nil
+  end
+  for index, element in pairs(value) do
+    if type(index) ~= "number" or not is_value(element) then return false end
+  end
+  return true
+end
+
 local function outcome_of(answer, line)
   if not outcomes[answer.type] then reject(line, 'but "type" must be "ok", "fail", "info" or "retry"') end
   if answer.id ~= last_id then reject(line, 'but each request needs exactly one answer, with the same "id"') end
   for name in pairs(answer) do
-    if not answer_fields[name] then reject(line, 'but an answer has only "id", "type", "value" and "error"') end
+    if not answer_fields[name] then
+      reject(line, 'but an answer has only "id", "type", "value", "error" and "node"')
+    end
+  end
+  if answer.type == "ok" and answer.value ~= nil and not is_value(answer.value) then
+    reject(line, 'but "value" must be null, a whole number, a string or a list of these')
+  end
+  if answer.node ~= nil and answer.node ~= json.null and not pcall(answered_by, answer.node) then
+    reject(line, 'but "node" must be the number or the address of a node')
   end
   owes_answer, has_answered = false, true
   if answer.type == "ok" then return ok(answer.value) end

@@ -28,6 +28,7 @@ struct http {
     size_t returned, searched;  /* how many body bytes were returned as lines, and how many were searched for \n */
     const char *failure;        /* why a stream failed; reported after its remaining lines */
     bool active, sent;
+    uint8_t node;        /* at `base`, or NODE_NONE */
     struct state *state; /* the Lua state that made the current request */
     uint64_t deadline_ns;
     struct tls tls;
@@ -79,6 +80,8 @@ static int http_connect(lua_State *L) {
     size_t size = strlen(base);
     while (size && base[size - 1] == '/') size--;
     h->base = xformat("%.*s", (int)size, base);
+    const char *host = strstr(base, "//") + 2;
+    h->node = state_node_at(state_of(L), bytes_of(host, strcspn(host, ":/")));
     return 1;
 }
 
@@ -268,9 +271,11 @@ static int send_request(lua_State *L, const char *method, int path_at, int body_
     struct http *h = luaL_checkudata(L, 1, HTTP_TYPE);
     if (!h->easy) return luaL_error(L, "this http connection is closed");
     struct state *s = state_for_io(L);
-    const char *path = luaL_checkstring(L, path_at);
+    size_t path_size;
+    const char *path = luaL_checklstring(L, path_at, &path_size);
     luaL_argcheck(L, *path == '/', path_at, "a path must begin with /");
     luaL_argcheck(L, !path[strcspn(path, " \t\r\n")], path_at, "a path cannot contain spaces; use http.escape(text)");
+    luaL_argcheck(L, strlen(path) == path_size, path_at, "a path cannot contain NUL; use http.escape(text)");
     struct bytes body = {0};
     bool body_optional = strcmp(method, "POST") != 0 && strcmp(method, "PUT") != 0 && strcmp(method, "PATCH") != 0;
     if (body_at && !(body_optional && lua_isnoneornil(L, body_at)))
@@ -278,7 +283,11 @@ static int send_request(lua_State *L, const char *method, int path_at, int body_
     lua_settop(L, options_at);
     struct options options = {0};
     uint64_t deadline_ns = options_take(L, options_at, option_fields, &options);
+    for (const struct third_party_text *header = options.headers; header && header->name; header++)
+        if (memchr(header->text.data, 0, header->text.size))
+            return luaL_error(L, "the header %s cannot contain NUL; use http.escape(text)", header->name);
     reset_request(h);
+    state_contact(s, h->node);
     if (state_now(s) >= deadline_ns) return state_failure(L, "timeout", false);
 
     h->state = s;
@@ -353,6 +362,7 @@ static int http_receive(lua_State *L) {
     struct http *h = luaL_checkudata(L, 1, HTTP_TYPE);
     bool has_timeout = !lua_isnoneornil(L, 2);
     h->state = state_for_io(L);
+    state_contact(h->state, h->node);
     if (has_timeout) h->deadline_ns = state_deadline(L, 2);
     if (!has_complete_line(h) && h->active) {
         drop_first(&h->answer, h->returned);
@@ -383,8 +393,8 @@ static int http_header(lua_State *L) {
     const struct http *h = luaL_checkudata(L, 1, HTTP_TYPE);
     size_t size;
     const char *name = luaL_checklstring(L, 2, &size);
-    const char *line = h->head.size ? (const char *)h->head.data : NULL, *end = line + h->head.size;
-    for (const char *next; line && line < end; line = next) {
+    const char *line = h->head.size ? (const char *)h->head.data : "", *end = line + h->head.size;
+    for (const char *next; line < end; line = next) {
         next = memchr(line, '\n', (size_t)(end - line));
         next = next ? next + 1 : end;
         if ((size_t)(next - line) <= size || line[size] != ':' || strncasecmp(line, name, size) != 0) continue;

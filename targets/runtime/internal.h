@@ -49,6 +49,11 @@ struct third_party_target {
     size_t operations_count;
 };
 
+struct route { /* a third_party_route in the making; third_party_abandon reads it while the call runs */
+    _Atomic uint8_t first, last;
+    bool has_contact, is_named;
+};
+
 struct state {
     lua_State *L;
     const struct third_party_target *target;
@@ -70,6 +75,7 @@ struct state {
     bool has_shared;         /* cluster.shared is set */
     const char *failure;     /* the last failure code of the current call, or NULL */
     const char *traceparent; /* of the current call, or NULL */
+    struct route *route;     /* of the current call if that is an operation, or NULL */
     char unreachable[64];    /* the address and port of the last connection that could not be opened */
     int cancel_fd;           /* becomes readable to cancel the current call */
     _Atomic bool cancelled;
@@ -105,6 +111,9 @@ void state_call(lua_State *L, const char *function, uint32_t node, int results);
 
 /* module_io.c. Modules call this before any I/O. Raises an error if the file may do none now. */
 struct state *state_for_io(lua_State *L);
+uint8_t state_node_at(const struct state *s, struct bytes host); /* by address or name; NODE_NONE if it is no node */
+/* Modules call this when they connect, send or receive. NODE_NONE stands for any other peer, such as a program. */
+void state_contact(struct state *s, uint8_t node);
 /* Converts the timeout in seconds at stack index `at` to a deadline. The call's deadline is the default and limit. */
 uint64_t state_deadline(lua_State *L, int at);
 /* Reads the table of options or nil at `at`, and returns the deadline that its field `timeout` sets. */
@@ -152,7 +161,7 @@ void libraries_open(lua_State *L); /* sets the globals of the file */
 /* If the file's table on top of the stack has `client`, adds the functions that talk to this program. */
 void client_program_open(lua_State *L);
 int client_program_start(lua_State *L); /* starts the program unless it runs, and waits until it is ready */
-void outcomes_open(lua_State *L);       /* adds ok, fail, info and retry to the table on top of the stack */
+void outcomes_open(lua_State *L); /* adds ok, fail, info, retry and answered_by to the table on top of the stack */
 
 /* Registers the type of a module's objects, and leaves the table of its functions on the stack. */
 int module_open(lua_State *L, const char *type, const luaL_Reg *methods, const luaL_Reg *functions);
@@ -179,6 +188,7 @@ struct work { /* a call and its result */
     struct third_party_value result;
     const char *reason;
     enum error_kind error_kind;
+    struct route route;
     bool abandoned;
     struct arena memory; /* owns the strings and values above */
 };

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdio.h>
 #include <sys/socket.h>
 
 #include "base/clock.h"
@@ -12,6 +13,24 @@ struct state *state_for_io(lua_State *L) {
     if (s->io_refusal) luaL_error(L, "%s", s->io_refusal);
     s->did_io = true;
     return s;
+}
+
+uint8_t state_node_at(const struct state *s, struct bytes host) {
+    for (uint8_t node = 0; s->cluster && node < s->cluster->size; node++) {
+        char name[8];
+        snprintf(name, sizeof name, "n%u", node + 1u);
+        if (bytes_equal(host, bytes_str(s->cluster->nodes[node].address)) || bytes_equal(host, bytes_str(name)))
+            return node;
+    }
+    return NODE_NONE;
+}
+
+void state_contact(struct state *s, uint8_t node) {
+    struct route *r = s->route;
+    if (!r) return;
+    if (!r->has_contact) r->first = node == NODE_NONE && r->is_named ? r->last : node;
+    if (!r->is_named) r->last = !r->has_contact || r->last == node ? node : NODE_NONE;
+    r->has_contact = true;
 }
 
 uint64_t third_party_now(const struct third_party_io *io) {

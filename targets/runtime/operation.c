@@ -154,6 +154,22 @@ static enum third_party_status outcome_take(lua_State *L, int at, const char *f)
     return status;
 }
 
+/* Implements answered_by(node), which takes a node's number, name, address or table. */
+static int name_node(lua_State *L) {
+    struct state *s = state_of(L);
+    if (!s->route) return luaL_error(L, "answered_by can be used only in an operation");
+    lua_settop(L, 1);
+    if (lua_istable(L, 1)) lua_getfield(L, 1, "id");
+    if (lua_isinteger(L, -1)) lua_pushfstring(L, "n%I", lua_tointeger(L, -1));
+    const char *host = luaL_tolstring(L, -1, NULL);
+    uint8_t node = state_node_at(s, bytes_str(host));
+    if (node == NODE_NONE) return luaL_error(L, "answered_by needs a node, its number or its address, not %s", host);
+    if (!s->route->has_contact || s->route->first == NODE_NONE) s->route->first = node;
+    s->route->last = node;
+    s->route->is_named = true;
+    return 0;
+}
+
 void outcomes_open(lua_State *L) {
     static const char *const names[] = {"ok", "fail", "info", "retry"}; /* in enum third_party_status order */
     for (int i = 0; i < 4; i++) {
@@ -161,6 +177,8 @@ void outcomes_open(lua_State *L) {
         lua_pushcclosure(L, make_outcome, 1);
         lua_setfield(L, -2, names[i]);
     }
+    lua_pushcfunction(L, name_node);
+    lua_setfield(L, -2, "answered_by");
     lua_newtable(L);
     lua_pushboolean(L, false);
     lua_setfield(L, -2, "__metatable");
@@ -273,6 +291,7 @@ static void set_lua_error(const struct state *s, struct work *w, enum third_part
     const struct third_party_target *t = s->target;
     bool has_position = strncmp(e->text, t->file_name, strlen(t->file_name)) == 0 || strncmp(e->text, "...", 3) == 0;
     int line = definition_line(w->call.change.given ? t->fields : t->operations, w->call.f);
+    if (!line && !w->call.change.given) line = definition_line(t->fields, "client");
     char *text = has_position ? xformat(TARGET_FILE_ERROR "%s", e->text)
                  : line       ? xformat(TARGET_FILE_ERROR "%s:%d: %s", t->file_name, line, e->text)
                               : xformat(TARGET_FILE_ERROR "%s: %s", t->file_name, e->text);
@@ -302,9 +321,11 @@ bool operation_run(struct slot *sl, struct work *w) {
         work_fail(w, THIRD_PARTY_FAIL, "the target has no such operation");
         return true;
     }
+    sl->state.route = &w->route;
     if (state_protect(&sl->state, open_connection, w, &e))
         set_lua_error(&sl->state, w, sl->state.mistake ? THIRD_PARTY_FAIL : THIRD_PARTY_REFUSED, &e);
     if (w->reason) return false;
+    w->route.has_contact = false; /* open() may ask other nodes for the way */
     if (state_protect(&sl->state, run_operation, w, &e)) {
         set_lua_error(&sl->state, w, is_read(w->call.f) ? THIRD_PARTY_FAIL : THIRD_PARTY_INFO, &e);
         return false;

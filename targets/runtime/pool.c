@@ -190,6 +190,7 @@ void third_party_submit(struct third_party_pool *p, uint32_t slot, uint64_t toke
     w->slot = slot;
     w->token = token;
     w->call = *call;
+    w->route.first = w->route.last = (uint8_t)call->node;
     w->deadline_ns = third_party_now(p->cluster.io) + call->timeout_ns;
     w->call.f = arena_copy(&w->memory, call->f, strlen(call->f) + 1);
     if (!call->key_size) w->call.key_size = strlen(call->key);
@@ -210,19 +211,29 @@ void third_party_submit(struct third_party_pool *p, uint32_t slot, uint64_t toke
     pthread_mutex_unlock(&p->lock);
 }
 
-void third_party_abandon(struct third_party_pool *p, uint32_t slot) {
+static struct third_party_route route_of(const struct work *w) {
+    return (struct third_party_route){w->route.first, w->route.last};
+}
+
+struct third_party_route third_party_abandon(struct third_party_pool *p, uint32_t slot) {
     struct slot *sl = &p->slots[slot];
+    struct third_party_route route = {NODE_NONE, NODE_NONE};
     pthread_mutex_lock(&p->lock);
     work_free(sl->queued);
     sl->queued = NULL;
     if (sl->current && !sl->current->abandoned) {
+        route = route_of(sl->current);
         sl->current->abandoned = true;
         atomic_store(&sl->state.cancelled, true);
         eventfd_write(sl->cancel_fd, 1);
     }
-    for (struct work *w = p->done; w; w = w->next)
-        if (w->slot == slot) w->abandoned = true;
+    for (struct work *w = p->done; w; w = w->next) {
+        if (w->slot != slot || w->abandoned) continue;
+        route = route_of(w);
+        w->abandoned = true;
+    }
     pthread_mutex_unlock(&p->lock);
+    return route;
 }
 
 static struct work *pop_completion(struct third_party_pool *p) {
@@ -244,7 +255,8 @@ void third_party_drain(struct third_party_pool *p, void *ctx, third_party_on_don
     for (struct work *w = p->done; w; w = w->next) count++;
     pthread_mutex_unlock(&p->lock);
     for (struct work *w; count > 0 && (w = pop_completion(p)); count--) {
-        if (!w->abandoned) on_done(ctx, w->slot, w->token, w->status, &w->result, w->reason, w->error_kind);
+        if (!w->abandoned)
+            on_done(ctx, w->slot, w->token, w->status, &w->result, w->reason, w->error_kind, route_of(w));
         work_free(w);
     }
 }

@@ -145,8 +145,11 @@ static struct child_process *push_child(lua_State *L) {
         lua_rawgeti(L, 1, (lua_Integer)i + 1); /* stays on the stack to keep its string alive */
         if (!lua_isstring(L, -1))
             luaL_error(L, "word %d of the command is a %s, not a string", (int)i + 1, luaL_typename(L, -1));
-        argv[i] = (char *)(uintptr_t)lua_tostring(L, -1);
+        size_t size;
+        argv[i] = (char *)(uintptr_t)lua_tolstring(L, -1, &size);
+        if (strlen(argv[i]) != size) luaL_error(L, "word %d of the command cannot contain NUL", (int)i + 1);
     }
+    state_contact(state_of(L), NODE_NONE);
     argv[count] = NULL;
     struct child_process *r = lua_newuserdatauv(L, sizeof *r, 0);
     *r = (struct child_process){.state = state_of(L), .ends = {-1, -1, -1, -1}};
@@ -216,6 +219,7 @@ static int program_send(lua_State *L) {
     size_t size, sent = 0;
     const char *text = luaL_checklstring(L, 2, &size);
     uint64_t deadline_ns = state_deadline(L, 3);
+    state_contact(r->state, NODE_NONE);
     if (r->ends[INPUT] < 0) return state_failure(L, "lost", false);
     const char *failure_code = state_send(r->state, r->ends[INPUT], bytes_of(text, size), deadline_ns, &sent);
     return send_results(L, failure_code, sent);
@@ -245,6 +249,7 @@ static const char *await_line(struct child_process *r, uint64_t deadline_ns, siz
 static int program_receive(lua_State *L) {
     struct child_process *r = luaL_checkudata(L, 1, CHILD_PROCESS_TYPE);
     uint64_t deadline_ns = state_deadline(L, 2);
+    state_contact(r->state, NODE_NONE);
     if (!r->pid) return state_failure(L, "lost", true);
     size_t size = 0;
     const char *failure_code = await_line(r, deadline_ns, &size);

@@ -49,13 +49,15 @@ static int connect_to(struct state *s, struct sockaddr_in to, uint64_t deadline_
 }
 
 /* Takes (address, port, timeout or nil) from Lua. Returns a connected non-blocking socket, or -1 and a failure code. */
-static int connect_socket(lua_State *L, lua_Integer port, const char **failure_code) {
+static int connect_socket(lua_State *L, lua_Integer port, uint8_t *node, const char **failure_code) {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     bool known = inet_pton(AF_INET, luaL_checkstring(L, 1), &to.sin_addr) == 1;
     luaL_argcheck(L, known, 1, "an IPv4 address in digits, such as node.address");
     luaL_argcheck(L, port >= 1 && port <= 65535, 2, "a port must be a number from 1 to 65535");
     uint64_t deadline_ns = state_deadline(L, 3);
     struct state *s = state_of(L);
+    *node = state_node_at(s, bytes_str(lua_tostring(L, 1)));
+    state_contact(s, *node);
     int fd = connect_to(s, to, deadline_ns, failure_code);
     if (fd < 0) snprintf(s->unreachable, sizeof s->unreachable, "%s:%d", lua_tostring(L, 1), (int)port);
     return fd;
@@ -66,6 +68,7 @@ struct tcp {
     struct buffer in; /* bytes that were received but not yet returned to Lua */
     bool peer_closed; /* the other side has sent its last byte */
     uint32_t address;
+    uint8_t node; /* at this address, or NODE_NONE */
     struct tls_session tls;
 };
 
@@ -76,7 +79,7 @@ static int tcp_connect(lua_State *L) {
     struct tcp *t = lua_newuserdatauv(L, sizeof *t, 0);
     *t = (struct tcp){.fd = -1};
     state_hold(L, TCP_TYPE);
-    t->fd = connect_socket(L, luaL_checkinteger(L, 2), &failure_code);
+    t->fd = connect_socket(L, luaL_checkinteger(L, 2), &t->node, &failure_code);
     inet_pton(AF_INET, lua_tostring(L, 1), &t->address);
     return t->fd < 0 ? state_failure(L, failure_code, false) : 1;
 }
@@ -109,6 +112,7 @@ static int tcp_send(lua_State *L) {
     size_t size, sent = 0;
     const char *text = luaL_checklstring(L, 2, &size);
     uint64_t deadline_ns = state_deadline(L, 3);
+    state_contact(state_of(L), t->node);
     if (t->fd < 0 || peer_has_closed(t->fd)) return state_failure(L, "lost", false);
     const char *failure_code = t->tls.ssl
                                    ? tls_send(&t->tls, state_of(L), t->fd, bytes_of(text, size), deadline_ns, &sent)
@@ -134,6 +138,7 @@ static int tcp_receive(lua_State *L) {
     luaL_argcheck(L, line || all || (is_count && wanted >= 0 && (size_t)wanted <= THIRD_PARTY_ANSWER_BYTES_MAX), 2,
                   "\"line\", \"all\" or a count of bytes");
     uint64_t deadline_ns = state_deadline(L, 3);
+    state_contact(state_of(L), t->node);
     if (t->fd < 0) return state_failure(L, "lost", true);
     size_t taken = 0, searched = 0;
     while (line ? !(taken = first_line_size(&t->in, searched)) : all || t->in.size < (size_t)wanted) {
@@ -162,12 +167,13 @@ int tcp_module(lua_State *L) {
 struct redis {
     redisContext *context; /* NULL if the connection is closed */
     redisReply *reply;     /* kept here so that a Lua error does not leak it */
+    uint8_t node;          /* at the other end, or NODE_NONE */
 };
 
 static void disconnect(struct redis *r) {
     if (r->reply) freeReplyObject(r->reply);
     if (r->context) redisFree(r->context);
-    *r = (struct redis){0};
+    *r = (struct redis){.node = r->node};
 }
 
 static int redis_close(lua_State *L) {
@@ -182,7 +188,7 @@ static int redis_connect(lua_State *L) {
     struct redis *r = lua_newuserdatauv(L, sizeof *r, 0);
     *r = (struct redis){0};
     state_hold(L, REDIS_TYPE);
-    int fd = connect_socket(L, luaL_optinteger(L, 2, 6379), &failure_code);
+    int fd = connect_socket(L, luaL_optinteger(L, 2, 6379), &r->node, &failure_code);
     if (fd < 0) return state_failure(L, failure_code, false);
     r->context = redisConnectFd(fd);
     if (!r->context) return close(fd), luaL_error(L, "out of memory");
@@ -250,6 +256,7 @@ static int redis_command(lua_State *L) {
     int count = lua_gettop(L) - 1;
     luaL_argcheck(L, count >= 1 && count <= ARGUMENTS_MAX, 2, "a command must have 1 to 64 words");
     for (int i = 0; i < count; i++) arguments[i] = luaL_checklstring(L, i + 2, &sizes[i]);
+    state_contact(s, r->node);
     if (!r->context || peer_has_closed(r->context->fd)) return disconnect(r), state_failure(L, "lost", false);
     if (state_now(s) >= s->deadline_ns) return state_failure(L, "timeout", false);
     luaL_Buffer b;

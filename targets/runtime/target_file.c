@@ -89,7 +89,8 @@ static void read_line(const struct schema_reader *r, void *definition) {
     if (!lua_isfunction(r->L, -1)) return;
     lua_pushvalue(r->L, -1);
     lua_getinfo(r->L, ">S", &function);
-    if (*function.source != '=') ((struct definition *)definition)->line = function.linedefined;
+    bool is_own = *function.source == '@' && strcmp(function.source + 1, state_of(r->L)->target->file_name) == 0;
+    if (is_own) ((struct definition *)definition)->line = function.linedefined;
 }
 
 static const struct definition *find_definition(const struct definition *all, const char *name) {

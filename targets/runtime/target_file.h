@@ -232,6 +232,11 @@ struct third_party_call {
         bool as_learner;
     } change;
 };
+/* The nodes that a call has really talked to, which need not be third_party_call.node. Each is NODE_NONE if unknown. */
+struct third_party_route {
+    uint8_t first;
+    uint8_t last; /* the one that the file named with answered_by(), or else the only one that it talked to */
+};
 struct third_party_node_state { /* the result of polling one node */
     bool ready, known;          /* whether ready() returned true, and whether status() answered */
     bool served;                /* the node was ready at least once since third_party_node_started */
@@ -264,11 +269,12 @@ struct third_party_pool *third_party_pool_new(const struct third_party_target *t
 void third_party_pool_free(struct third_party_pool *p);
 int third_party_pool_fd(const struct third_party_pool *p); /* is readable when completed calls are waiting */
 /* Starts a call on an idle slot. third_party_abandon cancels the slot's call and makes its worker close its
- * connections; the next call waits until the cancelled one has ended. */
+ * connections; the next call waits until the cancelled one has ended. It returns the call's route so far. */
 void third_party_submit(struct third_party_pool *p, uint32_t slot, uint64_t token, const struct third_party_call *call);
-void third_party_abandon(struct third_party_pool *p, uint32_t slot);
+struct third_party_route third_party_abandon(struct third_party_pool *p, uint32_t slot);
 typedef void third_party_on_done(void *ctx, uint32_t slot, uint64_t token, enum third_party_status status,
-                                 const struct third_party_value *result, const char *reason, enum error_kind kind);
+                                 const struct third_party_value *result, const char *reason, enum error_kind kind,
+                                 struct third_party_route route);
 /* Calls on_done for each completed call that was not abandoned. */
 void third_party_drain(struct third_party_pool *p, void *ctx, third_party_on_done *on_done);
 /* Starts threads that call ready(), status() and leader() about once per period_ns. The functions below return their

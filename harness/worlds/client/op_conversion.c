@@ -18,8 +18,9 @@ static bool encode_value(const struct history *h, struct value v, size_t *used, 
     size_t size = sizeof v.integer;
     char tag = 'i';
     if (v.kind == VALUE_STRING) {
-        data = history_text(h, v.string);
-        size = strlen(data);
+        struct bytes text = history_text_bytes(h, v.string);
+        data = text.data;
+        size = text.size;
         tag = 's';
     } else if (v.kind != VALUE_INT) {
         return false;
@@ -35,7 +36,7 @@ static bool encode_value(const struct history *h, struct value v, size_t *used, 
 
 static bool convert_op(const struct history *h, uint16_t f, uint32_t key, struct value argument, size_t *used,
                        struct kv_op *out, const char **why) {
-    *out = (struct kv_op){.f = (uint8_t)f, .key = bytes_str(history_text(h, key))};
+    *out = (struct kv_op){.f = (uint8_t)f, .key = history_text_bytes(h, key)};
     *why = "the store has no such operation";
     if (f >= OP_CUSTOM || known_operations[f].code == CODE_NONE) return false;
     *why = history_argument_wrong(f, argument);
@@ -97,9 +98,9 @@ static bool convert_comparison(const struct history *h, struct value argument, s
 }
 
 /* Converts one of the primitives that targets/kv/kv.h describes. */
-static bool convert_primitive(const struct history *h, uint8_t f, const char *key, struct value argument, size_t *used,
+static bool convert_primitive(const struct history *h, uint8_t f, uint32_t key, struct value argument, size_t *used,
                               struct kv_op *out, const char **why) {
-    *out = (struct kv_op){.f = f, .key = bytes_str(key)};
+    *out = (struct kv_op){.f = f, .key = history_text_bytes(h, key)};
     if (f == KV_COMPARE) return convert_comparison(h, argument, used, out, why);
     out->value = (struct kv_value){.kind = KV_COUNTER, .counter = argument.kind == VALUE_INT ? argument.integer : 0};
     *why = "it needs a number of milliseconds above 0";
@@ -121,7 +122,7 @@ static bool convert_step(const struct history *h, struct value element, size_t *
     uint8_t f = kv_function_named(history_text(h, e[0].string));
     struct value argument = element.size > 2 ? e[2] : VALUE_OF_NIL;
     if (f < KV_FUNCTIONS && kv_is_primitive(f))
-        return convert_primitive(h, f, element.size > 1 ? history_text(h, e[1].string) : "", argument, used, out, why);
+        return convert_primitive(h, f, element.size > 1 ? e[1].string : NO_STRING, argument, used, out, why);
     *why = "the store has no such step";
     if (f == KV_FUNCTIONS) return false;
     *why = "it needs a key";

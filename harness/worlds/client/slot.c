@@ -107,6 +107,7 @@ void slot_on_timer(struct client_slot *c) {
         return;
     } else if (now >= c->op_deadline_ns) {
         struct client_action end = client_on_op_timeout(&c->client, c->all->world->caller.history);
+        end.completion.node = c->try.node; /* the client may have chosen the next node, but has not asked it */
         if (c->all->rules.timeout_fails) end.completion.status = OP_FAIL;
         slot_execute(c, end);
     } else if (now >= c->try_deadline_ns) {

@@ -26,7 +26,8 @@ struct cluster_client {
     uint32_t refusals; /* how often the current operation was refused */
     uint32_t reason;   /* the intern id of the last answer's error text */
     enum error_kind reason_kind;
-    uint64_t retry_ns; /* the time of the next try; 0 while a call is running */
+    struct third_party_route route; /* `first` of the operation's first try, and `last` of its latest one */
+    uint64_t retry_ns;              /* the time of the next try; 0 while a call is running */
 };
 
 static uint32_t serving_count(const struct cluster *cluster) {
@@ -158,7 +159,8 @@ static void end_operation(struct cluster_client *c, enum op_status status, struc
     c->deadline_ns = UINT64_MAX;
     c->retry_ns = 0;
     c->token++;
-    struct completion done = {c->op.op, c->slot, status, result, c->reason, c->asked, c->reason_kind};
+    struct completion done = {c->op.op, c->slot,        status, result,         c->reason,
+                              c->asked, c->reason_kind, true,   c->route.first, c->route.last};
     /* After a failure, a client that is not pinned moves to the next node. */
     if (status != OP_OK && !cluster->config.clients_pinned) move_to_next_node(c);
     report_completion(cluster, &done);
@@ -212,12 +214,15 @@ static void call_target(struct cluster_client *c) {
     arena_free(&arena);
 }
 
-static void record_try(const struct cluster_client *c, enum try_outcome outcome) {
+static void record_try(struct cluster_client *c, struct third_party_route route, enum try_outcome outcome) {
     struct history *h = c->cluster->world.caller.history;
     uint64_t now = world_now_ns(&c->cluster->world);
     if (outcome == TRY_UNKNOWN && now >= c->deadline_ns) outcome = TRY_TIMEOUT;
-    if (h->keeps_tries)
-        history_add_try(h, (struct try_record){c->called_ns, now, c->op.op, c->asked, (uint8_t)outcome});
+    if (c->cluster->config.nodes == 1) route = (struct third_party_route){0, 0};
+    if (c->refusals == 0) c->route.first = route.first;
+    c->route.last = route.last;
+    uint8_t node = route.last == NODE_NONE ? c->asked : route.last;
+    if (h->keeps_tries) history_add_try(h, (struct try_record){c->called_ns, now, c->op.op, node, (uint8_t)outcome});
 }
 
 /* Retries a refused request, which certainly had no effect. Fails the operation if too little time is left. */
@@ -249,14 +254,27 @@ static struct value result_for_history(const struct cluster_client *c, const str
     return value.kind == VALUE_LIST ? history_list_share(h, c->op.key, value) : value;
 }
 
+/* A reason that has the word "mismatch" may also be a refusal, such as "cluster ID mismatch". */
+static bool is_mismatch(struct cluster_client *c, enum third_party_status status, const char *reason) {
+    struct world *w = &c->cluster->world;
+    if (status != THIRD_PARTY_FAIL || !history_means_mismatch(w->caller.history, c->op.f, c->op.argument, reason))
+        return false;
+    if (strcmp(reason, "mismatch") != 0 && !w->notice)
+        w->notice = "a reason that only contains the word \"mismatch\" was taken for a comparison that did not match; "
+                    "return exactly \"mismatch\" for that, and avoid the word in other reasons";
+    return true;
+}
+
 void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum third_party_status status,
-                             const struct third_party_value *result, const char *reason, enum error_kind kind) {
+                             const struct third_party_value *result, const char *reason, enum error_kind kind,
+                             struct third_party_route route) {
     struct cluster_client *c = &((struct cluster *)ctx)->clients[slot];
     if (c->starting) set_starting(c, false);
     if (!c->busy || c->token != token) return;
+    if (kind == ERROR_MISMATCH && !is_mismatch(c, status, reason)) kind = ERROR_OTHER;
     set_reason(c, reason, kind);
-    bool answered = status == THIRD_PARTY_OK || (status == THIRD_PARTY_FAIL && kind == ERROR_MISMATCH);
-    record_try(c, answered ? TRY_ANSWERED : status == THIRD_PARTY_INFO ? TRY_UNKNOWN : TRY_REFUSED);
+    bool answered = status == THIRD_PARTY_OK || kind == ERROR_MISMATCH;
+    record_try(c, route, answered ? TRY_ANSWERED : status == THIRD_PARTY_INFO ? TRY_UNKNOWN : TRY_REFUSED);
     if (status == THIRD_PARTY_REFUSED) {
         on_refused(c);
         return;
@@ -296,8 +314,7 @@ void cluster_clients_on_timer(struct cluster *cluster, uint32_t slot) {
         else if (now >= c->retry_ns)
             call_target(c);
     } else if (now >= c->deadline_ns) {
-        cluster->driver->abandon(cluster, slot);
-        record_try(c, TRY_TIMEOUT);
+        record_try(c, cluster->driver->abandon(cluster, slot), TRY_TIMEOUT);
         set_reason(c, "timeout", ERROR_OTHER);
         end_operation(c, OP_INFO, VALUE_OF_NIL);
     }

@@ -61,7 +61,7 @@ struct driver { /* how the cluster talks to the nodes of a target */
     /* For clients.c: starts a call, which ends with cluster_clients_on_done unless it is abandoned. A driver that ends
      * each call in time by itself needs neither `abandon` nor cluster_clients_on_timer. */
     void (*call)(struct cluster *c, uint32_t client, uint64_t token, const struct third_party_call *call);
-    void (*abandon)(struct cluster *c, uint32_t client);
+    struct third_party_route (*abandon)(struct cluster *c, uint32_t client);
 };
 extern const struct driver bundled_driver, target_file_driver, node_program_driver;
 

@@ -16,7 +16,8 @@
 #include "nemesis/process/process.h"
 
 static void on_done(void *ctx, uint32_t slot, uint64_t token, enum third_party_status status,
-                    const struct third_party_value *v, const char *reason, enum error_kind kind) {
+                    const struct third_party_value *v, const char *reason, enum error_kind kind,
+                    struct third_party_route route) {
     struct answer *a = ctx;
     *a = (struct answer){true, status, v->kind, v->integer, v->list_size, 0, "", token, kind};
     if (v->kind == THIRD_PARTY_STRING) {

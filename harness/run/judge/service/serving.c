@@ -9,6 +9,7 @@
 /* A gap in service counts as an outage only if clients sent this many requests during it. A broken connection can
  * lose one or two requests, and if their class is rare, no later request shows that the system was available. */
 #define OUTAGE_ATTEMPTS_MIN 3u
+#define ANY_NODE UINT32_MAX
 #define ANY_CLASS REQUEST_OTHER /* in a search, this matches reads and writes too */
 
 static const char *const class_names[] = {[REQUEST_READ] = "read", [REQUEST_WRITE] = "write", [ANY_CLASS] = "request"};
@@ -16,9 +17,11 @@ static const char *const class_names[] = {[REQUEST_READ] = "read", [REQUEST_WRIT
 struct outage_search { /* a search for outages of one class of requests */
     uint64_t within_ns;
     uint8_t class;
-    uint32_t asked, serving; /* only requests to `asked` nodes and answers from `serving` nodes count */
-    bool first_only;         /* only the wait for the first answer is limited */
-    uint32_t allowed;        /* this many outages are tolerated */
+    uint32_t asked,
+        serving;      /* only requests to `asked` nodes and answers from `serving` nodes count, or all if ANY_NODE */
+    bool pessimistic; /* an unknown node was asked, but did not serve; by default, it is the other way round */
+    bool first_only;  /* only the wait for the first answer is limited */
+    uint32_t allowed; /* this many outages are tolerated */
 
     uint32_t outages, served;
     uint64_t from_ns, to_ns; /* the start and end of the first outage that is not tolerated */
@@ -35,14 +38,21 @@ static bool matches_class(const struct outage_search *w, const struct request *r
     return w->class == ANY_CLASS || r->class == w->class;
 }
 
+static bool was_asked(const struct outage_search *w, const struct request *r) {
+    return r->first_node == NODE_NONE ? w->pessimistic || w->asked == ANY_NODE : has_node(w->asked, r->first_node);
+}
+
+static bool was_served(const struct outage_search *w, const struct request *r) {
+    return r->served && (r->last_node == NODE_NONE ? !w->pessimistic : has_node(w->serving, r->last_node));
+}
+
 /* Returns the sorted times before to_ns at which the requests [first, last) were served, followed by to_ns. */
 static uint64_t *service_times(const struct service_record *s, const struct outage_search *w, size_t first, size_t last,
                                uint64_t to_ns, size_t *count) {
     uint64_t *times = xmalloc((last - first + 1) * sizeof *times);
     *count = 0;
     for (const struct request *r = s->requests + first; r < s->requests + last; r++)
-        if (matches_class(w, r) && r->served && r->ended_ns < to_ns && has_node(w->serving, r->last_node))
-            times[(*count)++] = r->ended_ns;
+        if (matches_class(w, r) && was_served(w, r) && r->ended_ns < to_ns) times[(*count)++] = r->ended_ns;
     qsort(times, *count, sizeof *times, order_u64);
     times[*count] = to_ns;
     return times;
@@ -59,7 +69,7 @@ static void search_period(const struct service_record *s, struct outage_search *
         uint32_t attempts = 0;
         for (; next < last && s->requests[next].sent_ns < times[i]; next++) {
             const struct request *r = &s->requests[next];
-            if (!matches_class(w, r) || !has_node(w->asked, r->first_node)) continue;
+            if (!matches_class(w, r) || !was_asked(w, r)) continue;
             if (attempts++ == 0) first = r;
             if (r->served && r->sent_ns - first->sent_ns > w->within_ns) continue; /* a late success proves no outage */
             if (r->ended_ns > until_ns) until_ns = r->ended_ns < times[i] ? r->ended_ns : times[i];
@@ -85,7 +95,7 @@ void service_judge_reads_and_writes(const struct service_record *s, uint64_t wit
     size_t count;
     struct period *periods = periods_of(s, s->end_ns, &count);
     for (uint8_t class = REQUEST_READ; class <= REQUEST_WRITE && available->verdict != VERDICT_INVALID; class ++) {
-        struct outage_search w = {within_ns, class, UINT32_MAX, UINT32_MAX, .first_only = !during, .allowed = misses};
+        struct outage_search w = {within_ns, class, ANY_NODE, ANY_NODE, .first_only = !during, .allowed = misses};
         if (during) search_period(s, &w, 0, s->end_ns);
         for (size_t i = 0; i < count && !during; i++)
             if (!periods[i].faulty) search_period(s, &w, periods[i].from_ns, periods[i].to_ns);
@@ -100,6 +110,32 @@ static bool has_request_of_class(const struct service_record *s, uint8_t class) 
     return false;
 }
 
+/* Reports the requests whose node is unknown. If the verdict depends on them, there is none. */
+static void report_unknown_nodes(const struct service_check *k, size_t count, bool decisive, struct check_result *out) {
+    if (decisive) {
+        service_result(out, k->optional ? VERDICT_VALID : VERDICT_UNKNOWN,
+                       "not checked: harrow cannot tell which node answered; name it with answered_by(node) in the "
+                       "target file, or with \"node\" in the answers of a client program");
+        if (k->optional) result_judged(out, 0, NULL);
+    }
+    result_left_out(out, count, "requests", "the node that answered is unknown");
+}
+
+static size_t count_unknown_nodes(const struct service_record *s, const struct period *p) {
+    size_t count = 0, last = first_request_from(s, p->to_ns);
+    for (size_t i = first_request_from(s, p->from_ns); i < last; i++)
+        count += s->requests[i].ended_ns != UINT64_MAX && s->requests[i].last_node == NODE_NONE;
+    return count;
+}
+
+static bool is_served_from_outside(const struct service_record *s, const struct period *p, uint32_t side) {
+    for (size_t i = first_request_from(s, p->from_ns), last = first_request_from(s, p->to_ns); i < last; i++) {
+        const struct request *r = &s->requests[i];
+        if (r->class == REQUEST_WRITE && r->ok && r->ended_ns < p->to_ns && has_node(~side, r->last_node)) return true;
+    }
+    return false;
+}
+
 void judge_majority_serves(const struct service_record *s, const struct service_check *k, struct check_result *out) {
     static const uint8_t classes[] = {ANY_CLASS, REQUEST_WRITE, REQUEST_READ};
     size_t count;
@@ -107,13 +143,22 @@ void judge_majority_serves(const struct service_record *s, const struct service_
     uint8_t required_class =
         has_request_of_class(s, REQUEST_WRITE) ? REQUEST_WRITE : ANY_CLASS; /* reads may need no quorum */
     uint32_t eligible_periods = 0, served = 0;
+    size_t unknown = 0;
+    bool doubtful = false, bypassed = false;
     for (const struct period *p = periods; p < periods + count && out->verdict != VERDICT_INVALID; p++) {
         if (!p->faulty || !p->healthy) continue;
         eligible_periods++;
+        unknown += count_unknown_nodes(s, p);
+        uint32_t side = p->sides[__builtin_ctz(p->healthy)];
+        bypassed |= is_served_from_outside(s, p, side);
         for (size_t i = 0; i < sizeof classes && out->verdict != VERDICT_INVALID; i++) {
-            struct outage_search w = {k->limit_ns, classes[i], p->healthy, p->sides[__builtin_ctz(p->healthy)]};
+            struct outage_search w = {k->limit_ns, classes[i], p->healthy, side};
+            struct outage_search worst = w;
+            worst.pessimistic = true;
             search_period(s, &w, p->from_ns, p->to_ns);
-            served += w.served && w.class == required_class;
+            if (unknown) search_period(s, &worst, p->from_ns, p->to_ns);
+            doubtful |= worst.outages > 0;
+            served += (unknown ? worst.served : w.served) && w.class == required_class;
             if (!w.outages) continue;
             char *who = xformat("the healthy majority (%s)", node_names_of(p->healthy).text);
             report_outage(&w, who, out);
@@ -121,9 +166,14 @@ void judge_majority_serves(const struct service_record *s, const struct service_
         }
     }
     free(periods);
+    result_judged(out, out->verdict == VERDICT_INVALID ? eligible_periods : served, "periods");
     if (out->verdict == VERDICT_INVALID) return;
     if (eligible_periods == 0) {
         service_result(out, VERDICT_UNKNOWN, "no fault left a healthy majority; use more nodes, or faults on fewer");
+    } else if (served == 0 && bypassed) {
+        service_result(
+            out, VERDICT_UNKNOWN,
+            "the majority served no write during a fault; the clients wrote to a node that was cut off from it");
     } else if (served == 0) {
         service_result(out, VERDICT_UNKNOWN,
                        "the majority served no %s during a fault, but got too few or had less than %.14g s; use longer "
@@ -134,6 +184,7 @@ void judge_majority_serves(const struct service_record *s, const struct service_
             out, VERDICT_VALID, "the majority served %ss in %u of %u period%s, and no outage exceeded %.14g s",
             class_names[required_class], served, eligible_periods, plural(eligible_periods), seconds(k->limit_ns));
     }
+    report_unknown_nodes(k, unknown, unknown && (doubtful || served == 0), out);
 }
 
 /* Returns whether the node stays on the same minority side from period p until until_ns. If the sides change, a write
@@ -145,14 +196,24 @@ static bool stays_in_minority(const struct period *p, const struct period *end, 
     return false;
 }
 
+static bool any_stays_in_minority(const struct period *p, const struct period *end, uint64_t until_ns) {
+    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
+        if (stays_in_minority(p, end, node, until_ns)) return true;
+    return false;
+}
+
 void judge_minority_refuses(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    size_t count, asked = 0;
+    size_t count, asked = 0, unknown = 0, unknown_ok = 0;
     struct period *periods = periods_of(s, s->end_ns, &count);
     const struct period *p = periods, *end = periods + count;
     for (const struct request *r = s->requests; r < s->requests + s->requests_count && r->sent_ns < s->end_ns; r++) {
         if (r->class != REQUEST_WRITE) continue;
         while (p->to_ns <= r->sent_ns) p++;
         asked += stays_in_minority(p, end, r->first_node, r->sent_ns);
+        if (r->last_node == NODE_NONE && any_stays_in_minority(p, end, r->sent_ns)) {
+            unknown++;
+            unknown_ok += r->ok && any_stays_in_minority(p, end, r->ended_ns);
+        }
         if (!r->ok || !stays_in_minority(p, end, r->last_node, r->ended_ns)) continue;
         service_result(out, VERDICT_INVALID, "n%u acknowledged a write at %.3f s, while its side (%s) was a minority",
                        r->last_node + 1u, seconds(r->ended_ns), node_names_of(p->sides[r->last_node]).text);
@@ -160,15 +221,17 @@ void judge_minority_refuses(const struct service_record *s, const struct service
         break;
     }
     free(periods);
+    result_judged(out, asked, "writes");
     if (out->verdict == VERDICT_INVALID) return;
     if (asked == 0) {
         service_result(out, VERDICT_UNKNOWN,
                        "no write was sent to a minority; cut some nodes off, and keep clients there with client = { "
-                       "pinned = \"side\" }");
+                       "pinned = \"side\" }, or cut off the node that the target's clients choose");
     } else {
         service_result(out, VERDICT_VALID, "a minority was asked for %zu write%s and acknowledged none", asked,
                        plural(asked));
     }
+    report_unknown_nodes(k, unknown, unknown_ok || (unknown && asked == 0), out);
 }
 
 static const char *const when_texts[WHEN_COUNT] = {"in the whole run", "before the first fault", "during faults",
@@ -206,23 +269,35 @@ static bool spans_contain(const struct spans *spans, uint64_t time_ns) {
     return first_at_or_after(spans->times, spans->count, time_ns + 1) % 2;
 }
 
-/* Checks the 99th percentile of the latency. The latency of an operation with an unknown outcome is the time until
- * its client gave up; omitting such operations would let an outage improve the result. */
+/* Checks the 99th percentile of the latency. An operation without a result counts with the time until its client
+ * gave up, unless it failed within the limit: neither an outage nor quick refusals may improve the result. */
 void judge_latency(const struct service_record *s, const struct service_check *k, struct check_result *out) {
     const struct history *h = s->history;
     struct spans spans = spans_of(s, k->when);
     struct histogram *all = xcalloc(1, sizeof *all);
-    for (uint32_t op = 0; op < h->count; op++)
-        if ((h->status[op] == OP_OK || h->status[op] == OP_INFO) && spans_contain(&spans, h->intended_ns[op]))
-            histogram_add(all, h->complete_ns[op] - h->intended_ns[op]);
+    uint32_t refused = 0, pending = 0;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (!spans_contain(&spans, h->intended_ns[op])) continue;
+        uint64_t took_ns = h->complete_ns[op] - h->intended_ns[op];
+        if (h->status[op] == OP_PENDING)
+            pending++;
+        else if (h->status[op] == OP_FAIL && !history_answered(h, op) && took_ns <= k->limit_ns)
+            refused++;
+        else
+            histogram_add(all, took_ns);
+    }
     uint64_t p99_ns = histogram_quantile(all, 990);
     if (all->count == 0) {
-        service_result(out, VERDICT_UNKNOWN, "no operation ran %s", when_texts[k->when]);
+        service_result(out, VERDICT_UNKNOWN, "no operation %s %s", refused + pending ? "got a result" : "ran",
+                       when_texts[k->when]);
     } else {
         service_result(out, p99_ns > k->limit_ns ? VERDICT_INVALID : VERDICT_VALID,
                        "p99 %s is %.4g ms, of %lu operation%s; the limit is %.14g ms", when_texts[k->when],
                        (double)p99_ns / 1e6, all->count, plural(all->count), (double)k->limit_ns / 1e6);
     }
+    result_judged(out, all->count, "operations");
+    result_left_out(out, refused, "operations", "failed within the limit");
+    result_left_out(out, pending, "operations", "still open when the run ended");
     free(all);
     free(spans.times);
 }
@@ -241,6 +316,7 @@ void judge_throughput(const struct service_record *s, const struct service_check
                        "%.1f operations a second succeeded %s (%u in %.1f s); the minimum is %.14g", rate_hz,
                        when_texts[k->when], ok, seconds(spans.total_ns), k->least);
     }
+    result_judged(out, spans.count / 2, "periods");
     free(spans.times);
 }
 
@@ -261,6 +337,7 @@ void judge_success(const struct service_record *s, const struct service_check *k
                        "%zu of %zu request%s served %s; the minimum is %.14g %%", served, sent,
                        sent == 1 ? " was" : "s were", when_texts[k->when], 100 * k->least);
     }
+    result_judged(out, sent, "requests");
     if (first && out->verdict == VERDICT_INVALID) service_name_operation(out, first->op);
     free(spans.times);
 }
@@ -277,4 +354,5 @@ void judge_messages(const struct service_record *s, const struct service_check *
                        "%.2f messages between servers per operation (%lu for %u); the limit is %.14g", per_op,
                        s->messages.servers, ops, k->per_op);
     }
+    result_judged(out, s->messages.clients ? ops : 0, "operations");
 }

@@ -10,6 +10,7 @@
 void rpc_clients_send(struct cluster *c, uint32_t slot, uint64_t token, const struct third_party_call *what) {
     struct rpc_client *client = &node_programs_of(c)->clients[slot];
     client->token = token;
+    client->asked = (uint8_t)what->node;
     if (!client->waiting) { /* the operation is refused, but it must not end inside submit */
         client->due_ns = host_now_ns(c);
         cluster_set_timer(c, client->due_ns, TIMER_CLIENT, slot);
@@ -41,7 +42,9 @@ uint8_t rpc_clients_submit(struct cluster *c, uint32_t slot, const struct world_
     struct rpc_client *client = &np->clients[slot];
     const struct history *h = c->world.caller.history;
     if (op->f == OP_ADD || op->f == OP_SET_ADD) np->reads = op->f == OP_ADD ? READ_NUMBER : READ_SET;
-    enum read_kind reads = c->config.topology ? READ_BROADCASTS : *history_text(h, op->key) ? READ_ANYTHING : np->reads;
+    enum read_kind reads = c->config.topology                    ? READ_BROADCASTS
+                           : history_text_bytes(h, op->key).size ? READ_ANYTHING
+                                                                 : np->reads;
     rpc_call_free(&client->call);
     client->op = op->op;
     client->waiting = rpc_call_make(&client->call, h, op, reads, &client->outcome) == 0;
@@ -68,7 +71,7 @@ static struct third_party_value to_value(const json_t *json, struct arena *a, ui
     return out;
 }
 
-static void end_operation(struct node_programs *np, uint32_t slot, struct rpc_outcome outcome) {
+static void end_operation(struct node_programs *np, uint32_t slot, struct rpc_outcome outcome, uint8_t node) {
     static const enum third_party_status statuses[] = {
         [OP_OK] = THIRD_PARTY_OK, [OP_FAIL] = THIRD_PARTY_FAIL, [OP_INFO] = THIRD_PARTY_INFO};
     struct rpc_client *client = &np->clients[slot];
@@ -77,14 +80,14 @@ static void end_operation(struct node_programs *np, uint32_t slot, struct rpc_ou
     client->waiting = false;
     client->due_ns = UINT64_MAX;
     cluster_clients_on_done(np->cluster, slot, client->token, statuses[outcome.status], &result, outcome.reason.text,
-                            outcome.kind);
+                            outcome.kind, (struct third_party_route){client->asked, node});
     json_decref(outcome.result);
     arena_free(&arena);
 }
 
 void rpc_clients_on_timer(struct node_programs *np, uint32_t slot) {
     struct rpc_client *client = &np->clients[slot];
-    if (host_now_ns(np->cluster) >= client->due_ns) end_operation(np, slot, client->outcome);
+    if (host_now_ns(np->cluster) >= client->due_ns) end_operation(np, slot, client->outcome, client->asked);
 }
 
 /* Maelstrom ignores such a message, so it must not change the verdict. But it is the likely cause of a timeout. */
@@ -141,6 +144,7 @@ void rpc_clients_receive(struct node_programs *np, const struct message *message
         char *request = outcome.malformed ? json_dumps(client->call.body, JSON_ENSURE_ASCII) : NULL;
         if (request) report_malformed(np, message, request, outcome.reason.text);
         free(request);
-        end_operation(np, (uint32_t)slot, outcome);
+        end_operation(np, (uint32_t)slot, outcome,
+                      message->from < np->cluster->config.nodes ? message->from : NODE_NONE);
     }
 }

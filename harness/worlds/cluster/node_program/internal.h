@@ -72,6 +72,7 @@ struct rpc_client {
     struct rpc_call call;
     json_int_t sent; /* the number of its requests, and so the msg_id of the last one */
     bool waiting;    /* for the reply to that request */
+    uint8_t asked;   /* the node that got it */
     uint64_t token;
     uint32_t op;                /* its latest operation */
     struct rpc_outcome outcome; /* what the operation ends with at `due_ns`, unless a reply comes first */

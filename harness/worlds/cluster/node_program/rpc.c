@@ -69,7 +69,8 @@ static json_t *value_to_json(const struct history *h, struct value v) {
 static json_t *key_for_node(json_t *key) {
     const char *text = json_is_string(key) ? json_string_value(key) : "", *digits = text + (*text == 'k');
     size_t size = strspn(digits, "0123456789");
-    bool is_number = size > 0 && size < 10 && !digits[size] && (*digits != '0' || size == 1);
+    bool is_number =
+        size > 0 && size < 10 && digits + size == text + json_string_length(key) && (*digits != '0' || size == 1);
     return is_number ? json_integer(strtol(digits, NULL, 10)) : json_incref(key);
 }
 
@@ -130,7 +131,8 @@ int rpc_call_make(struct rpc_call *call, const struct history *h, const struct w
     *call = (struct rpc_call){.rpc = op->f == OP_READ ? &rpcs[reads] : rpc_named(f)};
     *refusal = (struct rpc_outcome){.status = OP_FAIL};
     if (!call->rpc) return error_set(&refusal->reason, "not sent: the protocol has no request for %s", f);
-    json_t *argument = value_to_json(h, op->argument), *key = json_string(history_text(h, op->key));
+    json_t *argument = value_to_json(h, op->argument),
+           *key = value_to_json(h, (struct value){.kind = VALUE_STRING, .string = op->key});
     const json_t *only = op->f == OP_TXN && json_array_size(argument) == 1 ? json_array_get(argument, 0) : NULL;
     const struct rpc *of_step = rpc_named(json_string_value(json_array_get(only, 0)));
     if (op->f == OP_TXN) call->steps = json_incref(argument);

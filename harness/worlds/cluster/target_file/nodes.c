@@ -13,8 +13,8 @@ static void submit_call(struct cluster *c, uint32_t client, uint64_t token, cons
     c->host->ops->enter(c->host, (uint8_t)c->config.nodes);
 }
 
-static void abandon_call(struct cluster *c, uint32_t client) {
-    third_party_abandon(nodes_of(c)->pool, client);
+static struct third_party_route abandon_call(struct cluster *c, uint32_t client) {
+    return third_party_abandon(nodes_of(c)->pool, client);
 }
 
 static int open_host(struct cluster *c, host_maker *make_host, struct error *e) {
@@ -147,10 +147,11 @@ static void on_timer(struct cluster *c, uint32_t client, bool send) {
 }
 
 static void on_call_done(void *cluster, uint32_t slot, uint64_t token, enum third_party_status status,
-                         const struct third_party_value *result, const char *reason, enum error_kind kind) {
+                         const struct third_party_value *result, const char *reason, enum error_kind kind,
+                         struct third_party_route route) {
     struct cluster *c = cluster;
     if (slot < c->config.clients)
-        cluster_clients_on_done(c, slot, token, status, result, reason, kind);
+        cluster_clients_on_done(c, slot, token, status, result, reason, kind, route);
     else
         target_file_members_on_done(c, (uint8_t)(slot - c->config.clients), status, reason, kind);
 }
