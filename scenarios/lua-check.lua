@@ -2,17 +2,29 @@
 -- acknowledged elements in order.
 local clients = 5
 
+-- The bundled store has room for 8,192 elements in a list. In a long run, a client then begins another one.
+local lists, lengths, later_lists = {}, {}, {}
+local function count_elements(g, ctx, event)
+  lengths[event.key] = (lengths[event.key] or 0) + (event.type == "invoke" and 1 or event.type == "fail" and -1 or 0)
+  if event.type ~= "invoke" and lengths[event.key] == 8192 then
+    lists[event.client] = event.key .. "+"
+    table.insert(later_lists, lists[event.client])
+  end
+  return gen.update(g, ctx, event)
+end
+
 local function appends()
   local next_value = 0
-  return gen.each_client(gen.stagger(0.05, function(ctx)
+  return gen.on_update(count_elements, gen.each_client(gen.stagger(0.05, function(ctx)
     next_value = next_value + 1
-    return { f = "append", key = "list" .. ctx.clients[1], value = next_value }
-  end))
+    return { f = "append", key = lists[ctx.clients[1]] or "list" .. ctx.clients[1], value = next_value }
+  end)))
 end
 
 local function final_reads()
   local reads = {}
   for client = 1, clients do reads[client] = gen.until_ok(gen.repeated(5, { f = "read", key = "list" .. client })) end
+  reads[#reads + 1] = gen.sequential_keys(function(i) return later_lists[i] end, function() return { f = "read" } end)
   return reads
 end
 

@@ -7,6 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "targets/kv/kv.h"
+
+/* The bundled store refuses to extend a longer list or set. A new key then replaces the key, for all targets alike. */
+#define ELEMENTS_MAX ((uint32_t)(KV_VALUE_BYTES_MAX / sizeof(int64_t)))
+
 #define BIT(f) (1u << (f))
 const struct workload_kind workload_kinds[] = {
     [WORKLOAD_REGISTER] = {.name = "register",
@@ -41,7 +46,7 @@ enum workload_stream { STREAM_ARRIVALS = 0x5a00000000, STREAM_KEYS, STREAM_VALUE
 
 struct client {        /* a client, and its current or last operation */
     uint64_t ready_ns; /* closed loop: when its pause ends */
-    uint32_t key;
+    uint32_t key, key_id;
     uint16_t f;
     struct value written; /* the key's value if the operation succeeds; NIL for a read */
 };
@@ -59,15 +64,17 @@ struct workload {
     struct client *clients;
     struct value *recent; /* per key: a recent value, so that a cas is likely to succeed */
     uint32_t *key_ids;    /* intern ids; NO_STRING until first used */
-    uint64_t *writes;     /* transactions, per key: the number of writes, including those to replaced keys */
+    uint64_t *writes;     /* per key: the number of elements or transactions' writes, including replaced keys */
 };
 
+static uint32_t intern_key(struct history *h, uint64_t number) {
+    char name[24];
+    snprintf(name, sizeof name, "k%ju", (uintmax_t)number);
+    return history_intern(h, name);
+}
+
 static uint32_t key_id(struct history *h, uint32_t *ids, uint32_t key) {
-    if (ids[key] == NO_STRING) {
-        char name[16];
-        snprintf(name, sizeof name, "k%u", key);
-        ids[key] = history_intern(h, name);
-    }
+    if (ids[key] == NO_STRING) ids[key] = intern_key(h, key);
     return ids[key];
 }
 
@@ -170,12 +177,22 @@ static void draw_argument(struct workload *w, struct history *h, struct gen_op *
 #define STEPS_MAX 16u
 
 static uint32_t draw_transaction_key(struct workload *w, struct history *h, bool writes) {
-    char name[24];
     uint32_t key = draw_key(w, 0), per_key = w->config.appends_per_key;
+    if (per_key > ELEMENTS_MAX && !w->config.registers) per_key = ELEMENTS_MAX;
     uint64_t round = per_key ? w->writes[key] / per_key : (uint64_t)w->next_value / WRITES_PER_ROUND;
     w->writes[key] += writes;
-    snprintf(name, sizeof name, "k%ju", (uintmax_t)(round * (per_key ? total_keys(&w->config) : w->config.keys) + key));
-    return history_intern(h, name);
+    return intern_key(h, round * (per_key ? total_keys(&w->config) : w->config.keys) + key);
+}
+
+static bool adds_element(uint16_t f) {
+    return f == OP_APPEND || f == OP_SET_ADD;
+}
+
+/* Counts an element that is about to be added, and first replaces the key if it may be full. */
+static void reserve_element(struct workload *w, struct history *h, uint32_t key) {
+    uint64_t before = w->writes[key]++;
+    if (before % ELEMENTS_MAX == 0)
+        w->key_ids[key] = intern_key(h, before / ELEMENTS_MAX * total_keys(&w->config) + key);
 }
 
 static struct value make_step(struct history *h, uint32_t f, uint32_t key, struct value argument) {
@@ -216,7 +233,8 @@ static int workload_take(struct generator *g, const struct gen_context *c, struc
     }
     client->key = draw_key(w, op->client);
     op->f = draw_function(w);
-    op->key = key_id(c->history, w->key_ids, client->key);
+    if (adds_element(op->f)) reserve_element(w, c->history, client->key);
+    op->key = client->key_id = key_id(c->history, w->key_ids, client->key);
     draw_argument(w, c->history, op, client);
     client->f = op->f;
     return 0;
@@ -228,6 +246,8 @@ static int workload_update(struct generator *g, const struct gen_context *c, con
     if (!ev->completion) return 0;
     struct client *client = &w->clients[ev->client];
     client->ready_ns = c->now_ns + prng_exponential(&w->arrivals, w->config.think_ns);
+    if (ev->status == OP_FAIL && adds_element(client->f) && client->key_id == w->key_ids[client->key])
+        w->writes[client->key]--;
     if (ev->status != OP_OK) return 0;
     if (client->f == OP_READ && ev->value.kind == VALUE_INT) w->recent[client->key] = ev->value;
     if (client->written.kind != VALUE_NIL) w->recent[client->key] = client->written;
@@ -283,15 +303,16 @@ struct generator *workload_new(const struct workload_config *c, uint64_t seed) {
     w->clients = xcalloc(c->clients, sizeof *w->clients);
     w->recent = xcalloc(total_keys(c), sizeof *w->recent); /* kind 0 is VALUE_NIL */
     w->key_ids = new_key_ids(total_keys(c));
-    if (c->kind == WORKLOAD_TRANSACTIONS) w->writes = xcalloc(total_keys(c), sizeof *w->writes);
+    w->writes = xcalloc(total_keys(c), sizeof *w->writes);
     return &w->base;
 }
 
 struct final_reads {       /* reads each key once; the run retries failed reads */
     struct generator base; /* must be first */
     uint32_t keys, next, last_client;
-    uint32_t *key_ids; /* for transactions, NULL until the first peek finds the keys in the history */
+    uint32_t *key_ids;
     bool transactions;
+    bool searched; /* the first peek has added the keys that only the history knows */
 };
 
 /* Collects the keys that transactions wrote into r->key_ids, the newest first. */
@@ -312,9 +333,26 @@ static void find_written_keys(struct final_reads *r, const struct history *h) {
     free(seen);
 }
 
+/* Adds the keys that have replaced full ones to r->key_ids. */
+static void find_replacing_keys(struct final_reads *r, struct history *h) {
+    if (h->count <= ELEMENTS_MAX) return;
+    for (uint32_t key = 0; key < r->keys; key++) key_id(h, r->key_ids, key);
+    bool *seen = xcalloc(h->strings.count, sizeof *seen);
+    r->key_ids = xrealloc(r->key_ids, h->strings.count * sizeof *r->key_ids);
+    for (uint32_t key = 0; key < r->keys; key++) seen[r->key_ids[key]] = true;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (h->key[op] == NO_STRING || seen[h->key[op]]) continue;
+        seen[h->key[op]] = true;
+        r->key_ids[r->keys++] = h->key[op];
+    }
+    free(seen);
+}
+
 static enum gen_state final_peek(struct generator *g, const struct gen_context *c, uint64_t *due_ns, struct error *e) {
     struct final_reads *r = (struct final_reads *)g;
-    if (!r->key_ids) find_written_keys(r, c->history);
+    if (!r->searched && r->transactions) find_written_keys(r, c->history);
+    if (!r->searched && !r->transactions) find_replacing_keys(r, c->history);
+    r->searched = true;
     if (r->next == r->keys) return c->free_clients == c->clients ? GEN_DONE : GEN_PENDING;
     *due_ns = c->now_ns;
     return c->free_clients ? GEN_READY : GEN_PENDING;
