@@ -8,8 +8,9 @@
 #include "targets/kv/kv.h"
 
 #define FINAL_PHASE_MAX_NS (120 * NS_PER_S)
-#define FINAL_READ_TRIES 5u
-#define FINAL_RETRY_NS (30 * NS_PER_S) /* no new try starts after this time */
+#define FINAL_READ_TRIES 5u            /* a final read gets these tries even if they outlast `settle`, */
+#define FINAL_RETRY_NS (30 * NS_PER_S) /* but only within this time */
+#define FINAL_READ_PAUSES 20u          /* the pause between later tries is `settle` divided by this */
 #define PROBE_RETRY_NS (100 * NS_PER_MS)
 #define REQUEST_ROUND_TRIPS 3 /* one round trip from the client, and two between the nodes */
 #define LEASE_MS 60000
@@ -73,24 +74,34 @@ static bool reads_worked_earlier(const struct history *h) {
     return !tried;
 }
 
+/* The first tries follow each other at once. But Maelstrom's protocol does not report recovery, so for node programs
+ * they are spread over the time for that. */
+static uint64_t retry_pause_ns(const struct runner *r, uint32_t tries) {
+    if (r->target->maelstrom_workloads) return r->recovery.allowed_ns / (FINAL_READ_TRIES - 1);
+    return tries < FINAL_READ_TRIES ? 0 : r->recovery.allowed_ns / FINAL_READ_PAUSES;
+}
+
+/* Failed reads are repeated for the time `settle`, since a system may be ready before it can answer them. */
 static void run_final_reads(struct runner *r) {
     struct generator *g = r->scenario->final_reads;
     if (!g) return;
     struct read_retries a = {.base = {&retry_ops}, .runner = r};
     uint32_t tries = 0;
-    uint64_t from_ns = now_ns(r);
-    r->loop.final_phase = true;
-    while (g && tries < FINAL_READ_TRIES && now_ns(r) <= from_ns + FINAL_RETRY_NS && !runner_stopped(r)) {
-        uint32_t first = r->history->count;
-        tries++;
-        loop_run(r, g, now_ns(r) + FINAL_PHASE_MAX_NS, true);
-        collect_failed_reads(&a, first);
-        /* Maelstrom's protocol does not report recovery, so the tries are spread over the time for that. */
-        if (r->target->maelstrom_workloads) a.due_ns = now_ns(r) + r->recovery.allowed_ns / (FINAL_READ_TRIES - 1);
-        g = a.count ? &a.base : NULL;
-    }
     const struct history *h = r->history;
-    if (a.count && r->recovery.recovered && !runner_stopped(r) && reads_worked_earlier(h)) {
+    uint64_t from_ns = now_ns(r), until_ns = 0;
+    bool must_succeed = r->recovery.recovered && reads_worked_earlier(h);
+    r->loop.final_phase = true;
+    a.due_ns = from_ns;
+    while (g && !runner_stopped(r)) {
+        uint32_t first = h->count;
+        loop_run(r, g, a.due_ns + FINAL_PHASE_MAX_NS, true);
+        collect_failed_reads(&a, first);
+        if (++tries == 1 && must_succeed) until_ns = now_ns(r) + r->recovery.allowed_ns;
+        bool again = now_ns(r) < until_ns || (tries < FINAL_READ_TRIES && now_ns(r) <= from_ns + FINAL_RETRY_NS);
+        a.due_ns = now_ns(r) + retry_pause_ns(r, tries);
+        g = a.count && again ? &a.base : NULL;
+    }
+    if (a.count && must_succeed && !runner_stopped(r)) {
         recovery_set_problem(&r->recovery, "%u final read%s failed after %u tr%s", a.count, plural(a.count), tries,
                              tries == 1 ? "y" : "ies");
         uint32_t op = a.ops[0];

@@ -176,8 +176,29 @@ static void final_reads_that_never_succeed_are_a_loss_of_liveness(void **state) 
     bench_run(&b, &g, &reads);
     assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_INVALID);
     assert_contains(check_named(&b, "recovers")->detail, "3 final reads");
-    assert_int_equal(b.result.ops_fail, 3 * 5);
+    assert_in_range(b.result.ops_fail, 3 * 20, 3 * 25); /* five tries at once, and up to twenty within `settle` */
     bench_free(&b);
+}
+
+static struct fake_answer reads_fail_until(struct fake *f, const struct history *h, uint32_t op) {
+    bool fails = h->f[op] == OP_READ && h->invoke_ns[op] < *(const uint64_t *)f->test;
+    return (struct fake_answer){fails ? OP_FAIL : OP_OK, 10 * NS_PER_MS, NULL};
+}
+
+static void final_reads_get_the_time_to_settle(void **state) {
+    for (uint64_t settle_s = 10; settle_s <= 3000; settle_s *= 300) { /* a pause may be longer than the final phase */
+        struct bench b = bench_new(2);
+        struct steady g = closed_loop(4), reads = closed_loop(3);
+        uint64_t warm_ns = settle_s * NS_PER_S / 10 * 9;
+        reads.f = OP_READ;
+        b.scenario.settle_ns = settle_s * NS_PER_S;
+        b.fake->answer = reads_fail_until;
+        b.fake->test = &warm_ns;
+        bench_run(&b, &g, &reads);
+        assert_int_equal(b.result.ops_ok, 4 + 3);
+        assert_int_equal(b.result.verdict, VERDICT_VALID);
+        bench_free(&b);
+    }
 }
 
 static void expect_not_recovered(void (*spoil)(struct fake *f), const char *missing) {
@@ -554,6 +575,7 @@ int main(void) {
         cmocka_unit_test(a_broken_world_is_an_internal_error),
         cmocka_unit_test(final_reads_come_after_recovery_and_are_marked),
         cmocka_unit_test(final_reads_that_fail_are_tried_again),
+        cmocka_unit_test(final_reads_get_the_time_to_settle),
         cmocka_unit_test(final_reads_that_never_succeed_are_a_loss_of_liveness),
         cmocka_unit_test(a_cluster_that_does_not_recover_is_invalid_and_says_why),
         cmocka_unit_test(operations_open_at_the_end_are_awaited),
