@@ -72,25 +72,42 @@ local function stand_in(cluster)
 end
 
 -- Returns the live leader or nil; of several leaders, a random one. For a target without leaders, a random live node.
-function Cluster:leader()
+local function find_leader(cluster)
   local several = core.leaders()
   if several then return several[1] and choose(several) end
-  return core.leader() or stand_in(self)
+  return core.leader() or stand_in(cluster)
+end
+
+local missed_by, missed_at -- the last nemesis that got nil for the leader, and when
+
+local function note_if_missed(leader)
+  if not leader then missed_by, missed_at = coroutine.running(), now() end
+  return leader
+end
+
+-- A field that is nil looks like one that is left out. So this warns if the nemesis has just got nil for the leader.
+local function warn_of_nil_field(what, given)
+  if missed_at ~= now() or missed_by ~= coroutine.running() or given.nodes or given.from and given.to then return end
+  core.warn(what .. ": if nodes, from or to is nil here, harrow uses its default, such as all nodes; " .. core.nil_hint)
+end
+
+function Cluster:leader()
+  return note_if_missed(find_leader(self))
 end
 
 function Cluster:leaders()
-  return core.leaders() or { self:leader() }
+  return core.leaders() or { find_leader(self) }
 end
 
 -- Waits at most `timeout` seconds for a leader. Returns it, or nil.
 function Cluster:await_leader(timeout)
   local deadline = now() + (timeout or 30)
-  local leader = self:leader()
+  local leader = find_leader(self)
   while not leader and now() < deadline do
     sleep(0.01)
-    leader = self:leader()
+    leader = find_leader(self)
   end
-  return leader
+  return note_if_missed(leader)
 end
 
 -- Waits until the protocol reaches `moment` on one of the nodes `who` (by default any). Returns that node; from then
@@ -103,7 +120,7 @@ end
 -- If every node leads a shard, all but one count as followers.
 function Cluster:followers()
   local several = core.leaders()
-  return self:without(several and #several < self.size and several or self:leader())
+  return self:without(several and #several < self.size and several or find_leader(self))
 end
 
 local function did_you_mean(typed, known)
@@ -250,7 +267,7 @@ function Cluster:pick(who)
     if node > places then core.fail("there is no node " .. node .. "; nodes are numbered from 1 to " .. places) end
     if not contains(chosen, node) then chosen[#chosen + 1] = node end
   end
-  if #chosen == 0 then core.fail("the list of nodes is empty") end
+  if #chosen == 0 then core.fail("the list of nodes is empty; " .. core.nil_hint) end
   table.sort(chosen)
   return chosen
 end
@@ -504,6 +521,7 @@ local function options_of(what, given, defaults, example)
     core.fail(what .. ": options need names" .. (example and ", as in " .. example or "")
       .. "; there are: " .. keys_of(defaults))
   end
+  if rawget(defaults, "nodes") then warn_of_nil_field(what, given) end
   for key, value in pairs(given) do
     if rawget(defaults, key) == nil then
       core.fail(what .. ": unknown option '" .. tostring(key) .. "'; there are: " .. keys_of(defaults))
@@ -593,6 +611,22 @@ local function refuse_surplus(name, parameters, ...)
   end
 end
 
+local selects_nodes = { who = true, from = true, to = true } -- names of parameters
+local defaults_of_who = { -- where it is not a random node
+  ["cluster:without"] = "no node", ["cluster:await"] = "all nodes", ["cluster:start_node"] = "all nodes",
+  ["cluster:resume"] = "all nodes", ["partition.bridge"] = "a follower", ["partition.one_way"] = "the default",
+}
+
+-- Warns if nil is passed for a selection of nodes. Leaving the argument out is no mistake.
+local function warn_of_nil(name, parameters, ...)
+  for i = 1, math.min(#parameters, select("#", ...)) do
+    if selects_nodes[parameters[i]] and select(i, ...) == nil then
+      core.warn(("%s: got nil for a node, and selects %s instead; %s")
+        :format(name, rawget(defaults_of_who, name) or "a random node", core.nil_hint))
+    end
+  end
+end
+
 -- Wraps f so that it refuses surplus arguments instead of ignoring them. `name` is its name in scenarios.
 local function strict(name, f, owner)
   local parameters = core.parameters(f)
@@ -600,6 +634,7 @@ local function strict(name, f, owner)
     if owner and ... == owner then core.fail("write " .. name .. "(...), with a dot") end
     local result = f(...) -- first, because its own errors are more specific
     refuse_surplus(name, parameters, ...)
+    warn_of_nil(name, parameters, ...)
     return result
   end, #parameters, owner)
 end
@@ -617,6 +652,7 @@ local function strict_method(name, method)
   return core.guarded(method, function(self, ...)
     if getmetatable(self) ~= Cluster then core.fail("write cluster:" .. name .. "(...), with a colon") end
     refuse_surplus("cluster:" .. name, parameters, ...)
+    warn_of_nil("cluster:" .. name, parameters, ...)
     return method(self, ...)
   end, #parameters + 1, nil, Cluster)
 end
@@ -635,5 +671,5 @@ return {
   check_fault = check_fault, check_who = check_who, check_range = check_range, keep_leader = keep_leader,
   strict = strict, library = library, copy = copy, on_nodes = on_nodes, on_program = on_program,
   everyone = everyone, widen = widen, place_non_members = place_non_members, misfit = misfit, churns = churns,
-  founders = function() return founders end,
+  warn_of_nil_field = warn_of_nil_field, founders = function() return founders end,
 }

@@ -165,6 +165,7 @@ network.storm = link_fault("storm", "packet storm", {
 local slow = link_fault("slow_link", "slow link", { by = 0.05, jitter = 0.02, bytes_per_s = 100000 })
 function network.slow_link(options)
   options = lib.copy(options or {})
+  lib.warn_of_nil_field("network.slow_link", options)
   if not options.from and not options.to and not options.nodes then options.nodes = "follower" end
   return slow(options)
 end

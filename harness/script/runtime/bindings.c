@@ -8,6 +8,9 @@
 
 #include <stdio.h>
 
+static const char nil_hint[] =
+    "cluster:leader() is nil while there is no leader, and cluster:await_leader() waits for one";
+
 static lua_Integer list_size(lua_State *L, int list) {
     luaL_checktype(L, list, LUA_TTABLE);
     lua_Unsigned size = lua_rawlen(L, list);
@@ -80,16 +83,28 @@ static int return_all_results(lua_State *L, int status, lua_KContext context) {
     return lua_gettop(L);
 }
 
+/* Whether a nemesis of the scenario, not the library, passes nil to the running function. */
+static bool scenario_passes_nil(lua_State *L, int arguments) {
+    const struct script *s = script_of(L);
+    lua_Debug caller;
+    while (arguments > 0 && !lua_isnil(L, arguments)) arguments--;
+    if (arguments == 0 || !s->nemeses.running || !lua_getstack(L, 1, &caller)) return false;
+    lua_getinfo(L, "S", &caller);
+    return *caller.source == '=' || strcmp(caller.source, s->chunk) == 0; /* a required file or pcall, or the text */
+}
+
 static int call_guarded(lua_State *L) {
     int arguments = lua_gettop(L);
-    lua_pushvalue(L, lua_upvalueindex(has_expected_arguments(L, arguments) ? GUARD_FUNCTION : GUARD_FALLBACK));
+    bool usual = has_expected_arguments(L, arguments) && !scenario_passes_nil(L, arguments);
+    lua_pushvalue(L, lua_upvalueindex(usual ? GUARD_FUNCTION : GUARD_FALLBACK));
     lua_insert(L, 1);
     lua_callk(L, arguments, LUA_MULTRET, 0, return_all_results);
     return lua_gettop(L);
 }
 
 /* guarded(f, fallback, count, owner, class): wraps f. The wrapper calls `fallback` instead if there are more than
- * `count` arguments, or the first is not an instance of `class`. If `class` is nil, the first must not be `owner`. */
+ * `count` arguments, or the first is not an instance of `class`. If `class` is nil, the first must not be `owner`.
+ * It also does so if a nemesis passes nil. */
 static int core_guard_function(lua_State *L) {
     lua_settop(L, GUARD_CLASS);
     lua_pushcclosure(L, call_guarded, GUARD_CLASS);
@@ -213,17 +228,28 @@ static struct awaited_moment moment_of_caller(const struct script *s) {
     return s->nemeses.running ? s->nemeses.running->moment : (struct awaited_moment){0};
 }
 
-/* Released versions accepted the fields of other kinds of faults, so these are no error. */
-static void warn_of_ignored_field(const struct fields *f, enum fault_kind kind, const char *field) {
-    struct script *s = script_of(f->L);
+/* Keeps the first warning of the run, with the scenario's line. It is for mistakes that released versions accepted. */
+static void warn(lua_State *L, const char *message) {
+    struct script *s = script_of(L);
     if (s->nemeses.warning) return;
-    struct script_place at = script_place(s, f->L);
+    struct script_place at = script_place(s, L);
     struct error text;
     char line[16] = "";
     if (at.line) snprintf(line, sizeof line, ":%d", at.line);
-    error_set(&text, "%s%s: %s: harrow ignores the field '%s', which a %s fault does not have", at.file, line, f->what,
-              field, fault_kinds[kind].name);
+    error_set(&text, "%s%s: %s", at.file, line, message);
     s->nemeses.warning = script_keep(s, text.text);
+}
+
+static int core_warn(lua_State *L) {
+    warn(L, luaL_checkstring(L, 1));
+    return 0;
+}
+
+static void warn_of_ignored_field(const struct fields *f, enum fault_kind kind, const char *field) {
+    struct error e;
+    error_set(&e, "%s: harrow ignores the field '%s', which a %s fault does not have", f->what, field,
+              fault_kinds[kind].name);
+    warn(f->L, e.text);
 }
 
 const char *script_warning(const struct script *s) {
@@ -311,6 +337,7 @@ static int core_leaders(lua_State *L) {
 static uint8_t node_argument(lua_State *L, int at) {
     lua_Integer node = lua_tointeger(L, at);
     uint32_t nodes = script_of(L)->scenario.world.nodes;
+    if (lua_isnil(L, at)) script_fail(L, "there is no node nil; %s", nil_hint);
     if (lua_type(L, at) != LUA_TNUMBER || node < 1 || node > nodes) {
         script_fail(L, "there is no node %s; nodes are numbered from 1 to %u", text_of(L, at), nodes);
     }
@@ -396,11 +423,13 @@ void core_open(lua_State *L) {
                                          {"names", core_node_names},
                                          {"guarded", core_guard_function},
                                          {"fail", core_fail},
+                                         {"warn", core_warn},
                                          {"import", core_import},
                                          {"nearest", core_nearest_name},
                                          {"parameters", core_parameter_names},
                                          {NULL, NULL}};
     luaL_setfuncs(L, functions, 0);
+    set_string(L, "nil_hint", nil_hint);
     lua_createtable(L, 0, FAULT_KINDS); /* core.colours maps each fault kind to its colour */
     for (size_t i = 0; i < FAULT_KINDS; i++) set_string(L, fault_kinds[i].name, fault_kinds[i].colour);
     lua_setfield(L, -2, "colours");
