@@ -167,6 +167,10 @@ struct program { /* one traced process */
     uint32_t threads;    /* live threads */
     uint64_t started_ns; /* on the host's monotonic clock */
     char name[32];       /* of the file that it last executed */
+    struct {
+        dev_t device;
+        ino_t inode;
+    } log; /* the file that the main process got as its standard error; 0 if that is no file */
     bool is_go;
     struct {
         int fd, copy;

@@ -1,5 +1,7 @@
 /* Opens files. We add O_NONBLOCK to each open and take it away afterwards, so that Linux never waits for the other
- * side of a FIFO or for the holder of a lease. The thread waits in simulated time instead. */
+ * side of a FIFO or for the holder of a lease. The thread waits in simulated time instead.
+ *
+ * A program that opens its log again, as with `>/dev/stderr`, can only append to it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
@@ -28,7 +30,21 @@ static bool read_open_call(const struct thread *t, struct open_call *call) {
     }
 }
 
+static bool is_log(const struct thread *t, const struct statx *st) {
+    return st->stx_ino == t->program->log.inode &&
+           makedev(st->stx_dev_major, st->stx_dev_minor) == t->program->log.device;
+}
+
+/* The thread itself must resolve the path, which leads through /proc/self. */
+static bool names_log(struct thread *t, const struct open_call *call) {
+    struct statx st;
+    const uint64_t args[6] = {call->folder, call->path, AT_STATX_DONT_SYNC, STATX_INO, SCRATCH_PAGE};
+    return syscall_execute_as(t, CALL_statx, args) == 0 && memory_read(t, SCRATCH_PAGE, &st, sizeof st) &&
+           is_log(t, &st);
+}
+
 static int64_t open_without_blocking(struct thread *t, struct open_call call) {
+    if (call.how.flags & O_TRUNC && names_log(t, &call)) call.how.flags &= ~(uint64_t)O_TRUNC;
     call.how.flags |= O_NONBLOCK;
     if (t->call != CALL_openat2)
         return syscall_execute_as(t, CALL_openat, (uint64_t[6]){call.folder, call.path, call.how.flags, call.how.mode});
@@ -96,6 +112,7 @@ static void on_opened(struct thread *t, int flags, int64_t fd) {
     syscall_return(t, fd);
     if (S_ISFIFO(st.stx_mode)) on_fifo_opened(t, flags, copy, &st);
     if (!S_ISREG(st.stx_mode)) return;
+    if (is_log(t, &st)) fcntl(copy, F_SETFL, fcntl(copy, F_GETFL) | O_APPEND);
     const struct kernel_events *events = t->k->events;
     if (flags & O_ACCMODE && events->on_open) events->on_open(events->ctx, t->program->host, copy);
     if (flags & (O_ACCMODE | O_CREAT))

@@ -14,6 +14,7 @@
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -112,7 +113,12 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
         return NULL;
     }
     struct program *started = program_add(k, pid, host);
+    struct stat log;
     started->number = p->number;
+    if (fstat(p->streams ? p->streams[2] : p->output, &log) == 0 && S_ISREG(log.st_mode)) {
+        started->log.device = log.st_dev;
+        started->log.inode = log.st_ino;
+    }
     send(channel[0], "", 1, MSG_NOSIGNAL);
     close(channel[1]);
     bool executed = program_await_exec(thread_add(started, pid));

@@ -194,6 +194,7 @@ static struct program *fork_program(const struct program *parent, pid_t pid) {
     struct program *p = program_add(parent->k, pid, parent->host);
     p->root_pid = parent->root_pid;
     p->number = parent->number;
+    p->log = parent->log;
     p->is_go = parent->is_go;
     p->watches_io = parent->watches_io;
     p->signalfd_signals = parent->signalfd_signals;

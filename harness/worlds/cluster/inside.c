@@ -24,7 +24,8 @@ struct followed_file {
     uint8_t node, program;
     bool is_log; /* otherwise it has assertions */
     off_t offset;
-    struct buffer line; /* the beginning of a line whose end has not been written yet */
+    struct buffer line;       /* the beginning of a line whose end has not been written yet */
+    struct node_failure seen; /* the time and the node's state at the last new output, which `line` keeps */
 };
 
 struct inside {
@@ -75,13 +76,12 @@ static bool is_known(const struct world *w, const struct node_failure *f) {
     return false;
 }
 
-/* Adds a failure at the current time. It copies the text, and replaces its control characters. */
+/* Adds a failure. It copies the text, and replaces its control characters. */
 static void add_failure(struct cluster *c, struct node_failure f, const char *text) {
     struct world *w = &c->world;
     char *copy = xstrdup(text);
     make_printable(copy);
     f.text = history_intern(w->caller.history, copy);
-    f.time_ns = world_now_ns(w);
     free(copy);
     if (is_known(w, &f)) return;
     ARRAY_ROOM(w->failures, w->failures_count, w->failures_capacity);
@@ -98,7 +98,13 @@ static json_t *parse_without_details(struct bytes line) {
     return json;
 }
 
-static void add_broken(struct cluster *c, uint8_t node, const json_t *a, const char *how) {
+static struct node_failure failure_in(const struct followed_file *file, enum failure_kind kind) {
+    struct node_failure f = file->seen;
+    f.kind = kind;
+    return f;
+}
+
+static void add_broken(struct cluster *c, const struct followed_file *file, const json_t *a, const char *how) {
     const json_t *place = json_object_get(a, "location"), *details = json_object_get(a, "details");
     struct buffer text = {0};
     buffer_printf(&text, "\"%.*s\" %s", FIELD_BYTES_MAX, json_text_at(a, "message"), how);
@@ -107,7 +113,8 @@ static void add_broken(struct cluster *c, uint8_t node, const json_t *a, const c
                       json_number_at(place, "begin_line"));
     if (*json_text_at(place, "function"))
         buffer_printf(&text, " in %.*s", FIELD_BYTES_MAX, json_text_at(place, "function"));
-    struct node_failure f = {.kind = FAILURE_ASSERTION, .node = node, .summary_size = text.size};
+    struct node_failure f = failure_in(file, FAILURE_ASSERTION);
+    f.summary_size = text.size;
     char *values =
         json_object_size(details) ? shorten_json_numbers(json_dumps(details, JSON_COMPACT | JSON_ENSURE_ASCII)) : NULL;
     if (values) buffer_printf(&text, "; details: %.*s", FIELD_BYTES_MAX, values);
@@ -117,7 +124,7 @@ static void add_broken(struct cluster *c, uint8_t node, const json_t *a, const c
 }
 
 /* Returns false if the assertion lacks a field that decides what it means. */
-static bool on_assertion(struct cluster *c, uint8_t node, const json_t *a) {
+static bool on_assertion(struct cluster *c, const struct followed_file *file, const json_t *a) {
     const json_t *condition = json_object_get(a, "condition"), *must_hit = json_object_get(a, "must_hit");
     const char *type = json_text_at(a, "assert_type");
     bool always = strcmp(type, "always") == 0, sometimes = strcmp(type, "sometimes") == 0;
@@ -128,24 +135,32 @@ static bool on_assertion(struct cluster *c, uint8_t node, const json_t *a) {
     /* The condition of "unreachable" differs between the SDKs, so it must not be used. */
     bool unreachable = reachability && json_is_false(must_hit), holds = reachability || json_is_true(condition);
     c->world.has_assertions |= hit;
-    if (hit && unreachable) add_broken(c, node, a, "was reached");
-    if (hit && always && !holds) add_broken(c, node, a, "is false");
+    if (hit && unreachable) add_broken(c, file, a, "was reached");
+    if (hit && always && !holds) add_broken(c, file, a, "is false");
     if (!always && !unreachable) history_moment(c->world.caller.history, json_text_at(a, "message"), hit && holds);
     return true;
 }
 
 /* Reads a JSON line of an Antithesis SDK. A line with the key "antithesis_assert" either declares an
- * assertion (`hit` is false) or reports that the program has evaluated it. harrow needs none of the other lines. */
-static void on_assertion_line(struct cluster *c, uint8_t node, struct bytes line) {
+ * assertion (`hit` is false) or reports that the program has evaluated it. harrow needs none of the other lines.
+ * A line without its newline counts, too, unless its JSON breaks off: the program was stopped while it wrote. */
+static void on_assertion_line(struct cluster *c, const struct followed_file *file, struct bytes line,
+                              bool has_newline) {
+    json_error_t why = {0};
+    if (line.data[line.size - 1] == *HOST_NO_NEWLINE) {
+        line.size--;
+        has_newline = false;
+    }
     if (!memmem(line.data, line.size, "\"" KEY "\"", strlen(KEY) + 2)) return;
     json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, NULL);
-    if (!json) json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, NULL); /* for a huge integer */
+    if (!json) json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, &why); /* for a huge integer */
     if (!json) json = parse_without_details(line);
+    if (!json && !has_newline && (size_t)why.position >= line.size) return;
     const json_t *assertion = json_object_get(json, KEY);
-    if (!json || (assertion && !on_assertion(c, node, assertion))) {
+    if (!json || (assertion && !on_assertion(c, file, assertion))) {
         char *text = xformat("harrow cannot read this assertion: %.*s",
                              line.size < FIELD_BYTES_MAX ? (int)line.size : FIELD_BYTES_MAX, line.data);
-        add_failure(c, (struct node_failure){.kind = FAILURE_WRONG_ASSERTION, .node = node}, text);
+        add_failure(c, failure_in(file, FAILURE_WRONG_ASSERTION), text);
         free(text);
     }
     json_decref(json);
@@ -176,11 +191,7 @@ void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct 
 }
 
 static void on_failure_line(struct cluster *c, const struct followed_file *log, bool is_default, struct bytes line) {
-    const struct program_state *p = &c->node[log->node].program[log->program];
-    struct node_failure f = {.kind = is_default ? FAILURE_PANIC : FAILURE_LINE,
-                             .node = log->node,
-                             .starting = !c->driver->report(c, log->node).has_served && !p->has_served,
-                             .stopping = p->kill_due_ns != 0};
+    struct node_failure f = failure_in(log, is_default ? FAILURE_PANIC : FAILURE_LINE);
     char *text = xformat("%.*s", line.size < QUOTED_BYTES_MAX ? (int)line.size : QUOTED_BYTES_MAX, line.data);
     add_failure(c, f, text);
     free(text);
@@ -194,7 +205,7 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
     if (line.size > MATCHED_BYTES_MAX) line.size = MATCHED_BYTES_MAX;
     if (c->target->routed) inside_on_event(c, log->node, EVENT_LOGS, line);
     if (log_matcher_match(in->matcher, line, &matches, &e))
-        add_failure(c, (struct node_failure){.kind = FAILURE_WRONG_PATTERN, .node = log->node}, e.text);
+        add_failure(c, failure_in(log, FAILURE_WRONG_PATTERN), e.text);
     for (uint32_t i = 0; i < in->patterns->count; i++) {
         if (!(matches >> i & 1)) continue;
         if (in->patterns->items[i].kind == LOG_MOMENT)
@@ -204,10 +215,10 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
     }
 }
 
-static void end_line(struct cluster *c, struct followed_file *f) {
+static void end_line(struct cluster *c, struct followed_file *f, bool has_newline) {
     struct bytes line = bytes_of(f->line.data, f->line.size);
     if (line.size && f->is_log) on_log_line(c, f, line);
-    if (line.size && !f->is_log) on_assertion_line(c, f->node, line);
+    if (line.size && !f->is_log) on_assertion_line(c, f, line, has_newline);
     f->line.size = 0;
 }
 
@@ -219,7 +230,7 @@ static void split_lines(struct cluster *c, struct followed_file *f, const char *
         size_t size = (size_t)((newline ? newline : end) - at);
         if (size && f->line.size < LINE_BYTES_MAX) buffer_append(&f->line, at, size);
         if (!newline) return;
-        end_line(c, f);
+        end_line(c, f, true);
         at = newline + 1;
     }
 }
@@ -240,12 +251,18 @@ static void read_new_lines(struct cluster *c, struct followed_file *f) {
     if (size < f->offset) seek(f, 0);
     int fd = size > f->offset ? open(f->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
     if (fd < 0) return;
+    const struct program_state *p = &c->node[f->node].program[f->program];
+    f->seen = (struct node_failure){.time_ns = world_now_ns(&c->world),
+                                    .node = f->node,
+                                    .starting = !c->driver->report(c, f->node).has_served && !p->has_served,
+                                    .stopping = p->kill_due_ns != 0};
     for (ssize_t got; f->offset < size && (got = pread(fd, block, sizeof block, f->offset)) > 0; f->offset += got)
         split_lines(c, f, block, block + got);
     close(fd);
 }
 
 void inside_read(struct cluster *c) {
+    for (uint8_t node = 0; c->inside && node < c->config.nodes; node++) host_flush_logs(c->host, node);
     for (size_t i = 0; c->inside && i < c->inside->files_count; i++) read_new_lines(c, &c->inside->files[i]);
 }
 
@@ -254,24 +271,29 @@ void inside_read_before_fault(struct cluster *c) {
     inside_read(c);
     for (size_t i = known; i < c->world.failures_count; i++)
         c->world.failures[i].time_ns -= c->world.failures[i].time_ns > 0;
+    for (size_t i = 0; c->inside && i < c->inside->files_count; i++)
+        c->inside->files[i].seen.time_ns -= c->inside->files[i].seen.time_ns > 0;
 }
 
 void inside_skip(struct cluster *c, uint32_t nodes) {
     for (size_t i = 0; c->inside && i < c->inside->files_count; i++) {
         struct followed_file *f = &c->inside->files[i];
-        if (nodes >> f->node & 1) seek(f, size_of(f->path));
+        if (!(nodes >> f->node & 1)) continue;
+        end_line(c, f, false);
+        seek(f, size_of(f->path));
     }
 }
 
-/* Reads the rest of a file, whose last line in a log may lack its end. Reads a file of assertions once more as a whole,
+/* Reads the rest of a file, whose last line may lack its end. Reads a file of assertions once more as a whole,
  * because a child of the program may have rewritten it. */
 static void read_to_end(struct cluster *c, struct followed_file *f) {
     if (!f->is_log) seek(f, 0);
     read_new_lines(c, f);
-    if (f->is_log) end_line(c, f);
+    end_line(c, f, false);
 }
 
 void inside_finish(struct cluster *c) {
+    inside_read(c);
     for (size_t i = 0; c->inside && i < c->inside->files_count; i++) read_to_end(c, &c->inside->files[i]);
 }
 

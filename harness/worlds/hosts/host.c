@@ -47,8 +47,7 @@ int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const c
     struct host_log *logs = h->node[node].log;
     int folder_size = (int)(strrchr(logs[0].path, '/') - logs[0].path);
     dprintf(logs[0].fd, "harrow: the output of %s is in %s.log\n", name, name);
-    if (logs[program].path && logs[program].fd >= 0) close(logs[program].fd); /* of an earlier node in this place */
-    free(logs[program].path);
+    host_close_log(&logs[program]); /* of an earlier node in this place */
     return host_open_log_file(&logs[program], xformat("%.*s/%s.log", folder_size, logs[0].path, name), e);
 }
 
@@ -62,10 +61,7 @@ int host_disk_error(const struct host *h) {
 void host_close_nodes(struct host *h, const char *temporary) {
     for (struct host_node *n = h->node; n < h->node + RUN_NODES_MAX; n++) {
         if (n->filesystem) filesystem_free(n->filesystem);
-        for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) {
-            if (log->path && log->fd >= 0) close(log->fd);
-            free(log->path);
-        }
+        for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) host_close_log(log);
         for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i]);
     }
     if (h->user.config->folder) programs_save(&h->programs, h->user.config->folder, temporary);

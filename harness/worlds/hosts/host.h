@@ -127,6 +127,7 @@ extern const struct host_files local_files; /* for nodes on this machine */
 #define HOST_ASSERTIONS_SUFFIX ".assertions" /* ends the name of the folder for a program's assertions */
 #define HOST_ASSERTION_FILES 2u
 extern const char *const host_assertion_files[HOST_ASSERTION_FILES]; /* their names in that folder */
+#define HOST_NO_NEWLINE "\x04" /* an agent sends this and a newline after a last assertion that lacks its own */
 #define HOST_TAG_END (UINT64_C(1) << 48)
 
 struct host {
@@ -140,8 +141,9 @@ struct host {
     struct third_party_cluster layout; /* addresses and folders of the nodes, and how a target file reaches them */
     struct host_node {
         struct host_log {
-            char *path; /* NULL if the node has no such program */
-            int fd;     /* for the program's standard output and error */
+            char *path;            /* NULL if the node has no such program */
+            int fd;                /* for the program's standard output and error */
+            struct log_pipe *pipe; /* NULL unless host_log_pipe has made one */
         } log[PROGRAMS_MAX];
         struct filesystem *filesystem;       /* the node's disk; NULL if it is a plain folder */
         uint64_t start_ns;                   /* when to start the node for the first time */
@@ -207,6 +209,11 @@ static inline const char *disk_of(const struct host *h, uint8_t node) {
     const struct third_party_node *place = &h->layout.nodes[node];
     return *place->disk ? place->disk : place->folder;
 }
+
+/* log_pipe.c */
+int host_log_pipe(struct host_log *log, struct error *e); /* returns a descriptor that leads to the log, or -1 */
+void host_flush_logs(const struct host *h, uint8_t node); /* afterwards, the logs have all that the node has printed */
+void host_close_log(struct host_log *log);
 
 /* stray_data.c. Both set world.notice at the first file that holds data outside the node's
  * folder. The first looks at the files that the node has open, and the second also at its /tmp and /dev/shm. */

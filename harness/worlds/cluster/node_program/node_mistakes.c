@@ -43,6 +43,7 @@ int mistake_in_program(const char *path, struct error *e) {
 
 static void add_last_lines(const struct node_programs *np, uint8_t node, struct buffer *out) {
     char text[2048];
+    host_flush_logs(np->cluster->host, node);
     size_t size = read_log_tail(np->cluster->host->node[node].log[0].path, 0, text, sizeof text), start = size;
     for (size_t lines = 0; start && lines <= LOG_LINES; start--) lines += text[start - 1] == '\n' || start == size;
     if (size) buffer_printf(out, "The last lines of n%u on standard error:\n", node + 1u);

@@ -30,6 +30,7 @@ static void free_process(struct local_node *n, struct local_program *p) {
     n->ended_cpu_ns += process_cpu_ns(p->process);
     n->ended_syncs += process_sync_counters(p->process).syncs;
     process_free(p->process);
+    host_flush_logs(&n->local->host, n->id);
     *p = (struct local_program){0};
 }
 
@@ -75,13 +76,17 @@ static void record_program(void *programs, pid_t pid) {
 
 int local_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
     struct local *l = local_of(h);
+    struct host_log *log = &h->node[node].log[p->program];
+    int output = h->user.target->third_party ? host_log_pipe(log, e) : log->fd, streams[3];
+    if (output < 0) return -1;
+    for (int i = 0; p->streams && i < 3; i++) streams[i] = p->streams[i] == log->fd ? output : p->streams[i];
     const char **env = add_to_environment(l, p->env);
     host_show_command(h->confinement[node], p->argv, p->env);
     struct process_options o = {.argv = p->argv,
                                 .env = env,
                                 .directory = p->directory,
-                                .output = h->node[node].log[p->program].fd,
-                                .streams = p->streams,
+                                .output = output,
+                                .streams = p->streams ? streams : NULL,
                                 .network = l->network.endpoint[node],
                                 .pass = p->control,
                                 .confinement = h->confinement[node],

@@ -2,19 +2,22 @@
  * exits, output, evidence, samples and counters.
  *
  * The process ends when its connection does. Its nodes are in its PID namespace, so Linux ends them when the agent
- * exits or is killed. A separate process then removes the run's folder. */
+ * exits or is killed. A separate process then removes the run's folder. If the machine crashes, the next agent does. */
 #include "harness/worlds/hosts/remote/remote_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -70,8 +73,11 @@ static uint8_t node_of(const struct agent *a, const struct link_message *m) {
     return (uint8_t)node;
 }
 
-/* Sends what is new in a file, or all of it if it has shrunk. Of assertions it sends only whole lines. */
-static void send_file(struct agent *a, uint8_t node, uint8_t program, uint8_t file, bool all) {
+enum extent { AS_WINDOW_ALLOWS, ALL_SO_FAR, TO_THE_END };
+
+/* Sends what is new in a file, or all of it if it has shrunk. Of assertions it sends whole lines until the end. */
+static void send_file(struct agent *a, uint8_t node, uint8_t program, uint8_t file, enum extent extent) {
+    static const char ending[] = HOST_NO_NEWLINE "\n";
     struct followed *f = &a->followed[node][program][file];
     struct stat st;
     if (!f->path || lstat(f->path, &st) || !S_ISREG(st.st_mode) || st.st_size == f->sent) return;
@@ -81,21 +87,25 @@ static void send_file(struct agent *a, uint8_t node, uint8_t program, uint8_t fi
         char text[LINK_CHUNK_BYTES];
     } out = {{monotonic_ns(), node, program, file, a->powerless >> node & 1}};
     int fd = open(f->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    while (fd >= 0 && f->sent < st.st_size && (all || a->under_way < OUTPUT_WINDOW_BYTES)) {
+    while (fd >= 0 && f->sent < st.st_size && (extent != AS_WINDOW_ALLOWS || a->under_way < OUTPUT_WINDOW_BYTES)) {
         ssize_t size = pread(fd, out.text, sizeof out.text, f->sent);
         const char *last = file && size > 0 ? memrchr(out.text, '\n', (size_t)size) : NULL;
         if (last) size = last + 1 - out.text;
-        if (size <= 0 || (file && !last && size < (ssize_t)sizeof out.text)) break;
+        bool unfinished = file && !last && size <= (ssize_t)(sizeof out.text - strlen(ending));
+        if (size <= 0 || (unfinished && extent != TO_THE_END)) break;
+        f->sent += size;
+        if (unfinished) size = (char *)mempcpy(out.text + size, ending, strlen(ending)) - out.text;
         agent_send(a, FROM_AGENT_OUTPUT, NULL, bytes_of(&out, sizeof out.head + (size_t)size));
         a->under_way += size;
-        f->sent += size;
     }
     if (fd >= 0) close(fd);
 }
 
 static void send_node(struct agent *a, uint8_t node, bool all) {
+    if (all) host_flush_logs(a->host, node);
     for (uint8_t program = 0; program < PROGRAMS_MAX; program++)
-        for (uint8_t file = 0; file <= HOST_ASSERTION_FILES; file++) send_file(a, node, program, file, all);
+        for (uint8_t file = 0; file <= HOST_ASSERTION_FILES; file++)
+            send_file(a, node, program, file, all ? ALL_SO_FAR : AS_WINDOW_ALLOWS);
 }
 
 /* Sends some of the new output of all nodes, and all of it for the nodes in the mask. Call it every few milliseconds,
@@ -116,7 +126,7 @@ static void send_output(struct agent *a, uint32_t completely) {
 static void send_assertions_again(struct agent *a, uint8_t node, uint8_t program) {
     for (uint8_t file = 1; file <= HOST_ASSERTION_FILES; file++) {
         a->followed[node][program][file].sent = 0;
-        send_file(a, node, program, file, true);
+        send_file(a, node, program, file, TO_THE_END);
     }
 }
 
@@ -461,9 +471,40 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     return 0;
 }
 
-/* The cleaner waits for the end of a pipe that only the agent's processes hold. */
+/* Locks a file in the folder of the run for as long as the agent or its cleaner lives. The file gets its name only when
+ * it is locked, so a folder in which this name is unlocked has been abandoned. If locks do not work, it gets none. */
+static void claim_folder(const char *folder, const char *claim) {
+    char *draft = xformat("%s/claim", folder), *path = xformat("%s/%s", folder, claim);
+    int fd = open(draft, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd >= 0 && (flock(fd, LOCK_EX | LOCK_NB) || rename(draft, path))) close(fd);
+    free(draft);
+    free(path);
+}
+
+static void remove_abandoned_folders(const char *claim) {
+    glob_t found;
+    if (glob("run-??????", 0, NULL, &found)) return;
+    for (char **folder = found.gl_pathv; *folder; folder++) {
+        struct stat st;
+        if (lstat(*folder, &st) || !S_ISDIR(st.st_mode) || st.st_uid != geteuid()) continue;
+        char *path = xformat("%s/%s", *folder, claim);
+        int fd = open(path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+        if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0) folder_remove(*folder);
+        if (fd >= 0) close(fd);
+        free(path);
+    }
+    globfree(&found);
+}
+
+/* The cleaner waits for the end of a pipe that only the agent's processes hold. A claim names its machine, because
+ * machines that share a folder may not see each other's locks. */
 static int start_cleaner(const char *folder) {
+    struct utsname machine = {0};
+    char claim[sizeof machine.nodename + 16];
     int ends[2];
+    uname(&machine);
+    snprintf(claim, sizeof claim, "claimed-by-%s", machine.nodename);
+    claim_folder(folder, claim);
     pid_t pid = pipe2(ends, O_CLOEXEC) ? -1 : fork();
     if (pid) return pid < 0 ? -1 : close(ends[0]);
     sigset_t all;
@@ -474,6 +515,7 @@ static int start_cleaner(const char *folder) {
     close(ends[1]);
     close(STDIN_FILENO);
     close(STDOUT_FILENO);
+    remove_abandoned_folders(claim);
     while (poll(&(struct pollfd){ends[0], POLLIN}, 1, -1) < 0) continue;
     for (int i = 0; folder_remove(folder) && i < REMOVE_TRIES; i++) poll(NULL, 0, REMOVE_RETRY_MS);
     _exit(0);

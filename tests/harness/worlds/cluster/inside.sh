@@ -127,6 +127,30 @@ check_assertions() {
         [ "$(grep -cE '"(full": 2|empty": 0|rare": 0|declared)' <<<"$out")" = 3 ]
 }
 
+# shellcheck disable=SC2016 # the node's shell expands the variables
+check_no_output_is_lost() {
+    local sdk='"$ANTITHESIS_SDK_LOCAL_OUTPUT"' broken
+    broken=$(assertion always true true false 'indices grow')
+    prepare 'echo first; echo "panic: a" >/dev/stderr; echo third 1<>/dev/stdout; echo "the last line" >/dev/stderr'
+    run run s.lua --target ./store.lua --world "$world" --seed 1 --no-report --out "kept-$world"
+    expect_run "a node that opens its log again cannot hide a failure" 1 'why +logs: panic: a'
+    expect "$world: and the log keeps all lines" \
+        [ "$(xargs <"$(echo "kept-$world"/s-*/n1/log)")" = 'first panic: a third the last line' ]
+    [ "$world" = sim ] || return 0
+    try "$broken | tr -d '\n' >$sdk"
+    expect_run "the last assertion may lack its newline" 1 'why +assertions: "indices grow" is false'
+    try "$broken | head -c 40 >$sdk"
+    expect_run "one that breaks off is left out" 0 'checks passed'
+    try "printf '{\"antithesis_assert\": oops, \"hit\": true}' >$sdk"
+    expect_run "any other damage is unknown" 2 'why +assertions: harrow cannot read'
+    local once='[ -e old ] || printf "panic: a"; : >old; sync old .'
+    try "$once" '' "$(at 1 'process.kill(1)')"
+    expect_run "a later kill does not explain a line without its newline" 1 'why +logs: panic: a \(n1 at 0.0 s'
+    can "a line without its newline before a power loss" fuse || return 0
+    try "$once" '' "$(at 1 'disk.power_loss(1)')"
+    expect_run "nor does a power loss drop it" 1 'why +logs: panic: a \(n1 at 0.0 s'
+}
+
 check_terms() {
     local status_of='status = function(_, node) return { term = TERM,
         role = (os.clock() - began < 1) == (node.id == 1) and "leader" or "follower" } end,'
@@ -185,6 +209,7 @@ world=sim
 check_failures
 check_moments
 check_assertions
+check_no_output_is_lost
 check_terms
 check_digests
 if can "a window of 1 ms" fuse; then check_window "${1:-check}"; fi
@@ -194,5 +219,6 @@ try 'echo "panic: a"'
 expect_run "a panic is invalid" 1 'why +logs: panic: a'
 check_moments
 check_assertions
+check_no_output_is_lost
 check_digests
 finish

@@ -1,0 +1,98 @@
+/* In real time, a third-party program prints into a pipe, and a thread appends that to its log. If the program had the
+ * file itself, `>/dev/stderr` would open it again and empty it. The simulated kernel prevents that in its open.c. */
+#include "harness/worlds/hosts/host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "base/thread.h"
+
+#define PIPE_BYTES (256 << 10) /* so that a burst of output need not wait for the thread */
+
+struct log_pipe {
+    int ends[2], file, stop;
+    atomic_int error; /* of a write to the file */
+    pthread_t thread;
+    pthread_mutex_t lock; /* held from a read until its bytes are in the file */
+};
+
+static void append(struct log_pipe *p, const char *at, ssize_t size) {
+    for (ssize_t written; size > 0; at += written, size -= written) {
+        if ((written = write(p->file, at, (size_t)size)) > 0) continue;
+        p->error = written ? errno : ENOSPC;
+        return;
+    }
+}
+
+/* Takes only what the pipe holds now, so that a flood cannot keep the caller here. */
+static void drain(struct log_pipe *p) {
+    char block[1 << 14];
+    int left = 0;
+    pthread_mutex_lock(&p->lock);
+    ioctl(p->ends[0], FIONREAD, &left);
+    for (ssize_t got; left > 0 && (got = read(p->ends[0], block, sizeof block)) > 0; left -= (int)got)
+        append(p, block, got);
+    pthread_mutex_unlock(&p->lock);
+}
+
+static void *copy_output(void *ctx) {
+    struct log_pipe *p = ctx;
+    struct pollfd fds[2] = {{.fd = p->ends[0], .events = POLLIN}, {.fd = p->stop, .events = POLLIN}};
+    while (!fds[1].revents) {
+        poll(fds, 2, -1);
+        drain(p);
+    }
+    return NULL;
+}
+
+static void free_pipe(struct log_pipe *p) {
+    if (p->ends[0] >= 0) close(p->ends[0]);
+    if (p->ends[1] >= 0) close(p->ends[1]);
+    if (p->stop >= 0) close(p->stop);
+    pthread_mutex_destroy(&p->lock);
+    free(p);
+}
+
+int host_log_pipe(struct host_log *log, struct error *e) {
+    if (log->pipe) return log->pipe->ends[1];
+    struct log_pipe *p = xmalloc(sizeof *p);
+    *p = (struct log_pipe){.ends = {-1, -1}, .file = log->fd, .stop = eventfd(0, EFD_CLOEXEC)};
+    pthread_mutex_init(&p->lock, NULL);
+    bool failed = p->stop < 0 || pipe2(p->ends, O_CLOEXEC) || fcntl(p->ends[0], F_SETFL, O_NONBLOCK);
+    int error = failed ? errno : thread_start(&p->thread, copy_output, p);
+    if (error) {
+        free_pipe(p);
+        error_set(e, "cannot make a pipe for %s: %s", log->path, strerror(error));
+        errno = error;
+        return -1;
+    }
+    fcntl(p->ends[0], F_SETPIPE_SZ, PIPE_BYTES); /* a smaller pipe works, too */
+    log->pipe = p;
+    return p->ends[1];
+}
+
+void host_flush_logs(const struct host *h, uint8_t node) {
+    for (const struct host_log *log = h->node[node].log; log < h->node[node].log + PROGRAMS_MAX; log++) {
+        if (!log->pipe) continue;
+        drain(log->pipe);
+        int error = atomic_exchange(&log->pipe->error, 0);
+        if (error) machine_check(h->user.machine, h->user.config->folder, error);
+    }
+}
+
+void host_close_log(struct host_log *log) {
+    if (log->pipe) {
+        eventfd_write(log->pipe->stop, 1);
+        pthread_join(log->pipe->thread, NULL);
+        free_pipe(log->pipe);
+    }
+    if (log->path && log->fd >= 0) close(log->fd);
+    free(log->path);
+    *log = (struct host_log){0};
+}
