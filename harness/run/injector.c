@@ -87,6 +87,7 @@ static void update_partition_sides(struct injector *in) {
         for (uint32_t node = 0; node < nodes && scope->cuts; node++) cut[node] |= scope->links[node];
     }
     if (in->base.membership) membership_set_cuts(in->base.membership, cut);
+    if (in->base.membership) membership_set_faulty(in->base.membership, in->active_count > 0);
     if (!in->config->clients_stay_on_side) return;
     EACH_PLACE(node, w->non_members) cut[node] = UINT32_MAX; /* they do not connect two sides */
     sides_of(nodes, cut, sides);

@@ -26,6 +26,7 @@ struct recovery { /* how the cluster recovered after the faults */
     bool tried, recovered;
     bool dead;          /* recovery failed because a node exited by itself and stays down */
     bool diverged;      /* two nodes applied the same entries and have different states; waiting does not help */
+    bool catching_up;   /* the problem is that nodes are behind, and each of them is still making progress */
     uint64_t healed_ns; /* when every fault had ended */
     uint64_t from_ns, until_ns;  /* from healing (or a failed request) until success or giving up */
     uint64_t allowed_ns;         /* the limit for until_ns - from_ns, excluding time in which harrow was late */
@@ -37,6 +38,10 @@ struct recovery { /* how the cluster recovered after the faults */
     uint32_t digests;            /* how many nodes had the same digest */
     bool some_nodes;             /* some kinds of request were not tried through every node */
     char not_probed[128];        /* the names of the kinds of request that were not probed */
+    struct backlog {
+        uint64_t least;     /* the fewest entries of the leader's log that the node had still to apply */
+        uint64_t shrank_ns; /* when that number last fell, or 0 */
+    } backlog[RUN_NODES_MAX];
     struct {
         struct membership_state state; /* after harrow has waited for the changes to settle */
         uint64_t from_ns, until_ns;    /* how long it waited without progress */

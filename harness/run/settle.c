@@ -12,6 +12,8 @@
 #define SETTLE_LATE_FACTOR 2u
 /* Every operation times out eventually, so a longer wait means that the world is broken. */
 #define DRAIN_MAX_NS (120 * NS_PER_S)
+/* A node makes steady progress if its backlog has shrunk in the last of this many parts of the time to recover. */
+#define PROGRESS_PARTS 4u
 #define RESTART_WITHIN_NS (2 * NS_PER_S) /* a node that exited is restarted within this time */
 
 bool recovery_set_problem(struct recovery *v, const char *format, ...) {
@@ -95,10 +97,25 @@ static bool all_nodes_running(const struct runner *r, struct recovery *v, struct
     return true;
 }
 
+/* Updates v->backlog, and returns whether all nodes that are behind make steady progress. */
+static bool track_backlogs(const struct runner *r, struct recovery *v, const struct node_status *status,
+                           uint64_t last_index) {
+    bool steady = true, any = false;
+    EACH_PLACE(node, first_nodes(r->scenario->world.nodes) & ~absent_nodes(r)) {
+        struct backlog *b = &v->backlog[node];
+        uint64_t entries = last_index > status[node].applied_index ? last_index - status[node].applied_index : 0;
+        if (entries < b->least) *b = (struct backlog){entries, b->least == UINT64_MAX ? 0 : now_ns(r)};
+        any |= entries > 0;
+        steady &= !entries || (b->shrank_ns && now_ns(r) - b->shrank_ns <= v->allowed_ns / PROGRESS_PARTS);
+    }
+    return any && steady;
+}
+
 /* Whether all nodes run, follow one leader and, with compare_states, have the same log and state. Sets v->problem if
  * not. A third-party system has no comparable indices, and may not report a leader either. */
 static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_states) {
     struct node_status status[RUN_NODES_MAX];
+    v->catching_up = false;
     if (!all_nodes_running(r, v, status)) return false;
     bool reported = false, leaderless = true;
     uint32_t nodes = r->scenario->world.nodes, leaders = 0;
@@ -118,6 +135,7 @@ static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_
     if (!leaderless && leaders != 1)
         return recovery_set_problem(v, leaders ? "%u nodes claim to be the leader" : "there is no leader", leaders);
     const struct node_status *l = &status[leader];
+    bool steady = compare_states && track_backlogs(r, v, status, l->last_index);
     for (uint32_t i = 0; i < nodes; i++) {
         const struct node_status *n = &status[i];
         if (absent >> i & 1) continue;
@@ -125,6 +143,7 @@ static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_
         if (!leaderless && n->leader != leader)
             return recovery_set_problem(v, "n%u does not follow the leader n%u", i + 1, leader + 1);
         if (!compare_states) continue;
+        v->catching_up = steady && (n->applied_index != l->last_index || n->last_index != l->last_index);
         if (i == leader && n->applied_index != n->last_index)
             return recovery_set_problem(v, "n%u has %lu log entries and applied only %lu", i + 1, n->last_index,
                                         n->applied_index);
@@ -163,6 +182,7 @@ static void await_health(struct runner *r) {
     struct recovery *v = &r->recovery;
     v->recovered = false;
     v->from_ns = now_ns(r);
+    for (size_t i = 0; i < RUN_NODES_MAX; i++) v->backlog[i] = (struct backlog){UINT64_MAX};
     for (;;) {
         if (runner_membership(r)) membership_step(runner_membership(r));
         uint64_t now = now_ns(r), after_ns = now - v->from_ns;
@@ -195,7 +215,7 @@ void recovery_await(struct runner *r) {
 
 void recovery_fail(struct runner *r, uint64_t from_ns) {
     struct recovery *v = &r->recovery;
-    v->recovered = false;
+    v->recovered = v->catching_up = false;
     v->from_ns = from_ns;
     v->until_ns = now_ns(r);
     v->allowed_ns = (v->until_ns - from_ns) / 2; /* excused if harrow fell behind for half of this interval */
@@ -302,7 +322,7 @@ void digests_compare(struct runner *r) {
             continue;
         }
         if (v->undecided[0]) return;
-        v->recovered = false;
+        v->recovered = v->catching_up = false;
         v->diverged = true;
         v->from_ns = from_ns;
         v->until_ns = now_ns(r);

@@ -15,6 +15,7 @@ fi
 [ -f "$demos/python/raft.py" ] || { not_ok "HARROW_MAELSTROM_DEMOS names the demos" "$demos has none"; finish; }
 
 # The program, its workload, and the check that fails under partitions. broadcast.rb never sends a message again.
+# Partitions test nothing of a program that talks only to services, so its check `faults` is unknown.
 table='python/echo.py echo
 python/broadcast.py broadcast
 python/raft.py lin-kv
@@ -23,16 +24,16 @@ js/echo_minimal.js echo
 js/gossip.js broadcast
 js/crdt_gset.js g-set
 js/crdt_pn_counter.js pn-counter
-js/single_key_txn.js txn-list-append
-js/multi_key_txn.js txn-list-append
+js/single_key_txn.js txn-list-append faults
+js/multi_key_txn.js txn-list-append faults
 ruby/echo.rb echo
 ruby/echo_full.rb echo
 ruby/broadcast.rb broadcast broadcast
 ruby/g_set.rb g-set
 ruby/pn_counter.rb pn-counter
 ruby/raft.rb lin-kv
-ruby/lin_kv_proxy.rb lin-kv
-ruby/datomic_list_append.rb txn-list-append
+ruby/lin_kv_proxy.rb lin-kv faults
+ruby/datomic_list_append.rb txn-list-append faults
 go echo
 c++ echo'
 
@@ -69,6 +70,8 @@ check_demo() { # name, the check that fails under partitions
     run run "${options[@]}" --set faults=partition --set interval=4
     if [ -z "$2" ]; then
         expect_status "$1 is valid under partitions" 0
+    elif [ "$2" = faults ]; then
+        expect_said "$1 is not tested by partitions" 2 '^why +faults: .*still reached the services'
     else
         expect_says "$1 fails under partitions" "$out" "^  $2 +invalid"
     fi

@@ -1,6 +1,6 @@
-/* Finds causes of a failure outside the system under test: absurd settings, a problem of the machine, a bug in the
- * target file, or a limit of the simulated kernel. Each cause is listed before all other checks, and the violations
- * that it can explain become unknown. */
+/* Finds causes of a failure outside the system under test: an interrupt, absurd settings, a problem of the machine, a
+ * bug in the target file, or a limit of the simulated kernel. Each cause is listed before all other checks, and the
+ * violations that it can explain become unknown. */
 #include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
@@ -188,6 +188,9 @@ static void check_findings(const struct runner *r, struct check_list *c) {
 void check_outside_causes(const struct runner *r, struct check_list *c) {
     const char *fault = r->world->machine_fault;
     const struct recovery *v = &r->recovery;
+    if (r->interrupted_ns)
+        add_cause(c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", seconds(r->interrupted_ns)),
+                  TRAIT_NEEDS_WHOLE_RUN);
     if (v->tried && !v->recovered && !v->dead && !v->diverged && !runner_stopped(r)) blame_slowness(r, c);
     if (v->members.state.quorum_lost && !v->recovered)
         BLAME_SETTING(c, "a change with force = true left no majority of the voters alive");

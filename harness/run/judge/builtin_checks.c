@@ -2,11 +2,13 @@
  * faults and crashes; and exits, logs, assertions and terms, which are about what nodes do and say (docs/inside.md). */
 #include "harness/run/judge/judge.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 
 #include "history/member_samples.h"
 
 #define LATENESS_EFFECT_NS (10 * NS_PER_S) /* how long a delay of harrow may affect the state of a cluster */
+#define CHANGE_START_NS NS_PER_S           /* a change that has timed out may have spent this long on its start */
 
 struct check_result invariants_check(const struct runner *r) {
     if (!r->options->invariants || !r->target->transparent) return NOTHING_TO_REPORT;
@@ -41,6 +43,13 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
                                 "recovered %.1f s after %s; the limit is %.1f s, but %s for %.1f s of that time; use a "
                                 "less busy machine",
                                 took_s, since, seconds(v->allowed_ns), late->cause, seconds(late_ns));
+    if (v->catching_up) {
+        struct check_result out = check_result_new(
+            name, VERDICT_UNKNOWN, "%s (%.1f s after %s), but the nodes were still catching up; set a longer `settle`",
+            v->problem, took_s, since);
+        out.reason = "a node was still catching up";
+        return out;
+    }
     if (v->dead || took_ns - late_ns >= v->allowed_ns)
         return check_result_new(name, VERDICT_INVALID, "%s (%.1f s after %s)", v->problem, took_s, since);
     return check_result_new(name, VERDICT_UNKNOWN,
@@ -62,13 +71,30 @@ static void append_outcomes(const struct runner *r, struct check_result *out) {
     json_decref(changes);
 }
 
+bool members_conflict(const struct runner *r) {
+    const struct membership_state *s = &r->recovery.members.state;
+    return s->changes && *s->conflict && r->target->transparent && r->options->invariants;
+}
+
+/* Reports that the members made no progress between two times. */
+static struct check_result describe_standstill(enum verdict verdict, const char *problem, uint64_t from_ns,
+                                               uint64_t until_ns, const struct lateness *late) {
+    struct check_result out = check_result_new("members", verdict, "%s, after %.1f s in a healthy cluster", problem,
+                                               seconds(until_ns - from_ns));
+    if (verdict == VERDICT_INVALID && 2 * lateness_between(late, from_ns, until_ns) > until_ns - from_ns)
+        downgrade_to_unknown(&out, "%s; use a less busy machine", late->cause);
+    return out;
+}
+
 struct check_result members_check(const struct runner *r, const struct lateness *late) {
     static const char name[] = "members";
     const struct membership_state *s = &r->recovery.members.state;
+    uint64_t from_ns = r->recovery.members.from_ns, until_ns = r->recovery.members.until_ns;
     char text[MEMBERS_TEXT_MAX];
     if (!s->changes) return NOTHING_TO_REPORT;
-    if (*s->conflict && r->target->transparent && r->options->invariants)
-        return check_result_new(name, VERDICT_INVALID, "%s", s->conflict);
+    if (members_conflict(r)) return check_result_new(name, VERDICT_INVALID, "%s", s->conflict);
+    if (s->ignored.until_ns - s->ignored.from_ns + CHANGE_START_NS >= members_limit_ns(r))
+        return describe_standstill(VERDICT_INVALID, s->ignored.problem, s->ignored.from_ns, s->ignored.until_ns, late);
     if (s->progress == MEMBERS_SETTLED) {
         struct places p = membership_places(runner_membership(r));
         struct members last = {.voters = (uint16_t)p.voters, .learners = (uint16_t)p.learners};
@@ -77,17 +103,15 @@ struct check_result members_check(const struct runner *r, const struct lateness 
         append_outcomes(r, &out);
         detail_append(&out, "; the members are %s", members_text(&last, text));
         EACH_PLACE(node, p.dead & members_all(&last)) detail_append(&out, "; n%u is dead", node + 1);
+        result_judged(&out, s->changes - s->ignored.count, "changes");
+        result_left_out(&out, s->ignored.count, "changes",
+                        "accepted and not made, but harrow did not wait long enough in a healthy cluster");
         return out;
     }
-    uint64_t waited_ns = r->recovery.members.until_ns - r->recovery.members.from_ns;
-    if (waited_ns < members_limit_ns(r))
+    if (until_ns - from_ns < members_limit_ns(r))
         return check_result_new(name, VERDICT_UNKNOWN, "the run ended before the members could settle");
-    struct check_result out = check_result_new(name, s->progress == MEMBERS_STUCK ? VERDICT_INVALID : VERDICT_UNKNOWN,
-                                               "%s, after %.1f s in a healthy cluster", s->problem, seconds(waited_ns));
-    if (out.verdict == VERDICT_INVALID &&
-        2 * lateness_between(late, r->recovery.members.from_ns, r->recovery.members.until_ns) > waited_ns)
-        downgrade_to_unknown(&out, "%s; use a less busy machine", late->cause);
-    return out;
+    return describe_standstill(s->progress == MEMBERS_STUCK ? VERDICT_INVALID : VERDICT_UNKNOWN, s->problem, from_ns,
+                               until_ns, late);
 }
 
 struct check_result expectations_check(const struct runner *r, const struct lateness *late) {
@@ -105,9 +129,10 @@ struct check_result expectations_check(const struct runner *r, const struct late
     if (x->held == 0)
         return check_result_new(name, VERDICT_UNKNOWN,
                                 "the run ended before any expect() was decided; set a longer --time");
-    if (x->held == x->stated) return check_result_new(name, VERDICT_VALID, "%lu held", x->held);
-    return check_result_new(name, VERDICT_VALID, "%lu held; %lu still waited when the run ended", x->held,
-                            x->stated - x->held);
+    struct check_result out = check_result_new(name, VERDICT_VALID, "%lu held", x->held);
+    result_judged(&out, x->held, "expectations");
+    result_left_out(&out, x->stated - x->held, "expectations", "still waiting when the run ended");
+    return out;
 }
 
 /* Describes each kind of operation or transaction step that was never served. Checkers skip failed operations, so a run
@@ -158,25 +183,59 @@ static bool is_between_nodes(const struct runner *r, const struct fault_scope *s
     return endpoints && !(endpoints >> r->scenario->world.nodes);
 }
 
-/* Node programs may need no messages to each other, as when they use a service. Then link faults are idle. */
-static void check_effects(const struct runner *r, struct check_result *out) {
-    if (!r->target->routed || r->seen.final.messages.peers || !r->history->faults_count) {
-        check_faults(r->history, out);
-        return;
+/* Returns when the last request was sent that one of these nodes served, or 0. All bits stand for any node. */
+static uint64_t last_served_ns(const struct runner *r, uint32_t nodes) {
+    const struct requests *q = &r->seen.requests;
+    for (const struct request *at = q->log + q->count; at > q->log; at--) {
+        uint8_t node = at[-1].last_node;
+        if (at[-1].served && (nodes == UINT32_MAX || (node < RUN_NODES_MAX && nodes >> node & 1)))
+            return at[-1].sent_ns;
     }
+    return 0;
+}
+
+/* A fault is tested only if it had an effect that a later operation could have shown. If the nodes are `independent`,
+ * that must be an operation on a node that it hit. Adds those faults to *tested, and returns how many came too late. */
+static uint32_t count_late_faults(const struct runner *r, bool independent, uint32_t *tested) {
+    uint64_t any_ns = last_served_ns(r, UINT32_MAX);
+    uint32_t too_late = 0;
+    for (uint32_t i = 0; i < r->history->faults_count; i++) {
+        const struct fault_record *f = &r->history->faults[i];
+        if (!f->affected) continue;
+        uint32_t hit = independent ? r->injector.base.scopes[i].nodes & ~r->world->dead : 0;
+        if ((hit ? last_served_ns(r, hit) : any_ns) > f->start_ns)
+            ++*tested;
+        else
+            too_late++;
+    }
+    return too_late;
+}
+
+/* Node programs may send each other no messages, and faults between them then have no effect. Such a fault still shows
+ * that a node needs nobody else, unless the node relies on a service, which the fault does not cut off. */
+static void check_effects(const struct runner *r, struct check_result *out) {
+    const struct message_counts *sent = &r->seen.final.messages;
+    bool independent = r->target->routed && !sent->peers;
     struct history others = *r->history;
     others.faults = xmalloc(others.faults_count * sizeof *others.faults);
     others.faults_count = 0;
     for (uint32_t i = 0; i < r->history->faults_count; i++)
-        if (!is_between_nodes(r, &r->injector.base.scopes[i]))
+        if (!independent || !is_between_nodes(r, &r->injector.base.scopes[i]))
             others.faults[others.faults_count++] = r->history->faults[i];
-    if (others.faults_count)
+    uint32_t idle = r->history->faults_count - others.faults_count, tested = sent->servers ? 0 : idle;
+    if (others.faults_count || !idle)
         check_faults(&others, out);
     else
         *out = check_result_new("faults", VERDICT_VALID, "only faults of links");
-    if (others.faults_count < r->history->faults_count)
-        detail_append(out, "; the nodes sent each other no messages, so no fault of a link could affect them");
     free(others.faults);
+    if (idle && !sent->servers)
+        detail_append(out, "; the nodes sent each other no messages, so no fault of a link could affect them");
+    result_left_out(out, sent->servers ? idle : 0, "faults between nodes",
+                    "the nodes sent each other no messages, and still reached the services; use another kind of fault");
+    result_left_out(out, count_late_faults(r, independent, &tested), "faults",
+                    independent ? "the affected nodes served no later operation; set a longer --time"
+                                : "no later operation was served; set a longer --time");
+    if (r->history->faults_count) result_judged(out, tested, "faults");
 }
 
 struct check_result faults_check(const struct runner *r) {
@@ -280,8 +339,18 @@ static const struct node_failure *first_of_kind(const struct world *w, enum fail
     return NULL;
 }
 
-/* A failure in the log is excused whenever an exit at that time would be. */
+static bool is_sanitizer_report(const char *line) {
+    static const char *const patterns[] = {"WARNING: DATA RACE*", "WARNING: ThreadSanitizer: *", "==*==*Sanitizer*",
+                                           "*:[0-9]*:[0-9]*: runtime error:*"};
+    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+        if (fnmatch(patterns[i], line, 0) == 0) return true;
+    return false;
+}
+
+/* A failure in the log is excused whenever an exit at that time would be. A node may give up on purpose, but it never
+ * races or corrupts its memory on purpose. */
 static const char *explain_line(const struct runner *r, const struct node_failure *f) {
+    if (is_sanitizer_report(history_text(r->history, f->text))) return NULL;
     struct node_exit x = {.time_ns = f->time_ns, .node = f->node, .starting = f->starting};
     const char *fault = injector_explain_exit(&r->injector, &x);
     if (fault || f->kind != FAILURE_PANIC) return fault;
@@ -291,17 +360,19 @@ static const char *explain_line(const struct runner *r, const struct node_failur
 
 struct check_result logs_check(const struct runner *r) {
     const struct node_failure *excused = NULL, *wrong = first_of_kind(r->world, FAILURE_WRONG_PATTERN);
+    size_t excused_count = 0;
     if (!r->options->invariants) return NOTHING_TO_REPORT;
     for (size_t i = 0; i < r->world->failures_count; i++) {
         const struct node_failure *f = &r->world->failures[i];
         if (f->kind != FAILURE_LINE && f->kind != FAILURE_PANIC) continue;
         if (!explain_line(r, f)) return describe_failure(r, "logs", VERDICT_INVALID, f);
-        if (!excused) excused = f;
+        if (excused_count++ == 0) excused = f;
     }
     if (wrong) return describe_failure(r, "logs", VERDICT_UNKNOWN, wrong);
     if (!excused) return NOTHING_TO_REPORT;
     struct check_result out = describe_failure(r, "logs", VERDICT_VALID, excused);
     detail_append(&out, ", which %s explains", explain_line(r, excused));
+    result_left_out(&out, excused_count - 1, "failures after that", "also explained");
     return out;
 }
 
@@ -321,5 +392,8 @@ struct check_result terms_check(const struct runner *r) {
     if (t->conflict[0]) return check_result_new("terms", VERDICT_INVALID, "%s", t->conflict);
     if (t->count == 0)
         return check_result_new("terms", VERDICT_UNKNOWN, "`status` never reported a leader with a term above 0");
-    return check_result_new("terms", VERDICT_VALID, "%lu term%s with one leader", t->count, plural(t->count));
+    struct check_result out =
+        check_result_new("terms", VERDICT_VALID, "%lu term%s with one leader", t->count, plural(t->count));
+    result_judged(&out, t->count, "terms");
+    return out;
 }

@@ -36,26 +36,30 @@ static void add_check(struct check_list *c, struct check_result result, uint32_t
     checks_insert(c, c->count, result, traits);
 }
 
+static void add_scenario_check(const struct runner *r, const struct scenario_check *k, const struct lateness *late,
+                               struct check_list *c) {
+    add_check(c, scenario_check_judge(r, k, late), scenario_check_traits(k));
+    c->items[c->count - 1].source = k;
+}
+
 static void run_checks(const struct runner *r, const struct lateness *late, struct check_list *c) {
     add_check(c, invariants_check(r), TRAIT_INVARIANTS | TRAIT_EXCUSABLE);
     add_check(c, assertions_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
     add_check(c, terms_check(r), 0);
-    if (r->interrupted_ns)
-        add_check(c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", seconds(r->interrupted_ns)),
-                  0);
     size_t first_timed = c->count;
     for (size_t i = 0; i < r->scenario->checks_count; i++) {
         const struct scenario_check *k = &r->scenario->checks[i];
         first_timed += first_timed == c->count && !is_timed_check(k);
-        add_check(c, scenario_check_judge(r, k, late), scenario_check_traits(k));
-        c->items[c->count - 1].source = k;
+        add_scenario_check(r, k, late, c);
     }
-    add_check(c, expectations_check(r, late), TRAIT_EXCUSABLE);
+    add_check(c, expectations_check(r, late), TRAIT_EXCUSABLE | TRAIT_NEEDS_WHOLE_RUN);
     /* A node that stays down or has exited explains why timed checks fail, so its check is listed before them. */
     checks_insert(c, r->recovery.dead ? first_timed : c->count, recovers_check(r, late),
-                  TRAIT_RECOVERS | TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED);
+                  TRAIT_RECOVERS | TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED |
+                      (r->recovery.diverged ? 0 : TRAIT_NEEDS_WHOLE_RUN));
     add_check(c, members_check(r, late),
-              TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED | TRAIT_DETAIL_IS_CAUSE | TRAIT_IN_SUMMARY);
+              TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED | TRAIT_DETAIL_IS_CAUSE | TRAIT_IN_SUMMARY |
+                  (members_conflict(r) ? 0 : TRAIT_NEEDS_WHOLE_RUN));
     struct check_result exits = exits_check(r);
     checks_insert(c, exits.verdict == VERDICT_INVALID && !r->recovery.dead ? first_timed : c->count, exits,
                   TRAIT_EXCUSABLE | TRAIT_IN_SUMMARY);
@@ -74,6 +78,16 @@ static struct check_result protocol_check(const struct node_mistake *m) {
     if (m->last_lines && m->certain) out.explanation = xstrdup(m->last_lines);
     if (m->last_lines && !m->certain) detail_append(&out, "\n%s", m->last_lines);
     return out;
+}
+
+/* The mistake of a node program has cut the run short, so only the checks of safety have something to say. */
+static void run_checks_after_mistake(const struct runner *r, const struct lateness *late, struct check_list *c) {
+    add_check(c, protocol_check(&r->world->mistake), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
+    add_check(c, assertions_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
+    for (size_t i = 0; i < r->scenario->checks_count && r->history->count; i++)
+        if (!(scenario_check_traits(&r->scenario->checks[i]) & TRAIT_NEEDS_WHOLE_RUN))
+            add_scenario_check(r, &r->scenario->checks[i], late, c);
+    add_check(c, logs_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
 }
 
 const struct check_result *run_deciding_check(const struct run_result *r) {
@@ -143,10 +157,11 @@ static bool only_speed_failed(const struct check_list *list) {
 void judge_run(struct runner *r, struct run_result *out) {
     struct check_list c = {0};
     struct lateness late = find_late_windows(r->history);
-    if (r->world->mistake.text) /* it has cut the run short, so the other checks have nothing to say */
-        add_check(&c, protocol_check(&r->world->mistake), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
+    if (r->world->mistake.text)
+        run_checks_after_mistake(r, &late, &c);
     else
         run_checks(r, &late, &c);
+    for (size_t i = 0; i < c.count; i++) result_require_evidence(&c.items[i].result);
     check_outside_causes(r, &c);
     lateness_free(&late);
     result_summarize(r, out);

@@ -6,7 +6,8 @@
  *   builtin_checks.c   the checks of every run: invariants, recovers, members, load, faults, exits, logs and others
  *   settings_check.c   the check "settings"
  *   excuses.c          makes a missed time limit unknown if harrow was late or had too few clients
- *   blame.c            makes violations unknown if a setting, the machine, the target file or the simulator is wrong */
+ *   blame.c            makes violations unknown after an interrupt, or if a setting, the machine, the target file or
+ *                      the simulator is wrong */
 #pragma once
 
 #include "harness/run/internal.h"
@@ -33,6 +34,9 @@ enum check_trait {
     TRAIT_RECOVERS = 16,
     TRAIT_DETAIL_IS_CAUSE = 32, /* the beginning of the check's detail tells its failures apart */
     TRAIT_LOAD = 64,
+    /* The check may be about progress or about totals, so it can fail only because the run was cut short. All other
+     * checks are about safety: the rest of the run could not have undone their violation. */
+    TRAIT_NEEDS_WHOLE_RUN = 128,
 };
 struct check_list {
     struct listed_check {
@@ -53,6 +57,7 @@ struct check_result invariants_check(const struct runner *r);
 struct check_result recovers_check(const struct runner *r, const struct lateness *late);
 struct check_result expectations_check(const struct runner *r, const struct lateness *late);
 struct check_result members_check(const struct runner *r, const struct lateness *late);
+bool members_conflict(const struct runner *r); /* whether two nodes committed different members */
 struct check_result load_check(const struct runner *r);
 struct check_result faults_check(const struct runner *r);
 struct check_result crashes_check(const struct runner *r);

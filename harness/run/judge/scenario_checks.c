@@ -283,7 +283,9 @@ struct check_result scenario_check_judge(const struct runner *r, const struct sc
 }
 
 uint32_t scenario_check_traits(const struct scenario_check *k) {
-    if (is_timed_check(k)) return TRAIT_EXCUSABLE | (k->kind == CHECK_LATENCY ? 0 : TRAIT_NEEDS_SPEED);
+    uint32_t of_time = TRAIT_EXCUSABLE | TRAIT_NEEDS_WHOLE_RUN;
+    if (is_timed_check(k)) return of_time | (k->kind == CHECK_LATENCY ? 0 : TRAIT_NEEDS_SPEED);
+    if (k->kind == CHECK_SERVICE && k->service.kind == SERVICE_MESSAGES) return TRAIT_NEEDS_WHOLE_RUN;
     bool timed_checker = k->kind == CHECK_NAMED && checker_find(k->model)->depends_on_time;
-    return timed_checker || k->kind == CHECK_LUA ? TRAIT_EXCUSABLE : 0; /* a check in Lua may depend on time */
+    return timed_checker || k->kind == CHECK_LUA ? of_time : 0; /* a check in Lua may depend on time */
 }

@@ -71,6 +71,10 @@ void membership_set_cuts(struct membership *m, const uint32_t cut[RUN_NODES_MAX]
     memcpy(m->cut, cut, sizeof m->cut);
 }
 
+void membership_set_faulty(struct membership *m, bool faulty) {
+    m->faulty = faulty;
+}
+
 static void retire(struct membership *m, uint32_t places) {
     struct world *w = m->world;
     EACH_PLACE(place, places & ~w->vacant) w->membership->retire(w, (uint8_t)place);
@@ -228,12 +232,15 @@ static void advance_pending(struct membership *m, struct change *c, bool shown) 
     if (shown) set_reason(c, "no quorum of the members shows it yet");
     /* After the faults, a change has no deadline if the delay is the cluster's. Open changes can block each other. */
     bool may_expire = !m->healed || waits_for_dead_member || c->blocked;
-    if (c->verdict != OUTCOME_PENDING && !shown)
+    if (!c->asked || c->blocked || shown || m->faulty || m->unsteady_ns == now_ns) c->waiting_ns = now_ns;
+    if (c->verdict != OUTCOME_PENDING && !shown) {
         decide(m, c, c->verdict, NULL);
-    else if (now_ns >= c->deadline_ns && may_expire)
+    } else if (now_ns >= c->deadline_ns && may_expire) {
+        if (c->accepted && !shown) c->ignored_ns = now_ns;
         stop_asking(m, c);
-    else if (c->admitted && !shown && !c->in_flight && now_ns >= c->ask_ns)
+    } else if (c->admitted && !shown && !c->in_flight && now_ns >= c->ask_ns) {
         ask(m, c);
+    }
 }
 
 static void set_deadline(const struct membership *m, struct change *c) {
@@ -244,6 +251,7 @@ static void advance(struct membership *m, struct change *c, uint32_t changed) {
     bool shown = c->asked && !m->current.outgoing && !places_to_go(m, &c->request);
     if (c->asked && changed & places_named(c)) {
         c->affected = c->uncertain = true;
+        if (c->outcome == OUTCOME_PENDING) c->waiting_ns = world_now_ns(m->world);
         set_deadline(m, c);
     }
     if (shown && is_confirmed(m))
@@ -283,6 +291,7 @@ void membership_answered(struct membership *m, uint64_t tag, enum change_answer 
     assert(tag < m->count);
     struct change *c = &m->changes[tag];
     c->in_flight = false;
+    c->accepted = answer == ANSWER_ACCEPTED;
     c->put_off = answer == ANSWER_TRY_AGAIN;
     c->answered_ns = world_now_ns(m->world);
     c->ask_ns = c->answered_ns + ASK_AGAIN_NS;

@@ -17,16 +17,19 @@ struct change {
     bool blocked;                /* the guard holds it back */
     bool asked, in_flight;
     bool put_off;   /* the last answer was ANSWER_TRY_AGAIN */
+    bool accepted;  /* the last answer was ANSWER_ACCEPTED */
     bool uncertain; /* a request may have had an effect */
     bool affected;  /* the role of one of its places has changed */
     uint64_t ask_ns, answered_ns, deadline_ns;
+    uint64_t waiting_ns; /* since when it has been asked for in a healthy cluster, without progress */
+    uint64_t ignored_ns; /* when its time was up although it had been accepted, or 0 */
 };
 
 struct membership {
     struct world *world;
     uint32_t places;
     uint64_t wake_tag, wake_ns;
-    bool healed, stopped;
+    bool healed, stopped, faulty;
     uint32_t cut[RUN_NODES_MAX];
 
     struct member_id id[RUN_NODES_MAX]; /* of the latest node in each place */

@@ -23,6 +23,7 @@ void membership_step(struct membership *m); /* may be called at any time */
 void membership_answered(struct membership *m, uint64_t tag, enum change_answer answer, const char *text);
 /* cut[n] is the mask of the nodes that receive nothing from node n. */
 void membership_set_cuts(struct membership *m, const uint32_t cut[RUN_NODES_MAX]);
+void membership_set_faulty(struct membership *m, bool faulty); /* whether any fault other than a change is active */
 
 /* Starts a change, which cannot be cancelled. `fault` is its open record in the history, which ends with the change. */
 void membership_begin(struct membership *m, const struct change_condition *wanted, uint32_t fault);
@@ -58,6 +59,11 @@ struct membership_state {
     /* Describes two committed views of one version that differ, or is "". It shows a bug only if the target has a
      * version for each configuration. */
     const char *conflict;
+    struct { /* the changes that the cluster had accepted, but not made, when their time was up; it never made them */
+        size_t count;
+        uint64_t from_ns, until_ns;          /* the longest time for which one of them waited in a healthy cluster */
+        char problem[MEMBERS_TEXT_MAX + 64]; /* describes that one */
+    } ignored;
 };
 struct membership_state membership_state(const struct membership *m);
 

@@ -160,6 +160,20 @@ static bool describe_disagreement(const struct membership *m, struct membership_
     return true;
 }
 
+static void find_ignored_changes(const struct membership *m, struct membership_state *out) {
+    char text[MEMBERS_TEXT_MAX];
+    for (size_t i = 0; i < m->count; i++) {
+        const struct change *c = &m->changes[i];
+        if (!c->ignored_ns || c->outcome == OUTCOME_DONE) continue;
+        out->ignored.count++;
+        if (c->ignored_ns - c->waiting_ns <= out->ignored.until_ns - out->ignored.from_ns) continue;
+        out->ignored.from_ns = c->waiting_ns;
+        out->ignored.until_ns = c->ignored_ns;
+        snprintf(out->ignored.problem, sizeof out->ignored.problem, "a change was accepted, but not made (%s)",
+                 change_text(&c->wanted, text));
+    }
+}
+
 struct membership_state membership_state(const struct membership *m) {
     struct membership_state out = {m->count, m->progress_ns, guard_quorum_lost(m), .conflict = m->conflict};
     char text[MEMBERS_TEXT_MAX];
@@ -176,5 +190,6 @@ struct membership_state membership_state(const struct membership *m) {
         snprintf(out.problem, sizeof out.problem, "a change %s (%s: %s)", hangs ? "hangs" : "is still open",
                  change_text(&c->wanted, text), c->reason);
     }
+    find_ignored_changes(m, &out);
     return out;
 }

@@ -217,10 +217,31 @@ static void without_terms_a_change_of_the_leader_is_an_election(void **state) {
 
 static void a_follower_has_time_to_catch_up_only_from_the_end_of_its_fault(void **state) {
     fault(0, 10 * S, 1);
-    for (uint64_t t = 0; t < 20; t++)
-        history_add_applied(h, t * S, (uint64_t[]){t < 14 ? 0 : t, t, t, t, APPLIED_UNKNOWN}, 5);
+    for (uint64_t t = 0; t < 20; t++) history_add_applied(h, t * S, (uint64_t[]){t < 14 ? 0 : t, t, t, t, t}, 5);
     assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 3 * S), VERDICT_VALID);
     assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 2 * S), VERDICT_INVALID);
+}
+
+/* All nodes apply an entry a second, but n5 reports no index from one second until another. */
+static void expect_after_silence(uint64_t from_s, uint64_t to_s, enum verdict verdict) {
+    h->samples_count = 0;
+    for (uint64_t t = 0; t < 20; t++)
+        history_add_applied(h, t * S, (uint64_t[]){t, t, t, t, from_s <= t && t < to_s ? APPLIED_UNKNOWN : t}, 5);
+    assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 3 * S), verdict);
+    assert_int_equal(verdict_of(SERVICE_LAG, 3 * S), verdict);
+}
+
+static void a_node_that_reports_no_index_may_be_stuck(void **state) {
+    expect_after_silence(0, 20, VERDICT_UNKNOWN);
+    expect_after_silence(5, 13, VERDICT_UNKNOWN);
+    expect_after_silence(5, 7, VERDICT_VALID);
+}
+
+static void a_node_may_be_silent_while_it_starts_or_has_a_fault(void **state) {
+    expect_after_silence(0, 10, VERDICT_VALID);
+    fault(4 * S, 10 * S, 16);
+    expect_after_silence(5, 18, VERDICT_VALID);
+    expect_after_silence(5, 20, VERDICT_UNKNOWN);
 }
 
 /* A third-party system whose third node refuses probes, after so many clients have written through their own nodes. */
@@ -260,6 +281,8 @@ int main(void) {
         TEST(a_leader_in_the_minority_does_not_count),
         TEST(without_terms_a_change_of_the_leader_is_an_election),
         TEST(a_follower_has_time_to_catch_up_only_from_the_end_of_its_fault),
+        TEST(a_node_that_reports_no_index_may_be_stuck),
+        TEST(a_node_may_be_silent_while_it_starts_or_has_a_fault),
         TEST(only_a_system_that_served_everywhere_must_do_so_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

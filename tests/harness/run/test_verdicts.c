@@ -303,6 +303,64 @@ static void a_fault_of_the_machine_excuses_no_wrong_value(void **state) {
     bench_free(&b);
 }
 
+/* The system answers too slowly for `latency`. If `violates`, its final read also returns what nobody wrote. */
+static void expect_when_cut_short(bool interrupted, char *mistake, bool violates, enum verdict verdict,
+                                  const char *why) {
+    struct bench b = bench_new(1);
+    struct steady g = closed_loop(4), reads = closed_loop(1);
+    struct scenario_check checks[] = {{.kind = CHECK_LATENCY, .name = "latency", .within_ns = NS_PER_MS},
+                                      {.kind = CHECK_LINEARIZABLE, .name = "linearizable", .model = "register"}};
+    b.scenario.checks = checks;
+    b.scenario.checks_count = 2;
+    reads.f = OP_READ;
+    b.fake->answer = reads_return_what_nobody_wrote;
+    b.fake->base.mistake.text = mistake;
+    b.r->interrupted_ns = interrupted ? NS_PER_S : 0;
+    bench_run(&b, &g, violates ? &reads : NULL);
+    assert_int_equal(b.result.verdict, verdict);
+    assert_contains(b.result.why, why);
+    bench_free(&b);
+}
+
+static void only_a_check_of_safety_makes_an_interrupted_run_invalid(void **state) {
+    expect_when_cut_short(false, NULL, false, VERDICT_INVALID, "latency: ");
+    expect_when_cut_short(true, NULL, false, VERDICT_UNKNOWN, "complete: interrupted at 1.0 s");
+    expect_when_cut_short(true, NULL, true, VERDICT_INVALID, "linearizable: ");
+}
+
+static void the_mistake_of_a_node_program_hides_no_wrong_value(void **state) {
+    char mistake[] = "n1 floods the network";
+    expect_when_cut_short(false, mistake, false, VERDICT_UNKNOWN, "protocol: n1 floods");
+    expect_when_cut_short(false, mistake, true, VERDICT_INVALID, "linearizable: ");
+}
+
+/* n2 is far behind, and applies an entry every 0.1 s until the time in f->test. */
+static struct node_status status_with_backlog(const struct world *w, uint8_t node) {
+    const struct fake *f = (const struct fake *)w;
+    uint64_t until_ns = *(const uint64_t *)f->test;
+    struct node_status s = f->nodes[node];
+    s.last_index = 1000;
+    s.applied_index = node == 1 ? (f->now_ns < until_ns ? f->now_ns : until_ns) / (100 * NS_PER_MS) : 1000;
+    return s;
+}
+
+static void expect_after_progress(uint64_t until_ns, enum verdict verdict, const char *why) {
+    struct bench b = bench_new(2);
+    struct steady g = closed_loop(UINT32_MAX);
+    b.fake->ops.node_status = status_with_backlog;
+    b.fake->test = &until_ns;
+    bench_run(&b, &g, NULL);
+    assert_int_equal(b.result.verdict, verdict);
+    assert_contains(b.result.why, why);
+    bench_free(&b);
+}
+
+static void a_node_that_is_still_catching_up_is_not_stuck(void **state) {
+    expect_after_progress(UINT64_MAX, VERDICT_UNKNOWN, "still catching up; set a longer `settle`");
+    expect_after_progress(2 * NS_PER_S, VERDICT_INVALID, "recovers: n2 has 1000 log entries and applied 20");
+    expect_after_progress(0, VERDICT_INVALID, "recovers: n2 has 1000 log entries and applied 0");
+}
+
 static void add_finding(struct bench *b, enum finding_kind kind, double time) {
     char *text = xformat("{\"kind\": \"%s\", \"program\": \"db\", \"what\": \"odd\", \"node\": \"n1\", \"time\": %f}",
                          history_finding_names[kind], time);
@@ -397,6 +455,9 @@ int main(void) {
         cmocka_unit_test(reads_that_never_worked_say_nothing_about_recovery),
         cmocka_unit_test(a_fault_of_the_machine_that_did_no_harm_leaves_a_run_valid),
         cmocka_unit_test(a_fault_of_the_machine_excuses_no_wrong_value),
+        cmocka_unit_test(only_a_check_of_safety_makes_an_interrupted_run_invalid),
+        cmocka_unit_test(the_mistake_of_a_node_program_hides_no_wrong_value),
+        cmocka_unit_test(a_node_that_is_still_catching_up_is_not_stuck),
         cmocka_unit_test(only_a_wrong_answer_or_a_standstill_makes_a_run_unknown),
         cmocka_unit_test(a_violation_counts_only_before_a_wrong_answer),
         cmocka_unit_test(without_invariants_only_the_clients_view_counts),

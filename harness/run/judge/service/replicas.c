@@ -79,6 +79,7 @@ void judge_new_leader(const struct service_record *s, const struct service_check
         service_result(out, VERDICT_VALID, "%u new leader%s, after at most %.3f s; the limit is %.14g s", v.filled,
                        plural(v.filled), seconds(v.longest_ns), seconds(k->limit_ns));
     }
+    result_judged(out, v.filled, "new leaders");
     free(periods);
     free(leaders);
 }
@@ -147,33 +148,86 @@ static bool is_behind(const struct applied_sample *p, uint8_t node, uint64_t ind
     return p->applied[node] < index;
 }
 
+/* Whether nothing keeps the node from following the leader, with which it might otherwise share a faulty link. */
+static bool is_undisturbed(const struct period *p, uint8_t node) {
+    return has_node(p->healthy, node) && !(p->bad_links[node] & ~p->lost);
+}
+
+struct silences { /* of undisturbed nodes in the main phase */
+    uint64_t samples;
+    uint64_t longest_ns, longest_from_ns;
+    uint8_t longest_node;
+};
+
+/* A node may take any time for its first report after a start or a fault, if that report comes at all. */
+static void find_silences(const struct applied_sample *all, size_t count, const struct period *period, uint64_t end_ns,
+                          uint8_t node, struct silences *found) {
+    size_t reports_until = count;
+    while (reports_until && all[reports_until - 1].applied[node] == APPLIED_UNKNOWN) reports_until--;
+    uint64_t from_ns = UINT64_MAX;
+    bool starting = true;
+    for (size_t i = 0; i < count && all[i].time_ns <= end_ns; i++) {
+        while (period->to_ns <= all[i].time_ns) period++;
+        bool silent = all[i].applied[node] == APPLIED_UNKNOWN;
+        if (!silent || !is_undisturbed(period, node)) {
+            starting = silent;
+            from_ns = UINT64_MAX;
+        } else if (!starting || i >= reports_until) {
+            found->samples++;
+            if (from_ns == UINT64_MAX) from_ns = all[i].time_ns;
+            if (all[i].time_ns - from_ns > found->longest_ns)
+                *found = (struct silences){found->samples, all[i].time_ns - from_ns, from_ns, node};
+        }
+    }
+}
+
+/* A node that reports no index may be stuck, so a silence beyond the limit makes a valid result unknown. */
+static void judge_silences(const struct service_record *s, const struct applied_sample *all, size_t count,
+                           const struct period *periods, uint64_t limit_ns, struct check_result *out) {
+    struct silences found = {0};
+    for (uint8_t node = 0; node < s->nodes; node++) find_silences(all, count, periods, s->end_ns, node, &found);
+    if (out->verdict == VERDICT_VALID && found.longest_ns > limit_ns) {
+        service_result(
+            out, VERDICT_UNKNOWN,
+            "n%u had no fault, but reported no index from %.1f s to %.1f s; `status` in the target file must "
+            "return `applied` for every node",
+            found.longest_node + 1u, seconds(found.longest_from_ns), seconds(found.longest_from_ns + found.longest_ns));
+        out->reason = "a node reported no index";
+    }
+    result_left_out(out, found.samples, "samples", "a node without a fault reported no index");
+}
+
 void judge_lag(const struct service_record *s, const struct service_check *k, struct check_result *out) {
     size_t count, periods_count;
     struct applied_sample *all = applied_samples(s->history, &count, out);
     if (!all) return;
     struct period *periods = periods_of(s, all[count - 1].time_ns + 1, &periods_count), *period = periods;
-    uint64_t worst = 0, worst_ns = 0;
+    uint64_t worst = 0, worst_ns = 0, compared = 0;
     uint8_t worst_node = 0;
     for (const struct applied_sample *p = all; p < all + count; p++) {
         uint64_t index = highest_applied(p, UINT32_MAX);
+        uint32_t reporting = 0;
         while (period->to_ns <= p->time_ns) period++;
         for (uint8_t node = 0; node < s->nodes; node++) {
+            reporting += p->applied[node] != APPLIED_UNKNOWN;
             if (!has_node(period->voters & ~period->changing, node)) continue; /* a new node starts far behind */
             if (!is_behind(p, node, index) || index - p->applied[node] <= worst) continue;
             worst = index - p->applied[node];
             worst_ns = p->time_ns;
             worst_node = node;
         }
+        compared += reporting > 1;
     }
+    if (worst == 0)
+        service_result(out, VERDICT_VALID, "no node was behind; the limit is %u", k->most);
+    else
+        service_result(out, worst > k->most ? VERDICT_INVALID : VERDICT_VALID,
+                       "n%u was %lu entr%s behind at %.1f s, the most in this run; the limit is %u", worst_node + 1u,
+                       worst, worst == 1 ? "y" : "ies", seconds(worst_ns), k->most);
+    result_judged(out, compared, "samples of two or more nodes");
+    judge_silences(s, all, count, periods, k->limit_ns, out);
     free(periods);
     free(all);
-    if (worst == 0) {
-        service_result(out, VERDICT_VALID, "no node was behind; the limit is %u", k->most);
-        return;
-    }
-    service_result(out, worst > k->most ? VERDICT_INVALID : VERDICT_VALID,
-                   "n%u was %lu entr%s behind at %.1f s, the most in this run; the limit is %u", worst_node + 1u, worst,
-                   worst == 1 ? "y" : "ies", seconds(worst_ns), k->most);
 }
 
 struct catch_up_delay { /* the longest time for which a node stayed behind another healthy node */
@@ -209,9 +263,8 @@ void judge_catches_up(const struct service_record *s, const struct service_check
     for (const struct period *p = periods; p < periods + periods_count; p++) {
         const struct applied_sample *first = end;
         while (end < all + count && end->time_ns < p->to_ns) end++;
-        for (uint8_t node = 0; node < s->nodes; node++) /* skip nodes whose link to the leader may be faulty */
-            if (has_node(p->healthy, node) && !(p->bad_links[node] & ~p->lost))
-                measure_catch_up(first, end, p->healthy, node, &d);
+        for (uint8_t node = 0; node < s->nodes; node++)
+            if (is_undisturbed(p, node)) measure_catch_up(first, end, p->healthy, node, &d);
     }
     if (d.lasted_ns > k->limit_ns) {
         service_result(out, VERDICT_INVALID,
@@ -226,6 +279,8 @@ void judge_catches_up(const struct service_record *s, const struct service_check
                        "no node without a fault stayed behind for more than %.1f s; the limit is %.14g s",
                        seconds(d.lasted_ns), seconds(k->limit_ns));
     }
+    result_judged(out, d.caught_up, "samples");
+    judge_silences(s, all, count, periods, k->limit_ns, out);
     free(periods);
     free(all);
 }

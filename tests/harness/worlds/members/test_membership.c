@@ -180,6 +180,24 @@ static void a_change_that_never_shows_ends_and_its_new_node_is_retired(void **st
     assert_true(membership_places(m).vacant & N(4));
 }
 
+static void an_accepted_change_counts_as_ignored_only_while_the_cluster_is_healthy(void **state) {
+    start(3);
+    f.applies = false;
+    membership_set_faulty(m, true);
+    CHANGE(.remove = N(3));
+    pass(15);
+    membership_set_faulty(m, false);
+    pass(10);
+    struct membership_state s = membership_state(m);
+    assert_int_equal(s.ignored.count, 1);
+    assert_in_range(s.ignored.until_ns - s.ignored.from_ns, 4 * NS_PER_S, 6 * NS_PER_S);
+    CHANGE(.remove = N(2));
+    pass(25);
+    s = membership_state(m);
+    assert_int_equal(s.ignored.until_ns - s.ignored.from_ns, CHANGE_TIMEOUT_NS);
+    assert_string_equal(s.ignored.problem, "a change was accepted, but not made (remove n2)");
+}
+
 static void a_change_may_show_after_its_timeout(void **state) {
     start(3);
     f.applies = false;
@@ -370,6 +388,7 @@ int main(void) {
         TEST(a_change_is_done_when_a_quorum_shows_it),
         TEST(old_and_uncommitted_views_do_not_count),
         TEST(a_change_that_never_shows_ends_and_its_new_node_is_retired),
+        TEST(an_accepted_change_counts_as_ignored_only_while_the_cluster_is_healthy),
         TEST(a_change_may_show_after_its_timeout),
         TEST(a_place_is_added_only_when_its_removal_has_ended),
         TEST(a_retired_node_that_a_late_request_adds_is_a_dead_member),

@@ -1,0 +1,94 @@
+#!/usr/bin/env bash
+# A run is not valid without evidence: nodes that report nothing, changes that are never made, faults that test nothing,
+# and reports of sanitizers that a fault might seem to explain.
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+
+can "real programs in simulated time" programs || finish
+
+# The store lives in its only client. Its nodes run node.sh, report an index, and accept removals without making them.
+cat >toy.lua <<'END'
+local value, began = nil, os.clock()
+return { doc = "a toy", settings = { bug = "none" },
+  node = function(cluster) return { argv = { "sh", cluster.here .. "/node.sh" } } end,
+  ready = function() return true end,
+  status = function(cluster, node)
+    local bug, age = cluster.settings.bug, os.clock() - began
+    if bug == "silent" and node.id == 3 and age > 1 and age < 8 then return nil end
+    local reports = bug ~= "no_index" or node.id == 1
+    return { role = node.id == 1 and "leader" or "follower", term = 1, applied = reports and 1 + age // 1 or nil }
+  end,
+  list_members = function() return { { node = 1 }, { node = 2 }, { node = 3 } } end,
+  add_member = function() return ok(nil) end,
+  remove_member = function() return ok(nil) end,
+  open = function() return {} end,
+  operations = { read = function() return ok(value) end, write = function(_, _, v) value = v return ok(v) end },
+}
+END
+toy() { # bug, commands of the nodes, fields of the scenario
+    printf '%s\nexec sleep 1000\n' "$2" >node.sh
+    echo "return { nodes = 3, min_ops = 1, $3,
+      workload = register { keys = 1, clients = 1, rate = 5, mix = { read = 1, write = 1 } } }" >s.lua
+    run run s.lua --target "./toy.lua:bug=$1" --seed 1 --no-report
+}
+once() { echo "nemesis = function(c) sleep(0.5) c:during($1, $2) end"; } # fault, duration
+
+indices='time = 9, checks = { catches_up { within = 3 }, lag { entries = 100 } }'
+toy none '' "$indices"
+expect_status "nodes that report their indices are valid" 0
+for bug in silent no_index; do
+    toy $bug '' "$indices"
+    expect_said "$bug: a node without a fault reports no index" 2 \
+        'catches_up +unknown +n. had no fault, but reported no index' 'lag +unknown .*left out: [0-9]+ samples'
+done
+
+toy none '' 'time = 24, nemesis = function(c) sleep(1) c:remove(3) end'
+expect_said "a removal that is accepted and never made is invalid" 1 \
+    '^why +members: a change was accepted, but not made \(remove n3\), after 20.0 s in a healthy cluster'
+toy none '' 'time = 6, nemesis = function(c) sleep(1) c:remove(3, { timeout = 2 }) end'
+expect_said "after a short wait, it is left out" 2 'members +unknown .*left out: 1 change \(accepted and not made'
+
+while read -r line; do
+    toy none "sleep 1; echo '$line'" "time = 2, $(once 'clock.skew(1)' 1)"
+    expect_run "no fault explains: $line" 1 "why +logs: ${line:0:8}"
+done <<'END'
+WARNING: DATA RACE
+==12==ERROR: AddressSanitizer: heap-use-after-free on address 0x602
+WARNING: ThreadSanitizer: data race
+log.c:3:9: runtime error: signed integer overflow
+END
+toy none "sleep 1; echo 'panic: runtime error: index out of range'" "time = 2, $(once 'clock.skew(1)' 1)"
+expect_said "a fault still explains a panic" 0 'logs +valid .*explains; left out: 2 failures'
+
+# A node program that counts its ids in memory, and may ask a service for each of them.
+cat >ids <<'END'
+#!/bin/sh
+field() { value=${line#*\""$1"\":} && value=${value%%[,\}]*}; }
+while read -r line; do
+    field src; src=$value; field dest; me=$value; field type; type=${value%\"}; field msg_id; n=$((n + 1))
+    [ "$src" != '"lin-tso"' ] || continue
+    [ -z "$service" ] || echo "{\"src\":$me,\"dest\":\"lin-tso\",\"body\":{\"type\":\"ts\",\"msg_id\":$n}}"
+    echo "{\"src\":$me,\"dest\":$src,\"body\":{\"type\":${type}_ok\",\"in_reply_to\":$value,\"id\":${me%\"}-$n\"}}"
+done
+END
+chmod +x ids
+ids() { # target, nodes, nemesis
+    echo "return { nodes = $2, time = 2, min_ops = 1, client = { pinned = true, timeout = 0.2 }, $3,
+      workload = maelstrom.unique_ids { clients = $2, rate = 30 }, checks = { check 'unique-ids' } }" >s.lua
+    run run s.lua --target "$1" --seed 1 --no-report
+}
+ids ./ids 1 "$(once 'process.kill(1)' 0.2)"
+expect_said "operations after a restart find the ids that repeat" 1 '^why +unique-ids: '
+for nodes in 1 2; do
+    ids ./ids $nodes "$(once 'process.kill(1)' 10)"
+    expect_said "of $nodes: a kill after which its node serves nothing is not tested" 2 \
+        '^why +faults: nothing could be checked.*left out: 1 fault .*set a longer --time'
+done
+ids ./ids 1 'nemesis = function(c) sleep(0.5) c:during(process.pause(1), 0.1) sleep(0.5) c:kill(1) end'
+expect_said "one tested fault suffices, and the other is named" 0 'faults +valid .*left out: 1 fault '
+ids ./ids 2 "$(once 'partition.halves()' 1)"
+expect_said "a partition shows that nodes need nobody else" 0 'faults +valid .*sent each other no messages'
+ids ./ids:service=yes 2 "$(once 'partition.halves()' 1)"
+expect_said "it shows nothing of nodes that use a service" 2 '^why +faults: .*left out: 1 fault between nodes'
+finish
