@@ -62,6 +62,19 @@ void result_judged(struct check_result *out, uint64_t count, const char *what) {
     out->judged_what = what;
 }
 
+void result_judged_successes(struct check_result *out, const struct history *h) {
+    uint32_t count = 0;
+    for (uint32_t op = 0; op < h->count; op++) count += h->status[op] == OP_OK;
+    result_judged(out, count, "successful operations");
+}
+
+bool history_has_success(const struct history *h, struct check_result *out) {
+    if (h->count && memchr(h->status, OP_OK, h->count)) return true;
+    result_judged_successes(out, h);
+    result_set(out, VERDICT_VALID, "no operation succeeded");
+    return false;
+}
+
 void result_left_out(struct check_result *out, uint64_t count, const char *what, const char *why) {
     if (count == 0) return;
     out->left_out = xrealloc(out->left_out, (out->left_out_count + 1) * sizeof *out->left_out);

@@ -14,7 +14,10 @@
  * - An info or pending operation took effect at one instant after its invocation, or never.
  * - If one operation ends in the nanosecond in which another begins, the two are concurrent, unless only one process
  *   acted in that nanosecond.
- * The verdict on a malformed history (time runs backwards, an operation ends before it begins) is unknown. */
+ * The verdict on a malformed history (time runs backwards, an operation ends before it begins) is unknown.
+ *
+ * A check that finds no violation says "valid" and counts what it judged, even if that is nothing. So it can also judge
+ * the parts of a history in the search for a counterexample. checker_check then applies result_require_evidence. */
 #pragma once
 
 #include "checkers/model_options.h"
@@ -87,7 +90,7 @@ struct check_result { /* every check initialises this itself */
     bool maybe_fewer;
     uint32_t violations;       /* for an invalid verdict: a bit for each kind of violation, the worst lowest */
     struct picture *picture;   /* for an invalid verdict; may be NULL; owned */
-    uint64_t judged;           /* the number of things that could have shown a violation */
+    uint64_t judged;           /* the evidence for a valid verdict */
     const char *judged_what;   /* a constant plural noun, such as "reads"; NULL if the check has not counted */
     struct left_out *left_out; /* owned */
     uint32_t left_out_count;
@@ -213,7 +216,7 @@ bool library_order(struct harrow_history *h, const char *check, const struct har
 const struct check_result *library_result_inside(const struct harrow_result *r);
 
 /* check_append and check_counter need keys that only their own operations use. They are unknown if no read follows an
- * acknowledged change, since its loss would go unnoticed, unless unread_is_valid is set and some read succeeded. */
+ * acknowledged change, since its loss would go unnoticed, unless unread_is_valid is set. */
 
 /* Checks lists of unique integers under append and read. Every read is a prefix of the final order. No acknowledged
  * element is lost, no element appears twice, and no failed append appears. A read sees every append that was

@@ -98,6 +98,12 @@ HARROW_API harrow_verdict harrow_result_verdict(const harrow_result *r);
 HARROW_API const char *harrow_result_check(const harrow_result *r);       /* such as "linearizable" */
 HARROW_API const char *harrow_result_detail(const harrow_result *r);      /* the reason, in one line */
 HARROW_API const char *harrow_result_explanation(const harrow_result *r); /* many lines, or "" */
+/* A check that judged nothing is never valid. Sets *count to the number of things that the check judged, and returns
+ * what they are, such as "successful reads". Returns NULL if it stopped before it had counted, as at a violation. */
+HARROW_API const char *harrow_result_judged(const harrow_result *r, uint64_t *count);
+/* Returns kind i (from 0) of the things that the check could not judge, or NULL past the last one. Sets their number
+ * and the reason. The output pointers may be NULL, here and above. */
+HARROW_API const char *harrow_result_left_out(const harrow_result *r, size_t i, uint64_t *count, const char **why);
 /* Sets *operations to the numbers of the offending operations in ascending order, and returns their count. */
 HARROW_API size_t harrow_result_operations(const harrow_result *r, const uint32_t **operations);
 /* Not 0 if time ran out before the offending operations were proved minimal. */

@@ -17,6 +17,11 @@ static inline uint32_t list_size(struct value v) { /* 0 if it is no list */
     return v.kind == VALUE_LIST ? v.size : 0;
 }
 
+/* Returns the elements of a list. A history without elements has no pool, and C forbids adding even 0 to NULL. */
+static inline const struct value *list_items(const struct history *h, struct value v) {
+    return list_size(v) ? &h->pool[v.first] : NULL;
+}
+
 static inline bool is_ok_read(const struct history *h, uint32_t op) {
     return h->f[op] == OP_READ && h->status[op] == OP_OK;
 }
@@ -110,6 +115,15 @@ void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count); 
 void result_show_ops(struct check_result *out, const struct history *h, const uint32_t *ops, uint32_t count);
 /* Sets an unknown verdict that is caused by one operation. */
 void result_blame(struct check_result *out, uint32_t op, const char *format, ...) PRINTF_LIKE(3, 4);
+
+/* Counts all successful operations as judged. */
+void result_judged_successes(struct check_result *out, const struct history *h);
+void result_judged_returns(struct check_result *out, const struct history *h); /* also a failed cas that saw a value */
+/* Returns whether an operation succeeded. If none did, sets a valid result that judged nothing. */
+bool history_has_success(const struct history *h, struct check_result *out);
+/* For a valid result on registers: leaves out each refused cas that did not report the value that it found. The result
+ * becomes unknown if no cas succeeded, although one of them must have found the value that it expected. */
+void result_review_refusals(const struct history *h, const struct check_options *o, struct check_result *out);
 
 /* Records why the verdict on a key is unknown. Only the first reason is kept. */
 void unknown_note(struct buffer *unknown, const struct history *h, uint32_t key, const char *format, ...)

@@ -12,15 +12,12 @@ void roles_find(const struct history *h, const char *const *names, uint8_t roles
 }
 
 bool roles_cover(const struct history *h, const uint8_t roles[FUNCTIONS_MAX], struct check_result *out) {
-    bool ok = false;
     for (uint32_t op = 0; op < h->count; op++) {
-        ok |= h->status[op] == OP_OK;
         if (roles[h->f[op]] != ROLE_NONE || h->status[op] == OP_FAIL) continue;
         result_blame(out, op, "operation %u is `%s`, which this check does not know", op, show_function(h, op).text);
         return false;
     }
-    if (!ok) result_set(out, VERDICT_UNKNOWN, "no operation succeeded, so there is nothing to check");
-    return ok;
+    return history_has_success(h, out);
 }
 
 void finding_clear(struct finding *f) {
@@ -111,6 +108,8 @@ bool key_check_end(struct key_check *k, struct check_result *out) {
         result_set_budget_spent(&k->budget, out);
     else if (k->unknown.size)
         result_set(out, VERDICT_UNKNOWN, "%s", buffer_text(&k->unknown));
+    else
+        result_judged_successes(out, k->h);
     finding_free(&k->finding);
     buffer_free(&k->unknown);
     return valid;

@@ -9,7 +9,7 @@
 #define ROLE_NONE 0u
 /* roles[f] is 1 + the index of the name among `names` (which end with NULL), or ROLE_NONE. */
 void roles_find(const struct history *h, const char *const *names, uint8_t roles[FUNCTIONS_MAX]);
-/* Returns false, and sets an unknown result, if an operation that did not fail has no role. */
+/* Returns false, and sets the result, if an operation that did not fail has no role, or if none succeeded. */
 bool roles_cover(const struct history *h, const uint8_t roles[FUNCTIONS_MAX], struct check_result *out);
 
 struct finding { /* a violation and its evidence; zero-initialise */
@@ -42,7 +42,7 @@ struct key_check { /* a check with more state embeds this as its first member */
 bool key_check_start(struct key_check *k, const char *name, const char *const *names, const struct history *h,
                      const struct check_options *o, struct check_result *out);
 /* Calls `judge` for each key until one is invalid, then sets the result and frees k. Returns true if all keys are
- * valid; the caller must then set the valid result. */
+ * valid; the caller must then set the valid result, which counts the successful operations unless it counts others. */
 bool key_check_all(struct key_check *k, void (*judge)(struct key_check *k, const uint32_t *ops, uint32_t count),
                    struct check_result *out);
 /* The last step of key_check_all, for a check that does not visit the keys one by one. */

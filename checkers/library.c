@@ -319,6 +319,19 @@ const char *harrow_result_explanation(const harrow_result *r) {
     return text_or_empty(r->result.explanation);
 }
 
+const char *harrow_result_judged(const harrow_result *r, uint64_t *count) {
+    if (count) *count = r->result.judged;
+    return r->result.judged_what;
+}
+
+const char *harrow_result_left_out(const harrow_result *r, size_t i, uint64_t *count, const char **why) {
+    if (i >= r->result.left_out_count) return NULL;
+    const struct left_out *l = &r->result.left_out[i];
+    if (count) *count = l->count;
+    if (why) *why = l->why;
+    return l->what;
+}
+
 size_t harrow_result_operations(const harrow_result *r, const uint32_t **operations) {
     if (operations) *operations = r->result.ops;
     return r->result.ops_count;

@@ -356,12 +356,8 @@ static void judge(const void *what, const struct history *h, const struct check_
     bool known = key_check_all(&a.k, check_key, out);
     if (a.anomalies_count) {
         report_anomalies(&a, o && o->verdict_only);
-    } else if (known && a.appends == 0) {
-        result_set(out, VERDICT_UNKNOWN, "nothing was appended, so there is nothing to check");
-    } else if (known && a.reads == 0) {
-        result_set(out, VERDICT_UNKNOWN, "no read succeeded");
-        result_caveat(out, "%s", buffer_text(&a.unread));
     } else if (known) {
+        result_judged(out, a.appends ? a.reads : 0, a.appends ? "successful reads" : "appends");
         result_set_read(out, o, &a.unread, "%llu append%s, %llu read%s, %u key%s", (unsigned long long)a.appends,
                         plural(a.appends), (unsigned long long)a.reads, plural(a.reads), a.k.keys, plural(a.k.keys));
     }

@@ -272,12 +272,8 @@ static void judge_all(const void *what, const struct history *h, const struct ch
     bool known = key_check_all(&k.k, check_key, out);
     if (k.found) {
         report_finding(&k);
-    } else if (known && k.adds == 0) {
-        result_set(out, VERDICT_UNKNOWN, "nothing was added, so there is nothing to check");
-    } else if (known && k.reads == 0) {
-        result_set(out, VERDICT_UNKNOWN, "no read succeeded");
-        result_caveat(out, "%s", buffer_text(&k.unread));
     } else if (known) {
+        result_judged(out, k.adds ? k.reads : 0, k.adds ? "successful reads" : "adds");
         result_set_read(out, o, &k.unread,
                         "%" PRIu64 " add%s, %" PRIu64 " read%s, %u key%s; only the bounds of each read were checked",
                         k.adds, plural(k.adds), k.reads, plural(k.reads), k.k.keys, plural(k.k.keys));

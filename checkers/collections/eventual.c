@@ -182,13 +182,13 @@ static void judge_counters(const void *name, const struct history *h, const stru
     static const char *const names[] = {"add", "read", NULL};
     struct eventual_check k = {.adds = 0};
     if (!key_check_start(&k.k, name, names, h, o, out) || !key_check_all(&k.k, judge_counter, out)) return;
-    if (k.final_reads == 0)
-        result_set(out, VERDICT_UNKNOWN,
-                   "no read is marked as final (\"final\": true, or :final? true in EDN), and other reads are allowed "
-                   "to be stale");
-    else
-        result_set(out, VERDICT_VALID, "%" PRIu64 " add%s, %" PRIu64 " final read%s", k.adds, plural(k.adds),
-                   k.final_reads, plural(k.final_reads));
+    uint64_t reads = 0;
+    for (uint32_t op = 0; op < h->count; op++) reads += is_ok_read(h, op);
+    result_judged(out, k.final_reads, "final reads");
+    result_left_out(out, reads - k.final_reads, "reads", "not final, and so allowed to be stale");
+    if (k.final_reads == 0) result_caveat(out, "mark a read with \"final\": true, or :final? true in EDN");
+    result_set(out, VERDICT_VALID, "%" PRIu64 " add%s, %" PRIu64 " final read%s", k.adds, plural(k.adds), k.final_reads,
+               plural(k.final_reads));
 }
 
 void check_g_counter(const struct history *h, const struct check_options *o, struct check_result *out) {

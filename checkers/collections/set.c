@@ -211,10 +211,12 @@ void check_stable_latency(const struct history *h, const struct check_options *o
         print_figure("p95", ns[count * 95 / 100], o, NULL, &text);
         print_figure("p99", ns[count * 99 / 100], o, NULL, &text);
         good &= print_figure("max", ns[count - 1], o, &max_ms_option, &text);
+        result_judged(out, count, "elements that persisted");
         result_set(out, good ? VERDICT_VALID : VERDICT_INVALID, "%zu element%s%s", count, plural(count),
                    buffer_text(&text));
     } else if (judged) {
-        result_set(out, VERDICT_UNKNOWN, "no element was seen to persist");
+        result_judged(out, 0, "elements that persisted");
+        result_set(out, VERDICT_VALID, "0 elements");
     } else if (out->verdict == VERDICT_INVALID) { /* the check of the set reports that */
         check_result_free(out);
         result_start(out, "stable-latency");

@@ -36,7 +36,7 @@ static bool see_elements(struct set_history *s, const uint8_t *roles, const uint
         bool read = roles[h->f[ops[i]]] == SET_ROLE_READ;
         const struct value *v = read ? &h->result[ops[i]] : &h->argument[ops[i]];
         uint32_t size = !read ? 1 : v->kind == VALUE_LIST ? v->size : 0;
-        if (read && size) v = h->pool + v->first;
+        if (read) v = list_items(h, *v);
         for (uint32_t k = 0; k < size && range; k++) element_range_add_any(range, h, v[k]);
         for (uint32_t k = 0; k < size && !range; k++) element_intern(&s->table, v[k]);
         if (budget_spent_by(b, size)) return false;
@@ -71,7 +71,7 @@ static void see_op(struct set_history *s, const uint8_t *roles, uint32_t op, uin
     struct value v = h->result[op];
     uint32_t size = v.kind == VALUE_LIST ? v.size : 0;
     s->events[invoked] = s->events[returned] = s->reads_count | SET_READ;
-    s->reads[s->reads_count++] = (struct set_read){op, invoked, returned, size, size ? h->pool + v.first : NULL};
+    s->reads[s->reads_count++] = (struct set_read){op, invoked, returned, size, list_items(h, v)};
 }
 
 static bool set_read_all(struct set_history *s, struct key_check *k, const uint32_t *ops, uint32_t count) {
@@ -142,7 +142,7 @@ static void print_account(const struct set_verdict *v, struct buffer *out) {
     buffer_printf(out, "%" PRIu64 " element%s, %" PRIu64 " read%s", v->adds, plural(v->adds), v->reads,
                   plural(v->reads));
     if (v->recovered) buffer_printf(out, "; %" PRIu64 " recovered", v->recovered);
-    if (v->never_read) buffer_printf(out, "; %" PRIu64 " never read", v->never_read);
+
     if (v->repeating)
         buffer_printf(out, "; %" PRIu64 " read%s with an element twice", v->repeating, plural(v->repeating));
     if (v->stale == 0) return;
@@ -161,6 +161,8 @@ static void judge_sets(const void *what, const struct history *h, const struct c
     if (set_judge_keys(&v, check->name, h, o, out)) {
         struct buffer account = {0};
         print_account(&v, &account);
+        result_judged(out, v.reads, "successful reads");
+        result_left_out(out, v.never_read, "elements", "acknowledged, but never read");
         result_set_read(out, o, &v.unread, "%s", buffer_text(&account));
         buffer_free(&account);
     }

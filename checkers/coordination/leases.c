@@ -275,19 +275,15 @@ void check_leases(const struct history *h, const struct check_options *o, struct
     struct leases all = {.faults_end_ns = last_fault_end_ns(h), .imported = o && o->unread_is_valid};
     bool valid =
         key_check_start(&all.k, "leases", lease_functions, h, o, out) && key_check_all(&all.k, judge_lease, out);
-    if (valid && !all.reads) {
-        result_set(out, VERDICT_UNKNOWN, "no read followed a grant that succeeded, so there is nothing to check");
-    } else if (valid && h->untimed) {
+    if (valid && h->untimed) {
         result_set(out, VERDICT_UNKNOWN,
                    "the history has no times, so nothing shows how long a lease lived; the other rules hold");
     } else if (valid) {
+        result_judged(out, all.reads, "reads of granted leases");
         result_set_read(out, o, &all.unread,
                         "%" PRIu64 " read%s of %" PRIu64 " lease%s found no keys that vanished early or came back",
                         all.reads, plural(all.reads), all.leases, plural(all.leases));
-        if (all.unbounded)
-            result_caveat(out,
-                          "the end of %" PRIu64 " lease%s is not checked, because a renewal or a fault never ended",
-                          all.unbounded, plural(all.unbounded));
+        result_left_out(out, all.unbounded, "deadlines of a lease", "a renewal or a fault never ended");
     }
     buffer_free(&all.unread);
 }
@@ -405,11 +401,9 @@ void check_kept_alive(const struct history *h, const struct check_options *o, st
         return;
     }
     if (!key_check_all(&all.k, judge_renewals, out)) return;
-    if (all.kept == 0)
-        result_set(out, VERDICT_UNKNOWN, "no lease was renewed for longer than its TTL, so there is nothing to check");
-    else
-        result_set(out, VERDICT_VALID,
-                   "renewals kept %" PRIu64 " lease%s alive for longer than the TTL; none expired while its holder "
-                   "asked to renew it",
-                   all.kept, plural(all.kept));
+    result_judged(out, all.kept, "leases renewed beyond their TTL");
+    result_set(out, VERDICT_VALID,
+               "renewals kept %" PRIu64 " lease%s alive for longer than the TTL; none expired while its holder "
+               "asked to renew it",
+               all.kept, plural(all.kept));
 }

@@ -20,7 +20,7 @@ static bool is_pair_with_key(const struct history *h, struct value v, const char
 
 bool lock_parse_result(const struct history *h, struct value v, struct value *client, int64_t *token) {
     if (v.kind != VALUE_LIST) return false;
-    const struct value *parts = v.size ? h->pool + v.first : NULL; /* the pool may not exist yet */
+    const struct value *parts = list_items(h, v);
     struct value named = VALUE_OF_NIL;
     int64_t fence = 0;
     if (v.size == 3 && history_integer(h, parts[1], &fence)) named = parts[0];

@@ -660,12 +660,8 @@ void check_tasks(const struct history *h, const struct check_options *o, struct 
     bool valid = key_check_all(&all.k, judge_queue, out);
     if (all.by_process) result_caveat(out, "receipts repeat, so each is taken to belong to its process");
     if (!valid) return;
-    if (all.untimed_deliveries && all.visibility)
-        result_caveat(out, "no visibility timeout is known for %" PRIu64 " of the deliveries", all.untimed_deliveries);
-    if (!all.messages) {
-        result_set(out, VERDICT_UNKNOWN, "there was no message, so there is nothing to check");
-        return;
-    }
+    if (all.visibility) result_left_out(out, all.untimed_deliveries, "timeouts of visibility", "length not known");
+    result_judged(out, all.messages, "messages");
     result_set(out, VERDICT_VALID, "%" PRIu64 " message%s, delivered %" PRIu64 " time%s; none lost", all.messages,
                plural(all.messages), all.deliveries, plural(all.deliveries));
 }

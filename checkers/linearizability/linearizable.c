@@ -97,6 +97,7 @@ static enum decision decide_group(struct linearizability *l, uint32_t g, struct 
 
 static void report_valid(struct linearizability *l, uint32_t keys) {
     uint32_t count = l->h->count;
+    result_judged_returns(l->out, l->h);
     result_set(l->out, VERDICT_VALID, "%u operation%s on %u key%s", count, plural(count), keys, plural(keys));
 }
 
@@ -206,6 +207,7 @@ void check_linearizable(const struct history *h, const struct model *m, const st
     l.model = m;
     if (!decide_by_scan(&l) && decide_all(&l, h)) conclude(&l);
     linearizability_free(&l);
+    if (out->verdict == VERDICT_VALID) result_review_refusals(h, o, out);
 }
 
 struct model model_with_initial(const char *name, struct value initial) {

@@ -92,6 +92,12 @@ static bool returns(const struct history *h, uint32_t op) {
     return h->status[op] == OP_OK || failed_cas_that_saw(h, op);
 }
 
+void result_judged_returns(struct check_result *out, const struct history *h) {
+    uint32_t count = 0;
+    for (uint32_t op = 0; op < h->count; op++) count += returns(h, op);
+    result_judged(out, count, "successful operations");
+}
+
 /* The indexes of the operations that return, in order of time; returns how many. */
 static uint32_t order_returns(const struct history *h, const uint32_t *ops, uint32_t count, uint32_t *order) {
     const struct events x = {h, ops, count};

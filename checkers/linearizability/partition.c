@@ -100,9 +100,9 @@ static void partition_classify_again(struct partition *p) {
     partition_classify(p, common);
 }
 
-/* What was in it is lost. */
+/* What was in it is lost. Even an empty partition gets arrays, since pointers into them are computed. */
 static void partition_reserve(struct partition *p, uint32_t count) {
-    if (count <= p->capacity) return;
+    if (count <= p->capacity && p->calls) return;
     free(p->calls);
     free(p->returns);
     p->capacity = count;

@@ -102,14 +102,14 @@ static void conclude(struct log *l, const struct check_options *o) {
         result_set_budget_spent(&l->budget, l->out);
     } else if (l->doubt.size) {
         result_set(l->out, VERDICT_UNKNOWN, "%s", buffer_text(&l->doubt));
-    } else if (l->answers_count == 0) {
-        result_set(l->out, VERDICT_UNKNOWN, "no poll returned a message, so there is nothing to check");
     } else {
+        result_judged(l->out, l->answers_count, "polled messages");
         result_set_read(l->out, o, &l->unseen, "%u message%s, polled %u time%s", l->messages_count,
                         plural(l->messages_count), l->answers_count, plural(l->answers_count));
-        if (l->resultless != NONE)
-            result_caveat(l->out, "polls that ended ok without a result, such as operation %u, were not checked",
-                          l->resultless);
+        uint32_t resultless = 0;
+        for (uint32_t op = 0; op < l->h->count; op++) resultless += log_lacks_result(l, op);
+        result_left_out(l->out, resultless, "polls",
+                        show("ok without a result, such as operation %u", l->resultless).text);
     }
 }
 

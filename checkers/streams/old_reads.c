@@ -18,7 +18,7 @@ struct writes {                       /* of one key */
 };
 
 static const struct value *answer_of(const struct history *h, uint32_t op) {
-    return h->pool + h->result[op].first;
+    return list_items(h, h->result[op]);
 }
 
 static bool is_well_formed(const struct history *h, uint32_t op) {
@@ -97,9 +97,7 @@ void check_old_reads(const struct history *h, const struct check_options *o, str
     static const char *const names[] = {"read", "write", NULL};
     struct old_reads all = {.judged = 0};
     if (!key_check_start(&all.k, "old-reads", names, h, o, out) || !key_check_all(&all.k, judge_key, out)) return;
-    if (all.judged == 0)
-        result_set(out, VERDICT_UNKNOWN, "no read of an old revision succeeded, so there is nothing to check");
-    else
-        result_set(out, VERDICT_VALID, "%" PRIu64 " read%s of old revisions returned the values of those revisions",
-                   all.judged, plural(all.judged));
+    result_judged(out, all.judged, "reads of old revisions");
+    result_set(out, VERDICT_VALID, "%" PRIu64 " read%s of old revisions returned the values of those revisions",
+               all.judged, plural(all.judged));
 }

@@ -41,7 +41,7 @@ static bool is_list_by_key(const struct history *h, struct value list, uint32_t 
 static bool are_rows(const struct history *h, struct value rows, struct budget *b) {
     if (!is_list_by_key(h, rows, ROW_FIELDS, ROW_FIELDS, b)) return false;
     for (uint32_t i = 0; i < list_size(rows); i++) {
-        const struct value *row = h->pool + h->pool[rows.first + i].first;
+        const struct value *row = list_items(h, h->pool[rows.first + i]);
         if (!value_is_scalar(row[ROW_VALUE])) return false;
         for (int field = ROW_CHANGED; field < ROW_FIELDS; field++)
             if (row[field].kind != VALUE_INT || row[field].integer == INT64_MAX) return false;
@@ -98,7 +98,7 @@ static int word_index(const struct history *h, struct value word, const char *co
 static int condition_holds(const struct history *h, struct value condition, struct value rows) {
     enum { EQUAL, UNEQUAL, LESS, GREATER, COMPARISONS };
     static const char *const comparisons[COMPARISONS] = {"=", "!=", "<", ">"};
-    const struct value *parts = h->pool + condition.first;
+    const struct value *parts = list_items(h, condition);
     int field = word_index(h, parts[1], row_field_names, ROW_FIELDS);
     int how = word_index(h, parts[2], comparisons, COMPARISONS);
     if (field <= ROW_KEY || how < 0 || parts[3].kind == VALUE_LIST) return -1;
@@ -140,7 +140,7 @@ static uint8_t role_of(const struct revisions *r, uint32_t op) {
 }
 
 static const struct value *parts_of(const struct revisions *r, struct value list) {
-    return r->k.h->pool + list.first;
+    return list_items(r->k.h, list);
 }
 
 static uint64_t revision_of(const struct revisions *r, uint32_t op) {
@@ -433,15 +433,11 @@ static void judge(struct revisions *r) {
 }
 
 static void report_valid(const struct revisions *r, struct check_result *out) {
-    struct buffer rest = {0};
-    if (r->unjudged)
-        buffer_printf(&rest, "; not checked: %u read%s of revisions that no update saw", r->unjudged,
-                      plural(r->unjudged));
+    result_judged(out, r->updates, "successful updates");
+    result_left_out(out, r->unjudged, "reads", "of a revision that no update saw");
     result_set(out, VERDICT_VALID,
-               "%u update%s (%u by the second branch), %u list%s and %u read%s of old revisions agree%s", r->updates,
-               plural(r->updates), r->second_branches, r->lists, plural(r->lists), r->old_reads, plural(r->old_reads),
-               buffer_text(&rest));
-    buffer_free(&rest);
+               "%u update%s (%u by the second branch), %u list%s and %u read%s of old revisions agree", r->updates,
+               plural(r->updates), r->second_branches, r->lists, plural(r->lists), r->old_reads, plural(r->old_reads));
 }
 
 void check_revisions(const struct history *h, const struct check_options *o, struct check_result *out) {
@@ -450,11 +446,7 @@ void check_revisions(const struct history *h, const struct check_options *o, str
     if (!key_check_start(&r.k, "revisions", names, h, o, out)) return;
     pair_table_make(&r.unknown_writes, h, &r.k.budget);
     judge(&r);
-    bool valid = key_check_end(&r.k, out);
-    if (valid && r.updates == 0)
-        result_set(out, VERDICT_UNKNOWN, "no update succeeded, so there is nothing to check");
-    else if (valid)
-        report_valid(&r, out);
+    if (key_check_end(&r.k, out)) report_valid(&r, out);
     key_table_free(&r.keys);
     pair_table_free(&r.unknown_writes);
 }

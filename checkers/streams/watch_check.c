@@ -85,8 +85,7 @@ static void conclude_valid(struct watches *w) {
     uint32_t agree = w->lists_count - w->lists_open;
     if (w->lists_count)
         buffer_printf(&lists, "; %u list%s agree%s with it", agree, plural(agree), agree == 1 ? "s" : "");
-    if (w->lists_open)
-        buffer_printf(&lists, ", and nothing shows whether %u other%s should", w->lists_open, plural(w->lists_open));
+
     uint32_t gets = w->gets_count - w->gets_open;
     if (gets) buffer_printf(&lists, "; %u get%s agree%s with it", gets, plural(gets), gets == 1 ? "s" : "");
     if (w->expiries) buffer_printf(&lists, "; %u key%s expired, none too early", w->expiries, plural(w->expiries));
@@ -98,9 +97,14 @@ static void conclude_valid(struct watches *w) {
     if (w->old_count)
         result_caveat(w->out, "assumed that the store had %u revision%s before the history began", w->old_count,
                       plural(w->old_count));
-    if (w->gets_open || w->details_open)
-        result_caveat(w->out, "not checked, for lack of a watch that shows the changes: %u get%s, %u previous state%s",
-                      w->gets_open, plural(w->gets_open), w->details_open, plural(w->details_open));
+    const char *unseen = "no watch shows the changes";
+    result_left_out(w->out, w->lists_open, "lists", unseen);
+    result_left_out(w->out, w->gets_open, "gets", unseen);
+    result_left_out(w->out, w->details_open, "states before a change", unseen);
+    if (w->events_count == 0 && w->recorded && agree + gets > 0) /* a run must test its watches, but a file need not */
+        result_judged(w->out, agree + gets, "reads");
+    else
+        result_judged(w->out, w->events_count, "watched changes");
 }
 
 static void conclude(struct watches *w) {
@@ -114,8 +118,7 @@ static void conclude(struct watches *w) {
             "but nothing shows which");
     else if (w->doubt.size)
         result_set(w->out, VERDICT_UNKNOWN, "%s", buffer_text(&w->doubt));
-    else if (w->events_count == 0 && (!w->recorded || w->lists_count + w->gets_count == w->lists_open + w->gets_open))
-        result_set(w->out, VERDICT_UNKNOWN, "no watch returned a change, so there is nothing to check");
+
     else
         conclude_valid(w);
 }

@@ -99,9 +99,8 @@ void check_watchers(const struct history *h, const struct check_options *o, stru
     judge(&w);
     uint32_t behind = w.k.budget.state == BUDGET_LEFT ? find_behind(&w) : NONE, count = (uint32_t)w.by_process.count;
     bool valid = key_check_end(&w.k, out);
-    if (valid && (count < 2 || w.values_count == 0))
-        result_set(out, VERDICT_UNKNOWN, "fewer than two processes saw a change, so there is nothing to compare");
-    else if (valid && behind != NONE)
+    if (valid) result_judged(out, count < 2 ? 0 : w.values_count, "changes with two watchers");
+    if (valid && behind != NONE)
         result_set(out, VERDICT_UNKNOWN, "the watchers agree, but process %u did not catch up with the others", behind);
     else if (valid)
         result_set(out, VERDICT_VALID, "%u watchers saw the same %u change%s", count, w.values_count,

@@ -164,14 +164,9 @@ static void judge(struct bank *b, struct check_result *out) {
         }
         if (t->status[txn] == OP_OK && (below_zero(t, txn, out) || differs(b, txn, out))) return;
     }
-    if (b->complete < 2) {
-        result_set(out, VERDICT_UNKNOWN,
-                   "%u of the transactions read all %u accounts; at least two are needed to compare them", b->complete,
-                   t->keys);
-    } else {
-        result_set(out, VERDICT_VALID, "%u transactions read all %u accounts, always %" PRId64, b->complete, t->keys,
-                   b->total);
-    }
+    result_judged(out, b->complete ? b->complete - 1 : 0, "pairs of reads of all accounts");
+    result_set(out, VERDICT_VALID, "%u transactions read all %u accounts, always %" PRId64, b->complete, t->keys,
+               b->total);
 }
 
 static void judge_bank(const void *what, const struct history *h, const struct check_options *o,

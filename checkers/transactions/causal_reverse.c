@@ -162,7 +162,7 @@ void check_causal_reverse(const struct history *h, const struct check_options *o
         .judge = judge_key,
         .holds = "every read that saw a write also saw all writes that preceded it",
         .unit = "read",
-        .nothing = "the reads returned no write that began after another write had ended",
+        .evidence = "reads of a write that followed another",
     };
     pattern_check(&kind, h, o, out);
 }

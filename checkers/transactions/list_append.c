@@ -40,7 +40,7 @@ static bool allocate(struct lists *l) {
 
 /* NULL: there are none. */
 static const struct value *elements_of(const struct tables *t, const struct micro *m) {
-    return m->value.size ? &t->h->pool[m->value.first] : NULL;
+    return list_items(t->h, m->value);
 }
 
 static void find_longest(struct lists *l) {

@@ -95,7 +95,7 @@ struct rows { /* that an operation returned, in the order of their times, which 
 static const struct value *elements_of(const struct history *h, uint32_t op, uint32_t *count) {
     struct value v = h->result[op];
     *count = h->f[op] != OP_READ ? 1 : v.kind == VALUE_LIST ? v.size : 0;
-    if (h->f[op] == OP_READ) return *count ? h->pool + v.first : NULL;
+    if (h->f[op] == OP_READ) return list_items(h, v);
     return v.kind == VALUE_LIST ? &h->result[op] : &h->argument[op];
 }
 
@@ -199,7 +199,7 @@ void check_monotonic(const struct history *h, const struct check_options *o, str
         .judge = judge_key,
         .holds = "values grow with time, and the last read has all of them",
         .unit = "value",
-        .nothing = "no element was added or read",
+        .evidence = "values in a last read",
     };
     pattern_check(&kind, h, o, out);
 }

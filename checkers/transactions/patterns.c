@@ -23,11 +23,9 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
 }
 
 static void conclude(struct pattern *p, const struct check_options *o, struct check_result *out) {
-    if (p->judged == 0 && !p->unread.size)
-        result_set(out, VERDICT_UNKNOWN, "%s, so there is nothing to check", p->kind->nothing);
-    else
-        result_set_read(out, o, &p->unread, "%s: %" PRIu64 " %s%s", p->kind->holds, p->judged, p->kind->unit,
-                        plural(p->judged));
+    result_judged(out, p->judged, p->kind->evidence);
+    result_set_read(out, o, &p->unread, "%s: %" PRIu64 " %s%s", p->kind->holds, p->judged, p->kind->unit,
+                    plural(p->judged));
 }
 
 static void judge_history(const void *what, const struct history *h, const struct check_options *o,

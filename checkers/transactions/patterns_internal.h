@@ -20,7 +20,7 @@ struct pattern_kind {
     /* Looks at the operations of one key, in order of invocation, and calls pattern_wrong at most once. */
     void (*judge)(struct pattern *p, const uint32_t *ops, uint32_t count);
     const char *holds, *unit; /* what a valid verdict says, and what was counted in `judged` */
-    const char *nothing;      /* what the history lacks if nothing was judged */
+    const char *evidence;     /* the same in full, for result_judged */
 };
 void pattern_check(const struct pattern_kind *kind, const struct history *h, const struct check_options *o,
                    struct check_result *out);

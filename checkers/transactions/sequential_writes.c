@@ -54,7 +54,7 @@ void check_sequential_writes(const struct history *h, const struct check_options
         .judge = judge_reads,
         .holds = "no read found a row without the rows inserted before it",
         .unit = "read",
-        .nothing = "no read found a row and then asked for an older one",
+        .evidence = "reads of a row and an older one",
     };
     pattern_check(&kind, h, o, out);
 }

@@ -215,6 +215,7 @@ static void judge(struct sessions *s, struct check_result *out) {
     add_known(s);
     sort_relations(s);
     if (peel(s) == 0) {
+        result_judged_successes(out, t->h);
         result_set(out, VERDICT_VALID, "%u transactions on %u keys: no process sees a key go back in time", t->count,
                    t->keys);
         return;

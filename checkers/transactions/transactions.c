@@ -233,12 +233,6 @@ static void judge_causal(const struct tables *t, const struct findings *f, const
     }
 }
 
-static bool nothing_succeeded(const struct tables *t) {
-    for (uint32_t txn = 0; txn < t->count; txn++)
-        if (t->status[txn] == OP_OK) return false;
-    return true;
-}
-
 static void judge_tables(struct tables *t, const char *name, struct check_result *out) {
     bool lists = t->workload == TRANSACTIONS_LIST_APPEND, guessed = true;
     struct findings f = {0};
@@ -283,12 +277,12 @@ static void judge_transactions(const void *what, const struct history *h, const 
     if (!tables_read(&t, h, question->workload, !question->search, &budget)) {
         tables_unknown(&t, out);
         if (t.repeats && !lists) out->reason = values_repeat;
-    } else if (nothing_succeeded(&t)) {
-        result_set(out, VERDICT_UNKNOWN, "no transaction succeeded, so there is nothing to check");
-    } else if (question->search) {
-        sequential_judge(&t, out);
-    } else {
-        judge_tables(&t, name, out);
+    } else if (history_has_success(h, out)) {
+        if (question->search)
+            sequential_judge(&t, out);
+        else
+            judge_tables(&t, name, out);
+        if (out->verdict == VERDICT_VALID) result_judged_successes(out, h);
     }
     tables_free(&t);
 }
@@ -298,12 +292,14 @@ void check_transactions(const struct history *h, enum transactions_workload work
     struct question question = {workload, consistency ? consistency : "strict-serializable"};
     const struct evidence e = {.check = judge_transactions, .what = &question, .words = KEEP_DETAIL};
     check_transactions_answered(h, &e, o, out);
+    if (out->verdict == VERDICT_VALID) result_review_refusals(h, o, out);
     if (out->reason != values_repeat) return;
     uint32_t model = consistency_find(consistency_canonical(question.consistency));
     if (model == consistency_find("sequential")) {
         question.search = true;
         check_result_free(out);
         check_transactions_answered(h, &e, o, out);
+        if (out->verdict == VERDICT_VALID) result_review_refusals(h, o, out);
     } else if (model == consistency_find("strict-serializable") && !has_function(h, OP_TXN)) {
         check_result_free(out);
         check_model("cas-register", h, o, out);

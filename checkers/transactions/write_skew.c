@@ -93,7 +93,7 @@ void check_write_skew(const struct history *h, const struct check_options *o, st
         .judge = judge_inserts,
         .holds = "at most one insert succeeded for each key",
         .unit = "key",
-        .nothing = "no key has an insert that succeeded and one that failed",
+        .evidence = "keys with a successful and a failed insert",
     };
     pattern_check(&kind, h, o, out);
 }

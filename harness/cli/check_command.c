@@ -209,6 +209,7 @@ static harrow_result *check_with_lua_model(struct cli *c, struct check_state *k,
     if (script_find(path, &name, &text, e)) return NULL;
     struct script *s = script_load_model(name, text, e);
     if (s) script_check_model(s, 0, library_history(k->history), &o, &r);
+    if (s) result_require_evidence(&r);
     const char *caveats = library_history(k->history)->caveats;
     if (s && caveats) result_caveat(&r, "%s", caveats);
     harrow_result *result = s ? library_result(&r) : NULL;
@@ -240,14 +241,7 @@ static harrow_result *check_with_builtin_model(struct cli *c, struct check_state
 }
 
 static harrow_result *check_history(struct cli *c, struct check_state *k, struct error *e) {
-    harrow_result *r =
-        is_lua_file(c->given[OPTION_MODEL]) ? check_with_lua_model(c, k, e) : check_with_builtin_model(c, k, e);
-    if (!r || harrow_history_count(k->history) > 0) return r;
-    harrow_result_free(r); /* an empty history agrees with every model, and that says nothing about a system */
-    return library_result(
-        &(struct check_result){.name = xstrdup("load"),
-                               .verdict = VERDICT_UNKNOWN,
-                               .detail = xstrdup("the history has no operations, so there is nothing to check")});
+    return is_lua_file(c->given[OPTION_MODEL]) ? check_with_lua_model(c, k, e) : check_with_builtin_model(c, k, e);
 }
 
 static const char *format_name(const struct check_state *k) {
@@ -270,6 +264,7 @@ static void print_check_json(const struct cli *c, const struct check_state *k, c
                   "explanation", json_text(harrow_result_explanation(r)), "operations",
                   (json_int_t)harrow_history_count(k->history), "cut_short", harrow_history_cut_short(k->history),
                   "ops", integers_json(ops, ops_count), "format", format_name(k));
+    json_add_evidence(root, library_result_inside(r));
     if (c->given[OPTION_ORDER])
         json_object_set_new(root, "order", k->ordered ? integers_json(k->order.ops, k->order.count) : json_null());
     cli_print_json(c, root);

@@ -128,6 +128,7 @@ const char *run_size_warning(const struct target *target, uint32_t nodes);
 void run_result_free(struct run_result *r);
 double run_per_operation(const struct run_result *r, uint64_t count); /* 0 if there was no operation */
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out); /* run --json */
+void json_add_evidence(json_t *object, const struct check_result *c); /* the keys "judged" and "left_out" */
 /* Returns an array of the files that power losses changed: time, node, file, what, writes_lost and writes_torn. */
 json_t *lost_files_json(const struct history *h);
 /* Returns an array of what the simulated kernel could not do: kind, program, what, node, time and count. */

@@ -53,6 +53,19 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     if (workload) snprintf(out->workload, sizeof out->workload, "%.*s", (int)strcspn(workload, " "), workload);
 }
 
+void json_add_evidence(json_t *object, const struct check_result *c) {
+    json_t *left_out = json_array();
+    for (uint32_t i = 0; i < c->left_out_count; i++) {
+        const struct left_out *l = &c->left_out[i];
+        json_array_append_new(left_out, json_pack("{s:I, s:o, s:o}", "count", (json_int_t)l->count, "what",
+                                                  json_text(l->what), "why", json_text(l->why)));
+    }
+    json_object_set_new(object, "judged",
+                        c->judged_what ? json_pack("{s:I, s:s}", "count", (json_int_t)c->judged, "what", c->judged_what)
+                                       : json_null());
+    json_object_set_new(object, "left_out", left_out);
+}
+
 static json_t *checks_json(const struct run_result *r) {
     json_t *array = json_array();
     for (size_t i = 0; i < r->checks_count; i++) {
@@ -62,6 +75,7 @@ static json_t *checks_json(const struct run_result *r) {
         json_t *check = json_pack("{s:o, s:s, s:o, s:o}", "name", json_text(c->name), "verdict",
                                   verdict_name(c->verdict), "detail", json_text(c->detail), "ops", ops);
         if (c->explanation) json_object_set_new(check, "explanation", json_text(c->explanation));
+        json_add_evidence(check, c);
         json_array_append_new(array, check);
     }
     return array;

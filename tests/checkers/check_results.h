@@ -9,6 +9,7 @@ typedef void check_function(const struct history *h, const struct check_options 
 void expect_well_formed(const struct history *h, const struct check_result *r);
 struct check_result run_check(check_function *check, const struct history *h, const struct check_options *o);
 void print_judged(const struct history *h, const struct check_result *r); /* on stderr */
-/* The detail contains these words, and the result has so many operations (0: any number). Frees the history. */
+/* Judges a whole history, so evidence is required. The detail contains these words, and the result has so many
+ * operations (0: any number). Frees the history. */
 void expect_result(check_function *check, struct history *h, enum verdict verdict, const char *words,
                    uint32_t ops_count);

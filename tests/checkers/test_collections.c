@@ -342,7 +342,7 @@ static void test_set_full_follows_each_element(void **state) {
     add(&l, 11, 12, 2, OP_OK);
     read_digits(&l, 20, 30, "2");
     add(&l, 40, 50, 3, OP_OK);
-    expect_set(check_set_full, &l, VERDICT_VALID, "1 never read");
+    expect_set(check_set_full, &l, VERDICT_VALID, "left out: 1 element");
     add(&l, 0, 10, 1, OP_OK);
     read_digits(&l, 20, 30, "11");
     read_digits(&l, 40, 50, "1");

@@ -106,8 +106,7 @@ static void random_locks_agree(check_function *check, const char *settings, enum
         prng_seed(&p, seed, 6);
         struct history *h = lock_random(&p, named, rule == RULE_SEMAPHORE ? 2 : 1);
         struct check_result r = run_check(check, h, &(struct check_options){.settings = settings});
-        if (r.verdict == VERDICT_UNKNOWN ? !strstr(r.detail, "no operation succeeded")
-                                         : (r.verdict == VERDICT_VALID) != oracle_lock(h, rule, permits))
+        if (r.verdict != (oracle_lock(h, rule, permits) ? VERDICT_VALID : VERDICT_INVALID))
             fail_with(h, &r, seed, "but the oracle does not");
         verdicts[r.verdict]++;
         check_result_free(&r);
@@ -308,8 +307,7 @@ static void test_queues_of_tasks_say_what_is_wrong(void **state) {
            "key k: 7 was delivered twice within 500 ms, but the first delivery hid it for 1 s", put, first, again);
     EXPECT(check_tasks, VERDICT_VALID, "1 message, delivered 2 times; none lost", put, first,
            {2, 400, 401, "nack", "\"a\"", OP_INFO, NULL}, again, ack);
-    EXPECT(check_tasks, VERDICT_UNKNOWN, "there was no message, so there is nothing to check",
-           {1, 0, 1, "dequeue", "2000", OP_OK, NULL});
+    EXPECT(check_tasks, VERDICT_UNKNOWN, "there were no messages", {1, 0, 1, "dequeue", "2000", OP_OK, NULL});
     EXPECT(check_tasks, VERDICT_INVALID, "but an extension hid it for 2 s", put, first,
            {2, 100, 101, "extend", "[\"a\",2000]", OP_OK, NULL}, {3, 1500, 1501, "dequeue", NULL, OP_OK, "[7,8,2]"});
     EXPECT(check_tasks, VERDICT_INVALID, "7 was delivered again after it had been acknowledged", put, first,

@@ -69,8 +69,8 @@ static void each_rule_of_revisions_is_enforced(void **state) {
             {CREATE_A "2 3 ok list b 0 [1,[" A1 "]]", VERDICT_INVALID, "listed 1 key at"},
             {CREATE_A "2 3 ok list a 0 [1,[" A1 "," A1 "]]", VERDICT_INVALID, "not in order"},
             {CREATE_A "2 3 ok read-at a 0 7", VERDICT_INVALID, "past: "},
-            {CREATE_A "2 3 ok read-at a 5 9", VERDICT_VALID, "not checked: 1 read"},
-            {"0 1 ok list - 0 [0,[]]", VERDICT_UNKNOWN, "no update succeeded"},
+            {CREATE_A "2 3 ok read-at a 5 9", VERDICT_VALID, "left out: 1 read"},
+            {"0 1 ok list - 0 [0,[]]", VERDICT_UNKNOWN, "no successful updates"},
             {"0 1 ok update - [[['a','size','=',0]],[],[]] [0,1,[],[]]", VERDICT_UNKNOWN, "has a condition"},
             {"0 1 ok update - [[],[],[]] 5", VERDICT_UNKNOWN, "did not return"},
             {NULL},
@@ -144,7 +144,7 @@ static void old_reads_return_the_value_of_their_revision(void **state) {
                                 {WRITES "4 5 info write k 3 null; 8 9 ok write k 9 [9,6,3]", VERDICT_VALID, ""},
                                 {WRITES "4 5 info write k 3 null; 8 9 ok write k 9 [9,5,3]", VERDICT_INVALID, ""},
                                 {WRITES "4 5 fail write k 3 null; 8 9 ok write k 9 [9,6,3]", VERDICT_INVALID, ""},
-                                {WRITES "8 9 ok read k null 2", VERDICT_UNKNOWN, "nothing to check"},
+                                {WRITES "8 9 ok read k null 2", VERDICT_UNKNOWN, "no reads of old revisions"},
                                 {"0 1 ok write k 1 1", VERDICT_UNKNOWN, "each write must"},
                                 {NULL},
                             });
@@ -204,7 +204,7 @@ static void a_lease_is_lost_only_if_its_holder_asked_in_time(void **state) {
             {KEPT "1600 3000 info keepalive l null null; 9000 9010 ok read l null 0", VERDICT_UNKNOWN, "in vain"},
             {KEPT "1600 3000 info keepalive l null null; 1700 1710 ok read l null 1", VERDICT_UNKNOWN, "in vain"},
             {KEPT "1600 3000 info keepalive l null null; 3100 3110 ok read l null 1", VERDICT_VALID, ""},
-            {"0 10 ok grant l 1000 [1000,1]; 400 410 ok keepalive l null 1000", VERDICT_UNKNOWN, "nothing to check"},
+            {"0 10 ok grant l 1000 [1000,1]; 400 410 ok keepalive l null 1000", VERDICT_UNKNOWN, "no leases renewed"},
             {NULL},
         });
 }

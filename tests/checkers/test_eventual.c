@@ -20,6 +20,7 @@
 static void expect(const struct history *h, check_function *check, enum verdict verdict, const char *says) {
     struct check_result r;
     check(h, NULL, &r);
+    result_require_evidence(&r);
     if (r.verdict != verdict || (says && !strstr(r.detail, says))) {
         print_judged(h, &r);
         fail_msg("expected %s: %s", verdict_name(verdict), says ? says : "");
@@ -166,7 +167,7 @@ static void final_reads_of_a_counter_have_the_sum(void **state) {
     struct history *h = history_new();
     add_op(h, 1, 0, 10, OP_ADD, NULL, I(7), OP_OK, NIL);
     add_op(h, 2, 20, 30, OP_READ, NULL, NIL, OP_OK, I(0));
-    expect(h, check_g_counter, VERDICT_UNKNOWN, "no read is marked as final");
+    expect(h, check_g_counter, VERDICT_UNKNOWN, "there were no final reads");
     uint32_t read = add_final(h, 40, I(7));
     expect(h, check_g_counter, VERDICT_VALID, "1 add, 1 final read");
     h->result[read] = I(0);

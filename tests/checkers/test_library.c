@@ -153,7 +153,7 @@ static void every_check_has_a_name_and_judges_an_empty_history(void **state) {
         for (size_t i = 0; i < count; i++) assert_string_not_equal(harrow_check_name(i), harrow_check_name(count));
         harrow_result *r = harrow_check(h, harrow_check_name(count), NULL);
         assert_non_null(r);
-        assert_int_not_equal(harrow_result_verdict(r), HARROW_INVALID);
+        assert_int_equal(harrow_result_verdict(r), HARROW_UNKNOWN);
         harrow_result_free(r);
     }
     assert_true(count >= 8);

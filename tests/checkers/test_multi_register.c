@@ -117,7 +117,7 @@ static void jepsens_bank_is_judged_by_its_balances(void **state) {
     expect_bank("[[\"a\", 5], [\"b\", 5]]", VERDICT_VALID, "2 transactions read all 2 accounts, always 10");
     expect_bank("[[\"a\", 10], [\"b\", 5]]", VERDICT_INVALID, "10 in operation 0, but 15 in operation 2");
     expect_bank("[[\"a\", 15], [\"b\", -5]]", VERDICT_INVALID, "operation 2 read -5 from account \"b\"");
-    expect_bank("[[\"a\", 10]]", VERDICT_UNKNOWN, "at least two are needed to compare");
+    expect_bank("[[\"a\", 10]]", VERDICT_UNKNOWN, "no pairs of reads of all accounts");
 }
 
 int main(void) {

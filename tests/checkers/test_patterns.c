@@ -290,6 +290,7 @@ static void expect_example(const struct example *x) {
     struct error e;
     if (history_import(bytes_str(x->events), "example", FORMAT_EDN, h, NULL, &e)) fail_msg("%s", e.text);
     x->check(h, NULL, &r);
+    result_require_evidence(&r);
     if (r.verdict != x->verdict || strcmp(r.detail, x->says) != 0) fail_judged(h, &r, x->says);
     check_result_free(&r);
     history_free(h);
@@ -320,7 +321,7 @@ static void one_of_two_inserts_succeeds(void **state) {
         {check_write_skew, VERDICT_VALID, "at most one insert succeeded for each key: 1 key",
          OK(0, insert, "[7 [1 nil]]", "[7 [1 nil]]") OK(1, insert, "[7 [nil 2]]", "false")},
         {check_write_skew, VERDICT_UNKNOWN,
-         "no key has an insert that succeeded and one that failed, so there is nothing to check",
+         "nothing could be checked: there were no keys with a successful and a failed insert to judge",
          INSERT_BOTH("[7 [1 nil]]", "[7 [nil 2]]") EVENT(0, ok, insert, "[7 [1 nil]]")
              EVENT(1, info, insert, "[7 [nil 2]]")},
         {check_write_skew, VERDICT_UNKNOWN, "operation 0 has a value that is neither [key, [id, null]] nor [id, null]",
@@ -337,7 +338,7 @@ static void rows_appear_in_the_order_of_their_inserts(void **state) {
          "read 1 found \"12_2\", but row 2 is missing, although it had been inserted earlier",
          OK(0, write, "12", "12") OK(1, read, "12", "[12 [\"12_2\" nil \"12_0\"]]")},
         {check_sequential_writes, VERDICT_UNKNOWN,
-         "no read found a row and then asked for an older one, so there is nothing to check",
+         "nothing could be checked: there were no reads of a row and an older one to judge",
          OK(0, write, "12", "12") OK(1, read, "12", "[12 [nil nil \"12_0\"]]") OK(1, read, "12", "[12 [nil]]")},
         {check_sequential_writes, VERDICT_UNKNOWN, "operation 1 did not return [k, [row or null, ...]]",
          OK(0, write, "12", "12") OK(1, read, "12", "5")},
@@ -356,7 +357,7 @@ static void a_write_is_seen_with_those_before_it(void **state) {
          "read 2 saw 2 but not 1, although write 0 had ended before write 1 began",
          OK(0, write, "1", "1") OK(0, write, "2", "2") OK(1, read, "nil", "[2]")},
         {check_causal_reverse, VERDICT_UNKNOWN,
-         "the reads returned no write that began after another write had ended, so there is nothing to check",
+         "nothing could be checked: there were no reads of a write that followed another to judge",
          EVENT(0, invoke, write, "1") EVENT(1, invoke, write, "2") EVENT(1, ok, write, "2") EVENT(0, ok, write, "1")
              OK(1, read, "nil", "[2]")},
         {check_causal_reverse, VERDICT_INVALID, "key 5: read 1 saw 3, which nobody wrote",

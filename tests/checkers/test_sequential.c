@@ -123,7 +123,7 @@ static void transactions_agree_with_all_orders(void **state) {
         h = txns_to_history(txns, n, TRANSACTIONS_RW_REGISTER);
         bool holds = oracle_transactions(h, TRANSACTIONS_RW_REGISTER, "strong-session-serializable");
         struct check_result r = check(h, &(struct check_options){.verdict_only = true});
-        if (r.verdict != (holds ? VERDICT_VALID : VERDICT_INVALID) && !strstr(r.detail, "no transaction succeeded")) {
+        if (r.verdict != (holds ? VERDICT_VALID : VERDICT_INVALID)) {
             print_history(h);
             fail_msg("history %u: %s: %s", i, verdict_name(r.verdict), r.detail);
         }

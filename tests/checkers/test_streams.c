@@ -254,7 +254,7 @@ static void test_a_list_has_the_keys_that_watches_report(void **state) {
 }
 
 static void test_a_list_is_not_judged_where_watches_have_gaps(void **state) {
-    EXPECT(check_watch, VERDICT_VALID, "; 0 lists agree with it, and nothing shows whether 1 other should", 0, PUT_A1,
+    EXPECT(check_watch, VERDICT_VALID, "; 0 lists agree with it; left out: 1 list", 0, PUT_A1,
            {2, 3, "watch", "", "1", "[5,[[5,\"a\",1]]]"}, {4, 5, "watch", "", "7", "[9,[]]"},
            {6, 7, "list", "", "null", "[7,[]]"});
     EXPECT(check_watch, VERDICT_VALID, "", 0, PUT_A1, {2, 3, "watch", "a", "1", "[9,[[5,\"a\",1]]]"},
@@ -273,7 +273,7 @@ static void test_a_list_shows_that_watches_miss_the_end_of_a_lease(void **state)
 }
 
 static void test_a_watch_that_cannot_be_judged_is_unknown(void **state) {
-    EXPECT(check_watch, VERDICT_UNKNOWN, "no watch returned a change", 0, PUT_A1);
+    EXPECT(check_watch, VERDICT_UNKNOWN, "no watched changes", 0, PUT_A1);
     EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 is `peek`, which this check does not know", 1,
            {0, 1, "peek", "a", "1", "5"});
     EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 (put) returned no revision", 1, {0, 1, "put", "a", "1", "null"});
@@ -381,7 +381,8 @@ static void test_an_unseen_message_is_lost_only_if_a_poll_came_to_the_end(void *
 }
 
 static void test_a_log_that_cannot_be_judged_is_unknown(void **state) {
-    EXPECT(check_log, VERDICT_UNKNOWN, "no poll returned a message", 0, SEND(0, 7, 0));
+    EXPECT(check_log, VERDICT_UNKNOWN, "no poll returned 7", 0, SEND(0, 7, 0));
+    EXPECT(check_log, VERDICT_UNKNOWN, "no polled messages", 0, POLL(0, NULL, "[]"));
     EXPECT(check_log, VERDICT_UNKNOWN, "operation 1 (send) sends a message that was sent before", 1, SEND(0, 7, 0),
            SEND(2, 7, 1));
     EXPECT(check_log, VERDICT_UNKNOWN, "operation 0 (poll) does not have a valid list of steps", 1,

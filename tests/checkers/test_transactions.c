@@ -311,6 +311,7 @@ static void test_what_does_not_fit_is_unknown(void **state) {
     for (size_t i = 0; i < sizeof odd / sizeof *odd; i++) {
         struct history *h = transactions_by_hand(odd[i], LISTS);
         struct check_result r = check(h, LISTS, NULL);
+        result_require_evidence(&r);
         assert_int_equal(r.verdict, VERDICT_UNKNOWN);
         check_result_free(&r);
         history_free(h);
@@ -388,6 +389,7 @@ static void judged(enum special which, const char *text, enum verdict verdict, c
     } else {
         check_sessions(h, w, NULL, &r);
     }
+    result_require_evidence(&r);
     if (r.verdict != verdict || !strstr(r.detail, detail))
         fail_msg("%s: %s, %s", text, verdict_name(r.verdict), r.detail);
     if (verdict == VERDICT_INVALID) assert_true(r.explanation && r.ops_count > 0);
@@ -398,7 +400,7 @@ static void judged(enum special which, const char *text, enum verdict verdict, c
 static void test_bank(void **state) {
     judged(BANK, "wx10 wy10; rx10 ry10; rx10 wx7 ry10 wy13; rx7 ry13", VERDICT_VALID, "2 transactions");
     judged(BANK, "wx10 wy10; rx10 ry10; rx10 wx7 ry10 wy13; rx7 ry10", VERDICT_INVALID, "20 in operation 1, but 17");
-    judged(BANK, "wx10 wy10; rx10 ry10", VERDICT_UNKNOWN, "at least two are needed");
+    judged(BANK, "wx10 wy10; rx10 ry10", VERDICT_UNKNOWN, "no pairs of reads of all accounts");
     judged(BANK, "wx10 wy10; rx10 ry10; !rx10 wx7; rx10 ry10; ?wx5", VERDICT_VALID, "always 20");
 }
 
@@ -419,7 +421,8 @@ static void test_bank_below_zero(void **state) {
 static void test_long_fork(void **state) {
     judged(LONG_FORK, "wx1; wy1; rx1 ry; ry rx1; ry1 rx1", VERDICT_VALID, "3 reads");
     judged(LONG_FORK, "wx1; wy1; rx1 ry; ry1 rx", VERDICT_INVALID, "long fork: operation 2 saw \"x\" but not \"y\"");
-    judged(LONG_FORK, "wx1; wy1; wz1; rx1 ry; ry1 rz", VERDICT_UNKNOWN, "no two transactions");
+    judged(LONG_FORK, "wx1; wy1; wz1; rx1 ry; ry1 rz", VERDICT_UNKNOWN,
+           "no pairs of reads of the same two or more keys");
     judged(LONG_FORK, "wx1; wx2; rx1 ry; ry rx", VERDICT_UNKNOWN, "operation 1 writes a key that was written before");
     judged(LONG_FORK, "!wx1; wy1; rx1 ry; ry1 rx", VERDICT_INVALID, "failed");
 }

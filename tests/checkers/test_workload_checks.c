@@ -22,6 +22,7 @@
 static void expect(const struct history *h, check_function *check, enum verdict verdict, const char *says) {
     struct check_result r;
     check(h, NULL, &r);
+    result_require_evidence(&r);
     bool mentioned = !says || strstr(r.detail, says) || (r.explanation && strstr(r.explanation, says));
     if (r.verdict != verdict || !mentioned || strchr(r.detail, '\n')) {
         print_judged(h, &r);
@@ -246,7 +247,7 @@ static void append_finds_stale_and_future_reads(void **state) {
 
 static void append_is_unknown_without_a_final_read(void **state) {
     struct history *h = history_new();
-    expect(h, check_append, VERDICT_UNKNOWN, "nothing was appended");
+    expect(h, check_append, VERDICT_UNKNOWN, "there were no appends");
     add_op(h, 1, 0, 10, OP_APPEND, "x", INT(1), OP_OK, NIL);
     expect(h, check_append, VERDICT_UNKNOWN, "key x: no read started after the last acknowledged appends");
     add_op(h, 1, 20, 30, OP_READ, "x", NIL, OP_OK, history_list(h, (const struct value[]){INT(1)}, 1));
@@ -315,7 +316,7 @@ static void counter_reads_never_lose_an_add(void **state) {
 
 static void counter_is_unknown_where_it_cannot_judge(void **state) {
     struct history *h = history_new();
-    expect(h, check_counter, VERDICT_UNKNOWN, "nothing was added");
+    expect(h, check_counter, VERDICT_UNKNOWN, "there were no adds");
     add_op(h, 1, 0, 10, OP_ADD, "c", INT(5), OP_OK, NIL);
     expect(h, check_counter, VERDICT_UNKNOWN, "key c: no read started after the last acknowledged adds");
     add_op(h, 1, 20, 30, OP_READ, "c", NIL, OP_OK, INT(5));

@@ -250,20 +250,64 @@ static int view_faults(lua_State *L) {
     return 1;
 }
 
+#define LEFT_OUT_KINDS_MAX 16u /* each one lengthens the reason */
+
+static const char result_key; /* its address is the registry's key for the result of the running check */
+
+static struct check_result *running_result(lua_State *L) {
+    checked_history(L);
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &result_key);
+    struct check_result *out = lua_touserdata(L, -1);
+    lua_pop(L, 1);
+    return out;
+}
+
+static uint64_t count_argument(lua_State *L, const char *function) {
+    int is_integer;
+    lua_Integer count = lua_tointegerx(L, 2, &is_integer);
+    if (!is_integer || count < 0) script_fail(L, "history:%s: the count must be a whole number, 0 or more", function);
+    return (uint64_t)count;
+}
+
+/* history:judged(count) */
+static int view_judged(lua_State *L) {
+    result_judged(running_result(L), count_argument(L, "judged"), "cases");
+    return 0;
+}
+
+/* history:left_out(count, what, why) */
+static int view_left_out(lua_State *L) {
+    struct check_result *out = running_result(L);
+    uint64_t count = count_argument(L, "left_out");
+    if (lua_type(L, 3) != LUA_TSTRING || lua_type(L, 4) != LUA_TSTRING)
+        script_fail(
+            L, "history:left_out takes a count and two texts, as in: history:left_out(3, \"reads\", \"no answer\")");
+    if (out->left_out_count == LEFT_OUT_KINDS_MAX)
+        script_fail(L, "history:left_out: at most %u calls; call it once for each reason", LEFT_OUT_KINDS_MAX);
+    result_left_out(out, count, lua_tostring(L, 3), lua_tostring(L, 4));
+    return 0;
+}
+
 /* Refuses an unknown key of the view. Otherwise ipairs(history) would be empty, and the check would pass. */
 static int fail_unknown_view_key(lua_State *L) {
     if (lua_type(L, 2) == LUA_TSTRING)
         script_fail(L,
-                    "a history has no '%s'; it has ops, op, faults, sides, leaders and roles, as in: for op in "
-                    "history:ops() do ... end",
+                    "a history has no '%s'; it has ops, op, faults, sides, leaders, roles, judged and left_out, as in: "
+                    "for op in history:ops() do ... end",
                     lua_tostring(L, 2));
     script_fail(L, "a history is not a list; iterate with: for op in history:ops() do ... end");
 }
 
 /* Pushes the view of s->checked_history. */
 static void view_push(lua_State *L) {
-    static const luaL_Reg methods[] = {{"ops", view_ops},     {"op", view_op},           {"faults", view_faults},
-                                       {"sides", view_sides}, {"leaders", view_leaders}, {"roles", view_roles},
+    static const luaL_Reg methods[] = {{"ops", view_ops},
+                                       {"op", view_op},
+                                       {"faults", view_faults},
+                                       {"sides", view_sides},
+                                       {"leaders", view_leaders},
+                                       {"roles", view_roles},
+                                       {"judged", view_judged},
+                                       {"left_out", view_left_out},
                                        {NULL, NULL}};
     lua_newuserdatauv(L, 0, 0);
     lua_createtable(L, 0, 4);
@@ -304,10 +348,26 @@ static void read_offending_ops(lua_State *L, int at, const struct history *h, st
     }
 }
 
+static void set_verdict(struct check_result *out, enum verdict verdict, const char *reason) {
+    const char *left_out = out->caveats ? out->caveats : "";
+    free(out->detail);
+    out->verdict = verdict;
+    out->detail = xformat("%s%s%s", reason, *reason && *left_out ? "; " : "", left_out);
+}
+
+/* A function that did not count has judged the operations that the system answered. */
+static void count_answers(const struct history *h, struct check_result *out) {
+    uint32_t answered = 0;
+    for (uint32_t op = 0; op < h->count; op++) answered += history_answered(h, op);
+    result_judged(out, answered, "answered operations");
+}
+
 static int run_check_protected(lua_State *L) {
     struct script *s = script_of(L);
     struct check_call *call = lua_touserdata(L, 1);
     lua_settop(L, 0);
+    lua_pushlightuserdata(L, call->out);
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &result_key);
     lua_rawgeti(L, LUA_REGISTRYINDEX, s->checks_ref);
     lua_rawgeti(L, -1, call->index + 1);
     view_push(L);
@@ -316,16 +376,15 @@ static int run_check_protected(lua_State *L) {
     bool returned = lua_gettop(L) >= verdict;
     lua_settop(L, verdict + 2);
     if (lua_isnil(L, verdict)) {
-        call->out->verdict = VERDICT_UNKNOWN;
-        call->out->detail = xstrdup(
+        set_verdict(
+            call->out, VERDICT_UNKNOWN,
             reason_or_default(L, verdict + 1,
                               returned ? "the check returned neither true nor false"
                                        : "the check returned nothing; it must return true, or false and the reason"));
     } else if (lua_isboolean(L, verdict)) {
         bool valid = lua_toboolean(L, verdict);
         const char *text = reason_or_default(L, verdict + 1, valid ? "" : "the check returned false without a reason");
-        call->out->verdict = valid ? VERDICT_VALID : VERDICT_INVALID;
-        call->out->detail = xstrdup(text);
+        set_verdict(call->out, valid ? VERDICT_VALID : VERDICT_INVALID, text);
         if (!valid) read_offending_ops(L, verdict + 2, s->checked_history, call->out);
     } else {
         script_fail_at(L, 0, "the check returned %s; it must return true, or false or nil and the reason",
@@ -345,10 +404,8 @@ void script_check(struct script *s, int lua_index, const struct history *h, stru
     assert(out->name);
     s->checked_history = h;
     prng_seed(&s->check_prng, s->seed, STREAM_CHECK);
-    if (script_protect(s, &s->check_prng, run_check_protected, &call, &e)) {
-        free(out->detail);
-        out->verdict = VERDICT_UNKNOWN;
-        out->detail = xstrdup(e.text);
-    }
+    if (script_protect(s, &s->check_prng, run_check_protected, &call, &e)) set_verdict(out, VERDICT_UNKNOWN, e.text);
     s->checked_history = NULL;
+    if (out->verdict == VERDICT_VALID && !out->judged_what) count_answers(h, out);
+    result_require_evidence(out);
 }

@@ -54,6 +54,39 @@ static void a_check_sees_the_history(void **state) {
     check_text("return nil", VERDICT_UNKNOWN, "the check returned neither true nor false");
 }
 
+static void a_check_says_what_it_judged(void **state) {
+    check_text("history:judged(1) return true", VERDICT_VALID, "");
+    check_text("history:judged(0) return false, 'stale', { 2 }", VERDICT_INVALID, "stale");
+    check_text("history:judged(0) history:left_out(2, 'reads', 'late') return true, 'fine'", VERDICT_UNKNOWN,
+               "nothing could be checked: there were no cases to judge; left out: 2 reads (late)");
+    check_text("history:left_out(1, 'reads', 'late') return true, 'fine'", VERDICT_VALID,
+               "fine; left out: 1 read (late)");
+    check_text("history:judged(-1)", VERDICT_UNKNOWN,
+               "test.lua:2: history:judged: the count must be a whole number, 0 or more");
+    check_text("history:left_out(1)", VERDICT_UNKNOWN,
+               "test.lua:2: history:left_out takes a count and two texts, as in: history:left_out(3, \"reads\", \"no "
+               "answer\")");
+}
+
+static void a_check_that_does_not_count_needs_an_answered_operation(void **state) {
+    struct error e;
+    struct check_result r;
+    struct script *s = load_text(
+        "return { workload = register {}, checks = { check('mine', function() return true end) } }", NULL, &e);
+    if (!s) fail_msg("%s", e.text);
+    struct history *h = history_new();
+    uint32_t op = history_invoke(h, 1, 1, 0, NODE_NONE, OP_READ, NO_STRING, VALUE_OF_NIL);
+    script_check(s, 0, h, &r);
+    assert_int_equal(r.verdict, VERDICT_UNKNOWN);
+    check_result_free(&r);
+    history_complete(h, op, 2, OP_OK, VALUE_OF_NIL, NO_STRING);
+    script_check(s, 0, h, &r);
+    assert_true(r.verdict == VERDICT_VALID && r.judged == 1);
+    check_result_free(&r);
+    history_free(h);
+    script_free(s);
+}
+
 static void an_error_in_a_check_gives_unknown_with_its_line(void **state) {
     check_text("local x = nil + 1", VERDICT_UNKNOWN, "test.lua:2: attempt to perform arithmetic on a nil value");
     check_text("for _, op in ipairs(history) do assert(op) end return true", VERDICT_UNKNOWN,
@@ -74,6 +107,8 @@ static void an_error_in_a_check_gives_unknown_with_its_line(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_check_sees_the_history),
+        cmocka_unit_test(a_check_says_what_it_judged),
+        cmocka_unit_test(a_check_that_does_not_count_needs_an_answered_operation),
         cmocka_unit_test(an_error_in_a_check_gives_unknown_with_its_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
