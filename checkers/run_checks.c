@@ -99,18 +99,17 @@ void check_available(const struct history *h, uint64_t within_ns, bool during, u
     struct availability a = {.h = h, .within_ns = within_ns, .late_max = misses, .end_ns = end_ns};
     availability_start(&a);
     bool available = available_after_faults(&a, out) && (!during || available_throughout(&a, out));
-    if (available && a.judged == 0) {
-        result_set(out, VERDICT_UNKNOWN,
-                   "no period could be checked: each one had no operations, or a new fault or the end of the run came "
-                   "too early");
-        out->reason = "no period could be checked";
-    } else if (available && during) {
+    if (available) result_judged(out, a.judged, "waits for service");
+    if (available && a.judged == 0)
+        result_caveat(out, "each period had no operations, or a new fault or the end of the run came too early");
+    if (available && during) {
         result_set(out, VERDICT_VALID, "%u of %u operations succeeded; %u gap%s in service longer than %s", a.ok_count,
                    h->count, a.late, plural(a.late), show_duration(within_ns).text);
     } else if (available) {
         result_set(out, VERDICT_VALID, "%u of %u operations succeeded; service resumed in time %u of %u time%s",
                    a.ok_count, h->count, a.judged - a.late, a.judged, plural(a.judged));
     }
+    result_require_evidence(out);
     free(a.ok_ns);
     free(a.invoke_ns);
     free(a.start_ns);
@@ -121,6 +120,7 @@ void check_load(const struct history *h, uint32_t min_ok, struct check_result *o
     result_start(out, "load");
     uint32_t ok = 0;
     for (uint32_t op = 0; op < h->count; op++) ok += h->status[op] == OP_OK;
+    result_judged(out, h->count, "operations");
     if (ok < min_ok) {
         result_set(out, VERDICT_UNKNOWN,
                    "only %u of %u operations succeeded; at least %u are needed for a meaningful result", ok, h->count,
@@ -153,6 +153,7 @@ void check_faults(const struct history *h, struct check_result *out) {
     struct fault_kind *kinds = xmalloc(h->faults_count * sizeof *kinds);
     uint32_t count = collect_kinds(h, kinds), idle = 0;
     struct buffer names = {0};
+    if (count) result_judged(out, h->faults_count, "faults"); /* a scenario need not have any */
     for (uint32_t i = 0; i < count; i++) {
         if (kinds[i].effective) continue;
         buffer_printf(&names, "%s%s (started %u time%s)", idle++ ? ", " : "", show_text(h, kinds[i].name).text,
@@ -174,10 +175,8 @@ void check_faults(const struct history *h, struct check_result *out) {
 void check_latency(const struct history *h, uint64_t p99_limit_ns, struct check_result *out) {
     result_start(out, "latency");
     struct quantiles q = history_latency(h, UINT16_MAX);
-    if (q.count == 0) {
-        result_set(out, VERDICT_UNKNOWN, "no operation succeeded, so there is no latency");
-        return;
-    }
+    result_judged(out, q.count, "successful operations");
+    result_left_out(out, h->count - q.count, "operations", "failed or timed out");
     struct phrase p99 = show_duration(q.p99_ns), limit = show_duration(p99_limit_ns);
     bool good = q.p99_ns <= p99_limit_ns;
     if (!good && strcmp(p99.text, limit.text) == 0) { /* rounding hides the difference */
@@ -186,4 +185,5 @@ void check_latency(const struct history *h, uint64_t p99_limit_ns, struct check_
     }
     result_set(out, good ? VERDICT_VALID : VERDICT_INVALID, "p99 %s %s %s", p99.text, good ? "is within" : "exceeds",
                limit.text);
+    result_require_evidence(out);
 }

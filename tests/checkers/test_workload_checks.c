@@ -411,11 +411,11 @@ static void some_waits_may_be_longer(void **state) {
 static void available_judges_only_what_was_tried(void **state) {
     const uint64_t s = NS_PER_S;
     struct history *h = history_new();
-    expect_available(h, 5 * s, true, 60 * s, VERDICT_UNKNOWN, "no period could be checked");
+    expect_available(h, 5 * s, true, 60 * s, VERDICT_UNKNOWN, "no waits for service");
     history_fault_end(h, history_fault_start(h, 1 * s, "cut", NULL, NULL), 2 * s, 1, 1);
     history_fault_end(h, history_fault_start(h, 4 * s, "cut", NULL, NULL), 20 * s, 1, 1);
     add_op(h, 1, 3 * s, 50 * s, OP_READ, "x", NIL, OP_INFO, NIL);
-    expect_available(h, 5 * s, false, 60 * s, VERDICT_UNKNOWN, "no period could be checked");
+    expect_available(h, 5 * s, false, 60 * s, VERDICT_UNKNOWN, "no waits for service");
     add_op(h, 2, 40 * s, 41 * s, OP_READ, "x", NIL, OP_OK, NIL);
     expect_available(h, 5 * s, false, 60 * s, VERDICT_VALID, "in time 1 of 1 time");
     history_free(h);
@@ -476,6 +476,11 @@ static void latency_is_bounded_by_p99(void **state) {
     add_op(h, 1, 0, 1006 * NS_PER_MS, OP_READ, "x", NIL, OP_OK, NIL);
     check_latency(h, NS_PER_S, &r);
     assert_string_equal(r.detail, "p99 1006 ms exceeds 1000 ms");
+    check_result_free(&r);
+    add_op(h, 2, 0, 9 * NS_PER_S, OP_READ, "x", NIL, OP_INFO, NIL);
+    check_latency(h, 2 * NS_PER_S, &r);
+    assert_int_equal(r.judged, 1);
+    assert_non_null(strstr(r.detail, "; left out: 1 operation (failed or timed out)"));
     check_result_free(&r);
     history_free(h);
 }
