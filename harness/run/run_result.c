@@ -196,8 +196,10 @@ char *run_settings(const struct run_options *o) {
 
 char *run_replay_command(const struct run_options *o) {
     struct buffer out = {0};
+    char *scenario = script_argument(o->scenario_name, o->scenario_text);
     buffer_printf(&out, "harrow run");
-    add_argument(&out, o->scenario_name);
+    add_argument(&out, scenario);
+    free(scenario);
     run_add_option(&out, "--target", o->target);
     if (world_kind_find(o->world) != world_kinds) run_add_option(&out, "--world", o->world);
     buffer_printf(&out, " --seed %lu", o->seed);

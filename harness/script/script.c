@@ -202,6 +202,11 @@ static const struct embedded_file *find_shipped(const char *name) {
     return embedded_find(strcmp(name, "harness/hunt/anything.lua") == 0 ? "harness/search/hunt/anything.lua" : name);
 }
 
+static bool is_shipped(const char *name, struct bytes text) {
+    const struct embedded_file *own = find_shipped(name);
+    return own && bytes_equal(text, bytes_of(own->text, own->size));
+}
+
 static int load_scenario_protected(lua_State *L) {
     if (!script_run_file(L)) script_fail_at(L, 0, "a scenario must return a table: return { workload = ... }");
     scenario_read(L);
@@ -227,8 +232,7 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
     s->name = script_keep(s, name);
     s->scenario.name = s->name;
     s->text = text;
-    const struct embedded_file *own = find_shipped(name);
-    s->limits.shipped = own && bytes_equal(text, bytes_of(own->text, own->size)) && s->load.options->sets_count == 0;
+    s->limits.shipped = is_shipped(name, text) && s->load.options->sets_count == 0;
     s->load.params = json_object();
     s->load.sets_used = xcalloc(s->load.options->sets_count + 1, sizeof *s->load.sets_used);
     prng_seed(&s->load.prng, s->seed, STREAM_LOAD);
@@ -298,6 +302,15 @@ static int find_embedded(const char *argument, char **name, struct bytes *text) 
         return 0;
     }
     return -1;
+}
+
+/* A file of the user's comes before a shipped scenario, so this leaves out the extension that such files have. */
+char *script_argument(const char *name, struct bytes text) {
+    if (!is_shipped(name, text)) return xstrdup(name);
+    char *path = xformat("%.*s", (int)(strlen(name) - strlen(".lua")), name), *word = strrchr(path, '/') + 1;
+    bool is_taken = access(word, F_OK) == 0 && access(word, X_OK) != 0;
+    if (!is_taken) memmove(path, word, strlen(word) + 1);
+    return path;
 }
 
 int script_find(const char *argument, char **name, struct bytes *text, struct error *e) {

@@ -188,6 +188,8 @@ int script_map_history(const char *name, struct bytes text, struct history *h, s
 /* Finds a scenario by its path, or a shipped one by its name ("leader-kill" or "scenarios/leader-kill.lua"). The caller
  * frees *name and *text. */
 int script_find(const char *argument, char **name, struct bytes *text, struct error *e);
+/* Returns the argument for which script_find finds this scenario again. The caller frees it. */
+char *script_argument(const char *name, struct bytes text);
 
 struct leadership {                /* a time in which a node reported that it was the leader */
     uint64_t from_ns, to_ns, term; /* to_ns is UINT64_MAX if it led to the end */
