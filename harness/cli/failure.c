@@ -7,16 +7,16 @@
 #define PRINTED_SCENARIO_BYTES_MAX 4096u /* a larger scenario is not printed */
 
 /* Runs the shrunk scenario and stores the run. If that fails, out->run_id stays empty. */
-static void store_run(const struct cli *c, struct run_options o, struct run_result *out) {
-    struct error e = {{0}};
+static int store_run(const struct cli *c, struct run_options o, struct run_result *out, struct error *e) {
+    struct error why = {{0}};
     o.interrupted = repetition_interrupts(&o);
-    if (o.interrupted && interrupt_count) return;
+    if (o.interrupted && interrupt_count) return 0;
     o.explain = explain_for_report;
     o.report = !c->given[OPTION_NO_REPORT] && interrupt_count < 2;
-    o.rundb = cli_open_rundb(c, false, &e);
-    if (!o.rundb || run_once(&o, out, &e))
-        fprintf(stderr, "harrow %s: cannot store the shrunk run: %s\n", c->command->name, e.text);
+    o.rundb = cli_open_rundb(c, false, &why);
+    bool failed = !o.rundb || run_once(&o, out, &why);
     rundb_close(o.rundb);
+    return failed ? error_set(e, "cannot store the shrunk run: %s", why.text) : 0;
 }
 
 static void print_shrunk_scenario(const struct cli *c, const struct shrunk *s) {
@@ -79,7 +79,7 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
     if (command) fprintf(cli_out(c), "shrunk   %s\n", command);
     if (command && write_path) fprintf(cli_out(c), "written  %s\n", path);
     s.options.scenario_name = command ? path : "shrunk.lua";
-    if (folder) store_run(c, s.options, &stored);
+    if (folder && store_run(c, s.options, &stored, failed ? NULL : e)) failed = -1;
     print_stored_run(c, &s, &stored);
     *out = json_pack("{s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:b, s:o}", "file",
                      json_text_or_null(command ? path : NULL), "replay", json_text_or_null(command), "run",
@@ -131,6 +131,11 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
     report_explanation_text(x, &text);
     fprintf(cli_out(c), "%s\n", (char *)text.data);
     buffer_free(&text);
+    if (interrupt_count) {
+        fprintf(cli_out(c), "interrupted; this explanation is incomplete, and the report stays as it was\n");
+        cli_print_json(c, x);
+        return EXIT_UNKNOWN;
+    }
     struct rundb *s = explanation_save(x, r->folder, &e) ? NULL : store_find_run(r->store, r->name, true, NULL, &e);
     int failed =
         !s || run_write_report(s, &r->info, h, result->checks, result->checks_count, path, sizeof path, &warning, &e);
@@ -148,7 +153,7 @@ static int explain_run(struct cli *c, struct replay *r) {
     struct run_options first = r->options;
     struct observations seen = {0};
     observations_attach(&seen, &first);
-    first.interrupted = &interrupt_count;
+    first.interrupted = &interrupt_at_once;
     int status = runner_run(runner, &first, &result, &e);
     if (interrupt_count) {
         fprintf(cli_out(c), "interrupted while the failing run was repeated\n");

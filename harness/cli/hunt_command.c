@@ -15,16 +15,16 @@ static void write_failure_trace(const struct cli *c, struct run_options o, const
     struct error e = {{0}};
     struct run_result result = {0};
     struct runner *runner = runner_new();
-    uint64_t lines = 0;
+    struct traced traced = {0};
     char *folder = xformat("%s/%s", cli_rundb_path(c), run), *path = xformat("%s/" TRACE_FILE, folder);
     o.rundb = NULL;
     if (*run) folder_make_parents(path); /* a run without a report has no folder yet */
     if (!repeatable)
         repeat_to_find_difference(cli_out(c), &o, *run ? folder : NULL);
-    else if (*run && run_traced(runner, &o, path, &lines, &result, &e))
+    else if (*run && run_traced(runner, &o, path, &traced, &result, &e))
         fprintf(stderr, "harrow hunt: cannot write the trace: %s\n", e.text);
     const char *cut = o.interrupted && *o.interrupted ? ", interrupted" : "";
-    if (lines) fprintf(cli_out(c), "trace    %s (%lu lines%s)\n", path, lines, cut);
+    if (traced.lines) fprintf(cli_out(c), "trace    %s (%lu lines%s)\n", path, traced.lines, cut);
     run_result_free(&result);
     runner_free(runner);
     free(folder);

@@ -89,27 +89,37 @@ static int check_otlp(const struct cli *c, struct error *e) {
 
 static int write_spans(const struct cli *c, const struct spans *s, uint32_t option, struct error *e) {
     const char *to = c->given[option];
-    if (!to) return 0;
+    double bytes = (double)s->count * (option == OPTION_OTLP ? OTLP_SPAN_BYTES : PERFETTO_SPAN_BYTES);
+    if (!to || interrupt_count) return 0;
+    fflush(cli_out(c));
+    if (bytes > LARGE_FILE_BYTES)
+        fprintf(stderr, "note     the %u spans for %s will take about %.1f GB; ^C stops it\n", s->count, to,
+                bytes / 1e9);
     if (option == OPTION_OTLP && is_url(to)) {
         if (otlp_send(s, to, e)) return -1;
     } else {
         FILE *out = fopen(to, "we");
         if (!out) return error_set(e, "cannot write %s: %s", to, strerror(errno));
         (option == OPTION_OTLP ? otlp_write : perfetto_write)(s, out);
-        if (file_close(out)) return error_set(e, "cannot write %s: %s", to, strerror(errno));
+        if (result_close(out, to, !interrupt_count, e)) return -1;
     }
+    if (interrupt_count) return 0;
     fprintf(cli_out(c), "%-8s %s (%u span%s%s)\n", option == OPTION_OTLP ? "otlp" : "perfetto", to, s->count,
             plural(s->count), s->history->count && !s->history->tries_count ? "; the run has recorded no tries" : "");
     return 0;
 }
 
+/* Returns the command's exit status, which is `status` if all goes well. */
 static int export_spans(const struct cli *c, const struct replay *r, const struct history *h, const struct graph *g,
-                        struct error *e) {
-    struct spans s;
-    spans_collect(&s, &r->info, h, g);
-    int failed = write_spans(c, &s, OPTION_PERFETTO, e) || write_spans(c, &s, OPTION_OTLP, e);
+                        int status) {
+    struct error e = {{0}};
+    struct spans s = {0};
+    if (!interrupt_count) spans_collect(&s, &r->info, h, g);
+    int failed = write_spans(c, &s, OPTION_PERFETTO, &e) || write_spans(c, &s, OPTION_OTLP, &e);
     spans_free(&s);
-    return failed;
+    if (failed) return cli_fail(EXIT_USAGE, c, &e);
+    if (interrupt_count) fprintf(cli_out(c), "interrupted before the spans were exported\n");
+    return interrupt_count && status == EXIT_VALID ? EXIT_UNKNOWN : status;
 }
 
 /* A run in real time cannot be repeated, but what it has recorded can be exported as spans. */
@@ -118,23 +128,22 @@ static int export_real_time(struct cli *c, struct replay *r) {
     struct error e = {{0}};
     struct history *h = history_new();
     struct graph *empty = graph_new(0, UINT64_MAX);
-    int failed = replay_load_history(r, h, &e) || check_otlp(c, &e) || export_spans(c, r, h, empty, &e);
+    catch_interrupts();
+    int status = replay_load_history(r, h, &e) || check_otlp(c, &e) ? cli_fail(EXIT_USAGE, c, &e)
+                                                                    : export_spans(c, r, h, empty, EXIT_VALID);
     graph_free(empty);
     history_free(h);
-    return failed ? cli_fail(EXIT_USAGE, c, &e) : EXIT_VALID;
+    return status;
 }
 
-/* Closes `to`. The folder keeps its trace, because the search for a difference between two runs starts from it. */
-static void copy_trace(const char *from, FILE *to, const char *name) {
+/* The folder keeps its trace, because the search for a difference between two runs starts from it. */
+static int copy_trace(const char *from, FILE *to, const char *name, struct error *e) {
     char block[65536];
     FILE *in = fopen(from, "re");
-    bool failed = !in;
-    for (size_t size; !failed && (size = fread(block, 1, sizeof block, in));)
-        failed = fwrite(block, 1, size, to) != size;
-    failed = failed || ferror(in);
-    if (in) fclose(in);
-    if (fclose(to) || failed)
-        fprintf(stderr, "harrow replay: the trace %s is incomplete, because writing to it failed\n", name);
+    for (size_t size; in && (size = fread(block, 1, sizeof block, in));)
+        if (fwrite(block, 1, size, to) != size) break;
+    int failed = file_close(in) ? error_set(e, "cannot read %s: %s", from, strerror(errno)) : 0;
+    return result_close(to, name, !failed, e) || failed;
 }
 
 /* Runs, and prints the result. Returns 0 if the run has a verdict, or else an exit status with e set. */
@@ -142,18 +151,26 @@ static int run_and_print(const struct cli *c, struct replay *r, struct runner *r
                          struct run_result *result, struct error *e) {
     FILE *out = cli_out(c);
     const char *wanted = c->given[OPTION_TRACE];
-    FILE *copy = wanted ? fopen(wanted, "we") : NULL;
-    if (wanted && !copy) {
+    const char *instead = access(r->folder, W_OK) == 0 ? NULL : wanted;
+    FILE *copy = wanted && !instead ? fopen(wanted, "we") : NULL;
+    if (wanted && !instead && !copy) {
         error_set(e, "cannot write the trace %s: %s", wanted, strerror(errno));
         return EXIT_USAGE;
     }
     fprintf(out, "seed %lu\n", r->options.seed);
     if (!c->quiet) print_header(out, &r->options);
-    int status = replay_run(r, runner, g, result, e);
-    if (copy) copy_trace(r->trace, copy, wanted);
+    int status = replay_run(r, runner, g, instead, result, e);
+    struct error why;
+    bool written = r->traced.outcome == TRACE_WRITTEN;
+    if (copy && !written) result_close(copy, wanted, false, NULL);
+    if (copy && written && copy_trace(r->trace, copy, wanted, &why)) {
+        cli_fail(EXIT_USAGE, c, &why);
+        written = false;
+    }
+    if (wanted && !written) r->traced = (struct traced){TRACE_FAILED};
     if (status == 0) print_result(out, result, &r->options, c->quiet);
-    if (r->trace_lines) fprintf(out, "trace    %s (%lu lines)\n", wanted ? wanted : r->trace, r->trace_lines);
-    if (r->options.disks_folder && status == 0) fprintf(out, "disks    %s/n*/disk\n", r->folder);
+    if (r->traced.lines) fprintf(out, "trace    %s (%lu lines)\n", wanted ? wanted : r->trace, r->traced.lines);
+    if (r->options.disks_folder && written && !instead && status == 0) fprintf(out, "disks    %s/n*/disk\n", r->folder);
     return status;
 }
 
@@ -164,7 +181,7 @@ static int replay_to_end(struct cli *c, struct replay *r) {
     struct run_result result = {0};
     struct runner *runner = runner_new();
     struct graph *g = wants_spans(c) ? graph_new(0, UINT64_MAX) : NULL;
-    o->interrupted = &interrupt_count;
+    o->interrupted = g ? &interrupt_at_once : &interrupt_count;
     if (!target_of(o->target)->runs_in_process) o->disks_folder = r->folder;
     if (g) o->keeps_tries = true;
     if (wants_pcap(c)) {
@@ -180,8 +197,11 @@ static int replay_to_end(struct cli *c, struct replay *r) {
         bool differs = !interrupt_count && replay_differs(cli_out(c), r, &result, h);
         status = differs ? EXIT_INTERNAL : verdict_status(result.verdict);
         if (c->json) print_result_json(&result, o, NULL);
-        if (wants_pcap(c)) fprintf(cli_out(c), "pcap     %s/*.pcap\n", r->folder);
-        if (g && export_spans(c, r, h, g, &e)) status = cli_fail(EXIT_USAGE, c, &e);
+        /* The trace is closed last. If it has no room, neither have the captures and the disks beside it. */
+        bool has_room = r->traced.outcome != TRACE_FAILED;
+        if (wants_pcap(c) && has_room) fprintf(cli_out(c), "pcap     %s/*.pcap\n", r->folder);
+        if (!has_room && status != EXIT_INVALID && !differs) status = EXIT_USAGE;
+        if (g) status = export_spans(c, r, h, g, status);
     }
     if (g) graph_free(g);
     run_result_free(&result);
@@ -361,8 +381,8 @@ static int replay_node(struct cli *c) {
         status = report.differs || report.broken ? EXIT_INVALID : EXIT_VALID;
         if (report.differs && other_build && !report.broken) status = EXIT_UNKNOWN;
     }
-    if (trace && file_close(trace))
-        fprintf(stderr, "harrow replay: the trace %s is incomplete, because writing to it failed\n", path);
+    if (trace && result_close(trace, path, true, &e))
+        status = cli_fail(status == EXIT_INVALID ? status : EXIT_USAGE, c, &e);
     munmap((void *)(uintptr_t)file.data, file.size);
     return status;
 }

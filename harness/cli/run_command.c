@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/file.h"
+
 static void show_progress(void *ctx, double fraction, const struct history *h) {
     struct progress_line *p = ctx;
     double elapsed = progress_line_seconds(p);
@@ -17,10 +19,10 @@ static int run_repeatedly(struct cli *c, const struct run_options *o, struct run
                           struct repeats *repeats, struct error *e) {
     struct runner *runner = runner_new();
     char *written = xformat("%s/trace-%lx.txt", cli_rundb_path(c), cli_random_seed()); /* our pid is not unique */
-    int status = run_traced(runner, o, written, NULL, result, e);
+    int status = run_traced(runner, o, written, &(struct traced){0}, result, e);
     char *folder = xformat("%s/%s", cli_rundb_path(c), result->run_id), *path = xformat("%s/" TRACE_FILE, folder);
     runner_free(runner);
-    if (status == 0 && *result->run_id && rename(written, path) == 0)
+    if (status == 0 && *result->run_id && folder_make_parents(path) == 0 && rename(written, path) == 0)
         *repeats = repeat_run(o, folder, result->trace_hash, c->number[OPTION_REPEAT]);
     unlink(written);
     free(written);
@@ -48,6 +50,7 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     print_result(out, &result, o, c->quiet);
     if (repeated) repeats_print(out, &repeats);
     if (status == EXIT_VALID && repeats.runs < c->number[OPTION_REPEAT]) status = EXIT_UNKNOWN;
+    if (status == EXIT_VALID && o->report && !*result.report_path && !interrupt_count) status = EXIT_USAGE;
     if (repeats.first_hash != repeats.last_hash) status = EXIT_INTERNAL;
     if (c->json) print_result_json(&result, o, repeated ? &repeats : NULL);
     free(repeats.difference);

@@ -100,6 +100,7 @@ int cli_run_shard(struct cli *c, command_function *run) {
     if (!c->given[OPTION_SHARD]) return run(c);
     if (parse_shard(&s, c->given[OPTION_SHARD], &e)) return cli_fail(EXIT_USAGE, c, &e);
     if (c->given[OPTION_BASELINE]) return cli_usage(c, "--baseline needs all seeds of a test; remove it or --shard");
+    programs_init(&s.used);
     s.words = command_words(c);
     c->given[OPTION_OUT] = s.folder = xformat("%s/shard-%lu-of-%lu", cli_rundb_path(c), s.number, s.count);
     c->shard = &s;

@@ -3,6 +3,7 @@
  * their failing runs, so each also appends a summary line to the file journal.jsonl. */
 #include "harness/cli/cli.h"
 
+#include <errno.h>
 #include <math.h>
 #include <stdlib.h>
 #include <time.h>
@@ -204,7 +205,9 @@ void cli_log_result(const struct cli *c, const char *file, const struct run_opti
     if (journal) {
         json_dumpf(row, journal, JSON_COMPACT | JSON_REAL_PRECISION(6));
         fputc('\n', journal);
-        fclose(journal);
+        if (file_close(journal))
+            fprintf(stderr, "note     the index will lack this result: cannot write %s/journal.jsonl: %s\n",
+                    cli_rundb_path(c), strerror(errno));
     }
     json_decref(row);
     free(settings);

@@ -12,7 +12,6 @@
 #include "history/import.h"
 
 #define TRACE_SAMPLE_BYTES 2e6 /* the final size is estimated once the trace is this large */
-#define TRACE_LARGE_BYTES 1e8
 #define LINES_BEFORE 4u
 #define LINES_AFTER 3u /* of each side, including the first that differs */
 #define LINE_SHOWN_BYTES 200u
@@ -28,7 +27,7 @@ struct trace {
 static void warn_of_large_trace(void *ctx, double fraction, const struct history *h) {
     struct trace *t = ctx;
     double written = (double)ftello(t->out);
-    if (t->announced || written < TRACE_SAMPLE_BYTES || fraction <= 0 || written / fraction < TRACE_LARGE_BYTES) return;
+    if (t->announced || written < TRACE_SAMPLE_BYTES || fraction <= 0 || written / fraction < LARGE_FILE_BYTES) return;
     t->announced = true;
     fprintf(stderr, "note     the whole trace will take about %.1f GB; ^C stops it\n", written / fraction / 1e9);
 }
@@ -48,19 +47,22 @@ static void pass_trace_note(void *ctx, const struct trace_note *note) {
     t->caller->trace_note(t->caller->trace_ctx, note);
 }
 
-int run_traced(struct runner *r, const struct run_options *o, const char *path, uint64_t *lines, struct run_result *out,
-               struct error *e) {
+int run_traced(struct runner *r, const struct run_options *o, const char *path, struct traced *traced,
+               struct run_result *out, struct error *e) {
     struct trace t = {.out = fopen(path, "we"), .caller = o};
-    struct run_options traced = *o;
-    traced.trace_line = write_trace_line;
-    if (o->trace_note) traced.trace_note = pass_trace_note;
-    traced.progress = t.out ? warn_of_large_trace : NULL;
-    traced.trace_ctx = traced.progress_ctx = &t;
+    *traced = (struct traced){!t.out && (errno == EROFS || errno == EACCES) ? TRACE_READ_ONLY : TRACE_FAILED};
     if (!t.out) fprintf(stderr, "harrow: cannot write the trace %s: %s\n", path, strerror(errno));
-    int status = runner_run(r, &traced, out, e);
-    if (lines) *lines = t.lines;
-    if (t.out && file_close(t.out))
-        fprintf(stderr, "harrow: the trace %s is incomplete, because writing to it failed\n", path);
+    struct run_options own = *o;
+    own.trace_line = write_trace_line;
+    if (o->trace_note) own.trace_note = pass_trace_note;
+    own.progress = t.out ? warn_of_large_trace : NULL;
+    own.trace_ctx = own.progress_ctx = &t;
+    int status = runner_run(r, &own, out, e);
+    struct error why;
+    if (t.out && result_close(t.out, path, true, &why))
+        fprintf(stderr, "harrow: %s\n", why.text);
+    else if (t.out)
+        *traced = (struct traced){TRACE_WRITTEN, t.lines};
     return status;
 }
 
@@ -129,7 +131,7 @@ static char *compare_files(const char *folder, const char *a, const char *b) {
     return first_difference(fopen(path_in(folder, a).text, "re"), fopen(path_in(folder, b).text, "re"), a, b);
 }
 
-/* Runs without storing anything but the trace. Returns false if the run failed or was interrupted. */
+/* Runs without storing anything but the trace. Returns false if the run or the trace failed, or after an interrupt. */
 static bool trace_again(const struct run_options *options, const char *path, uint64_t *hash) {
     struct run_options o = *options;
     struct run_result result;
@@ -137,13 +139,15 @@ static bool trace_again(const struct run_options *options, const char *path, uin
     struct runner *r = runner_new();
     o.rundb = NULL;
     o.disks_folder = NULL;
-    o.interrupted = &interrupt_count;
-    int status = run_traced(r, &o, path, NULL, &result, &e);
+    o.interrupted = &interrupt_at_once;
+    struct traced traced;
+    int status = run_traced(r, &o, path, &traced, &result, &e);
+    bool complete = !status && !interrupt_count && traced.outcome != TRACE_FAILED;
     if (status) fprintf(stderr, "harrow: cannot repeat the run: %s\n", e.text);
-    if (!status && !interrupt_count) *hash = result.trace_hash;
+    if (complete) *hash = result.trace_hash;
     run_result_free(&result);
     runner_free(r);
-    return !status && !interrupt_count;
+    return complete;
 }
 
 /* A run that differs only in what the nodes print does not end the search, since a later one may differ in more. */

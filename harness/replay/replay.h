@@ -14,9 +14,15 @@
 #define TRACE_FILE "trace.txt"         /* in a run's folder */
 #define OTHER_TRACE_FILE "trace-2.txt" /* of a run that differs from that of TRACE_FILE */
 
+#define LARGE_FILE_BYTES 1e8 /* harrow warns before it writes a larger trace or export */
+
+struct traced {
+    enum { TRACE_FAILED, TRACE_READ_ONLY, TRACE_WRITTEN } outcome; /* unless it is written, there is no file */
+    uint64_t lines;
+};
 /* Like runner_run, but writes every event to `path`. If the file cannot be written, warns and still runs. */
-int run_traced(struct runner *r, const struct run_options *o, const char *path, uint64_t *lines, struct run_result *out,
-               struct error *e);
+int run_traced(struct runner *r, const struct run_options *o, const char *path, struct traced *traced,
+               struct run_result *out, struct error *e);
 
 struct repeats {
     uint64_t runs; /* that were completed, including the first */
@@ -47,6 +53,8 @@ char *run_build(const struct run_info *run);
 bool run_is_of_this_build(const struct run_info *run);
 void print_other_build(FILE *out, const struct run_info *run);           /* prints only if another build made the run */
 json_t *replay_command_json(const struct run_options *o, uint64_t seed); /* run_replay_command, for another seed */
+/* Like run_compare_command, but names the scenario as run_replay_command does. */
+char *compare_command(struct run_options o, const char *targets, uint64_t last_seed);
 
 struct replay {               /* a stored run, and the options that repeat it */
     const char *store, *name; /* as for store_find_run */
@@ -54,17 +62,19 @@ struct replay {               /* a stored run, and the options that repeat it */
     char folder[PATH_MAX];
     struct run_options options;
     struct stored_options *stored; /* the memory that `options` points into */
-    char *trace;                   /* the file that replay_run has written */
-    uint64_t trace_lines;
+    char *trace;                   /* the file that replay_run has written, according to `traced` */
+    struct traced traced;
 };
 int replay_open(struct replay *r, const char *store, const char *name, struct error *e); /* always call replay_close */
 void replay_close(struct replay *r);
 /* Uses the target file that was stored with the run. The program itself is not stored, and may have changed. */
 void replay_restore_target(const struct replay *r);
 int replay_load_history(const struct replay *r, struct history *h, struct error *e); /* loads that of the stored run */
-/* Like runner_run, but writes a trace into the run's folder. Records the run in `g`, unless that is NULL. */
+/* Like runner_run, but writes a trace to the run's folder or `instead`, and records the run in `g`. Each may be
+ * NULL. */
 struct graph;
-int replay_run(struct replay *r, struct runner *runner, struct graph *g, struct run_result *out, struct error *e);
+int replay_run(struct replay *r, struct runner *runner, struct graph *g, const char *instead, struct run_result *out,
+               struct error *e);
 /* Prints how a finished replay compares with the stored run. Returns true if they differ though nothing has changed. */
 bool replay_differs(FILE *out, const struct replay *r, const struct run_result *result, const struct history *h);
 

@@ -92,6 +92,14 @@ json_t *replay_command_json(const struct run_options *o, uint64_t seed) {
     return text;
 }
 
+char *compare_command(struct run_options o, const char *targets, uint64_t last_seed) {
+    char *scenario = script_argument(o.scenario_name, o.scenario_text);
+    o.scenario_name = scenario;
+    char *command = run_compare_command(&o, targets, last_seed);
+    free(scenario);
+    return command;
+}
+
 int replay_open(struct replay *r, const char *store, const char *name, struct error *e) {
     *r = (struct replay){store, name};
     struct rundb *s = store_find_run(store, name, true, &r->info, e);
@@ -107,6 +115,12 @@ void replay_close(struct replay *r) {
     free(r->trace);
 }
 
+/* Programs see the path of their target's folder. Its text shifts their memory, and so the random numbers of libraries
+ * that mix in addresses, as OpenSSL does. */
+static bool target_has_moved(const char *spec, const char *folder, char before[PATH_MAX]) {
+    return target_of(spec)->has_own_folder && *spec != '/' && programs_moved(folder, before);
+}
+
 void replay_restore_target(const struct replay *r) {
     char *target = xformat("%s/" SIMULATED_TARGET_FILE, r->folder), path[PATH_MAX];
     if (programs_changed(r->folder, path))
@@ -115,6 +129,9 @@ void replay_restore_target(const struct replay *r) {
                 path);
     target_use_file(r->options.target, target);
     const struct target *t = target_of(r->options.target);
+    if (target_has_moved(r->options.target, r->folder, path))
+        fprintf(stderr,
+                "note: the stored run was made in %s; programs see their paths, so the replay may differ here\n", path);
     if (t->has_own_folder && access(t->name, F_OK))
         fprintf(stderr,
                 "note: there is no %s here, so harrow uses its copy %s; other files that it needs are not stored\n",
@@ -129,16 +146,18 @@ int replay_load_history(const struct replay *r, struct history *h, struct error 
     return failed;
 }
 
-int replay_run(struct replay *r, struct runner *runner, struct graph *g, struct run_result *out, struct error *e) {
-    char *path = xformat("%s/" TRACE_FILE, r->folder), *other = xformat("%s/" OTHER_TRACE_FILE, r->folder);
+int replay_run(struct replay *r, struct runner *runner, struct graph *g, const char *instead, struct run_result *out,
+               struct error *e) {
+    char *path = instead ? xstrdup(instead) : xformat("%s/" TRACE_FILE, r->folder);
+    char *other = instead ? xstrdup(instead) : xformat("%s/" OTHER_TRACE_FILE, r->folder);
     struct run_options o = r->options;
     o.trace_note = g ? graph_on_note : NULL;
     o.trace_ctx = g;
-    int status = run_traced(runner, &o, other, &r->trace_lines, out, e);
+    int status = run_traced(runner, &o, other, &r->traced, out, e);
     /* An earlier trace stays if the replay differs, so that the two can be compared. */
     bool keeps_both =
         out->trace_hash != r->info.trace_hash && run_is_of_this_build(&r->info) && access(path, F_OK) == 0;
-    if (!keeps_both) rename(other, path);
+    if (!keeps_both && r->traced.outcome == TRACE_WRITTEN) rename(other, path);
     r->trace = keeps_both ? other : path;
     free(keeps_both ? path : other);
     return status;
@@ -179,9 +198,10 @@ static int compare_runs(FILE *out, const struct run_info *info, const struct che
                 cut_short ? "interrupted" : info->state);
         return 0;
     }
-    const char *changed = !run_is_of_this_build(info)         ? "the build of harrow"
-                          : programs_changed(folder, program) ? "the program of the target"
-                                                              : NULL;
+    const char *changed = !run_is_of_this_build(info)                       ? "the build of harrow"
+                          : target_has_moved(info->target, folder, program) ? "the path of the target"
+                          : programs_changed(folder, program)               ? "the program of the target"
+                                                                            : NULL;
     bool same = info->trace_hash == result->trace_hash;
     if (!same && !changed) {
         fflush(out);

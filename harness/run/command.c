@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/json.h"
 #include "base/version.h"
 #include "reports/console.h"
@@ -15,7 +16,7 @@
 
 #define JSON_FORMAT (JSON_INDENT(2) | JSON_REAL_PRECISION(9))
 
-volatile sig_atomic_t interrupt_count;
+volatile sig_atomic_t interrupt_count, interrupt_at_once;
 
 int verdict_status(enum verdict v) {
     return v == VERDICT_VALID ? EXIT_VALID : v == VERDICT_INVALID ? EXIT_INVALID : EXIT_UNKNOWN;
@@ -29,6 +30,7 @@ static void on_interrupt(int signal_number) {
     if (interrupt_count && now_ns - before_ns < NS_PER_S) return;
     if (!atomic_compare_exchange_strong(&counted_ns, &before_ns, now_ns)) return;
     interrupt_count = interrupt_count + 1;
+    interrupt_at_once = 2;
     if (interrupt_count <= 2) return;
     signal(signal_number, SIG_DFL);
     raise(signal_number);
@@ -85,6 +87,14 @@ int result_check_writable(const char *path, struct error *e) {
     fclose(out);
     if (!exists) unlink(path);
     return 0;
+}
+
+int result_close(FILE *file, const char *path, bool complete, struct error *e) {
+    struct stat info;
+    errno = EIO; /* if only an earlier write has failed */
+    int failed = file_close(file) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
+    if ((failed || !complete) && lstat(path, &info) == 0 && S_ISREG(info.st_mode)) unlink(path);
+    return failed;
 }
 
 struct progress_line progress_line_start(bool quiet) {

@@ -20,6 +20,8 @@ int verdict_status(enum verdict v);
 /* How often ^C or SIGTERM arrived. The first stops the work cleanly, the second also skips slow steps (settling,
  * reports), and the third kills harrow. */
 extern volatile sig_atomic_t interrupt_count;
+/* As run_options.interrupted of a run that is useless unless it is complete: the first signal counts twice. */
+extern volatile sig_atomic_t interrupt_at_once;
 void catch_interrupts(void);
 
 /* A command builds its result as JSON, and prints its text from that. Each object may have an unprinted part, for what
@@ -33,6 +35,9 @@ void result_print_json(json_t *root);
 int result_write_json(const char *path, json_t *root, struct error *e);
 /* Checks that a file can be written. Commands call it first, so that no result is lost later. */
 int result_check_writable(const char *path, struct error *e);
+/* Closes a file that a command has written. If a write failed, or if it is not `complete`, removes the file, so that
+ * nobody takes it for a whole one. */
+int result_close(FILE *file, const char *path, bool complete, struct error *e);
 
 struct progress_line { /* a status line that is redrawn on standard error, if that is a terminal */
     bool on;

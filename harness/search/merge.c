@@ -131,6 +131,7 @@ static void describe_numbers(struct merge *m, const char *kind) {
 }
 
 int merge_find(struct merge *m, const char *const *folders, size_t count, struct error *e) {
+    programs_init(&m->shard.used);
     for (size_t i = 0; i < count; i++)
         if (find_records(m, folders[i], e)) return -1;
     if (!m->count)

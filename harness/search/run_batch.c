@@ -122,6 +122,7 @@ int batch_run(struct run_batch *b, struct pool p, struct error *e) {
     p.deadline_wall_ns = b->for_ns ? b->line.start_wall_ns + b->for_ns : 0;
     p.totals = &b->totals;
     p.shard = b->shard;
+    if (b->shard) b->shard->real_time = b->real_time;
     catch_interrupts();
     int failed = pool_run(&p, e);
     progress_line_clear(&b->line);

@@ -5,6 +5,7 @@
 
 #include "harness/replay/replay.h"
 #include "harness/search/search.h"
+#include "harness/worlds/hosts/programs.h"
 
 struct run_request {            /* what a command line, or a scenario's pragma, asks of the runs */
     struct run_options options; /* the target and the mutant are NULL, and times are 0, unless they were given */
@@ -62,6 +63,7 @@ int batch_status(const struct run_batch *b, enum verdict verdict); /* returns th
  *
  * A record has one JSON object on each line:
  *   {"format":2, "shard":2, "shards":8, "build":"...", "inputs":"HASH", "words":["hunt","--seeds=1..99"]}   first
+ *   {"files":{"etcd":"HASH", "./start.sh":"HASH"}}   of the system under test, before the first run that uses them
  *   {"index":9, "verdict":0, ..., "detail":..., "at_ns":123}   for each run: its pool_report, without empty members
  *   {"complete":true, "runs":12, "repaired":false, "at_ns":456}   last, unless the shard was killed or interrupted
  * A line that a kill has cut is ignored, so that run is repeated; the next start ends the line with a mark. Any other
@@ -86,7 +88,11 @@ struct shard {
 
     /* The remaining members are set by the functions below. */
     FILE *record, *out;
-    bool repairs; /* the record is damaged, and this start repeats the lost runs */
+    bool real_time;
+    struct programs used; /* the files of the system under test that this start knows */
+    size_t used_recorded; /* how many of them it has looked at */
+    json_t *files;        /* the hashes of such files, by their names in the record */
+    bool repairs;         /* the record is damaged, and this start repeats the lost runs */
     struct map64 done;
     json_t *crashes; /* recorded only at the end, because a scheduler may kill a worker just before its parent */
     uint64_t spent_ns, start_ns; /* the time that earlier starts have used (the longest, in a merge); this start */
@@ -101,7 +107,8 @@ static inline const char *shard_gaps(const struct shard *s) { /* unless it is ""
     return s && s->gaps.size ? (const char *)s->gaps.data : "";
 }
 void shard_add_input(struct shard *s, const struct run_options *o);
-/* Creates or continues the record. Call it after shard_add_input and prepare_process. A merge checks its inputs. */
+/* Creates or continues the record. Call it after shard_add_input and prepare_process. Refuses a record, also in a
+ * merge, whose inputs or files have changed. */
 int shard_open(struct shard *s, FILE *out, struct error *e);
 bool shard_owns(const struct shard *s, uint64_t index);  /* a merge owns all indices */
 bool shard_wants(const struct shard *s, uint64_t index); /* the index is owned and has no report yet */

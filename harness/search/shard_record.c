@@ -12,6 +12,8 @@
 #include "base/file.h"
 
 #define CUT_MARK " (cut)\n"
+#define RESUME_CURE "remove its folder, or choose another --out"
+#define MERGE_CURE "merge with the files that the shards had"
 
 struct member { /* of a struct that is recorded as a JSON object; a table ends with a row without a name */
     const char *name;
@@ -160,10 +162,30 @@ bool measured_from_json(const json_t *detail, struct measured *m) {
     return sound;
 }
 
+static void add_file(void *used, const char *name) {
+    if (*name == '/')
+        programs_add_path(used, name);
+    else
+        programs_add_name(used, name);
+}
+
+/* Adds what the target's commands name. The runs add what they are seen to execute or read. */
+static void add_target_files(struct shard *s, const struct run_options *o) {
+    const struct target *t = target_of(o->target);
+    struct script *script = t->file ? run_load_script(o, NULL) : NULL;
+    char *scratch = xformat("%s/files-%d", s->folder, getpid());
+    target_each_file(t, script ? script_scenario(script)->world.nodes : 1, scratch, add_file, &s->used);
+    if (t->third_party) programs_collect_in(&s->used);
+    folder_remove(scratch);
+    free(scratch);
+    script_free(script);
+}
+
 void shard_add_input(struct shard *s, const struct run_options *o) {
     if (!s) return;
     s->inputs = hash_bytes(o->scenario_text, s->inputs + 1);
     if (target_of(o->target)->text.size) s->inputs = hash_bytes(target_of(o->target)->text, s->inputs);
+    if (shard_is_part(s)) add_target_files(s, o);
 }
 
 bool shard_owns(const struct shard *s, uint64_t index) {
@@ -195,7 +217,39 @@ static int write_timed_line(const struct shard *s, json_t *line, struct error *e
     return write_line(s, line, e);
 }
 
+/* Returns NULL if there is no such file. */
+static json_t *hash_of_file(const char *name) {
+    uint64_t hash;
+    return program_hash(name, &hash) ? json_sprintf("%016lx", hash) : NULL;
+}
+
+/* Returns the files that have become known, except for those that nodes have made in the shard's store. */
+static json_t *new_files(struct shard *s) {
+    char *store = realpath(s->folder, NULL), *below = xformat("%s/", store ? store : s->folder);
+    json_t *files = json_object();
+    for (; s->used_recorded < s->used.count; s->used_recorded++) {
+        const char *path = s->used.paths[s->used_recorded];
+        char *name = program_portable_name(path);
+        if (strncmp(path, below, strlen(below)) != 0 && !json_object_get(s->files, name))
+            json_object_set_new(files, name, hash_of_file(name));
+        free(name);
+    }
+    free(below);
+    free(store);
+    return files;
+}
+
+static int record_files(struct shard *s, struct error *e) {
+    if (s->used_recorded == s->used.count) return 0;
+    json_t *files = new_files(s);
+    json_object_update(s->files, files);
+    int failed = json_object_size(files) ? write_line(s, json_pack("{s:O}", "files", files), e) : 0;
+    json_decref(files);
+    return failed;
+}
+
 int shard_append(struct shard *s, const struct pool_report *r, struct error *e) {
+    if (record_files(s, e)) return -1;
     json_t *line = struct_to_json(report_members, r);
     if (s->detail) json_object_set_new(line, "detail", s->detail);
     s->detail = NULL;
@@ -249,6 +303,42 @@ static const char *header_difference(const struct shard *s, const json_t *found)
     return json_object_get(found, "shards") ? difference : "something that harrow cannot read";
 }
 
+/* Returns the first file that has another hash here, or NULL. A merge does not need the files: the first shard that
+ * names a missing one decides its hash. */
+static const char *changed_file(struct shard *s, json_t *files) {
+    const char *name;
+    json_t *hash;
+    json_object_foreach(files, name, hash) {
+        if (!json_object_get(s->files, name)) json_object_set_new(s->files, name, hash_of_file(name));
+        if (!json_object_get(s->files, name) && !shard_is_part(s)) json_object_set(s->files, name, hash);
+        if (!json_equal(json_object_get(s->files, name), hash)) return name;
+    }
+    return NULL;
+}
+
+static int check_files(struct shard *s, FILE *in, const char *path, const char *cure, struct error *e) {
+    static const char start[] = "{\"files\":";
+    char *text = NULL;
+    int failed = 0;
+    for (size_t capacity = 0; !failed && getline(&text, &capacity, in) > 0;) {
+        json_t *line = strncmp(text, start, strlen(start)) == 0 ? json_loads(text, 0, NULL) : NULL;
+        const char *name = changed_file(s, json_object_get(line, "files"));
+        if (name) failed = error_set(e, "%s is the record of another version of %s; %s", path, name, cure);
+        json_decref(line);
+    }
+    free(text);
+    return failed;
+}
+
+/* The commands must not name a file that they did not name before, as after a link was pointed to another build. */
+static int check_no_new_files(struct shard *s, const char *path, struct error *e) {
+    json_t *files = new_files(s);
+    const char *name = json_object_iter_key(json_object_iter(files));
+    int failed = name ? error_set(e, "%s is the record of runs without %s; " RESUME_CURE, path, name) : 0;
+    json_decref(files);
+    return failed;
+}
+
 static int continue_record(struct shard *s, const char *path, struct error *e) {
     json_t *found;
     if (!read_line(s->record, &found)) return write_line(s, header_of(s), e);
@@ -256,30 +346,36 @@ static int continue_record(struct shard *s, const char *path, struct error *e) {
     if (*build && strcmp(build, harrow_build) != 0)
         error_set(e, "%s is the record of harrow %s; resume it with that build, or choose another --out", path, build);
     else if (difference)
-        error_set(e, "%s is the record of %s; remove its folder, or choose another --out", path, difference);
+        error_set(e, "%s is the record of %s; " RESUME_CURE, path, difference);
     json_decref(found);
-    if (difference) return -1;
+    long header_end = ftell(s->record);
+    if (difference || check_files(s, s->record, path, RESUME_CURE, e)) return -1;
+    if (ftell(s->record) > header_end && check_no_new_files(s, path, e)) return -1;
     bool cut = fseek(s->record, -1, SEEK_END) == 0 && fgetc(s->record) != '\n';
     if (cut && write(fileno(s->record), CUT_MARK, strlen(CUT_MARK)) != (ssize_t)strlen(CUT_MARK))
         return error_set(e, "cannot write %s: %s", path, strerror(errno));
     return 0;
 }
 
-static int check_merged_inputs(const struct shard *s, struct error *e) {
-    FILE *in = fopen(s->merged[0], "re");
+static int check_merged_inputs(struct shard *s, const char *path, struct error *e) {
+    FILE *in = fopen(path, "re");
     json_t *found;
-    if (!in) return error_set(e, "cannot read %s: %s", s->merged[0], strerror(errno));
+    if (!in) return error_set(e, "cannot read %s: %s", path, strerror(errno));
     read_line(in, &found);
-    fclose(in);
     const char *difference = header_difference(s, found);
     json_decref(found);
-    if (!difference) return 0;
-    return error_set(e, "%s is the record of %s; merge with the files that the shards had", s->merged[0], difference);
+    int failed = difference ? error_set(e, "%s is the record of %s; " MERGE_CURE, path, difference)
+                            : check_files(s, in, path, MERGE_CURE ", and give all shards the same ones", e);
+    fclose(in);
+    return failed;
 }
 
 int shard_open(struct shard *s, FILE *out, struct error *e) {
-    if (s) s->out = out;
-    if (s && s->merged_count) return check_merged_inputs(s, e);
+    if (!s) return 0;
+    s->out = out;
+    s->files = json_object();
+    for (size_t i = 0; i < s->merged_count; i++)
+        if (check_merged_inputs(s, s->merged[i], e)) return -1;
     if (!shard_is_part(s)) return 0;
     char *path = xformat("%s/" SHARD_FILE, s->folder);
     struct flock lock = {.l_type = F_WRLCK}; /* workers do not inherit it, so it ends with this process */
@@ -289,7 +385,7 @@ int shard_open(struct shard *s, FILE *out, struct error *e) {
     else if (fcntl(fileno(s->record), F_SETLK, &lock) && (errno == EAGAIN || errno == EACCES))
         failed = error_set(e, "shard %lu/%lu is already running in %s", s->number, s->count, s->folder);
     else
-        failed = continue_record(s, path, e);
+        failed = continue_record(s, path, e) || record_files(s, e);
     if (!failed)
         fprintf(out, "shard    %lu/%lu in %s; `harrow merge` joins the shards\n", s->number, s->count, s->folder);
     fflush(out);
@@ -330,7 +426,7 @@ static int replay_record(struct shard *s, FILE *in, const char *name, bool timed
             continue;
         }
         if (!report_from_json(line, &r)) {
-            damaged |= !json_is_null(line);
+            damaged |= !json_is_null(line) && !json_object_get(line, "files");
             continue;
         }
         size_t used = strlen(r.run);
@@ -366,5 +462,7 @@ void shard_close(struct shard *s) {
     if (s->record) fclose(s->record);
     json_decref(s->words);
     json_decref(s->crashes);
+    json_decref(s->files);
+    programs_free(&s->used);
     free(s->folder);
 }

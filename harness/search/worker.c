@@ -130,6 +130,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     o.progress = pool_heartbeat;
     struct run_result *r = result ? result : &own;
     int status = runner_run(runner, &o, r, &e);
+    out->interrupted = interrupted && *interrupted && (status || r->verdict == VERDICT_UNKNOWN);
     if (status) {
         out->refused = status == EXIT_USAGE;
         out->crashed = !out->refused;
@@ -140,7 +141,6 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     }
     const struct check_result *deciding = run_deciding_check(r);
     out->verdict = r->verdict;
-    out->interrupted = o.interrupted && *o.interrupted && r->verdict == VERDICT_UNKNOWN;
     out->only_speed = r->only_speed;
     out->ops_ok = r->ops_ok;
     out->ops = r->ops_ok + r->ops_fail + r->ops_info;

@@ -64,10 +64,17 @@ static void lower_index_limit(struct shared_state *s, uint64_t to) {
     }
 }
 
+/* An interrupt may have caused a failure, and a record keeps it for ever. So the seed runs again, unless that could
+ * lose a failure: in real time, the next run of the seed differs. */
+static bool runs_again(const struct shard *shard, const struct pool_report *report) {
+    return report->interrupted || (own_slot->interrupt && report->verdict != VERDICT_VALID && !shard->real_time);
+}
+
 static void record_report(struct pool_state *r, const struct pool_report *report) {
     struct shard *shard = r->pool->shard;
     struct error e;
-    if (!report->interrupted && shard_append(shard, report, &e) && !atomic_exchange(&r->shared->cannot_record, true)) {
+    if (!runs_again(shard, report) && shard_append(shard, report, &e) &&
+        !atomic_exchange(&r->shared->cannot_record, true)) {
         r->shared->error = e;
         lower_index_limit(r->shared, 0);
     }

@@ -9,6 +9,7 @@
 #include <curl/curl.h>
 #include <stdlib.h>
 
+#include "harness/run/command.h"
 #include "history/span_ids.h"
 
 enum { BATCH_SPANS = 2000, SEND_TIMEOUT_S = 30, ANSWER_BYTES_MAX = 1 << 20 };
@@ -69,7 +70,7 @@ static json_t *batch_json(const struct spans *s, uint32_t first) {
 
 void otlp_write(const struct spans *s, FILE *out) {
     fputs("{\"resourceSpans\":[", out);
-    for (uint32_t first = 0; first < s->count; first += BATCH_SPANS) {
+    for (uint32_t first = 0; first < s->count && !interrupt_count; first += BATCH_SPANS) {
         json_t *batch = batch_json(s, first);
         if (first) fputc(',', out);
         json_dumpf(batch, out, JSON_COMPACT | JSON_EMBED);
@@ -127,7 +128,7 @@ int otlp_send(const struct spans *s, const char *url, struct error *e) {
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, keep_answer);
     struct error why = {""};
     uint32_t sent = 0;
-    while (sent < s->count && post_batch(curl, s, sent, &why) == 0) sent += BATCH_SPANS;
+    while (sent < s->count && !interrupt_count && post_batch(curl, s, sent, &why) == 0) sent += BATCH_SPANS;
     if (*why.text)
         error_set(e, "the collector at %s failed after %u of %u spans: %s; --otlp needs its address for OTLP/HTTP",
                   endpoint, sent, s->count, why.text);
@@ -183,7 +184,7 @@ static void write_slices(const struct spans *s, FILE *out, int *tids) {
     struct start *order = xcalloc(s->count + 1, sizeof *order);
     for (uint32_t i = 0; i < s->count; i++) order[i] = (struct start){s->items[i].start_ns, i};
     qsort(order, s->count, sizeof *order, order_u64);
-    for (uint32_t i = 0; i < s->count; i++) {
+    for (uint32_t i = 0; i < s->count && !interrupt_count; i++) {
         const struct run_span *span = &s->items[order[i].span];
         int pid = pid_of(span), tid = tids[order[i].span] = take_lane(out, &lanes[pid][span->kind], span);
         if (!named[pid])
@@ -206,7 +207,7 @@ void perfetto_write(const struct spans *s, FILE *out) {
           "\"tid\":0}",
           out);
     write_slices(s, out, tids);
-    for (uint32_t i = 0; i < s->count; i++) {
+    for (uint32_t i = 0; i < s->count && !interrupt_count; i++) {
         const struct run_span *span = &s->items[i];
         if (span->parent == NO_SPAN) continue;
         const struct run_span *parent = &s->items[span->parent];

@@ -38,6 +38,9 @@ void spans_collect(struct spans *s, const struct run_info *info, const struct hi
 void spans_free(struct spans *s);
 json_t *span_attributes(const struct spans *s, const struct run_span *span); /* an object of texts and integers */
 
+#define PERFETTO_SPAN_BYTES 400 /* on average */
+#define OTLP_SPAN_BYTES 440
+/* These stop early after an interrupt. */
 void perfetto_write(const struct spans *s, FILE *out);
 void otlp_write(const struct spans *s, FILE *out);
 int otlp_send(const struct spans *s, const char *url, struct error *e);

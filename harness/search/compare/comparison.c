@@ -202,7 +202,7 @@ static void build_comparison(struct compare *k) {
         k->targets[i] = (struct compared_target){.name = k->sides[i].name, .runs = runs, .runs_count = k->seeds_count};
         for (uint32_t n = 0; n < k->seeds_count; n++) add_run(k, i, n, &runs[n]);
     }
-    const char *command = keep_text(&k->memory, run_compare_command(&k->common, k->names, k->seeds.last));
+    const char *command = keep_text(&k->memory, compare_command(k->common, k->names, k->seeds.last));
     k->comparison = (struct comparison){.scenario = k->source->name,
                                         .doc = k->comparison.doc,
                                         .world = k->common.world,

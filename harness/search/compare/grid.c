@@ -341,7 +341,7 @@ static char *repeating_command(struct grid *s) {
     struct run_options o = source_options(&s->source, &s->batch.request);
     struct buffer out = {0};
     o.seed = first->seeds.first;
-    char *plain = run_compare_command(&o, s->names, first->seeds.last);
+    char *plain = compare_command(o, s->names, first->seeds.last);
     buffer_printf(&out, "%s", plain);
     for (size_t i = 0; i < s->sweeps_count; i++) run_add_option(&out, "--sweep", s->sweeps[i]);
     buffer_append(&out, "", 1);

@@ -120,7 +120,7 @@ void explain_for_report(const struct run_options *o, const struct run_result *r,
         interrupt_count)
         return;
     json_t *x = build_explanation(o, r, h, 0, (struct pool){0}); /* a curve takes hundreds of runs */
-    explanation_save(x, folder, NULL); /* if this fails, the report says that it has no explanation */
+    if (!interrupt_count) explanation_save(x, folder, NULL);     /* without it, the report says that it has none */
     json_decref(x);
 }
 

@@ -124,6 +124,7 @@ static void record_steps(struct story *s, struct run_options o) {
     o.trace_line = on_line;
     o.trace_note = on_note;
     o.trace_ctx = s;
+    o.interrupted = &interrupt_at_once;
     run_once(&o, &result, &(struct error){""});
     run_result_free(&result);
 }
@@ -136,7 +137,11 @@ void story_write(const struct run_options *o, const struct run_result *failure, 
     bool whole = failure->events <= WHOLE_RUN_EVENTS_MAX || certain_ns < LOOK_BACK_NS || target->routed;
     struct story s = {.graph = graph_new(whole ? 0 : certain_ns - LOOK_BACK_NS, failure_ns), .history = h};
     s.graph->opaque = target->routed;
-    if (target->runs_in_process || target->routed) record_steps(&s, *o);
+    if (!interrupt_count && (target->runs_in_process || target->routed)) record_steps(&s, *o);
+    if (interrupt_count) { /* the last step of a run that was cut short is not the failure */
+        graph_free(s.graph);
+        s.graph = graph_new(0, failure_ns);
+    }
     s.failure = graph_failure_step(s.graph, check, h);
     struct causes causes =
         causes_find(s.graph, s.failure, check,

@@ -11,21 +11,18 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/program.h"
 #include "nemesis/process/process.h"
+
+static struct programs *collected;
 
 void programs_init(struct programs *all) {
     *all = (struct programs){0};
     pthread_mutex_init(&all->lock, NULL);
 }
 
-void programs_free(struct programs *all) {
-    for (size_t i = 0; i < all->count; i++) free(all->paths[i]);
-    free(all->paths);
-    pthread_mutex_destroy(&all->lock);
-}
-
-static void add_path(struct programs *all, const char *path) {
+void programs_add_path(struct programs *all, const char *path) {
     size_t i = 0;
     pthread_mutex_lock(&all->lock);
     while (i < all->count && strcmp(all->paths[i], path) != 0) i++;
@@ -34,6 +31,20 @@ static void add_path(struct programs *all, const char *path) {
         all->paths[i] = xstrdup(path);
     }
     pthread_mutex_unlock(&all->lock);
+}
+
+void programs_collect_in(struct programs *all) {
+    collected = all;
+}
+
+void programs_free(struct programs *all) {
+    if (all == collected) collected = NULL;
+    for (size_t i = 0; i < all->count; i++) {
+        if (collected) programs_add_path(collected, all->paths[i]);
+        free(all->paths[i]);
+    }
+    free(all->paths);
+    pthread_mutex_destroy(&all->lock);
 }
 
 static bool read_process_link(pid_t pid, const char *name, char out[PATH_MAX]) {
@@ -48,25 +59,26 @@ void programs_add(struct programs *all, pid_t pid) {
     char given[PATH_MAX] = "", path[PATH_MAX]; /* Linux keeps the path that execve was given at the end of the stack */
     struct iovec ours = {given, sizeof given - 1}, theirs = {(void *)process_auxv(pid, AT_EXECFN), sizeof given - 1};
     process_vm_readv(pid, &ours, 1, &theirs, 1, 0);
-    if (given[0] == '/' && !strstr(given, "/proc/") && !strstr(given, "/dev/fd/")) add_path(all, given);
+    if (given[0] == '/' && !strstr(given, "/proc/") && !strstr(given, "/dev/fd/")) programs_add_path(all, given);
     if (given[0] && given[0] != '/' && read_process_link(pid, "cwd", path)) {
         char *absolute = xformat("%s/%s", path, given);
-        add_path(all, absolute);
+        programs_add_path(all, absolute);
         free(absolute);
     }
-    if (read_process_link(pid, "exe", path)) add_path(all, path);
+    if (read_process_link(pid, "exe", path)) programs_add_path(all, path);
 }
 
 void programs_add_name(struct programs *all, const char *name) {
     char *path = program_find(name);
-    if (path) add_path(all, path);
+    if (path) programs_add_path(all, path);
     free(path);
 }
 
 void programs_add_file(struct programs *all, int fd, const char *prefix) {
     char name[32], path[PATH_MAX];
     snprintf(name, sizeof name, "fd/%d", fd);
-    if (read_process_link(getpid(), name, path) && strncmp(path, prefix, strlen(prefix)) == 0) add_path(all, path);
+    if (read_process_link(getpid(), name, path) && strncmp(path, prefix, strlen(prefix)) == 0)
+        programs_add_path(all, path);
 }
 
 /* Returns 0 for a file that cannot be read, such as one that a node made for itself. Accepts NULL. */
@@ -92,6 +104,40 @@ static char *resolve(char *path) {
     return real;
 }
 
+/* Returns whether PATH leads to this file. */
+static bool is_found_as(const char *name, const char *path) {
+    char *real = resolve(xstrdup(path)), *found = resolve(program_find(name));
+    bool same = found && strcmp(found, real) == 0;
+    free(found);
+    free(real);
+    return same;
+}
+
+/* Returns the working folder with a slash at its end, or "/" if it is gone. The caller frees it. */
+static char *working_folder(void) {
+    char path[PATH_MAX];
+    return xformat("%s/", getcwd(path, sizeof path) ? path : "");
+}
+
+char *program_portable_name(const char *path) {
+    const char *name = basename(path);
+    if (is_found_as(name, path)) return xstrdup(name);
+    char *here = working_folder();
+    size_t size = strlen(here);
+    char *portable = size > 1 && strncmp(path, here, size) == 0 ? xformat("./%s", path + size) : xstrdup(path);
+    free(here);
+    return portable;
+}
+
+bool program_hash(const char *name, uint64_t *hash) {
+    struct stat st;
+    char *path = strchr(name, '/') ? xstrdup(name) : program_find(name);
+    bool exists = path && stat(path, &st) == 0 && S_ISREG(st.st_mode);
+    *hash = exists ? hash_file(path) : 0;
+    free(path);
+    return exists;
+}
+
 void programs_save(const struct programs *all, const char *folder, const char *temporary) {
     if (!all->count) return;
     char *file = xformat("%s/" PROGRAMS_FILE, folder);
@@ -100,25 +146,44 @@ void programs_save(const struct programs *all, const char *folder, const char *t
     programs_init(&written);
     for (size_t i = 0; out && i < all->count; i++) {
         const char *name = strrchr(all->paths[i], '/') + 1;
-        char *path = resolve(xstrdup(all->paths[i])), *found = resolve(program_find(name));
-        bool named = found && strcmp(found, path) == 0;
+        char *path = resolve(xstrdup(all->paths[i]));
+        bool named = is_found_as(name, path);
         for (char *at = path; (at = strpbrk(at, "\t\n"));) *at = '?', named = false;
         bool lasts = !temporary || strncmp(path, temporary, strlen(temporary)) != 0;
         size_t before = written.count;
-        add_path(&written, path);
+        programs_add_path(&written, path);
         if (written.count > before)
             fprintf(out, "%016lx %s%s%s\n", lasts ? hash_file(path) : 0, path, named ? "\t" : "", named ? name : "");
-        free(found);
         free(path);
     }
-    if (!out || fclose(out)) fprintf(stderr, "harrow: cannot write %s: %s\n", file, strerror(errno));
+    char *here = working_folder();
+    if (out && !strchr(here, '\n')) fprintf(out, "%016x %s\n", 0u, here);
+    free(here);
+    if (file_close(out)) fprintf(stderr, "harrow: cannot write %s: %s\n", file, strerror(errno));
     programs_free(&written);
     free(file);
 }
 
-bool programs_changed(const char *folder, char path[PATH_MAX]) {
+static FILE *open_list(const char *folder) {
     char *file = xformat("%s/" PROGRAMS_FILE, folder);
     FILE *in = fopen(file, "re");
+    free(file);
+    return in;
+}
+
+bool programs_moved(const char *folder, char path[PATH_MAX]) {
+    FILE *in = open_list(folder);
+    char *here = working_folder();
+    bool found = false;
+    while (in && !found && fscanf(in, "%*x %4095[^\n]", path) == 1) found = path[strlen(path) - 1] == '/';
+    bool moved = found && strcmp(path, here) != 0;
+    if (in) fclose(in);
+    free(here);
+    return moved;
+}
+
+bool programs_changed(const char *folder, char path[PATH_MAX]) {
+    FILE *in = open_list(folder);
     uint64_t hash;
     bool changed = false;
     while (in && !changed && fscanf(in, "%lx %4095[^\n]", &hash, path) == 2) {
@@ -129,6 +194,5 @@ bool programs_changed(const char *folder, char path[PATH_MAX]) {
         free(found);
     }
     if (in) fclose(in);
-    free(file);
     return changed;
 }

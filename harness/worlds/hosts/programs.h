@@ -1,5 +1,6 @@
 /* The programs that a run has executed. They are saved in its folder, so that a replay can say which one has changed.
- * Each line of the file has the hash and path of a program; if PATH leads to it, a tab and its name follow. */
+ * Each line of the file has the hash and path of a program; if PATH leads to it, a tab and its name follow.
+ * The last line has the hash 0 and harrow's working folder, with a slash at its end. */
 #pragma once
 
 #include <limits.h>
@@ -18,11 +19,21 @@ struct programs { /* any thread may add to it */
 
 void programs_init(struct programs *all);
 void programs_free(struct programs *all);
+void programs_collect_in(struct programs *all); /* from now on, programs_free adds its paths to this list, or to none */
 /* Adds the program of a process that is stopped after an exec; for a script, also its interpreter. */
 void programs_add(struct programs *all, pid_t pid);
+void programs_add_path(struct programs *all, const char *path);
 void programs_add_name(struct programs *all, const char *name);           /* adds what program_find finds */
 void programs_add_file(struct programs *all, int fd, const char *prefix); /* only if its path begins like that */
 /* Programs below `temporary`, which may be NULL, end with the run: they get the hash 0, and are never compared. */
 void programs_save(const struct programs *all, const char *folder, const char *temporary);
 /* Returns whether a program of the run in `folder` has changed, or PATH leads to another one. Sets `path` to it. */
 bool programs_changed(const char *folder, char path[PATH_MAX]);
+/* Returns whether the run in `folder` was made in another working folder than the present one. Sets `path` to it. */
+bool programs_moved(const char *folder, char path[PATH_MAX]);
+
+/* Returns the name by which another machine or checkout finds this file: a name in PATH, a path that begins with "./",
+ * or else the absolute path. The caller frees it. */
+char *program_portable_name(const char *path);
+/* Hashes the file that such a name leads to: 0 if it is empty or cannot be read. Returns false if there is none. */
+bool program_hash(const char *name, uint64_t *hash);

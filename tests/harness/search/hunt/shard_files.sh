@@ -1,0 +1,81 @@
+#!/usr/bin/env bash
+# A shard knows the files of the system under test. After one has changed, the shard is neither resumed nor merged.
+#
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+can "shards of real programs" programs || finish
+
+mkdir -p job/bin
+cd job
+PATH=$PWD/bin:$PATH
+printf '#!/bin/sh\nexec sleep 1000\n' >bin/server
+chmod +x bin/server
+echo 'size 1' | tee "my server.conf" variable.conf >client.sh
+cat >store.lua <<'LUA'
+local function beside(cluster, name) return table.concat({ cluster.here, name }, "/") end
+return {
+  doc = "reads nothing",
+  node = function(cluster)
+    return { argv = { "server", "--config=" .. beside(cluster, "my server.conf") }, files = { own = "text" },
+      env = { MORE = beside(cluster, "variable.conf") } }
+  end,
+  ready = function() return true end, leader = function() return 1 end,
+  open = function(cluster) return cluster.here .. "/client.sh" end,
+  operations = { read = function() return ok(nil) end },
+}
+LUA
+echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { rate = 10, mix = { read = 1 } } }' >reads.lua
+suite=(test reads.lua --target ./store.lua --seeds 1..2 --out shards --shard)
+
+run "${suite[@]}" 1/2
+run "${suite[@]}" 1/2
+expect_said "a shard resumes while nothing has changed" 0 '^resumed +1 run'
+expect_none "and keeps no files of nodes" "$(find shards -name own)"
+for file in bin/server "my server.conf" variable.conf client.sh; do
+    cp -p "$file" saved
+    echo '# changed' >>"$file"
+    expect_refused "a shard does not resume after a change of $file" "another version of (\./)?${file#bin/};" \
+        "${suite[@]}" 1/2
+    expect_refused "nor is it merged" 'another version of' merge shards
+    mv saved "$file"
+done
+run "${suite[@]}" 2/2
+cd ..
+mv job desk
+cd desk
+run merge shards
+expect_status "a merge needs neither the program nor the same checkout" 0
+PATH=$PWD/bin:$PATH
+echo '# changed' >>bin/server
+rm -r shards/shard-2-of-2
+run "${suite[@]}" 2/2
+rm bin/server
+expect_refused "but shards of different programs are not merged" 'another version of server' merge shards
+
+mkdir v1 v2
+cat >v1/node <<'SH'
+#!/bin/sh
+. "${0%/*}/module.sh"
+SH
+cat >v1/module.sh <<'SH'
+exec jq -c --unbuffered '{src: .dest, dest: .src,
+    body: (.body | {type: (.type + "_ok"), in_reply_to: .msg_id, echo: .echo})}'
+SH
+chmod +x v1/node
+cp v1/* v2
+ln -s v1 current
+suite=(test echo --target ./current/node --set nodes=1 --time 2 --seeds 1 --out nodes --shard 1/1)
+run "${suite[@]}"
+run "${suite[@]}"
+expect_says "a shard of a node program resumes" "$err" '^resumed +1 run'
+ln -sfn v2 current
+expect_refused "but not with a link to another build" 'without \./v2/node' "${suite[@]}"
+ln -sfn v1 current
+echo '# changed' >>v1/module.sh
+expect_refused "nor with another module" 'another version of \./v1/module.sh' "${suite[@]}"
+cp v2/module.sh v1
+printf '#!/bin/sh\nexit 3\n' >v1/node
+expect_refused "nor with another program" 'another version of .*/node' "${suite[@]}"
+expect_refused "which a merge refuses, too" 'another version of .*/node' merge nodes
+finish
