@@ -13,7 +13,8 @@
 #   refused the run does not start
 #   above   the code of the row above decides, so it is not tried again
 #   -       not applied
-places=("raft sim" "raft local" "redis:appendfsync=always sim" "redis:appendfsync=always local")
+redis=redis:appendfsync=always:reads=any # its writes go to the primary, but its reads to the node of the client
+places=("raft sim" "raft local" "$redis sim" "$redis local")
 rows='nodes|1|seen seen seen seen|"nodes": 1,
 spares|2|seen seen refused refused|"spares": 2,
 time|0.5|seen seen seen seen|nothing was due after 0.5 s
@@ -61,7 +62,8 @@ local function facts(history)
   local writes, quick, last, stays = 0, 0, 0, true
   for op in history:ops { final = false } do
     if op.f ~= "read" then writes, quick = writes + 1, quick + (op.completed - op.invoked < 0.05 and 1 or 0) end
-    last, stays = math.max(last, op.intended), stays and op.node == op.process % clients % nodes + 1
+    last = math.max(last, op.intended)
+    if op.f == "read" then stays = stays and op.node == op.process % clients % nodes + 1 end
   end
   return true, (2 * quick <= writes and "writes are slow; " or "")
     .. (last < 0.5 and "nothing was due after 0.5 s; " or "") .. (stays and "each client stays with its node" or "")
