@@ -2,7 +2,8 @@
 -- Clients should hardly notice.
 
 -- harrow asks a third-party leader to hand over, and sees that it did, only after a delay.
-local expect_of_bundled = supports "cluster" and expect or function() end
+local bundled = supports "cluster"
+local expect_of_bundled = bundled and expect or function() end
 
 return {
   doc = "Restart every node in turn, as an upgrade does, with leadership handed over first.",
@@ -14,6 +15,11 @@ return {
         if cluster:leader() == node then
           cluster:transfer(choose(cluster:followers()))
           sleep(0.2)
+        end
+        for _ = 1, bundled and 5 or 0 do -- over slow links, a transfer takes longer, or is given up
+          if cluster:status(node).role ~= "leader" then break end
+          cluster:transfer(choose(cluster:followers()))
+          sleep(1)
         end
         expect_of_bundled("the node does not lead when it goes down", cluster:status(node).role ~= "leader")
         cluster:kill(node)
