@@ -1,0 +1,182 @@
+#!/usr/bin/env bash
+# No correct system is ever invalid. Each round runs every shipped scenario once, on a bundled protocol or the correct
+# toy, with changes that must not matter. A case's seed is its round and scenario, so a new scenario changes no other.
+#
+#     tests/trust/correct.sh FIRST [LAST [PATTERN]]    these rounds, of the scenarios whose names match
+#     tests/trust/correct.sh sample                    half of one round
+#     tests/trust/correct.sh wrap NAME                 prints the scenario inside correct.lua
+#
+# With CASES=FILE, it appends the outcome, the processor time and the command of each case to that file. A case that
+# needs more than CASE_SECONDS (20) of processor time is listed as unfinished.
+# Tier: ci sample
+# Tier: nightly 1 6
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
+
+wrap() { sed "/^-- SCENARIO$/r $tree/scenarios/$1.lua" "$tree/tests/trust/correct.lua"; }
+if [ "${1:-}" = wrap ]; then
+    wrap "$2"
+    exit
+fi
+sample=''
+if [ "${1:-sample}" = sample ]; then
+    sample=yes
+    set -- 5
+fi
+
+# Known bugs of the protocols or the simulated Linux. Each is a pattern for "COMMAND: WHY", then its cause in words.
+expected_failures=()
+
+# Sets $drawn to one of the arguments, and uses up a byte of $entropy.
+draw() {
+    local index=$((16#${entropy:0:2} % $# + 1))
+    drawn=${!index} entropy=${entropy:2}
+}
+
+# Sets $arguments, and the changes that are no arguments: $wrapped, $folder and $stop.
+draw_case() { # ROUND SCENARIO SECONDS
+    local text targets=("${bundled[@]}") target seconds=$3 patience=1 pace='' length
+    text=$(<"$tree/scenarios/$2.lua")
+    wrapped='' folder=. stop=''
+    [[ ! $text =~ $ordered ]] || targets=("${with_order[@]}")
+    [[ ! $text =~ $changes_members ]] || targets=(raft multipaxos)
+    draw "${targets[@]}"
+    target=$drawn
+    if [[ $toy && ${entropy:60:1} == [01] && $text =~ $single_keys && ! $text =~ $not_for_toy ]]; then
+        target=$toy seconds=12 patience=2 pace=10 # Python is slow
+    fi
+    arguments=(--target "$target" --seed "$1")
+
+    draw long short short - - - - -
+    length=$drawn
+    draw 1 1000 - - - -
+    [[ $drawn != 1 || ! $text =~ $has_roles ]] || drawn=-
+    [ "$drawn" = - ] || arguments+=(--set "clients=$drawn")
+    if [ "$drawn" = 1000 ]; then # some cases would take minutes
+        [ "$length" != long ] || length=-
+        [[ ! $text =~ $load_grows ]] || length=short
+        [[ ! $text =~ costs?\ = ]] || patience=40 # each request waits for the processor behind all others
+    fi
+    [ "$length" != long ] || arguments+=(--time "$(awk "BEGIN { print $seconds * 10 }")")
+    [ "$length" != short ] || arguments+=(--time "$(awk "BEGIN { print $seconds / 10 }")" --set min_ops=1)
+    [[ $length != - || $seconds == "$3" ]] || arguments+=(--time "$seconds")
+
+    draw 1 15 - - - -
+    [[ $drawn$length != 15long ]] || drawn=-
+    [[ $drawn != 1 || ! $text =~ $needs_peers ]] || drawn=-
+    [ "$drawn" = - ] || arguments+=(--set "nodes=$drawn") wrapped=yes
+    [ "$drawn" != 15 ] || patience=$((patience * 3))
+
+    draw 0.01 0.04 - - - - - -
+    [ "$drawn" = - ] || arguments+=(--set "slow=$drawn") wrapped=yes
+    [[ $drawn == - || $target != paxos ]] || pace=3 # it decides one value in two round trips
+    [ -z "$pace" ] || arguments+=(--set "pace=$pace") wrapped=yes
+    [ "$drawn" != 0.01 ] || patience=$((patience * 2))
+    [ "$drawn" != 0.04 ] || patience=$((patience * 6))
+    [ $patience -eq 1 ] || arguments+=(--set "patience=$patience") wrapped=yes
+
+    draw binary - - -
+    [[ $drawn != binary || $text != *'workload = register '* ]] || arguments+=(--set binary=true) wrapped=yes
+
+    draw "another földer/a:b,c" . . . . .
+    folder=$drawn
+
+    draw TERM INT - - - - - - - -
+    [[ $drawn == - || $length == short ]] ||
+        printf -v stop 'timeout --preserve-status -s %s 0.%03d' "$drawn" $((16#${entropy:0:2} + 20))
+}
+
+# Runs the drawn case. Sets $command, $why, and $outcome: a verdict, or refused, stopped, unfinished or broken.
+run_case() { # SCENARIO
+    local scenario=$1 TIMEFORMAT='%U %S'
+    command=''
+    mkdir -p "$folder"
+    [ "$folder" = . ] || command="mkdir -p '$folder' && "
+    if [[ $wrapped || $folder != . ]]; then
+        scenario=$folder/$1.lua
+        if [ "$wrapped" ]; then
+            wrap "$1" >"$scenario"
+            command+="tests/trust/correct.sh wrap $1 >'$scenario' && "
+        else
+            cp "$tree/scenarios/$1.lua" "$scenario"
+            command+="cp scenarios/$1.lua '$scenario' && "
+        fi
+    fi
+    command+="${stop:+$stop }harrow run '$scenario' ${arguments[*]}"
+    read -ra as <<<"prlimit --cpu=${CASE_SECONDS:-20} $stop"
+    { time run run "$scenario" "${arguments[@]}" --no-report --quiet --out "$folder/store"; } 2>time.txt
+    rm -rf "$folder/store" "$folder/$1.lua"
+    why=$(sed -n 's/^why  *//p' out.txt)
+    why=${why:-$err}
+    case $status${stop:+ stopped} in
+    0*) outcome=valid ;;
+    1 | '1 stopped') outcome=invalid ;;
+    2 | '2 stopped') outcome=unknown ;;
+    254*) outcome=refused ;; # such as a new member for a cluster of fifteen
+    '130 stopped' | '143 stopped') outcome=stopped ;; # before the run began
+    137*) outcome=unfinished ;;
+    *) outcome=broken ;;
+    esac
+    [ -z "${CASES:-}" ] ||
+        printf '%s\t%s\t%s\t%s\n' $outcome "$(tail -n 1 time.txt)" "$command" "${why//$'\n'/ }" >>"$CASES"
+}
+
+# Prints the cause if the failure is a known one.
+known_cause() {
+    local i
+    for ((i = 0; i < ${#expected_failures[@]}; i += 2)); do
+        says "$command: $why" "${expected_failures[i]}" && echo "${expected_failures[i + 1]}" && return
+    done
+    return 1
+}
+
+# What the scenarios need, so that few cases are refused.
+ordered='workload = (queue|jobs|lock|election|leases|heartbeats|watch|registry|history|revisions) '
+single_keys='workload = (register|append|counter|set) '
+not_for_toy='think =|disk\.|operator\.|moments\(|churn'
+changes_members='churn|spares|operator\.(replace|reconcile|evacuate)'
+needs_peers='partition\.|isolate|follower|without|destroy|operator\.(replace|evacuate)'
+has_roles='gen\.reserve|workload = (log|jobs|leases|heartbeats|watch|registry) '
+load_grows='think =|each_client|gen\.reserve|workload = (jobs|lock|election|leases|heartbeats|registry) '
+not_bundled='^  needs = |process\.preempt|operator\.upgrade'
+mapfile -t bundled < <(protocols)
+mapfile -t with_order < <(protocols | grep -vx epaxos)
+toy=tests/trust/toy/toy.lua
+if [ ! -x /usr/bin/python3 ]; then
+    skip "the correct toy: python3 is not installed"
+    toy=
+fi
+[ -z "$toy" ] || can "the correct toy" 'local|programs' || toy=
+ln -s "$tree/tests" tests # so that the printed commands work in the tree
+
+run scenarios --json
+mapfile -t scenarios < <(jq -r --arg only "${3:-}" '.[] | select(.name | test($only)) | "\(.name) \(.time)"' out.txt)
+declare -A count=([valid]=0)
+cases=0 wrong=''
+for round in $(seq "$1" "${2:-$1}"); do
+    for line in "${scenarios[@]}"; do
+        read -r name seconds <<<"$line"
+        ! grep -Eq "$not_bundled" "$tree/scenarios/$name.lua" || continue
+        entropy=$(sha256sum <<<"$round $name")
+        [[ -z $sample || ${entropy:61:1} == [89a-f] ]] || continue
+        draw_case "$round" "$name" "$seconds"
+        run_case "$name"
+        if [[ $outcome == invalid ]] && cause=$(known_cause); then
+            echo "# expected failure, because $cause: $command"
+            outcome=expected
+        fi
+        [ $outcome != unfinished ] || echo "# unfinished: $command"
+        [[ $outcome != invalid && $outcome != broken ]] || wrong+="$command"$'\n'"    status $status: $why"$'\n'
+        count[$outcome]=$((${count[$outcome]:-0} + 1)) cases=$((cases + 1))
+    done
+done
+for outcome in "${!count[@]}"; do echo "# ${count[$outcome]} of $cases $outcome"; done | sort -k 5
+expect_none "no correct system is invalid, and harrow does not fail" "${wrong%$'\n'}"
+expect "at least half of the cases are valid" [ $((2 * count[valid])) -ge $((cases > 0 ? cases : 1)) ]
+if [ "$sample" ]; then
+    as=()
+    wrap rolling-restart >slow.lua
+    run run slow.lua --target chain --seed 1 --time 25 --set slow=0.04 --set patience=6 --set min_ops=1 --no-report
+    expect_status "rolling-restart waits for a transfer over slow links" 0
+fi
+finish
