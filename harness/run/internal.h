@@ -39,8 +39,9 @@ struct recovery { /* how the cluster recovered after the faults */
     bool some_nodes;             /* some kinds of request were not tried through every node */
     char not_probed[128];        /* the names of the kinds of request that were not probed */
     struct backlog {
-        uint64_t least;     /* the fewest entries of the leader's log that the node had still to apply */
-        uint64_t shrank_ns; /* when that number last fell, or 0 */
+        uint64_t least;          /* the fewest entries of the leader's log that the node had still to apply */
+        uint64_t snapshot_bytes; /* the most that it has received of a snapshot since then */
+        uint64_t shrank_ns;      /* when either number last improved, or 0 */
     } backlog[RUN_NODES_MAX];
     struct {
         struct membership_state state; /* after harrow has waited for the changes to settle */

@@ -104,7 +104,9 @@ static bool track_backlogs(const struct runner *r, struct recovery *v, const str
     EACH_PLACE(node, first_nodes(r->scenario->world.nodes) & ~absent_nodes(r)) {
         struct backlog *b = &v->backlog[node];
         uint64_t entries = last_index > status[node].applied_index ? last_index - status[node].applied_index : 0;
-        if (entries < b->least) *b = (struct backlog){entries, b->least == UINT64_MAX ? 0 : now_ns(r)};
+        if (entries < b->least || status[node].snapshot_bytes > b->snapshot_bytes)
+            *b = (struct backlog){entries < b->least ? entries : b->least, status[node].snapshot_bytes,
+                                  b->least == UINT64_MAX ? 0 : now_ns(r)};
         any |= entries > 0;
         steady &= !entries || (b->shrank_ns && now_ns(r) - b->shrank_ns <= v->allowed_ns / PROGRESS_PARTS);
     }

@@ -238,7 +238,8 @@ struct node_status {
     uint8_t role;    /* enum role */
     uint8_t leader;  /* the leader according to this node, or NODE_NONE */
     uint64_t term, commit_index, applied_index, last_index, state_hash;
-    uint64_t led_term; /* a term that a third-party node has just led, or 0 */
+    uint64_t led_term;       /* a term that a third-party node has just led, or 0 */
+    uint64_t snapshot_bytes; /* of a snapshot that is still arriving; only the simulator knows it */
 };
 
 struct node_counters {        /* only the simulator of the bundled protocols counts these; elsewhere they are 0 */

@@ -573,6 +573,10 @@ uint32_t replica_withheld(const struct replica *r) {
     return r->withheld_count;
 }
 
+size_t replica_snapshot_received(const struct replica *r) {
+    return r->receiving.size;
+}
+
 uint64_t replica_state_hash(const struct replica *r) {
     return kv_hash(r->kv);
 }

@@ -60,7 +60,8 @@ const struct members *replica_members(const struct replica *r, uint64_t *index, 
 void replica_probe(const struct replica *r, struct probe *out);
 uint64_t replica_matched(const struct replica *r, uint8_t node);                     /* see `matched` in protocol.h */
 uint64_t replica_counter(const struct replica *r, const struct protocol_counter *c); /* a counter of its protocol */
-uint32_t replica_withheld(const struct replica *r); /* messages that wait for the disk */
+uint32_t replica_withheld(const struct replica *r);        /* messages that wait for the disk */
+size_t replica_snapshot_received(const struct replica *r); /* the bytes of a snapshot that is still arriving */
 uint64_t replica_state_hash(const struct replica *r);
 void replica_visit(const struct replica *r, const struct visitor *v); /* the protocol's own state, once started */
 const char *replica_check(const struct replica *r);                   /* local invariants; NULL if they hold */

@@ -179,6 +179,7 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
                                 .commit_index = n->probe.commit_index,
                                 .applied_index = n->probe.applied_index,
                                 .last_index = n->probe.last_index,
+                                .snapshot_bytes = n->up ? replica_snapshot_received(n->replica) : 0,
                                 .state_hash = n->up ? replica_state_hash(n->replica) : 0};
 }
 

@@ -5,6 +5,9 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
+run run figure-eight --time 300 --seed 1 --no-report
+expect_said "a node that is still receiving a snapshot is not stuck" 2 '^why +recovers: .*still catching up'
+
 can "real programs in simulated time" programs || finish
 
 # The store lives in its only client. Its nodes run node.sh, report an index, and accept removals without making them.
