@@ -86,8 +86,8 @@ void result_left_out(struct check_result *out, uint64_t count, const char *what,
 
 void result_require_evidence(struct check_result *out) {
     if (out->verdict != VERDICT_VALID || !out->judged_what || out->judged > 0) return;
-    result_set(out, VERDICT_UNKNOWN, "nothing could be checked: there were no %s to judge", out->judged_what);
-    out->reason = "nothing could be checked";
+    result_set(out, VERDICT_UNKNOWN, NOTHING_CHECKED ": there were no %s to judge", out->judged_what);
+    out->reason = NOTHING_CHECKED;
 }
 
 void result_explain(struct check_result *out, struct buffer *text) {

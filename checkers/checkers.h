@@ -105,6 +105,7 @@ void result_left_out(struct check_result *out, uint64_t count, const char *what,
 /* No verdict without evidence: turns a valid result that counted, and judged nothing, into an unknown one. Apply it to
  * the verdict on a whole history or run, never to that on a part. */
 void result_require_evidence(struct check_result *out);
+#define NOTHING_CHECKED "nothing could be checked" /* the reason of a result that this rule made unknown */
 /* Adds a clause to the reason: what the check dropped, guessed or ignored. It may be called before or after the verdict
  * is set. A clause that is repeated appears once. */
 void result_caveat(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);

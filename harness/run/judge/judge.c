@@ -90,11 +90,16 @@ static void run_checks_after_mistake(const struct runner *r, const struct latene
     add_check(c, logs_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
 }
 
+/* A lack of evidence comes last among the unknown verdicts, since another check may know its cause. */
+static int urgency(const struct check_result *c) {
+    return 2 * (int)c->verdict - (c->reason && strcmp(c->reason, NOTHING_CHECKED) == 0);
+}
+
 const struct check_result *run_deciding_check(const struct run_result *r) {
     const struct check_result *decides = NULL;
     for (size_t i = 0; i < r->checks_count; i++) {
         const struct check_result *c = &r->checks[i];
-        if (c->verdict != VERDICT_VALID && (!decides || c->verdict > decides->verdict)) decides = c;
+        if (c->verdict != VERDICT_VALID && (!decides || urgency(c) > urgency(decides))) decides = c;
     }
     return decides;
 }
