@@ -32,4 +32,4 @@ def perform(request, line):
 print(json.dumps({"type": "ready"}), flush=True)
 for line in sys.stdin:
     request = json.loads(line)
-    print(json.dumps({"id": request["id"], **perform(request, line)}), flush=True)
+    print(json.dumps({"id": request["id"], "node": request["node"], **perform(request, line)}), flush=True)

@@ -113,7 +113,7 @@ class Node:
         self.role, self.leader, self.votes, self.next, self.match, self.heard = "follower", None, set(), {}, {}, {}
         self.store, self.executed, self.waiting, self.effects = Store(), set(), {}, []
         self.prefix, self.requests, self.served, self.misbehaved = os.urandom(6).hex(), 0, 0, False
-        self.disk = Disk()
+        self.disk, self.unsaved = Disk(), 0
         for self.term, self.vote, self.commit, first, entries in self.disk.records:
             self.put(first, entries)
         self.saved, self.unsaved = (self.term, self.vote), len(self.log)
@@ -139,7 +139,7 @@ class Node:
         self.log[first:] = entries
         self.configs = [c for c in self.configs if c[0] < first]
         self.configs += [(first + i, e["members"]) for i, e in enumerate(entries) if "members" in e]
-        self.unsaved = min(first, getattr(self, "unsaved", first))
+        self.unsaved = min(first, self.unsaved)
 
     def send(self, to, address, kind, **body):
         body.update(type=kind, term=self.term, sender=self.me, to=to)
@@ -166,7 +166,7 @@ class Node:
         if self.role == "pre-candidate":
             return self.campaign("candidate")
         self.role, self.leader, self.next, self.match, self.heard = "leader", (self.me, None), {}, {}, {}
-        self.elected = self.now
+        self.elected, self.refusing = self.now, {}
         self.put(len(self.log), [{"term": self.term}])
 
     def replicate(self, to, address):
@@ -200,10 +200,11 @@ class Node:
             self.on_entries(m, address, current)
         elif kind == "ack" and current and self.role == "leader":
             self.heard[sender] = self.now
+            self.refusing[sender] = not m["accepted"]  # it then gets entries only with the next heartbeat
             if m["accepted"]:
                 self.match[sender] = max(self.match.get(sender, 0), m["last"])
             else:
-                self.next[sender] = max(self.match.get(sender, 0), m["last"]) + 1
+                self.next[sender] = m["last"] + 1
         elif kind == "propose" and self.role == "leader":
             self.propose(m["entry"])
 
@@ -244,7 +245,7 @@ class Node:
         self.requests += 1
         entry = {"id": f"{self.prefix}{self.requests}", "origin": self.me, "f": f, "key": key, "value": value}
         self.waiting[entry["id"]] = (entry, reply, self.now)
-        if BUG not in ("slow_requests", "one_request_a_tick") and not (f == "read" and self.is_ill("reads_hang")):
+        if BUG != "slow_requests" and not (f == "read" and self.is_ill("reads_hang")):
             self.propose(entry)
 
     def status(self):
@@ -259,8 +260,8 @@ class Node:
             del status["term"]
         if BUG == "hides_index" and self.role != "leader":
             del status["applied"], status["last"]
-        if self.is_ill("reports_index_0"):
-            status["applied"] = 0
+        if self.is_ill("reports_index_0") or self.is_ill("reports_index_1"):
+            status["applied"] = int(BUG[-1])
         return ok({} if self.is_ill("hides_status") and self.now < self.started + ONSET + 5 else status)
 
     def tick(self):
@@ -272,7 +273,7 @@ class Node:
                 self.role, self.leader = "follower", None
                 self.postpone_election()
         delay = 1 if BUG == "slow_requests" else self.timeout
-        for entry, _, since in list(self.waiting.values())[: 1 if BUG == "one_request_a_tick" else None]:
+        for entry, _, since in list(self.waiting.values()):
             if self.now > since + REQUEST_TIMEOUTS * self.timeout:
                 del self.waiting[entry["id"]]
             elif self.now > since + delay and not (entry["f"] == "read" and self.is_ill("reads_hang")):
@@ -289,7 +290,8 @@ class Node:
                 self.commit = index
         origins = {entry.get("origin") for entry in self.log[committed + 1 : self.commit + 1]}
         for to, address in self.members().items():
-            if to != self.me and (ticks or to in origins or self.next.get(to, 0) < len(self.log)):
+            has_news = to in origins or self.next.get(to, 0) < len(self.log)
+            if to != self.me and (ticks or has_news and not self.refusing.get(to)):
                 self.replicate(to, address)
         if self.me not in self.members() and self.configs[-1][0] <= self.commit:
             self.role, self.leader = "follower", None
