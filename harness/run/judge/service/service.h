@@ -20,6 +20,7 @@ struct request {
     uint8_t first_node, last_node; /* the first and last node that the client asked */
     bool served;                   /* the request succeeded, or the system said that a comparison did not match */
     bool ok;
+    uint32_t chosen; /* the mask of the node that harrow chose, if the client was free to ask another one */
 };
 
 struct service_record { /* what a run observed */

@@ -38,7 +38,9 @@ static bool matches_class(const struct outage_search *w, const struct request *r
     return w->class == ANY_CLASS || r->class == w->class;
 }
 
+/* A client that turns to another node, such as a dead primary, and gets no service there has also tried. */
 static bool was_asked(const struct outage_search *w, const struct request *r) {
+    if (!r->served && r->chosen & w->asked) return true;
     return r->first_node == NODE_NONE ? w->pessimistic || w->asked == ANY_NODE : has_node(w->asked, r->first_node);
 }
 
