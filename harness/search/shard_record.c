@@ -223,15 +223,17 @@ static json_t *hash_of_file(const char *name) {
     return program_hash(name, &hash) ? json_sprintf("%016lx", hash) : NULL;
 }
 
-/* Returns the files that have become known, except for those that nodes have made in the shard's store. */
+/* Returns the files that have become known, except for those that nodes have made in the shard's store, and for cached
+ * modules, whose sources stand for them. */
 static json_t *new_files(struct shard *s) {
     char *store = realpath(s->folder, NULL), *below = xformat("%s/", store ? store : s->folder);
     json_t *files = json_object();
     for (; s->used_recorded < s->used.count; s->used_recorded++) {
         const char *path = s->used.paths[s->used_recorded];
-        char *name = program_portable_name(path);
-        if (strncmp(path, below, strlen(below)) != 0 && !json_object_get(s->files, name))
+        char *name = program_portable_name(path), *source = program_source(path);
+        if (!source && strncmp(path, below, strlen(below)) != 0 && !json_object_get(s->files, name))
             json_object_set_new(files, name, hash_of_file(name));
+        free(source);
         free(name);
     }
     free(below);

@@ -74,11 +74,24 @@ void programs_add_name(struct programs *all, const char *name) {
     free(path);
 }
 
+char *program_source(const char *path) {
+    static const char cache[] = "/__pycache__/"; /* holds NAME.cpython-311.pyc for ../NAME.py */
+    const char *name = basename(path), *folder = strstr(path, cache);
+    if (!folder || folder + strlen(cache) != name) return NULL;
+    char *source = xformat("%.*s/%.*s.py", (int)(folder - path), path, (int)strcspn(name, "."), name);
+    if (access(source, F_OK) == 0) return source;
+    free(source);
+    return NULL;
+}
+
 void programs_add_file(struct programs *all, int fd, const char *prefix) {
     char name[32], path[PATH_MAX];
     snprintf(name, sizeof name, "fd/%d", fd);
-    if (read_process_link(getpid(), name, path) && strncmp(path, prefix, strlen(prefix)) == 0)
-        programs_add_path(all, path);
+    if (!read_process_link(getpid(), name, path) || strncmp(path, prefix, strlen(prefix)) != 0) return;
+    char *source = program_source(path);
+    if (source) programs_add_path(all, source);
+    programs_add_path(all, path);
+    free(source);
 }
 
 /* Returns 0 for a file that cannot be read, such as one that a node made for itself. Accepts NULL. */

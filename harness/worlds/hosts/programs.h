@@ -35,5 +35,7 @@ bool programs_moved(const char *folder, char path[PATH_MAX]);
 /* Returns the name by which another machine or checkout finds this file: a name in PATH, a path that begins with "./",
  * or else the absolute path. The caller frees it. */
 char *program_portable_name(const char *path);
+/* Returns the source of a cached Python module, which programs_add_file adds with it, or NULL. The caller frees it. */
+char *program_source(const char *path);
 /* Hashes the file that such a name leads to: 0 if it is empty or cannot be read. Returns false if there is none. */
 bool program_hash(const char *name, uint64_t *hash);

@@ -78,4 +78,28 @@ cp v2/module.sh v1
 printf '#!/bin/sh\nexit 3\n' >v1/node
 expect_refused "nor with another program" 'another version of .*/node' "${suite[@]}"
 expect_refused "which a merge refuses, too" 'another version of .*/node' merge nodes
+
+if command -v python3 >/dev/null; then
+    cat >node.py <<'PY'
+#!/usr/bin/env python3
+import helper, json, sys
+for line in sys.stdin:
+    m = json.loads(line)
+    body = dict(m["body"], type=m["body"]["type"] + "_ok", in_reply_to=m["body"]["msg_id"])
+    print(json.dumps({"src": m["dest"], "dest": m["src"], "body": body}), flush=True)
+PY
+    chmod +x node.py
+    echo 'size = 1' >helper.py
+    python3 -m py_compile helper.py
+    suite=(test echo --target ./node.py --set nodes=1 --time 2 --seeds 1 --out cached --shard 1/1)
+    run "${suite[@]}"
+    mv __pycache__ saved
+    run "${suite[@]}"
+    expect_says "a shard resumes without the cache of a module" "$err" '^resumed +1 run'
+    mv saved __pycache__
+    echo 'size = 20' >helper.py
+    expect_refused "but not with another source" 'another version of \./helper.py' "${suite[@]}"
+else
+    skip "shards of a cached module (no python3)"
+fi
 finish
