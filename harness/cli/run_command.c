@@ -49,7 +49,11 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     status = verdict_status(result.verdict);
     print_result(out, &result, o, c->quiet);
     if (repeated) repeats_print(out, &repeats);
-    if (status == EXIT_VALID && repeats.runs < c->number[OPTION_REPEAT]) status = EXIT_UNKNOWN;
+    bool unfinished = repeats.runs < c->number[OPTION_REPEAT];
+    if (unfinished && interrupt_count)
+        fprintf(out, "interrupted after %lu of %lu runs, so it is unknown whether all are the same\n", repeats.runs,
+                c->number[OPTION_REPEAT]);
+    if (status == EXIT_VALID && unfinished) status = EXIT_UNKNOWN;
     if (status == EXIT_VALID && o->report && !*result.report_path && !interrupt_count) status = EXIT_USAGE;
     if (repeats.first_hash != repeats.last_hash) status = EXIT_INTERNAL;
     if (c->json) print_result_json(&result, o, repeated ? &repeats : NULL);

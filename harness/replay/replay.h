@@ -71,7 +71,7 @@ void replay_close(struct replay *r);
 void replay_restore_target(const struct replay *r);
 int replay_load_history(const struct replay *r, struct history *h, struct error *e); /* loads that of the stored run */
 /* Like runner_run, but writes a trace to the run's folder or `instead`, and records the run in `g`. Each may be
- * NULL. */
+ * NULL. If the stored run was interrupted, the replay is interrupted at the same time. */
 struct graph;
 int replay_run(struct replay *r, struct runner *runner, struct graph *g, const char *instead, struct run_result *out,
                struct error *e);

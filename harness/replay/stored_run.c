@@ -10,6 +10,7 @@
 #include "harness/replay/graph/graph.h"
 #include "harness/worlds/hosts/programs.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
+#include "harness/worlds/stops.h"
 
 /* Sets `run` to the name of the run in the database. A folder of an earlier release needs the store around it. */
 static struct rundb *open_folder(char *folder, bool read_only, char real[PATH_MAX], const char **run, struct error *e) {
@@ -146,6 +147,32 @@ int replay_load_history(const struct replay *r, struct history *h, struct error 
     return failed;
 }
 
+/* Returns when the stored run was interrupted, or 0. Its check has rounded that time, so this is the latest moment. */
+static uint64_t interrupt_time_ns(const struct replay *r) {
+    struct error ignored; /* replay_differs reports it */
+    struct check_row *rows = NULL;
+    size_t count = 0;
+    uint64_t time_ns = 0, whole, tenths;
+    struct rundb *s = store_find_run(r->store, r->name, true, NULL, &ignored);
+    if (s) rundb_checks(s, r->info.run, &rows, &count, &ignored);
+    rundb_close(s);
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(rows[i].name, "complete") == 0 &&
+            sscanf(rows[i].detail, "interrupted at %lu.%1lu", &whole, &tenths) == 2)
+            time_ns = whole * NS_PER_S + (tenths * 100 + 49) * NS_PER_MS;
+    check_rows_free(rows, count);
+    return time_ns;
+}
+
+static void repeat_interrupt(void *ctx) {
+    bool *repeated = ctx;
+    if (!*repeated) interrupt_count++;
+    *repeated = true;
+}
+
+static void ignore_step(void *ctx, const struct replica_step *step) {
+}
+
 int replay_run(struct replay *r, struct runner *runner, struct graph *g, const char *instead, struct run_result *out,
                struct error *e) {
     char *path = instead ? xstrdup(instead) : xformat("%s/" TRACE_FILE, r->folder);
@@ -153,7 +180,14 @@ int replay_run(struct replay *r, struct runner *runner, struct graph *g, const c
     struct run_options o = r->options;
     o.trace_note = g ? graph_on_note : NULL;
     o.trace_ctx = g;
+    bool repeated = false;
+    struct stops stops = {&repeated, interrupt_time_ns(r), repeat_interrupt, .on_step = ignore_step};
+    if (stops.time_ns) {
+        o.stops = &stops;
+        o.interrupted = &interrupt_count;
+    }
     int status = run_traced(runner, &o, other, &r->traced, out, e);
+    if (repeated) interrupt_count--; /* it was not the user's, so the command goes on */
     /* An earlier trace stays if the replay differs, so that the two can be compared. */
     bool keeps_both =
         out->trace_hash != r->info.trace_hash && run_is_of_this_build(&r->info) && access(path, F_OK) == 0;

@@ -48,6 +48,21 @@ stop
 expect_said "an interrupted explanation is unknown" 2 '^interrupted'
 expect_none "and is not saved" "$(find failed -name explanation.json -o -name report.html)"
 
+echo 'return { nodes = 5, time = 20000, min_ops = 1, workload = register { rate = 10 } }' >cut.lua
+start run cut.lua --seed 1 --no-report --out cut
+# shellcheck disable=SC2317
+is_listed() { grep -q cut- <<<"$("$harrow" runs --out cut 2>&1)"; }
+await is_listed
+stop
+moment=$(grep -om 1 'interrupted at [0-9.]* s' <<<"$out")
+run replay last --out cut
+expect_said "a replay ends where the stored run was interrupted" 2 "$moment" '^hash .*not compared'
+
+start run leader-kill --seed 1 --time 3 --repeat 100 --no-report --out repeated
+await compgen -G 'repeated/*/trace.txt'
+stop
+expect_said "--repeat says that it was interrupted" 2 '^interrupted after [0-9]+ of 100 runs'
+
 echo 'return { nodes = 5, time = 25, workload = register { rate = 500, mix = { write = 1 } } }' >busy.lua
 run run busy.lua --seed 1 --no-report --out busy
 start replay last --out busy --otlp spans.json
