@@ -170,9 +170,6 @@ static void repeat_interrupt(void *ctx) {
     *repeated = true;
 }
 
-static void ignore_step(void *ctx, const struct replica_step *step) {
-}
-
 int replay_run(struct replay *r, struct runner *runner, struct graph *g, const char *instead, struct run_result *out,
                struct error *e) {
     char *path = instead ? xstrdup(instead) : xformat("%s/" TRACE_FILE, r->folder);
@@ -181,7 +178,7 @@ int replay_run(struct replay *r, struct runner *runner, struct graph *g, const c
     o.trace_note = g ? graph_on_note : NULL;
     o.trace_ctx = g;
     bool repeated = false;
-    struct stops stops = {&repeated, interrupt_time_ns(r), repeat_interrupt, .on_step = ignore_step};
+    struct stops stops = {&repeated, interrupt_time_ns(r), repeat_interrupt};
     if (stops.time_ns) {
         o.stops = &stops;
         o.interrupted = &interrupt_count;

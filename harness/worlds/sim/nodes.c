@@ -269,7 +269,7 @@ void node_boot(struct sim_node *n) {
                               .timeout_random = &n->timeout_random};
     if (s->protocol->invariants && !s->world.trace) env.unobserved = s->protocol->invariants->ignored;
     env.unobserved.kinds &= ~(1u << EFFECT_ROLE);
-    if (s->config.stops) env.before_step = env_before_step;
+    if (s->config.stops && s->config.stops->on_step) env.before_step = env_before_step;
     if (n->has_costs) env.unobserved.kinds &= ~(1u << EFFECT_APPLY | 1u << EFFECT_READ_READY);
     struct config c = replica_config(s, n->id);
     c.seed = hash_mix(c.seed, n->generation);
