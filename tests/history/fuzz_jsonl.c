@@ -15,7 +15,8 @@ static void strict_says_the_same(const uint8_t *data, size_t size, const struct 
     struct buffer blanked = {0};
     struct error e = {0};
     if (!strict) strict = history_new();
-    if (memchr(data, 0, size) || (size && data[0] == 0x1f)) return; /* UTF-16 or gzip, maybe: blanks would damage it */
+    bool may_be_utf16 = memchr(data, 0, size) || (size && data[0] >= 0xfe), may_be_gzip = size && data[0] == 0x1f;
+    if (may_be_utf16 || may_be_gzip) return; /* blanks would damage it */
     for (size_t i = 0; i < size; i++) {
         bool begins = i == 0 || data[i - 1] == '\n';
         if (begins && data[i] == '{') buffer_append(&blanked, " ", 1);
