@@ -46,6 +46,13 @@ struct plan {
     struct plan_op *ops;
     uint32_t events_count, ops_count;
 };
+/* An empty list may be NULL, to which C allows no offset. */
+static inline struct plan_op *plan_ops_end(const struct plan *p) {
+    return p->ops ? p->ops + p->ops_count : NULL;
+}
+static inline struct journal_event *plan_events_end(const struct plan *p) {
+    return p->events ? p->events + p->events_count : NULL;
+}
 
 /* Repeats the failing run and lists its faults and operations. `origin` must outlive all plans. Returns -1 on an error,
  * or if the run does not fail. */

@@ -60,7 +60,7 @@ static void renumber(struct plan *p, const uint8_t *numbers, uint32_t founders) 
         struct journal_event e = p->events[i];
         if (renumber_event(&e, numbers)) p->events[p->events_count++] = e;
     }
-    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++) { /* each client keeps its first node */
+    for (struct plan_op *op = p->ops; op < plan_ops_end(p); op++) { /* each client keeps its first node */
         uint32_t home = op->client % founders;
         op->client = op->client / founders * now + (numbers[home] == REMOVED ? home : numbers[home]) % now;
         if (op->client >= p->world.clients) p->world.clients = op->client + 1;
@@ -78,7 +78,7 @@ static void remove_places(struct plan *p, uint32_t mask) {
 
 static uint32_t changed_places(const struct plan *p) {
     uint32_t mask = 0;
-    for (const struct journal_event *e = p->events; e < p->events + p->events_count; e++)
+    for (const struct journal_event *e = p->events; e < plan_events_end(p); e++)
         if (e->spec.kind == FAULT_MEMBERS) mask |= event_nodes(e);
     return mask;
 }
@@ -113,7 +113,7 @@ static bool remove_spares(struct plan *p, uint32_t n) {
  * later ones meaningless. */
 static bool found_with_spare(struct plan *p, uint32_t n) {
     uint32_t founders = plan_founders(p), place = founders + n;
-    struct journal_event *e = p->events, *end = e + p->events_count;
+    struct journal_event *e = p->events, *end = plan_events_end(p);
     while (e < end && !((e->spec.change.add | e->spec.change.learners) >> place & 1)) e++;
     if (n >= p->world.spares || e == end) return false;
     event_drop_nodes(e, 1u << place);
@@ -273,7 +273,7 @@ static bool renumber_clients(struct plan *p, uint32_t n) {
     uint32_t before = p->world.clients, nodes = plan_founders(p), used[RUN_NODES_MAX] = {0};
     uint32_t *numbers = xcalloc(before, sizeof *numbers);
     p->world.clients = 1;
-    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++) {
+    for (struct plan_op *op = p->ops; op < plan_ops_end(p); op++) {
         uint32_t home = n == 0 ? 0 : op->client % nodes, *number = &numbers[op->client];
         if (*number == 0) *number = 1 + home + (n == 2 ? nodes * used[home]++ : 0);
         if (*number > p->world.clients) p->world.clients = *number;
@@ -290,7 +290,7 @@ static bool simplify_values(struct plan *p, uint32_t n) {
     if (n == 0) return !p->renumbered && (p->renumbered = true);
     uint32_t first = 0, changed = 0;
     while (first < h->count && strcmp(history_text(h, h->key[first]), "k0") != 0) first++;
-    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count && first < h->count; op++) {
+    for (struct plan_op *op = p->ops; op < plan_ops_end(p) && first < h->count; op++) {
         changed += op->key != h->key[first];
         op->key = h->key[first];
     }
@@ -334,12 +334,12 @@ static bool round_times(struct plan *p, uint32_t n) {
     uint64_t precision_ns = precisions_ns[n % PRECISION_COUNT];
     uint32_t only = n / PRECISION_COUNT, item = 0;
     bool changed = false;
-    for (struct journal_event *e = p->events; e < p->events + p->events_count; e++) {
+    for (struct journal_event *e = p->events; e < plan_events_end(p); e++) {
         uint64_t *times[] = {&e->at_ns, &e->lasts_ns, &e->spec.link.delay_ns, &e->spec.link.late_ns};
         item++;
         for (size_t i = 0; i < 4 && (!only || only == item); i++) changed |= round_time(times[i], precision_ns);
     }
-    for (struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++)
+    for (struct plan_op *op = p->ops; op < plan_ops_end(p); op++)
         if (only == ++item || !only) changed |= round_time(&op->at_ns, precision_ns);
     plan_sort(p);
     return changed;

@@ -120,7 +120,7 @@ static void put_ops(struct buffer *out, const struct plan *p) {
     const struct history *h = p->origin->history;
     struct map64 numbers = {0};
     buffer_printf(out, OPERATIONS_BEGIN "%s", p->ops_count ? "\n" : "");
-    for (const struct plan_op *op = p->ops; op < p->ops + p->ops_count; op++) {
+    for (const struct plan_op *op = p->ops; op < plan_ops_end(p); op++) {
         buffer_seconds(out, "    { at = ", op->at_ns);
         buffer_printf(out, ", client = %u", op->client + 1);
         put_string(out, ", f = ", bytes_str(operation_name(p, op->op)));
@@ -138,7 +138,7 @@ static void put_workload(struct buffer *out, const struct plan *p) {
     const struct scenario *k = p->origin->scenario;
     const struct workload_config *c = k->workload_config;
     unsigned long keys = 1;
-    for (const struct plan_op *op = p->ops; c && op < p->ops + p->ops_count; op++) {
+    for (const struct plan_op *op = p->ops; c && op < plan_ops_end(p); op++) {
         unsigned long key = op->key == NO_STRING ? 0 : strtoul(history_text(p->origin->history, op->key) + 1, NULL, 10);
         if (key >= keys) keys = key + 1;
     }
