@@ -232,9 +232,14 @@ static void check_effects(const struct runner *r, struct check_result *out) {
         detail_append(out, "; the nodes sent each other no messages, so no fault of a link could affect them");
     result_left_out(out, sent->servers ? idle : 0, "faults between nodes",
                     "the nodes sent each other no messages, and still reached the services; use another kind of fault");
-    result_left_out(out, count_late_faults(r, independent, &tested), "faults",
-                    independent ? "the affected nodes served no later operation; set a longer --time"
-                                : "no later operation was served; set a longer --time");
+    uint32_t late = count_late_faults(r, independent, &tested);
+    /* Shrinking removes all operations after a fault if invariants, logs or the recovery show the failure. */
+    if (r->scenario->lists_operations)
+        tested += late;
+    else
+        result_left_out(out, late, "faults",
+                        independent ? "the affected nodes served no later operation; set a longer --time"
+                                    : "no later operation was served; set a longer --time");
     if (r->history->faults_count) result_judged(out, tested, "faults");
 }
 

@@ -138,7 +138,8 @@ void scenario_read(lua_State *L) {
     fields_count(&f, "min_ops", 0, 1000000000, &out->min_ops);
     workload_read(&f);
     operations_read(&f);
-    out->rate_unused = s->workload.listed && params_take_override(s, "rate");
+    out->lists_operations = s->workload.listed != NULL;
+    out->rate_unused = out->lists_operations && params_take_override(s, "rate");
     fields_boolean(&f, "stable", &out->world.stable);
     read_nemeses(&f);
     checks_read(&f);
