@@ -47,9 +47,17 @@ static void pass_trace_note(void *ctx, const struct trace_note *note) {
     t->caller->trace_note(t->caller->trace_ctx, note);
 }
 
+/* The folder of a run without a report may not exist. If it cannot be created, errno says why. */
+static FILE *open_trace(const char *path) {
+    char *copy = xstrdup(path);
+    FILE *out = folder_make_parents(copy) ? NULL : fopen(path, "we");
+    free(copy);
+    return out;
+}
+
 int run_traced(struct runner *r, const struct run_options *o, const char *path, struct traced *traced,
                struct run_result *out, struct error *e) {
-    struct trace t = {.out = fopen(path, "we"), .caller = o};
+    struct trace t = {.out = open_trace(path), .caller = o};
     *traced = (struct traced){!t.out && (errno == EROFS || errno == EACCES) ? TRACE_READ_ONLY : TRACE_FAILED};
     if (!t.out) fprintf(stderr, "harrow: cannot write the trace %s: %s\n", path, strerror(errno));
     struct run_options own = *o;
