@@ -111,7 +111,7 @@ isolating 1
 judge redis
 expect_check "a primary that is cut off is no majority" majority_serves unknown 'cut off from it'
 expect_check "and its writes are found" minority_refuses invalid 'n1 acknowledged'
-scenario "nodes = 3, workload = register { clients = 3, rate = 20 }, checks = { majority_serves { within = 1 } },
+scenario "client = { timeout = 0.5 }, workload = register { rate = 20 }, checks = { majority_serves { within = 1 } },
       nemesis = function(cluster) sleep(0.5) cluster:during(process.kill(1), 3) end"
 judge redis
 expect_check "clients that wait for a dead primary see an outage" majority_serves invalid 'served no request'
