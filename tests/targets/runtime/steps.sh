@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The steps of a target file (docs/steps.md), in both worlds. The nodes are shell scripts that talk through files.
-# Tier: check
+# Tier: check real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
