@@ -312,12 +312,12 @@ struct run_request cli_request(const struct cli *c) {
         .warmup_ns = c->number[OPTION_WARMUP],
         .invariants = !c->given[OPTION_NO_INVARIANTS],
         .without = (uint32_t)c->number[OPTION_WITHOUT],
-        .pcap = c->given[OPTION_PCAP] || c->given[OPTION_PCAP_SNAP],
-        .pcap_snap_bytes = (uint32_t)c->number[OPTION_PCAP_SNAP],
+        .output.pcap = c->given[OPTION_PCAP] || c->given[OPTION_PCAP_SNAP],
+        .output.pcap_snap_bytes = (uint32_t)c->number[OPTION_PCAP_SNAP],
         .keep_disks = c->given[OPTION_KEEP_DISKS],
-        .record = c->given[OPTION_RECORD],
+        .output.record = c->given[OPTION_RECORD],
         .explain = explain_for_report,
-        .interrupted = &interrupt_count,
+        .observers.interrupts = &interrupt_count,
     };
     return r;
 }

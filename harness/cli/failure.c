@@ -9,8 +9,8 @@
 /* Runs the shrunk scenario and stores the run. If that fails, out->run_id stays empty. */
 static int store_run(const struct cli *c, struct run_options o, struct run_result *out, struct error *e) {
     struct error why = {{0}};
-    o.interrupted = repetition_interrupts(&o);
-    if (o.interrupted && interrupt_count) return 0;
+    o.observers.interrupts = repetition_interrupts(&o);
+    if (o.observers.interrupts && interrupt_count) return 0;
     o.explain = explain_for_report;
     o.report = !c->given[OPTION_NO_REPORT] && interrupt_count < 2;
     o.rundb = cli_open_rundb(c, false, &why);
@@ -153,7 +153,7 @@ static int explain_run(struct cli *c, struct replay *r) {
     struct run_options first = r->options;
     struct observations seen = {0};
     observations_attach(&seen, &first);
-    first.interrupted = &interrupt_at_once;
+    first.observers.interrupts = &interrupt_at_once;
     int status = runner_run(runner, &first, &result, &e);
     if (interrupt_count) {
         fprintf(cli_out(c), "interrupted while the failing run was repeated\n");

@@ -23,7 +23,7 @@ static void write_failure_trace(const struct cli *c, struct run_options o, const
         repeat_to_find_difference(cli_out(c), &o, *run ? folder : NULL);
     else if (*run && run_traced(runner, &o, path, &traced, &result, &e))
         fprintf(stderr, "harrow hunt: cannot write the trace: %s\n", e.text);
-    const char *cut = o.interrupted && *o.interrupted ? ", interrupted" : "";
+    const char *cut = o.observers.interrupts && *o.observers.interrupts ? ", interrupted" : "";
     if (traced.lines) fprintf(cli_out(c), "trace    %s (%lu lines%s)\n", path, traced.lines, cut);
     run_result_free(&result);
     runner_free(runner);
@@ -57,7 +57,7 @@ static bool run_failure_again(const struct cli *c, const struct hunt *h, struct 
     struct error e = {{0}};
     struct run_options o = failing_options(h);
     bool is_quick = target_of(o.target)->runs_in_process;
-    o.interrupted = repetition_interrupts(&o);
+    o.observers.interrupts = repetition_interrupts(&o);
     o.report = !c->given[OPTION_NO_REPORT];
     o.rundb = cli_open_rundb(c, false, &e);
     if (!o.rundb) fprintf(stderr, "harrow hunt: cannot store the failing run: %s\n", e.text);

@@ -22,13 +22,13 @@ static int refuse_real_time(struct cli *c, struct replay *r) {
                            "do the following instead",
                            r->info.run);
     bool recordable = target_of(o->target)->runs_in_process;
-    o->record = recordable;
+    o->output.record = recordable;
     char *again = run_replay_command(o), *simulated = NULL;
     fprintf(stderr, "run the scenario with the same faults again%s:\n  %s\n",
             recordable ? ", and record its nodes" : "", again);
     if (recordable) {
         o->world = world_kinds[0].name;
-        o->record = o->pcap = false;
+        o->output.record = o->output.pcap = false;
         o->hosts = (struct hosts_options){0};
         simulated = run_replay_command(o);
         fprintf(stderr, "run the scenario on simulated nodes, where every run can be replayed:\n  %s\n", simulated);
@@ -170,7 +170,8 @@ static int run_and_print(const struct cli *c, struct replay *r, struct runner *r
     if (wanted && !written) r->traced = (struct traced){TRACE_FAILED};
     if (status == 0) print_result(out, result, &r->options, c->quiet);
     if (r->traced.lines) fprintf(out, "trace    %s (%lu lines)\n", wanted ? wanted : r->trace, r->traced.lines);
-    if (r->options.disks_folder && written && !instead && status == 0) fprintf(out, "disks    %s/n*/disk\n", r->folder);
+    if (r->options.output.disks_folder && written && !instead && status == 0)
+        fprintf(out, "disks    %s/n*/disk\n", r->folder);
     return status;
 }
 
@@ -181,13 +182,13 @@ static int replay_to_end(struct cli *c, struct replay *r) {
     struct run_result result = {0};
     struct runner *runner = runner_new();
     struct graph *g = wants_spans(c) ? graph_new(0, UINT64_MAX) : NULL;
-    o->interrupted = g ? &interrupt_at_once : &interrupt_count;
-    if (!target_of(o->target)->runs_in_process) o->disks_folder = r->folder;
+    o->observers.interrupts = g ? &interrupt_at_once : &interrupt_count;
+    if (!target_of(o->target)->runs_in_process) o->output.disks_folder = r->folder;
     if (g) o->keeps_tries = true;
     if (wants_pcap(c)) {
-        o->pcap = true;
-        o->pcap_folder = r->folder;
-        o->pcap_snap_bytes = (uint32_t)c->number[OPTION_PCAP_SNAP];
+        o->output.pcap = true;
+        o->output.pcap_folder = r->folder;
+        o->output.pcap_snap_bytes = (uint32_t)c->number[OPTION_PCAP_SNAP];
     }
     int status = run_and_print(c, r, runner, g, &result, &e);
     if (status) {
@@ -272,7 +273,7 @@ static int read_debug_options(const struct cli *c, struct debug_options *s, cons
 static int replay_to_stop(struct cli *c, struct replay *r) {
     struct error e = {{0}};
     struct debug_options how = {0};
-    r->options.interrupted = &interrupt_count;
+    r->options.observers.interrupts = &interrupt_count;
     int status = read_debug_options(c, &how, &r->options, &e) ? -1 : replay_debug(r, &how, &e);
     fflush(stdout);
     return status < 0 ? cli_fail(EXIT_USAGE, c, &e) : status;

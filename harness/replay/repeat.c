@@ -39,12 +39,12 @@ static void write_trace_line(void *ctx, const char *line) {
         fputs(line, t->out);
         fputc('\n', t->out);
     }
-    if (t->caller->trace_line) t->caller->trace_line(t->caller->trace_ctx, line);
+    if (t->caller->observers.trace) t->caller->observers.trace(t->caller->observers.trace_ctx, line);
 }
 
 static void pass_trace_note(void *ctx, const struct trace_note *note) {
     const struct trace *t = ctx;
-    t->caller->trace_note(t->caller->trace_ctx, note);
+    t->caller->observers.note(t->caller->observers.trace_ctx, note);
 }
 
 /* The folder of a run without a report may not exist. If it cannot be created, errno says why. */
@@ -61,10 +61,10 @@ int run_traced(struct runner *r, const struct run_options *o, const char *path, 
     *traced = (struct traced){!t.out && (errno == EROFS || errno == EACCES) ? TRACE_READ_ONLY : TRACE_FAILED};
     if (!t.out) fprintf(stderr, "harrow: cannot write the trace %s: %s\n", path, strerror(errno));
     struct run_options own = *o;
-    own.trace_line = write_trace_line;
-    if (o->trace_note) own.trace_note = pass_trace_note;
+    own.observers.trace = write_trace_line;
+    if (o->observers.note) own.observers.note = pass_trace_note;
     own.progress = t.out ? warn_of_large_trace : NULL;
-    own.trace_ctx = own.progress_ctx = &t;
+    own.observers.trace_ctx = own.progress_ctx = &t;
     int status = runner_run(r, &own, out, e);
     struct error why;
     if (t.out && result_close(t.out, path, true, &why))
@@ -146,8 +146,8 @@ static bool trace_again(const struct run_options *options, const char *path, uin
     struct error e = {{0}};
     struct runner *r = runner_new();
     o.rundb = NULL;
-    o.disks_folder = NULL;
-    o.interrupted = &interrupt_at_once;
+    o.output.disks_folder = NULL;
+    o.observers.interrupts = &interrupt_at_once;
     struct traced traced;
     int status = run_traced(r, &o, path, &traced, &result, &e);
     bool complete = !status && !interrupt_count && traced.outcome != TRACE_FAILED;

@@ -175,13 +175,13 @@ int replay_run(struct replay *r, struct runner *runner, struct graph *g, const c
     char *path = instead ? xstrdup(instead) : xformat("%s/" TRACE_FILE, r->folder);
     char *other = instead ? xstrdup(instead) : xformat("%s/" OTHER_TRACE_FILE, r->folder);
     struct run_options o = r->options;
-    o.trace_note = g ? graph_on_note : NULL;
-    o.trace_ctx = g;
+    o.observers.note = g ? graph_on_note : NULL;
+    o.observers.trace_ctx = g;
     bool repeated = false;
     struct stops stops = {&repeated, interrupt_time_ns(r), repeat_interrupt};
     if (stops.time_ns) {
-        o.stops = &stops;
-        o.interrupted = &interrupt_count;
+        o.observers.stops = &stops;
+        o.observers.interrupts = &interrupt_count;
     }
     int status = run_traced(runner, &o, other, &r->traced, out, e);
     if (repeated) interrupt_count--; /* it was not the user's, so the command goes on */

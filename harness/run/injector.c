@@ -89,10 +89,10 @@ static void update_partition_sides(struct injector *in) {
     if (in->base.membership) membership_set_cuts(in->base.membership, cut);
     if (in->base.membership) membership_set_faulty(in->base.membership, in->active_count > 0);
     if (!in->config->clients_stay_on_side) return;
-    EACH_PLACE(node, w->non_members) cut[node] = UINT32_MAX; /* they do not connect two sides */
+    EACH_PLACE(node, w->roster.non_members) cut[node] = UINT32_MAX; /* they do not connect two sides */
     sides_of(nodes, cut, sides);
     for (uint32_t node = 0; node < nodes; node++)
-        w->other_sides[node] = w->non_members >> node & 1 ? 0 : ~sides[node] & ~w->non_members;
+        w->roster.other_sides[node] = w->roster.non_members >> node & 1 ? 0 : ~sides[node] & ~w->roster.non_members;
 }
 
 static void start_membership(struct injector *in) {
@@ -183,8 +183,8 @@ static void track_effects(struct injector *in, const struct fault_request *r, st
     fault->crashed = is_crash(spec) ? spec->nodes : 0;
     add_exit_cause(in, spec, fault->record);
     if (delay_ns > in->longest_delay_ns) in->longest_delay_ns = delay_ns;
-    if (spec->kind == FAULT_KILL && spec->kill.forever) w->dead |= spec->nodes & ~w->vacant;
-    if (spec->crash.restore_from) w->restores++;
+    if (spec->kind == FAULT_KILL && spec->kill.forever) w->roster.dead |= spec->nodes & ~w->activity.vacant;
+    if (spec->crash.restore_from) w->roster.restores++;
 }
 
 static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_t *record, struct error *e) {
@@ -235,8 +235,6 @@ void injector_start(struct injector *in, const struct run_options *o, const stru
                             .options = o,
                             .config = &k->world};
     in->base.skips_changes = o->leave_out.has || o->without >> FAULT_MEMBERS & 1;
-    w->restores = 0;
-    memset(w->other_sides, 0, sizeof w->other_sides);
     if (k->world.spares || k->needs >> FAULT_MEMBERS & 1) start_membership(in);
 }
 

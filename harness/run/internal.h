@@ -190,7 +190,7 @@ static inline uint64_t client_try_timeout_ns(const struct runner *r) {
 
 /* Returns the mask of the places that the checks leave out: dead nodes, and what is not a member. */
 static inline uint32_t absent_nodes(const struct runner *r) {
-    return r->world->dead | r->world->non_members;
+    return r->world->roster.dead | r->world->roster.non_members;
 }
 
 /* Returns the length of a node's message without its trailing details, such as values or the end of the log. */

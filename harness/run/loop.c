@@ -27,7 +27,7 @@ bool runner_stopped(const struct runner *r) {
 static bool halt_loop(struct runner *r, enum halt why) {
     if (r->halt != HALT_NONE) return false;
     r->halt = why;
-    r->world->stopping = true;
+    world_stop(r->world);
     return false;
 }
 
@@ -108,12 +108,12 @@ static void trace_invocation(const struct runner *r, uint32_t op, uint32_t clien
     for (size_t i = 0; i < line.size; i++)
         if (line.data[i] < ' ') line.data[i] = '.';
     buffer_append(&line, "", 1);
-    r->world->trace(r->world->trace_ctx, (char *)line.data);
+    world_trace(r->world, (char *)line.data);
     buffer_free(&line);
 }
 
 static void stop_at_operation(const struct runner *r, uint32_t op, bool ends) {
-    const struct stops *stops = r->options->stops;
+    const struct stops *stops = r->options->observers.stops;
     if (stops && stops->on_operation) stops->on_operation(stops->ctx, op, ends);
 }
 
@@ -174,7 +174,7 @@ static bool issue_op(struct runner *r) {
     uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->loop.process[g.client], NODE_NONE, recorded,
                                  g.key, g.argument);
     r->history->final_phase[op] = r->loop.final_phase;
-    if (r->world->trace) trace_invocation(r, op, g.client);
+    if (world_is_traced(r->world)) trace_invocation(r, op, g.client);
     ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
     r->seen.error_kinds[op] = ERROR_OTHER;
     r->loop.busy[g.client] = 1;
@@ -303,7 +303,7 @@ static bool detect_endless_loop(struct runner *r) {
         r->loop.stuck_count = 0;
     }
     if (++r->loop.stuck_count % WAKES_BETWEEN_TICKS == 0) do_periodic_work(r);
-    r->world->stopping |= r->halt != HALT_NONE;
+    if (r->halt != HALT_NONE) world_stop(r->world);
     if (r->loop.stuck_count <= WAKES_PER_INSTANT_MAX) return false;
     error_set(&r->failure, "%s: time does not advance after %.3f s, because an endless loop never waits; let it sleep",
               r->options->scenario_name, (double)now / 1e9);
@@ -378,9 +378,9 @@ void loop_reset(struct runner *r, uint32_t clients) {
 
 /* The first interrupt ends the main phase as if its time were up. The second ends all phases. */
 static void check_interrupts(struct runner *r) {
-    int interrupts = r->options->interrupted ? (int)*r->options->interrupted : 0;
+    int interrupts = r->options->observers.interrupts ? (int)*r->options->observers.interrupts : 0;
     bool in_main_phase = r->main_end_ns == 0;
-    if (interrupts && r->world->halted && r->interrupted_ns == 0) r->interrupted_ns = now_ns(r) + 1;
+    if (interrupts && r->world->caveats.halted && r->interrupted_ns == 0) r->interrupted_ns = now_ns(r) + 1;
     if (interrupts == 0 || (interrupts == 1 && !in_main_phase) || runner_stopped(r)) return;
     if (r->interrupted_ns == 0) r->interrupted_ns = now_ns(r);
     r->halt = interrupts == 1 ? HALT_DONE : HALT_INTERRUPTED;
@@ -402,7 +402,7 @@ static void do_periodic_work(struct runner *r) {
 static void advance_world(struct runner *r, uint64_t until_ns) {
     uint64_t from_ns = now_ns(r);
     enum world_end end = r->world->ops->run_until(r->world, until_ns);
-    if (r->world->halted && !runner_stopped(r)) r->halt = HALT_STANDSTILL;
+    if (r->world->caveats.halted && !runner_stopped(r)) r->halt = HALT_STANDSTILL;
     switch (end) {
     case WORLD_TIME:
         if (now_ns(r) < until_ns && r->halt == HALT_NONE) {
@@ -447,7 +447,7 @@ static void run_slice(struct runner *r, uint64_t until_ns) {
     uint64_t from_ns = now_ns(r), end_ns = from_ns + WORLD_SLICE_NS, warm_ns = r->options->warmup_ns;
     if (from_ns < warm_ns && warm_ns < end_ns) end_ns = warm_ns;
     if (r->options->branch_seed && !r->loop.branched) end_ns = branch_if_due(r, end_ns);
-    const struct stops *stops = r->options->stops;
+    const struct stops *stops = r->options->observers.stops;
     if (stops && from_ns < stops->time_ns && stops->time_ns < end_ns) end_ns = stops->time_ns;
     advance_world(r, end_ns < until_ns ? end_ns : until_ns);
     if (stops && stops->on_time && now_ns(r) >= stops->time_ns) stops->on_time(stops->ctx);

@@ -158,7 +158,7 @@ static void terms_observe(struct runner *r, uint8_t node, uint64_t term) {
     struct terms *t = &r->seen.terms;
     bool is_new;
     if (!term || t->conflict[0]) return;
-    uint64_t *leader = map64_put(&t->leaders, term ^ (uint64_t)r->world->restores << 48, &is_new);
+    uint64_t *leader = map64_put(&t->leaders, term ^ (uint64_t)r->world->roster.restores << 48, &is_new);
     t->count += is_new;
     if (is_new) *leader = node;
     if (*leader == node) return;
@@ -173,10 +173,10 @@ void sample_nodes(struct runner *r) {
     if (!indices && r->target->transparent) return;
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
         struct node_status status = r->world->ops->node_status(r->world, node);
-        bool known =
-            status.up && !(r->world->non_members >> node & 1) && (status.applied_index || r->target->transparent);
+        bool known = status.up && !(r->world->roster.non_members >> node & 1) &&
+                     (status.applied_index || r->target->transparent);
         if (!r->target->transparent) sample_role(r, node, status);
-        if (r->target->promises.exact_terms && (status.up || !r->world->restores))
+        if (r->target->promises.exact_terms && (status.up || !r->world->roster.restores))
             terms_observe(r, node, status.led_term);
         applied[node] = known ? status.applied_index : APPLIED_UNKNOWN;
         any |= known;

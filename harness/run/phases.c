@@ -297,7 +297,7 @@ static enum probe_outcome probe_kind(struct prober *p, const struct request_kind
     p->leases_tried |= lease;
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
         struct world_op op;
-        if ((absent_nodes(r) | r->world->non_voters | r->world->not_serving) >> node & 1) continue;
+        if ((absent_nodes(r) | r->world->roster.non_voters | r->world->not_serving) >> node & 1) continue;
         if (!lease && !make_request(p, k, &op)) return PROBE_SKIPPED;
         if (!(lease ? probe_lease(p, node, any_node) : retry_until_served(p, op, name, node, any_node, NULL)))
             return PROBE_FAILED;
@@ -367,9 +367,9 @@ void phases_run(struct runner *r) {
     members_settle(r);
     if (!runner_stopped(r)) run_final_reads(r);
     r->seen.final.time_ns = now_ns(r);
-    r->seen.final.messages = r->world->messages;
-    r->seen.final.events = r->world->events;
-    r->seen.final.trace_hash = r->world->trace_hash;
+    r->seen.final.messages = r->world->activity.messages;
+    r->seen.final.events = r->world->activity.events;
+    r->seen.final.trace_hash = r->world->activity.trace_hash;
     if (!runner_stopped(r) && r->recovery.recovered && r->loop.clients_free == r->loop.clients) run_all_probes(r);
     if (!runner_stopped(r)) digests_compare(r);
 }

@@ -68,6 +68,10 @@ static uint32_t certain_needs(const struct runner *r) {
     return r->scenario->certain_needs & ~skipped & ~(skipped >> FAULT_DISK & 1 ? FAULT_WHOLE_DISKS : 0);
 }
 
+/* The simulator of the bundled protocols captures only while it traces. */
+static void ignore_line(void *ctx, const char *line) {
+}
+
 static int prepare_world(struct runner *r, struct error *e) {
     struct world_config c = r->scenario->world;
     const struct run_options *o = r->options;
@@ -75,26 +79,21 @@ static int prepare_world(struct runner *r, struct error *e) {
     c.mutant = o->mutant ? o->mutant : "";
     c.seed = o->seed;
     c.invariants = o->invariants;
-    c.skip_hash = o->skip_hash;
-    c.folder = r->folder;
-    c.disks_folder = o->disks_folder;
     c.hosts = o->hosts;
-    c.stops = o->stops;
     c.needs = r->scenario->needs;
-    c.pcap_folder = r->folder ? r->folder : o->pcap_folder;
-    c.pcap = o->pcap && c.pcap_folder;
-    c.pcap_snap_bytes = o->pcap_snap_bytes;
-    c.record = o->record;
-    c.trace = o->trace_line;
-    c.trace_ctx = o->trace_ctx;
-    c.on_log_line = o->on_log_line;
-    c.log_ctx = o->log_ctx;
-    c.interrupts = o->interrupted;
+    c.output = o->output;
+    c.output.folder = r->folder;
+    if (r->folder) c.output.pcap_folder = r->folder;
+    c.output.pcap &= c.output.pcap_folder != NULL;
+    struct world_caller caller = loop_caller(r);
+    caller.observers = o->observers;
+    if (!o->observers.trace && o->output.pcap && r->maker == &sim_maker) caller.observers.trace = ignore_line;
+    if (r->world) r->world->caller = caller;
     if (r->world && r->maker->reset(r->world, &c, e)) {
         free_world(r);
         return -1;
     }
-    if (!r->world) r->world = r->maker->make(&c, loop_caller(r), e);
+    if (!r->world) r->world = r->maker->make(&c, caller, e);
     if (!r->world) return -1;
     uint32_t missing = certain_needs(r) & ~r->world->capabilities & ~(1u << FAULT_MEMBERS | FAULT_CORRUPTION);
     if (!missing) return 0;
@@ -114,10 +113,10 @@ static int check_membership(const struct runner *r, struct error *e) {
 /* Refuses what needs packets or harrow's own nodes. */
 static int check_node_program(const struct runner *r, struct error *e) {
     const struct run_options *o = r->options;
-    const char *why = o->hosts.names ? "its nodes run on one machine; remove --hosts"
-                      : o->pcap      ? "its messages are no packets; remove --pcap, and see them with --trace"
-                      : o->record    ? "only bundled targets can be recorded; remove --record"
-                      : *o->mutant   ? "only bundled targets have mutants; remove --mutant"
+    const char *why = o->hosts.names     ? "its nodes run on one machine; remove --hosts"
+                      : o->output.pcap   ? "its messages are no packets; remove --pcap, and see them with --trace"
+                      : o->output.record ? "only bundled targets can be recorded; remove --record"
+                      : *o->mutant       ? "only bundled targets have mutants; remove --mutant"
                       : certain_needs(r) & FAULT_LINK_FILTERS
                           ? "its messages are no packets, so a fault cannot have a `filter`"
                       : certain_needs(r) & FAULT_CORRUPTION
@@ -208,10 +207,6 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
     return script_load(o->scenario_name, o->scenario_text, &so, e);
 }
 
-/* The simulator of the bundled protocols captures only while it traces. */
-static void ignore_line(void *ctx, const char *line) {
-}
-
 static int prepare_run(struct runner *r, struct error *e) {
     const struct run_options *o = r->options;
     if (choose_target(r, e) || choose_world(r, e)) return -1;
@@ -229,17 +224,13 @@ static int prepare_run(struct runner *r, struct error *e) {
     loop_reset(r, clients);
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;
     history_clear(r->history);
-    r->history->keeps_tries = o->keeps_tries || o->measured || o->rundb || o->on_log_line;
+    r->history->keeps_tries = o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line;
     r->warmup_ns = o->measured && !o->warmup_ns ? UINT64_MAX : o->warmup_ns;
-    bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->pcap) && o->rundb);
+    bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->output.pcap) && o->rundb);
     if (has_folder && make_folder(r, e)) return -1;
     if (prepare_world(r, e) || check_workload(r, e)) return -1;
     r->recovery = (struct recovery){0};
     r->main_end_ns = r->interrupted_ns = 0;
-    r->world->trace = o->trace_line ? o->trace_line : o->pcap && r->maker == &sim_maker ? ignore_line : NULL;
-    r->world->note = o->trace_note;
-    r->world->on_late_packet = o->on_late_packet;
-    r->world->trace_ctx = o->trace_ctx;
     injector_start(&r->injector, o, r->scenario, r->world, r->history);
     r->injector.forgets = r->target->forgets;
     if (script_start(r->script, &r->injector.base, e) == 0) return 0;
@@ -261,7 +252,7 @@ static void remove_disks(const struct runner *r) {
 
 static void clean_up_run(struct runner *r, bool failed) {
     if (r->world) r->world->discards_disks = !failed && !r->options->keep_disks;
-    if (!r->maker->reset || r->options->pcap) free_world(r); /* which closes the captures */
+    if (!r->maker->reset || r->options->output.pcap) free_world(r); /* which closes the captures */
     if (r->maker == &local_maker && !failed && !r->options->keep_disks) remove_disks(r);
     injector_free(&r->injector);
     script_free(r->script);
@@ -320,10 +311,10 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         add_warning(out, third_party_warning(r->target->file, i));
     add_warning(out, script_warning(r->script));
-    add_warning(out, r->world->notice);
+    add_warning(out, r->world->caveats.notice);
     if (r->world->no_fuse && !r->world->real_time)
         add_warning(out, "FUSE is missing, so the nodes had plain disks; with FUSE, this seed may run differently");
-    add_warning(out, r->world->weak_fault);
+    add_warning(out, r->world->caveats.weak_fault);
     if (r->history->faults_count) add_warning(out, run_size_warning(r->target, out->nodes));
     status = 0;
 out:

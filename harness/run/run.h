@@ -49,23 +49,12 @@ struct run_options {
     bool keeps_tries;   /* also in a run that is neither measured nor stored */
     const struct script_set *sets;
     size_t sets_count;
-    bool invariants;          /* check invariants during the run; --no-invariants clears it */
-    bool skip_hash;           /* as in world_config */
-    uint32_t without;         /* mask of enum fault_kind: faults that are recorded, but not injected */
-    bool pcap, record;        /* as in world_config */
-    bool keep_disks;          /* keep the nodes' data even if the run is not invalid */
-    uint32_t pcap_snap_bytes; /* bytes to capture of each frame; 0: the headers and a little more */
+    bool invariants;  /* check invariants during the run; --no-invariants clears it */
+    uint32_t without; /* mask of enum fault_kind: faults that are recorded, but not injected */
+    bool keep_disks;  /* keep the nodes' data even if the run is not invalid */
     /* Called about five times per second of real time; may be NULL. */
     void (*progress)(void *ctx, double fraction, const struct history *h);
     void *progress_ctx;
-    void (*trace_line)(void *ctx, const char *line);           /* receives each line of the trace; may be NULL */
-    void (*trace_note)(void *ctx, const struct trace_note *n); /* receives the trace as data; needs trace_line */
-    void *trace_ctx;
-    /* Receives each line that a node's process prints, as soon as harrow sees it; may be NULL. */
-    void (*on_log_line)(void *ctx, const struct log_line *line);
-    void *log_ctx;
-    struct late_packet_listener on_late_packet;
-    const char *pcap_folder;         /* for the captures of a run that is not stored */
     struct journal *journal;         /* records the actions of the nemeses; may be NULL */
     uint64_t branch_ns, branch_seed; /* if branch_seed is not 0, it replaces the seed at time branch_ns */
     bool branch_keeps_script;        /* but only for the world: the nemeses and the workload draw as before */
@@ -73,12 +62,10 @@ struct run_options {
     /* Called for an invalid run before its report is written into the folder; may be NULL. */
     void (*explain)(const struct run_options *o, const struct run_result *r, const struct history *h,
                     const char *folder);
-    const char *disks_folder; /* as in world_config */
-    struct rundb *rundb;      /* NULL: the run is neither stored nor reported, as in a hunt */
+    struct rundb *rundb; /* NULL: the run is neither stored nor reported, as in a hunt */
     bool report;
-    struct stops *stops; /* may be NULL */
-    /* Counts user interrupts; may be NULL. One interrupt ends the main phase; two end the run without a report. */
-    const volatile sig_atomic_t *interrupted;
+    struct world_output output; /* the run sets `folder`, and a stored run keeps its captures there */
+    struct world_observers observers;
 };
 
 struct run_result {

@@ -32,8 +32,8 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->lost_files = lost_files_json(h);
     out->findings = findings_json(h);
     out->changes = runner_membership(r) ? history_changes(h) : NULL;
-    out->hosts = json_incref(r->world->hosts);
-    out->links = json_incref(r->world->links);
+    out->hosts = json_incref(r->world->caveats.hosts);
+    out->links = json_incref(r->world->caveats.links);
     out->faults = h->faults_count;
     out->events = r->seen.final.events;
     out->time_ns = r->time_ns;
@@ -183,9 +183,9 @@ static char *add_settings(const struct run_options *o, struct buffer *out) {
     if (o->hosts.connect) run_add_option(out, "--connect", o->hosts.connect);
     if (o->hosts.links) run_add_option(out, "--links", o->hosts.links);
     if (!o->invariants) buffer_printf(out, " --no-invariants");
-    if (o->pcap) buffer_printf(out, " --pcap");
-    if (o->pcap && o->pcap_snap_bytes) buffer_printf(out, " --pcap-snap %u", o->pcap_snap_bytes);
-    if (o->record) buffer_printf(out, " --record");
+    if (o->output.pcap) buffer_printf(out, " --pcap");
+    if (o->output.pcap && o->output.pcap_snap_bytes) buffer_printf(out, " --pcap-snap %u", o->output.pcap_snap_bytes);
+    if (o->output.record) buffer_printf(out, " --record");
     buffer_append(out, "", 1);
     return (char *)out->data;
 }

@@ -54,11 +54,11 @@ static char *options_json(const struct runner *r) {
     json_t *parameters = json_loads(r->scenario->options_json ? r->scenario->options_json : "{}", 0, NULL);
     const struct world_config *w = &r->scenario->world;
     json_t *regions = regions_json(&w->regions, w->nodes);
-    json_t *root =
-        json_pack("{s:I, s:b, s:I, s:b, s:I, s:b, s:I, s:o, s:o, s:o}", "time_ns", (json_int_t)o->time_ns, "invariants",
-                  o->invariants, "without", (json_int_t)o->without, "pcap", o->pcap, "pcap_snap_bytes",
-                  (json_int_t)o->pcap_snap_bytes, "record", o->record, "nodes", (json_int_t)(w->nodes - w->spares),
-                  "sets", sets, "regions", regions, "parameters", parameters ? parameters : json_object());
+    json_t *root = json_pack("{s:I, s:b, s:I, s:b, s:I, s:b, s:I, s:o, s:o, s:o}", "time_ns", (json_int_t)o->time_ns,
+                             "invariants", o->invariants, "without", (json_int_t)o->without, "pcap", o->output.pcap,
+                             "pcap_snap_bytes", (json_int_t)o->output.pcap_snap_bytes, "record", o->output.record,
+                             "nodes", (json_int_t)(w->nodes - w->spares), "sets", sets, "regions", regions,
+                             "parameters", parameters ? parameters : json_object());
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));
     if (o->hosts.names) json_object_set_new(root, "hosts", json_text(o->hosts.names));
     if (o->hosts.connect) json_object_set_new(root, "connect", json_text(o->hosts.connect));
@@ -160,7 +160,7 @@ void record_finish(struct runner *r, struct run_result *out) {
         finish_row(r, "done", verdict_name(out->verdict), out->why); /* the report shows the updated row */
     }
     snprintf(out->run_id, sizeof out->run_id, "%s", r->record.info.run);
-    const volatile sig_atomic_t *interrupted = r->options->interrupted;
+    const volatile sig_atomic_t *interrupted = r->options->observers.interrupts;
     if (r->options->report && (!interrupted || *interrupted < 2)) write_report(r, out);
     forget_row(r);
 }
@@ -267,9 +267,9 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
         .sets = s->sets,
         .invariants = json_true_at(root, "invariants"),
         .without = (uint32_t)json_integer_at(root, "without"),
-        .pcap = json_true_at(root, "pcap"),
-        .pcap_snap_bytes = (uint32_t)json_integer_at(root, "pcap_snap_bytes"),
-        .record = json_true_at(root, "record"),
+        .output.pcap = json_true_at(root, "pcap"),
+        .output.pcap_snap_bytes = (uint32_t)json_integer_at(root, "pcap_snap_bytes"),
+        .output.record = json_true_at(root, "record"),
     };
     const char *key;
     json_t *value;

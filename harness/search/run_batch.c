@@ -109,7 +109,7 @@ int prepare_process(const struct run_options *o, struct error *e) {
         return error_set(e, "--connect and --links need --hosts");
     if (o->hosts.names && remote_prepare(&o->hosts, e)) return -1;
     if (world_is_real_time(o->world)) return prepare_for_programs(e);
-    if (o->record) return error_set(e, "--record needs real processes: add --world local");
+    if (o->output.record) return error_set(e, "--record needs real processes: add --world local");
     if (o->keep_disks)
         return error_set(
             e, "--keep-disks needs --world local; `harrow replay` saves the simulated disks of a third-party system");

@@ -122,8 +122,8 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     struct run_options o = *options;
     o.seed = seed;
     bool stored = o.report || world_is_real_time(o.world);
-    o.skip_hash = !result && target_of(o.target)->runs_in_process && !stored;
-    o.interrupted = interrupted;
+    o.output.skip_hash = !result && target_of(o.target)->runs_in_process && !stored;
+    o.observers.interrupts = interrupted;
     if (!runner) runner = runner_new();
     if (!rundb && stored) rundb = rundb_open(rundb_path, false, &e); /* if this fails, the runner reports it */
     o.rundb = stored ? rundb : NULL;

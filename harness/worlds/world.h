@@ -9,68 +9,15 @@
 #include <signal.h>
 #include <stdarg.h>
 
-#include "base/json.h"
 #include "base/members.h"
+#include "harness/worlds/config.h"
 #include "harness/worlds/stops.h"
 #include "history/history.h"
 #include "history/logs.h"
-#include "nemesis/capture.h"
-#include "nemesis/fault.h"
 #include "targets/digest.h"
 #include "targets/error_kind.h"
 
 struct world;
-
-#define REGION_NAME_MAX 32
-
-/* The regions in which nodes and clients are, and the latencies between them. Clients prefer the nodes of their own
- * region. Clients are numbered region by region; a process belongs to the region of client `process % clients`. */
-struct regions {
-    uint32_t count; /* 0: no regions, and the other members are unused */
-    char name[REGIONS_MAX][REGION_NAME_MAX];
-    uint8_t of_node[RUN_NODES_MAX];
-    uint32_t clients[REGIONS_MAX]; /* the number of clients in each region */
-    uint64_t one_way_ns[REGIONS_MAX][REGIONS_MAX];
-};
-
-/* Returns the mask of the nodes in the named region, or 0 if the region does not exist or has no nodes. */
-uint32_t regions_nodes(const struct regions *r, uint32_t nodes, const char *name);
-/* Returns the region of a client process, or 0 if there are no regions. */
-uint32_t regions_of_process(const struct regions *r, uint32_t process);
-/* Returns the number of endpoints (nemesis/fault.h): one for each node, and one for the clients of each region. */
-uint32_t regions_endpoints(const struct regions *r, uint32_t nodes);
-uint8_t regions_client_endpoint(const struct regions *r, uint32_t nodes, uint32_t client);
-/* Returns the one-way latency between two endpoints, or `otherwise_ns` if there are no regions. */
-uint64_t regions_latency_ns(const struct regions *r, uint32_t nodes, uint32_t from, uint32_t to, uint64_t otherwise_ns);
-/* Lists all nodes in the order in which a client tries them, nearest first. Among equally near nodes, each client
- * starts with a different one. */
-void regions_nearest(const struct regions *r, uint32_t nodes, uint32_t client, uint8_t out[RUN_NODES_MAX]);
-
-/* Returns a JSON list with one object for each region: name, nodes (numbered from 1), clients (a count) and rtt_ms
- * (the round-trip time to each region). */
-json_t *regions_json(const struct regions *r, uint32_t nodes);
-
-enum cost {               /* what a simulated node spends processor time on */
-            COST_MESSAGE, /* sending or receiving a message */
-            COST_BYTE,    /* a byte of such a message */
-            COST_SYNC,    /* starting a sync of the disk */
-            COST_READ,    /* executing a command that only reads */
-            COST_WRITE,   /* executing another command, on the node that got it from the client */
-            COST_APPLY,   /* executing that command on any other node */
-            COSTS
-};
-
-enum topology { /* the neighbors that node programs are told to use for broadcasts */
-                TOPOLOGY_NONE,
-                TOPOLOGY_GRID,
-                TOPOLOGY_LINE,
-                TOPOLOGY_TOTAL,
-                TOPOLOGY_TREE,
-                TOPOLOGY_TREE2,
-                TOPOLOGY_TREE3,
-                TOPOLOGY_TREE4,
-                TOPOLOGIES
-};
 
 struct message_counts {  /* what node programs, their clients and their services have sent, lost messages included */
     uint64_t clients;    /* from or to a client; 0 for other targets */
@@ -78,85 +25,6 @@ struct message_counts {  /* what node programs, their clients and their services
     uint64_t peers;      /* those of `servers` from one node to another */
     uint64_t peer_bytes; /* the size of those */
 };
-
-struct hosts_options { /* --hosts, --connect and --links as they were given, or NULL */
-    const char *names, *connect, *links;
-};
-
-/* The settings of a world, mostly from the scenario. A zero selects the target's default. */
-struct world_config {
-    /* What runs. */
-    const char *target; /* such as "raft" or "etcd:reads=serializable" */
-    const char *mutant; /* "" for the correct code */
-    uint32_t nodes;     /* all places, including the spare ones: 1..RUN_NODES_MAX */
-    uint32_t spares;    /* the last places have no node at first; changes of the members use them */
-    uint32_t needs;     /* mask of the faults that the scenario may start */
-    struct hosts_options hosts;
-    uint64_t seed;
-    /* Derive random numbers from the node or link and the time, not from one stream. A small change of the scenario
-     * then changes little of the run. */
-    bool stable;
-
-    /* The clients. */
-    uint32_t clients;          /* client slots, 1..4096 */
-    bool clients_pinned;       /* a client asks its own node only (slot % nodes) and does not follow redirects */
-    bool clients_stay_on_side; /* a client asks only nodes on its own node's side of a partition (world.other_sides) */
-    uint64_t op_timeout_ns;    /* the time after which an operation ends as `info` */
-    uint64_t try_timeout_ns;   /* the time after which the client tries the next node */
-    bool traceparent;          /* HTTP requests of operations carry the ids of their spans */
-
-    /* The configuration of the nodes. */
-    enum read_mode reads;
-    uint64_t election_timeout_ns, heartbeat_ns;
-    bool timeouts_given;          /* the scenario sets one of these two */
-    uint32_t clock_drift_ppm_max; /* the drift that lease reads tolerate */
-    uint32_t snapshot_entries;    /* nodes take a snapshot after this many applied entries */
-    uint32_t message_bytes;       /* the largest message between nodes; limits the batch of an append */
-    bool message_bytes_given;     /* the scenario sets it; otherwise a node process allows larger messages */
-    uint32_t log_entries;         /* capacity of a simulated node's log, a power of two; 0: the maximum */
-    enum topology topology;
-
-    /* Their links, disks and processors. */
-    uint64_t latency_ns, jitter_ns;    /* the one-way delay between any two endpoints, if there are no regions */
-    struct regions regions;            /* if there are regions, their latencies replace latency_ns */
-    uint64_t bandwidth;                /* bytes per second on each link, in each direction; 0: no limit */
-    uint64_t sync_min_ns, sync_max_ns; /* duration of a disk sync */
-    bool network_given, sync_given;    /* the scenario sets these delays; otherwise real time adds none */
-    uint64_t writeback_ns;             /* changes of files become durable by themselves at this age; 0: never */
-    bool folder_sync;                  /* a new name needs a sync of its folder */
-    uint64_t costs_ps[COSTS];          /* in picoseconds; if all are 0, a step takes no time */
-    uint32_t processors;               /* how many a third-party node sees in simulated time */
-
-    /* What the world keeps of the run. */
-    const char *folder;       /* the folder for the run's files, or NULL; the caller owns the string */
-    const char *disks_folder; /* the simulated disks are copied here at the end; NULL or owned by the caller */
-    bool pcap;                /* capture all links in pcap files */
-    uint32_t pcap_snap_bytes;
-    const char *pcap_folder; /* in simulated time */
-    bool record;             /* only in real time: record the inputs of each bundled node */
-    bool skip_hash;          /* the caller does not need trace_hash, so the world may skip hashing */
-
-    /* Who watches the run. */
-    bool invariants;     /* check invariants during the run */
-    struct stops *stops; /* may be NULL */
-    /* The first values of world.trace and trace_ctx for a cluster, whose nodes start before the world is returned. */
-    void (*trace)(void *ctx, const char *line);
-    void *trace_ctx;
-    /* Receives each line that a node's process prints, as soon as harrow sees it; may be NULL. */
-    void (*on_log_line)(void *ctx, const struct log_line *line);
-    void *log_ctx;
-    const volatile sig_atomic_t *interrupts; /* counts the user's interrupts; may be NULL */
-};
-
-static inline bool world_has_costs(const struct world_config *c) {
-    uint64_t any = 0;
-    for (size_t i = 0; i < COSTS; i++) any |= c->costs_ps[i];
-    return any != 0;
-}
-
-static inline struct capture *world_capture_new(const struct world_config *c, struct error *e) {
-    return capture_new(c->pcap_folder, c->nodes, regions_endpoints(&c->regions, c->nodes), c->pcap_snap_bytes, e);
-}
 
 struct world_op { /* an operation for the target; its values belong to the caller's history */
     uint32_t op;  /* the caller's number, returned in the completion */
@@ -218,6 +86,31 @@ struct members_view { /* the members according to one node */
     uint64_t version; /* of two committed views, that with the greater version is not older */
 };
 
+struct trace_note;
+
+#define LATE_PACKET_NS (100 * NS_PER_MS) /* a packet is late if it takes this much longer than its link's latency */
+struct late_packet {                     /* between two nodes on the simulated kernel */
+    uint64_t sent_ns, arrived_ns;
+    uint8_t from, to;
+};
+struct late_packet_listener {
+    void (*call)(void *ctx, const struct late_packet *p); /* may be NULL */
+    void *ctx;
+};
+
+struct world_observers {                                 /* who watches a run; each pointer may be NULL */
+    void (*trace)(void *ctx, const char *line);          /* in simulated time, gets a line of text for every event */
+    void (*note)(void *ctx, const struct trace_note *n); /* like `trace`, but as data; needs `trace` */
+    void *trace_ctx;
+    /* Receives each line that a node's process prints, as soon as harrow sees it. */
+    void (*on_log_line)(void *ctx, const struct log_line *line);
+    void *log_ctx;
+    struct late_packet_listener on_late_packet;
+    struct stops *stops;
+    /* Counts the user's interrupts. One ends the main phase; two end the run without a report. */
+    const volatile sig_atomic_t *interrupts;
+};
+
 struct world_caller { /* the caller of a world, and its callbacks */
     void *ctx;
     struct history *history; /* the world adds strings, lists and samples to it */
@@ -228,6 +121,7 @@ struct world_caller { /* the caller of a world, and its callbacks */
     /* The program of an idle client begins or ends a start, for which an operation would have to wait. May be NULL. */
     void (*on_client_start)(void *ctx, uint32_t client, bool begins);
     void (*on_change_answer)(void *ctx, uint64_t tag, enum change_answer answer, const char *text);
+    struct world_observers observers;
 };
 
 struct node_status {
@@ -289,16 +183,6 @@ struct trace_note { /* one line of the trace as data */
     uint32_t op;           /* of a request that is being sent; UINT32_MAX if it is for no operation */
 };
 
-#define LATE_PACKET_NS (100 * NS_PER_MS) /* a packet is late if it takes this much longer than its link's latency */
-struct late_packet {                     /* between two nodes on the simulated kernel */
-    uint64_t sent_ns, arrived_ns;
-    uint8_t from, to;
-};
-struct late_packet_listener {
-    void (*call)(void *ctx, const struct late_packet *p); /* may be NULL */
-    void *ctx;
-};
-
 #define WAKE_NODE_SHIFT 32 /* wake_at_moment adds the node's number to the tag at this bit */
 struct moment_waiters {    /* the calls of wake_at_moment that still wait */
     struct moment_waiter {
@@ -311,7 +195,7 @@ struct moment_waiters {    /* the calls of wake_at_moment that still wait */
 
 enum world_end {
     WORLD_TIME,      /* ran until the given time */
-    WORLD_STOPPED,   /* the caller set `stopping` */
+    WORLD_STOPPED,   /* by world_stop */
     WORLD_VIOLATION, /* an invariant failed; world_ops.violation describes it */
     WORLD_FAILED,    /* an internal error of the world */
 };
@@ -358,35 +242,16 @@ struct world_ops {
     void (*reseed)(struct world *w, uint64_t seed);
 };
 
-struct world {
-    /* Fixed when the world is made or reset. */
-    const struct world_ops *ops;
-    const struct membership_ops *membership; /* NULL if the target's membership is fixed */
-    uint32_t capabilities;                   /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
-    const char *no_fuse;                     /* why this machine lacks FAULT_FUSE, with the cure; or NULL */
-    bool real_time;
-    bool partial_order;   /* the target orders only conflicting commands: no ranges, revisions or leases */
-    bool several_leaders; /* `leader` returns only one of them; their status has the role of a leader */
-    uint32_t not_serving; /* mask of the nodes that clients never ask */
-
-    /* Written by the caller. */
-    struct world_caller caller;
-    bool stopping;        /* run_until returns after the current callback and clears it; a world that halts sets it */
+struct roster {           /* what the run has decided about the nodes; a world only reads it */
     uint32_t non_voters;  /* mask of the places that are no voters now, vacant or not */
     uint32_t non_members; /* those of them that are no learners either; clients and checks leave them out */
     uint32_t dead;        /* mask of the nodes that never restart */
     uint32_t restores;    /* how often a new cluster was formed from a backup */
     /* If clients stay on one side: for each node, the nodes that a partition separates from it. */
     uint32_t other_sides[RUN_NODES_MAX];
-    /* In a simulated world, gets a line of text for every event; or NULL. Set it before the nodes boot, or the trace
-     * omits some of their effects. */
-    void (*trace)(void *ctx, const char *line);
-    void (*note)(void *ctx, const struct trace_note *n); /* like `trace`, but as data; needs `trace`; optional */
-    void *trace_ctx;
-    struct late_packet_listener on_late_packet;
-    bool discards_disks; /* set before `free`: the disks of nodes on other hosts need not come back */
+};
 
-    /* Written by the world: what the nodes have done. */
+struct world_activity {          /* what the nodes have done; the run only reads it */
     uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
     struct message_counts messages;
@@ -397,9 +262,10 @@ struct world {
         char *text, *last_lines; /* each may be NULL */
         bool certain;            /* false if the program has only exceeded a limit of harrow */
     } mistake;
+};
 
-    /* Written by the world: what limits the evidence of the run. */
-    bool halted; /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or `mistake` says why */
+struct world_caveats { /* what limits the evidence of a run; the run only reads it */
+    bool halted;       /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or a node_mistake says why */
     /* In real time, harrow itself can fall behind. The world counts the windows of 0.1 s in which that happened, and
      * keeps the longest delay. Times measured in those windows say nothing about the system. */
     uint64_t late_windows, late_worst_ns;
@@ -413,8 +279,55 @@ struct world {
     const char *weak_fault;   /* a warning that a fault works only in part on this machine, or NULL */
 };
 
+struct world {
+    const struct world_ops *ops;
+    const struct membership_ops *membership; /* NULL if the target's membership is fixed */
+    uint32_t capabilities;                   /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
+    const char *no_fuse;                     /* why this machine lacks FAULT_FUSE, with the cure; or NULL */
+    bool real_time;
+    bool partial_order;   /* the target orders only conflicting commands: no ranges, revisions or leases */
+    bool several_leaders; /* `leader` returns only one of them; their status has the role of a leader */
+    uint32_t not_serving; /* mask of the nodes that clients never ask */
+    bool stopping;        /* see world_stop */
+    bool discards_disks;  /* set before `free`: the disks of nodes on other hosts need not come back */
+
+    struct world_caller caller;
+    struct roster roster;
+    struct world_activity activity;
+    struct world_caveats caveats;
+};
+
+/* Sets the state in which a run begins: the founders are the members, and the spare places are vacant. */
+static inline void world_begin(struct world *w, const struct world_config *c) {
+    uint32_t spares = first_nodes(c->nodes) & ~first_nodes(c->nodes - c->spares);
+    w->roster = (struct roster){.non_voters = spares, .non_members = spares};
+    w->activity = (struct world_activity){.vacant = spares};
+    w->caveats = (struct world_caveats){0};
+}
+
+/* Makes run_until return after the current callback. */
+static inline void world_stop(struct world *w) {
+    w->stopping = true;
+}
+
 static inline uint64_t world_now_ns(const struct world *w) {
     return w->ops->now_ns(w);
+}
+
+static inline bool world_is_interrupted(const struct world *w) {
+    return w->caller.observers.interrupts && *w->caller.observers.interrupts;
+}
+
+static inline bool world_is_traced(const struct world *w) {
+    return w->caller.observers.trace;
+}
+
+static inline void world_trace(const struct world *w, const char *line) { /* only if world_is_traced */
+    w->caller.observers.trace(w->caller.observers.trace_ctx, line);
+}
+
+static inline void world_note(const struct world *w, const struct trace_note *n) {
+    if (w->caller.observers.note) w->caller.observers.note(w->caller.observers.trace_ctx, n);
 }
 
 /* Adds a sample to the history at the current time; `text` may be NULL. */
@@ -448,10 +361,10 @@ static inline void world_sample_json(const struct world *w, uint64_t time_ns, ui
 /* Reports a packet between two nodes that arrives now, if it is late. */
 static inline void world_report_if_late(const struct world *w, uint8_t from, uint8_t to, uint64_t took_ns,
                                         uint64_t latency_ns) {
-    if (!w->on_late_packet.call || took_ns < latency_ns + LATE_PACKET_NS) return;
+    const struct late_packet_listener *listener = &w->caller.observers.on_late_packet;
+    if (!listener->call || took_ns < latency_ns + LATE_PACKET_NS) return;
     uint64_t now_ns = world_now_ns(w);
-    if (took_ns <= now_ns)
-        w->on_late_packet.call(w->on_late_packet.ctx, &(struct late_packet){now_ns - took_ns, now_ns, from, to});
+    if (took_ns <= now_ns) listener->call(listener->ctx, &(struct late_packet){now_ns - took_ns, now_ns, from, to});
 }
 
 /* Wakes and removes the waiters for this moment of this node. */

@@ -34,7 +34,7 @@ static int run_seeds_for(struct cli *c, struct runner *r, const char *scenario, 
     if (cli_source_load(&source, scenario, e)) return -1;
     struct run_options o = cli_source_options(&source, c);
     uint64_t start_ns = monotonic_ns(), now_ns = start_ns;
-    o.skip_hash = true; /* a hunt skips the trace hash, too */
+    o.output.skip_hash = true; /* a hunt skips the trace hash, too */
     double cpu_start = cpu_now_seconds();
     int failed = 0;
     for (o.seed = 1; !interrupt_count && (o.seed <= 2 || now_ns - start_ns < wall_ns); o.seed++) {

@@ -178,12 +178,12 @@ static int set_stops(struct session *s, const struct run_info *info, struct run_
         s->stops.time_ns = m->number;
     } else if (m->kind == AT_TEXT) {
         s->stops.prompt_logs = true;
-        o->on_log_line = on_log_line;
-        o->log_ctx = s;
+        o->observers.on_log_line = on_log_line;
+        o->observers.log_ctx = s;
     } else {
         s->stops.on_operation = on_operation;
     }
-    o->stops = &s->stops;
+    o->observers.stops = &s->stops;
     return 0;
 }
 

@@ -104,11 +104,11 @@ int until_find_step(const struct run_options *o, const struct until *m, struct f
     struct search s = {.until = m};
     struct run_options searching = *o;
     struct run_result r;
-    searching.stops = &(struct stops){.ctx = &s, .on_operation = on_operation, .on_step = on_step};
-    searching.trace_line = on_line;
-    searching.trace_note = on_note;
-    searching.trace_ctx = &s;
-    searching.interrupted = &s.interrupts;
+    searching.observers.stops = &(struct stops){.ctx = &s, .on_operation = on_operation, .on_step = on_step};
+    searching.observers.trace = on_line;
+    searching.observers.note = on_note;
+    searching.observers.trace_ctx = &s;
+    searching.observers.interrupts = &s.interrupts;
     struct runner *runner = runner_new();
     int failed = runner_run(runner, &searching, &r, e);
     if (s.has_come && !looks_ahead(m)) end_search(&s);

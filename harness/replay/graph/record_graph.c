@@ -231,9 +231,9 @@ void graph_record(struct graph *g, const struct run_options *o) {
     traced.rundb = NULL;
     traced.report = false;
     traced.progress = NULL;
-    traced.trace_line = graph_on_line;
-    traced.trace_note = graph_on_note;
-    traced.trace_ctx = g;
+    traced.observers.trace = graph_on_line;
+    traced.observers.note = graph_on_note;
+    traced.observers.trace_ctx = g;
     struct run_result result = {0};
     struct runner *runner = runner_new();
     runner_run(runner, &traced, &result, &(struct error){""});

@@ -112,15 +112,15 @@ static void blame_target_file(const struct runner *r, struct check_list *c) {
 
 static struct check_result describe_hosts(const struct world *w) {
     struct check_result out = check_result_new("hosts", VERDICT_VALID, "%s", "");
-    for (size_t i = 0; i < json_array_size(w->hosts); i++) {
-        const json_t *host = json_array_get(w->hosts, i), *nodes = json_object_get(host, "nodes");
+    for (size_t i = 0; i < json_array_size(w->caveats.hosts); i++) {
+        const json_t *host = json_array_get(w->caveats.hosts, i), *nodes = json_object_get(host, "nodes");
         const char *name = json_string_at(host, "name");
         for (size_t n = 0; n < json_array_size(nodes); n++)
             detail_append(&out, "%s ", json_string_value(json_array_get(nodes, n)));
         detail_append(&out, "on %s (clock %+.1f ms)%s", name ? name : "?", json_number_at(host, "clock_offset") * 1e3,
-                      i + 1 < json_array_size(w->hosts) ? ", " : "");
+                      i + 1 < json_array_size(w->caveats.hosts) ? ", " : "");
     }
-    const char *links = json_string_at(w->links, "summary");
+    const char *links = json_string_at(w->caveats.links, "summary");
     if (links) detail_append(&out, "; links: %s", links);
     return out;
 }
@@ -129,7 +129,7 @@ static struct check_result describe_hosts(const struct world *w) {
 static void blame_host(const struct world *w, struct check_list *c) {
     for (struct listed_check *k = c->items; k < c->items + c->count; k++)
         if (k->result.verdict == VERDICT_INVALID) downgrade_to_unknown(&k->result, "see host");
-    checks_insert(c, 0, check_result_new("host", VERDICT_UNKNOWN, "%s", w->host_problem), 0);
+    checks_insert(c, 0, check_result_new("host", VERDICT_UNKNOWN, "%s", w->caveats.host_problem), 0);
 }
 
 /* Returns a copy of the history as it was at a time: operations that were open then have an unknown outcome. */
@@ -180,13 +180,13 @@ static void check_findings(const struct runner *r, struct check_list *c) {
             downgrade_to_unknown(&k->result, "see simulator");
     }
     if (wrong) insert_simulator_check(c, wrong, "a program may have got an answer that Linux never gives");
-    if (standstill && !wrong && !r->world->mistake.text)
+    if (standstill && !wrong && !r->world->activity.mistake.text)
         insert_simulator_check(c, standstill, "simulated time stood still");
     json_decref(findings);
 }
 
 void check_outside_causes(const struct runner *r, struct check_list *c) {
-    const char *fault = r->world->machine_fault;
+    const char *fault = r->world->caveats.machine_fault;
     const struct recovery *v = &r->recovery;
     if (r->interrupted_ns)
         add_cause(c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", seconds(r->interrupted_ns)),
@@ -194,10 +194,10 @@ void check_outside_causes(const struct runner *r, struct check_list *c) {
     if (v->tried && !v->recovered && !v->dead && !v->diverged && !runner_stopped(r)) blame_slowness(r, c);
     if (v->members.state.quorum_lost && !v->recovered)
         BLAME_SETTING(c, "a change with force = true left no majority of the voters alive");
-    if (fault && !r->world->host_problem)
+    if (fault && !r->world->caveats.host_problem)
         add_cause(c, check_result_new("machine", VERDICT_VALID, "%s", fault), TRAIT_EXCUSABLE);
-    if (!r->world->mistake.text) blame_target_file(r, c);
-    if (r->world->hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
-    if (r->world->host_problem) blame_host(r->world, c);
+    if (!r->world->activity.mistake.text) blame_target_file(r, c);
+    if (r->world->caveats.hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
+    if (r->world->caveats.host_problem) blame_host(r->world, c);
     check_findings(r, c);
 }

@@ -14,10 +14,10 @@ struct check_result invariants_check(const struct runner *r) {
     if (!r->options->invariants || !r->target->transparent) return NOTHING_TO_REPORT;
     const char *name = "invariant", *text = r->world->ops->violation(r->world, &name);
     if (text) return check_result_new("invariants", VERDICT_INVALID, "%s: %s", name, text);
-    if (!r->world->real_time && r->world->restores)
+    if (!r->world->real_time && r->world->roster.restores)
         return check_result_new("invariants", VERDICT_VALID, "checked only until the restore, which undoes commits");
     if (!r->world->real_time)
-        return check_result_new("invariants", VERDICT_VALID, "%lu events checked", r->world->events);
+        return check_result_new("invariants", VERDICT_VALID, "%lu events checked", r->world->activity.events);
     return check_result_new(
         "invariants", VERDICT_VALID,
         "no node crashed or failed an assertion; only the simulator checks invariants between nodes");
@@ -202,7 +202,7 @@ static uint32_t count_late_faults(const struct runner *r, bool independent, uint
     for (uint32_t i = 0; i < r->history->faults_count; i++) {
         const struct fault_record *f = &r->history->faults[i];
         if (!f->affected) continue;
-        uint32_t hit = independent ? r->injector.base.scopes[i].nodes & ~r->world->dead : 0;
+        uint32_t hit = independent ? r->injector.base.scopes[i].nodes & ~r->world->roster.dead : 0;
         if ((hit ? last_served_ns(r, hit) : any_ns) > f->start_ns)
             ++*tested;
         else
@@ -339,8 +339,8 @@ static struct check_result describe_failure(const struct runner *r, const char *
 }
 
 static const struct node_failure *first_of_kind(const struct world *w, enum failure_kind kind) {
-    for (size_t i = 0; i < w->failures_count; i++)
-        if (w->failures[i].kind == kind) return &w->failures[i];
+    for (size_t i = 0; i < w->activity.failures_count; i++)
+        if (w->activity.failures[i].kind == kind) return &w->activity.failures[i];
     return NULL;
 }
 
@@ -367,8 +367,8 @@ struct check_result logs_check(const struct runner *r) {
     const struct node_failure *excused = NULL, *wrong = first_of_kind(r->world, FAILURE_WRONG_PATTERN);
     size_t excused_count = 0;
     if (!r->options->invariants) return NOTHING_TO_REPORT;
-    for (size_t i = 0; i < r->world->failures_count; i++) {
-        const struct node_failure *f = &r->world->failures[i];
+    for (size_t i = 0; i < r->world->activity.failures_count; i++) {
+        const struct node_failure *f = &r->world->activity.failures[i];
         if (f->kind != FAILURE_LINE && f->kind != FAILURE_PANIC) continue;
         if (!explain_line(r, f)) return describe_failure(r, "logs", VERDICT_INVALID, f);
         if (excused_count++ == 0) excused = f;
@@ -387,7 +387,7 @@ struct check_result assertions_check(const struct runner *r) {
     if (!r->options->invariants) return NOTHING_TO_REPORT;
     if (broken) return describe_failure(r, "assertions", VERDICT_INVALID, broken);
     if (wrong) return describe_failure(r, "assertions", VERDICT_UNKNOWN, wrong);
-    if (!r->world->has_assertions) return NOTHING_TO_REPORT;
+    if (!r->world->activity.has_assertions) return NOTHING_TO_REPORT;
     return check_result_new("assertions", VERDICT_VALID, "the nodes evaluated assertions, and none was broken");
 }
 

@@ -107,13 +107,13 @@ static bool lateness_excuses(const struct lateness *l, struct service_record s, 
 
 struct check_result lateness_check(const struct world *w) {
     struct check_result out =
-        check_result_new("lateness", VERDICT_VALID, "harrow was %slate", w->late_windows ? "" : "never ");
-    if (w->late_windows)
-        detail_append(&out, " in %lu window%s of 0.1 s, by up to %.0f ms", w->late_windows, plural(w->late_windows),
-                      (double)w->late_worst_ns / 1e6);
-    if (w->starved_windows)
+        check_result_new("lateness", VERDICT_VALID, "harrow was %slate", w->caveats.late_windows ? "" : "never ");
+    if (w->caveats.late_windows)
+        detail_append(&out, " in %lu window%s of 0.1 s, by up to %.0f ms", w->caveats.late_windows,
+                      plural(w->caveats.late_windows), (double)w->caveats.late_worst_ns / 1e6);
+    if (w->caveats.starved_windows)
         detail_append(&out, "; this machine was overloaded, and nodes waited for a processor in %lu window%s of 0.1 s",
-                      w->starved_windows, plural(w->starved_windows));
+                      w->caveats.starved_windows, plural(w->caveats.starved_windows));
     return out;
 }
 

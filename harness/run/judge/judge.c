@@ -82,7 +82,7 @@ static struct check_result protocol_check(const struct node_mistake *m) {
 
 /* The mistake of a node program has cut the run short, so only the checks of safety have something to say. */
 static void run_checks_after_mistake(const struct runner *r, const struct lateness *late, struct check_list *c) {
-    add_check(c, protocol_check(&r->world->mistake), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
+    add_check(c, protocol_check(&r->world->activity.mistake), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
     add_check(c, assertions_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
     for (size_t i = 0; i < r->scenario->checks_count && r->history->count; i++)
         if (!(scenario_check_traits(&r->scenario->checks[i]) & TRAIT_NEEDS_WHOLE_RUN))
@@ -162,7 +162,7 @@ static bool only_speed_failed(const struct check_list *list) {
 void judge_run(struct runner *r, struct run_result *out) {
     struct check_list c = {0};
     struct lateness late = find_late_windows(r->history);
-    if (r->world->mistake.text)
+    if (r->world->activity.mistake.text)
         run_checks_after_mistake(r, &late, &c);
     else
         run_checks(r, &late, &c);

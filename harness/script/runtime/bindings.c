@@ -308,7 +308,7 @@ static int core_finish_fault(lua_State *L) {
 static int core_leader(lua_State *L) {
     struct world *w = world_of(L);
     uint8_t leader = w->ops->leader(w);
-    if (leader == NODE_NONE || w->non_members >> leader & 1) return 0;
+    if (leader == NODE_NONE || w->roster.non_members >> leader & 1) return 0;
     lua_pushinteger(L, leader + 1);
     return 1;
 }
@@ -320,7 +320,7 @@ static int push_nodes_in_role(lua_State *L, enum role role) {
         struct node_status status = w->ops->node_status(w, node);
         if (status.up && status.role == role) nodes |= UINT32_C(1) << node;
     }
-    nodes_to_lua(L, nodes & ~w->non_members);
+    nodes_to_lua(L, nodes & ~w->roster.non_members);
     return 1;
 }
 
@@ -357,7 +357,7 @@ static int core_node_status(lua_State *L) {
     struct node_status status = w->ops->node_status(w, node_argument(L, 1));
     lua_createtable(L, 0, 8);
     set_boolean(L, "up", status.up);
-    set_boolean(L, "dead", w->dead >> node_argument(L, 1) & 1);
+    set_boolean(L, "dead", w->roster.dead >> node_argument(L, 1) & 1);
     set_boolean(L, "paused", status.paused);
     if (status.kind) set_string(L, "kind", status.kind);
     if (status.up && status.role < ROLES) set_string(L, "role", history_role_names[status.role]);
@@ -387,7 +387,7 @@ static int core_change(lua_State *L) {
 static int core_members(lua_State *L) {
     const struct script *s = script_of(L);
     const struct world_config *c = &s->scenario.world;
-    struct places p = {.voters = first_nodes(c->nodes - c->spares), .dead = s->world ? s->world->dead : 0};
+    struct places p = {.voters = first_nodes(c->nodes - c->spares), .dead = s->world ? s->world->roster.dead : 0};
     p.vacant = first_nodes(c->nodes) & ~p.voters;
     if (s->cluster && s->cluster->membership) p = membership_places(s->cluster->membership);
     lua_createtable(L, 0, 6);

@@ -243,8 +243,8 @@ void contrast_write(const struct run_options *o, const struct run_result *r, con
     c.options.report = false;
     c.options.branch_keeps_script = true;
     c.options.leave_out = (struct fault_choice){is_left_out, &c};
-    c.options.on_log_line = log_contrast_add;
-    c.options.log_ctx = &c.lines;
+    c.options.observers.on_log_line = log_contrast_add;
+    c.options.observers.log_ctx = &c.lines;
     c.pool.work = run_neighbour;
     c.pool.on_report = count_report;
     c.pool.ctx = &c;

@@ -17,9 +17,9 @@ static void add_late_packet(void *ctx, const struct late_packet *p) {
 }
 
 void observations_attach(struct observations *seen, struct run_options *o) {
-    o->on_log_line = logs_add;
-    o->log_ctx = &seen->logs;
-    o->on_late_packet = (struct late_packet_listener){add_late_packet, seen};
+    o->observers.on_log_line = logs_add;
+    o->observers.log_ctx = &seen->logs;
+    o->observers.on_late_packet = (struct late_packet_listener){add_late_packet, seen};
 }
 
 void observations_free(struct observations *seen) {

@@ -121,10 +121,10 @@ static void insert_faults(json_t *steps, const struct history *h, uint64_t certa
 
 static void record_steps(struct story *s, struct run_options o) {
     struct run_result result;
-    o.trace_line = on_line;
-    o.trace_note = on_note;
-    o.trace_ctx = s;
-    o.interrupted = &interrupt_at_once;
+    o.observers.trace = on_line;
+    o.observers.note = on_note;
+    o.observers.trace_ctx = s;
+    o.observers.interrupts = &interrupt_at_once;
     run_once(&o, &result, &(struct error){""});
     run_result_free(&result);
 }

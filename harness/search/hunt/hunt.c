@@ -205,7 +205,7 @@ static bool serves(const struct run_options *hunt, const char *workload, struct 
                             .mutant = hunt->mutant,
                             .seed = 1,
                             .invariants = true,
-                            .interrupted = hunt->interrupted};
+                            .observers.interrupts = hunt->observers.interrupts};
     struct run_result result;
     bool served = false;
     if (run_once(&o, &result, why) == 0) {
@@ -221,7 +221,8 @@ static bool serves(const struct run_options *hunt, const char *workload, struct 
 const char *hunt_find_workload(const struct run_options *o, struct error *e) {
     struct error why = {{0}};
     for (int named = 1; named >= 0; named--) /* the name of the program saves time, but proves nothing */
-        for (size_t i = 0; i < sizeof workloads / sizeof *workloads && !(o->interrupted && *o->interrupted); i++)
+        for (size_t i = 0;
+             i < sizeof workloads / sizeof *workloads && !(o->observers.interrupts && *o->observers.interrupts); i++)
             if (is_named_after(target_of(o->target)->name, workloads[i]) == named && serves(o, workloads[i], &why))
                 return workloads[i];
     error_set(e, "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. The last try: %s",

@@ -50,11 +50,11 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
     origin->options.rundb = NULL;
     struct run_options recorded = origin->options;
     recorded.journal = &journal;
-    recorded.interrupted = repetition_interrupts(o);
+    recorded.observers.interrupts = repetition_interrupts(o);
     int failed = !origin->script || runner_run(origin->runner, &recorded, &result, e);
     *out = (struct plan){origin, o->seed, .has_timeline = true, .events = journal.events,
                          .events_count = (uint32_t)journal.count};
-    if (recorded.interrupted && interrupt_count) {
+    if (recorded.observers.interrupts && interrupt_count) {
         if (!failed) run_result_free(&result);
         return PLAN_INTERRUPTED;
     }
@@ -179,9 +179,9 @@ bool plan_split_message_faults(struct plan *p) {
     struct buffer text = {0};
     struct run_result result;
     struct run_options o = plan_write(p, &text);
-    o.trace_line = ignore_line;
-    o.trace_note = add_message_fault;
-    o.trace_ctx = &x;
+    o.observers.trace = ignore_line;
+    o.observers.note = add_message_fault;
+    o.observers.trace_ctx = &x;
     bool named = run_once(&o, &result, &(struct error){""}) == 0 && x.named.count && x.named.count <= MESSAGES_MAX;
     for (uint32_t i = 0; i < p->events_count; i++) {
         ARRAY_ROOM(x.named.events, x.named.count, x.named.capacity);

@@ -16,7 +16,7 @@ struct client_rules client_rules_of(const struct world_config *c, const struct w
                                  .timeout_fails = m && m->kv_rules && m->kv_rules->timeout_fails,
                                  .pinned = c->clients_pinned,
                                  .world = w,
-                                 .other_sides = c->clients_stay_on_side ? w->other_sides : NULL,
+                                 .other_sides = c->clients_stay_on_side ? w->roster.other_sides : NULL,
                                  .backoff_ns = BACKOFF_NS,
                                  .home_ns = c->regions.count ? RETURN_HOME_NS : 0};
 }
@@ -89,12 +89,12 @@ static struct client_action encode_and_send(struct client *c, const struct clien
 
 /* A client asks a node that is no member only after a hint, or for as long as that node serves it. */
 static bool may_ask_node(const struct client *c, const struct client_rules *rules, uint8_t node) {
-    if (rules->world && rules->world->vacant >> node & 1) return false;
+    if (rules->world && rules->world->activity.vacant >> node & 1) return false;
     return !rules->other_sides || !(rules->other_sides[c->nearest[0]] >> node & 1);
 }
 
 static bool is_member(const struct client_rules *rules, uint8_t node) {
-    return !rules->world || !((rules->world->non_members | rules->world->vacant) >> node & 1);
+    return !rules->world || !((rules->world->roster.non_members | rules->world->activity.vacant) >> node & 1);
 }
 
 /* If the client's own node has been removed, the nearest voter becomes its own. */
@@ -102,7 +102,7 @@ static void follow_members(struct client *c, const struct client_rules *rules) {
     if (is_member(rules, c->nearest[0])) return;
     for (uint32_t at = 1; at < rules->nodes; at++) {
         uint8_t node = c->nearest[at];
-        if (!is_member(rules, node) || rules->world->non_voters >> node & 1) continue;
+        if (!is_member(rules, node) || rules->world->roster.non_voters >> node & 1) continue;
         memmove(c->nearest + 1, c->nearest, at);
         c->nearest[0] = node;
         if (c->pinned) c->node = node;

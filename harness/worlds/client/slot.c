@@ -30,7 +30,7 @@ static void set_timer(struct client_slot *c) {
 }
 
 static void send_now(struct client_slot *c) {
-    uint32_t nodes = c->all->config->nodes, gone = c->all->world->dead | c->all->world->vacant;
+    uint32_t nodes = c->all->config->nodes, gone = c->all->world->roster.dead | c->all->world->activity.vacant;
     for (uint32_t i = 0; c->client.pending.anywhere && gone >> c->client.node & 1 && i < nodes; i++)
         c->client.node = (uint8_t)((c->client.node + 1u) % nodes);
     c->token = ((uint64_t)c->number + 1) << 32 | ((c->token + 1) & UINT32_MAX);
@@ -44,8 +44,8 @@ static void send_now(struct client_slot *c) {
 
 /* A cluster that was restored from a backup assigns the later session numbers again, so its clients must be new. */
 static bool drop_session_of_old_cluster(struct client_slot *c) {
-    if (c->restores == c->all->world->restores) return false;
-    c->restores = c->all->world->restores;
+    if (c->restores == c->all->world->roster.restores) return false;
+    c->restores = c->all->world->roster.restores;
     c->client.session = c->client.sequence = c->client.seen_index = 0;
     return true;
 }

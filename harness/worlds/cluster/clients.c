@@ -50,8 +50,8 @@ static void list_nearest(const struct cluster *cluster, uint32_t slot, uint8_t o
 
 /* Spreads the clients over the members again if these have changed. */
 static void follow_members(struct cluster *cluster) {
-    if (cluster->left_out == cluster->world.non_members) return;
-    cluster->left_out = cluster->world.non_members;
+    if (cluster->left_out == cluster->world.roster.non_members) return;
+    cluster->left_out = cluster->world.roster.non_members;
     for (uint32_t slot = 0; slot < cluster->config.clients; slot++) {
         list_nearest(cluster, slot, cluster->clients[slot].nearest);
         cluster->clients[slot].must_return = true;
@@ -59,7 +59,7 @@ static void follow_members(struct cluster *cluster) {
 }
 
 void cluster_clients_open(struct cluster *cluster) {
-    cluster->left_out = cluster->world.non_members;
+    cluster->left_out = cluster->world.roster.non_members;
     cluster->clients = xcalloc(cluster->config.clients, sizeof *cluster->clients);
     for (uint32_t slot = 0; slot < cluster->config.clients; slot++) {
         struct cluster_client *c = &cluster->clients[slot];
@@ -93,7 +93,7 @@ static struct value from_third_party(struct history *h, const struct third_party
 }
 
 static bool may_ask_node(const struct cluster_client *c, uint8_t node) {
-    return !(c->cluster->world.other_sides[c->nearest[0]] >> node & 1);
+    return !(c->cluster->world.roster.other_sides[c->nearest[0]] >> node & 1);
 }
 
 static void move_to_next_node(struct cluster_client *c) {
@@ -137,7 +137,7 @@ static void trace_completion(const struct world *w, const struct completion *don
                   history_status_names[done->status]);
     history_value_print(h, done->result, &line);
     buffer_printf(&line, "%s%s", done->error == NO_STRING ? "" : " ", history_text(h, done->error));
-    w->trace(w->trace_ctx, (char *)line.data);
+    world_trace(w, (char *)line.data);
     buffer_free(&line);
 }
 
@@ -149,7 +149,7 @@ static void report_completion(struct cluster *c, const struct completion *done) 
     if (v.kind == VALUE_STRING) word = hash_bytes(history_text_bytes(c->world.caller.history, v.string), 0);
     if (c->host->ops->hash)
         c->host->ops->hash(c->host, hash_mix((uint64_t)done->op << 8 | done->status, (uint64_t)v.kind << 60 ^ word));
-    if (c->world.trace) trace_completion(&c->world, done);
+    if (world_is_traced(&c->world)) trace_completion(&c->world, done);
     c->world.caller.on_complete(c->world.caller.ctx, done);
 }
 
@@ -259,9 +259,10 @@ static bool is_mismatch(struct cluster_client *c, enum third_party_status status
     struct world *w = &c->cluster->world;
     if (status != THIRD_PARTY_FAIL || !history_means_mismatch(w->caller.history, c->op.f, c->op.argument, reason))
         return false;
-    if (strcmp(reason, "mismatch") != 0 && !w->notice)
-        w->notice = "a reason that only contains the word \"mismatch\" was taken for a comparison that did not match; "
-                    "return exactly \"mismatch\" for that, and avoid the word in other reasons";
+    if (strcmp(reason, "mismatch") != 0 && !w->caveats.notice)
+        w->caveats.notice =
+            "a reason that only contains the word \"mismatch\" was taken for a comparison that did not match; "
+            "return exactly \"mismatch\" for that, and avoid the word in other reasons";
     return true;
 }
 

@@ -89,7 +89,8 @@ static void add_output(void *ctx, uint8_t node, int log, struct bytes text, uint
     log_times_read(c);
     if (powerless) inside_read(c);
     ssize_t written = write(log, text.data, text.size);
-    if (written != (ssize_t)text.size) machine_check(&c->machine, c->config.folder, written < 0 ? errno : ENOSPC);
+    if (written != (ssize_t)text.size)
+        machine_check(&c->machine, c->config.output.folder, written < 0 ? errno : ENOSPC);
     if (powerless) inside_skip(c, 1u << node);
     log_times_read_node(c, node, c->start_ns && time_ns > c->start_ns ? time_ns - c->start_ns : 0);
 }
@@ -153,8 +154,8 @@ static void read_counters(const struct world *w, struct world_counters *out) {
     const struct cluster *c = cluster_of(w);
     c->host->ops->counters(c->host, out);
     if (c->target->routed) {
-        out->messages = c->world.messages.peers;
-        out->message_bytes = c->world.messages.peer_bytes;
+        out->messages = c->world.activity.messages.peers;
+        out->message_bytes = c->world.activity.messages.peer_bytes;
     }
     out->fast_commits = c->fast_commits;
     out->slow_commits = c->slow_commits;
@@ -221,7 +222,7 @@ int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e)
     struct host_user user = {&c->config, c->target,    &c->world, &c->faults, &c->machine, c,
                              on_timer,   node_on_exit, on_calls,  on_step,    on_output,   add_output};
     c->host = make_host(&user, e);
-    if (c->config.stops) c->config.stops->host = c->host;
+    if (c->world.caller.observers.stops) c->world.caller.observers.stops->host = c->host;
     return c->host ? c->host->files->check_installed(c->host, e) : -1;
 }
 
@@ -246,26 +247,28 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
                                const struct target *target, const struct driver *driver, struct error *e) {
     struct cluster *c = xcalloc(1, sizeof *c);
     c->world = (struct world){.ops = &cluster_ops, .caller = caller};
-    c->world.trace = config->trace;
-    c->world.trace_ctx = config->trace_ctx;
+    world_begin(&c->world, config);
     c->world.partial_order = target->partial_order;
     c->world.several_leaders = target->several_leaders;
     c->config = *config;
+    c->world.caller.observers.note = NULL; /* these two count time from the end of the start */
+    c->world.caller.observers.on_late_packet.call = NULL;
     c->seed = config->seed;
-    c->world.vacant = first_nodes(config->nodes) & ~first_nodes(founders_count(c));
-    c->world.non_voters = c->world.non_members = c->world.vacant;
     c->target = target;
     c->driver = driver;
     /* Nodes see the modes of the files that harrow makes for them. The run's folder already has the user's mode. */
     c->users_umask = umask(NODE_UMASK);
     faults_reset(&c->faults, &cluster_fault_ops, c);
-    c->faults.vacant = &c->world.vacant;
+    c->faults.vacant = &c->world.activity.vacant;
     c->faults.nodes = config->nodes;
     c->faults.endpoints = regions_endpoints(&config->regions, config->nodes);
     machine_begin(&c->machine, &c->world);
     int failed = driver->open_host ? driver->open_host(c, make_host, e) : cluster_open_host(c, make_host, e);
-    if (!failed && start_cluster(c, e) == 0) return &c->world;
-    if (c->world.machine_fault) error_set(e, "cannot start the cluster: %s", c->world.machine_fault);
+    if (!failed && start_cluster(c, e) == 0) {
+        c->world.caller = caller;
+        return &c->world;
+    }
+    if (c->world.caveats.machine_fault) error_set(e, "cannot start the cluster: %s", c->world.caveats.machine_fault);
     free_world(&c->world);
     return NULL;
 }

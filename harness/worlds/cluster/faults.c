@@ -18,8 +18,8 @@ static int nodes_change_settings(struct cluster *c, uint32_t nodes, const char *
     const struct target *t = target_get(spec, e);
     free(spec);
     if (!t) return -1;
-    EACH_PLACE(node, nodes | c->world.vacant) c->node[node].target = t;
-    EACH_PLACE(node, nodes & ~c->world.vacant)
+    EACH_PLACE(node, nodes | c->world.activity.vacant) c->node[node].target = t;
+    EACH_PLACE(node, nodes & ~c->world.activity.vacant)
         if (check_programs(c, (uint8_t)node, e)) return -1;
     return 0;
 }

@@ -62,14 +62,14 @@ void inside_close(struct cluster *c) {
     free(in->variables[0]);
     free(in->variables[1]);
     free(in);
-    free(c->world.failures);
+    free(c->world.activity.failures);
 }
 
 /* Returns whether the list has this failure already. Of a flood of log lines, it keeps one for each reading. */
 static bool is_known(const struct world *w, const struct node_failure *f) {
     bool is_line = f->kind == FAILURE_LINE || f->kind == FAILURE_PANIC;
-    for (size_t i = w->failures_count; i-- > 0;) {
-        const struct node_failure *old = &w->failures[i];
+    for (size_t i = w->activity.failures_count; i-- > 0;) {
+        const struct node_failure *old = &w->activity.failures[i];
         if (is_line && old->time_ns != f->time_ns) return false;
         if (old->kind == f->kind && (is_line ? old->node == f->node : old->text == f->text)) return true;
     }
@@ -84,8 +84,8 @@ static void add_failure(struct cluster *c, struct node_failure f, const char *te
     f.text = history_intern(w->caller.history, copy);
     free(copy);
     if (is_known(w, &f)) return;
-    ARRAY_ROOM(w->failures, w->failures_count, w->failures_capacity);
-    w->failures[w->failures_count++] = f;
+    ARRAY_ROOM(w->activity.failures, w->activity.failures_count, w->activity.failures_capacity);
+    w->activity.failures[w->activity.failures_count++] = f;
 }
 
 /* Python writes NaN and Infinity, which are not JSON. They can occur only in the details, which it writes last. */
@@ -134,7 +134,7 @@ static bool on_assertion(struct cluster *c, const struct followed_file *file, co
         return false;
     /* The condition of "unreachable" differs between the SDKs, so it must not be used. */
     bool unreachable = reachability && json_is_false(must_hit), holds = reachability || json_is_true(condition);
-    c->world.has_assertions |= hit;
+    c->world.activity.has_assertions |= hit;
     if (hit && unreachable) add_broken(c, file, a, "was reached");
     if (hit && always && !holds) add_broken(c, file, a, "is false");
     if (!always && !unreachable) history_moment(c->world.caller.history, json_text_at(a, "message"), hit && holds);
@@ -267,10 +267,10 @@ void inside_read(struct cluster *c) {
 }
 
 void inside_read_before_fault(struct cluster *c) {
-    size_t known = c->world.failures_count;
+    size_t known = c->world.activity.failures_count;
     inside_read(c);
-    for (size_t i = known; i < c->world.failures_count; i++)
-        c->world.failures[i].time_ns -= c->world.failures[i].time_ns > 0;
+    for (size_t i = known; i < c->world.activity.failures_count; i++)
+        c->world.activity.failures[i].time_ns -= c->world.activity.failures[i].time_ns > 0;
     for (size_t i = 0; c->inside && i < c->inside->files_count; i++)
         c->inside->files[i].seen.time_ns -= c->inside->files[i].seen.time_ns > 0;
 }

@@ -22,15 +22,16 @@ struct log_times {
 };
 
 int log_times_open(struct cluster *c, struct error *e) {
-    if (!c->config.folder && !c->config.on_log_line) return 0;
+    if (!c->config.output.folder && !c->world.caller.observers.on_log_line) return 0;
     struct log_times *t = c->log_times = xcalloc(1, sizeof *t);
     for (size_t node = 0; node < RUN_NODES_MAX; node++)
         for (size_t program = 0; program < PROGRAMS_MAX; program++) t->readers[node][program].fd = -1;
-    if (c->config.folder) {
-        char *path = xformat("%s/" LOGS_FILE, c->config.folder);
+    if (c->config.output.folder) {
+        char *path = xformat("%s/" LOGS_FILE, c->config.output.folder);
         t->out = fopen(path, "we");
         free(path);
-        if (!t->out) return error_set(e, "cannot write " LOGS_FILE " in %s: %s", c->config.folder, strerror(errno));
+        if (!t->out)
+            return error_set(e, "cannot write " LOGS_FILE " in %s: %s", c->config.output.folder, strerror(errno));
     }
     log_times_on_timer(c);
     return 0;
@@ -47,7 +48,8 @@ static void emit_line(struct cluster *c, uint8_t node, const char *program, stru
     buffer_append(text, "", 1);
     const struct log_line line = {time_ns, node, program, (const char *)text->data};
     if (c->log_times->out) log_line_write(c->log_times->out, &line);
-    if (c->config.on_log_line) c->config.on_log_line(c->config.log_ctx, &line);
+    const struct world_observers *o = &c->world.caller.observers;
+    if (o->on_log_line) o->on_log_line(o->log_ctx, &line);
     text->size = 0;
 }
 

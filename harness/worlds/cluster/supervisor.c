@@ -83,7 +83,7 @@ static int node_erase(struct cluster *c, uint8_t node, struct error *e) {
 }
 
 static bool node_is_removed(const struct cluster *c, uint8_t node) {
-    return c->node[node].asked_to_leave_ns && c->world.non_members >> node & 1;
+    return c->node[node].asked_to_leave_ns && c->world.roster.non_members >> node & 1;
 }
 
 /* Returns whether the node is removed, or may just have been. */
@@ -183,7 +183,7 @@ static bool must_wait(const struct cluster *c, uint8_t node, uint8_t program) {
 
 void node_on_start_timer(struct cluster *c, uint8_t node) {
     const struct node *n = &c->node[node];
-    if (c->world.vacant >> node & 1 || n->held) return;
+    if (c->world.activity.vacant >> node & 1 || n->held) return;
     for (uint8_t i = 0; n->programs >> i; i++) {
         const struct program_state *p = &n->program[i];
         if (!((n->programs & ~n->runs) >> i & 1) || p->stays_down || host_now_ns(c) < p->start_due_ns ||
@@ -301,7 +301,7 @@ void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t
 
 /* In simulated time, the kernel's watchdog handles interrupts. */
 static bool is_interrupted(const struct cluster *c) {
-    return c->host->real_time && c->config.interrupts && *c->config.interrupts;
+    return c->host->real_time && world_is_interrupted(&c->world);
 }
 
 /* Checks a node that is not up yet. Returns -1 and sets e if it has exited or has taken too long to start. */
@@ -328,7 +328,7 @@ int supervisor_start_all(struct cluster *c, struct error *e) {
         uint8_t node = 0;
         while (node < founders_count(c) && c->world.ops->node_status(&c->world, node).up) node++;
         bool all_up = node == founders_count(c);
-        if (c->world.halted) return 0;
+        if (c->world.caveats.halted) return 0;
         if (all_up && (!c->driver->start_clients || is_interrupted(c) || c->driver->start_clients(c))) return 0;
         if (!all_up && check_start_progress(c, node, host_now_ns(c) - began_ns, e)) return -1;
         c->host->ops->run(c->host, host_now_ns(c) + START_POLL_NS, &c->world.stopping);
@@ -343,8 +343,8 @@ static bool read_view(struct world *w, uint8_t node, struct members_view *out) {
 static struct member_id enlist(struct world *w, uint8_t node) {
     struct cluster *c = (struct cluster *)w;
     struct node *n = &c->node[node];
-    assert(w->vacant >> node & 1);
-    w->vacant &= ~(1u << node);
+    assert(w->activity.vacant >> node & 1);
+    w->activity.vacant &= ~(1u << node);
     *n = (struct node){.programs = 1, .target = n->target, .id.incarnation = ++c->incarnations, .must_erase = true};
     for (const struct host_log *log = c->host->node[node].log; log < c->host->node[node].log + PROGRAMS_MAX; log++)
         if (log->path) dprintf(log->fd, "harrow: a new node with an empty disk takes this place\n");
@@ -365,7 +365,7 @@ static void retire(struct world *w, uint8_t node) {
     if (node_still_runs(c, node)) host_disk(c->host, node, (struct disk_request){DISK_INSPECT}, NULL);
     nodes_kill(c, 1u << node, ALL_PROGRAMS);
     faults_vacate(&c->faults, node);
-    w->vacant |= 1u << node;
+    w->activity.vacant |= 1u << node;
     if (c->driver->members->retire) c->driver->members->retire(c, node);
 }
 

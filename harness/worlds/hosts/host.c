@@ -64,7 +64,7 @@ void host_close_nodes(struct host *h, const char *temporary) {
         for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) host_close_log(log);
         for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i]);
     }
-    if (h->user.config->folder) programs_save(&h->programs, h->user.config->folder, temporary);
+    if (h->user.config->output.folder) programs_save(&h->programs, h->user.config->output.folder, temporary);
     programs_free(&h->programs);
     free(h->reads_below);
 }
@@ -85,7 +85,7 @@ void host_show_folders(const struct host *h) {
     for (uint32_t i = 0; i <= h->layout.size; i++) {
         struct confinement *c = h->confinement[i];
         if (!host_has(h, i)) continue;
-        if (h->user.config->folder) confinement_show(c, h->user.config->folder);
+        if (h->user.config->output.folder) confinement_show(c, h->user.config->output.folder);
         if (!t->third_party) continue;
         if (i < h->layout.size && t->runs_as_nobody) confinement_run_as_nobody(c);
         if (t->folder) confinement_show_folder(c, t->folder);

@@ -82,7 +82,7 @@ void host_flush_logs(const struct host *h, uint8_t node) {
         if (!log->pipe) continue;
         drain(log->pipe);
         int error = atomic_exchange(&log->pipe->error, 0);
-        if (error) machine_check(h->user.machine, h->user.config->folder, error);
+        if (error) machine_check(h->user.machine, h->user.config->output.folder, error);
     }
 }
 

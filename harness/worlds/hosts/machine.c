@@ -20,9 +20,9 @@
 void machine_fail(struct machine *m, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
-    if (!m->world->machine_fault) vsnprintf(m->fault, sizeof m->fault, format, arguments);
+    if (!m->world->caveats.machine_fault) vsnprintf(m->fault, sizeof m->fault, format, arguments);
     va_end(arguments);
-    m->world->machine_fault = m->fault;
+    m->world->caveats.machine_fault = m->fault;
 }
 
 /* Returns how many processes the OOM killer has killed since boot, or 0 if Linux does not report it. */

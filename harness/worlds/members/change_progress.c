@@ -77,8 +77,8 @@ void membership_set_faulty(struct membership *m, bool faulty) {
 
 static void retire(struct membership *m, uint32_t places) {
     struct world *w = m->world;
-    EACH_PLACE(place, places & ~w->vacant) w->membership->retire(w, (uint8_t)place);
-    w->dead &= ~places;
+    EACH_PLACE(place, places & ~w->activity.vacant) w->membership->retire(w, (uint8_t)place);
+    w->roster.dead &= ~places;
     m->joining &= ~places;
     views_publish(m);
 }
@@ -106,7 +106,7 @@ static void close_change(struct membership *m, struct change *c) {
         if (c->request.id[place].incarnation == m->id[place].incarnation) left |= 1u << place;
     m->removed |= left;
     EACH_OPEN(other, m) strays &= ~(other->wanted.add | other->wanted.learners);
-    retire(m, strays | (c->wanted.keep_running ? left & m->world->dead : left));
+    retire(m, strays | (c->wanted.keep_running ? left & m->world->roster.dead : left));
 }
 
 static void PRINTF_LIKE(2, 3) set_reason(struct change *c, const char *format, ...) {
@@ -150,7 +150,7 @@ static void admit(struct membership *m, struct change *c) {
     const struct members *now = &m->current;
     uint32_t twice = (w->add & w->learners) | ((w->add | w->learners) & w->remove), all = members_all(now);
     uint32_t already = (w->add & now->voters) | (w->learners & now->learners) | (w->remove & ~all);
-    uint32_t kept = w->keep_running || twice ? 0 : w->remove & m->removed & ~m->world->vacant;
+    uint32_t kept = w->keep_running || twice ? 0 : w->remove & m->removed & ~m->world->activity.vacant;
     retire(m, kept);
     c->affected = kept != 0;
     c->admitted = true;
@@ -178,7 +178,7 @@ static void admit(struct membership *m, struct change *c) {
 static void enlist_newcomers(struct membership *m, struct change *c) {
     struct world *w = m->world;
     EACH_PLACE(place, (c->wanted.add | c->wanted.learners) & ~members_all(&m->current)) {
-        if (!((m->joining & ~w->dead) >> place & 1)) {
+        if (!((m->joining & ~w->roster.dead) >> place & 1)) {
             retire(m, 1u << place);
             m->id[place] = w->membership->enlist(w, (uint8_t)place);
             m->joining |= 1u << place;
@@ -190,7 +190,7 @@ static void enlist_newcomers(struct membership *m, struct change *c) {
 
 /* Without a known leader the running voters take turns, since a target need not say who leads. */
 static uint8_t node_to_ask(struct membership *m, const struct change *c) {
-    uint32_t voters = members_voting(&m->current) & m->up & ~m->world->non_members;
+    uint32_t voters = members_voting(&m->current) & m->up & ~m->world->roster.non_members;
     if (c->wanted.via && !m->healed) return (uint8_t)(c->wanted.via - 1);
     if (m->leader != NODE_NONE || !voters) return m->leader;
     for (uint32_t skip = m->asks % mask_count(voters); skip; skip--) voters &= voters - 1;
@@ -209,11 +209,11 @@ static void ask(struct membership *m, struct change *c) {
         decide(m, c, OUTCOME_REFUSED, "the dead nodes would not be a minority of the voters");
     } else if (safety == UNSAFE_NOW) {
         set_reason(c, "it might lose the quorum, given the open changes and the nodes that are down or cut off");
-    } else if (!c->asked && wanted & ~(all | m->joining | m->removed | m->world->vacant) && !is_confirmed(m)) {
+    } else if (!c->asked && wanted & ~(all | m->joining | m->removed | m->world->activity.vacant) && !is_confirmed(m)) {
         set_reason(c, "the place has a node whose removal is not proven yet");
     } else if (via == NODE_NONE) {
         set_reason(c, "no voter is running");
-    } else if (m->world->vacant >> via & 1) {
+    } else if (m->world->activity.vacant >> via & 1) {
         refuse(m, c, 1u << via, "cannot be asked: its place is vacant");
     } else {
         if (!c->asked) enlist_newcomers(m, c);

@@ -50,9 +50,9 @@ enum safety guard_change(const struct membership *m, const struct change *c) {
 }
 
 bool membership_may_destroy(const struct membership *m, uint32_t nodes) {
-    uint32_t dead = views_dead(m) | (nodes & ~m->world->vacant);
+    uint32_t dead = views_dead(m) | (nodes & ~m->world->activity.vacant);
     /* A world also limits the dead nodes to a minority of all places. */
-    return 2 * mask_count(m->world->dead | nodes) < m->places &&
+    return 2 * mask_count(m->world->roster.dead | nodes) < m->places &&
            keeps_quorum(&m->current, open_changes(m, NULL), ~dead);
 }
 

@@ -24,8 +24,8 @@ static uint32_t own_nodes(const struct membership *m, const struct members *memb
 }
 
 uint32_t views_dead(const struct membership *m) {
-    uint32_t present = own_nodes(m, &m->current) & ~m->world->vacant;
-    return m->world->dead | (members_all(&m->current) & ~present);
+    uint32_t present = own_nodes(m, &m->current) & ~m->world->activity.vacant;
+    return m->world->roster.dead | (members_all(&m->current) & ~present);
 }
 
 static uint32_t live_members(const struct membership *m) {
@@ -37,7 +37,7 @@ static uint32_t read_views(struct membership *m) {
     struct world *w = m->world;
     uint32_t committed = 0;
     m->viewed = m->up = 0;
-    EACH_PLACE(node, mask_of_first(m->places) & ~w->vacant) {
+    EACH_PLACE(node, mask_of_first(m->places) & ~w->activity.vacant) {
         struct members_view *view = &m->views[node];
         struct node_status status = w->ops->node_status(w, (uint8_t)node);
         if (status.up && !status.paused) m->up |= 1u << node;
@@ -96,16 +96,16 @@ static bool is_steady(const struct membership *m) {
 
 void views_publish(struct membership *m) {
     struct world *w = m->world;
-    uint32_t present = own_nodes(m, &m->current) & ~w->vacant;
-    w->non_members = mask_of_first(m->places) & ~present;
-    w->non_voters = mask_of_first(m->places) & ~(present & members_voting(&m->current));
+    uint32_t present = own_nodes(m, &m->current) & ~w->activity.vacant;
+    w->roster.non_members = mask_of_first(m->places) & ~present;
+    w->roster.non_voters = mask_of_first(m->places) & ~(present & members_voting(&m->current));
 }
 
 uint32_t views_merge(struct membership *m) {
     struct world *w = m->world;
     uint32_t committed = read_views(m);
     m->leader = w->ops->leader(w);
-    if (m->leader != NODE_NONE && w->non_members >> m->leader & 1) m->leader = NODE_NONE;
+    if (m->leader != NODE_NONE && w->roster.non_members >> m->leader & 1) m->leader = NODE_NONE;
     m->has_had_leader |= m->leader != NODE_NONE;
     find_conflict(m, committed);
     const struct members_view *newest = newest_view(m, committed);
@@ -134,7 +134,7 @@ bool views_are_calm(const struct membership *m, uint64_t since_ns) {
 }
 
 struct places membership_places(const struct membership *m) {
-    uint32_t taken = members_all(&m->current) | m->joining, vacant = m->world->vacant;
+    uint32_t taken = members_all(&m->current) | m->joining, vacant = m->world->activity.vacant;
     EACH_OPEN(c, m) taken |= c->outcome == OUTCOME_PENDING ? places_named(c) : c->wanted.add | c->wanted.learners;
     return (struct places){.voters = m->current.voters,
                            .outgoing = m->current.outgoing,

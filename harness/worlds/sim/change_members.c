@@ -18,16 +18,17 @@ static bool view_of(struct world *w, uint8_t node, struct members_view *out) {
 static struct member_id enlist(struct world *w, uint8_t node) {
     struct sim *s = (struct sim *)w;
     struct sim_node *n = &s->node[node];
-    assert(w->vacant >> node & 1);
+    assert(w->activity.vacant >> node & 1);
     struct disk_counters counters = n->disk.counters; /* the run's totals, and the evidence of faults */
     sim_disk_clear(&n->disk);
     n->disk.counters = counters;
     n->incarnation++;
     n->probe = (struct probe){.leader = NODE_NONE};
-    w->vacant &= ~(1u << node);
+    w->activity.vacant &= ~(1u << node);
     faults_reapply(&s->faults, node);
     if (s->config.invariants) oracle_enlist(s->oracle, node, n->incarnation);
-    if (w->trace) trace_node(s, NOTE_STEP, node, "is set up with an empty disk, as incarnation %u", n->incarnation);
+    if (world_is_traced(w))
+        trace_node(s, NOTE_STEP, node, "is set up with an empty disk, as incarnation %u", n->incarnation);
     sim_hash_word(s, hash_mix(node, n->incarnation));
     node_start_soon(n);
     return (struct member_id){.incarnation = n->incarnation};
@@ -35,11 +36,11 @@ static struct member_id enlist(struct world *w, uint8_t node) {
 
 static void retire(struct world *w, uint8_t node) {
     struct sim *s = (struct sim *)w;
-    if (w->vacant >> node & 1) return;
-    if (w->trace) trace_node(s, NOTE_STEP, node, "is retired");
+    if (w->activity.vacant >> node & 1) return;
+    if (world_is_traced(w)) trace_node(s, NOTE_STEP, node, "is retired");
     node_crash(&s->node[node], NULL);
     faults_vacate(&s->faults, node);
-    w->vacant |= 1u << node;
+    w->activity.vacant |= 1u << node;
 }
 
 static void end_request_at(struct sim *s, uint64_t time_ns, uint64_t token) {

@@ -21,7 +21,7 @@ static uint64_t schedule_client_event(struct world *w, uint64_t time_ns, bool se
 }
 
 static void on_operation_ended(struct world *w, const struct completion *c) {
-    if (w->trace) trace_completion((struct sim *)w, c);
+    if (world_is_traced(w)) trace_completion((struct sim *)w, c);
 }
 
 void clients_reset(struct sim *s) {

@@ -55,7 +55,7 @@ static bool apply_condition(void *world, uint8_t node, enum fault_kind kind, con
         node_set_clock(n, c->clock.drift_ppm, c->clock.wall_offset_ns);
     if (kind != FAULT_PAUSE || c->paused == n->paused) return false;
     n->paused = c->paused;
-    if (s->world.trace) trace_node(s, NOTE_STEP, n->id, "%s", n->paused ? "is stopped" : "continues");
+    if (world_is_traced(&s->world)) trace_node(s, NOTE_STEP, n->id, "%s", n->paused ? "is stopped" : "continues");
     if (!n->paused) node_resume(n);
     return false;
 }
@@ -87,7 +87,7 @@ static const struct fault_ops ops = {.link = update_links,
 void sim_faults_reset(struct sim *s) {
     faults_reset(&s->faults, &ops, s);
     s->faults.nodes = s->nodes;
-    s->faults.vacant = &s->world.vacant;
+    s->faults.vacant = &s->world.activity.vacant;
     s->faults.endpoints = s->endpoints;
     s->world.capabilities &= ~FAULT_NEW_CLUSTER;
     if (!s->protocol->leaderless && !s->protocol->lacks_restore && !s->variant.forgets)

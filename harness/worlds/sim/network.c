@@ -123,7 +123,8 @@ static void count_loss(struct sim *s, uint8_t from, uint8_t to) {
 
 bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind) {
     const struct sim_link *l = link_of(s, from, to);
-    if (!l->faults || !l->condition.cut || l->condition.hold || s->faults.aims || s->world.trace) return false;
+    if (!l->faults || !l->condition.cut || l->condition.hold || s->faults.aims || world_is_traced(&s->world))
+        return false;
     link_random(s, from, to, kind); /* advances the stream like transmit_frame, so later draws are the same */
     count_loss(s, from, to);
     return true;
@@ -144,7 +145,7 @@ static struct frame_fate decide_frame_fate(struct sim *s, const struct sim_link 
 static bool overflows(struct sim *s, const struct sim_link *l) {
     if (!s->config.bandwidth || l->free_at_ns <= s->now_ns + QUEUE_BYTES_MAX * NS_PER_S / l->condition.rate_bytes_per_s)
         return false;
-    s->world.notice = "the queue of an overloaded link was full, so messages were lost";
+    s->world.caveats.notice = "the queue of an overloaded link was full, so messages were lost";
     return true;
 }
 
@@ -160,7 +161,7 @@ NEVER_INLINE static void transmit_frame(struct sim *s, uint32_t id, bool was_hel
         queueing = l->free_at_ns - s->now_ns;
     }
     if (l->faults) faults_on_frame(&s->faults, f->from, f->to, &fate, queueing > 0);
-    if (s->world.trace && !was_held) trace_send(s, f, &fate);
+    if (world_is_traced(&s->world) && !was_held) trace_send(s, f, &fate);
     if (fate.copies == 2) schedule_arrival(s, l, frame_copy(s, id), fate.delay_ns[1] + queueing, false);
     if (!fate.copies || fate.damaged) { /* the receiving kernel drops a damaged frame */
         frame_release(s, id);
@@ -177,7 +178,7 @@ NEVER_INLINE static void hold_or_transmit(struct sim *s, uint32_t id) {
         return;
     }
     count_loss(s, f->from, f->to);
-    if (s->world.trace) trace_send(s, f, &(struct frame_fate){.copies = 1});
+    if (world_is_traced(&s->world)) trace_send(s, f, &(struct frame_fate){.copies = 1});
     ARRAY_ROOM(s->held, s->held_count, s->held_capacity);
     s->held[s->held_count++] = id;
 }
@@ -187,7 +188,7 @@ ALWAYS_INLINE void network_send(struct sim *s, uint32_t id) {
     struct sim_link *l = f->link = link_of(s, f->from, f->to);
     f->sent_ns = s->now_ns;
     f->serial = ++s->frames_sent;
-    if (l->faults || s->world.trace) {
+    if (l->faults || world_is_traced(&s->world)) {
         hold_or_transmit(s, id);
         return;
     }
@@ -199,11 +200,12 @@ ALWAYS_INLINE void network_send(struct sim *s, uint32_t id) {
 NEVER_INLINE static bool is_received(struct sim *s, const struct frame *f, bool down) {
     if (f->link->condition.cut || lost_by_reset(f->link, f->sent_ns)) { /* a cut also loses the frames in flight */
         count_loss(s, f->from, f->to);
-        if (s->world.trace) trace_arrival(s, f, "LOSES (link cut or reset in flight)");
+        if (world_is_traced(&s->world)) trace_arrival(s, f, "LOSES (link cut or reset in flight)");
         return false;
     }
     bool intact = !f->corrupted || hash_bytes(bytes_of(f->data, f->size), 0) == f->checksum;
-    if (s->world.trace) trace_arrival(s, f, down ? "MISSES (down)" : intact ? NULL : "DISCARDS (bad checksum)");
+    if (world_is_traced(&s->world))
+        trace_arrival(s, f, down ? "MISSES (down)" : intact ? NULL : "DISCARDS (bad checksum)");
     /* Clients use connections, which discard duplicates. Otherwise a late copy could take effect after its original was
      * refused, and the client would wrongly record a failure. */
     return intact && !down && !(f->duplicate && (is_client(s, f->from) || is_client(s, f->to)));
@@ -213,8 +215,8 @@ ALWAYS_INLINE void network_deliver(struct sim *s, uint32_t id, struct sim_node *
     const struct frame *f = s->frames + id;
     struct bytes bytes = bytes_of(f->data, f->size);
     bool down = n && !n->up;
-    if (!s->config.skip_hash) sim_hash_word(s, hash_bytes(bytes, (uint64_t)f->from << 8 | f->to));
-    bool undisturbed = !f->link->faults && !f->corrupted && !f->duplicate && !down && !s->world.trace;
+    if (!s->config.output.skip_hash) sim_hash_word(s, hash_bytes(bytes, (uint64_t)f->from << 8 | f->to));
+    bool undisturbed = !f->link->faults && !f->corrupted && !f->duplicate && !down && !world_is_traced(&s->world);
     if (!undisturbed && !is_received(s, f, down)) return;
     if (!n) {
         if (f->client == OPERATOR)

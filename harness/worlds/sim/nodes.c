@@ -130,7 +130,7 @@ static void env_fatal(void *ctx, bool assertion, const char *reason) {
     struct sim_node *n = ctx;
     struct sim *s = n->sim;
     if (assertion && s->config.invariants) oracle_assertion(s->oracle, n->id, reason);
-    if (s->world.trace) trace_node(s, NOTE_RARE_EFFECT, n->id, "stops itself: %s", reason);
+    if (world_is_traced(&s->world)) trace_node(s, NOTE_RARE_EFFECT, n->id, "stops itself: %s", reason);
     world_log(&s->world, n->id, "%s", reason);
     world_exit(&s->world, (struct node_exit){.node = n->id, .kind = assertion ? EXIT_ASSERTION : EXIT_OF_NODE}, reason);
 }
@@ -145,13 +145,13 @@ NEVER_INLINE static void observe_slow_path(struct sim_node *n, const struct effe
     if (e->kind == EFFECT_ROLE)
         world_sample(&s->world, (struct sample){.kind = SAMPLE_ROLE, .node = n->id, .role = e->role, .term = e->term},
                      NULL);
-    if (s->world.trace) trace_effect(s, n->id, e);
+    if (world_is_traced(&s->world)) trace_effect(s, n->id, e);
 }
 
 static void env_observe(void *ctx, const struct effect *e) {
     struct sim_node *n = ctx;
     struct sim *s = n->sim;
-    if (s->booting || s->world.trace || e->kind == EFFECT_ROLE)
+    if (s->booting || world_is_traced(&s->world) || e->kind == EFFECT_ROLE)
         observe_slow_path(n, e);
     else if (s->config.invariants)
         oracle_effect(s->oracle, n->id, e);
@@ -165,14 +165,14 @@ static void env_observe_with_costs(void *ctx, const struct effect *e) {
 static void env_durable(void *ctx, uint64_t written) {
     struct sim_node *n = ctx;
     if (n->sim->config.invariants) oracle_durable(n->sim->oracle, n->id, written);
-    if (n->sim->world.trace) trace_durable(n, written);
+    if (world_is_traced(&n->sim->world)) trace_durable(n, written);
 }
 
 static void env_before_step(void *ctx, const void *state, const struct event *ev) {
     const struct sim_node *n = ctx;
     const struct sim *s = n->sim;
-    s->config.stops->on_step(s->config.stops->ctx,
-                             &(struct replica_step){n->id, s->now_ns, (uintptr_t)s->protocol->step, state, ev});
+    const struct stops *stops = s->world.caller.observers.stops;
+    stops->on_step(stops->ctx, &(struct replica_step){n->id, s->now_ns, (uintptr_t)s->protocol->step, state, ev});
 }
 
 static void on_disk_sync(void *ctx, uint32_t file, uint64_t cookie) {
@@ -233,7 +233,7 @@ void node_reset(struct sim *s, uint8_t id) {
     memset(&n->probe, 0, sizeof n->probe);
     /* Each monotonic clock starts at a random value. */
     n->clock = (struct sim_clock){.base_local_ns = prng_below(&s->boot_prng, 1000 * NS_PER_S)};
-    if (!(s->world.vacant >> id & 1)) node_schedule_boot(n, prng_below(&s->boot_prng, 10 * NS_PER_MS));
+    if (!(s->world.activity.vacant >> id & 1)) node_schedule_boot(n, prng_below(&s->boot_prng, 10 * NS_PER_MS));
 }
 
 void node_schedule_boot(struct sim_node *n, uint64_t delay_ns) {
@@ -253,7 +253,7 @@ void node_boot(struct sim_node *n) {
     struct sim *s = n->sim;
     if (n->up || faults_on_node(&s->faults, n->id).down) return;
     if (faults_fail_start(&s->faults, n->id, "")) {
-        if (s->world.trace) trace_node(s, NOTE_DOWN, n->id, "does not start: a fault prevents it");
+        if (world_is_traced(&s->world)) trace_node(s, NOTE_DOWN, n->id, "does not start: a fault prevents it");
         node_schedule_boot(n, NS_PER_S);
         return;
     }
@@ -267,14 +267,15 @@ void node_boot(struct sim_node *n) {
                               .durable = env_durable,
                               .moment = sim_on_moment,
                               .timeout_random = &n->timeout_random};
-    if (s->protocol->invariants && !s->world.trace) env.unobserved = s->protocol->invariants->ignored;
+    if (s->protocol->invariants && !world_is_traced(&s->world)) env.unobserved = s->protocol->invariants->ignored;
     env.unobserved.kinds &= ~(1u << EFFECT_ROLE);
-    if (s->config.stops && s->config.stops->on_step) env.before_step = env_before_step;
+    const struct stops *stops = s->world.caller.observers.stops;
+    if (stops && stops->on_step) env.before_step = env_before_step;
     if (n->has_costs) env.unobserved.kinds &= ~(1u << EFFECT_APPLY | 1u << EFFECT_READ_READY);
     struct config c = replica_config(s, n->id);
     c.seed = hash_mix(c.seed, n->generation);
     struct error e = {0};
-    if (s->world.trace) trace_input(n, TRACE_STEP_BOOT, s->now_ns, "boots");
+    if (world_is_traced(&s->world)) trace_input(n, TRACE_STEP_BOOT, s->now_ns, "boots");
     s->booting = s->config.invariants;
     n->up = true;
     n->traced_members = c.founders;
@@ -283,7 +284,7 @@ void node_boot(struct sim_node *n) {
     if (replica_start(n->replica, &c, &env, node_clock(n), &e) != 0) {
         n->up = false;
         s->booting = false;
-        if (s->world.trace) trace_node(s, NOTE_DOWN, n->id, "does not start: %s", e.text);
+        if (world_is_traced(&s->world)) trace_node(s, NOTE_DOWN, n->id, "does not start: %s", e.text);
         world_log(&s->world, n->id, "%s", e.text);
         node_schedule_boot(n, NS_PER_S);
         return;
@@ -306,7 +307,7 @@ void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
         sim_disk_power_loss(&n->disk, *power_loss);
     else
         sim_disk_process_crash(&n->disk);
-    if (n->sim->world.trace) trace_node(n->sim, NOTE_DOWN, n->id, "%s", how);
+    if (world_is_traced(&n->sim->world)) trace_node(n->sim, NOTE_DOWN, n->id, "%s", how);
     if (n->up) record_sample(n, SAMPLE_NODE_DOWN);
     n->sim->counters.fast_commits += n->probe.fast_commits;
     n->sim->counters.slow_commits += n->probe.slow_commits;
@@ -324,7 +325,7 @@ void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
 void node_terminate(struct sim_node *n, uint64_t grace_ns) {
     struct sim *s = n->sim;
     if (!n->up || n->stopping) return;
-    if (s->world.trace) trace_node(s, NOTE_STEP, n->id, "is told to stop");
+    if (world_is_traced(&s->world)) trace_node(s, NOTE_STEP, n->id, "is told to stop");
     n->stopping = true;
     bool handles_signal = !n->paused; /* a paused process does not handle the signal */
     uint64_t within_ns = handles_signal && grace_ns > SHUTDOWN_LIMIT_NS ? SHUTDOWN_LIMIT_NS : grace_ns;
@@ -353,7 +354,7 @@ static void node_stop(struct sim_node *n) {
 void node_after_step(struct sim_node *n) {
     struct sim *s = n->sim;
     replica_probe(n->replica, &n->probe);
-    if (s->world.trace) trace_state(n);
+    if (world_is_traced(&s->world)) trace_state(n);
     if (s->config.invariants) { /* check a stopped replica too: its last step may have answered a client */
         oracle_step(s->oracle, n->id, &n->probe, n->replica);
         const char *broken = replica_check(n->replica);
@@ -408,7 +409,7 @@ void node_resume(struct sim_node *n) {
 void node_on_timer(struct sim_node *n, uint8_t id, uint64_t sequence) {
     if (!n->up || n->timer_sequence[id] != sequence) return; /* the timer was cancelled or replaced */
     n->timer_sequence[id] = 0;
-    if (n->sim->world.trace) trace_node(n->sim, NOTE_STEP, n->id, "is woken by a timer");
+    if (world_is_traced(&n->sim->world)) trace_node(n->sim, NOTE_STEP, n->id, "is woken by a timer");
     replica_timer(n->replica, node_clock(n), id);
     node_after_step(n);
 }
@@ -418,7 +419,7 @@ void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation) {
     struct sync_request r = n->syncs[slot];
     n->syncs[slot].open = false;
     int status = sim_disk_sync_done(&n->disk, r.file, r.cookie);
-    if (n->sim->world.trace)
+    if (world_is_traced(&n->sim->world))
         trace_input(n, status ? TRACE_STEP_OTHER : TRACE_STEP_SYNCED, r.began_ns,
                     status ? "fails to sync" : "finishes a sync");
     replica_synced(n->replica, node_clock(n), r.cookie, status);

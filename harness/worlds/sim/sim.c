@@ -8,7 +8,7 @@
 #include "targets/node/catalogue.h"
 
 void sim_hash_word(struct sim *s, uint64_t word) {
-    s->world.trace_hash = hash_mix(s->world.trace_hash, word);
+    s->world.activity.trace_hash = hash_mix(s->world.activity.trace_hash, word);
 }
 
 void sim_seed_stream(struct sim *s, struct prng *stream, uint64_t source) {
@@ -89,8 +89,8 @@ static void run_frame_event(struct sim *s, const struct heap_item *item, uint8_t
 static void run_event(struct sim *s, const struct heap_item *item) {
     uint8_t node = (uint8_t)(item->payload >> 8);
     uint64_t detail = item->payload >> 16;
-    s->world.events++;
-    if (!s->config.skip_hash) {
+    s->world.activity.events++;
+    if (!s->config.output.skip_hash) {
         sim_hash_word(s, item->time_ns);
         sim_hash_word(s, item->payload);
     }
@@ -149,7 +149,7 @@ static uint8_t current_leader(const struct world *w) {
     uint8_t found = NODE_NONE;
     for (uint8_t i = 0; i < s->nodes; i++) {
         const struct sim_node *n = &s->node[i];
-        if (!n->up || n->probe.role != ROLE_LEADER || w->non_members >> i & 1) continue;
+        if (!n->up || n->probe.role != ROLE_LEADER || w->roster.non_members >> i & 1) continue;
         if (found == NODE_NONE || n->probe.term > s->node[found].probe.term) found = i;
     }
     return found;
@@ -160,7 +160,7 @@ static bool transfer_leadership(struct world *w, uint8_t to) {
     uint8_t from = current_leader(w);
     if (from == NODE_NONE || to >= s->nodes || s->node[from].paused) return false;
     struct sim_node *n = &s->node[from];
-    if (w->trace) trace_node(s, NOTE_STEP, from, "is asked to hand over to n%u", to + 1u);
+    if (world_is_traced(w)) trace_node(s, NOTE_STEP, from, "is asked to hand over to n%u", to + 1u);
     replica_transfer(n->replica, node_clock(n), to);
     node_after_step(n);
     return true;
@@ -287,24 +287,21 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     s->config = *c;
     fill_defaults(&s->config);
     s->endpoints = regions_endpoints(&s->config.regions, s->nodes);
-    s->now_ns = s->sequence = s->world.events = 0;
-    s->world.trace_hash = hash_u64(c->seed);
+    s->now_ns = s->sequence = 0;
+    world_begin(w, c);
+    s->world.activity.trace_hash = hash_u64(c->seed);
     s->counters = (struct world_counters){0};
     heap_clear(&s->heap);
     s->booting = false;
     s->timeouts_until_ns = c->stable ? 0 : UINT64_MAX;
-    s->waiters.count = s->requests_count = s->requests_made = s->world.dead = 0;
+    s->waiters.count = s->requests_count = s->requests_made = 0;
     s->world.membership = s->protocol->members ? &sim_membership : NULL;
-    s->world.vacant = (uint32_t)(mask_of_first(s->nodes) & ~sim_founders(s));
-    s->world.non_voters = s->world.non_members = s->world.vacant;
     memset(s->draw_counters, 0, sizeof s->draw_counters);
     memset(s->moment_counts, 0, sizeof s->moment_counts);
-    s->world.trace = NULL;
     capture_free(s->capture);
-    s->capture = c->pcap ? world_capture_new(c, e) : NULL;
-    if (c->pcap && !s->capture) return -1;
+    s->capture = c->output.pcap ? world_capture_new(c, e) : NULL;
+    if (c->output.pcap && !s->capture) return -1;
     if (s->capture) capture_begin(s->capture, 0);
-    s->world.notice = NULL;
     s->world.partial_order = !s->protocol->orders_all;
     prng_seed(&s->network_prng, c->seed, STREAM_NETWORK);
     prng_seed(&s->clients_prng, c->seed, STREAM_CLIENTS);

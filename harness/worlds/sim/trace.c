@@ -60,12 +60,12 @@ PRINTF_LIKE(2, 3) static void print_line(struct sim *s, const char *format, ...)
     va_start(args, format);
     vsnprintf(line + n, sizeof line - (size_t)n, format, args);
     va_end(args);
-    s->world.trace(s->world.trace_ctx, line);
+    world_trace(&s->world, line);
 }
 
 static void emit_note(struct sim *s, struct trace_note n) {
     n.time_ns = s->now_ns;
-    if (s->world.note) s->world.note(s->world.trace_ctx, &n);
+    world_note(&s->world, &n);
 }
 
 void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *format, ...) {

@@ -61,8 +61,8 @@ static enum world_end fake_run_until(struct world *w, uint64_t time_ns) {
         f->now_ns = heap_top(&f->heap)->time_ns;
         if (f->violation_at_ns && f->now_ns >= f->violation_at_ns) return WORLD_VIOLATION;
         struct fake_payload p = pop(f);
-        w->trace_hash = hash_u64(++w->events);
-        if (w->trace) w->trace(w->trace_ctx, "a line");
+        w->activity.trace_hash = hash_u64(++w->activity.events);
+        if (world_is_traced(w)) world_trace(w, "a line");
         if (p.kind == EVENT_WAKE) {
             w->caller.on_wake(w->caller.ctx, p.tag);
         } else {

@@ -58,7 +58,7 @@ static void the_first_ends_a_run_in_order_and_the_second_at_once(void **state) {
                                 .world = "sim",
                                 .mutant = "",
                                 .seed = 1,
-                                .interrupted = &interrupted};
+                                .observers.interrupts = &interrupted};
         struct runner *r = runner_new();
         struct run_result result;
         struct error e = {{0}};

@@ -312,7 +312,7 @@ static void an_interrupted_run_is_unknown(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
     static volatile sig_atomic_t interrupted = 2;
-    b.options.interrupted = &interrupted;
+    b.options.observers.interrupts = &interrupted;
     bench_run(&b, &g, NULL);
     assert_int_equal(b.r->halt, HALT_INTERRUPTED);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);

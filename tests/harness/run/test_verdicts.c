@@ -78,8 +78,8 @@ static void a_third_party_system_has_no_invariants(void **state) {
 /* Notes `windows` late windows from that moment on, in a world that can be late. */
 static void be_late(struct bench *b, uint64_t from_ns, uint32_t windows) {
     b->fake->base.real_time = true;
-    b->fake->base.late_windows = 3;
-    b->fake->base.late_worst_ns = 100 * NS_PER_MS;
+    b->fake->base.caveats.late_windows = 3;
+    b->fake->base.caveats.late_worst_ns = 100 * NS_PER_MS;
     for (uint32_t i = 0; i < windows; i++)
         history_sample(b->r->history, (struct sample){.time_ns = from_ns + i * LATE_WINDOW_NS,
                                                       .kind = SAMPLE_LATE,
@@ -192,7 +192,7 @@ static void a_fault_of_the_machine_is_not_blamed_on_the_system(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
     b.fake->nodes[1].up = false;
-    b.fake->base.machine_fault = "the disk of this machine is full";
+    b.fake->base.caveats.machine_fault = "the disk of this machine is full";
     bench_run(&b, &g, NULL);
     assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_UNKNOWN);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
@@ -277,7 +277,7 @@ static void reads_that_never_worked_say_nothing_about_recovery(void **state) {
 static void a_fault_of_the_machine_that_did_no_harm_leaves_a_run_valid(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
-    b.fake->base.machine_fault = "the kernel killed n3: this machine is short of memory";
+    b.fake->base.caveats.machine_fault = "the kernel killed n3: this machine is short of memory";
     bench_run(&b, &g, NULL);
     assert_int_equal(b.result.verdict, VERDICT_VALID);
     assert_contains(check_named(&b, "machine")->detail, "short of memory");
@@ -296,7 +296,7 @@ static void a_fault_of_the_machine_excuses_no_wrong_value(void **state) {
     b.scenario.checks_count = 1;
     reads.f = OP_READ; /* and returns its argument, nil, after four writes */
     b.fake->answer = reads_return_what_nobody_wrote;
-    b.fake->base.machine_fault = "the disk of this machine is full";
+    b.fake->base.caveats.machine_fault = "the disk of this machine is full";
     bench_run(&b, &g, &reads);
     assert_int_equal(b.result.verdict, VERDICT_INVALID);
     assert_contains(b.result.why, "linearizable: ");
@@ -314,7 +314,7 @@ static void expect_when_cut_short(bool interrupted, char *mistake, bool violates
     b.scenario.checks_count = 2;
     reads.f = OP_READ;
     b.fake->answer = reads_return_what_nobody_wrote;
-    b.fake->base.mistake.text = mistake;
+    b.fake->base.activity.mistake.text = mistake;
     b.r->interrupted_ns = interrupted ? NS_PER_S : 0;
     bench_run(&b, &g, violates ? &reads : NULL);
     assert_int_equal(b.result.verdict, verdict);
@@ -378,7 +378,7 @@ static void expect_after_finding(enum finding_kind kind, double time, bool viola
     b.scenario.checks_count = 1;
     reads.f = OP_READ;
     b.fake->answer = reads_return_what_nobody_wrote;
-    b.fake->base.halted = kind == FINDING_STANDSTILL;
+    b.fake->base.caveats.halted = kind == FINDING_STANDSTILL;
     add_finding(&b, kind, time);
     bench_run(&b, &g, violates ? &reads : NULL);
     assert_int_equal(b.result.verdict, verdict);

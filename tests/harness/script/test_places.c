@@ -20,7 +20,7 @@ static struct fault_spec started(const char *fault, uint64_t seed) {
     struct script *s = load_text(text, &(struct script_options){.seed = seed}, &e);
     struct quiet_world *w = quiet_world_new(PLACES);
     struct history *h = history_new();
-    w->base.vacant = w->base.non_voters = w->base.non_members = SPARE_MASK;
+    w->base.activity.vacant = w->base.roster.non_voters = w->base.roster.non_members = SPARE_MASK;
     if (!s || quiet_world_start(w, s, h, &e) || quiet_world_run(w, s, NS_PER_MS, &e)) fail_msg("%s", e.text);
     assert_int_equal(w->faults_count, 1);
     struct fault_spec spec = w->faults[0].spec;

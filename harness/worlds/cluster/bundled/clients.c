@@ -37,7 +37,7 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
     if (type != WIRE_REPLY || !wire_reply_decode(payload, &r)) return;
     if (!slot->waiting || r.token != slot->token || node_of(c, channel) != slot->client.node)
         return; /* ignores the reply to an earlier attempt */
-    cluster->world.events++;
+    cluster->world.activity.events++;
     client_saw(&slot->client, r.status, r.index);
     slot_execute(slot, client_on_reply(&slot->client, &slot->all->rules, cluster->world.caller.history,
                                        &cluster->host->client_prng, r.status, r.leader, r.result));

@@ -56,7 +56,7 @@ static void on_control_frame(void *ctx, struct channel *channel, enum wire_type 
                      NULL);
     c->fast_commits += s.fast_commits - n->status.fast_commits;
     c->slow_commits += s.slow_commits - n->status.slow_commits;
-    c->world.events++;
+    c->world.activity.events++;
     n->status = s;
     n->status_known = true;
     n->has_served |= s.serving;
@@ -146,13 +146,13 @@ static void make_arguments(const struct cluster *c, const struct bundled_node *n
     add_argument(a, "--seed", xformat("%lu", hash_mix(w->seed, n->id) >> 1));
     add_argument(a, "--control", xstrdup("3"));
     /* The recording is stored beside the log, not on the node's disk, so that a power loss cannot delete it. */
-    if (!w->record) return;
+    if (!w->output.record) return;
     const char *data = places[n->id].folder;
     if (c->host->files)
         add_argument(a, "--record",
                      xformat("%.*s/recording-%u", (int)(strrchr(data, '/') - data), data, n->starts + 1));
     else
-        add_argument(a, "--record", xformat("%s/n%u/recording-%u", w->folder, n->id + 1u, n->starts + 1));
+        add_argument(a, "--record", xformat("%s/n%u/recording-%u", w->output.folder, n->id + 1u, n->starts + 1));
 }
 
 static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
@@ -193,7 +193,7 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
 static uint8_t current_leader(const struct cluster *c) {
     const struct bundled_node *all = nodes_of(c)->node, *found = NULL;
     for (const struct bundled_node *n = all; n < all + c->config.nodes; n++)
-        if (n->status.role == ROLE_LEADER && !(c->world.non_members >> n->id & 1) &&
+        if (n->status.role == ROLE_LEADER && !(c->world.roster.non_members >> n->id & 1) &&
             (!found || n->status.term > found->status.term))
             found = n;
     return found ? found->id : NODE_NONE;

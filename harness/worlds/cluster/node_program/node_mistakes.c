@@ -54,17 +54,18 @@ static void add_last_lines(const struct node_programs *np, uint8_t node, struct 
 /* `line` is quoted after the text. The text up to its first semicolon groups equal mistakes in a hunt. */
 static void end_run(struct node_programs *np, uint8_t node, bool certain, const char *text, struct bytes line) {
     struct world *w = &np->cluster->world;
-    if (w->mistake.text) return;
+    if (w->activity.mistake.text) return;
     struct buffer lines = {0};
     add_last_lines(np, node, &lines);
     bool cut = line.size > QUOTE_BYTES_MAX;
-    w->mistake = (struct node_mistake){xformat("n%u %s%s%.*s%s", node + 1u, text, line.size ? ". The line: " : "",
-                                               cut ? QUOTE_BYTES_MAX : (int)line.size,
-                                               line.size ? (const char *)line.data : "", cut ? "..." : ""),
-                                       (char *)lines.data, certain};
-    make_printable(w->mistake.text);
-    log_node_event(np->cluster, node, strchr(w->mistake.text, ' ') + 1);
-    w->halted = w->stopping = true;
+    w->activity.mistake = (struct node_mistake){
+        xformat("n%u %s%s%.*s%s", node + 1u, text, line.size ? ". The line: " : "",
+                cut ? QUOTE_BYTES_MAX : (int)line.size, line.size ? (const char *)line.data : "", cut ? "..." : ""),
+        (char *)lines.data, certain};
+    make_printable(w->activity.mistake.text);
+    log_node_event(np->cluster, node, strchr(w->activity.mistake.text, ' ') + 1);
+    w->caveats.halted = true;
+    world_stop(w);
 }
 
 void mistake_in_reply(struct node_programs *np, uint8_t node, const char *text) {
@@ -109,7 +110,7 @@ void mistake_report(struct node_programs *np, uint8_t node, enum mistake kind, s
         [MISTAKE_FLOOD] =
             "floods the network; look for a loop that sends, or for nodes that pass a message back and forth",
     };
-    if (np->cluster->world.mistake.text) return;
+    if (np->cluster->world.activity.mistake.text) return;
     char *text = kind == MISTAKE_NOT_JSON     ? describe_bad_json(line)
                  : kind == MISTAKE_NO_MESSAGE ? describe_bad_fields(line)
                                               : xstrdup(texts[kind]);
@@ -204,8 +205,8 @@ void mistakes_on_end(struct cluster *c) {
     for (uint32_t op = 0; op < h->count; op++) served |= h->status[op] == OP_OK;
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (!served) report_if_stuck(np, node, 2);
-        if (c->world.mistake.text || np->node[node].watch.unread_s < PATIENCE_S) continue;
+        if (c->world.activity.mistake.text || np->node[node].watch.unread_s < PATIENCE_S) continue;
         snprintf(np->notice, sizeof np->notice, "n%u %s", node + 1u, how_it_is_stuck(&np->node[node]));
-        c->world.notice = np->notice;
+        c->world.caveats.notice = np->notice;
     }
 }

@@ -99,7 +99,7 @@ static void read_lines(struct node_programs *np, uint8_t node) {
 /* Reads and writes what it can without blocking. */
 static void pipes_serve(struct cluster *c, uint8_t node) {
     struct node_programs *np = node_programs_of(c);
-    if (c->world.mistake.text) return; /* a node that floods must block, or its step would never end */
+    if (c->world.activity.mistake.text) return; /* a node that floods must block, or its step would never end */
     if (np->node[node].is_full) flush(np, node);
     if (np->node[node].open) read_lines(np, node);
 }
@@ -137,8 +137,8 @@ static void close_nodes(struct cluster *c) {
     services_free(np->services);
     router_free(np->router);
     if (np->epoll >= 0) close(np->epoll);
-    free(c->world.mistake.text);
-    free(c->world.mistake.last_lines);
+    free(c->world.activity.mistake.text);
+    free(c->world.activity.mistake.last_lines);
     free(np);
 }
 

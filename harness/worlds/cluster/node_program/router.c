@@ -148,7 +148,7 @@ static const char *give_to_node(struct node_programs *np, const struct message *
                     !service_exists(message->src);
     if (!p->open || starting) return "down";
     if (pipes_write(np, message->to, bytes_of(message->line.data, message->line.size))) return NULL;
-    np->cluster->world.notice = "a node did not read its standard input, so messages to it were lost";
+    np->cluster->world.caveats.notice = "a node did not read its standard input, so messages to it were lost";
     return "its input is full";
 }
 
@@ -208,12 +208,12 @@ static void send_message(struct node_programs *np, struct message message, struc
     buffer_printf(&message.line, json_object_get(message.json, "id") ? "{" : "{\"id\":%" PRIu64 ",", message.number);
     buffer_append(&message.line, fields, (size_t)(text.data + text.size - fields));
     buffer_append(&message.line, "\n", 1);
-    ++*(involves_client(&message) ? &c->world.messages.clients : &c->world.messages.servers);
+    ++*(involves_client(&message) ? &c->world.activity.messages.clients : &c->world.activity.messages.servers);
     mistakes_on_message(np, &message);
     leader_on_message(np, &message);
     if (is_between_nodes(c, &message) && message.from != message.to) {
-        c->world.messages.peers++;
-        c->world.messages.peer_bytes += text.size;
+        c->world.activity.messages.peers++;
+        c->world.activity.messages.peer_bytes += text.size;
     }
     struct frame_fate fate = {.copies = 1};
     if (!is_setup(&message)) {

@@ -50,8 +50,8 @@ static bool is_client(const char *name) {
 static void print_message(struct cluster *c, const struct message *message, bool at_sender, const char *verb) {
     uint8_t at = at_sender ? message->from : message->to;
     bool logged = c->log_times && is_node(c, at);
-    if (!logged && !c->world.trace) return;
-    char node[8], *body = body_text(message, c->world.trace ? SIZE_MAX : LOG_LINE_BYTES_MAX);
+    if (!logged && !world_is_traced(&c->world)) return;
+    char node[8], *body = body_text(message, world_is_traced(&c->world) ? SIZE_MAX : LOG_LINE_BYTES_MAX);
     snprintf(node, sizeof node, "n%u", node_number(c, message->from));
     const char *sender = is_node(c, message->from) ? node : message->src;
     bool other_src = strcmp(sender, message->src) != 0;
@@ -59,11 +59,11 @@ static void print_message(struct cluster *c, const struct message *message, bool
     buffer_printf(&text, "%s %s%s%s: %s", verb, at_sender ? message->dest : sender, other_src ? " as " : "",
                   other_src ? message->src : "", body);
     make_printable((char *)text.data);
-    if (c->world.trace) {
+    if (world_is_traced(&c->world)) {
         char *line =
             xformat(c->start_ns ? "%12.6f  %s %s" : "start %.6f  %s %s", (double)(host_now_ns(c) - c->start_ns) / 1e9,
                     at_sender ? sender : message->dest, (char *)text.data);
-        c->world.trace(c->world.trace_ctx, line);
+        world_trace(&c->world, line);
         free(line);
     }
     if (logged) log_times_add(c, at, LOG_NAME, &text);
@@ -74,7 +74,7 @@ static void print_message(struct cluster *c, const struct message *message, bool
 static void emit_note(struct cluster *c, struct trace_note n) {
     n.time_ns = world_now_ns(&c->world);
     if (n.kind == NOTE_STEP && is_node(c, n.node)) node_programs_of(c)->node[n.node].input_ns = n.time_ns;
-    if (c->world.note) c->world.note(c->world.trace_ctx, &n);
+    world_note(&c->world, &n);
 }
 
 /* `n` has the kind and the endpoints. */
@@ -107,7 +107,7 @@ void trace_sent(struct node_programs *np, const struct message *message, const s
         inside_on_moment(c, from, is_client(message->dest) ? MOMENT_ANSWERS : MOMENT_SENDS);
         inside_on_event(c, from, EVENT_SENDS, bytes_str(message_type(message)));
     }
-    if (!c->world.note) return;
+    if (!c->world.caller.observers.note) return;
     if (is_node(c, from) && world_now_ns(&c->world) - np->node[from].input_ns > REACTION_NS)
         emit_note(c, (struct trace_note){.kind = NOTE_STEP, .node = from, .text = "acts on its own"});
     emit_message_note(c, message,
@@ -120,7 +120,7 @@ void trace_arrived(struct node_programs *np, const struct message *message, cons
     if (lost) snprintf(verb, sizeof verb, "MISSES (%s) from", lost);
     print_message(c, message, false, lost ? verb : "gets from");
     if (is_node(c, message->to) && !lost) inside_on_event(c, message->to, EVENT_GETS, bytes_str(message_type(message)));
-    if (c->world.note)
+    if (c->world.caller.observers.note)
         emit_message_note(
             c, message,
             (struct trace_note){.kind = lost ? NOTE_LOST : NOTE_STEP, .node = message->to, .peer = message->from});

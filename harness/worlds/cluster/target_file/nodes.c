@@ -20,7 +20,8 @@ static struct third_party_route abandon_call(struct cluster *c, uint32_t client)
 static int open_host(struct cluster *c, host_maker *make_host, struct error *e) {
     const struct target *t = c->target;
     if (*c->config.mutant) return error_set(e, "%s has no mutants; only the bundled targets have them", t->spec);
-    if (c->config.record) return error_set(e, "only bundled targets can be recorded; remove --record for %s", t->spec);
+    if (c->config.output.record)
+        return error_set(e, "only bundled targets can be recorded; remove --record for %s", t->spec);
     if (third_party_kinds(t->file, founders_count(c), &c->kinds, e)) return -1;
     c->world.not_serving = c->kinds.not_serving;
     return prepare_and_open_host(c, make_host, e);
@@ -32,7 +33,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     struct target_file_nodes *f = c->driver_state = xcalloc(1, sizeof *f);
     if (!(f->file = third_party_load(t->name, t->text, e))) return -1;
     if (!(f->settings = third_party_settings(f->file, t->spec, e))) return -1;
-    h->layout.commands.log_folder = c->config.folder;
+    h->layout.commands.log_folder = c->config.output.folder;
     h->layout.settings = (const char *const *)f->settings;
     if (t->changes_members) {
         f->members = target_file_members_new();

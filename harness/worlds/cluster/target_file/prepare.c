@@ -245,7 +245,8 @@ static void on_command_exit(void *preparer, uint8_t node, uint8_t program, int s
 
 static int open_host(struct preparer *w, struct error *e) {
     static const struct world_ops ops = {.now_ns = time_zero};
-    w->world = (struct world){.ops = &ops, .caller.history = history_new()};
+    w->world =
+        (struct world){.ops = &ops, .caller = {.history = history_new(), .observers = w->world.caller.observers}};
     faults_reset(&w->faults, NULL, NULL);
     machine_begin(&w->machine, &w->world);
     struct host_user user = {&w->config, w->target, &w->world, &w->faults, &w->machine, w, .on_exit = on_command_exit};
@@ -277,9 +278,9 @@ static int run_command(struct preparer *w, uint8_t node, const struct third_part
     if (start_command(h, node, command, env, e)) return -1;
     uint64_t end_ns = h->ops->now_ns(h) + COMMAND_NS_MAX;
     while (!w->exited) {
-        if (w->config.interrupts && *w->config.interrupts) return error_set(e, "%s was interrupted", argv[0]);
-        if (h->user.world->machine_fault) return error_set(e, "%s", h->user.world->machine_fault);
-        if (w->world.halted) return error_set(e, "%s never waits, so simulated time stands still", argv[0]);
+        if (world_is_interrupted(&w->world)) return error_set(e, "%s was interrupted", argv[0]);
+        if (h->user.world->caveats.machine_fault) return error_set(e, "%s", h->user.world->caveats.machine_fault);
+        if (w->world.caveats.halted) return error_set(e, "%s never waits, so simulated time stands still", argv[0]);
         if (h->ops->now_ns(h) >= end_ns)
             return error_set(e, "%s still runs after %lu s; see its log: %s", argv[0], COMMAND_NS_MAX / NS_PER_S,
                              h->node[node].log[0].path);
@@ -310,7 +311,7 @@ static int prepare_in_place(struct preparer *w, uint8_t node, const struct third
 static int make_image(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
                       const struct image *source, struct image *image, struct error *e) {
     if (image_clear(image, e)) return -1;
-    w->config.folder = image->entry;
+    w->config.output.folder = image->entry;
     int failed = open_host(w, e);
     if (!failed) w->host->reads_below = xstrdup("/");
     failed = failed || (source && image_copy(source, disk_of(w->host, node), e)) || fill_disk(w, node, p, e);
@@ -357,7 +358,8 @@ static int prepare_founders(struct preparer *w, struct image *images, struct err
     return failed ? -1 : 0;
 }
 
-static struct preparer *preparer_new(const struct world_config *config, const struct target *target) {
+static struct preparer *preparer_new(const struct world *world, const struct world_config *config,
+                                     const struct target *target) {
     struct preparer *w = xcalloc(1, sizeof *w);
     w->target = target;
     w->config = (struct world_config){.nodes = config->nodes - config->spares,
@@ -365,16 +367,16 @@ static struct preparer *preparer_new(const struct world_config *config, const st
                                       .election_timeout_ns = config->election_timeout_ns,
                                       .heartbeat_ns = config->heartbeat_ns,
                                       .timeouts_given = config->timeouts_given,
-                                      .processors = config->processors,
-                                      .interrupts = config->interrupts};
+                                      .processors = config->processors};
+    w->world.caller.observers.interrupts = world->caller.observers.interrupts;
     return w;
 }
 
 /* Runs the commands before the cluster's host exists. With `images` they fill those, and otherwise the nodes' disks. */
 static int prepare_on_own_host(const struct cluster *c, host_maker *make_host, struct image *images, struct error *e) {
-    struct preparer *w = preparer_new(&c->config, c->target);
+    struct preparer *w = preparer_new(&c->world, &c->config, c->target);
     w->make_host = make_host;
-    w->config.folder = images ? NULL : c->config.folder;
+    w->config.output.folder = images ? NULL : c->config.output.folder;
     int failed = open_host(w, e) || prepare_founders(w, images, e);
     close_host(w);
     free(w);
@@ -389,7 +391,7 @@ static void add_command_output(void *preparer, uint8_t node, int log, struct byt
 
 /* Borrows the cluster's host. Afterwards nothing but the disks remains, as with a host of their own. */
 static int prepare_on_host(struct host *h, struct error *e) {
-    struct preparer *w = preparer_new(h->user.config, h->user.target);
+    struct preparer *w = preparer_new(h->user.world, h->user.config, h->user.target);
     w->host = h;
     w->lender = h->user;
     h->user.ctx = w;

@@ -50,7 +50,7 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
         const struct heap_item *next;
         while ((next = heap_top(&l->timers)) && next->time_ns <= now && !*stop) {
             struct heap_item item = heap_pop(&l->timers);
-            l->world->events++;
+            l->world->activity.events++;
             if (l->start_ns && now - item.time_ns > LATE_NS)
                 local_mark_late(h, item.time_ns - l->start_ns, now - l->start_ns, now - item.time_ns, 0);
             h->user.on_timer(h->user.ctx, item.payload);
@@ -72,7 +72,7 @@ static void enter_endpoint(struct host *h, uint8_t endpoint) {
 
 static void on_calls(uv_poll_t *poll, int status, int events) {
     struct local *l = poll->data;
-    l->world->events++;
+    l->world->activity.events++;
     l->host.user.on_calls(l->host.user.ctx);
 }
 
@@ -89,7 +89,7 @@ static int watch_calls(struct host *h, int fd, struct error *e) {
 static void check_machine(struct host *h) {
     struct local *l = local_of(h);
     int error = l->host.net_switch ? switch_write_error(l->host.net_switch) : 0;
-    machine_check(h->user.machine, l->config->folder, error ? error : host_disk_error(h));
+    machine_check(h->user.machine, l->config->output.folder, error ? error : host_disk_error(h));
 }
 
 static void set_link_latencies(struct local *l) {
@@ -180,13 +180,13 @@ static int make_network(struct local *l, struct error *e) {
                                 .remote = l->host.user.elsewhere};
     if (network_make(&l->network, &o, e) != 0) return -1;
     l->network_made = true;
-    char *log = xformat("%s/switch.jsonl", l->config->folder);
+    char *log = xformat("%s/switch.jsonl", l->config->output.folder);
     struct switch_options so = {.nodes = l->nodes,
                                 .seed = l->config->seed,
                                 .start_ns = monotonic_ns(),
                                 .log_path = log,
-                                .pcap_folder = l->config->pcap ? l->config->folder : NULL,
-                                .pcap_snap_bytes = l->config->pcap_snap_bytes,
+                                .pcap_folder = l->config->output.pcap ? l->config->output.folder : NULL,
+                                .pcap_snap_bytes = l->config->output.pcap_snap_bytes,
                                 .late_ns = LATE_NS};
     l->switch_start_ns = so.start_ns;
     l->host.net_switch = network_switch(&l->network, &so, e);
@@ -219,7 +219,7 @@ static int make_confinements(struct local *l, struct error *e) {
 }
 
 struct host *local_host_new(const struct host_user *user, struct error *e) {
-    assert(namespaces_inside() && user->config->folder);
+    assert(namespaces_inside() && user->config->output.folder);
     struct local *l = xcalloc(1, sizeof *l);
     struct host *h = &l->host;
     host_init(h, &local_ops, user);

@@ -112,7 +112,7 @@ struct starvation starvation_measure(struct local *l) {
 static void record_late_window(struct local *l, uint64_t number, uint64_t late_ns, uint64_t dropped) {
     struct recorded_window *noted = &l->recorded_window[number % RECORDED_WINDOWS_MAX];
     if (noted->number == number + 1 && late_ns <= noted->worst_ns) return;
-    if (noted->number != number + 1) l->world->late_windows++;
+    if (noted->number != number + 1) l->world->caveats.late_windows++;
     *noted = (struct recorded_window){number + 1, late_ns};
     world_sample_json(l->world, number * LATE_WINDOW_NS, SAMPLE_LATE, NODE_NONE,
                       json_pack("{s:I, s:I}", "late_ns", (json_int_t)late_ns, "dropped", (json_int_t)dropped));
@@ -121,7 +121,7 @@ static void record_late_window(struct local *l, uint64_t number, uint64_t late_n
 void local_mark_late(struct host *h, uint64_t from_ns, uint64_t to_ns, uint64_t late_ns, uint64_t dropped) {
     struct local *l = local_of(h);
     uint64_t first = from_ns / LATE_WINDOW_NS, last = to_ns / LATE_WINDOW_NS;
-    if (late_ns > l->world->late_worst_ns) l->world->late_worst_ns = late_ns;
+    if (late_ns > l->world->caveats.late_worst_ns) l->world->caveats.late_worst_ns = late_ns;
     if (last - first >= RECORDED_WINDOWS_MAX) first = last - RECORDED_WINDOWS_MAX + 1;
     for (uint64_t number = first; number <= last; number++) record_late_window(l, number, late_ns, dropped);
 }
@@ -133,7 +133,7 @@ static void record_starvation(struct local *l, uint64_t last_ns, uint64_t now_ns
     if (s.waited_ns <= (now_ns - last_ns) / (LATE_WINDOW_NS / LATE_NS)) return;
     uint64_t from_ns = s.waited_ns < now_ns - last_ns ? last_ns : s.waited_ns < now_ns ? now_ns - s.waited_ns : 0;
     if (l->starved_next < from_ns / LATE_WINDOW_NS) l->starved_next = from_ns / LATE_WINDOW_NS;
-    for (; l->starved_next <= now_ns / LATE_WINDOW_NS; l->starved_next++, l->world->starved_windows++)
+    for (; l->starved_next <= now_ns / LATE_WINDOW_NS; l->starved_next++, l->world->caveats.starved_windows++)
         world_sample_json(l->world, l->starved_next * LATE_WINDOW_NS, SAMPLE_LATE, s.node,
                           json_pack("{s:I, s:i}", "late_ns", (json_int_t)s.waited_ns, "dropped", 0));
 }
@@ -146,7 +146,7 @@ static void record_switch_lateness(struct local *l) {
         for (uint32_t i = 0; i < count; i++) {
             const struct late_window *w = &windows[i];
             if (w->start_ns < switch_age_ns) continue;
-            if (w->latest_ns > l->world->late_worst_ns) l->world->late_worst_ns = w->latest_ns;
+            if (w->latest_ns > l->world->caveats.late_worst_ns) l->world->caveats.late_worst_ns = w->latest_ns;
             record_late_window(l, (w->start_ns - switch_age_ns) / LATE_WINDOW_NS, w->latest_ns, w->kernel_dropped);
         }
     }

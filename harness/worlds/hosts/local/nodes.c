@@ -9,7 +9,7 @@
 int local_prepare_node(struct local *l, uint8_t node, struct error *e) {
     struct host *h = &l->host;
     struct third_party_node *place = &h->layout.nodes[node];
-    const char *folder = l->config->folder;
+    const char *folder = l->config->output.folder;
     l->node[node] = (struct local_node){.local = l, .id = node};
     memcpy(place->address, l->network.address[node], sizeof l->network.address[node]);
     if ((size_t)snprintf(place->folder, sizeof place->folder, "%s/n%u/data", folder, node + 1u) >= sizeof place->folder)

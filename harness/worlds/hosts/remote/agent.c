@@ -152,7 +152,7 @@ static void follow_program(struct agent *a, const struct link_message *m) {
     struct host_log *log = &a->host->node[node].log[program];
     struct error e;
     if (!log->path) {
-        char *path = xformat("%s/n%u/%u.log", a->config.folder, node + 1u, program);
+        char *path = xformat("%s/n%u/%u.log", a->config.output.folder, node + 1u, program);
         f[0].path = xstrdup(path);
         if (host_open_log_file(log, path, &e)) machine_fail(&a->machine, "%s", e.text);
     }
@@ -186,7 +186,7 @@ static void write_piece(struct agent *a, const struct link_message *m) {
     if (m->json) {
         snprintf(w->folder, sizeof w->folder, "%s", disk_of(a->host, node_of(a, m)));
     } else {
-        snprintf(w->folder, sizeof w->folder, "%s" TARGET_FOLDER, a->config.folder);
+        snprintf(w->folder, sizeof w->folder, "%s" TARGET_FOLDER, a->config.output.folder);
         mkdir(w->folder, 0755);
     }
     if (tree_write(w, m->data, &e)) machine_fail(&a->machine, "%s", e.text);
@@ -200,7 +200,7 @@ static void send_piece(void *link, struct bytes piece) {
 
 static void send_folder(struct agent *a, const struct link_message *m) {
     const char *from = json_string_at(m->json, "from");
-    char *folder = from ? xformat("%s/%s", a->config.folder, from) : xstrdup(disk_of(a->host, node_of(a, m)));
+    char *folder = from ? xformat("%s/%s", a->config.output.folder, from) : xstrdup(disk_of(a->host, node_of(a, m)));
     char *pattern = message_text(m);
     struct error e = {""};
     tree_read(folder, pattern, send_piece, a->link, &e);
@@ -223,7 +223,7 @@ static void send_samples(struct agent *a) {
                    json_pack("{s:I, s:i, s:i}", "time", (json_int_t)s->time_ns, "kind", s->kind, "node", s->node),
                    bytes_str(history_text(h, s->text)));
     }
-    if (a->world.machine_fault) send_problem(a, a->world.machine_fault);
+    if (a->world.caveats.machine_fault) send_problem(a, a->world.caveats.machine_fault);
 }
 
 static void send_report(struct agent *a) {
@@ -431,10 +431,10 @@ static void take_config(struct agent *a, const struct world_config *c, const cha
                                       .jitter_ns = c->jitter_ns,
                                       .bandwidth = c->bandwidth,
                                       .regions = c->regions,
-                                      .pcap = c->pcap,
-                                      .pcap_snap_bytes = c->pcap_snap_bytes,
-                                      .record = c->record,
-                                      .folder = folder};
+                                      .output.pcap = c->output.pcap,
+                                      .output.pcap_snap_bytes = c->output.pcap_snap_bytes,
+                                      .output.record = c->output.record,
+                                      .output.folder = folder};
 }
 
 static int start_host(struct agent *a, const char *folder, int udp, struct error *e) {

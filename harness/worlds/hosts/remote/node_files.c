@@ -150,7 +150,7 @@ static int need(struct host *h, uint8_t node, const char *program, struct error 
 static char *follow(struct host *h, uint8_t node, uint8_t program, const char *suffix) {
     char **folder = &remote_of(h)->files->assertions[node][program];
     free(*folder);
-    *folder = xformat("%s/n%u/data%s", h->user.config->folder, node + 1u, suffix);
+    *folder = xformat("%s/n%u/data%s", h->user.config->output.folder, node + 1u, suffix);
     send_to(h, node, TO_AGENT_FOLLOW, json_pack("{s:i}", "program", program), bytes_str(suffix));
     return xstrdup(*folder);
 }
@@ -188,7 +188,7 @@ void files_on_notice(struct peer *p, const struct link_message *m) {
     if (h->stray_data[0]) return;
     snprintf(h->stray_data, sizeof h->stray_data, "%.*s", (int)m->data.size, m->data.data);
     make_printable(h->stray_data);
-    h->user.world->notice = h->stray_data;
+    h->user.world->caveats.notice = h->stray_data;
 }
 
 /* process.run and process.start run on the controller, beside the clients, where a node's folder does not exist. */
@@ -227,7 +227,7 @@ static const struct host_files remote_files = {request_disk, spawn,           wr
 static int open_node(struct remote *r, uint8_t node, struct error *e) {
     struct host *h = r->host;
     struct third_party_node *place = &h->layout.nodes[node];
-    const char *here = h->user.config->folder, *there = r->node[node].peer->folder;
+    const char *here = h->user.config->output.folder, *there = r->node[node].peer->folder;
     if ((size_t)snprintf(place->folder, sizeof place->folder, "%s/n%u/data", there, node + 1u) >=
             sizeof place->folder ||
         (size_t)snprintf(place->disk, sizeof place->disk, "%s/n%u/disk", here, node + 1u) >= sizeof place->disk)
@@ -253,12 +253,12 @@ static int bring_back(struct files *f, uint8_t node, struct error *e) {
     const struct host *h = f->remote->host;
     const struct world_config *config = h->user.config;
     const char *disk = h->layout.nodes[node].disk;
-    char name[16], capture[16], *own = xformat("%s/n%u", config->folder, node + 1u);
+    char name[16], capture[16], *own = xformat("%s/n%u", config->output.folder, node + 1u);
     snprintf(name, sizeof name, "n%u", node + 1u);
     snprintf(capture, sizeof capture, "n%u.pcap", node + 1u);
     folder_empty(disk);
-    int failed = (config->pcap && fetch(f, node, ".", capture, config->folder, e)) ||
-                 (config->record && fetch(f, node, name, "recording-*", own, e)) ||
+    int failed = (config->output.pcap && fetch(f, node, ".", capture, config->output.folder, e)) ||
+                 (config->output.record && fetch(f, node, name, "recording-*", own, e)) ||
                  (!h->user.world->discards_disks && fetch(f, node, NULL, "*", disk, e));
     free(own);
     return failed;

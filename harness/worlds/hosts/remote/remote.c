@@ -37,7 +37,7 @@ void remote_problem(struct peer *p, const char *format, ...) {
     va_end(arguments);
     snprintf(r->problem, sizeof r->problem, "host %s %s", p->name, text);
     free(text);
-    r->host->user.world->machine_fault = r->host->user.world->host_problem = r->problem;
+    r->host->user.world->caveats.machine_fault = r->host->user.world->caveats.host_problem = r->problem;
 }
 
 void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns) {
@@ -61,7 +61,8 @@ static void lose_peer(struct peer *p, const char *why) {
     if (p->late_worst_ns > HOST_LATE_NS) *r->problem = 0;
     if (r->start_ns) {
         remote_problem(p, "was lost at %.1f s: %s", (double)remote_run_ns(r, monotonic_ns()) / 1e9, why);
-        r->host->user.world->halted = r->host->user.world->stopping = true;
+        r->host->user.world->caveats.halted = true;
+        world_stop(r->host->user.world);
     } else {
         remote_problem(p, "was lost: %s", why);
         requests_abandon(p);
@@ -106,7 +107,7 @@ static void on_sample(struct remote *r, const struct remote_node *n, const struc
     free(text);
     if (kind != SAMPLE_LATE || !n || time_ns < r->starved_next_ns) return;
     r->starved_next_ns = time_ns + LATE_WINDOW_NS;
-    w->starved_windows++;
+    w->caveats.starved_windows++;
 }
 
 static void on_no_effect(const struct world_caller *caller, const struct remote_node *n, const struct link_message *m) {
@@ -216,15 +217,16 @@ static void finish_run(struct host *h) {
     r->finished = true;
     r->local->add_final_samples(h);
     requests_complete_faults(r);
-    w->links = tunnel_report(r->tunnel);
-    w->hosts = json_array();
-    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) json_array_append_new(w->hosts, describe_peer(p));
+    w->caveats.links = tunnel_report(r->tunnel);
+    w->caveats.hosts = json_array();
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++)
+        json_array_append_new(w->caveats.hosts, describe_peer(p));
 }
 
 static void free_remote(struct host *h) {
     struct remote *r = remote_of(h);
-    json_decref(h->user.world->hosts);
-    json_decref(h->user.world->links);
+    json_decref(h->user.world->caveats.hosts);
+    json_decref(h->user.world->caveats.links);
     for (struct remote_node *n = r->node; n < r->node + RUN_NODES_MAX; n++) control_close(&n->control);
     for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) uv_poll_stop(&p->poll);
     uv_timer_stop(&r->tick);
@@ -251,7 +253,7 @@ static int start_agents(struct remote *r, struct error *e) {
     const struct target *t = h->user.target;
     uint32_t nodes = h->layout.size, count = hosts->count < nodes ? hosts->count : nodes;
     struct tunnel_options o = remote_placement(h, count, 0);
-    if (agents_start(hosts, count, h->user.config->interrupts, o.link + 1, e)) return -1;
+    if (agents_start(hosts, count, h->user.world->caller.observers.interrupts, o.link + 1, e)) return -1;
     for (uint32_t i = 1; i <= count; i++) {
         struct peer *p = &r->peer[r->peers_count++];
         *p = (struct peer){.remote = r, .name = o.name[i] = hosts->host[i - 1].name, .link = o.link[i]};
@@ -296,7 +298,7 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     uv_timer_init(h->loop, &r->tick);
     r->tick.data = r;
     if (start_agents(r, e) == 0 && files_open(r, e) == 0) return h;
-    user->world->machine_fault = user->world->host_problem = NULL; /* e has the reason */
+    user->world->caveats.machine_fault = user->world->caveats.host_problem = NULL; /* e has the reason */
     free_remote(h);
     return NULL;
 }

@@ -149,7 +149,8 @@ static void note_exit_before_kill(const struct remote_node *n, int status) {
     world_log(w, n->id, "had %s %d just before harrow killed it",
               WIFEXITED(status) ? "exited by itself with status" : "died of signal",
               WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
-    if (!w->notice) w->notice = "a node exited while a kill was on its way to its host; no check has judged that exit";
+    if (!w->caveats.notice)
+        w->caveats.notice = "a node exited while a kill was on its way to its host; no check has judged that exit";
 }
 
 static void report_exit(struct remote_node *n, uint8_t program, int status) {

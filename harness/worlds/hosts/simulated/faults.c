@@ -130,7 +130,7 @@ static void apply_preemption(struct simulated *s, uint8_t node, struct preempt_c
         s->tried_debug_registers = true;
         s->lacks_debug_registers = !kernel_has_debug_registers();
         if (s->lacks_debug_registers)
-            s->world->weak_fault =
+            s->world->caveats.weak_fault =
                 "this machine has no debug registers, so process.preempt worked at system calls only";
     }
     c.calls_only |= s->lacks_debug_registers;

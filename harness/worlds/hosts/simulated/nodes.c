@@ -161,7 +161,7 @@ int nodes_make(struct simulated *s, struct error *e) {
         snprintf(place->folder, sizeof place->folder, SIMULATED_FOLDER "/n%u", i + 1u);
         snprintf(place->disk, sizeof place->disk, SIMULATED_FOLDER "/devices/disk%u", i + 1u);
         if (host_make_folder(place->folder, e) || host_make_folder(place->disk, e) ||
-            host_open_log(h, i, s->config->folder ? s->config->folder : SIMULATED_FOLDER "/devices", e))
+            host_open_log(h, i, s->config->output.folder ? s->config->output.folder : SIMULATED_FOLDER "/devices", e))
             return -1;
         if (!has_disks) place->disk[0] = 0;
         if (host_make_disk(h, i, e)) return -1;
@@ -179,7 +179,7 @@ int nodes_show_programs(struct simulated *s, struct error *e) {
 static void save_disk(const struct simulated *s, uint8_t node) {
     char *from =
         xformat(SIMULATED_FOLDER "/%s%u", s->host.layout.nodes[node].disk[0] ? "devices/disk" : "n", node + 1u);
-    char *to = xformat("%s/n%u/disk", s->config->disks_folder, node + 1u);
+    char *to = xformat("%s/n%u/disk", s->config->output.disks_folder, node + 1u);
     const char *const copy[] = {"cp", "-aT", "--sparse=always", from, to, NULL};
     struct process_options o = {.argv = copy, .output = STDERR_FILENO, .network = -1, .pass = -1};
     struct error e = {""};
@@ -193,7 +193,7 @@ static void save_disk(const struct simulated *s, uint8_t node) {
 
 void nodes_close(struct simulated *s) {
     host_close_nodes(&s->host, SIMULATED_FOLDER "/");
-    for (uint8_t i = 0; i < s->nodes && s->mounted && s->config->disks_folder; i++) save_disk(s, i);
+    for (uint8_t i = 0; i < s->nodes && s->mounted && s->config->output.disks_folder; i++) save_disk(s, i);
     if (s->mounted) umount2(SIMULATED_FOLDER, MNT_DETACH);
 }
 
@@ -202,9 +202,9 @@ static const char *const standard_environment[] = {"PATH=" SIMULATED_PATH, "HOME
 
 static int save_target_for_replay(struct simulated *s, struct error *e) {
     struct bytes text = s->host.user.target->text;
-    if (!s->config->folder || s->target_kept || !text.size) return 0;
+    if (!s->config->output.folder || s->target_kept || !text.size) return 0;
     s->target_kept = true;
-    char *path = xformat("%s/" SIMULATED_TARGET_FILE, s->config->folder);
+    char *path = xformat("%s/" SIMULATED_TARGET_FILE, s->config->output.folder);
     int failed = file_write(path, text) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
     free(path);
     return failed;

@@ -53,7 +53,7 @@ struct stopped_thread *simulated_threads(const struct host *h, uint8_t node, siz
 
 static void record_program(void *ctx, pid_t pid) {
     struct simulated *s = ctx;
-    if (s->config->folder) programs_add(&s->host.programs, pid);
+    if (s->config->output.folder) programs_add(&s->host.programs, pid);
 }
 
 static void on_open(void *ctx, uint8_t node, int fd) {
@@ -78,7 +78,7 @@ static void on_trace_line(void *ctx, const char *text) {
     const struct world *w = s->world;
     char *line = s->begun ? xformat("%12.6f  %s", (double)world_now_ns(w) / 1e9, text)
                           : xformat("start %.6f  %s", (double)kernel_now(s->kernel) / 1e9, text);
-    w->trace(w->trace_ctx, line);
+    world_trace(w, line);
     free(line);
 }
 
@@ -90,11 +90,11 @@ static void begin_run(struct host *h) {
 static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     struct simulated *s = simulated_of(h);
     struct world *w = s->world;
-    kernel_trace(s->kernel, w->trace ? on_trace_line : NULL, s);
+    kernel_trace(s->kernel, world_is_traced(w) ? on_trace_line : NULL, s);
     kernel_run(s->kernel, until_ns, stop);
-    w->events = kernel_events_count(s->kernel);
-    w->trace_hash = kernel_hash(s->kernel);
-    w->halted |= kernel_has_halted(s->kernel);
+    w->activity.events = kernel_events_count(s->kernel);
+    w->activity.trace_hash = kernel_hash(s->kernel);
+    w->caveats.halted |= kernel_has_halted(s->kernel);
 }
 
 /* The names of programs, and the texts that quote them, may hold any bytes. */
@@ -159,12 +159,13 @@ static void read_counters(const struct host *h, struct world_counters *out) {
 /* Checks both the tmpfs that holds the nodes' disks and the run's folder, which holds their logs. */
 static void check_machine(struct host *h) {
     machine_check(h->user.machine, SIMULATED_FOLDER, host_disk_error(h));
-    if (h->user.config->folder) machine_check(h->user.machine, h->user.config->folder, 0);
+    if (h->user.config->output.folder) machine_check(h->user.machine, h->user.config->output.folder, 0);
 }
 
 /* A replay keeps its logs in memory. Copies one to the stored run, so that the two can be compared. */
 static void save_replay_log(const struct simulated *s, uint8_t node, const char *log) {
-    char *path = xformat("%s/n%u%s" SIMULATED_REPLAY_SUFFIX, s->config->disks_folder, node + 1u, strrchr(log, '/'));
+    char *path =
+        xformat("%s/n%u%s" SIMULATED_REPLAY_SUFFIX, s->config->output.disks_folder, node + 1u, strrchr(log, '/'));
     int from = open(log, O_RDONLY | O_CLOEXEC);
     int to = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     while (sendfile(to, from, NULL, INT32_MAX) > 0) continue;
@@ -178,7 +179,7 @@ static void free_host(struct host *h) {
     stacks_free(s->stacks);
     kernel_free(s->kernel);
     capture_free(s->capture);
-    for (uint8_t i = 0; i < s->nodes && s->config->disks_folder; i++)
+    for (uint8_t i = 0; i < s->nodes && s->config->output.disks_folder; i++)
         for (const struct host_log *log = h->node[i].log; log < h->node[i].log + PROGRAMS_MAX; log++)
             if (log->path) save_replay_log(s, i, log->path);
     nodes_close(s);
@@ -249,7 +250,8 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_exec = record_program,
                                        .on_open = on_open,
                                        .on_read = on_read};
-    if (c->stops && c->stops->prompt_logs) s->events.on_thread_stop = on_thread_stop;
+    const struct world_observers *observers = &s->world->caller.observers;
+    if (observers->stops && observers->stops->prompt_logs) s->events.on_thread_stop = on_thread_stop;
     prng_seed(&s->network_prng, c->seed, 1);
     prng_seed(&s->sync_prng, c->seed, 2);
     prng_seed(&h->client_prng, c->seed, 3);
@@ -262,10 +264,10 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .processors = c->processors,
                                .compute_limit_ns = user->target->compute_limit_ns,
                                .polls_wait = user->target->polls_wait,
-                               .interrupts = c->interrupts,
+                               .interrupts = observers->interrupts,
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};
-    bool failed = c->pcap && !(o.capture = s->capture = world_capture_new(c, e));
+    bool failed = c->output.pcap && !(o.capture = s->capture = world_capture_new(c, e));
     if (!failed && nodes_make(s, e) == 0 && (s->kernel = kernel_new(&o, e)) && nodes_show_programs(s, e) == 0) return h;
     free_host(h);
     return NULL;

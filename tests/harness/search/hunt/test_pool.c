@@ -121,8 +121,8 @@ static void run_long(void *ctx, uint64_t index, const volatile sig_atomic_t *int
                             .target = "raft",
                             .world = "sim",
                             .mutant = "",
-                            .interrupted = interrupted};
-    worker_run(NULL, &o, o.seed, o.interrupted, out, NULL);
+                            .observers.interrupts = interrupted};
+    worker_run(NULL, &o, o.seed, o.observers.interrupts, out, NULL);
 }
 
 static void long_run_ends(void *ctx, const struct pool_report *r) {

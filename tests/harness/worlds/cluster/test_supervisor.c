@@ -186,20 +186,20 @@ static void restarts_are_counted_until_a_node_serves(void **state) {
         if (restarts == 1) assert_contains(last_note(), "status 1, and again when it was restarted; see n2/log");
     }
     assert_contains(last_note(), "status 1, and again after each of 7 restarts; see n2/log");
-    assert_null(c->world.machine_fault);
+    assert_null(c->world.caveats.machine_fault);
 }
 
 static void what_the_machine_did_is_not_blamed_on_the_node(void **state) {
     fake_node_exits(c, N2, SIGKILL);
-    assert_string_equal(c->world.machine_fault, "n2 was killed with SIGKILL by another program, not by harrow");
-    c->world.machine_fault = NULL;
+    assert_string_equal(c->world.caveats.machine_fault, "n2 was killed with SIGKILL by another program, not by harrow");
+    c->world.caveats.machine_fault = NULL;
     n2->spawn_error = "x: cannot start it: Resource temporarily unavailable";
     n2->spawn_errno = EACCES; /* errno decides, not the message */
     wait_for(1000 * MS);
-    assert_null(c->world.machine_fault);
+    assert_null(c->world.caveats.machine_fault);
     n2->spawn_errno = EAGAIN;
     wait_for(1000 * MS);
-    assert_contains(c->world.machine_fault, "could not start n2: x: cannot start it");
+    assert_contains(c->world.caveats.machine_fault, "could not start n2: x: cannot start it");
 }
 
 static void without_a_program(struct fake_host *h) {

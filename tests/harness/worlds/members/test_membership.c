@@ -43,7 +43,7 @@ static uint8_t fake_leader(const struct world *w) {
 }
 
 static struct node_status fake_status(const struct world *w, uint8_t node) {
-    return (struct node_status){.up = !((f.down | w->dead) >> node & 1)};
+    return (struct node_status){.up = !((f.down | w->roster.dead) >> node & 1)};
 }
 
 static bool fake_view(struct world *w, uint8_t node, struct members_view *out) {
@@ -54,14 +54,14 @@ static bool fake_view(struct world *w, uint8_t node, struct members_view *out) {
 }
 
 static struct member_id fake_enlist(struct world *w, uint8_t node) {
-    assert_true(w->vacant >> node & 1);
-    w->vacant &= ~(1u << node);
+    assert_true(w->activity.vacant >> node & 1);
+    w->activity.vacant &= ~(1u << node);
     return (struct member_id){.incarnation = ++f.incarnations};
 }
 
 static void fake_retire(struct world *w, uint8_t node) {
-    assert_false(w->vacant >> node & 1);
-    w->vacant |= 1u << node;
+    assert_false(w->activity.vacant >> node & 1);
+    w->activity.vacant |= 1u << node;
     f.retired |= 1u << node;
 }
 
@@ -86,7 +86,7 @@ static void start(uint32_t nodes) {
     h = history_new();
     f = (struct fake){
         {&ops, &membership, .caller.history = h}, .committed.voters = mask_of_first(nodes), .applies = true};
-    f.world.vacant = mask_of_first(PLACES) ^ mask_of_first(nodes);
+    f.world.activity.vacant = mask_of_first(PLACES) ^ mask_of_first(nodes);
     m = membership_new(&f.world, PLACES, PLACES - nodes, 0);
 }
 
@@ -139,7 +139,7 @@ static void a_change_is_done_when_a_quorum_shows_it(void **state) {
     pass(0.1);
     expect_outcome(change, OUTCOME_DONE, "");
     assert_int_equal(f.retired, N(3));
-    assert_int_equal(f.world.non_voters, mask_of_first(PLACES) ^ (N(1) | N(2) | N(4)));
+    assert_int_equal(f.world.roster.non_voters, mask_of_first(PLACES) ^ (N(1) | N(2) | N(4)));
     assert_int_equal(h->faults[change].affected, 1);
     assert_int_equal(membership_state(m).progress, MEMBERS_SETTLED);
 }
@@ -327,16 +327,16 @@ static void destroyed_nodes_stay_a_minority_and_can_be_replaced(void **state) {
     CHANGE(.add = N(2));
     pass(1);
     assert_true(membership_may_destroy(m, N(3)));
-    f.world.dead = N(3);
+    f.world.roster.dead = N(3);
     expect_outcome(CHANGE(.remove = N(2)), OUTCOME_REFUSED, "dead nodes");
     CHANGE(.remove = N(3), .keep_running = true);
     uint32_t again = CHANGE(.add = N(3));
     pass(1);
     expect_outcome(again, OUTCOME_DONE, "");
-    assert_int_equal(f.world.dead, 0);
+    assert_int_equal(f.world.roster.dead, 0);
     assert_int_equal(f.committed.id[2].incarnation, 2);
     assert_false(membership_state(m).quorum_lost);
-    f.world.dead = N(3);
+    f.world.roster.dead = N(3);
     CHANGE(.remove = N(2), .force = true);
     assert_true(membership_state(m).quorum_lost);
 }
@@ -374,7 +374,7 @@ static void a_change_that_is_put_off_while_a_member_is_dead_does_not_hang(void *
     start(3);
     f.applies = false;
     f.answer = ANSWER_TRY_AGAIN;
-    f.world.dead = N(3);
+    f.world.roster.dead = N(3);
     uint32_t change = CHANGE(.add = N(4));
     membership_heal(m);
     pass(12);

@@ -439,7 +439,8 @@ static void a_transaction_is_one_command_and_its_reads_are_filled_in(void **stat
 static void a_client_skips_non_members_but_follows_a_hint_to_one(void **state) {
     struct desk d;
     desk_open(&d, false);
-    d.rules.world = &(struct world){.vacant = 1 << 3, .non_members = 3 << 3, .non_voters = 3 << 3};
+    d.rules.world =
+        &(struct world){.activity.vacant = 1 << 3, .roster.non_members = 3 << 3, .roster.non_voters = 3 << 3};
     begins(&d, OP_READ, VALUE_OF_NIL);
     times_out(&d);
     assert_int_equal(d.client.node, 0);
@@ -456,7 +457,7 @@ static void a_pinned_client_of_a_removed_node_moves_to_a_voter_and_stays(void **
     desk_open(&d, true);
     d.rules.world = &w;
     begins(&d, OP_READ, VALUE_OF_NIL);
-    w = (struct world){.non_members = 1 << 2, .non_voters = 1 << 2 | 1 << 3};
+    w = (struct world){.roster.non_members = 1 << 2, .roster.non_voters = 1 << 2 | 1 << 3};
     times_out(&d);
     assert_int_equal(d.client.node, 4);
     applies(&d);

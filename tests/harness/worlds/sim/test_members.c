@@ -69,7 +69,7 @@ static struct member_change enlist_voter(struct fixture *f) {
 
 static void faults_do_not_touch_a_vacant_place(void **state) {
     struct fixture *f = *state;
-    assert_int_equal(f->w->vacant, 0x18);
+    assert_int_equal(f->w->activity.vacant, 0x18);
     uint32_t id = begin_fault(f, (struct fault_spec){.kind = FAULT_KILL, .nodes = 1 << SPARE | 1});
     assert_int_equal(f->w->ops->fault_end(f->w, id).affected, 1);
     run_for(f, 1000);

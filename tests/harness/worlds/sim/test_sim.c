@@ -34,7 +34,7 @@ static uint64_t history_digest(const struct history *h) {
 }
 
 static uint64_t trace_hash(void) {
-    return d.world->trace_hash;
+    return d.world->activity.trace_hash;
 }
 
 /* Everything that a run of correct code must be. */
@@ -123,7 +123,7 @@ static struct prints run_world(const struct world_config *c) {
     bool settled;
     d.fault_kinds = ALL_FAULTS;
     driver_run(&d, 8, &settled);
-    return (struct prints){trace_hash(), history_digest(d.history), d.world->events};
+    return (struct prints){trace_hash(), history_digest(d.history), d.world->activity.events};
 }
 
 static struct prints run_fresh(const struct world_config *c) {
@@ -211,8 +211,8 @@ static void tracing_changes_nothing(void **state) {
     struct prints silent = run_fresh(&c);
     uint64_t lines = 0;
     driver_init(&d, &c);
-    d.world->trace = count_line;
-    d.world->trace_ctx = &lines;
+    d.world->caller.observers.trace = count_line;
+    d.world->caller.observers.trace_ctx = &lines;
     struct prints traced = run_world(&c);
     driver_free(&d);
     same_prints(silent, traced);
@@ -241,8 +241,8 @@ static struct fault_evidence run_under(const struct fault_spec *f, struct seen *
     bool settled;
     memset(seen, 0, sizeof *seen);
     driver_init(&d, &c);
-    d.world->trace = look;
-    d.world->trace_ctx = seen;
+    d.world->caller.observers.trace = look;
+    d.world->caller.observers.trace_ctx = seen;
     uint32_t id = f ? d.world->ops->fault_begin(d.world, f, &e) : 0;
     driver_run(&d, rounds(10) < 10 ? 4 : 10, &settled);
     if (!f) return (struct fault_evidence){0};
@@ -275,8 +275,8 @@ static void a_cut_also_stops_what_is_under_way(void **state) {
     bool settled;
     driver_init(&d, &c);
     driver_run(&d, 10, &settled);
-    d.world->trace = look;
-    d.world->trace_ctx = &s;
+    d.world->caller.observers.trace = look;
+    d.world->caller.observers.trace_ctx = &s;
     struct fault_spec f = {.kind = FAULT_LINK, .link = {.cut = true}};
     for (uint32_t i = 0; i < 5; i++) f.links[i] = 31;
     uint32_t id = d.world->ops->fault_begin(d.world, &f, &e);
@@ -297,8 +297,8 @@ static void a_reset_loses_frames_in_flight_and_for_one_round_trip(void **state) 
     bool settled;
     driver_init(&d, &c);
     driver_run(&d, 10, &settled);
-    d.world->trace = look;
-    d.world->trace_ctx = &s;
+    d.world->caller.observers.trace = look;
+    d.world->caller.observers.trace_ctx = &s;
     struct fault_spec f = {.kind = FAULT_LINK, .link = {.reset_ns = 1}};
     for (uint32_t i = 0; i < 5; i++) f.links[i] = 31;
     uint32_t id = d.world->ops->fault_begin(d.world, &f, &e);
