@@ -141,7 +141,7 @@ check_etcd() {
     check_steps etcd
     workload etcd queue
     workload etcd transactions
-    run_local "$scenarios/leader-isolation.lua" --target etcd:reads=serializable --time 20
+    run_local "$tree/tests/harness/worlds/hosts/cut-off-follower.lua" --target etcd:reads=serializable
     expect_status "etcd: stale reads are found" 1
     expect_output "and it is the clients' history that shows them" '^ *linearizable +invalid'
 }

@@ -19,7 +19,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../../../testbed.bash"
 
 mkdir -m 777 stores
-install -m 644 "$tree/tests/harness/worlds/hosts/deceived-leader.lua" .
+install -m 644 "$tree"/tests/harness/worlds/hosts/{deceived-leader,cut-off-follower}.lua .
 who=$(id -un)
 
 new_store() { store=$(mktemp -u stores/XXXXXX); }
@@ -154,7 +154,7 @@ for part in "${@:-check}"; do
     raft) check_target raft deceived-leader.lua --mutant raft/leader-reads-locally --no-invariants ;;
     etcd)
         if command -v etcd >/dev/null; then
-            check_target etcd leader-isolation --target etcd:reads=serializable --time 20
+            check_target etcd cut-off-follower.lua --target etcd:reads=serializable
         else
             skip "etcd on several hosts: it is not installed"
         fi
