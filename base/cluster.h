@@ -3,17 +3,14 @@
 
 #include "base/base.h"
 
-#define NODES_MAX 15 /* four bits of a ballot name a node */
+/* The endpoints of a run are its nodes, and then the clients of each region. A set of them is a 32-bit mask. */
+#define ENDPOINTS_MAX 30
+#define REGIONS_MAX 15
+#define NODES_MAX (ENDPOINTS_MAX - 1) /* the size of every array by node; the clients need one endpoint */
 #define NODE_NONE UINT8_MAX
 
-/* The limits on the endpoints of a run: its nodes, and then the clients of each region. A set of them is a 32-bit mask.
- *
- * RUN_NODES_MAX is the limit on the nodes of a run, and sizes every array by node. The lower NODES_MAX is part of the
- * formats of ballots and of `struct members`, so it limits protocols and target files. Only the bundled store and the
- * code that runs nothing else may size an array by it; tests/project/wording.sh checks that. */
-#define REGIONS_MAX 15
-#define ENDPOINTS_MAX (NODES_MAX + REGIONS_MAX)
-#define RUN_NODES_MAX (ENDPOINTS_MAX - 1) /* the clients need one endpoint */
+/* How many nodes a ballot or an encoded configuration can name. Input is checked against it; it sizes no array. */
+#define MEMBERS_MAX 15
 
 static inline uint32_t first_nodes(uint32_t count) { /* returns their mask */
     return (1u << count) - 1;

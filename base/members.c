@@ -40,12 +40,12 @@ bool members_quorums_meet(const struct members *a, const struct members *b) {
 
 static bool is_well_formed(const struct member_change *c) {
     uint32_t named = c->voters | c->learners | c->remove;
-    return !(named >> NODES_MAX) &&
+    return !(named >> MEMBERS_MAX) &&
            mask_count(named) == mask_count(c->voters) + mask_count(c->learners) + mask_count(c->remove);
 }
 
 static enum change_step clear_unused_ids(struct members *next) {
-    EACH_PLACE(place, mask_of_first(NODES_MAX) ^ members_all(next)) next->id[place] = (struct member_id){0};
+    EACH_PLACE(place, mask_of_first(MEMBERS_MAX) ^ members_all(next)) next->id[place] = (struct member_id){0};
     return CHANGE_NEXT;
 }
 
@@ -103,7 +103,7 @@ static bool read_masks(struct reader *r, uint16_t *a, uint16_t *b, uint16_t *c, 
     *a = read_u16(r);
     *b = read_u16(r);
     *c = read_u16(r);
-    if ((*a | *b | *c) >> NODES_MAX) return false;
+    if ((*a | *b | *c) >> MEMBERS_MAX) return false;
     memset(id, 0, NODES_MAX * sizeof *id);
     EACH_PLACE(place, *a | *b | *c) {
         id[place].incarnation = read_u32(r);

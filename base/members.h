@@ -76,7 +76,7 @@ enum change_step members_step(const struct members *m, const struct member_chang
                               struct members *next);
 const char *members_refusal_text(enum change_step refusal);
 
-#define MEMBERS_BYTES_MAX (3 * sizeof(uint16_t) + NODES_MAX * sizeof(struct member_id))
+#define MEMBERS_BYTES_MAX (3 * sizeof(uint16_t) + MEMBERS_MAX * sizeof(struct member_id))
 void members_write(struct writer *w, const struct members *m);
 bool members_read(struct reader *r, struct members *m); /* false if it is cut short or impossible */
 void member_change_write(struct writer *w, const struct member_change *change);

@@ -37,7 +37,7 @@ static bool parse_line(char *text, struct log_line *line) {
     if (!(seconds >= 0 && seconds < 1e9) || strncmp(at, " n", 2) != 0) return false;
     unsigned long node = strtoul(at + 2, &at, 10);
     char *blank = strchr(at, ' ');
-    if (node < 1 || node > RUN_NODES_MAX || !blank) return false;
+    if (node < 1 || node > NODES_MAX || !blank) return false;
     *blank = 0;
     blank[1 + strcspn(blank + 1, "\n")] = 0;
     *line = (struct log_line){(uint64_t)(seconds * 1e6 + 0.5) * NS_PER_US, (uint8_t)(node - 1), at + (*at == '/'),

@@ -25,7 +25,7 @@ static uint16_t mask_of_list(const json_t *list) {
     uint16_t mask = 0;
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_int_t node = json_integer_value(json_array_get(list, i));
-        if (node >= 1 && node <= NODES_MAX) mask |= (uint16_t)(1u << (node - 1));
+        if (node >= 1 && node <= MEMBERS_MAX) mask |= (uint16_t)(1u << (node - 1));
     }
     return mask;
 }

@@ -26,7 +26,7 @@ struct active_fault {
     struct fault_evidence evidence;
     struct fault_evidence before; /* the world's counters when the fault began */
     uint32_t reached;             /* KILL, POWER: mask of the nodes that were killed or got SIGTERM */
-    uint32_t failed_starts[RUN_NODES_MAX];
+    uint32_t failed_starts[NODES_MAX];
     uint32_t messages; /* LINK with a message name: how many such messages were sent during the fault */
     bool hits_message; /* whether the fault applies to the latest message on its links */
 };

@@ -96,8 +96,8 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     return scope;
 }
 
-void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[RUN_NODES_MAX]) {
-    uint32_t reach[RUN_NODES_MAX], all = (1u << nodes) - 1;
+void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[NODES_MAX]) {
+    uint32_t reach[NODES_MAX], all = (1u << nodes) - 1;
     for (uint32_t i = 0; i < nodes; i++) reach[i] = (all & ~cut[i]) | 1u << i;
     for (uint32_t via = 0; via < nodes; via++) /* the transitive closure */
         for (uint32_t i = 0; i < nodes; i++)

@@ -148,10 +148,10 @@ struct fault_scope {               /* the nodes and links that a fault affects *
 struct fault_scope fault_scope_of(const struct fault_spec *spec);
 /* Sets sides[n] to the mask of the nodes that node n reaches and that reach n, directly or through other nodes.
  * cut[n] is the mask of the nodes that receive nothing from n. */
-void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[RUN_NODES_MAX]);
+void sides_of(uint32_t nodes, const uint32_t *cut, uint32_t sides[NODES_MAX]);
 
 struct node_names { /* a set of nodes as text, such as "n1 n2 n5" */
-    char text[4 * RUN_NODES_MAX + 1];
+    char text[4 * NODES_MAX + 1];
 };
 struct node_names node_names_of(uint32_t mask);
 

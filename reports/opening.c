@@ -125,7 +125,7 @@ static bool leads(const struct sample *s) {
 
 static const char *leader_text(const struct view *v, const struct sample *const *latest, const struct sample *s) {
     uint32_t others = 0;
-    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
+    for (uint8_t node = 0; node < NODES_MAX; node++)
         others |= (uint32_t)(node != s->node && leads(latest[node])) << node;
     return text_printf("is <b>%s</b>%s", role_text(s),
                        others ? text_printf("; not yet seen to step down: %s", nodes_text(others)) : "");
@@ -145,13 +145,13 @@ static const char *change_text(const struct view *v, const struct sample *const 
 /* Adds the latest changes of leader and restarts. Returns the nodes' states at the failure. */
 static const char *add_changes(struct opening *o) {
     const struct history *h = o->v->h;
-    const struct sample *latest[RUN_NODES_MAX] = {0}, *at_failure[RUN_NODES_MAX] = {0};
+    const struct sample *latest[NODES_MAX] = {0}, *at_failure[NODES_MAX] = {0};
     const char *states = "";
     size_t first = o->count;
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
         bool is_state = s->kind == SAMPLE_ROLE || s->kind == SAMPLE_NODE_DOWN || s->kind == SAMPLE_NODE_UP;
-        if (!is_state || s->node >= RUN_NODES_MAX || s->time_ns > o->failure.end_ns + STATUS_LAG_NS) continue;
+        if (!is_state || s->node >= NODES_MAX || s->time_ns > o->failure.end_ns + STATUS_LAG_NS) continue;
         if (s->kind == SAMPLE_NODE_UP && latest[s->node] && latest[s->node]->kind == SAMPLE_ROLE) continue;
         const char *text = change_text(o->v, latest, s);
         latest[s->node] = s;
@@ -163,7 +163,7 @@ static const char *add_changes(struct opening *o) {
     if (extra) memmove(o->rows + first, o->rows + first + extra, CHANGES_MAX * sizeof *o->rows);
     o->count -= extra;
     if (extra) buffer_printf(&o->notes, " Not shown: %zu earlier changes of leader and restarts.", extra);
-    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
+    for (uint8_t node = 0; node < NODES_MAX; node++)
         if (at_failure[node])
             states =
                 text_printf("%s%s%s %s", states, *states ? ", " : "", node_name(node), role_text(at_failure[node]));
@@ -227,8 +227,8 @@ static void add_contrasted(struct opening *o, struct map64 *shown) {
         if (i + CONTRASTED_MAX < json_array_size(json_object_get(o->v->explanation, "lines")) || time < 0 || time > 1e9)
             continue;
         map64_put(shown, log_pattern(&line), NULL);
-        opening_add(o, (uint64_t)(time * 1e9), node >= 1 && node <= RUN_NODES_MAX ? (uint8_t)(node - 1) : NODE_NONE,
-                    "line", text_printf("%s <span class=only>rare in passing runs</span>", line_html(line.text)));
+        opening_add(o, (uint64_t)(time * 1e9), node >= 1 && node <= NODES_MAX ? (uint8_t)(node - 1) : NODE_NONE, "line",
+                    text_printf("%s <span class=only>rare in passing runs</span>", line_html(line.text)));
     }
 }
 

@@ -102,7 +102,7 @@ static void lane_show_down(struct tally *t, const struct view *v, uint32_t node,
 }
 
 static void lanes_follow_members(struct tally *t, const struct view *v, uint32_t members, uint64_t now_ns) {
-    for (uint32_t node = 0; node < NODES_MAX; node++) {
+    for (uint32_t node = 0; node < MEMBERS_MAX; node++) {
         struct lane *l = &t->lanes[node];
         if (l->absent != (members >> node & 1)) continue;
         l->absent = !l->absent;
@@ -236,8 +236,8 @@ static enum seat seat_of(const struct members *m, uint32_t place) {
 }
 
 static void seats_add(struct bars *bars, const struct view *v, uint32_t ever) {
-    enum seat seats[RUN_NODES_MAX] = {SEAT_NONE};
-    uint64_t since_ns[RUN_NODES_MAX] = {0};
+    enum seat seats[NODES_MAX] = {SEAT_NONE};
+    uint64_t since_ns[NODES_MAX] = {0};
     for (uint32_t i = 0; i <= v->h->samples_count; i++) {
         struct members m = {0}; /* after the last sample, all bars end */
         bool last = i == v->h->samples_count;

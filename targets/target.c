@@ -381,7 +381,7 @@ static void search_nodes(const struct file_search *s, const struct target *t, ui
     struct third_party_io io = {&now_ns, idle_now, idle_now, idle_now, idle_wait, idle_connect, idle_run};
     char **settings = third_party_settings(t->file, t->spec, &ignored);
     struct third_party_cluster c = {.size = size, .settings = (const char *const *)settings, .io = &io};
-    struct third_party_preparation prepared[RUN_NODES_MAX] = {0};
+    struct third_party_preparation prepared[NODES_MAX] = {0};
     for (uint32_t i = 0; i < size; i++) {
         snprintf(c.nodes[i].address, sizeof c.nodes[i].address, "127.0.0.%u", i + 1);
         snprintf(c.nodes[i].folder, sizeof c.nodes[i].folder, "/n%u", i + 1);

@@ -22,7 +22,7 @@ static int count_names(const char *text, uint64_t *count) {
 static int count_lines(const char *path, uint64_t *count) {
     FILE *file = fopen(path, "re");
     if (!file) return -1;
-    for (char name[256]; *count <= RUN_NODES_MAX && fscanf(file, "%255s", name) == 1;) ++*count;
+    for (char name[256]; *count <= NODES_MAX && fscanf(file, "%255s", name) == 1;) ++*count;
     fclose(file);
     return *count ? 0 : -1;
 }

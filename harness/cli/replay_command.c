@@ -233,7 +233,7 @@ static int parse_node(struct debug_options *s, const char *text, uint32_t nodes,
     uint64_t number = 0;
     const char *end = text;
     if (strncmp(text, "auto", 4) == 0) end += 4;
-    if (*text == 'n' && (parse_u64(text + 1, nodes ? nodes : RUN_NODES_MAX, &number, &end) || !number)) end = text;
+    if (*text == 'n' && (parse_u64(text + 1, nodes ? nodes : NODES_MAX, &number, &end) || !number)) end = text;
     if (end == text || (*end && *end != ':'))
         return error_set(e, "there is no node '%s'; name one of n1 to n%u, or auto", text, nodes);
     s->until.node = number ? (uint8_t)(number - 1) : NODE_NONE;

@@ -253,6 +253,6 @@ void print_replay_difference(FILE *out, const struct run_options *o, const char 
     if (print_and_free(out, compare_files(folder, TRACE_FILE, OTHER_TRACE_FILE))) return;
     print_and_free(
         out, first_difference(export_history(stored), export_history(replayed), "the stored history", "the replay's"));
-    for (uint32_t node = 1; node <= RUN_NODES_MAX; node++) compare_logs(out, folder, node);
+    for (uint32_t node = 1; node <= NODES_MAX; node++) compare_logs(out, folder, node);
     search_difference(out, o, folder, replayed_hash);
 }

@@ -80,7 +80,7 @@ static void add_exit_cause(struct injector *in, const struct fault_spec *spec, u
 
 static void update_partition_sides(struct injector *in) {
     struct world *w = in->base.world;
-    uint32_t nodes = in->config->nodes, cut[RUN_NODES_MAX] = {0}, sides[RUN_NODES_MAX];
+    uint32_t nodes = in->config->nodes, cut[NODES_MAX] = {0}, sides[NODES_MAX];
     if (!in->config->clients_stay_on_side && !in->base.membership) return;
     for (size_t i = 0; i < in->active_count; i++) {
         const struct fault_scope *scope = &in->base.scopes[in->active[i].record];

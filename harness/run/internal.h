@@ -42,7 +42,7 @@ struct recovery { /* how the cluster recovered after the faults */
         uint64_t least;          /* the fewest entries of the leader's log that the node had still to apply */
         uint64_t snapshot_bytes; /* the most that it has received of a snapshot since then */
         uint64_t shrank_ns;      /* when either number last improved, or 0 */
-    } backlog[RUN_NODES_MAX];
+    } backlog[NODES_MAX];
     struct {
         struct membership_state state; /* after harrow has waited for the changes to settle */
         uint64_t from_ns, until_ns;    /* how long it waited without progress */
@@ -90,7 +90,7 @@ struct observed { /* what the checks need besides the history */
     size_t error_kinds_capacity;
     char *no_effect; /* the first reason why a fault had no effect, or NULL */
     uint64_t next_sample_ns;
-    struct sample roles[RUN_NODES_MAX];
+    struct sample roles[NODES_MAX];
     struct world_counters counted_before, counters; /* the totals at the end of the warm-up; the increase since then */
     struct {
         uint64_t time_ns, events, trace_hash;

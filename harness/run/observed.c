@@ -167,7 +167,7 @@ static void terms_observe(struct runner *r, uint8_t node, uint64_t term) {
 }
 
 void sample_nodes(struct runner *r) {
-    uint64_t applied[RUN_NODES_MAX], now = now_ns(r), period_ns = r->time_ns / SAMPLES_MAX;
+    uint64_t applied[NODES_MAX], now = now_ns(r), period_ns = r->time_ns / SAMPLES_MAX;
     bool indices = now >= r->seen.next_sample_ns && !r->loop.final_phase && needs_applied_indices(r), any = false;
     injector_watch_transfer(&r->injector);
     if (!indices && r->target->transparent) return;

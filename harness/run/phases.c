@@ -348,7 +348,7 @@ static struct world_counters counted_since(struct world_counters before, struct 
     now.fast_commits -= before.fast_commits;
     now.slow_commits -= before.slow_commits;
     now.cpu_ns -= before.cpu_ns;
-    for (size_t i = 0; i < RUN_NODES_MAX; i++) {
+    for (size_t i = 0; i < NODES_MAX; i++) {
         now.node[i].busy_ns -= before.node[i].busy_ns;
         now.node[i].messages -= before.node[i].messages;
         now.node[i].bytes -= before.node[i].bytes;

@@ -78,7 +78,7 @@ static bool report_node_down(struct recovery *v, const struct history *h, uint32
 }
 
 /* Returns true if all nodes run. Otherwise sets v->problem, preferring a dead node, which may block the others. */
-static bool all_nodes_running(const struct runner *r, struct recovery *v, struct node_status status[RUN_NODES_MAX]) {
+static bool all_nodes_running(const struct runner *r, struct recovery *v, struct node_status status[NODES_MAX]) {
     uint32_t nodes = r->scenario->world.nodes;
     v->dead = false;
     for (uint32_t i = 0; i < nodes; i++) {
@@ -116,7 +116,7 @@ static bool track_backlogs(const struct runner *r, struct recovery *v, const str
 /* Whether all nodes run, follow one leader and, with compare_states, have the same log and state. Sets v->problem if
  * not. A third-party system has no comparable indices, and may not report a leader either. */
 static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_states) {
-    struct node_status status[RUN_NODES_MAX];
+    struct node_status status[NODES_MAX];
     v->catching_up = false;
     if (!all_nodes_running(r, v, status)) return false;
     bool reported = false, leaderless = true;
@@ -184,7 +184,7 @@ static void await_health(struct runner *r) {
     struct recovery *v = &r->recovery;
     v->recovered = false;
     v->from_ns = now_ns(r);
-    for (size_t i = 0; i < RUN_NODES_MAX; i++) v->backlog[i] = (struct backlog){UINT64_MAX};
+    for (size_t i = 0; i < NODES_MAX; i++) v->backlog[i] = (struct backlog){UINT64_MAX};
     for (;;) {
         if (runner_membership(r)) membership_step(runner_membership(r));
         uint64_t now = now_ns(r), after_ns = now - v->from_ns;
@@ -238,7 +238,7 @@ static void await_settled(struct runner *r, struct membership *m) {
         r->recovery.members.from_ns = state.progress_ns > start_ns ? state.progress_ns : start_ns;
         r->recovery.members.until_ns = now_ns(r);
         if (state.progress == MEMBERS_SETTLED || now_ns(r) - r->recovery.members.from_ns >= limit_ns) return;
-        if (now_ns(r) - start_ns >= NODES_MAX * limit_ns) return; /* the members never stop changing */
+        if (now_ns(r) - start_ns >= MEMBERS_MAX * limit_ns) return; /* the members never stop changing */
         loop_run(r, NULL, now_ns(r) + SETTLE_POLL_NS, false);
     }
 }
@@ -285,7 +285,7 @@ static const char *kind_of(const struct runner *r, uint8_t node) {
 /* Returns whether the nodes of each kind have the same digest.
  * If not, says why in `problem` (they differ) or in `undecided`. */
 static bool digests_agree(const struct runner *r, struct recovery *v) {
-    struct node_digest all[RUN_NODES_MAX];
+    struct node_digest all[NODES_MAX];
     uint32_t compared = 0;
     v->undecided[0] = 0;
     for (uint8_t i = 0; i < r->scenario->world.nodes; i++) {

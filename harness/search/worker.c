@@ -167,7 +167,7 @@ static void get_figures(const struct run_result *r, bool first_edition, const st
     for (uint32_t i = 0; i < r->regions.count; i++) names[i] = r->regions.name[i];
     for (uint32_t i = 0; i < r->clients; i++) region_of_client[i] = (uint8_t)regions_of_process(&r->regions, i);
     struct node_counters most = {0};
-    for (uint32_t i = 0; i < RUN_NODES_MAX; i++) {
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
         if (r->counters.node[i].busy_ns > most.busy_ns) most.busy_ns = r->counters.node[i].busy_ns;
         if (r->counters.node[i].messages > most.messages) most.messages = r->counters.node[i].messages;
     }

@@ -12,7 +12,7 @@
 struct regions {
     uint32_t count; /* 0: no regions, and the other members are unused */
     char name[REGIONS_MAX][REGION_NAME_MAX];
-    uint8_t of_node[RUN_NODES_MAX];
+    uint8_t of_node[NODES_MAX];
     uint32_t clients[REGIONS_MAX]; /* the number of clients in each region */
     uint64_t one_way_ns[REGIONS_MAX][REGIONS_MAX];
 };
@@ -28,7 +28,7 @@ uint8_t regions_client_endpoint(const struct regions *r, uint32_t nodes, uint32_
 uint64_t regions_latency_ns(const struct regions *r, uint32_t nodes, uint32_t from, uint32_t to, uint64_t otherwise_ns);
 /* Lists all nodes in the order in which a client tries them, nearest first. Among equally near nodes, each client
  * starts with a different one. */
-void regions_nearest(const struct regions *r, uint32_t nodes, uint32_t client, uint8_t out[RUN_NODES_MAX]);
+void regions_nearest(const struct regions *r, uint32_t nodes, uint32_t client, uint8_t out[NODES_MAX]);
 
 /* Returns a JSON list with one object for each region: name, nodes (numbered from 1), clients (a count) and rtt_ms
  * (the round-trip time to each region). */
@@ -75,7 +75,7 @@ struct world_config {
     /* What runs. */
     const char *target; /* such as "raft" or "etcd:reads=serializable" */
     const char *mutant; /* "" for the correct code */
-    uint32_t nodes;     /* all places, including the spare ones: 1..RUN_NODES_MAX */
+    uint32_t nodes;     /* all places, including the spare ones: 1..NODES_MAX */
     uint32_t spares;    /* the last places have no node at first; changes of the members use them */
     uint32_t needs;     /* mask of the faults that the scenario may start */
     struct hosts_options hosts;

@@ -39,7 +39,7 @@ uint64_t regions_latency_ns(const struct regions *r, uint32_t nodes, uint32_t fr
     return r->one_way_ns[region_of_endpoint(r, nodes, from)][region_of_endpoint(r, nodes, to)];
 }
 
-void regions_nearest(const struct regions *r, uint32_t nodes, uint32_t client, uint8_t out[RUN_NODES_MAX]) {
+void regions_nearest(const struct regions *r, uint32_t nodes, uint32_t client, uint8_t out[NODES_MAX]) {
     for (uint32_t i = 0; i < nodes; i++) out[i] = (uint8_t)((client + i) % nodes);
     if (r->count == 0) return;
     const uint64_t *distance_ns = r->one_way_ns[regions_of_process(r, client)];

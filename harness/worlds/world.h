@@ -149,7 +149,7 @@ struct world_counters { /* totals over all nodes; counting starts before time 0 
     uint64_t fast_commits, slow_commits; /* as in struct probe; 0 where there is no fast path */
     /* Processor time of the node processes. The simulator counts its whole thread, including clients and checks. */
     uint64_t cpu_ns;
-    struct node_counters node[RUN_NODES_MAX];
+    struct node_counters node[NODES_MAX];
 };
 #define COUNT_UNKNOWN UINT64_MAX
 
@@ -248,7 +248,7 @@ struct roster {           /* what the run has decided about the nodes; a world o
     uint32_t dead;        /* mask of the nodes that never restart */
     uint32_t restores;    /* how often a new cluster was formed from a backup */
     /* If clients stay on one side: for each node, the nodes that a partition separates from it. */
-    uint32_t other_sides[RUN_NODES_MAX];
+    uint32_t other_sides[NODES_MAX];
 };
 
 struct world_activity {          /* what the nodes have done; the run only reads it */

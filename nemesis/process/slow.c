@@ -11,7 +11,7 @@
 #include "base/thread.h"
 
 #define DUTY_CYCLE_NS (10 * NS_PER_MS)
-#define SLOWED_PROCESSES_MAX (RUN_NODES_MAX * PROGRAMS_MAX)
+#define SLOWED_PROCESSES_MAX (NODES_MAX * PROGRAMS_MAX)
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct process *slowed[SLOWED_PROCESSES_MAX];

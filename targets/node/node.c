@@ -325,7 +325,7 @@ static uint32_t snapshot_entries(const struct node_options *o) {
 
 static struct config replica_config(const struct node_options *o) {
     return (struct config){.self = o->self,
-                           .nodes = o->protocol->change ? NODES_MAX : o->nodes,
+                           .nodes = o->protocol->change ? MEMBERS_MAX : o->nodes,
                            .seed = o->seed,
                            .election_timeout_ns = o->election_timeout_ns,
                            .heartbeat_ns = o->heartbeat_ns,

@@ -84,11 +84,11 @@ int http_leave_parse(struct bytes body, uint8_t *place, struct error *e) {
     if (body.size == 0) return 0;
     json_t *root = parse_json(body);
     json_int_t number = 0;
-    bool valid = root && json_unpack(root, "{s:I !}", "node", &number) == 0 && number >= 1 && number <= NODES_MAX;
+    bool valid = root && json_unpack(root, "{s:I !}", "node", &number) == 0 && number >= 1 && number <= MEMBERS_MAX;
     json_decref(root);
     if (!valid)
         return error_set(e, "the body must be empty, or JSON with a number from 1 to %d, such as {\"node\": 4}",
-                         NODES_MAX);
+                         MEMBERS_MAX);
     *place = (uint8_t)(number - 1);
     return 0;
 }

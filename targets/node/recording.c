@@ -66,7 +66,7 @@ static bool config_is_sane(const struct config *c) {
     bool power_of_two = l->log_entries_max && (l->log_entries_max & (l->log_entries_max - 1)) == 0;
     uint32_t largest = l->log_bytes_max | l->entry_bytes_max | l->message_bytes_max;
     uint32_t most = l->log_entries_max | l->reads_max | l->inflight_max;
-    return c->self < c->nodes && c->nodes <= NODES_MAX && c->reads <= READ_LOCAL && c->election_timeout_ns &&
+    return c->self < c->nodes && c->nodes <= MEMBERS_MAX && c->reads <= READ_LOCAL && c->election_timeout_ns &&
            c->heartbeat_ns && power_of_two && most < 1u << 24 && largest < 1u << 30 && l->reads_max &&
            l->inflight_max && l->entry_bytes_max && l->message_bytes_max > l->entry_bytes_max;
 }

@@ -375,7 +375,7 @@ static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now
 int replica_start(struct replica *r, const struct config *c, const struct replica_env *env, uint64_t now_ns,
                   struct error *e) {
     assert(!r->wal && c->limits.reads_max <= r->reads_capacity);
-    assert(c->nodes >= 1 && c->nodes <= NODES_MAX && c->self < c->nodes);
+    assert(c->nodes >= 1 && c->nodes <= MEMBERS_MAX && c->self < c->nodes);
     r->config = *c;
     r->config.rules = r->mutant ? r->mutant->rules : NULL;
     r->config.footprint = kv_footprint;

@@ -132,7 +132,7 @@ bool wire_members_decode(struct bytes payload, struct wire_members *m) {
     struct bytes protocol;
     memset(m, 0, sizeof *m);
     code_members(&c, m, &protocol);
-    if (!codec_read_all(&c) || protocol.size >= sizeof m->protocol || m->from >= NODES_MAX) return false;
+    if (!codec_read_all(&c) || protocol.size >= sizeof m->protocol || m->from >= MEMBERS_MAX) return false;
     if (protocol.size) memcpy(m->protocol, protocol.data, protocol.size);
     return true;
 }

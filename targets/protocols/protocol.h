@@ -325,7 +325,7 @@ struct protocol {
 };
 
 /* Former names, which users' protocols may still use. */
-#define PROTOCOL_NODES_MAX NODES_MAX
+#define PROTOCOL_NODES_MAX MEMBERS_MAX
 #define protocol_reads read_mode
 #define protocol_role role
 #define PROTOCOL_FOLLOWER ROLE_FOLLOWER

@@ -23,7 +23,7 @@ struct third_party_target {
     char *_Atomic shared; /* the result of setup() as JSON; NULL until it has returned */
     struct roster {
         _Atomic uint32_t members; /* mask; 0 stands for the founders */
-        _Atomic uint32_t incarnations[RUN_NODES_MAX];
+        _Atomic uint32_t incarnations[NODES_MAX];
         _Atomic uint32_t changes; /* counts the changes of the above */
     } roster;
     char *file_name, *folder, *name, *doc, *package, *command;

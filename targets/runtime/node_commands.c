@@ -172,7 +172,7 @@ static int read_command(lua_State *L) {
 
 static int get_command(struct third_party_target *t, const struct third_party_cluster *c, const char *function,
                        uint32_t node, struct third_party_command *out, struct error *e) {
-    assert(node < c->size && c->size <= NODES_MAX);
+    assert(node < c->size && c->size <= MEMBERS_MAX);
     *out = (struct third_party_command){0};
     if (state_run(t, c, NULL, read_command, &(struct command_query){function, node, out, true}, e) == 0) return 0;
     third_party_command_free(out);
@@ -206,7 +206,7 @@ static void outline_programs(struct state *s, uint32_t node, struct third_party_
 }
 
 bool third_party_outline(const struct third_party_target *t, const char *spec, uint32_t size,
-                         struct third_party_outline out[RUN_NODES_MAX]) {
+                         struct third_party_outline out[NODES_MAX]) {
     struct error ignored; /* the run reports it */
     struct third_party_kinds kinds;
     if (third_party_kinds(t, size, &kinds, &ignored)) return false;
@@ -286,13 +286,13 @@ static int read_preparations(lua_State *L) {
 }
 
 int third_party_preparations(const struct third_party_target *t, const struct third_party_cluster *c,
-                             struct third_party_preparation all[RUN_NODES_MAX], struct error *e) {
+                             struct third_party_preparation all[NODES_MAX], struct error *e) {
     return state_run(t, c, NO_IO_WHILE_PREPARING, read_preparations, &(struct prepare_query){all, 0, c->size}, e);
 }
 
 int third_party_joining_preparation(const struct third_party_target *t, const struct third_party_cluster *c,
                                     uint32_t node, struct third_party_preparation *out, struct error *e) {
-    struct third_party_preparation all[RUN_NODES_MAX] = {0};
+    struct third_party_preparation all[NODES_MAX] = {0};
     int failed =
         state_run(t, c, NO_IO_WHILE_PREPARING, read_preparations, &(struct prepare_query){all, node, node + 1}, e);
     *out = all[node];

@@ -177,7 +177,7 @@ static void update_members(lua_State *L) {
     uint32_t members = r->members ? r->members : (1u << lua_tointeger(L, -1)) - 1;
     lua_getfield(L, -2, "places");
     lua_newtable(L);
-    for (uint32_t i = 0; i < NODES_MAX && i < lua_rawlen(L, -2); i++) {
+    for (uint32_t i = 0; i < MEMBERS_MAX && i < lua_rawlen(L, -2); i++) {
         lua_rawgeti(L, -2, (lua_Integer)i + 1);
         lua_pushinteger(L, r->incarnations[i]);
         lua_setfield(L, -2, "incarnation");

@@ -126,7 +126,7 @@ static void read_negated(const struct schema_reader *r, void *member) {
 
 static const struct schema_field kind_fields[] = {
     {"name", SCHEMA_STRING, SCHEMA_AT(struct node_kind, name), .required = true},
-    {"nodes", SCHEMA_INTEGER, SCHEMA_AT(struct node_kind, nodes), .low = 1, .high = NODES_MAX},
+    {"nodes", SCHEMA_INTEGER, SCHEMA_AT(struct node_kind, nodes), .low = 1, .high = MEMBERS_MAX},
     {"serves", SCHEMA_BOOLEAN, SCHEMA_AT(struct node_kind, not_serving), .read = read_negated},
     {"after", SCHEMA_STRING, SCHEMA_AT(struct node_kind, after)},
     {NULL},
@@ -157,7 +157,7 @@ static const struct schema_field target_fields[] = {
     {"ready", SCHEMA_FUNCTION, .required = true},
     {"leader", SCHEMA_FUNCTION},
     {"leaders", SCHEMA_FUNCTION},
-    {"kinds", SCHEMA_LIST, ITEMS(kinds), .item = &kind_item, .low = 1, .high = NODES_MAX},
+    {"kinds", SCHEMA_LIST, ITEMS(kinds), .item = &kind_item, .low = 1, .high = MEMBERS_MAX},
     {"status", SCHEMA_FUNCTION},
     {"client", SCHEMA_FUNCTION},
     {"open", SCHEMA_FUNCTION, .required = true},
@@ -366,7 +366,7 @@ const char *third_party_missing(struct third_party_target *t) {
 
 int third_party_kinds(const struct third_party_target *t, uint32_t size, struct third_party_kinds *out,
                       struct error *e) {
-    uint32_t fixed = 0, open = 0, node = 0, of_kind[RUN_NODES_MAX] = {0};
+    uint32_t fixed = 0, open = 0, node = 0, of_kind[NODES_MAX] = {0};
     *out = (struct third_party_kinds){0};
     for (size_t i = 0; i < t->kinds_count; i++) {
         fixed += t->kinds[i].nodes;

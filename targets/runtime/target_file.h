@@ -49,7 +49,7 @@ struct third_party_node {
 };
 struct third_party_cluster {
     uint32_t size, spares; /* all places, and how many of the last ones have no founder */
-    struct third_party_node nodes[RUN_NODES_MAX];
+    struct third_party_node nodes[NODES_MAX];
     const char *const *settings;     /* NAME, value, NAME, value, ..., NULL; may be NULL; see third_party_settings */
     const struct third_party_io *io; /* NULL in real time; borrowed */
     struct third_party_commands commands;
@@ -137,10 +137,10 @@ void log_matcher_free(struct log_matcher *m); /* accepts NULL */
 /* Sets *matches to the mask of the patterns that occur in the line. Returns -1 and sets e if Lua rejects a pattern. */
 int log_matcher_match(struct log_matcher *m, struct bytes line, uint64_t *matches, struct error *e);
 
-struct third_party_kinds {           /* all zero if the file has no `kinds` */
-    const char *name[RUN_NODES_MAX]; /* of each node's kind; the target owns them */
-    uint32_t after[RUN_NODES_MAX];   /* mask of the nodes that must be ready before a node's first start */
-    uint32_t not_serving;            /* mask of the nodes that clients do not ask */
+struct third_party_kinds {       /* all zero if the file has no `kinds` */
+    const char *name[NODES_MAX]; /* of each node's kind; the target owns them */
+    uint32_t after[NODES_MAX];   /* mask of the nodes that must be ready before a node's first start */
+    uint32_t not_serving;        /* mask of the nodes that clients do not ask */
 };
 /* Divides `size` nodes among the kinds. Returns -1 and sets e if their number does not fit. */
 int third_party_kinds(const struct third_party_target *t, uint32_t size, struct third_party_kinds *out,
@@ -173,7 +173,7 @@ struct third_party_outline { /* a node's kind, or "", and its named programs */
  * the network and without writing files; if that fails, the node has no programs. Returns false if the kinds do not fit
  * `size`. */
 bool third_party_outline(const struct third_party_target *t, const char *spec, uint32_t size,
-                         struct third_party_outline out[RUN_NODES_MAX]);
+                         struct third_party_outline out[NODES_MAX]);
 
 struct third_party_text { /* a file, a variable or a header */
     const char *name;
@@ -194,7 +194,7 @@ struct third_party_preparation { /* what prepare() returned for a node */
 };
 /* Calls prepare() for each node. `all` must be zeroed. */
 int third_party_preparations(const struct third_party_target *t, const struct third_party_cluster *c,
-                             struct third_party_preparation all[RUN_NODES_MAX], struct error *e);
+                             struct third_party_preparation all[NODES_MAX], struct error *e);
 /* The same for one node that joins later. */
 int third_party_joining_preparation(const struct third_party_target *t, const struct third_party_cluster *c,
                                     uint32_t node, struct third_party_preparation *out, struct error *e);
@@ -253,7 +253,7 @@ struct third_party_node_state { /* the result of polling one node */
 struct third_party_members {   /* what list_members returned for a node */
     uint32_t voters, learners; /* masks; no voters if it returned nothing */
     uint64_t version;
-    char id[RUN_NODES_MAX][THIRD_PARTY_ID_MAX]; /* the system's own names for them, or "" */
+    char id[NODES_MAX][THIRD_PARTY_ID_MAX]; /* the system's own names for them, or "" */
     struct error error;
     bool mistake; /* the error is a bug in the target file */
 };

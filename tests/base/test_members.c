@@ -35,7 +35,7 @@ static struct member_change random_change(struct prng *p, const struct members *
 
 static bool outnumbers_the_rest(uint32_t places, uint32_t voters) {
     int balance = 0;
-    for (uint32_t place = 0; place < NODES_MAX; place++)
+    for (uint32_t place = 0; place < MEMBERS_MAX; place++)
         if (voters >> place & 1) balance += places >> place & 1 ? 1 : -1;
     return balance > 0;
 }
@@ -58,10 +58,10 @@ static void the_committed_index_is_the_greatest_that_a_quorum_has(void **state) 
     for (int i = 0; i < CASES; i++) {
         struct members m = random_members(&p, true);
         uint64_t values[NODES_MAX], expected = 0;
-        for (int place = 0; place < NODES_MAX; place++) values[place] = prng_below(&p, 6);
+        for (int place = 0; place < MEMBERS_MAX; place++) values[place] = prng_below(&p, 6);
         for (uint64_t index = 0; index < 6; index++) {
             uint32_t have = 0;
-            for (int place = 0; place < NODES_MAX; place++) have |= (uint32_t)(values[place] >= index) << place;
+            for (int place = 0; place < MEMBERS_MAX; place++) have |= (uint32_t)(values[place] >= index) << place;
             if (members_is_quorum(&m, have)) expected = index;
         }
         assert_int_equal(members_reached(&m, values), expected);
@@ -163,7 +163,7 @@ static void the_text_names_each_part(void **state) {
     char text[MEMBERS_TEXT_MAX];
     assert_string_equal(members_text(&(struct members){.voters = 11, .outgoing = 7, .learners = 16}, text),
                         "n1 n2 n4, outgoing n1 n2 n3, learners n5");
-    uint16_t all = mask_of_first(NODES_MAX);
+    uint16_t all = mask_of_first(MEMBERS_MAX);
     members_text(&(struct members){.voters = all, .outgoing = all, .learners = all}, text);
     assert_string_equal(text + strlen(text) - 7, "n14 n15");
 }

@@ -55,7 +55,7 @@ external_reads='^checkers/transactions/[^:]*:[0-9]+:.*external'
             grep -Ev '^harness/worlds/cluster/(cluster_world\.c|bundled/)'
     }
     small_arrays() {
-        grep -EnH '\[NODES_MAX\]' "$@" | grep -Ev '^harness/(cli/kv|worlds/sim|worlds/cluster/bundled)/'
+        grep -EnH '\[[^]]*\bMEMBERS_MAX\b' "$@"
     }
 }
 
@@ -76,8 +76,7 @@ check ignored_results "no result of fwrite or ptrace is ignored" '\.[ch]$'
 check world_names "only base/cluster.c compares the name of a world" \
     '^(base|checkers|harness|history|nemesis|reports|targets)/.*\.([ch]|lua)$'
 check target_kinds "nothing outside targets/ asks for the kind of a target" '^(harness|nemesis|reports)/.*\.[ch]$'
-check small_arrays "an array by node holds RUN_NODES_MAX (base/cluster.h)" \
-    '^(checkers|harness|history|nemesis|reports|targets/runtime)/.*\.[ch]$'
+check small_arrays "an array by node holds NODES_MAX (base/cluster.h)" '\.[ch]$'
 
 cd "$temporary"
 try() { # rule, file, line
@@ -115,8 +114,8 @@ accepts ignored_results a.c '    if (f) return fwrite(data, 1, size, f) == sizeo
 rejects target_kinds a.c 'if (t->driver == DRIVER_NODE_PROGRAM)'
 rejects target_kinds a.c 'if (!target_of(o->target)->protocol)'
 accepts target_kinds a.c 'if (r->target->routed)'
-rejects small_arrays a.c 'uint32_t cut[NODES_MAX];'
-accepts small_arrays a.c 'uint32_t cut[RUN_NODES_MAX];'
+rejects small_arrays a.c 'uint32_t cut[MEMBERS_MAX];'
+accepts small_arrays a.c 'uint32_t cut[NODES_MAX];'
 rejects world_names a.c 'if (strcmp(o->world, "sim") == 0)'
 rejects world_names a.c 'if (strcmp(world, "sim") == 0)'
 rejects world_names a.lua 'if run.world ~= "local" then'

@@ -28,8 +28,8 @@ int kv_addresses(const char *option, const char *text, struct sockaddr_in *out, 
     char *copy = xstrdup(text), *rest = copy, *address;
     int count = 0;
     while (count >= 0 && (address = strsep(&rest, ","))) {
-        if (count == NODES_MAX)
-            count = error_set(e, "--%s can list at most %d nodes", option, NODES_MAX);
+        if (count == MEMBERS_MAX)
+            count = error_set(e, "--%s can list at most %d nodes", option, MEMBERS_MAX);
         else
             count = resolve_address(address, &out[count], e) ? -1 : count + 1;
     }

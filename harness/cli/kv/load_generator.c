@@ -199,8 +199,8 @@ static void on_tick(uv_timer_t *timer) {
 }
 
 static int check_options(const struct kv_load_options *o, struct error *e) {
-    if (o->nodes_count == 0 || o->nodes_count > NODES_MAX)
-        return error_set(e, "the benchmark supports 1 to %d nodes, not %zu", NODES_MAX, o->nodes_count);
+    if (o->nodes_count == 0 || o->nodes_count > MEMBERS_MAX)
+        return error_set(e, "the benchmark supports 1 to %d nodes, not %zu", MEMBERS_MAX, o->nodes_count);
     if (o->clients == 0 || o->clients > KV_LOAD_CLIENTS_MAX)
         return error_set(e, "the benchmark supports 1 to %d clients, not %u", KV_LOAD_CLIENTS_MAX, o->clients);
     if (o->keys == 0 || o->value_bytes > KV_VALUE_BYTES_MAX)

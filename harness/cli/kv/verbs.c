@@ -34,8 +34,8 @@ int kv_parse_positive(const char *text, uint64_t max, uint64_t *out) {
 
 int kv_parse_node(const char *text, uint8_t *place) {
     uint64_t number;
-    if (kv_parse_positive(text + (*text == 'n'), NODES_MAX, &number))
-        return kv_usage("\"%s\" is not a node: use a number from 1 to %d, such as 2 or n2", text, NODES_MAX);
+    if (kv_parse_positive(text + (*text == 'n'), MEMBERS_MAX, &number))
+        return kv_usage("\"%s\" is not a node: use a number from 1 to %d, such as 2 or n2", text, MEMBERS_MAX);
     *place = (uint8_t)(number - 1);
     return 0;
 }

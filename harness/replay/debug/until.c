@@ -41,10 +41,10 @@ int until_find_failure(const struct run_options *o, const struct run_info *store
 struct search {
     const struct until *until;
     uint64_t lines, steps;
-    struct found_step input;                 /* the latest line */
-    struct found_step latest[RUN_NODES_MAX]; /* of each node: the first step for its latest input that caused one */
-    struct found_step inputs[RUN_NODES_MAX]; /* of each node: its latest input */
-    uint8_t last_node;                       /* that took a step */
+    struct found_step input;             /* the latest line */
+    struct found_step latest[NODES_MAX]; /* of each node: the first step for its latest input that caused one */
+    struct found_step inputs[NODES_MAX]; /* of each node: its latest input */
+    uint8_t last_node;                   /* that took a step */
     bool has_come, is_found;
     struct found_step found;
     volatile sig_atomic_t interrupts;
@@ -81,7 +81,7 @@ static void on_line(void *ctx, const char *line) {
 
 static void on_note(void *ctx, const struct trace_note *n) {
     struct search *s = ctx;
-    if (n->kind == NOTE_STEP && n->node < RUN_NODES_MAX) s->inputs[n->node] = s->input;
+    if (n->kind == NOTE_STEP && n->node < NODES_MAX) s->inputs[n->node] = s->input;
 }
 
 static void on_operation(void *ctx, uint32_t op, bool ends) {

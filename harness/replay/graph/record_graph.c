@@ -12,7 +12,7 @@ struct graph_recorder {
     struct recorded_node {
         uint32_t step, effect; /* the latest ones; with costs, a step's messages may leave after other nodes' steps */
         uint32_t *unsynced, unsynced_first, unsynced_count, unsynced_capacity; /* a queue of writes */
-    } nodes[RUN_NODES_MAX];
+    } nodes[NODES_MAX];
     struct map64 messages, requests, answers; /* messages by their number, their token, and the operation they ended */
     struct map64 commands, command_sizes;     /* operations by the hash of a command; the sizes that commands have */
     uint32_t last_answer;
@@ -23,7 +23,7 @@ struct graph_recorder {
 struct graph *graph_new(uint64_t from_ns, uint64_t until_ns) {
     struct graph *g = xmalloc(sizeof *g);
     *g = (struct graph){from_ns, until_ns, .term_name = "term", .recorder = xcalloc(1, sizeof *g->recorder)};
-    for (size_t i = 0; i < RUN_NODES_MAX; i++) g->recorder->nodes[i].step = GRAPH_NONE;
+    for (size_t i = 0; i < NODES_MAX; i++) g->recorder->nodes[i].step = GRAPH_NONE;
     g->recorder->last_answer = GRAPH_NONE;
     return g;
 }
@@ -33,7 +33,7 @@ void graph_free(struct graph *g) {
     struct graph_recorder *r = g->recorder;
     struct map64 *maps[] = {&r->messages, &r->requests, &r->answers, &r->commands, &r->command_sizes};
     for (size_t i = 0; i < sizeof maps / sizeof *maps; i++) map64_free(maps[i]);
-    for (size_t i = 0; i < RUN_NODES_MAX; i++) free(r->nodes[i].unsynced);
+    for (size_t i = 0; i < NODES_MAX; i++) free(r->nodes[i].unsynced);
     arena_free(&r->texts);
     free(r);
     free(g->steps);

@@ -14,7 +14,7 @@
 
 enum { BATCH_SPANS = 2000, SEND_TIMEOUT_S = 30, ANSWER_BYTES_MAX = 1 << 20 };
 enum { OTLP_INTERNAL = 1, OTLP_CLIENT = 3, OTLP_STATUS_ERROR = 2 };
-enum { CLIENTS_PID = RUN_NODES_MAX + 1, FAULTS_PID, PIDS };
+enum { CLIENTS_PID = NODES_MAX + 1, FAULTS_PID, PIDS };
 
 /* Converts an object to a list of keys and values, and releases it. */
 static json_t *attribute_list(json_t *object) {
@@ -51,7 +51,7 @@ static json_t *span_json(const struct spans *s, const struct run_span *span) {
 
 /* Returns the resourceSpans of the batch that begins at `first`. */
 static json_t *batch_json(const struct spans *s, uint32_t first) {
-    json_t *resources = json_array(), *lists[RUN_NODES_MAX + 1] = {NULL};
+    json_t *resources = json_array(), *lists[NODES_MAX + 1] = {NULL};
     for (uint32_t i = first; i < s->count && i - first < BATCH_SPANS; i++) {
         uint32_t service = s->items[i].node == NODE_NONE ? 0 : s->items[i].node + 1u;
         if (!lists[service]) {

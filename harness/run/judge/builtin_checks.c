@@ -188,8 +188,7 @@ static uint64_t last_served_ns(const struct runner *r, uint32_t nodes) {
     const struct requests *q = &r->seen.requests;
     for (const struct request *at = q->log + q->count; at > q->log; at--) {
         uint8_t node = at[-1].last_node;
-        if (at[-1].served && (nodes == UINT32_MAX || (node < RUN_NODES_MAX && nodes >> node & 1)))
-            return at[-1].sent_ns;
+        if (at[-1].served && (nodes == UINT32_MAX || (node < NODES_MAX && nodes >> node & 1))) return at[-1].sent_ns;
     }
     return 0;
 }

@@ -218,7 +218,7 @@ void excuse_timed_check(const struct runner *r, const struct scenario_check *k, 
 static uint8_t busiest_node(const struct world_counters *from, const struct world_counters *to, uint64_t *busy_ns) {
     uint8_t busiest = 0;
     *busy_ns = 0;
-    for (uint8_t i = 0; i < RUN_NODES_MAX; i++) {
+    for (uint8_t i = 0; i < NODES_MAX; i++) {
         if (to->node[i].busy_ns - from->node[i].busy_ns <= *busy_ns) continue;
         *busy_ns = to->node[i].busy_ns - from->node[i].busy_ns;
         busiest = i;
@@ -229,7 +229,7 @@ static uint8_t busiest_node(const struct world_counters *from, const struct worl
 uint8_t overloaded_after_faults(const struct runner *r) {
     struct world_counters main_end = r->seen.counters, now;
     uint64_t busy_ns;
-    for (size_t i = 0; i < RUN_NODES_MAX; i++) main_end.node[i].busy_ns += r->seen.counted_before.node[i].busy_ns;
+    for (size_t i = 0; i < NODES_MAX; i++) main_end.node[i].busy_ns += r->seen.counted_before.node[i].busy_ns;
     r->world->ops->counters(r->world, &now);
     uint8_t node = busiest_node(&main_end, &now, &busy_ns);
     return busy_ns > (world_now_ns(r->world) - r->main_end_ns) / 2 ? node : NODE_NONE;

@@ -127,12 +127,12 @@ static uint32_t non_members_at(lua_State *L, const struct history *h, uint64_t t
     while (count-- &&
            !(h->samples[count].time_ns <= time_ns && history_sample_members(h, &h->samples[count], &members)))
         continue;
-    return members.voters ? first_nodes(NODES_MAX) & ~(uint32_t)members_all(&members) : 0;
+    return members.voters ? first_nodes(MEMBERS_MAX) & ~(uint32_t)members_all(&members) : 0;
 }
 
 static void push_partition_sides(lua_State *L, const uint32_t *links, uint32_t non_members) {
-    uint32_t cut[RUN_NODES_MAX] = {0};
-    uint32_t nodes = script_of(L)->scenario.world.nodes, sides[RUN_NODES_MAX], seen = non_members;
+    uint32_t cut[NODES_MAX] = {0};
+    uint32_t nodes = script_of(L)->scenario.world.nodes, sides[NODES_MAX], seen = non_members;
     for (uint32_t node = 0; node < nodes; node++) /* only members connect two sides */
         cut[node] = non_members >> node & 1 ? UINT32_MAX : links[node];
     sides_of(nodes, cut, sides);
@@ -155,12 +155,12 @@ static const struct fault_scope *checked_fault_scope(lua_State *L, uint32_t faul
 static int view_sides(lua_State *L) {
     const struct history *h = checked_history(L);
     uint64_t time_ns = (uint64_t)seconds_argument(L, 2, "history:sides", 0);
-    uint32_t cut[RUN_NODES_MAX] = {0};
+    uint32_t cut[NODES_MAX] = {0};
     script_charge(L, h->faults_count);
     for (uint32_t i = 0; i < h->faults_count && h->faults[i].start_ns <= time_ns; i++) {
         const struct fault_scope *scope = checked_fault_scope(L, i);
         if (!scope->cuts || h->faults[i].end_ns <= time_ns) continue;
-        for (uint32_t node = 0; node < RUN_NODES_MAX; node++) cut[node] |= scope->links[node];
+        for (uint32_t node = 0; node < NODES_MAX; node++) cut[node] |= scope->links[node];
     }
     push_partition_sides(L, cut, non_members_at(L, h, time_ns));
     return 1;
@@ -168,11 +168,11 @@ static int view_sides(lua_State *L) {
 
 struct leadership *leaderships_of(const struct history *h, size_t *count) {
     struct leadership *all = NULL;
-    size_t capacity = 0, open[RUN_NODES_MAX] = {0}; /* for each node that leads, its index in `all` plus one */
+    size_t capacity = 0, open[NODES_MAX] = {0}; /* for each node that leads, its index in `all` plus one */
     *count = 0;
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
-        if (s->node >= RUN_NODES_MAX || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
+        if (s->node >= NODES_MAX || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
         if (open[s->node]) all[open[s->node] - 1].to_ns = s->time_ns;
         open[s->node] = 0;
         if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER) continue;

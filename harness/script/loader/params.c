@@ -81,11 +81,11 @@ static int target_supports(lua_State *L) {
 /* nodes_of(size): returns { kind =, programs = } for each node of a cluster, or nil if it cannot have that size. */
 static int describe_nodes(lua_State *L) {
     struct script *s = script_of(L);
-    struct third_party_outline nodes[RUN_NODES_MAX] = {0};
+    struct third_party_outline nodes[NODES_MAX] = {0};
     if (s->loaded) script_fail(L, "nodes_of: can only be called while the scenario is being loaded");
     lua_Integer size = lua_tointeger(L, 1);
     lua_pushnil(L);
-    if (size < 1 || size > NODES_MAX) return 1;
+    if (size < 1 || size > MEMBERS_MAX) return 1;
     if (s->load.options->outline && !s->load.options->outline(s->load.options->target, (uint32_t)size, nodes)) return 1;
     lua_newtable(L);
     for (const struct third_party_outline *n = nodes; n < nodes + size; n++) {

@@ -98,19 +98,19 @@ static void refuse_misplaced_fields(const struct fields *f) {
 static void read_nodes(struct fields *f, struct world_config *w) {
     const struct script_options *o = script_of(f->L)->load.options;
     bool allows_more = o->supports && o->supports(o->target, "maelstrom");
-    fields_count(f, "nodes", 1, allows_more ? RUN_NODES_MAX : NODES_MAX, &w->nodes);
+    fields_count(f, "nodes", 1, allows_more ? NODES_MAX : MEMBERS_MAX, &w->nodes);
 }
 
 /* Adds the spare places to world.nodes. What is read before this call sees only the first nodes. */
 static void read_spares(struct fields *f, struct world_config *w) {
-    uint32_t room = w->nodes < NODES_MAX ? NODES_MAX - w->nodes : 0;
+    uint32_t room = w->nodes < MEMBERS_MAX ? MEMBERS_MAX - w->nodes : 0;
     const struct script *s = script_of(f->L);
     bool can_change = !s->load.options->supports || s->load.options->supports(s->load.options->target, "membership");
     if (can_change && (s->load.needs.possible | s->load.needs.certain) >> FAULT_MEMBERS & 1)
         w->spares = room < SPARES_DEFAULT ? room : SPARES_DEFAULT;
-    if (fields_count(f, "spares", 0, NODES_MAX - 1, &w->spares) && w->spares > room)
-        fields_fail(f, "spares", "spares: there are %d places, so %u nodes leave room for at most %u spares", NODES_MAX,
-                    w->nodes, room);
+    if (fields_count(f, "spares", 0, MEMBERS_MAX - 1, &w->spares) && w->spares > room)
+        fields_fail(f, "spares", "spares: there are %d places, so %u nodes leave room for at most %u spares",
+                    MEMBERS_MAX, w->nodes, room);
     w->nodes += w->spares;
 }
 

@@ -40,7 +40,7 @@ static int core_list_without(lua_State *L) {
     lua_settop(L, 2);
     lua_Integer size = list_size(L, 1), kept = 0;
     bool many = lua_istable(L, 2);
-    lua_createtable(L, size < RUN_NODES_MAX ? (int)size : RUN_NODES_MAX, 0);
+    lua_createtable(L, size < NODES_MAX ? (int)size : NODES_MAX, 0);
     for (lua_Integer i = 1; i <= size; i++) {
         lua_rawgeti(L, 1, i);
         if (many ? list_contains_top(L, 2) : lua_rawequal(L, 2, -1))
@@ -53,13 +53,12 @@ static int core_list_without(lua_State *L) {
 
 /* names(nodes): returns the names of the nodes as one string, such as "n1 n3". */
 static int core_node_names(lua_State *L) {
-    char text[RUN_NODES_MAX * sizeof " n15"], *end = text;
+    char text[NODES_MAX * sizeof " n15"], *end = text;
     lua_Integer size = list_size(L, 1);
     for (lua_Integer i = 1; i <= size; i++, lua_pop(L, 1)) {
         lua_rawgeti(L, 1, i);
         lua_Integer node = lua_tointeger(L, -1);
-        if (i > RUN_NODES_MAX || node < 1 || node > RUN_NODES_MAX)
-            script_fail(L, "there is no node %s", text_of(L, -1));
+        if (i > NODES_MAX || node < 1 || node > NODES_MAX) script_fail(L, "there is no node %s", text_of(L, -1));
         end = stpcpy(end, i > 1 ? " n" : "n");
         if (node >= 10) *end++ = (char)('0' + node / 10);
         *end++ = (char)('0' + node % 10);

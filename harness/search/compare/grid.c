@@ -60,7 +60,7 @@ static double next_value(const struct range *r, double last, uint32_t index) {
     }
     if (r->from > 0 && r->to / r->from >= DECADES_FROM) return round_up(last * 1.01);
     double step = round_up((r->to - r->from) / STEPS_USUAL);
-    if (r->whole) step = r->to - r->from <= NODES_MAX ? 1 : step;
+    if (r->whole) step = r->to - r->from <= MEMBERS_MAX ? 1 : step;
     return (floor(last / step + 1e-6) + 1) * step;
 }
 

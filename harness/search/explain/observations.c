@@ -49,7 +49,7 @@ static void count_packet(struct late_link *l, const struct late_packet *p) {
 }
 
 json_t *late_packets_json(const struct observations *seen, const struct run_result *r, const struct history *h) {
-    struct late_link links[RUN_NODES_MAX][RUN_NODES_MAX] = {0};
+    struct late_link links[NODES_MAX][NODES_MAX] = {0};
     uint32_t op = last_offending_op(run_deciding_check(r), h);
     if (op == UINT32_MAX) return json_null();
     uint64_t until_ns = h->complete_ns[op], from_ns = until_ns > WINDOW_MIN_NS ? until_ns - WINDOW_MIN_NS : 0;
@@ -59,8 +59,8 @@ json_t *late_packets_json(const struct observations *seen, const struct run_resu
         if (p->arrived_ns >= from_ns && p->arrived_ns <= until_ns) count_packet(&links[p->to][p->from], p);
     }
     json_t *list = json_array();
-    for (int to = 0; to < (int)RUN_NODES_MAX; to++) {
-        for (int from = 0; from < (int)RUN_NODES_MAX; from++) {
+    for (int to = 0; to < (int)NODES_MAX; to++) {
+        for (int from = 0; from < (int)NODES_MAX; from++) {
             const struct late_link *l = &links[to][from];
             if (!l->packets) continue;
             json_array_append_new(

@@ -53,8 +53,8 @@ static bool renumber_event(struct journal_event *e, const uint8_t *numbers) {
 static void renumber(struct plan *p, const uint8_t *numbers, uint32_t founders) {
     struct regions before = p->world.regions;
     uint32_t events = p->events_count, now = plan_founders(p);
-    for (uint32_t i = 0; i < RUN_NODES_MAX; i++)
-        if (numbers[i] < RUN_NODES_MAX) p->world.regions.of_node[numbers[i]] = before.of_node[i];
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        if (numbers[i] < NODES_MAX) p->world.regions.of_node[numbers[i]] = before.of_node[i];
     p->events_count = 0;
     for (uint32_t i = 0; i < events; i++) {
         struct journal_event e = p->events[i];
@@ -270,7 +270,7 @@ static bool reset_settings(struct plan *p, uint32_t n) {
  * (2). */
 static bool renumber_clients(struct plan *p, uint32_t n) {
     if (n > 2 || !plan_is_standalone(p) || !p->has_ops || p->world.regions.count) return false;
-    uint32_t before = p->world.clients, nodes = plan_founders(p), used[RUN_NODES_MAX] = {0};
+    uint32_t before = p->world.clients, nodes = plan_founders(p), used[NODES_MAX] = {0};
     uint32_t *numbers = xcalloc(before, sizeof *numbers);
     p->world.clients = 1;
     for (struct plan_op *op = p->ops; op < plan_ops_end(p); op++) {
@@ -297,7 +297,7 @@ static bool simplify_values(struct plan *p, uint32_t n) {
     return changed;
 }
 
-enum { NON_FIELD_EDITS = RUN_NODES_MAX + 1 };
+enum { NON_FIELD_EDITS = NODES_MAX + 1 };
 
 static uint32_t count_event_edits(const struct plan *p) {
     return p->events_count * (NON_FIELD_EDITS + (uint32_t)fault_fields_count);

@@ -11,11 +11,11 @@
 enum client_state { CLIENT_IDLE, CLIENT_OPENING, CLIENT_BUSY };
 
 struct client {
-    uint8_t state;                  /* enum client_state */
-    uint8_t node;                   /* the node that the client currently asks */
-    uint8_t nearest[RUN_NODES_MAX]; /* all nodes, in the order in which to try them, from the client's own node */
-    bool hinted;                    /* another node named the current one as the leader */
-    uint64_t left_home_ns; /* when the client last changed nodes without a hint (the start of that operation) */
+    uint8_t state;              /* enum client_state */
+    uint8_t node;               /* the node that the client currently asks */
+    uint8_t nearest[NODES_MAX]; /* all nodes, in the order in which to try them, from the client's own node */
+    bool hinted;                /* another node named the current one as the leader */
+    uint64_t left_home_ns;      /* when the client last changed nodes without a hint (the start of that operation) */
     /* With two_hints, the three fields above are for reads or for writes, and these are for the other kind. */
     struct client_hint {
         uint8_t node;

@@ -17,8 +17,8 @@
 struct cluster_client {
     struct cluster *cluster;
     uint32_t slot;
-    struct world_op op;             /* the current operation */
-    uint8_t nearest[RUN_NODES_MAX]; /* the nodes in the order in which they are asked */
+    struct world_op op;         /* the current operation */
+    uint8_t nearest[NODES_MAX]; /* the nodes in the order in which they are asked */
     uint8_t asked;
     bool must_return;    /* to its nearest node, because the members have changed */
     bool busy, starting; /* the driver runs an operation; it starts the client program */
@@ -35,9 +35,9 @@ static uint32_t serving_count(const struct cluster *cluster) {
 }
 
 /* Lists the nodes that serve, nearest first. It spreads the clients evenly, as if there were no other nodes. */
-static void list_nearest(const struct cluster *cluster, uint32_t slot, uint8_t out[RUN_NODES_MAX]) {
+static void list_nearest(const struct cluster *cluster, uint32_t slot, uint8_t out[NODES_MAX]) {
     struct regions regions = cluster->config.regions;
-    uint8_t serving[RUN_NODES_MAX] = {0};
+    uint8_t serving[NODES_MAX] = {0};
     uint32_t count = 0;
     for (uint8_t node = 0; node < cluster->config.nodes; node++) {
         if ((cluster->world.not_serving | cluster->left_out) >> node & 1) continue;

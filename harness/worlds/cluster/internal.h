@@ -118,7 +118,7 @@ struct cluster {
     struct heap wakes;           /* the caller's pending timers, with their tags */
     uint64_t sequence;
     uint64_t seed; /* that of the run, or of the latest `reseed` */
-    struct node node[RUN_NODES_MAX];
+    struct node node[NODES_MAX];
     uint32_t incarnations; /* the number of nodes that have been enlisted */
     struct third_party_kinds kinds;
     struct cluster_client *clients; /* NULL if the driver has its own */

@@ -18,13 +18,13 @@ struct log_times {
     struct log_reader {
         int fd; /* -1 until the log exists */
         struct buffer line;
-    } readers[RUN_NODES_MAX][PROGRAMS_MAX];
+    } readers[NODES_MAX][PROGRAMS_MAX];
 };
 
 int log_times_open(struct cluster *c, struct error *e) {
     if (!c->config.output.folder && !c->world.caller.observers.on_log_line) return 0;
     struct log_times *t = c->log_times = xcalloc(1, sizeof *t);
-    for (size_t node = 0; node < RUN_NODES_MAX; node++)
+    for (size_t node = 0; node < NODES_MAX; node++)
         for (size_t program = 0; program < PROGRAMS_MAX; program++) t->readers[node][program].fd = -1;
     if (c->config.output.folder) {
         char *path = xformat("%s/" LOGS_FILE, c->config.output.folder);
@@ -97,7 +97,7 @@ void log_times_close(struct cluster *c) {
     struct log_times *t = c->log_times;
     if (!t) return;
     log_times_read(c);
-    for (uint8_t node = 0; node < RUN_NODES_MAX; node++) {
+    for (uint8_t node = 0; node < NODES_MAX; node++) {
         for (uint8_t program = 0; program < PROGRAMS_MAX; program++) {
             end_line(c, node, program, world_now_ns(&c->world));
             buffer_free(&t->readers[node][program].line);

@@ -53,13 +53,13 @@ int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const c
 
 int host_disk_error(const struct host *h) {
     int error = 0;
-    for (uint32_t i = 0; i < RUN_NODES_MAX && !error; i++)
+    for (uint32_t i = 0; i < NODES_MAX && !error; i++)
         if (h->node[i].filesystem) error = filesystem_host_error(h->node[i].filesystem);
     return error;
 }
 
 void host_close_nodes(struct host *h, const char *temporary) {
-    for (struct host_node *n = h->node; n < h->node + RUN_NODES_MAX; n++) {
+    for (struct host_node *n = h->node; n < h->node + NODES_MAX; n++) {
         if (n->filesystem) filesystem_free(n->filesystem);
         for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) host_close_log(log);
         for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i]);

@@ -150,9 +150,9 @@ struct host {
         uint64_t start_ns;                   /* when to start the node for the first time */
         char *opened[HOST_OPENED_FILES_MAX]; /* see host_note_open_file; a ring of owned paths */
         uint32_t opened_count;
-    } node[RUN_NODES_MAX];
+    } node[NODES_MAX];
     /* The confinement of each node, and after them that of the target file's commands. */
-    struct confinement *confinement[RUN_NODES_MAX + 1];
+    struct confinement *confinement[NODES_MAX + 1];
     struct programs programs; /* all that were executed */
     char *reads_below;        /* in simulated time, `programs` also gets the files that they read below this; or NULL */
     char stray_data[640];     /* the warning that a node wrote data outside its folder, or "" */

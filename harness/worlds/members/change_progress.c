@@ -53,7 +53,7 @@ static void wake_in(struct membership *m, uint64_t delay_ns) {
 }
 
 struct membership *membership_new(struct world *w, uint32_t places, uint32_t spares, uint64_t wake_tag) {
-    assert(w->membership && spares < places && places <= NODES_MAX);
+    assert(w->membership && spares < places && places <= MEMBERS_MAX);
     struct membership *m = xcalloc(1, sizeof *m);
     *m = (struct membership){w, places, wake_tag, .current.voters = mask_of_first(places - spares)};
     history_add_members(w->caller.history, world_now_ns(w), &m->current);
@@ -67,7 +67,7 @@ void membership_free(struct membership *m) {
     free(m);
 }
 
-void membership_set_cuts(struct membership *m, const uint32_t cut[RUN_NODES_MAX]) {
+void membership_set_cuts(struct membership *m, const uint32_t cut[NODES_MAX]) {
     memcpy(m->cut, cut, sizeof m->cut);
 }
 

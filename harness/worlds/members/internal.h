@@ -30,18 +30,18 @@ struct membership {
     uint32_t places;
     uint64_t wake_tag, wake_ns;
     bool healed, stopped, faulty;
-    uint32_t cut[RUN_NODES_MAX];
+    uint32_t cut[NODES_MAX];
 
-    struct member_id id[RUN_NODES_MAX]; /* of the latest node in each place */
-    uint32_t joining;                   /* enlisted nodes that have not been members yet */
-    uint32_t removed;                   /* places whose latest node has left for good */
+    struct member_id id[NODES_MAX]; /* of the latest node in each place */
+    uint32_t joining;               /* enlisted nodes that have not been members yet */
+    uint32_t removed;               /* places whose latest node has left for good */
 
     struct members current; /* the latest committed configuration that a node has shown */
     uint64_t version, progress_ns;
-    uint32_t confirmed;                       /* nodes that have shown `current` as committed */
-    struct members_view views[RUN_NODES_MAX]; /* as of the last step */
-    uint32_t viewed, agreeing, up;            /* nodes that then had a view; showed `current`; ran */
-    uint8_t leader;                           /* or NODE_NONE */
+    uint32_t confirmed;                   /* nodes that have shown `current` as committed */
+    struct members_view views[NODES_MAX]; /* as of the last step */
+    uint32_t viewed, agreeing, up;        /* nodes that then had a view; showed `current`; ran */
+    uint8_t leader;                       /* or NODE_NONE */
     bool has_had_leader;
     uint64_t unsteady_ns; /* the last time at which a member was down or cut off, or there was no leader */
     char conflict[2 * MEMBERS_TEXT_MAX + 96];

@@ -22,7 +22,7 @@ void membership_free(struct membership *m);
 void membership_step(struct membership *m); /* may be called at any time */
 void membership_answered(struct membership *m, uint64_t tag, enum change_answer answer, const char *text);
 /* cut[n] is the mask of the nodes that receive nothing from node n. */
-void membership_set_cuts(struct membership *m, const uint32_t cut[RUN_NODES_MAX]);
+void membership_set_cuts(struct membership *m, const uint32_t cut[NODES_MAX]);
 void membership_set_faulty(struct membership *m, bool faulty); /* whether any fault other than a change is active */
 
 /* Starts a change, which cannot be cancelled. `fault` is its open record in the history, which ends with the change. */

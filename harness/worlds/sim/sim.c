@@ -261,8 +261,8 @@ static int choose_target(struct sim *s, const struct world_config *c, struct err
     const struct mutant *m;
     uint8_t settings[PROTOCOL_SETTINGS_MAX];
     if (target_find(c->target, c->mutant, &p, &m, e) || variant_parse(p, m, c->target, settings, e)) return -1;
-    if (c->nodes < 1 || c->nodes > NODES_MAX)
-        return error_set(e, "a cluster can have 1 to %d nodes, not %u", NODES_MAX, c->nodes);
+    if (c->nodes < 1 || c->nodes > MEMBERS_MAX)
+        return error_set(e, "a cluster can have 1 to %d nodes, not %u", MEMBERS_MAX, c->nodes);
     if (c->spares >= c->nodes) return error_set(e, "a cluster needs at least one node besides its spares");
     if (c->spares && !p->members)
         return error_set(e, "the membership of %s is fixed; to change the members, use raft or multipaxos", p->name);

@@ -48,7 +48,7 @@ bool chain_message_decode(struct bytes b, struct chain_message *m) {
     memset(m, 0, sizeof *m);
     code(&c, m);
     uint64_t all = m->epoch | m->index | m->log_epoch | m->commit | m->answered | m->offset | m->round | m->lease_ns;
-    if (m->epoch == 0 || all > UINT64_MAX >> 2 || m->holders >> NODES_MAX) return false;
+    if (m->epoch == 0 || all > UINT64_MAX >> 2 || m->holders >> MEMBERS_MAX) return false;
     if (!codec_read_all(&c)) return false;
     if (m->kind == CHAIN_SNAPSHOT) return m->index > 0 && m->log_epoch > 0 && m->log_epoch <= m->epoch;
     struct batch batch = chain_batch(m);

@@ -59,7 +59,7 @@ bool epaxos_message_decode(struct bytes b, uint8_t nodes, struct epaxos_message 
 
 static uint8_t nodes_of(struct bytes message) {
     struct epaxos_message m;
-    for (uint8_t nodes = 1; nodes <= NODES_MAX; nodes++)
+    for (uint8_t nodes = 1; nodes <= MEMBERS_MAX; nodes++)
         if (epaxos_message_decode(message, nodes, &m)) return nodes;
     return 0;
 }

@@ -25,7 +25,7 @@ size_t paxos_encode(const struct paxos_message *m, uint8_t *out, size_t capacity
 static bool value_is_valid(uint8_t kind, struct bytes value) {
     if (kind == ENTRY_NOOP) return value.size == 0;
     struct reader r = {.data = value.data, .size = value.size};
-    if (kind != ENTRY_COMMAND || read_u8(&r) >= NODES_MAX) return false;
+    if (kind != ENTRY_COMMAND || read_u8(&r) >= MEMBERS_MAX) return false;
     uint32_t commands = 0;
     for (; !r.failed && r.offset < r.size; commands++) read_bytes(&r);
     return !r.failed && commands <= PAXOS_BATCH_MAX;

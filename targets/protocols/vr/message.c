@@ -13,7 +13,7 @@ CODEC code(struct codec *c, struct vr_message *m) {
     code_flags(c, &m->last);
     code_u64(c, &m->view);
     code_u8(c, &m->vector.count);
-    if (c->in.failed || m->vector.count > NODES_MAX) return;
+    if (c->in.failed || m->vector.count > MEMBERS_MAX) return;
     code_numbers(c, m->vector.starts, m->vector.count);
     switch (m->kind) {
 #define MESSAGE MESSAGE_CASE
@@ -34,7 +34,7 @@ bool vr_message_decode(struct bytes b, struct vr_message *m) {
     code(&c, m);
     uint64_t all = m->view | m->batch.prev_index | m->commit | m->round | m->stamp.op | m->op | m->snapshot | m->offset;
     if (all > UINT64_MAX >> 2) return false; /* no run reaches 2^62 of anything */
-    if (!codec_read_all(&c) || m->vector.count > NODES_MAX) return false;
+    if (!codec_read_all(&c) || m->vector.count > MEMBERS_MAX) return false;
     if (m->view == 0) return m->kind == VR_SUSPECT || m->kind == VR_RECOVERY;
     if (m->stamp.view > m->view || m->batch.prev_term > m->view) return false;
     if (m->kind == VR_CHECKPOINT) return m->stamp.op > 0 && m->stamp.view > 0;

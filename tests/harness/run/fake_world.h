@@ -21,7 +21,7 @@ struct fake {
     struct fake_answer (*answer)(struct fake *f, const struct history *h, uint32_t op);
     uint32_t refuses_probes; /* mask of nodes */
     void *test;
-    struct node_status nodes[RUN_NODES_MAX];
+    struct node_status nodes[NODES_MAX];
     uint64_t recovers_at_ns;        /* until then node 3 of the cluster is down */
     uint64_t violation_at_ns;       /* 0: never */
     bool breaks;                    /* run_until fails */

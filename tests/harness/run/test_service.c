@@ -184,7 +184,7 @@ static void healthy_majorities_are_found(void **state) {
 }
 
 static void nodes_that_a_third_one_connects_are_one_side(void **state) {
-    uint32_t sides[RUN_NODES_MAX];
+    uint32_t sides[NODES_MAX];
     sides_of(3, (uint32_t[]){4, 0, 1}, sides);
     assert_int_equal(sides[0], 7);
     sides_of(3, (uint32_t[]){0, 1, 1}, sides); /* n1 hears nobody */

@@ -65,11 +65,11 @@ static void payloads(struct bytes input) {
     uint64_t token;
     if (wire_members_decode(input, &m)) {
         assert(wire_members_decode(bytes_of(encoded, wire_members_encode(&m, encoded)), &again));
-        assert(m.from < NODES_MAX && members_equal(&m.members, &again.members) && m.index == again.index);
+        assert(m.from < MEMBERS_MAX && members_equal(&m.members, &again.members) && m.index == again.index);
     }
     if (wire_change_decode(input, &token, &change) &&
         members_step(&(struct members){.voters = 7}, &change, UINT32_MAX, &next) == CHANGE_NEXT)
-        assert(next.voters && !(members_all(&next) >> NODES_MAX));
+        assert(next.voters && !(members_all(&next) >> MEMBERS_MAX));
     if (wire_reply_decode(input, &reply)) within(reply.result, input);
 }
 
@@ -84,7 +84,7 @@ static void http(struct bytes input) {
         input = r.body;
     }
     if (http_join_parse(input, &address, &as_learner, &e) == 0) assert(address.sin_port);
-    if (http_leave_parse(input, &place, &e) == 0) assert(place < NODES_MAX);
+    if (http_leave_parse(input, &place, &e) == 0) assert(place < MEMBERS_MAX);
 }
 
 static void records(struct bytes input, bool framed) {

@@ -338,7 +338,7 @@ static void an_unheard_command_is_given_up_and_proposed_again_once(void **state)
 
 /* n >= max(2e + f - 1, 2f + 1) and e <= f (OPODIS'25); and e could not be greater. */
 static void fast_quorums_are_as_small_as_recovery_bears(void **state) {
-    for (uint8_t n = 1; n <= NODES_MAX; n++) {
+    for (uint8_t n = 1; n <= MEMBERS_MAX; n++) {
         uint32_t f = n - majority_of(n), e = n - epaxos_rules_correct.fast_quorum(n);
         assert_true(e <= f && 2 * e + f <= n + 1u);
         assert_true(e == f || 2 * (e + 1) + f > n + 1u);

@@ -230,8 +230,8 @@ static void impossible_messages_are_refused(void **state) {
 static void the_frame_of_a_message_is_within_its_limit(void **state) {
     uint8_t bytes[256];
     for (uint8_t kind = VR_PREPARE; kind <= VR_RECOVERY_RESPONSE; kind++) {
-        size_t size = vr_message_encode(&(struct vr_message){.kind = kind, .vector.count = NODES_MAX}, bytes, 256);
-        assert_in_range(size, 1, VR_FRAME_BYTES + 4 * NODES_MAX);
+        size_t size = vr_message_encode(&(struct vr_message){.kind = kind, .vector.count = MEMBERS_MAX}, bytes, 256);
+        assert_in_range(size, 1, VR_FRAME_BYTES + 4 * MEMBERS_MAX);
     }
 }
 

@@ -7,13 +7,13 @@
 struct period { /* a time in which no fault starts or ends and the members stay; sets of nodes are masks */
     uint64_t from_ns, to_ns;
     uint32_t members, voters;
-    uint32_t changing;                 /* nodes of an open change: each may or may not have a vote already */
-    bool faulty;                       /* some fault is active */
-    uint32_t disturbed;                /* nodes that have a fault, or whose links to all clients have one */
-    uint32_t bad_links[RUN_NODES_MAX]; /* for each node, the peers with which it has a faulty link */
-    uint32_t sides[RUN_NODES_MAX];     /* for each node, its side of the partition (see sides_of) */
-    uint32_t lost;                     /* nodes that are paused, or have no direct connection to a majority */
-    uint32_t healthy;                  /* nodes of a majority in which no node or link has a fault */
+    uint32_t changing;             /* nodes of an open change: each may or may not have a vote already */
+    bool faulty;                   /* some fault is active */
+    uint32_t disturbed;            /* nodes that have a fault, or whose links to all clients have one */
+    uint32_t bad_links[NODES_MAX]; /* for each node, the peers with which it has a faulty link */
+    uint32_t sides[NODES_MAX];     /* for each node, its side of the partition (see sides_of) */
+    uint32_t lost;                 /* nodes that are paused, or have no direct connection to a majority */
+    uint32_t healthy;              /* nodes of a majority in which no node or link has a fault */
 };
 /* Divides the time from 0 to end_ns into periods. The caller frees them. */
 struct period *periods_of(const struct service_record *s, uint64_t end_ns, size_t *count);
@@ -29,7 +29,7 @@ static inline bool may_be_majority(const struct period *p, uint32_t set) {
 }
 
 static inline bool has_node(uint32_t set, uint8_t node) {
-    return node < RUN_NODES_MAX && set >> node & 1;
+    return node < NODES_MAX && set >> node & 1;
 }
 
 void service_result(struct check_result *out, enum verdict verdict, const char *format, ...) PRINTF_LIKE(3, 4);

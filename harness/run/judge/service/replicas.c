@@ -95,7 +95,7 @@ void judge_stable_leader(const struct service_record *s, const struct service_ch
         const struct sample *at = &h->samples[i];
         history_sample_members(h, at, &members);
         if (at->kind != SAMPLE_ROLE || at->time_ns > s->end_ns) continue;
-        if (at->node < NODES_MAX && !has_node(members_all(&members), at->node)) continue; /* its terms are its own */
+        if (at->node < MEMBERS_MAX && !has_node(members_all(&members), at->node)) continue; /* its terms are its own */
         bool began = at->term ? at->term > term : at->role == ROLE_LEADER && at->node != leader;
         if (began && leader != NODE_NONE && elections++ == allowed) exceeded_ns = at->time_ns;
         if (at->term > term) term = at->term;
@@ -115,7 +115,7 @@ void judge_stable_leader(const struct service_record *s, const struct service_ch
 
 struct applied_sample { /* the applied index of every node at one time */
     uint64_t time_ns;
-    uint64_t applied[RUN_NODES_MAX]; /* APPLIED_UNKNOWN: the node is down, or did not report */
+    uint64_t applied[NODES_MAX]; /* APPLIED_UNKNOWN: the node is down, or did not report */
 };
 
 /* Returns all samples of applied indices. If there are none, sets the result to unknown and returns NULL. */
@@ -128,7 +128,7 @@ static struct applied_sample *applied_samples(const struct history *h, size_t *c
         if (s->kind != SAMPLE_APPLIED) continue;
         ARRAY_ROOM(all, *count, capacity);
         all[*count].time_ns = s->time_ns;
-        history_sample_applied(h, s, all[(*count)++].applied, RUN_NODES_MAX);
+        history_sample_applied(h, s, all[(*count)++].applied, NODES_MAX);
     }
     if (!all)
         service_result(out, VERDICT_UNKNOWN,
@@ -138,7 +138,7 @@ static struct applied_sample *applied_samples(const struct history *h, size_t *c
 
 static uint64_t highest_applied(const struct applied_sample *p, uint32_t among) {
     uint64_t index = 0;
-    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
+    for (uint8_t node = 0; node < NODES_MAX; node++)
         if (has_node(among, node) && p->applied[node] != APPLIED_UNKNOWN && p->applied[node] > index)
             index = p->applied[node];
     return index;

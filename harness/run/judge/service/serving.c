@@ -199,7 +199,7 @@ static bool stays_in_minority(const struct period *p, const struct period *end, 
 }
 
 static bool any_stays_in_minority(const struct period *p, const struct period *end, uint64_t until_ns) {
-    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
+    for (uint8_t node = 0; node < NODES_MAX; node++)
         if (stays_in_minority(p, end, node, until_ns)) return true;
     return false;
 }

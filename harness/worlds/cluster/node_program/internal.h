@@ -81,7 +81,7 @@ struct rpc_client {
 
 struct node_programs {
     struct cluster *cluster;
-    struct node_pipes node[RUN_NODES_MAX];
+    struct node_pipes node[NODES_MAX];
     int epoll; /* watches the pipes */
     struct router *router;
     struct rpc_client *clients;

@@ -106,8 +106,8 @@ static void pipes_serve(struct cluster *c, uint8_t node) {
 
 /* In real time: serves each node whose pipes are ready. */
 static void pipes_poll(struct cluster *c) {
-    struct epoll_event events[2 * RUN_NODES_MAX];
-    int count = epoll_wait(node_programs_of(c)->epoll, events, 2 * RUN_NODES_MAX, 0);
+    struct epoll_event events[2 * NODES_MAX];
+    int count = epoll_wait(node_programs_of(c)->epoll, events, 2 * NODES_MAX, 0);
     for (int i = 0; i < count; i++) pipes_serve(c, (uint8_t)events[i].data.u32);
 }
 

@@ -28,7 +28,7 @@ struct services {
     struct version **keys; /* the versions of each key, the greatest stamp first */
     size_t keys_count, keys_capacity;
     uint64_t changes[SERVICES];
-    uint64_t seen[RUN_NODES_MAX]; /* the latest state of seq-kv that each node has seen */
+    uint64_t seen[NODES_MAX]; /* the latest state of seq-kv that each node has seen */
     uint64_t skew_ns[LWW_REPLICAS];
 };
 

@@ -26,7 +26,7 @@ struct target_file_members {
     struct {
         struct request request;
         struct step step;
-    } calls[RUN_NODES_MAX]; /* by the node that is asked */
+    } calls[NODES_MAX]; /* by the node that is asked */
     struct request *answered;
     size_t answered_count, answered_capacity;
 };

@@ -157,7 +157,7 @@ static void report_findings(const struct image *i, const struct world *w, uint8_
 }
 
 /* Copies the images to the nodes' disks, and adds the findings of their commands to the host's world. */
-static int images_install(const struct image images[RUN_NODES_MAX], const struct host *h, struct error *e) {
+static int images_install(const struct image images[NODES_MAX], const struct host *h, struct error *e) {
     for (uint8_t node = 0; node < h->layout.size; node++) {
         if (!images[node].entry) continue;
         if (image_copy(&images[node], disk_of(h, node), e)) return -1;
@@ -210,11 +210,11 @@ static void trim_cache(const struct image *image) {
 }
 
 /* Unlocks the entries. If one is new, first removes others until the cache is within its limit. */
-static void images_close(struct image images[RUN_NODES_MAX]) {
+static void images_close(struct image images[NODES_MAX]) {
     const struct image *made = images;
-    while (made < images + RUN_NODES_MAX && !made->is_new) made++;
-    if (made < images + RUN_NODES_MAX) trim_cache(made); /* first, so that the locks protect this run's images */
-    for (struct image *i = images; i < images + RUN_NODES_MAX; i++) {
+    while (made < images + NODES_MAX && !made->is_new) made++;
+    if (made < images + NODES_MAX) trim_cache(made); /* first, so that the locks protect this run's images */
+    for (struct image *i = images; i < images + NODES_MAX; i++) {
         if (i->entry && i->lock >= 0) unlock_file(i->lock);
         free(i->entry);
     }
@@ -322,7 +322,7 @@ static int make_image(struct preparer *w, uint8_t node, const struct third_party
 }
 
 static int prepare_image(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
-                         struct image images[RUN_NODES_MAX], struct error *e) {
+                         struct image images[NODES_MAX], struct error *e) {
     const struct image *source = p->copy == NODE_NONE ? NULL : &images[p->copy];
     const uint64_t inputs[] = {p->hash,         source ? source->key : 0, node,
                                w->config.nodes, w->config.processors,     w->target->runs_as_nobody};
@@ -331,7 +331,7 @@ static int prepare_image(struct preparer *w, uint8_t node, const struct third_pa
     return make_image(w, node, p, source, &images[node], e);
 }
 
-static int ask_target(struct preparer *w, struct third_party_preparation all[RUN_NODES_MAX], struct error *e) {
+static int ask_target(struct preparer *w, struct third_party_preparation all[NODES_MAX], struct error *e) {
     char **settings = third_party_settings(w->target->file, w->target->spec, e);
     struct third_party_cluster layout = w->host->layout;
     layout.size = w->config.nodes;
@@ -344,7 +344,7 @@ static int ask_target(struct preparer *w, struct third_party_preparation all[RUN
 
 /* With `images`, closes the host before it makes them. */
 static int prepare_founders(struct preparer *w, struct image *images, struct error *e) {
-    struct third_party_preparation all[RUN_NODES_MAX] = {0};
+    struct third_party_preparation all[NODES_MAX] = {0};
     int failed = ask_target(w, all, e);
     if (images) close_host(w);
     for (uint8_t node = 0; node < w->config.nodes && !failed; node++) {
@@ -408,7 +408,7 @@ static int prepare_on_host(struct host *h, struct error *e) {
 }
 
 int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error *e) {
-    struct image images[RUN_NODES_MAX] = {0};
+    struct image images[NODES_MAX] = {0};
     enum host_preparation where = host_preparation(make_host);
     if (!third_party_has(c->target->file, "prepare")) return cluster_open_host(c, make_host, e);
     if (where == PREPARE_ON_HOST) return cluster_open_host(c, make_host, e) ? -1 : prepare_on_host(c->host, e);

@@ -45,7 +45,7 @@ struct local {
     uint64_t sequence;
     struct network network;
     bool network_made;
-    struct local_node node[RUN_NODES_MAX];
+    struct local_node node[NODES_MAX];
     uint32_t polls; /* counts the calls of local_poll_nodes */
     bool has_filesystem, has_syncs, has_clock;
     /* measurements.c */

@@ -46,7 +46,7 @@ struct agent {
     struct agent_node {
         struct control control;
         uint32_t process[PROGRAMS_MAX]; /* as in struct remote_node */
-    } node[RUN_NODES_MAX];
+    } node[NODES_MAX];
     struct map64 rules;        /* of the switch, by the id of their fault */
     struct map64 totals;       /* the last counts of each fault on each node */
     int64_t affected, offered; /* what the current request adds to the evidence of its fault; may be negative */
@@ -55,7 +55,7 @@ struct agent {
     struct followed {
         char *path; /* owned; NULL if there is none */
         off_t sent;
-    } followed[RUN_NODES_MAX][PROGRAMS_MAX][1 + HOST_ASSERTION_FILES]; /* indexed as in struct output_head */
+    } followed[NODES_MAX][PROGRAMS_MAX][1 + HOST_ASSERTION_FILES]; /* indexed as in struct output_head */
     int64_t under_way;  /* bytes of output that the controller has not taken yet */
     uint32_t powerless; /* a mask of nodes */
     uint32_t turn;      /* of send_output */
@@ -69,7 +69,7 @@ static void agent_send(struct agent *a, enum message_type type, json_t *json, st
 
 static uint8_t node_of(const struct agent *a, const struct link_message *m) {
     json_int_t node = message_number(m, "node");
-    assert(node >= 0 && node < RUN_NODES_MAX && a->nodes >> node & 1);
+    assert(node >= 0 && node < NODES_MAX && a->nodes >> node & 1);
     return (uint8_t)node;
 }
 
@@ -368,7 +368,7 @@ static void count_evidence(struct agent *a, const struct link_message *m) {
     struct fault_spec spec;
     if (!message_struct(m, &spec, sizeof spec)) return;
     struct fault_evidence total = a->host->ops->count(a->host, node_of(a, m), &spec, message_flag(m, "at_end"));
-    uint64_t key = ((uint64_t)message_number(m, "fault") * RUN_NODES_MAX + node_of(a, m)) * 2;
+    uint64_t key = ((uint64_t)message_number(m, "fault") * NODES_MAX + node_of(a, m)) * 2;
     a->affected += growth(a, key, total.affected);
     a->offered += growth(a, key + 1, total.offered);
 }

@@ -16,9 +16,9 @@
 
 struct files {
     struct remote *remote;
-    char *assertions[RUN_NODES_MAX][PROGRAMS_MAX]; /* the folders here; owned */
-    struct map64 supplied;                         /* has the hash of each host and name that `supply` has sent */
-    struct peer *source;                           /* whose pieces `writer` expects, or NULL */
+    char *assertions[NODES_MAX][PROGRAMS_MAX]; /* the folders here; owned */
+    struct map64 supplied;                     /* has the hash of each host and name that `supply` has sent */
+    struct peer *source;                       /* whose pieces `writer` expects, or NULL */
     struct tree_writer writer;
     struct error fetch_error;
     struct third_party_commands commands; /* the local host's */
@@ -172,7 +172,7 @@ void files_on_output(struct peer *p, const struct link_message *m) {
     memcpy(&at, m->data.data, sizeof at);
     struct bytes text = bytes_of(m->data.data + sizeof at, m->data.size - sizeof at);
     link_send(p->link, LINK_CONTROL, TO_AGENT_TAKEN, json_integer((json_int_t)text.size), (struct bytes){0});
-    if (at.node >= RUN_NODES_MAX || !(p->nodes >> at.node & 1) || at.program >= PROGRAMS_MAX) return;
+    if (at.node >= NODES_MAX || !(p->nodes >> at.node & 1) || at.program >= PROGRAMS_MAX) return;
     const char *folder = f->assertions[at.node][at.program];
     const struct host_log *log = &h->node[at.node].log[at.program];
     uint64_t time_ns = at.time_ns - (uint64_t)link_status(p->link).offset_ns, now_ns = h->ops->now_ns(h);
@@ -272,7 +272,7 @@ void files_close(struct remote *r) {
     r->ops.kill(r->host, (uint32_t)mask_of_first(r->host->layout.size), ALL_PROGRAMS);
     for (uint8_t node = 0; node < r->host->layout.size; node++)
         if (!r->node[node].peer->lost && bring_back(f, node, &e)) fprintf(stderr, "harrow: %s\n", e.text);
-    for (size_t node = 0; node < RUN_NODES_MAX; node++)
+    for (size_t node = 0; node < NODES_MAX; node++)
         for (size_t program = 0; program < PROGRAMS_MAX; program++) free(f->assertions[node][program]);
     map64_free(&f->supplied);
     free(f);

@@ -72,7 +72,7 @@ static void lose_peer(struct peer *p, const char *why) {
 /* Returns the node that the message names, or NULL if the peer has no such node. */
 static struct remote_node *message_node(struct peer *p, const struct link_message *m) {
     json_int_t node = message_number(m, "node");
-    return node >= 0 && node < RUN_NODES_MAX && p->nodes >> node & 1 ? &p->remote->node[node] : NULL;
+    return node >= 0 && node < NODES_MAX && p->nodes >> node & 1 ? &p->remote->node[node] : NULL;
 }
 
 static void on_ready(struct peer *p, const struct link_message *m) {
@@ -200,7 +200,7 @@ static void sum_counters(const struct host *h, struct world_counters *out) {
 static json_t *describe_peer(const struct peer *p) {
     struct link_status s = link_status(p->link);
     json_t *nodes = json_array();
-    for (uint32_t i = 0; i < RUN_NODES_MAX; i++)
+    for (uint32_t i = 0; i < NODES_MAX; i++)
         if (p->nodes >> i & 1) json_array_append_new(nodes, json_sprintf("n%u", i + 1));
     return json_pack("{s:o?, s:o, s:f, s:f, s:f, s:b}", "name", json_string(p->name), "nodes", nodes, "clock_offset",
                      (double)s.wall_offset_ns / 1e9, "round_trip", (double)s.round_trip_ns / 1e9, "longest_delay",
@@ -227,7 +227,7 @@ static void free_remote(struct host *h) {
     struct remote *r = remote_of(h);
     json_decref(h->user.world->caveats.hosts);
     json_decref(h->user.world->caveats.links);
-    for (struct remote_node *n = r->node; n < r->node + RUN_NODES_MAX; n++) control_close(&n->control);
+    for (struct remote_node *n = r->node; n < r->node + NODES_MAX; n++) control_close(&n->control);
     for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) uv_poll_stop(&p->poll);
     uv_timer_stop(&r->tick);
     r->finished = true;

@@ -92,8 +92,8 @@ struct remote {
     const struct host_ops *local; /* the original ones */
     struct host *host;
     uint32_t peers_count;
-    struct peer peer[RUN_NODES_MAX];
-    struct remote_node node[RUN_NODES_MAX];
+    struct peer peer[NODES_MAX];
+    struct remote_node node[NODES_MAX];
     struct tunnel *tunnel;
     bool finished;      /* the run is over */
     uint64_t start_ns;  /* time 0; 0 until then */

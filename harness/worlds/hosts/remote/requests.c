@@ -170,7 +170,7 @@ void requests_on_exit(struct remote_node *n, const struct link_message *m) {
 }
 
 void requests_abandon(struct peer *p) {
-    for (struct remote_node *n = p->remote->node; n < p->remote->node + RUN_NODES_MAX; n++)
+    for (struct remote_node *n = p->remote->node; n < p->remote->node + NODES_MAX; n++)
         for (uint8_t i = 0; n->peer == p && i < PROGRAMS_MAX; i++)
             if (n->process[i]) report_exit(n, i, NOT_STARTED_STATUS);
 }

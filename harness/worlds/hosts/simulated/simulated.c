@@ -130,7 +130,7 @@ static int set_power(struct host *h, uint8_t node, bool on, struct error *e) {
 }
 
 static void kill_nodes(struct host *h, uint32_t nodes, uint32_t programs) {
-    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
+    for (uint8_t node = 0; node < NODES_MAX; node++)
         if (nodes >> node & 1) kernel_kill_programs(simulated_of(h)->kernel, node, programs);
 }
 

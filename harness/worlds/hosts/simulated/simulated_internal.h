@@ -48,7 +48,7 @@ struct simulated {
     struct prng network_prng, sync_prng;
     struct simulated_link links[ENDPOINTS_MAX][ENDPOINTS_MAX];
     bool corrupts; /* links_on_data must corrupt the packet that links_on_packet has just passed */
-    struct simulated_node node[RUN_NODES_MAX];
+    struct simulated_node node[NODES_MAX];
     struct world_counters counters;
     cpu_set_t processors; /* the processors that the process could use before it was pinned */
     bool target_kept;     /* the target file has been saved in the run's folder */

@@ -47,7 +47,7 @@ static void send_signal(struct host *h, uint8_t node, uint8_t program, int signa
 }
 
 static void kill_nodes(struct host *h, uint32_t nodes, uint32_t programs) {
-    for (uint8_t node = 0; node < RUN_NODES_MAX; node++)
+    for (uint8_t node = 0; node < NODES_MAX; node++)
         if (nodes >> node & 1) of(h)->node[node].runs = false;
 }
 

@@ -15,7 +15,7 @@ struct fake_host {
         bool exited; /* with exit_status, and nobody has noticed yet */
         int exit_status, last_signal;
         uint32_t starts;
-    } node[RUN_NODES_MAX];
+    } node[NODES_MAX];
 };
 
 /* A cluster of three nodes of this target; `prepare` may change the host before they start. NULL with e set. */

@@ -308,11 +308,11 @@ static void changes_that_block_each_other_end_after_healing(void **state) {
 
 static void a_change_waits_while_a_node_is_cut_off(void **state) {
     start(3);
-    membership_set_cuts(m, (uint32_t[RUN_NODES_MAX]){[2] = N(1) | N(2)});
+    membership_set_cuts(m, (uint32_t[NODES_MAX]){[2] = N(1) | N(2)});
     uint32_t change = CHANGE(.remove = N(2));
     pass(2);
     assert_int_equal(f.asks, 0);
-    membership_set_cuts(m, (uint32_t[RUN_NODES_MAX]){0});
+    membership_set_cuts(m, (uint32_t[NODES_MAX]){0});
     pass(0.1);
     expect_outcome(change, OUTCOME_DONE, "");
 }

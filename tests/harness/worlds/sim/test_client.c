@@ -168,7 +168,7 @@ static void a_client_of_a_region_tries_the_nearest_and_comes_home(void **state) 
         .regions = {.count = 2, .of_node = {0, 1, 1, 0, 1}, .clients = {1, 2}, .one_way_ns = {{1, 5}, {5, 1}}}};
     static const uint8_t expected[3][NODES] = {{0, 3, 1, 2, 4}, {1, 2, 4, 3, 0}, {2, 4, 1, 3, 0}};
     for (uint32_t client = 0; client < 3; client++) {
-        uint8_t nearest[RUN_NODES_MAX];
+        uint8_t nearest[NODES_MAX];
         regions_nearest(&c.regions, NODES, client, nearest);
         assert_memory_equal(nearest, expected[client], NODES);
     }
