@@ -34,6 +34,7 @@ cd "$tree"
 
 jobs=${HARROW_JOBS:-$(nproc)}
 real_time_jobs=$((jobs + 2)) # these tests mostly wait
+[ "$part" != check-all ] || real_time_jobs=$((jobs + 1)) # but the nightly ones run larger clusters
 fuzz_seconds=${FUZZ_SECONDS:-}
 timeout_s=${HARROW_TEST_TIMEOUT:-2400} # several times what the slowest takes
 read -ra make <<<"${HARROW_MAKE:-make}"
