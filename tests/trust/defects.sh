@@ -30,6 +30,7 @@ check_row() {
     valid) expect "the correct toy is valid ($what)" [ "$found" = "valid valid" ] ;;
     invalid) expect "$check catches $defect ($what)" [ "$found" = "invalid invalid" ] ;;
     unknown) expect "$check is unknown with $defect ($what)" says "$found" '^(unknown|invalid) unknown$' ;;
+    absent) expect "$check is absent without evidence ($what)" [ "$found" = valid ] ;;
     *) not_ok "the row of $defect has a result" ;;
     esac
     # Rows that differ only in a check that the scenario need not ask for have the same correct run.
