@@ -54,12 +54,13 @@ static void print_status_line(const struct kv_node *n, uint32_t number, const st
 
 /* Asks the given nodes, and the members that they tell of. `seen` is indexed by route. */
 static void ask_all(struct kv_cluster *k, struct node_status seen[KV_ROUTES_MAX]) {
-    uint32_t routes[KV_ROUTES_MAX], asked = 0;
+    uint32_t routes[KV_ROUTES_MAX];
+    uint64_t asked = 0;
     for (;;) { /* Each answer may change the list. */
         uint32_t count = kv_routes_list(&k->routes, routes), i = 0;
         while (i < count && asked >> routes[i] & 1) i++;
         if (i == count) return;
-        asked |= 1u << routes[i];
+        asked |= UINT64_C(1) << routes[i];
         ask_status(k, routes[i], &seen[routes[i]]);
     }
 }

@@ -36,10 +36,11 @@ uint32_t kv_route_to(const struct kv_routes *r, uint8_t place) {
 }
 
 uint32_t kv_routes_list(const struct kv_routes *r, uint32_t out[KV_ROUTES_MAX]) {
-    uint32_t count = 0, listed = 0;
+    uint32_t count = 0;
+    uint64_t listed = 0;
     EACH_PLACE(place, members_all(&r->members)) {
         out[count] = kv_route_to(r, (uint8_t)place);
-        listed |= 1u << out[count++];
+        listed |= UINT64_C(1) << out[count++];
     }
     for (uint32_t route = 0; route < r->given_count; route++)
         if (!(listed >> route & 1)) out[count++] = route;

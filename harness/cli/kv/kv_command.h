@@ -52,6 +52,7 @@ const char *const *kv_verbs_after(const char *word); /* for completions; the lis
 /* The addresses at which a client tries the cluster. Routes below NODES_MAX are those that the user gave. Once the
  * members have changed, nodes tell them to their clients, and route NODES_MAX + i leads to the member at place i. */
 #define KV_ROUTES_MAX (2 * NODES_MAX)
+static_assert(KV_ROUTES_MAX <= 64, "a set of routes is a 64-bit mask");
 #define KV_NO_ROUTE UINT32_MAX
 struct kv_routes {
     struct sockaddr_in given[NODES_MAX];
