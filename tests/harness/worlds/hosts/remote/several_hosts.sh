@@ -57,7 +57,8 @@ check_target() { # target, the arguments of a run with a bug...
             skip "$who, $target: power-loss: this user cannot open /dev/fuse"
             continue
         fi
-        run_on_hosts $scenario --target "$target" --set nodes=5 --set min_ops=100 --time 18 --no-report
+        # A client that is cut off waits for its timeout, so only many of them are sure to send a minority a write.
+        run_on_hosts $scenario --target "$target" --set nodes=5 --set clients=40 --set min_ops=100 --time 18 --no-report
         expect_valid "$who, $target: $scenario is valid"
     done
     echo 'return { nodes = 5, time = 15, min_ops = 100, workload = register { rate = 100 },
