@@ -9,7 +9,7 @@
 #define NODES_MAX (ENDPOINTS_MAX - 1) /* the size of every array by node; the clients need one endpoint */
 #define NODE_NONE UINT8_MAX
 
-/* How many nodes a ballot or an encoded configuration can name. Input is checked against it; it sizes no array. */
+/* How many nodes a ballot or an encoded configuration can name. Input is checked against it; arrays use NODES_MAX. */
 #define MEMBERS_MAX 15
 
 static inline uint32_t first_nodes(uint32_t count) { /* returns their mask */

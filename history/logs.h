@@ -32,7 +32,7 @@ struct logs { /* zero-initialise */
 /* Reads the folder's LOGS_FILE, if there is one, and the history's SAMPLE_LOGs, in the order of time. Either argument
  * may be NULL. */
 void logs_load(struct logs *logs, const char *folder, const struct history *h);
-void logs_add(void *logs, const struct log_line *line); /* copies the line; fits run_options.on_log_line */
+void logs_add(void *logs, const struct log_line *line); /* copies the line; fits observers.on_log_line */
 void logs_free(struct logs *logs);
 void log_line_write(FILE *out, const struct log_line *line);
 uint64_t log_pattern(const struct log_line *line); /* a hash of the program and the text, without numbers and ids */

@@ -20,7 +20,7 @@ int verdict_status(enum verdict v);
 /* How often ^C or SIGTERM arrived. The first stops the work cleanly, the second also skips slow steps (settling,
  * reports), and the third kills harrow. */
 extern volatile sig_atomic_t interrupt_count;
-/* As run_options.interrupted of a run that is useless unless it is complete: the first signal counts twice. */
+/* As observers.interrupts of a run that is useless unless it is complete: the first signal counts twice. */
 extern volatile sig_atomic_t interrupt_at_once;
 void catch_interrupts(void);
 

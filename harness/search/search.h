@@ -78,7 +78,7 @@ void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed);
 void warnings_collect(const struct pool_report *r);
 void warnings_report(FILE *out, json_t *result);
 
-/* Returns the value of run_options.interrupted for a run that repeats a failure. A bundled target's run is quick, so it
+/* Returns the value of observers.interrupts for a run that repeats a failure. A bundled target's run is quick, so it
  * is finished; that of a third-party system may take minutes. */
 const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o);
 /* Calls runner_run with a temporary runner. */

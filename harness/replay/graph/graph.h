@@ -72,7 +72,7 @@ struct graph {
 
 struct graph *graph_new(uint64_t from_ns, uint64_t until_ns);
 void graph_free(struct graph *g);
-/* Call these from run_options.trace_line and trace_note, with the graph as ctx. */
+/* Call these from observers.trace and observers.note, with the graph as ctx. */
 void graph_on_line(void *ctx, const char *line);
 void graph_on_note(void *ctx, const struct trace_note *n);
 /* Repeats a run without storing it, and records it. */

@@ -30,7 +30,7 @@ struct log_contrast {             /* the caller sets the first four members */
 };
 void log_contrast_open(struct log_contrast *c);
 void log_contrast_close(struct log_contrast *c);
-void log_contrast_add(void *contrast, const struct log_line *line); /* for run_options.on_log_line of a neighbour */
+void log_contrast_add(void *contrast, const struct log_line *line); /* for observers.on_log_line of a neighbour */
 /* Adds "lines" and "lines_left_out" to `out`. */
 void log_contrast_write(const struct log_contrast *c, const struct neighbour *neighbours, uint32_t count, json_t *out);
 

@@ -122,7 +122,7 @@ struct cluster {
     uint32_t incarnations; /* the number of nodes that have been enlisted */
     struct third_party_kinds kinds;
     struct cluster_client *clients; /* NULL if the driver has its own */
-    uint32_t left_out;              /* world.non_members when these clients last looked */
+    uint32_t left_out;              /* roster.non_members when these clients last looked */
     bool clients_started;
     struct faults faults;
     struct machine machine;

@@ -14,7 +14,7 @@
 #include "nemesis/process/confinement.h"
 #include "targets/target.h"
 
-/* Detects faults of the machine that harrow runs on, and stores the first in world.machine_fault. */
+/* Detects faults of the machine that harrow runs on, and stores the first in caveats.machine_fault. */
 struct machine {
     struct world *world;
     char fault[640];
@@ -104,7 +104,7 @@ struct disk_request {
 };
 
 /* The operations that need the nodes' files. For a node on another machine, the layout's `folder` is a path there, and
- * `disk` is a folder here, from which files are sent. What fails there becomes world.machine_fault, and is no failure
+ * `disk` is a folder here, from which files are sent. What fails there becomes caveats.machine_fault, and is no failure
  * of the call. Functions marked "waits" are only for the time before and after the run. */
 struct host_files {
     /* Returns 1 if DISK_POWER_OFF finds that the running node has never used its disk. */
@@ -216,7 +216,7 @@ int host_log_pipe(struct host_log *log, struct error *e); /* returns a descripto
 void host_flush_logs(const struct host *h, uint8_t node); /* afterwards, the logs have all that the node has printed */
 void host_close_log(struct host_log *log);
 
-/* stray_data.c. Both set world.notice at the first file that holds data outside the node's
+/* stray_data.c. Both set caveats.notice at the first file that holds data outside the node's
  * folder. The first looks at the files that the node has open, and the second also at its /tmp and /dev/shm. */
 void host_inspect_open_files(struct host *h, uint8_t node);
 void host_inspect_node(struct host *h, uint8_t node);
