@@ -16,7 +16,8 @@ return {
           cluster:transfer(choose(cluster:followers()))
           sleep(0.2)
         end
-        for _ = 1, bundled and 5 or 0 do -- over slow links, a transfer takes longer, or is given up
+        -- Over slow links, a correct protocol may give a transfer up, so waiting alone is not enough.
+        for _ = 1, bundled and 5 or 0 do
           if cluster:status(node).role ~= "leader" then break end
           cluster:transfer(choose(cluster:followers()))
           sleep(1)
