@@ -88,7 +88,7 @@ end
 -- A field that is nil looks like one that is left out. So this warns if the nemesis has just got nil for the leader.
 local function warn_of_nil_field(what, given)
   if missed_at ~= now() or missed_by ~= coroutine.running() or given.nodes or given.from and given.to then return end
-  core.warn(what .. ": if nodes, from or to is nil here, harrow uses its default, such as all nodes; " .. core.nil_hint)
+  core.warn_of_nil(what .. ": if nodes, from or to is nil here, harrow uses its default, such as all nodes")
 end
 
 function Cluster:leader()
@@ -226,10 +226,13 @@ local function check_who(who)
     return who
   end
   if type(who) == "table" and next(who) ~= nil and who[1] == nil then
+    if type(next(who)) == "number" then core.fail("the list of nodes begins with nil; " .. core.nil_hint) end
     core.fail("the first argument must select nodes, as in disk.power_loss(\"leader\", { keep = 0 })")
   end
   if type(who) ~= "function" then
-    for _, node in ipairs(type(who) == "table" and who or { who }) do
+    local list = type(who) == "table" and who or { who }
+    for i, node in ipairs(list) do
+      if list[i + 1] == nil and list[i + 2] then core.warn_of_nil("harrow ignores the nodes after nil in a list") end
       if type(node) == "string" then
         core.fail("a list of nodes contains numbers only; write '" .. node .. "' without braces")
       end
@@ -621,8 +624,8 @@ local defaults_of_who = { -- where it is not a random node
 local function warn_of_nil(name, parameters, ...)
   for i = 1, math.min(#parameters, select("#", ...)) do
     if selects_nodes[parameters[i]] and select(i, ...) == nil then
-      core.warn(("%s: got nil for a node, and selects %s instead; %s")
-        :format(name, rawget(defaults_of_who, name) or "a random node", core.nil_hint))
+      core.warn_of_nil(("%s: got nil for a node, and selects %s instead")
+        :format(name, rawget(defaults_of_who, name) or "a random node"))
     end
   end
 end

@@ -25,7 +25,13 @@ warns 'c:kill(1) c:start_node(c:leader())' 'cluster:start_node: .* selects all n
 warns 'c:kill(choose(c:without(c:await_leader(0))))' 'cluster:without: .* selects no node'
 warns 'c:start(network.delay { nodes = c:leader() })' 'network.delay: if nodes, from or to is nil'
 warns 'c:start(network.slow_link { to = c:leader() })' 'network.slow_link: if nodes, from or to is nil'
-for code in 'c:transfer(c:leader())' 'c:isolate { c:leader() }'; do
+warns 'c:start(process.kill { 1, c:leader(), 2 })' 'harrow ignores the nodes after nil'
+try $'for _ = 1, 2 do c:resume(nil) end\nc:start_node(nil)'
+expect "each place is named once" \
+    [ "$(grep -Eo 'nil.lua:[0-9]+|await_leader' <<<"$out" | xargs)" = 'nil.lua:2 await_leader nil.lua:3' ]
+try "$(printf 'c:resume(nil)\n%.0s' {1..30})"
+expect_run "the result says if there are too many" '[02]' 'nil.lua:5: .*there are more such warnings'
+for code in 'c:transfer(c:leader())' 'c:isolate { c:leader() }' 'c:start(process.kill { c:leader(), 2 })'; do
     try "$code"
     expect_run "the error of $code names the cure" 254 'nil.lua:2: .*await_leader'
 done

@@ -7,6 +7,9 @@
 #include "harness/script/runtime/runtime.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+
+#define WARNING_BYTES_MAX 640 /* leaves room for the other warnings of a result */
 
 static const char nil_hint[] =
     "cluster:leader() is nil while there is no leader, and cluster:await_leader() waits for one";
@@ -227,20 +230,27 @@ static struct awaited_moment moment_of_caller(const struct script *s) {
     return s->nemeses.running ? s->nemeses.running->moment : (struct awaited_moment){0};
 }
 
-/* Keeps the first warning of the run, with the scenario's line. It is for mistakes that released versions accepted. */
-static void warn(lua_State *L, const char *message) {
+/* Adds to the run's warning, once for each place in the scenario. It is for mistakes that released versions accepted.
+ * `hint` follows only the first message that has it. */
+static void warn(lua_State *L, const char *message, const char *hint) {
+    static const char more[] = "there are more such warnings";
     struct script *s = script_of(L);
-    if (s->nemeses.warning) return;
+    const char *old = s->nemeses.warning ? s->nemeses.warning : "";
     struct script_place at = script_place(s, L);
     struct error text;
     char line[16] = "";
     if (at.line) snprintf(line, sizeof line, ":%d", at.line);
     error_set(&text, "%s%s: %s", at.file, line, message);
-    s->nemeses.warning = script_keep(s, text.text);
+    if (strstr(old, at.line ? text.text : message) || strstr(old, more)) return;
+    if (*old && strlen(old) + strlen(text.text) > WARNING_BYTES_MAX) error_set(&text, "%s", more), hint = "";
+    if (strstr(old, hint)) hint = "";
+    char *all = xformat("%s%s%s%s%s", old, *old ? ". Also, " : "", text.text, *hint ? "; " : "", hint);
+    s->nemeses.warning = script_keep(s, all);
+    free(all);
 }
 
-static int core_warn(lua_State *L) {
-    warn(L, luaL_checkstring(L, 1));
+static int core_warn_of_nil(lua_State *L) {
+    warn(L, luaL_checkstring(L, 1), nil_hint);
     return 0;
 }
 
@@ -248,7 +258,7 @@ static void warn_of_ignored_field(const struct fields *f, enum fault_kind kind, 
     struct error e;
     error_set(&e, "%s: harrow ignores the field '%s', which a %s fault does not have", f->what, field,
               fault_kinds[kind].name);
-    warn(f->L, e.text);
+    warn(f->L, e.text, "");
 }
 
 const char *script_warning(const struct script *s) {
@@ -422,7 +432,7 @@ void core_open(lua_State *L) {
                                          {"names", core_node_names},
                                          {"guarded", core_guard_function},
                                          {"fail", core_fail},
-                                         {"warn", core_warn},
+                                         {"warn_of_nil", core_warn_of_nil},
                                          {"import", core_import},
                                          {"nearest", core_nearest_name},
                                          {"parameters", core_parameter_names},
