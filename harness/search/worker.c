@@ -28,6 +28,8 @@ int run_once(const struct run_options *o, struct run_result *out, struct error *
 
 /* Packs into the report the simulated kernel's findings as arrays, then the target's warnings that fit as strings. */
 static void findings_pack(const json_t *findings, const struct third_party_target *file, struct pool_report *out) {
+    static const char cut[] = "a run has more warnings than fit here; run a seed to see all of them";
+    const size_t room = sizeof out->findings - sizeof cut - strlen(",\"\"");
     json_t *packed = json_array();
     for (int kind = FINDING_KINDS - 1; kind >= 0; kind--) { /* the gravest first, in case not all of them fit */
         for (size_t i = 0; i < json_array_size(findings); i++) {
@@ -38,9 +40,7 @@ static void findings_pack(const json_t *findings, const struct third_party_targe
                     packed, json_pack("[O, O, O]", name, json_object_get(f, "program"), json_object_get(f, "what")));
         }
     }
-    size_t size;
-    for (size_t kept = json_array_size(packed);
-         (size = json_dumpb(packed, out->findings, sizeof out->findings, JSON_COMPACT)) >= sizeof out->findings;) {
+    for (size_t kept = json_array_size(packed); json_dumpb(packed, NULL, 0, JSON_COMPACT) > room;) {
         json_array_remove(packed, kept);
         json_array_set_new(packed, --kept,
                            json_pack("[s, s, s]", history_finding_names[FINDING_UNSUPPORTED], "some programs",
@@ -48,10 +48,11 @@ static void findings_pack(const json_t *findings, const struct third_party_targe
     }
     for (size_t i = 0; third_party_warning(file, i); i++) {
         json_array_append_new(packed, json_text(third_party_warning(file, i)));
-        if (json_dumpb(packed, NULL, 0, JSON_COMPACT) >= sizeof out->findings) break;
-        size = json_dumpb(packed, out->findings, sizeof out->findings, JSON_COMPACT);
+        if (json_dumpb(packed, NULL, 0, JSON_COMPACT) <= room) continue;
+        json_array_set_new(packed, json_array_size(packed) - 1, json_string(cut));
+        break;
     }
-    out->findings[size] = 0;
+    out->findings[json_dumpb(packed, out->findings, sizeof out->findings, JSON_COMPACT)] = 0;
     json_decref(packed);
 }
 

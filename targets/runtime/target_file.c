@@ -29,6 +29,7 @@ void target_warn(lua_State *L, const char *place, const char *text) {
     pthread_mutex_lock(&warnings_lock);
     while (i < warnings_count && warnings[i].hash != hash) i++;
     if (i == warnings_count && i < WARNINGS_MAX) {
+        if (i == WARNINGS_MAX - 1) text = "the target file has more warnings, which harrow does not show";
         warnings[warnings_count++] = (struct warning){file, hash, xformat("%s%s", place, text)};
         fprintf(stderr, "%swarning: %s\n", place, text);
     }

@@ -166,6 +166,17 @@ for world in sim local; do
     done
 done
 
+target wordy.lua <<'END'
+status = function()
+  local answer = { role = "leader" }
+  for i = 1, 70 do answer["field" .. i] = i end
+  return answer
+end,
+END
+run hunt once.lua --target ./wordy.lua --seeds 1 --jobs 1 --json
+expect_says "a hunt says that it has cut the warnings" "$out" 'more warnings than fit here'
+expect_says "and so does the process that prints them" "$err" 'warning: the target file has more warnings'
+
 target sharing.lua <<<'setup = function() return require("lib.common").escape("a", "a") end'
 run run once.lua --target ./sharing.lua --seed 1 --no-report --out sharing
 expect "a stored run keeps the shipped modules that its file requires" grep -rq 'function common.escape' sharing
