@@ -29,7 +29,7 @@ local function get(connection, key, mode)
   if status == 404 then return { index = 0 } end
   if status ~= 200 then return nil, retry((body:gsub("[%d.]+:%d+", "ADDRESS"))) end
   local entry = json.decode(body)[1]
-  return { value = json.decode(base64.decode(entry.Value)), index = entry.ModifyIndex }
+  return { value = json.unpack(base64.decode(entry.Value)), index = entry.ModifyIndex }
 end
 
 local sessions = {} -- the ids of this client's sessions, by the name of the lease
@@ -68,7 +68,7 @@ local alone = {
 }
 
 local function same(a, b)
-  return json.encode(a) == json.encode(b)
+  return json.pack(a) == json.pack(b)
 end
 
 -- What a step does to the row of its key. It returns false if its comparison does not hold.
@@ -112,7 +112,7 @@ local function evaluate(connection, steps)
   end
   for _, key in ipairs(keys) do
     local row = rows[key]
-    local text = row.value and base64.encode(json.encode(row.value))
+    local text = row.value and base64.encode(json.pack(row.value))
     local write = { Verb = row.verb, Key = name_of(key), Value = text, Session = row.session }
     if row.verb then request[#request + 1] = { KV = write } end
   end

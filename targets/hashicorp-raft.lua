@@ -13,7 +13,7 @@ end
 -- Returns the outcome; or nil if the key's text is not `old`.
 local function put(connection, key, value, old)
   local path = "/key?name=" .. http.escape(key) .. (old and "&old=" .. http.escape(old) or "")
-  local status, body, sent = connection:put(path, value == nil and "" or json.encode(value))
+  local status, body, sent = connection:put(path, value == nil and "" or json.pack(value))
   if status == 200 then return ok(nil) end
   if status == 412 then return nil end
   if status == 503 then return retry(body) end
@@ -24,7 +24,7 @@ end
 local function get(connection, key)
   local status, body = connection:get("/key?name=" .. http.escape(key))
   if status ~= 200 then return nil, retry(body) end
-  return body, body ~= "" and json.decode(body) or nil
+  return body, body ~= "" and json.unpack(body) or nil
 end
 
 local connection_to = common.kept(connect) -- for status requests

@@ -13,10 +13,10 @@ local function connect(cluster, node) return http.connect("https://" .. node.add
 local function name_of(key) return "k" .. common.escape(key, "[^a-y%d]", "z%02x") end
 local function path_of(key) return objects .. "/" .. name_of(key) end
 local function version_of(object) return math.tointeger(object.metadata.resourceVersion) end
-local function pair_of(object) return table.unpack(json.decode(object.metadata.annotations.pair)) end
+local function pair_of(object) return table.unpack(json.unpack(object.metadata.annotations.pair)) end
 
 local function object_of(key, value, version)
-  local annotations = { pair = json.encode { key, value } }
+  local annotations = { pair = json.pack { key, value } }
   local metadata = { name = name_of(key), resourceVersion = version, annotations = annotations }
   return json.encode { apiVersion = "v1", kind = "ServiceAccount", metadata = metadata }
 end

@@ -135,7 +135,7 @@ return {
     return status == 0, why
   end,
 
-  client = function() return { argv = { python, "-c", client } } end,
+  client = function() return { argv = { python, "-c", client }, base64 = true } end,
   lacks = { "compare", "range", "grant" },
   operations = { "read", "write", "cas", "delete", "append", "add", "txn" },
 }

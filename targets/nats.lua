@@ -96,7 +96,7 @@ local function get(connection, key)
   if code == no_message_found then return true, nil, 0 end
   if not answer then return false, reason end
   local data = answer.message.data
-  return true, data and json.decode(base64.decode(data)), answer.message.seq
+  return true, data and json.unpack(base64.decode(data)), answer.message.seq
 end
 
 local function get_direct(connection, key)
@@ -104,7 +104,7 @@ local function get_direct(connection, key)
   if not headers then return false, text end
   local failure = headers:match("^NATS/1.0 (%d+)")
   if failure and failure ~= "404" then return false, "status " .. failure end
-  return true, text ~= "" and json.decode(text) or nil
+  return true, text ~= "" and json.unpack(text) or nil
 end
 
 local function unanswered(reason, sent)
@@ -132,7 +132,7 @@ local function update(connection, key, change)
     if outcome then return outcome end
     local condition = whole and "Nats-Expected-Last-Sequence: " .. whole.state.last_seq
       or "Nats-Expected-Last-Subject-Sequence: " .. sequence
-    local done, why, sent, code = call(connection, subject_of(key), json.encode(new), condition)
+    local done, why, sent, code = call(connection, subject_of(key), json.pack(new), condition)
     if done then return ok(nil) end
     if not lost_race[code] then return unanswered(why, sent) end
   end
@@ -240,7 +240,7 @@ return {
     end,
 
     write = function(connection, key, value)
-      return put(connection, key, json.encode(value))
+      return put(connection, key, json.pack(value))
     end,
 
     delete = function(connection, key)

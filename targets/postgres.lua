@@ -113,7 +113,7 @@ return {
 
   client = function(cluster)
     local s = cluster.settings
-    return { argv = { python, "-c", client, cluster.nodes[1].address, s.isolation, s.reads } }
+    return { argv = { python, "-c", client, cluster.nodes[1].address, s.isolation, s.reads }, base64 = true }
   end,
   operations = { "read", "write", "cas", "delete", "append", "add", "set-add", "txn" },
 }

@@ -102,16 +102,16 @@ return {
 
   operations = {
     read = function(client, key)
-      return call(client, function(text) return ok(text and json.decode(text)) end, "EVAL", read, 1, key)
+      return call(client, function(text) return ok(text and json.unpack(text)) end, "EVAL", read, 1, key)
     end,
-    write = function(client, key, value) return call(client, done, "SET", key, json.encode(value)) end,
+    write = function(client, key, value) return call(client, done, "SET", key, json.pack(value)) end,
     delete = function(client, key) return call(client, done, "DEL", key) end,
     cas = function(client, key, expected, value)
       return call(client, function(swapped) return swapped == 1 and ok(nil) or fail("mismatch") end,
-        "EVAL", compare_and_set, 1, key, expected == nil and "" or json.encode(expected), json.encode(value))
+        "EVAL", compare_and_set, 1, key, expected == nil and "" or json.pack(expected), json.pack(value))
     end,
-    append = function(client, key, element) return call(client, done, "RPUSH", key, json.encode(element)) end,
+    append = function(client, key, element) return call(client, done, "RPUSH", key, json.pack(element)) end,
     add = function(client, key, amount) return call(client, ok, "INCRBY", key, amount) end,
-    ["set-add"] = function(client, key, element) return call(client, done, "SADD", key, json.encode(element)) end,
+    ["set-add"] = function(client, key, element) return call(client, done, "SADD", key, json.pack(element)) end,
   },
 }

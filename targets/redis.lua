@@ -2,6 +2,7 @@
 -- is asynchronous. Reads and writes ask the primary; with reads=any, reads ask the node that the client is bound to,
 -- and may be stale. A value is stored as its JSON text, a list as a Redis list.
 
+local common = require "lib.common"
 local failure_of = require "lib.redis_failure"
 
 local port = 6379
@@ -15,7 +16,7 @@ end
 
 local function decode(text)
   if text == nil then return nil end
-  return (json.decode(text))
+  return (json.unpack(text))
 end
 
 -- Connects to the primary, and to the node that serves this client's reads.
@@ -90,15 +91,15 @@ for _, write in ipairs(writes) do redis.call(unpack(write)) end
 return answers]]
 
 local function encoded(value)
-  return value ~= nil and json.encode(value)
+  return value ~= nil and json.pack(value)
 end
 
 -- Converts each step for run_steps. A step that converts to nil is not supported.
 local steps = {
   read = function(key) return { "read", key } end,
-  write = function(key, value) return { "write", key, json.encode(value) } end,
-  cas = function(key, pair) return { "cas", key, encoded(pair[1]), json.encode(pair[2]) } end,
-  append = function(key, element) return { "append", key, json.encode(element) } end,
+  write = function(key, value) return { "write", key, json.pack(value) } end,
+  cas = function(key, pair) return { "cas", key, encoded(pair[1]), json.pack(pair[2]) } end,
+  append = function(key, element) return { "append", key, json.pack(element) } end,
   delete = function(key) return { "delete", key } end,
   range = function(beginning, limit) return { "range", beginning, limit or 0 } end,
   compare = function(key, with)
@@ -117,13 +118,20 @@ end
 -- Converts the script's reply for the steps that return something other than their argument.
 local answered = { read = decode, range = rows_of, compare = function() end }
 
+-- The JSON of Redis's scripts accepts any bytes in a string, so this undoes what json.pack has done to a key.
+local function with_raw_keys(request)
+  return (json.pack(request):gsub('{"base64":"(.-)"}', function(key)
+    return '"' .. common.escape(base64.decode(key), '[%c"\\]', "\\u%04x") .. '"'
+  end))
+end
+
 local function txn(connection, _, given)
   local request, results = {}, {}
   for i, step in ipairs(given) do
     request[i] = steps[step[1]] and steps[step[1]](step[2], step[3])
     if not request[i] then return fail("Redis has no such step of a transaction: " .. step[1]) end
   end
-  local answers, failure = call(connection.primary, "EVAL", run_steps, 0, json.encode(request))
+  local answers, failure = call(connection.primary, "EVAL", run_steps, 0, with_raw_keys(request))
   if failure then return failure end
   if answers == 0 then return fail("mismatch") end
   for i, step in ipairs(given) do
@@ -199,7 +207,7 @@ return {
     end,
 
     write = function(connection, key, value)
-      local _, failure = call(connection.primary, "SET", key, json.encode(value))
+      local _, failure = call(connection.primary, "SET", key, json.pack(value))
       return failure or ok(value)
     end,
 
@@ -210,14 +218,14 @@ return {
 
     cas = function(connection, key, expected, value)
       local exists, held = "0", ""
-      if expected ~= nil then exists, held = "1", json.encode(expected) end
-      local done, failure = call(connection.primary, "EVAL", compare_and_set, 1, key, exists, held, json.encode(value))
+      if expected ~= nil then exists, held = "1", json.pack(expected) end
+      local done, failure = call(connection.primary, "EVAL", compare_and_set, 1, key, exists, held, json.pack(value))
       if failure then return failure end
       return done == 1 and ok(nil) or fail("mismatch")
     end,
 
     append = function(connection, key, element)
-      local _, failure = call(connection.primary, "RPUSH", key, json.encode(element))
+      local _, failure = call(connection.primary, "RPUSH", key, json.pack(element))
       return failure or ok(nil)
     end,
 

@@ -67,7 +67,7 @@ local function get(connection, key)
   local status, answer = call(connection, "GET", path(key))
   if status == 200 then
     local text = answer.data.data.value
-    return answer.data.metadata.version, text ~= "" and json.decode(text) or nil
+    return answer.data.metadata.version, text ~= "" and json.unpack(text) or nil
   end
   if reason_of(status, answer) == "404 " then return 0 end -- with an error, it is the engine that is missing
   return nil, retry(reason_of(status, answer))
@@ -76,7 +76,7 @@ end
 -- Returns the outcome; or nil if the key has another version. A redirect (307) is unknown: a standby also sends one
 -- when it has forwarded the request and then lost its connection to the active node.
 local function put(connection, key, value, version)
-  local request = { data = { value = value == nil and "" or json.encode(value) }, options = { cas = version } }
+  local request = { data = { value = value == nil and "" or json.pack(value) }, options = { cas = version } }
   local status, answer, sent = call(connection, "POST", path(key), request)
   if status == 200 then return ok(nil) end
   local reason = reason_of(status, answer)

@@ -84,7 +84,7 @@ local function get(connection, key, current)
   if code ~= done then return false, "error " .. code end
   local text, at = string.unpack(">s4", answer)
   local version = string.unpack(">i4", answer, at + 32) -- after two transactions and two times
-  return true, text ~= "" and json.decode(text) or nil, version
+  return true, text ~= "" and json.unpack(text) or nil, version
 end
 
 -- Sets the data if the znode has this version (-1: any; nil: create it). Returns true; false if the version differs; or
@@ -111,7 +111,7 @@ local function update(connection, key, change)
     if not found then return retry(value) end
     local new, outcome = change(value)
     if outcome then return outcome end
-    local written, failure = set(connection, key, json.encode(new), version)
+    local written, failure = set(connection, key, json.pack(new), version)
     if written then return ok(nil) end
     if failure then return failure end
   end
@@ -178,7 +178,7 @@ return {
     end,
 
     write = function(connection, key, value)
-      local text, version = json.encode(value), -1
+      local text, version = json.pack(value), -1
       while true do
         local written, failure = set(connection, key, text, version)
         if written then return ok(nil) end

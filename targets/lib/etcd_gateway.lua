@@ -45,11 +45,11 @@ function gateway.unanswered(reason, sent)
 end
 
 function gateway.encode(value)
-  return base64.encode(json.encode(value))
+  return base64.encode(json.pack(value))
 end
 
 function gateway.decode(text)
-  return json.decode(base64.decode(text))
+  return json.unpack(base64.decode(text))
 end
 
 function gateway.lease_number(name)

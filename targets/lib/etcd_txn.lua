@@ -42,8 +42,8 @@ local function row_of(found)
 end
 
 local function holds(found, how, operand)
-  if how == "=" then return json.encode(found) == json.encode(operand) end
-  if how == "!=" then return json.encode(found) ~= json.encode(operand) end
+  if how == "=" then return json.pack(found) == json.pack(operand) end
+  if how == "!=" then return json.pack(found) ~= json.pack(operand) end
   if type(found) ~= "number" or type(operand) ~= "number" then return false end
   return how == "<" and found < operand or how == ">" and found > operand
 end

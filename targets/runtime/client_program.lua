@@ -9,9 +9,11 @@ local MARGIN = 0.9       -- a wait with a reason of its own ends early, or harro
 local FLUSH = "does it end each line with a newline, and flush its standard output?"
 local outcomes = { ok = ok, fail = fail, info = info, retry = retry }
 local answer_fields = { id = true, type = true, value = true, error = true, node = true }
+local client_fields = { argv = true, env = true, base64 = true }
 local answered_by = answered_by
 
 local program, started_at, is_ready
+local encode, decode = json.encode, json.decode
 local owes_answer -- the program is in the middle of an operation, so it must not get another one
 local has_answered, last_id = false, 0
 local rejections, rejection = 0, nil
@@ -34,8 +36,9 @@ local function command_of(cluster)
     mistake("client must return a table with argv, a list of the program and its arguments")
   end
   for name in pairs(given) do
-    if name ~= "argv" and name ~= "env" then mistake(("client: '%s' is neither argv nor env"):format(name)) end
+    if not client_fields[name] then mistake(("client: '%s' is neither argv nor env nor base64"):format(name)) end
   end
+  if given.base64 then encode, decode = json.pack, json.unpack end
   if type(given.env or {}) ~= "table" then mistake("client: env must be a table of strings, indexed by name") end
   for name, value in pairs(given.env or {}) do argv[#argv + 1] = ("%s=%s"):format(name, value) end
   table.sort(argv)
@@ -59,7 +62,7 @@ local function receive(timeout)
   if word == "lost" then return nil, "the client program closed its standard output" end
   if not line then return nil, word, word ~= "too large" end
   if not line:find("^%s*{") then reject(line, "which is not a JSON object; print other text to standard error") end
-  local object, why = json.decode(line)
+  local object, why = decode(line)
   if not object then reject(line, "which is broken JSON; print one whole object in each line: " .. why) end
   return object, line
 end
@@ -119,10 +122,11 @@ local function perform(f, to, key, value)
   local ready, why = await_ready(to.cluster, seconds_left() * MARGIN)
   if not ready then return fail(why) end
   last_id = last_id + 1
-  local request = json.encode {
+  local is_text, request = pcall(encode, {
     id = last_id, f = f, key = key, value = value, node = to.node.id, address = to.node.address,
     timeout = seconds_left(),
-  }
+  })
+  if not is_text then mistake("a key or value is not UTF-8, so a client program can get it only with base64 = true") end
   owes_answer = true
   local _, word, sent = program:send(request .. "\n")
   local answer, text, working = receive(not has_answered and seconds_left() * MARGIN or nil)

@@ -123,7 +123,7 @@ static bool is_array(lua_State *L, int at) {
 
 static json_t *lua_to_json(lua_State *L, int at, unsigned depth, const char **why) {
     size_t size;
-    *why = "a string is not UTF-8 (encode it with base64), or there is not enough memory";
+    *why = "a string is not UTF-8 (use json.pack or base64), or there is not enough memory";
     if (depth > DEPTH_MAX || !lua_checkstack(L, 6)) {
         *why = "nested too deep";
         return NULL;

@@ -1,5 +1,5 @@
 /* Sets the globals of a target file: Lua's libraries without access to files and programs, and harrow's modules and
- * functions. Also loads the two parts that are written in Lua: update.lua and client_program.lua. */
+ * functions. Also loads the parts that are written in Lua: json_pack.lua, update.lua and client_program.lua. */
 #include "targets/runtime/internal.h"
 
 #include <lualib.h>
@@ -146,6 +146,9 @@ void libraries_open(lua_State *L) {
     lua_setfield(L, -2, "os");
     order_open(L, NULL);
     outcomes_open(L);
+    compile(L, "@json", bytes_str(embedded_find("targets/runtime/json_pack.lua")->text));
+    lua_getglobal(L, "json");
+    lua_call(L, 1, 0);
     compile(L, "@with_update", bytes_str(embedded_find("targets/runtime/update.lua")->text));
     lua_call(L, 0, 1);
     lua_setglobal(L, "with_update");

@@ -26,8 +26,7 @@ enum { INPUT, OUTPUT, ERRORS, STATUS };
 struct child_process {
     struct state *state;
     int pid; /* 0 if not started, or already reaped */
-    /* harrow's ends of the program's three streams, and a descriptor that signals its exit; each is -1 if closed. The
-     * streams are socket pairs, so that a write cannot raise SIGPIPE. */
+    /* harrow's ends of the program's three streams, and a descriptor that signals its exit; each is -1 if closed. */
     int ends[4];
     struct buffer out[2];
     size_t written; /* bytes of the input that were written */
@@ -62,15 +61,21 @@ static int spawn_program(const struct state *s, char *const *argv, const int str
     return pid;
 }
 
+/* Sockets keep a write from raising SIGPIPE. But the standard error is a pipe, because a program cannot open a socket
+ * again, as `>/dev/stderr` does. */
+static int make_stream(int stream, int pair[2]) {
+    return stream == ERRORS ? pipe2(pair, O_CLOEXEC) : socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair);
+}
+
 static int start_child(struct child_process *r, char *const *argv, struct error *e) {
     int child_ends[3] = {-1, -1, -1}, made = 0, pid = -1;
-    for (int pair[2]; made < 3 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0; made++) {
+    for (int pair[2]; made < 3 && make_stream(made, pair) == 0; made++) {
         r->ends[made] = pair[0];
         child_ends[made] = pair[1];
         fcntl(pair[0], F_SETFL, O_NONBLOCK);
     }
     if (made < 3)
-        error_set(e, "%s: socketpair: %s", argv[0], strerror(errno));
+        error_set(e, "%s: cannot create its streams: %s", argv[0], strerror(errno));
     else
         pid = spawn_program(r->state, argv, child_ends, &r->ends[STATUS], e);
     for (int i = 0; i < made; i++) close(child_ends[i]);
@@ -95,7 +100,7 @@ static bool read_output(struct child_process *r, int i) {
         struct buffer *b = &r->out[i - 1];
         if (b->size > THIRD_PARTY_ANSWER_BYTES_MAX) return false;
         buffer_reserve(b, READ_CHUNK_BYTES);
-        ssize_t count = recv(r->ends[i], b->data + b->size, READ_CHUNK_BYTES, 0);
+        ssize_t count = read(r->ends[i], b->data + b->size, READ_CHUNK_BYTES);
         if (count < 0 && (errno == EAGAIN || errno == EINTR)) return true;
         if (count <= 0) close_child_fd(r, i);
         if (count > 0) b->size += (size_t)count;

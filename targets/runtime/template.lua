@@ -65,13 +65,13 @@ return {
   operations = {
     read = function(connection, key)
       local status, body = connection:get(path(key))
-      if status == 200 then return ok(json.decode(body)) end -- EDIT
+      if status == 200 then return ok(json.unpack(body)) end -- EDIT
       if status == 404 then return ok(nil) end
       return fail(status and "status " .. status or body)
     end,
 
     write = function(connection, key, value)
-      local status, reason, sent = connection:put(path(key), json.encode(value)) -- EDIT
+      local status, reason, sent = connection:put(path(key), json.pack(value)) -- EDIT
       if status == 200 then return ok(value) end
       if status then return info("status " .. status) end
       return sent and info(reason) or fail(reason)

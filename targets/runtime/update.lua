@@ -10,7 +10,7 @@ return function(update, operations)
 
   added.cas = function(connection, key, expected, value)
     return update(connection, key, function(found)
-      if json.encode(found) == json.encode(expected) then return value end
+      if json.pack(found) == json.pack(expected) then return value end
       return nil, fail("mismatch")
     end)
   end

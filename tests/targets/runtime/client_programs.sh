@@ -68,6 +68,10 @@ check_failures() {
         expect_found "$world: a crash makes the operation unknown, with its cause" \
             'unknown: .*exited with status 3: cause' "$(cat out.txt)"
         expect_found "$world: the program is started again, and has a log" '^given 2$' "$(cat store/*/client*.log)"
+        run_client 'echo first >&2; seq 30000 >/dev/stderr; echo last >/dev/stderr; ready
+            while next; do answer "\"type\": \"ok\""; done' --world $world --time 0.5
+        expect_found "$world: >/dev/stderr appends to that log" '^first 30000 last' \
+            "$(grep -Ex 'first|30000|last' store/*/client1.log | xargs)"
     done
     run_client 'ready; next; answer "\"type\": \"fail\""; next; echo "hangs in $id" >&2; sleep 1000'
     expect_found "a hang makes the operation unknown" 'unknown: .*timeout' "$(cat out.txt)"
