@@ -4,6 +4,7 @@
 #include "harness/worlds/cluster/internal.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -35,7 +36,9 @@ struct inside {
     size_t files_count, files_capacity;
     struct moment_waiters waiters;
     bool timer_set;
-    char *variables[2]; /* those that inside_follow returned last */
+    uint32_t broken_off; /* mask of the nodes with an assertion whose JSON breaks off */
+    char notice[1024];   /* the world's, with a warning about them */
+    char *variables[2];  /* those that inside_follow returned last */
 };
 
 int inside_open(struct cluster *c, struct error *e) {
@@ -155,7 +158,10 @@ static void on_assertion_line(struct cluster *c, const struct followed_file *fil
     json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, NULL);
     if (!json) json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, &why); /* for a huge integer */
     if (!json) json = parse_without_details(line);
-    if (!json && !has_newline && (size_t)why.position >= line.size) return;
+    if (!json && !has_newline && (size_t)why.position >= line.size) {
+        c->inside->broken_off |= 1u << file->node;
+        return;
+    }
     const json_t *assertion = json_object_get(json, KEY);
     if (!json || (assertion && !on_assertion(c, file, assertion))) {
         char *text = xformat("harrow cannot read this assertion: %.*s",
@@ -295,6 +301,11 @@ static void read_to_end(struct cluster *c, struct followed_file *f) {
 void inside_finish(struct cluster *c) {
     inside_read(c);
     for (size_t i = 0; c->inside && i < c->inside->files_count; i++) read_to_end(c, &c->inside->files[i]);
+    if (!c->inside || !c->inside->broken_off) return;
+    const char *other = c->world.caveats.notice;
+    snprintf(c->inside->notice, sizeof c->inside->notice, "an assertion of n%d breaks off, so harrow left it out%s%s",
+             __builtin_ctz(c->inside->broken_off) + 1, other ? ". Also, " : "", other ? other : "");
+    c->world.caveats.notice = c->inside->notice;
 }
 
 /* Follows a file from its present end. If harrow follows it already, reads what the last process left there. */

@@ -140,7 +140,7 @@ check_no_output_is_lost() {
     try "$broken | tr -d '\n' >$sdk"
     expect_run "the last assertion may lack its newline" 1 'why +assertions: "indices grow" is false'
     try "$broken | head -c 40 >$sdk"
-    expect_run "one that breaks off is left out" 0 'checks passed'
+    expect_run "one that breaks off is left out, and the result says so" 0 'an assertion of n1 breaks off'
     try "printf '{\"antithesis_assert\": oops, \"hit\": true}' >$sdk"
     expect_run "any other damage is unknown" 2 'why +assertions: harrow cannot read'
     local once='[ -e old ] || printf "panic: a"; : >old; sync old .'
