@@ -349,67 +349,19 @@ static void search_text(const struct file_search *s, const char *folder, const c
     }
 }
 
-static void search_command(const struct file_search *s, const char *const *argv, const char *const *env) {
+static void search_command(void *search, const char *const *argv, const char *const *env) {
+    const struct file_search *s = search;
     if (argv) s->visit(s->ctx, argv[0]);
     while (argv && *argv) search_text(s, "", *argv++);
     while (env && *env) search_text(s, "", *env++);
 }
 
-static uint64_t idle_now(void *now_ns) {
-    return *(uint64_t *)now_ns += NS_PER_MS;
-}
-
-static int idle_wait(void *now_ns, struct pollfd *fds, uint32_t count, uint64_t deadline_ns) {
-    *(uint64_t *)now_ns = deadline_ns;
-    return 0;
-}
-
-static int idle_connect(void *ctx, uint32_t address, uint16_t port, uint64_t deadline_ns,
-                        struct sockaddr_un *entry_point, uint32_t *entry_point_size) {
-    return -ECONNREFUSED;
-}
-
-static int idle_run(void *ctx, char *const *argv, const int streams[3], int *status, struct error *e) {
-    return error_set(e, "%s: programs can only be started during a run", argv[0]);
-}
-
-/* Asks the target file for the commands of a cluster that does not exist, and that has no network. Errors are left to
- * the runs. */
-static void search_nodes(const struct file_search *s, const struct target *t, uint32_t size, const char *scratch) {
-    struct error ignored;
-    uint64_t now_ns = 0;
-    struct third_party_io io = {&now_ns, idle_now, idle_now, idle_now, idle_wait, idle_connect, idle_run};
-    char **settings = third_party_settings(t->file, t->spec, &ignored);
-    struct third_party_cluster c = {.size = size, .settings = (const char *const *)settings, .io = &io};
-    struct third_party_preparation prepared[NODES_MAX] = {0};
-    for (uint32_t i = 0; i < size; i++) {
-        snprintf(c.nodes[i].address, sizeof c.nodes[i].address, "127.0.0.%u", i + 1);
-        snprintf(c.nodes[i].folder, sizeof c.nodes[i].folder, "/n%u", i + 1);
-        snprintf(c.nodes[i].disk, sizeof c.nodes[i].disk, "%s", scratch);
-    }
-    if (third_party_has(t->file, "prepare")) third_party_preparations(t->file, &c, prepared, &ignored);
-    for (uint32_t i = 0; i < size; i++) {
-        struct third_party_command node;
-        third_party_command(t->file, &c, i, &node, &ignored);
-        for (size_t n = 0; n <= node.programs_count; n++) {
-            const struct third_party_command *one = n ? &node.programs[n - 1] : &node;
-            search_command(s, (const char *const *)one->argv, (const char *const *)one->env);
-        }
-        for (size_t n = 0; n < prepared[i].commands_count; n++)
-            search_command(s, prepared[i].commands[n].argv, prepared[i].env);
-        third_party_command_free(&node);
-        arena_free(&prepared[i].memory);
-    }
-    third_party_settings_free(settings);
-}
-
-void target_each_file(const struct target *t, uint32_t size, const char *scratch, target_file_visitor *visit,
-                      void *ctx) {
-    const struct file_search s = {visit, ctx};
+void target_each_file(const struct target *t, uint32_t size, target_file_visitor *visit, void *ctx) {
+    struct file_search s = {visit, ctx};
     if (t->program && *t->program) visit(ctx, t->program);
     if (t->argv) visit(ctx, t->name); /* it may be a link, which argv has resolved */
     search_command(&s, (const char *const *)t->argv, (const char *const *)t->env);
-    if (t->file) search_nodes(&s, t, size, scratch);
+    if (t->file) third_party_each_command(t->file, t->spec, size, search_command, &s);
     if (!t->file || !t->folder) return;
     char *text = xformat("%.*s", (int)t->text.size, (const char *)t->text.data);
     search_text(&s, t->folder, text); /* the commands of clients and of process.run: cluster.here .. "/client.py" */

@@ -100,10 +100,9 @@ size_t target_all_moments(const struct target *t, bool in_process, const char *n
 /* See third_party_outline. It leaves `out` unchanged if the target has no kinds of nodes and no named programs. */
 bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out);
 /* Calls `visit` with each program that the target's commands run, by its name or path, and with the absolute path of
- * each file that they name. A target file writes the files of its `size` nodes below `scratch`. */
+ * each file that they name. `size` is the number of nodes. */
 typedef void target_file_visitor(void *ctx, const char *name);
-void target_each_file(const struct target *t, uint32_t size, const char *scratch, target_file_visitor *visit,
-                      void *ctx);
+void target_each_file(const struct target *t, uint32_t size, target_file_visitor *visit, void *ctx);
 const char *target_missing(const struct target *t); /* NULL if it is installed here, or else how to install it */
 /* Returns -1 unless a target file describes it. The error says what it is instead. */
 int target_need_file(const struct target *t, struct error *e);

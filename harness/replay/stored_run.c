@@ -116,12 +116,6 @@ void replay_close(struct replay *r) {
     free(r->trace);
 }
 
-/* Programs see the path of their target's folder. Its text shifts their memory, and so the random numbers of libraries
- * that mix in addresses, as OpenSSL does. */
-static bool target_has_moved(const char *spec, const char *folder, char before[PATH_MAX]) {
-    return target_of(spec)->has_own_folder && *spec != '/' && programs_moved(folder, before);
-}
-
 void replay_restore_target(const struct replay *r) {
     char *target = xformat("%s/" SIMULATED_TARGET_FILE, r->folder), path[PATH_MAX];
     if (programs_changed(r->folder, path))
@@ -130,9 +124,11 @@ void replay_restore_target(const struct replay *r) {
                 path);
     target_use_file(r->options.target, target);
     const struct target *t = target_of(r->options.target);
-    if (target_has_moved(r->options.target, r->folder, path))
-        fprintf(stderr,
-                "note: the stored run was made in %s; programs see their paths, so the replay may differ here\n", path);
+    if (programs_moved(r->folder, t->folder, path))
+        fprintf(
+            stderr,
+            "note: the target of the stored run was in %s; programs see that path, so the replay may differ in %s\n",
+            path, t->folder);
     if (t->has_own_folder && access(t->name, F_OK))
         fprintf(stderr,
                 "note: there is no %s here, so harrow uses its copy %s; other files that it needs are not stored\n",
@@ -147,20 +143,13 @@ int replay_load_history(const struct replay *r, struct history *h, struct error 
     return failed;
 }
 
-/* Returns when the stored run was interrupted, or 0. Its check has rounded that time, so this is the latest moment. */
+/* Returns when the stored run was interrupted, or 0. harness/run/storing.c writes the file. */
 static uint64_t interrupt_time_ns(const struct replay *r) {
-    struct error ignored; /* replay_differs reports it */
-    struct check_row *rows = NULL;
-    size_t count = 0;
-    uint64_t time_ns = 0, whole, tenths;
-    struct rundb *s = store_find_run(r->store, r->name, true, NULL, &ignored);
-    if (s) rundb_checks(s, r->info.run, &rows, &count, &ignored);
-    rundb_close(s);
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(rows[i].name, "complete") == 0 &&
-            sscanf(rows[i].detail, "interrupted at %lu.%1lu", &whole, &tenths) == 2)
-            time_ns = whole * NS_PER_S + (tenths * 100 + 49) * NS_PER_MS;
-    check_rows_free(rows, count);
+    char *path = xformat("%s/interrupt.json", r->folder);
+    json_t *interrupt = json_load_file(path, 0, NULL);
+    uint64_t time_ns = (uint64_t)json_integer_at(interrupt, "time_ns");
+    json_decref(interrupt);
+    free(path);
     return time_ns;
 }
 
@@ -220,6 +209,7 @@ static void compare_checks(FILE *out, const struct run_info *info, const struct 
 /* Compares the replay with the stored run. Returns -1 if they differ although nothing has changed. */
 static int compare_runs(FILE *out, const struct run_info *info, const struct check_row *rows, size_t count,
                         const struct run_result *result, const char *folder) {
+    const struct target *target = target_of(info->target);
     char program[PATH_MAX];
     bool cut_short = false; /* the stored run was interrupted, so its check "complete" is unknown */
     for (size_t i = 0; i < count; i++)
@@ -230,7 +220,7 @@ static int compare_runs(FILE *out, const struct run_info *info, const struct che
         return 0;
     }
     const char *changed = !run_is_of_this_build(info)                       ? "the build of harrow"
-                          : target_has_moved(info->target, folder, program) ? "the path of the target"
+                          : programs_moved(folder, target->folder, program) ? "the path of the target"
                           : programs_changed(folder, program)               ? "the program of the target"
                                                                             : NULL;
     bool same = info->trace_hash == result->trace_hash;
@@ -240,7 +230,7 @@ static int compare_runs(FILE *out, const struct run_info *info, const struct che
                 "harrow replay: THE REPLAY DIFFERS FROM THE STORED RUN. Its trace hash is %016lx, the stored one is "
                 "%016lx.\n%s\n",
                 result->trace_hash, info->trace_hash,
-                target_of(info->target)->runs_in_process
+                target->runs_in_process
                     ? "The build is the same, so the simulator is not deterministic, which is a bug."
                     : "Either a file that the target uses has changed since then, or a program did something that "
                       "harrow does not control.");

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "history/import.h"
 #include "reports/reports.h"
 
@@ -137,6 +138,17 @@ static void write_report(struct runner *r, struct run_result *out) {
         snprintf(out->warning, sizeof out->warning, "%s", warning.text);
 }
 
+/* A replay is interrupted at the same time. The run's options are stored at its start, so they cannot hold it. */
+static int store_interrupt(const struct runner *r, struct error *e) {
+    char folder[4096];
+    if (rundb_run_folder(r->options->rundb, r->record.info.run, folder, sizeof folder, e)) return -1;
+    char *path = xformat("%s/interrupt.json", folder), *text = xformat("{\"time_ns\": %lu}\n", r->interrupted_ns);
+    int failed = file_write(path, bytes_str(text)) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
+    free(text);
+    free(path);
+    return failed;
+}
+
 void record_finish(struct runner *r, struct run_result *out) {
     if (!r->record.info.run) {
         if (r->record.failure.text[0]) judge_add_unknown(out, "stored", r->record.failure.text);
@@ -155,7 +167,7 @@ void record_finish(struct runner *r, struct run_result *out) {
     struct check_row *rows = run_check_rows(out->checks, out->checks_count);
     int failed = rundb_finish(r->options->rundb, &r->record.info, r->history, rows, out->checks_count, &e);
     check_rows_free(rows, out->checks_count);
-    if (failed) {
+    if (failed || (r->interrupted_ns && store_interrupt(r, &e))) {
         judge_add_unknown(out, "stored", e.text);
         finish_row(r, "done", verdict_name(out->verdict), out->why); /* the report shows the updated row */
     }

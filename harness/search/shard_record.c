@@ -173,11 +173,8 @@ static void add_file(void *used, const char *name) {
 static void add_target_files(struct shard *s, const struct run_options *o) {
     const struct target *t = target_of(o->target);
     struct script *script = t->file ? run_load_script(o, NULL) : NULL;
-    char *scratch = xformat("%s/files-%d", s->folder, getpid());
-    target_each_file(t, script ? script_scenario(script)->world.nodes : 1, scratch, add_file, &s->used);
+    target_each_file(t, script ? script_scenario(script)->world.nodes : 1, add_file, &s->used);
     if (t->third_party) programs_collect_in(&s->used);
-    folder_remove(scratch);
-    free(scratch);
     script_free(script);
 }
 

@@ -194,36 +194,61 @@ void third_party_command_free(struct third_party_command *c) {
     *c = (struct third_party_command){0};
 }
 
-static void outline_programs(struct state *s, uint32_t node, struct third_party_outline *out) {
-    struct third_party_command command = {0};
-    s->io_refusal = NO_IO_WHILE_PREPARING;
-    state_begin(s, state_now(s) + THIRD_PARTY_LOAD_NS);
-    state_protect(s, read_command, &(struct command_query){"node", node, &command}, NULL);
-    out->programs_count = command.programs_count;
-    for (size_t i = 0; i < out->programs_count; i++)
-        snprintf(out->programs[i], sizeof out->programs[i], "%s", command.programs[i].name);
-    third_party_command_free(&command);
+/* Makes up a cluster, and gets the commands of its nodes. Errors are left to the runs. Returns the settings of `c`. */
+static char **imagine_cluster(const struct third_party_target *t, const char *spec, uint32_t size,
+                              struct third_party_cluster *c, struct third_party_command nodes[NODES_MAX]) {
+    struct error ignored;
+    struct state s = {0};
+    char **settings = third_party_settings(t, spec, &ignored);
+    *c = (struct third_party_cluster){.size = size, .settings = (const char *const *)settings};
+    for (uint32_t i = 0; i < size; i++) {
+        snprintf(c->nodes[i].address, sizeof c->nodes[i].address, "127.0.0.%u", i + 1);
+        snprintf(c->nodes[i].folder, sizeof c->nodes[i].folder, "/n%u", i + 1);
+    }
+    if (!settings || state_open(&s, t, c, -1, &ignored)) return settings;
+    s.io_refusal = NO_IO_WHILE_PREPARING;
+    for (uint32_t i = 0; i < size; i++) {
+        state_begin(&s, state_now(&s) + THIRD_PARTY_LOAD_NS);
+        state_protect(&s, read_command, &(struct command_query){"node", i, &nodes[i]}, NULL);
+    }
+    state_close(&s);
+    return settings;
 }
 
 bool third_party_outline(const struct third_party_target *t, const char *spec, uint32_t size,
                          struct third_party_outline out[NODES_MAX]) {
-    struct error ignored; /* the run reports it */
     struct third_party_kinds kinds;
-    if (third_party_kinds(t, size, &kinds, &ignored)) return false;
-    char **settings = third_party_settings(t, spec, &ignored);
-    struct third_party_cluster c = {.size = size, .settings = (const char *const *)settings};
-    for (uint32_t i = 0; i < size; i++) {
-        snprintf(c.nodes[i].address, sizeof c.nodes[i].address, "127.0.0.%u", i + 1);
-        snprintf(c.nodes[i].folder, sizeof c.nodes[i].folder, "/n%u", i + 1);
-        out[i] = (struct third_party_outline){0};
+    struct third_party_cluster c;
+    struct third_party_command nodes[NODES_MAX] = {0};
+    if (third_party_kinds(t, size, &kinds, &(struct error){""})) return false;
+    third_party_settings_free(imagine_cluster(t, spec, size, &c, nodes));
+    for (uint32_t i = 0; i < size; third_party_command_free(&nodes[i++])) {
+        out[i] = (struct third_party_outline){.programs_count = nodes[i].programs_count};
         snprintf(out[i].kind, sizeof out[i].kind, "%s", kinds.name[i] ? kinds.name[i] : "");
+        for (size_t n = 0; n < out[i].programs_count; n++)
+            snprintf(out[i].programs[n], sizeof out[i].programs[n], "%s", nodes[i].programs[n].name);
     }
-    struct state s = {0};
-    if (settings && state_open(&s, t, &c, -1, &ignored) == 0)
-        for (uint32_t i = 0; i < size; i++) outline_programs(&s, i, &out[i]);
-    state_close(&s);
-    third_party_settings_free(settings);
     return true;
+}
+
+void third_party_each_command(const struct third_party_target *t, const char *spec, uint32_t size,
+                              third_party_command_visitor *visit, void *ctx) {
+    struct third_party_cluster c;
+    struct third_party_command nodes[NODES_MAX] = {0};
+    struct third_party_preparation prepared[NODES_MAX] = {0};
+    char **settings = imagine_cluster(t, spec, size, &c, nodes);
+    if (third_party_has(t, "prepare")) third_party_preparations(t, &c, prepared, &(struct error){""});
+    for (uint32_t i = 0; i < size; i++) {
+        for (size_t n = 0; n <= nodes[i].programs_count; n++) {
+            const struct third_party_command *one = n ? &nodes[i].programs[n - 1] : &nodes[i];
+            visit(ctx, (const char *const *)one->argv, (const char *const *)one->env);
+        }
+        for (size_t n = 0; n < prepared[i].commands_count; n++)
+            visit(ctx, prepared[i].commands[n].argv, prepared[i].env);
+        third_party_command_free(&nodes[i]);
+        arena_free(&prepared[i].memory);
+    }
+    third_party_settings_free(settings);
 }
 
 static uint64_t hash_text(uint64_t hash, struct bytes text) {

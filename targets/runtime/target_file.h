@@ -174,6 +174,10 @@ struct third_party_outline { /* a node's kind, or "", and its named programs */
  * `size`. */
 bool third_party_outline(const struct third_party_target *t, const char *spec, uint32_t size,
                          struct third_party_outline out[NODES_MAX]);
+/* Calls `visit` with each command that node() and prepare() return for such a cluster. `argv` may be NULL. */
+typedef void third_party_command_visitor(void *ctx, const char *const *argv, const char *const *env);
+void third_party_each_command(const struct third_party_target *t, const char *spec, uint32_t size,
+                              third_party_command_visitor *visit, void *ctx);
 
 struct third_party_text { /* a file, a variable or a header */
     const char *name;

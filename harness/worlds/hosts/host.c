@@ -64,9 +64,9 @@ void host_close_nodes(struct host *h, const char *temporary) {
         for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) host_close_log(log);
         for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i]);
     }
-    if (h->user.config->output.folder) programs_save(&h->programs, h->user.config->output.folder, temporary);
+    const char *folder = h->user.config->output.folder;
+    if (folder) programs_save(&h->programs, folder, temporary, h->user.target->folder);
     programs_free(&h->programs);
-    free(h->reads_below);
 }
 
 /* Returns whether this variable of the user's, such as PATH, LD_LIBRARY_PATH or JAVA_HOME, says where programs are. */

@@ -154,7 +154,7 @@ struct host {
     /* The confinement of each node, and after them that of the target file's commands. */
     struct confinement *confinement[NODES_MAX + 1];
     struct programs programs; /* all that were executed */
-    char *reads_below;        /* in simulated time, `programs` also gets the files that they read below this; or NULL */
+    const char *reads_below;  /* in simulated time, `programs` also gets what they read below this folder; or NULL */
     char stray_data[640];     /* the warning that a node wrote data outside its folder, or "" */
     struct channel_hub *hub;  /* holds the connections of harrow's wire protocol; NULL if it is unsupported */
     struct uv_loop_s *loop;   /* NULL in simulated time, like the switch */

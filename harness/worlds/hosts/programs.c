@@ -22,15 +22,31 @@ void programs_init(struct programs *all) {
     pthread_mutex_init(&all->lock, NULL);
 }
 
-void programs_add_path(struct programs *all, const char *path) {
+static size_t index_of(const struct programs *all, const char *path) {
     size_t i = 0;
-    pthread_mutex_lock(&all->lock);
     while (i < all->count && strcmp(all->paths[i], path) != 0) i++;
+    return i;
+}
+
+void programs_add_path(struct programs *all, const char *path) {
+    pthread_mutex_lock(&all->lock);
+    size_t i = index_of(all, path);
     if (i == all->count) {
         all->paths = xrealloc(all->paths, ++all->count * sizeof *all->paths);
         all->paths[i] = xstrdup(path);
     }
     pthread_mutex_unlock(&all->lock);
+}
+
+void programs_subtract(struct programs *all, struct programs *others) {
+    size_t kept = 0;
+    for (size_t i = 0; i < all->count; i++)
+        if (index_of(others, all->paths[i]) == others->count)
+            all->paths[kept++] = all->paths[i];
+        else
+            free(all->paths[i]);
+    all->count = kept;
+    while (others->count) free(others->paths[--others->count]);
 }
 
 void programs_collect_in(struct programs *all) {
@@ -84,10 +100,11 @@ char *program_source(const char *path) {
     return NULL;
 }
 
-void programs_add_file(struct programs *all, int fd, const char *prefix) {
+void programs_add_file(struct programs *all, int fd, const char *folder) {
+    size_t size = strlen(folder);
     char name[32], path[PATH_MAX];
     snprintf(name, sizeof name, "fd/%d", fd);
-    if (!read_process_link(getpid(), name, path) || strncmp(path, prefix, strlen(prefix)) != 0) return;
+    if (!read_process_link(getpid(), name, path) || strncmp(path, folder, size) != 0 || path[size] != '/') return;
     char *source = program_source(path);
     if (source) programs_add_path(all, source);
     programs_add_path(all, path);
@@ -126,20 +143,12 @@ static bool is_found_as(const char *name, const char *path) {
     return same;
 }
 
-/* Returns the working folder with a slash at its end, or "/" if it is gone. The caller frees it. */
-static char *working_folder(void) {
-    char path[PATH_MAX];
-    return xformat("%s/", getcwd(path, sizeof path) ? path : "");
-}
-
 char *program_portable_name(const char *path) {
     const char *name = basename(path);
     if (is_found_as(name, path)) return xstrdup(name);
-    char *here = working_folder();
-    size_t size = strlen(here);
-    char *portable = size > 1 && strncmp(path, here, size) == 0 ? xformat("./%s", path + size) : xstrdup(path);
-    free(here);
-    return portable;
+    char here[PATH_MAX];
+    size_t size = getcwd(here, sizeof here) ? strlen(here) : 0;
+    return size && strncmp(path, here, size) == 0 && path[size] == '/' ? xformat(".%s", path + size) : xstrdup(path);
 }
 
 bool program_hash(const char *name, uint64_t *hash) {
@@ -151,7 +160,7 @@ bool program_hash(const char *name, uint64_t *hash) {
     return exists;
 }
 
-void programs_save(const struct programs *all, const char *folder, const char *temporary) {
+void programs_save(const struct programs *all, const char *folder, const char *temporary, const char *here) {
     if (!all->count) return;
     char *file = xformat("%s/" PROGRAMS_FILE, folder);
     FILE *out = fopen(file, "we");
@@ -169,9 +178,7 @@ void programs_save(const struct programs *all, const char *folder, const char *t
             fprintf(out, "%016lx %s%s%s\n", lasts ? hash_file(path) : 0, path, named ? "\t" : "", named ? name : "");
         free(path);
     }
-    char *here = working_folder();
-    if (out && !strchr(here, '\n')) fprintf(out, "%016x %s\n", 0u, here);
-    free(here);
+    if (out && here && !strchr(here, '\n')) fprintf(out, "%016x %s/\n", 0u, here);
     if (file_close(out)) fprintf(stderr, "harrow: cannot write %s: %s\n", file, strerror(errno));
     programs_free(&written);
     free(file);
@@ -184,15 +191,13 @@ static FILE *open_list(const char *folder) {
     return in;
 }
 
-bool programs_moved(const char *folder, char path[PATH_MAX]) {
-    FILE *in = open_list(folder);
-    char *here = working_folder();
+bool programs_moved(const char *folder, const char *here, char path[PATH_MAX]) {
+    FILE *in = here ? open_list(folder) : NULL;
     bool found = false;
     while (in && !found && fscanf(in, "%*x %4095[^\n]", path) == 1) found = path[strlen(path) - 1] == '/';
-    bool moved = found && strcmp(path, here) != 0;
     if (in) fclose(in);
-    free(here);
-    return moved;
+    if (found) path[strlen(path) - 1] = 0;
+    return found && strcmp(path, here) != 0;
 }
 
 bool programs_changed(const char *folder, char path[PATH_MAX]) {

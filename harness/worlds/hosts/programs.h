@@ -1,6 +1,6 @@
 /* The programs that a run has executed. They are saved in its folder, so that a replay can say which one has changed.
  * Each line of the file has the hash and path of a program; if PATH leads to it, a tab and its name follow.
- * The last line has the hash 0 and harrow's working folder, with a slash at its end. */
+ * If the target has a folder of its own, the last line has the hash 0 and that folder, with a slash at its end. */
 #pragma once
 
 #include <limits.h>
@@ -19,18 +19,21 @@ struct programs { /* any thread may add to it */
 
 void programs_init(struct programs *all);
 void programs_free(struct programs *all);
+void programs_subtract(struct programs *all, struct programs *others); /* empties `others`; takes no lock */
 void programs_collect_in(struct programs *all); /* from now on, programs_free adds its paths to this list, or to none */
 /* Adds the program of a process that is stopped after an exec; for a script, also its interpreter. */
 void programs_add(struct programs *all, pid_t pid);
 void programs_add_path(struct programs *all, const char *path);
 void programs_add_name(struct programs *all, const char *name);           /* adds what program_find finds */
-void programs_add_file(struct programs *all, int fd, const char *prefix); /* only if its path begins like that */
-/* Programs below `temporary`, which may be NULL, end with the run: they get the hash 0, and are never compared. */
-void programs_save(const struct programs *all, const char *folder, const char *temporary);
+void programs_add_file(struct programs *all, int fd, const char *folder); /* only if it is below; "" is the root */
+/* Programs below `temporary`, which may be NULL, end with the run: they get the hash 0, and are never compared.
+ * `here` is the target's folder, or NULL. */
+void programs_save(const struct programs *all, const char *folder, const char *temporary, const char *here);
 /* Returns whether a program of the run in `folder` has changed, or PATH leads to another one. Sets `path` to it. */
 bool programs_changed(const char *folder, char path[PATH_MAX]);
-/* Returns whether the run in `folder` was made in another working folder than the present one. Sets `path` to it. */
-bool programs_moved(const char *folder, char path[PATH_MAX]);
+/* Returns whether the target of the run in `folder` was in another folder than `here`. Sets `path` to it. Programs see
+ * that path. Its length shifts their heap, and OpenSSL mixes an address in the heap into its random numbers. */
+bool programs_moved(const char *folder, const char *here, char path[PATH_MAX]);
 
 /* Returns the name by which another machine or checkout finds this file: a name in PATH, a path that begins with "./",
  * or else the absolute path. The caller frees it. */

@@ -51,6 +51,15 @@ cd ..
 mv job another-checkout
 cd another-checkout
 run replay last
-expect_said "a replay in another checkout names the path" 0 "was made in $made_in/;" \
+expect_said "a replay in another checkout names the path" 0 "stored run was in $made_in;" \
+    'the path of the target has changed'
+ln -s another-checkout ../current
+run run reads.lua --target "${PWD%/*}/current/store.lua" --seed 1 --no-report
+made_in=$(pwd -P)
+mkdir ../next
+cp store.lua ../next
+ln -sfn next ../current
+run replay last
+expect_said "also if a link leads to another folder" 0 "stored run was in $made_in; .*/next\$" \
     'the path of the target has changed'
 finish

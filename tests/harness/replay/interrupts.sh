@@ -55,6 +55,7 @@ is_listed() { grep -q cut- <<<"$("$harrow" runs --out cut 2>&1)"; }
 await is_listed
 stop
 moment=$(grep -om 1 'interrupted at [0-9.]* s' <<<"$out")
+! command -v sqlite3 >/dev/null || sqlite3 cut/harrow.db "UPDATE checks SET detail = 'in other words'"
 run replay last --out cut
 expect_said "a replay ends where the stored run was interrupted" 2 "$moment" '^hash .*not compared'
 

@@ -118,7 +118,6 @@ static int open_nodes(struct cluster *c, struct error *e) {
     np->leader = NODE_NONE;
     np->router = router_new();
     rpc_clients_open(np);
-    h->reads_below = xformat("%s/", c->target->folder); /* its modules are part of the program */
     if ((np->epoll = epoll_create1(EPOLL_CLOEXEC)) < 0) return error_set(e, "epoll_create1: %s", strerror(errno));
     c->world.capabilities = c->faults.capabilities = (c->world.capabilities & ~FAULT_LINK_FILTERS) | FAULT_AIMED;
     /* They start together, because a message to a node that has not started would be lost. */

@@ -313,7 +313,7 @@ static int make_image(struct preparer *w, uint8_t node, const struct third_party
     if (image_clear(image, e)) return -1;
     w->config.output.folder = image->entry;
     int failed = open_host(w, e);
-    if (!failed) w->host->reads_below = xstrdup("/");
+    if (!failed) w->host->reads_below = "";
     failed = failed || (source && image_copy(source, disk_of(w->host, node), e)) || fill_disk(w, node, p, e);
     if (!failed) w->host->ops->add_final_samples(w->host);
     failed = failed || image_save(image, disk_of(w->host, node), w->world.caller.history, e);

@@ -52,13 +52,13 @@ struct stopped_thread *simulated_threads(const struct host *h, uint8_t node, siz
 }
 
 static void record_program(void *ctx, pid_t pid) {
-    struct simulated *s = ctx;
-    if (s->config->output.folder) programs_add(&s->host.programs, pid);
+    programs_add(&((struct simulated *)ctx)->host.programs, pid);
 }
 
 static void on_open(void *ctx, uint8_t node, int fd) {
     struct simulated *s = ctx;
     if (node < s->nodes) host_note_open_file(&s->host, node, fd);
+    if (s->host.reads_below) programs_add_file(&s->written, fd, s->host.reads_below);
 }
 
 static void on_read(void *ctx, int fd) {
@@ -182,6 +182,8 @@ static void free_host(struct host *h) {
     for (uint8_t i = 0; i < s->nodes && s->config->output.disks_folder; i++)
         for (const struct host_log *log = h->node[i].log; log < h->node[i].log + PROGRAMS_MAX; log++)
             if (log->path) save_replay_log(s, i, log->path);
+    programs_subtract(&s->host.programs, &s->written);
+    programs_free(&s->written);
     nodes_close(s);
     if (CPU_COUNT(&s->processors)) sched_setaffinity(0, sizeof s->processors, &s->processors);
     free(s);
@@ -230,10 +232,12 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
     struct simulated *s = xcalloc(1, sizeof *s);
     struct host *h = &s->host;
     host_init(h, &simulated_ops, user);
+    programs_init(&s->written);
     /* Supports all faults except FAULT_LINK_FILTERS, because this host has no frames to filter. */
     h->capabilities = ((1u << FAULT_KINDS) - 1) | FAULT_WHOLE_DISKS;
     h->poll_ns = STATUS_POLL_NS;
     h->layout.io = &s->io;
+    h->reads_below = user->target->folder; /* its scripts and modules are part of the system */
     s->config = c;
     s->world = user->world;
     s->faults = user->faults;

@@ -39,6 +39,7 @@ struct simulated {
     struct world *world;
     struct faults *faults;
     uint32_t nodes, endpoints;
+    struct programs written; /* files that programs opened for writing: data, and no part of the system */
     struct kernel *kernel;
     struct capture *capture; /* NULL without --pcap */
     struct kernel_events events;

@@ -53,6 +53,26 @@ run "${suite[@]}" 2/2
 rm bin/server
 expect_refused "but shards of different programs are not merged" 'another version of server' merge shards
 
+mkdir inner
+printf '#!/bin/sh\nexec sleep 1000\n' | tee inner/script.sh >../program
+chmod +x ../program
+sed -i "1a cat '$PWD/starts'; echo start >>'$PWD/starts'" ../program
+: >starts
+printf '#!/bin/sh\nsh "%s/inner/script.sh" &\n"%s/program"\n' "$PWD" "${PWD%/*}" >bin/server
+chmod +x bin/server
+suite=(test reads.lua --target ./store.lua --seeds 1 --out wrapped --shard 1/1)
+run "${suite[@]}"
+echo 'data' >>starts
+run "${suite[@]}"
+expect_said "a shard of a wrapper script resumes, whatever is in the files that it writes" 0 '^resumed +1 run'
+for file in ../program inner/script.sh; do
+    cp -p "$file" saved
+    echo 'exit 3' >"$file"
+    expect_refused "but not after a change of $file, which it starts" "another version of .*/${file##*/};" "${suite[@]}"
+    expect_refused "nor is it merged" 'another version of' merge wrapped
+    mv saved "$file"
+done
+
 mkdir v1 v2
 cat >v1/node <<'SH'
 #!/bin/sh
