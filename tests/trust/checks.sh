@@ -8,8 +8,8 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 here=$tree/tests/trust
-mapfile -t sources < <(find "$tree/harness" "$tree/checkers/run_checks.c" -name '*.c')
-mapfile -t scripts < <(find "$tree/harness" "$tree/scenarios" -name '*.lua')
+mapfile -t sources < <(find "$tree"/{harness,nemesis,targets,checkers/run_checks.c} -name '*.c')
+mapfile -t scripts < <(find "$tree"/{base,harness,nemesis,reports,scenarios,targets} -name '*.lua')
 
 rows() { grep -Ev '^(#|$)' "$here/checks.txt" | sed -z 's/\n  */ /g'; }
 rows_of_kind() { rows | awk -v kind="$1" '$(kind == "history" ? 2 : 3) == kind'; }
@@ -23,7 +23,7 @@ all_checks() {
         "${sources[@]}"
     matches '(?:out->name = xstrdup\(|\[SERVICE_\w+\] = \{|, CHECK_\w+, )"([^"]+)"' "${sources[@]}"
     matches 'const char name\[\] = "([^"]+)"' "$tree"/harness/run/judge/*.c
-    matches '\bcheck\s*\(?\s*"([^"]+)"' "${scripts[@]}" | tr ' ' _
+    matches '(?<![\w."])check(?:\(\s*| )"([^"]+)"' "${scripts[@]}" | tr ' ' _
     printf '%s\n' lua-function lua-model # a scenario gives these their names
 }
 

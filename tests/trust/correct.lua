@@ -57,9 +57,6 @@ for i, check in ipairs(s.checks or {}) do
   if type(check) == "table" then
     local options = check.options
     options.within, options.p99 = options.within and options.within * patience, options.p99 and options.p99 * patience
-    if options.within and not supports "cluster" then -- the toy promises no faster failover
-      options.within = math.max(options.within, 10 * s.cluster.election_timeout)
-    end
     if s.nodes == 1 and s.nemesis then options.during = nil end -- no other node can serve during its fault
     s.checks[i] = check.make(options)
   end

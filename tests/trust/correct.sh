@@ -7,7 +7,7 @@
 #     tests/trust/correct.sh wrap NAME                 prints the scenario inside correct.lua
 #
 # With CASES=FILE, it appends the outcome, the processor time and the command of each case to that file. A case that
-# needs more than CASE_SECONDS (20) of processor time is listed as unfinished.
+# needs more than CASE_SECONDS (20) of processor time runs again with an early SIGTERM, and is listed as unfinished.
 # Tier: ci sample
 # Tier: nightly 1 6
 # shellcheck source=tests/program.bash
@@ -24,8 +24,13 @@ if [ "${1:-sample}" = sample ]; then
     set -- 5
 fi
 
-# Known bugs of the protocols or the simulated Linux. Each is a pattern for "COMMAND: WHY", then its cause in words.
-expected_failures=()
+# Known faults of the protocols or the simulated Linux. Each has a pattern for "COMMAND: WHY", its cause in words, and a
+# case that shows it. The sample runs that case, so an entry must go when its fault is fixed.
+expected_failures=(
+    "/calm\.lua' --target paxos .*--set slow=.*: latency: "
+    "the proposers of Basic Paxos outbid each other on slow links, and it then serves less than the scenario's rate"
+    "calm --target paxos --seed 1 --set slow=0.01 --set patience=2"
+)
 
 # Sets $drawn to one of the arguments, and uses up a byte of $entropy.
 draw() {
@@ -35,7 +40,7 @@ draw() {
 
 # Sets $arguments, and the changes that are no arguments: $wrapped, $folder and $stop.
 draw_case() { # ROUND SCENARIO SECONDS
-    local text targets=("${bundled[@]}") target seconds=$3 patience=1 pace='' length
+    local text targets=("${bundled[@]}") target seconds=$3 patience=1 length
     text=$(<"$tree/scenarios/$2.lua")
     wrapped='' folder=. stop=''
     [[ ! $text =~ $ordered ]] || targets=("${with_order[@]}")
@@ -43,9 +48,10 @@ draw_case() { # ROUND SCENARIO SECONDS
     draw "${targets[@]}"
     target=$drawn
     if [[ $toy && ${entropy:60:1} == [01] && $text =~ $single_keys && ! $text =~ $not_for_toy ]]; then
-        target=$toy seconds=12 patience=2 pace=10 # Python is slow
+        target=$toy seconds=12 patience=2
     fi
     arguments=(--target "$target" --seed "$1")
+    [ "$target" != "$toy" ] || arguments+=(--set pace=10) # Python needs much processor time
 
     draw long short short - - - - -
     length=$drawn
@@ -69,8 +75,6 @@ draw_case() { # ROUND SCENARIO SECONDS
 
     draw 0.01 0.04 - - - - - -
     [ "$drawn" = - ] || arguments+=(--set "slow=$drawn") wrapped=yes
-    [[ $drawn == - || $target != paxos ]] || pace=3 # it decides one value in two round trips
-    [ -z "$pace" ] || arguments+=(--set "pace=$pace") wrapped=yes
     [ "$drawn" != 0.01 ] || patience=$((patience * 2))
     [ "$drawn" != 0.04 ] || patience=$((patience * 6))
     [ $patience -eq 1 ] || arguments+=(--set "patience=$patience") wrapped=yes
@@ -87,7 +91,7 @@ draw_case() { # ROUND SCENARIO SECONDS
 }
 
 # Runs the drawn case. Sets $command, $why, and $outcome: a verdict, or refused, stopped, unfinished or broken.
-run_case() { # SCENARIO
+run_case() { # SCENARIO PROCESSOR_SECONDS
     local scenario=$1 TIMEFORMAT='%U %S'
     command=''
     mkdir -p "$folder"
@@ -103,7 +107,7 @@ run_case() { # SCENARIO
         fi
     fi
     command+="${stop:+$stop }harrow run '$scenario' ${arguments[*]}"
-    read -ra as <<<"prlimit --cpu=${CASE_SECONDS:-20} $stop"
+    read -ra as <<<"prlimit --cpu=$2 $stop"
     { time run run "$scenario" "${arguments[@]}" --no-report --quiet --out "$folder/store"; } 2>time.txt
     rm -rf "$folder/store" "$folder/$1.lua"
     why=$(sed -n 's/^why  *//p' out.txt)
@@ -117,17 +121,40 @@ run_case() { # SCENARIO
     137*) outcome=unfinished ;;
     *) outcome=broken ;;
     esac
-    [ -z "${CASES:-}" ] ||
-        printf '%s\t%s\t%s\t%s\n' $outcome "$(tail -n 1 time.txt)" "$command" "${why//$'\n'/ }" >>"$CASES"
 }
 
 # Prints the cause if the failure is a known one.
 known_cause() {
     local i
-    for ((i = 0; i < ${#expected_failures[@]}; i += 2)); do
+    for ((i = 0; i < ${#expected_failures[@]}; i += 3)); do
         says "$command: $why" "${expected_failures[i]}" && echo "${expected_failures[i + 1]}" && return
     done
     return 1
+}
+
+# Like run_case, but a known failure has the outcome "expected" and sets $cause. A case that is only slow must still end
+# after SIGTERM, within the minute that a check may take, and must not be invalid by then.
+judge_case() { # SCENARIO
+    local limit=${CASE_SECONDS:-20}
+    run_case "$1" "$limit"
+    if [ $outcome = unfinished ]; then
+        stop="timeout --preserve-status -s TERM $(((limit + 3) / 4))"
+        run_case "$1" $((limit + 80))
+        case $outcome in
+        unfinished) outcome=broken why='it does not end after SIGTERM' ;;
+        valid | unknown | stopped) outcome=unfinished ;;
+        esac
+    fi
+    if [ $outcome = invalid ] && cause=$(known_cause); then outcome=expected; fi
+}
+
+expect_outcome() { # WHAT OUTCOME CASE
+    local name words
+    read -r name words <<<"$3"
+    read -ra arguments <<<"$words"
+    wrapped=yes folder=. stop=''
+    judge_case "$name"
+    if [ $outcome = "$2" ]; then ok "$1"; else not_ok "$1" "$command"$'\n'"$outcome: $why"; fi
 }
 
 # What the scenarios need, so that few cases are refused.
@@ -160,23 +187,34 @@ for round in $(seq "$1" "${2:-$1}"); do
         entropy=$(sha256sum <<<"$round $name")
         [[ -z $sample || ${entropy:61:1} == [89a-f] ]] || continue
         draw_case "$round" "$name" "$seconds"
-        run_case "$name"
-        if [[ $outcome == invalid ]] && cause=$(known_cause); then
-            echo "# expected failure, because $cause: $command"
-            outcome=expected
-        fi
-        [ $outcome != unfinished ] || echo "# unfinished: $command"
-        [[ $outcome != invalid && $outcome != broken ]] || wrong+="$command"$'\n'"    status $status: $why"$'\n'
+        judge_case "$name"
+        case $outcome in
+        expected) echo "# expected failure, because $cause: $command" ;;
+        unfinished) echo "# unfinished: $command" ;;
+        refused) echo "# refused: $command: ${why##*$'\n'}" ;;
+        invalid | broken) wrong+="$command"$'\n'"    status $status: $why"$'\n' ;;
+        esac
+        [ -z "${CASES:-}" ] ||
+            printf '%s\t%s\t%s\t%s\n' $outcome "$(tail -n 1 time.txt)" "$command" "${why//$'\n'/ }" >>"$CASES"
         count[$outcome]=$((${count[$outcome]:-0} + 1)) cases=$((cases + 1))
     done
 done
 for outcome in "${!count[@]}"; do echo "# ${count[$outcome]} of $cases $outcome"; done | sort -k 5
 expect_none "no correct system is invalid, and harrow does not fail" "${wrong%$'\n'}"
 expect "at least half of the cases are valid" [ $((2 * count[valid])) -ge $((cases > 0 ? cases : 1)) ]
+expect "at most one case in twenty is unfinished" [ "${count[unfinished]:-0}" -le $(((cases + 19) / 20)) ]
 if [ "$sample" ]; then
-    as=()
-    wrap rolling-restart >slow.lua
-    run run slow.lua --target chain --seed 1 --time 25 --set slow=0.04 --set patience=6 --set min_ops=1 --no-report
-    expect_status "rolling-restart waits for a transfer over slow links" 0
+    expect_outcome "rolling-restart waits for a transfer over slow links" valid \
+        "rolling-restart --target chain --seed 1 --time 25 --set slow=0.04 --set patience=6 --set min_ops=1"
+    for ((i = 0; i < ${#expected_failures[@]}; i += 3)); do
+        expect_outcome "it is still true that ${expected_failures[i + 1]}" expected "${expected_failures[i + 2]}"
+    done
+    planted="calm --target raft --seed 1 --time 5 --mutant raft/one-node-refuses-writes"
+    expect_outcome "a planted bug is not an expected failure" invalid "$planted"
+    expected_failures=('--mutant raft/one-node.*: (success|recovers): ' 'the bug is planted' "$planted")
+    expect_outcome "unless an entry matches its command and its reason" expected "$planted"
+    expected_failures[0]='--mutant raft/one-node.*: linearizable: '
+    expect_outcome "the command alone does not suffice" invalid "$planted"
+    CASE_SECONDS=1 expect_outcome "a slow case is stopped" unfinished "calm --seed 1 --time 86400"
 fi
 finish
