@@ -128,11 +128,23 @@ void check_answered(const struct history *h, const struct evidence *e, const str
     free(answered.status);
 }
 
-bool has_observations(const struct history *h) {
-    static const char *const blind[] = {"write", "delete", "add", "append", "broadcast", "enqueue", "push", NULL};
+static bool only_writes(const struct history *h, struct value steps) {
+    for (uint32_t i = 0; steps.kind == VALUE_LIST && i < steps.size; i++) {
+        struct value step = h->pool[steps.first + i];
+        bool named = step.kind == VALUE_LIST && step.size && h->pool[step.first].kind == VALUE_STRING;
+        if (!named || !is_word_of("w write append", history_text(h, h->pool[step.first].string))) return false;
+    }
+    return steps.kind == VALUE_LIST;
+}
+
+void result_require_reads(const struct history *h, const struct check_options *o, struct check_result *out) {
+    static const char *const blind[] = {"write", "delete", "add", "append", "enqueue", "push", "insert", NULL};
+    if (out->verdict != VERDICT_VALID || !out->judged || strcmp(out->judged_what, ALL_SUCCESSES) != 0) return;
     uint8_t is_blind[FUNCTIONS_MAX];
     roles_find(h, blind, is_blind);
     for (uint32_t op = 0; op < h->count; op++)
-        if (!is_blind[h->f[op]] && (h->status[op] == OP_OK || h->result[op].kind != VALUE_NIL)) return true;
-    return false;
+        if (!is_blind[h->f[op]] && history_answered(h, op) && !(h->f[op] == OP_TXN && only_writes(h, h->argument[op])))
+            return;
+    if (!o || !o->writes_suffice) result_judged(out, 0, "successful reads");
+    result_caveat(out, "nothing was read, so nothing shows whether the changes took effect");
 }

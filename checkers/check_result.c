@@ -65,7 +65,7 @@ void result_judged(struct check_result *out, uint64_t count, const char *what) {
 void result_judged_successes(struct check_result *out, const struct history *h) {
     uint32_t count = 0;
     for (uint32_t op = 0; op < h->count; op++) count += h->status[op] == OP_OK;
-    result_judged(out, count, "successful operations");
+    result_judged(out, count, ALL_SUCCESSES);
 }
 
 bool history_has_success(const struct history *h, struct check_result *out) {

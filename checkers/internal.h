@@ -116,6 +116,7 @@ void result_show_ops(struct check_result *out, const struct history *h, const ui
 /* Sets an unknown verdict that is caused by one operation. */
 void result_blame(struct check_result *out, uint32_t op, const char *format, ...) PRINTF_LIKE(3, 4);
 
+#define ALL_SUCCESSES "successful operations"
 /* Counts all successful operations as judged. */
 void result_judged_successes(struct check_result *out, const struct history *h);
 void result_judged_returns(struct check_result *out, const struct history *h); /* also a failed cas that saw a value */

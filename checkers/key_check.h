@@ -56,6 +56,3 @@ void check_answered(const struct history *h, const struct evidence *e, const str
 /* Corrects `status` from the results: an ok operation that returned `false` failed. Returns the first operation with an
  * ambiguous result, or NONE. With `doubt`, such operations become info. */
 uint32_t answers_to_statuses(const struct history *h, uint8_t *status, bool doubt);
-
-/* Returns false if every operation that got an answer only changes the state, as a write or an enqueue does. */
-bool has_observations(const struct history *h);

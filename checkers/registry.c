@@ -387,8 +387,7 @@ void checker_check(const struct checker *c, const struct history *h, const struc
     } else {
         check_model(c->name, h, o, out);
     }
+    result_require_reads(h, o, out);
     result_require_evidence(out);
     result_name_options(c, h, o, out);
-    if (out->verdict == VERDICT_VALID && !has_observations(h))
-        result_caveat(out, "nothing was read, so nothing shows whether the changes took effect");
 }

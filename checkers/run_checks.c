@@ -176,7 +176,10 @@ void check_latency(const struct history *h, uint64_t p99_limit_ns, struct check_
     result_start(out, "latency");
     struct quantiles q = history_latency(h, UINT16_MAX);
     result_judged(out, q.count, "successful operations");
-    result_left_out(out, h->count - q.count, "operations", "failed or timed out");
+    uint32_t answered = 0;
+    for (uint32_t op = 0; op < h->count; op++) answered += history_answered(h, op);
+    result_left_out(out, answered - q.count, "operations", "a comparison did not match");
+    result_left_out(out, h->count - answered, "operations", "failed or timed out");
     struct phrase p99 = show_duration(q.p99_ns), limit = show_duration(p99_limit_ns);
     bool good = q.p99_ns <= p99_limit_ns;
     if (!good && strcmp(p99.text, limit.text) == 0) { /* rounding hides the difference */

@@ -236,6 +236,7 @@ static void judge_locks(const void *what, const struct history *h, const struct 
     bool valid = ready && key_check_all(&c.k, judge_lock, out) && owners_search(&c, o, out);
     owners_free(&c.owners);
     if (!valid) return;
+    result_judged(out, acquired, "successful acquires");
     result_set(out, VERDICT_VALID, "%" PRIu64 " acquire%s of %u lock%s", acquired, plural(acquired), c.k.keys,
                plural(c.k.keys));
     if (c.kind->permits == DEPTH_UNLIMITED && c.owners.held_max > 1)

@@ -51,9 +51,12 @@ static struct request_kind *find_or_add_kind(struct requests *q, const struct hi
 
 /* Saves the request as the example of its kind, and returns its class. Served requests take precedence as examples. */
 static enum request_class save_example(struct runner *r, const struct world_op *op, uint32_t step,
-                                       struct value argument, bool served) {
+                                       struct value argument, const struct completion *c) {
+    bool served = request_was_served(c);
     struct request_kind *k = find_or_add_kind(&r->seen.requests, r->history, op->f, step);
     if (r->history->f[op->op] == OP_TXN && op->op < k->first_txn) k->first_txn = op->op;
+    k->certain |= served && !c->guessed;
+    if (c->guessed) k->guess = c->error;
     if (served || !k->served) {
         k->key = op->key;
         k->argument = argument;
@@ -63,14 +66,14 @@ static enum request_class save_example(struct runner *r, const struct world_op *
     return k->class;
 }
 
-static enum request_class save_examples(struct runner *r, const struct world_op *op, bool served) {
+static enum request_class save_examples(struct runner *r, const struct world_op *op, const struct completion *c) {
     const struct history *h = r->history;
-    if (op->f != OP_TXN || op->argument.kind != VALUE_LIST) return save_example(r, op, NO_STRING, op->argument, served);
+    if (op->f != OP_TXN || op->argument.kind != VALUE_LIST) return save_example(r, op, NO_STRING, op->argument, c);
     uint32_t classes = 0;
     for (uint32_t i = 0; i < op->argument.size; i++) {
         struct value step = h->pool[op->argument.first + i];
         uint32_t name = step_name(h, step);
-        if (name != NO_STRING) classes |= 1u << save_example(r, op, name, step, served);
+        if (name != NO_STRING) classes |= 1u << save_example(r, op, name, step, c);
     }
     return classes >> REQUEST_OTHER & 1 ? REQUEST_OTHER : classes >> REQUEST_WRITE & 1 ? REQUEST_WRITE : REQUEST_READ;
 }
@@ -130,7 +133,7 @@ void requests_ended(struct runner *r, const struct completion *c) {
     logged->last_node = c->node;
     logged->ok = c->status == OP_OK;
     logged->served = request_was_served(c);
-    logged->class = (uint8_t)save_examples(r, &q->open[c->client].op, logged->served);
+    logged->class = (uint8_t)save_examples(r, &q->open[c->client].op, c);
     if (logged->served && r->history->faults_count == 0) q->serving[logged->class] |= 1u << c->node;
 }
 
@@ -181,7 +184,7 @@ void sample_nodes(struct runner *r) {
         applied[node] = known ? status.applied_index : APPLIED_UNKNOWN;
         any |= known;
     }
-    if (!indices || !any) return;
+    if (!indices || (!any && !r->seen.next_sample_ns)) return; /* after the first report, a silence is a sample, too */
     history_add_applied(r->history, now, applied, r->scenario->world.nodes);
     r->seen.next_sample_ns = now + (period_ns > SAMPLE_PERIOD_NS ? period_ns : SAMPLE_PERIOD_NS);
 }

@@ -333,3 +333,9 @@ int script_find(const char *argument, char **name, struct bytes *text, struct er
     *text = bytes_of(content.data, content.size - 1);
     return 0;
 }
+
+bool script_was_cut_short(const struct script *s) {
+    for (uint32_t i = 0; i < s->nemeses.count; i++)
+        if (s->nemeses.slots[i].co_ref != LUA_NOREF) return true;
+    return false;
+}

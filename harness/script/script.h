@@ -154,9 +154,11 @@ struct script_cluster {
 #define SCRIPT_TAG (UINT64_C(1) << 63)
 int script_start(struct script *s, struct script_cluster *cluster, struct error *e);
 int script_wake(struct script *s, uint64_t tag, struct error *e);
-void script_stop(struct script *s); /* stops all nemeses; the caller ends their faults */
-struct script_expectations {        /* the results of the scenario's calls of expect() */
-    bool written;                   /* the text of the scenario calls expect() */
+void script_stop(struct script *s);                /* stops all nemeses; the caller ends their faults */
+bool script_was_cut_short(const struct script *s); /* whether a nemesis has not returned */
+
+struct script_expectations { /* the results of the scenario's calls of expect() */
+    bool written;            /* the text of the scenario calls expect() */
     uint64_t stated, held, failed;
     char failure[400]; /* describes the first failed expectation, which lasted from began_ns to failed_ns */
     uint64_t began_ns, failed_ns;

@@ -47,6 +47,7 @@ struct completion {
      * went, and the one that answered or was asked last. Each is NODE_NONE if harrow cannot know it. */
     bool has_route;
     uint8_t first_node, last_node;
+    bool guessed; /* the kind is ERROR_MISMATCH only because a longer reason has that word */
 };
 
 struct node_exit { /* a node's process ended although harrow did not stop it */

@@ -50,6 +50,30 @@ static void every_check_counts_and_needs_evidence(void **state) {
     }
 }
 
+static void operations_that_cannot_be_wrong_are_no_evidence(void **state) {
+    static const char *const cases[][3] = {{"register", "write", "1"},
+                                           {"kv", "delete", "null"},
+                                           {"list", "append", "1"},
+                                           {"fifo", "enqueue", "1"},
+                                           {"stack", "push", "1"},
+                                           {"priority-queue", "insert", "1"},
+                                           {"fenced-lock", "release", "1"},
+                                           {"fencing", "use", "1"},
+                                           {"rw-register", "txn", "[[\"w\",1,1]]"},
+                                           {"list-append", "txn", "[[\"append\",1,1]]"}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct buffer text = {0};
+        harrow_history *h = harrow_history_new();
+        for (int done = 0; done < 2; done++)
+            buffer_printf(&text, "{\"process\":0,\"type\":\"%s\",\"f\":\"%s\",\"value\":%s}\n", done ? "ok" : "invoke",
+                          cases[i][1], cases[i][2]);
+        assert_int_equal(harrow_history_import(h, text.data, text.size, "jsonl"), 0);
+        expect_counted(h, cases[i][0], HARROW_UNKNOWN);
+        harrow_history_free(h);
+        buffer_free(&text);
+    }
+}
+
 static void the_rule_changes_only_a_valid_result_that_judged_nothing(void **state) {
     for (enum verdict v = VERDICT_VALID; v <= VERDICT_INVALID; v++) {
         for (int judged = -1; judged <= 1; judged++) {
@@ -125,6 +149,7 @@ static void a_refusal_that_may_be_right_is_only_left_out(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_check_counts_and_needs_evidence),
+        cmocka_unit_test(operations_that_cannot_be_wrong_are_no_evidence),
         cmocka_unit_test(the_rule_changes_only_a_valid_result_that_judged_nothing),
         cmocka_unit_test(a_store_that_refuses_every_cas_is_not_valid),
         cmocka_unit_test(a_refusal_that_may_be_right_is_only_left_out),

@@ -1,9 +1,11 @@
 /* Finds causes of a failure outside the system under test: an interrupt, absurd settings, a problem of the machine, a
- * bug in the target file, or a limit of the simulated kernel. Each cause is listed before all other checks, and the
- * violations that it can explain become unknown. */
+ * bug in the target file, or a limit of the bundled store or the simulated kernel. Each cause is listed before all
+ * other checks, and the violations that it can explain become unknown. */
 #include "harness/run/judge/judge.h"
 
 #include <stdlib.h>
+
+#include "targets/kv/kv.h"
 
 void downgrade_to_unknown(struct check_result *c, const char *format, ...) {
     va_list arguments;
@@ -110,6 +112,19 @@ static void blame_target_file(const struct runner *r, struct check_list *c) {
     add_cause(c, cause, TRAIT_EXCUSABLE);
 }
 
+static void blame_full_lists(const struct runner *r, struct check_list *c) {
+    uint32_t refused = 0;
+    for (uint32_t op = 0; op < r->history->count; op++) refused += r->seen.error_kinds[op] == ERROR_LIST_FULL;
+    if (refused == 0) return;
+    struct check_result cause = check_result_new(
+        "limit", VERDICT_UNKNOWN,
+        "%u operation%s failed because a list or set of the bundled store has room for only %d elements; let the "
+        "workload move on to a new key, or set a shorter --time",
+        refused, plural(refused), KV_VALUE_BYTES_MAX / 8);
+    cause.reason = "a list reached the limit of the store";
+    add_cause(c, cause, TRAIT_EXCUSABLE);
+}
+
 static struct check_result describe_hosts(const struct world *w) {
     struct check_result out = check_result_new("hosts", VERDICT_VALID, "%s", "");
     for (size_t i = 0; i < json_array_size(w->caveats.hosts); i++) {
@@ -197,6 +212,7 @@ void check_outside_causes(const struct runner *r, struct check_list *c) {
     if (fault && !r->world->caveats.host_problem)
         add_cause(c, check_result_new("machine", VERDICT_VALID, "%s", fault), TRAIT_EXCUSABLE);
     if (!r->world->activity.mistake.text) blame_target_file(r, c);
+    blame_full_lists(r, c);
     if (r->world->caveats.hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
     if (r->world->caveats.host_problem) blame_host(r->world, c);
     check_findings(r, c);

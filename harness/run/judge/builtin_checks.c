@@ -9,6 +9,7 @@
 
 #define LATENESS_EFFECT_NS (10 * NS_PER_S) /* how long a delay of harrow may affect the state of a cluster */
 #define CHANGE_START_NS NS_PER_S           /* a change that has timed out may have spent this long on its start */
+#define FAULTS_NAMED_MAX 3u                /* for each reason to leave faults out */
 
 struct check_result invariants_check(const struct runner *r) {
     if (!r->options->invariants || !r->target->transparent) return NOTHING_TO_REPORT;
@@ -117,7 +118,8 @@ struct check_result members_check(const struct runner *r, const struct lateness 
 struct check_result expectations_check(const struct runner *r, const struct lateness *late) {
     static const char name[] = "expectations";
     const struct script_expectations *x = r->script ? script_expectations(r->script) : NULL;
-    if (!x || (!x->written && !x->stated)) return NOTHING_TO_REPORT;
+    /* A call of expect() in the text is missed only if a nemesis could still have reached it. */
+    if (!x || (!x->stated && !(x->written && script_was_cut_short(r->script)))) return NOTHING_TO_REPORT;
     if (x->failed) {
         struct check_result out =
             check_result_new(name, VERDICT_INVALID, "%s (%lu of %lu failed)", x->failure, x->failed, x->stated);
@@ -160,6 +162,13 @@ static void describe_unanswered(const struct runner *r, struct buffer *text) {
             buffer_printf(text, "%sthe system answered no transaction with the step %s: %s", text->size ? "; " : "",
                           history_text(h, k->step), history_text(h, h->error[k->first_txn]));
     }
+    for (const struct request_kind *k = q->kinds; k < q->kinds + q->kinds_count && !text->size; k++)
+        if (k->served && !k->certain)
+            buffer_printf(text,
+                          "no %s succeeded, and \"%s\" may be a refusal; if it means that a comparison did not "
+                          "match, return exactly \"mismatch\"",
+                          k->step == NO_STRING ? history_function_name(h, k->f) : history_text(h, k->step),
+                          history_text(h, k->guess));
     if (h->count == 0) buffer_printf(text, "the workload generated no operations");
 }
 
@@ -193,53 +202,64 @@ static uint64_t last_served_ns(const struct runner *r, uint32_t nodes) {
     return 0;
 }
 
-/* A fault is tested only if it had an effect that a later operation could have shown. If the nodes are `independent`,
- * that must be an operation on a node that it hit. Adds those faults to *tested, and returns how many came too late. */
-static uint32_t count_late_faults(const struct runner *r, bool independent, uint32_t *tested) {
-    uint64_t any_ns = last_served_ns(r, UINT32_MAX);
-    uint32_t too_late = 0;
-    for (uint32_t i = 0; i < r->history->faults_count; i++) {
-        const struct fault_record *f = &r->history->faults[i];
-        if (!f->affected) continue;
-        uint32_t hit = independent ? r->injector.base.scopes[i].nodes & ~r->world->roster.dead : 0;
-        if ((hit ? last_served_ns(r, hit) : any_ns) > f->start_ns)
-            ++*tested;
-        else
-            too_late++;
-    }
-    return too_late;
+/* What a run shows of a fault. It is tested only if it had an effect that a later operation could have revealed. */
+enum fault_test { BY_OPERATIONS, BY_INVARIANTS, NO_EFFECT, NO_MESSAGES, TOO_LATE, NODES_IDLE, FAULT_TESTS };
+static const char *const why_left_out[FAULT_TESTS] = {
+    [NO_EFFECT] = "no effect",
+    [NO_MESSAGES] = "the nodes sent each other no messages, and still reached the services; use another kind of fault",
+    [TOO_LATE] = "no later operation was served; set a longer --time",
+    [NODES_IDLE] = "the affected nodes served no later operation; set a longer --time"};
+
+/* Node programs may be `independent`: they send each other no messages. A fault between them then shows that a node
+ * needs nobody else, unless it relies on a service. Any other fault needs an operation on a node that it hit. */
+static enum fault_test test_of(const struct runner *r, uint32_t fault, bool independent) {
+    const struct fault_record *f = &r->history->faults[fault];
+    const struct fault_scope *scope = &r->injector.base.scopes[fault];
+    if (independent && is_between_nodes(r, scope)) return r->seen.final.messages.servers ? NO_MESSAGES : BY_OPERATIONS;
+    if (!f->affected) return NO_EFFECT;
+    uint32_t hit = independent ? scope->nodes & ~r->world->roster.dead : 0;
+    if (last_served_ns(r, hit ? hit : UINT32_MAX) > f->start_ns) return BY_OPERATIONS;
+    /* Shrinking removes the operations after a fault if an invariant shows the failure. */
+    bool invariants =
+        r->options->invariants && r->target->transparent && !r->world->real_time && !r->world->roster.restores;
+    return r->scenario->lists_operations && invariants ? BY_INVARIANTS : hit ? NODES_IDLE : TOO_LATE;
 }
 
-/* Node programs may send each other no messages, and faults between them then have no effect. Such a fault still shows
- * that a node needs nobody else, unless the node relies on a service, which the fault does not cut off. */
 static void check_effects(const struct runner *r, struct check_result *out) {
+    const struct history *h = r->history;
     const struct message_counts *sent = &r->seen.final.messages;
     bool independent = r->target->routed && !sent->peers;
-    struct history others = *r->history;
-    others.faults = xmalloc(others.faults_count * sizeof *others.faults);
+    uint32_t count[FAULT_TESTS] = {0};
+    struct buffer names[FAULT_TESTS] = {0};
+    struct history others = *h;
+    others.faults = xmalloc(h->faults_count * sizeof *others.faults);
     others.faults_count = 0;
-    for (uint32_t i = 0; i < r->history->faults_count; i++)
+    for (uint32_t i = 0; i < h->faults_count; i++) {
+        enum fault_test e = test_of(r, i, independent);
+        if (count[e]++ < FAULTS_NAMED_MAX)
+            buffer_printf(&names[e], "%s%s at %.1f s", names[e].size ? ", " : "", history_text(h, h->faults[i].name),
+                          seconds(h->faults[i].start_ns));
         if (!independent || !is_between_nodes(r, &r->injector.base.scopes[i]))
-            others.faults[others.faults_count++] = r->history->faults[i];
-    uint32_t idle = r->history->faults_count - others.faults_count, tested = sent->servers ? 0 : idle;
-    if (others.faults_count || !idle)
+            others.faults[others.faults_count++] = h->faults[i];
+    }
+    if (others.faults_count || !h->faults_count)
         check_faults(&others, out);
     else
         *out = check_result_new("faults", VERDICT_VALID, "only faults of links");
     free(others.faults);
-    if (idle && !sent->servers)
+    if (others.faults_count < h->faults_count && !sent->servers)
         detail_append(out, "; the nodes sent each other no messages, so no fault of a link could affect them");
-    result_left_out(out, sent->servers ? idle : 0, "faults between nodes",
-                    "the nodes sent each other no messages, and still reached the services; use another kind of fault");
-    uint32_t late = count_late_faults(r, independent, &tested);
-    /* Shrinking removes all operations after a fault if invariants, logs or the recovery show the failure. */
-    if (r->scenario->lists_operations)
-        tested += late;
-    else
-        result_left_out(out, late, "faults",
-                        independent ? "the affected nodes served no later operation; set a longer --time"
-                                    : "no later operation was served; set a longer --time");
-    if (r->history->faults_count) result_judged(out, tested, "faults");
+    for (enum fault_test e = 0; e < FAULT_TESTS; e++) {
+        if (count[e] > FAULTS_NAMED_MAX) buffer_printf(&names[e], " and others");
+        if (e == BY_INVARIANTS && count[e])
+            result_caveat(out, "only the invariants were checked after %s", (char *)names[e].data);
+        if (why_left_out[e]) {
+            buffer_printf(&names[e], ": %s", why_left_out[e]);
+            result_left_out(out, count[e], e == NO_MESSAGES ? "faults between nodes" : "faults", (char *)names[e].data);
+        }
+        buffer_free(&names[e]);
+    }
+    if (h->faults_count) result_judged(out, count[BY_OPERATIONS] + count[BY_INVARIANTS], "faults");
 }
 
 struct check_result faults_check(const struct runner *r) {

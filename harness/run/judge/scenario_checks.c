@@ -36,6 +36,7 @@ struct service_record service_record_of(const struct runner *r) {
                                    .failover_ns = failover_ns(r),
                                    .several_leaders = r->target->several_leaders,
                                    .retry_ns = client_try_timeout_ns(r),
+                                   .timeout_ns = w->op_timeout_ns,
                                    .messages = r->seen.final.messages};
 }
 
@@ -44,13 +45,15 @@ void judge_timed_check(const struct service_record *s, const struct scenario_che
         service_judge(s, &k->service, out);
     } else if (k->kind == CHECK_LATENCY) {
         check_latency(s->history, k->within_ns, out);
+        service_review_latency(s, WHEN_ALWAYS, k->within_ns, out);
     } else {
         check_available(s->history, k->within_ns, k->during, k->misses, s->end_ns, out);
         service_judge_reads_and_writes(s, k->within_ns, k->during, k->misses, out);
     }
 }
 
-static struct check_result linearizable_check(const struct history *h, const char *model_name) {
+static struct check_result linearizable_check(const struct history *h, const char *model_name,
+                                              const struct check_options *o) {
     bool named = model_name && *model_name;
     const struct model *m = named ? model_find(model_name) : model_for(h);
     if (!m && named)
@@ -61,7 +64,8 @@ static struct check_result linearizable_check(const struct history *h, const cha
                                 "no built-in model supports all operations of this history; choose another check, or "
                                 "write a model in Lua");
     struct check_result out;
-    check_linearizable(h, m, &(struct check_options){0}, &out);
+    check_linearizable(h, m, o, &out);
+    result_require_reads(h, o, &out);
     return out;
 }
 
@@ -69,8 +73,10 @@ static struct check_result linearizable_check(const struct history *h, const cha
 static void scenario_check_run(const struct runner *r, const struct history *h, const struct scenario_check *k,
                                struct check_result *out) {
     *out = (struct check_result){.verdict = VERDICT_UNKNOWN};
+    /* Shrinking removes all reads if another check shows the failure. */
+    struct check_options o = {.writes_suffice = r->scenario->lists_operations};
     switch (k->kind) {
-    case CHECK_LINEARIZABLE: *out = linearizable_check(h, k->model); break;
+    case CHECK_LINEARIZABLE: *out = linearizable_check(h, k->model, &o); break;
     case CHECK_AVAILABLE:
     case CHECK_LATENCY:
     case CHECK_SERVICE: {
@@ -79,14 +85,12 @@ static void scenario_check_run(const struct runner *r, const struct history *h, 
         break;
     }
     case CHECK_LUA: script_check(r->script, k->lua_index, h, out); break;
-    case CHECK_MODEL: script_check_model(r->script, k->lua_index, h, &(struct check_options){0}, out); break;
-    case CHECK_NAMED: {
-        struct check_options o = {0};
+    case CHECK_MODEL: script_check_model(r->script, k->lua_index, h, &o, out); break;
+    case CHECK_NAMED:
         model_options_parse(checker_find(k->model), k->model, r->history, &o, NULL); /* the loader has checked them */
         if (k->consistency) o.consistency = k->consistency;
         checker_check(checker_find(k->model), h, &o, out);
         break;
-    }
     }
     if (!out->name) out->name = xstrdup(k->name ? k->name : "check");
     if (!out->detail) out->detail = xstrdup("");

@@ -355,8 +355,12 @@ static void set_verdict(struct check_result *out, enum verdict verdict, const ch
     out->detail = xformat("%s%s%s", reason, *reason && *left_out ? "; " : "", left_out);
 }
 
-/* A function that did not count has judged the operations that the system answered. */
+/* A function that did not count has judged the operations that the system answered, unless it left something out. */
 static void count_answers(const struct history *h, struct check_result *out) {
+    if (out->left_out_count) {
+        set_verdict(out, VERDICT_UNKNOWN, "the check did not say what remains; call history:judged(count), too");
+        return;
+    }
     uint32_t answered = 0;
     for (uint32_t op = 0; op < h->count; op++) answered += history_answered(h, op);
     result_judged(out, answered, "answered operations");

@@ -189,7 +189,13 @@ static struct client_action on_result(struct client *c, const struct client_rule
         return a;
     }
     case KV_WRONG_TYPE: return fail_op(c, h, ERROR_OTHER, "wrong type");
-    case KV_TOO_LARGE: return fail_op(c, h, ERROR_OTHER, "too large");
+    case KV_TOO_LARGE: {
+        struct kv_command command;
+        const char *why;
+        bool appends = kv_from_op(h, &c->pending, &command, &why) && r.failed_at < command.ops_count &&
+                       (command.ops[r.failed_at].f == OP_APPEND || command.ops[r.failed_at].f == OP_SET_ADD);
+        return fail_op(c, h, appends ? ERROR_LIST_FULL : ERROR_OTHER, "too large");
+    }
     case KV_BAD_COMMAND: return fail_op(c, h, ERROR_OTHER, "bad command");
     case KV_NO_LEASE: return fail_op(c, h, ERROR_OTHER, "no such lease");
     case KV_LEASE_EXISTS: return fail_op(c, h, ERROR_OTHER, "the lease exists already");

@@ -26,6 +26,7 @@ struct cluster_client {
     uint32_t refusals; /* how often the current operation was refused */
     uint32_t reason;   /* the intern id of the last answer's error text */
     enum error_kind reason_kind;
+    bool guessed;                   /* as in struct completion */
     struct third_party_route route; /* `first` of the operation's first try, and `last` of its latest one */
     uint64_t retry_ns;              /* the time of the next try; 0 while a call is running */
 };
@@ -159,8 +160,8 @@ static void end_operation(struct cluster_client *c, enum op_status status, struc
     c->deadline_ns = UINT64_MAX;
     c->retry_ns = 0;
     c->token++;
-    struct completion done = {c->op.op, c->slot,        status, result,         c->reason,
-                              c->asked, c->reason_kind, true,   c->route.first, c->route.last};
+    struct completion done = {c->op.op,       c->slot, status,         result,        c->reason, c->asked,
+                              c->reason_kind, true,    c->route.first, c->route.last, c->guessed};
     /* After a failure, a client that is not pinned moves to the next node. */
     if (status != OP_OK && !cluster->config.clients_pinned) move_to_next_node(c);
     report_completion(cluster, &done);
@@ -170,6 +171,12 @@ static void end_operation(struct cluster_client *c, enum op_status status, struc
 static void set_reason(struct cluster_client *c, const char *reason, enum error_kind kind) {
     c->reason = reason && *reason ? history_intern(c->cluster->world.caller.history, reason) : NO_STRING;
     c->reason_kind = kind;
+    /* A longer reason may also be a refusal, such as "cluster ID mismatch". */
+    c->guessed = kind == ERROR_MISMATCH && strcmp(reason, "mismatch") != 0;
+    if (c->guessed && !c->cluster->world.caveats.notice)
+        c->cluster->world.caveats.notice =
+            "a reason that only contains the word \"mismatch\" was taken for a comparison that did not match; "
+            "return exactly \"mismatch\" for that, and avoid the word in other reasons";
 }
 
 static void set_timer(struct cluster_client *c, uint64_t due_ns) {
@@ -254,25 +261,16 @@ static struct value result_for_history(const struct cluster_client *c, const str
     return value.kind == VALUE_LIST ? history_list_share(h, c->op.key, value) : value;
 }
 
-/* A reason that has the word "mismatch" may also be a refusal, such as "cluster ID mismatch". */
-static bool is_mismatch(struct cluster_client *c, enum third_party_status status, const char *reason) {
-    struct world *w = &c->cluster->world;
-    if (status != THIRD_PARTY_FAIL || !history_means_mismatch(w->caller.history, c->op.f, c->op.argument, reason))
-        return false;
-    if (strcmp(reason, "mismatch") != 0 && !w->caveats.notice)
-        w->caveats.notice =
-            "a reason that only contains the word \"mismatch\" was taken for a comparison that did not match; "
-            "return exactly \"mismatch\" for that, and avoid the word in other reasons";
-    return true;
-}
-
 void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum third_party_status status,
                              const struct third_party_value *result, const char *reason, enum error_kind kind,
                              struct third_party_route route) {
     struct cluster_client *c = &((struct cluster *)ctx)->clients[slot];
     if (c->starting) set_starting(c, false);
     if (!c->busy || c->token != token) return;
-    if (kind == ERROR_MISMATCH && !is_mismatch(c, status, reason)) kind = ERROR_OTHER;
+    const struct history *h = c->cluster->world.caller.history;
+    if (kind == ERROR_MISMATCH &&
+        (status != THIRD_PARTY_FAIL || !history_means_mismatch(h, c->op.f, c->op.argument, reason)))
+        kind = ERROR_OTHER;
     set_reason(c, reason, kind);
     bool answered = status == THIRD_PARTY_OK || kind == ERROR_MISMATCH;
     record_try(c, route, answered ? TRY_ANSWERED : status == THIRD_PARTY_INFO ? TRY_UNKNOWN : TRY_REFUSED);

@@ -8,6 +8,29 @@
 run run figure-eight --time 300 --seed 1 --no-report
 expect_said "a node that is still receiving a snapshot is not stuck" 2 '^why +recovers: .*still catching up'
 
+scenario() { # fields, options
+    echo "return { nodes = 3, time = 2, min_ops = 1, $1 }" >s.lua
+    run run s.lua --seed 1 --no-report "${@:2}"
+}
+late='workload = generator { { f = "read", key = "k" } }, nemesis = function(c) sleep(1.5) c:kill(1) end,
+  operations = { { at = 0.5, client = 1, f = "read", key = "k" } }'
+scenario "$late"
+expect_said "invariants test a fault after the listed operations" 0 \
+    'faults +valid .*only the invariants were checked after [a-z]+ at 1.5 s'
+scenario "$late" --no-invariants
+expect_said "without them, it is left out by name" 2 '^why +faults: .*left out: 1 fault \([a-z]+ at 1.5 s: no later'
+
+scenario 'workload = register { keys = 1 }, checks = { latency { p99 = 1 } }'
+expect_said "a cas that does not match has not failed" 0 'latency +valid .*operations? \(a comparison did not match\)$'
+scenario 'workload = generator { gen.stagger(0.1, gen.repeated { f = "write", key = "k", value = 1 }) }'
+expect_said "writes alone show nothing" 2 '^why +linearizable: .*nothing was read'
+scenario 'workload = register {}, nemesis = ({
+  kill = function(c) sleep(1) c:kill(1) end, watch = function() expect("chosen", true) end }).kill'
+expect_status "an expectation of a nemesis that is not used is not missed" 0
+scenario 'checks = { available { within = 1, during = true } }, workload = generator { clients = 10,
+  gen.stagger(0.0002, gen.repeated { f = "append", key = "k", value = 1 }) }' --time 6
+expect_said "a full list is not the system's fault" 2 '^why +limit: .* only 8192 elements' 'available +unknown'
+
 can "real programs in simulated time" programs || finish
 
 # The store lives in its only client. Its nodes run node.sh, report an index, and accept removals without making them.
@@ -18,7 +41,7 @@ return { doc = "a toy", settings = { bug = "none" },
   ready = function() return true end,
   status = function(cluster, node)
     local bug, age = cluster.settings.bug, os.clock() - began
-    if bug == "silent" and node.id == 3 and age > 1 and age < 8 then return nil end
+    if (bug == "all_silent" or bug == "silent" and node.id == 3) and age > 1 and age < 8 then return nil end
     local reports = bug ~= "no_index" or node.id == 1
     return { role = node.id == 1 and "leader" or "follower", term = 1, applied = reports and 1 + age // 1 or nil }
   end,
@@ -40,7 +63,7 @@ once() { echo "nemesis = function(c) sleep(0.5) c:during($1, $2) end"; } # fault
 indices='time = 9, checks = { catches_up { within = 3 }, lag { entries = 100 } }'
 toy none '' "$indices"
 expect_status "nodes that report their indices are valid" 0
-for bug in silent no_index; do
+for bug in silent all_silent no_index; do
     toy $bug '' "$indices"
     expect_said "$bug: a node without a fault reports no index" 2 \
         'catches_up +unknown +n. had no fault, but reported no index' 'lag +unknown .*left out: [0-9]+ samples'
@@ -89,7 +112,7 @@ for nodes in 1 2; do
         '^why +faults: nothing could be checked.*left out: 1 fault .*set a longer --time'
 done
 ids ./ids 1 'nemesis = function(c) sleep(0.5) c:during(process.pause(1), 0.1) sleep(0.5) c:kill(1) end'
-expect_said "one tested fault suffices, and the other is named" 0 'faults +valid .*left out: 1 fault '
+expect_said "one tested fault suffices, and the other is named" 0 'faults +valid .*left out: 1 fault \([a-z]+ at 1.1 s'
 ids ./ids 2 "$(once 'partition.halves()' 1)"
 expect_said "a partition shows that nodes need nobody else" 0 'faults +valid .*sent each other no messages'
 ids ./ids:service=yes 2 "$(once 'partition.halves()' 1)"

@@ -108,6 +108,49 @@ static void a_minority_may_acknowledge_only_what_could_reach_a_majority(void **s
     assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_INVALID);
 }
 
+static void a_write_that_never_arrived_is_no_refusal(void **state) {
+    cut_off(10 * S, 20 * S, 3);
+    request(REQUEST_WRITE, 0, 15 * S, 16 * S, false);
+    assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_VALID);
+    scopes[0].links[5] = 1; /* from the clients to n1 */
+    assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_UNKNOWN);
+    scopes[0].links[5] = 0;
+    history_sample(h, (struct sample){11 * S, SAMPLE_NODE_DOWN, 0, .text = NO_STRING});
+    assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_UNKNOWN);
+    history_sample(h, (struct sample){12 * S, SAMPLE_NODE_UP, 0, .text = NO_STRING});
+    assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_VALID);
+    fault(13 * S, 19 * S, 1)->pauses = true;
+    assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_UNKNOWN);
+}
+
+static void clients_that_wait_for_a_dead_primary_neither_blame_nor_clear_the_majority(void **state) {
+    fault(2 * S, 4 * S, 16);
+    request(REQUEST_WRITE, 0, 3 * S, 3 * S + MS, true);
+    fault(10 * S, 20 * S, 1);
+    for (uint64_t t = 11; t < 19; t++) {
+        request(REQUEST_WRITE, 0, t * S, t * S + MS, false);
+        requests[record.requests_count - 1].chosen = 2;
+    }
+    assert_int_equal(verdict_of(SERVICE_MAJORITY_SERVES, 3 * S), VERDICT_UNKNOWN);
+}
+
+static void read_taking(uint64_t ns, enum op_status status) {
+    uint64_t at_ns = (h->count + 1) * 100 * MS;
+    uint32_t op = history_invoke(h, at_ns, at_ns, h->count, 0, OP_READ, NO_STRING, VALUE_OF_NIL);
+    history_complete(h, op, at_ns + ns, status, VALUE_OF_NIL, NO_STRING);
+}
+
+static void a_timeout_within_the_limit_may_hide_any_latency(void **state) {
+    record.timeout_ns = S;
+    for (int i = 0; i < 150; i++) read_taking(MS, OP_OK);
+    for (int i = 0; i < 9; i++) read_taking(MS, OP_INFO); /* lost with their connection */
+    read_taking(S, OP_INFO);
+    assert_int_equal(verdict_of(SERVICE_LATENCY, 2 * S), VERDICT_VALID);
+    read_taking(S, OP_FAIL);
+    assert_int_equal(verdict_of(SERVICE_LATENCY, 2 * S), VERDICT_UNKNOWN);
+    assert_int_equal(verdict_of(SERVICE_LATENCY, S / 2), VERDICT_INVALID);
+}
+
 static void members(uint64_t time_ns, uint16_t voters) {
     history_add_members(h, time_ns, &(struct members){.voters = voters});
 }
@@ -272,6 +315,9 @@ int main(void) {
         TEST(answers_of_the_minority_do_not_speak_for_the_majority),
         TEST(a_majority_that_nobody_asked_is_unknown),
         TEST(a_minority_may_acknowledge_only_what_could_reach_a_majority),
+        TEST(a_write_that_never_arrived_is_no_refusal),
+        TEST(clients_that_wait_for_a_dead_primary_neither_blame_nor_clear_the_majority),
+        TEST(a_timeout_within_the_limit_may_hide_any_latency),
         TEST(a_majority_is_one_of_the_voters_of_that_time),
         TEST(the_terms_of_a_removed_node_are_no_elections),
         TEST(a_vacant_place_does_not_connect_two_sides),

@@ -375,7 +375,7 @@ static void expect_after_finding(enum finding_kind kind, double time, bool viola
     struct steady g = closed_loop(4), reads = closed_loop(1);
     struct scenario_check check = {.kind = CHECK_LINEARIZABLE, .name = "linearizable", .model = "register"};
     b.scenario.checks = &check;
-    b.scenario.checks_count = 1;
+    b.scenario.checks_count = violates; /* writes alone would leave the check unknown */
     reads.f = OP_READ;
     b.fake->answer = reads_return_what_nobody_wrote;
     b.fake->base.caveats.halted = kind == FINDING_STANDSTILL;

@@ -59,8 +59,10 @@ static void a_check_says_what_it_judged(void **state) {
     check_text("history:judged(0) return false, 'stale', { 2 }", VERDICT_INVALID, "stale");
     check_text("history:judged(0) history:left_out(2, 'reads', 'late') return true, 'fine'", VERDICT_UNKNOWN,
                "nothing could be checked: there were no cases to judge; left out: 2 reads (late)");
-    check_text("history:left_out(1, 'reads', 'late') return true, 'fine'", VERDICT_VALID,
+    check_text("history:judged(1) history:left_out(1, 'reads', 'late') return true, 'fine'", VERDICT_VALID,
                "fine; left out: 1 read (late)");
+    check_text("history:left_out(1, 'reads', 'all') return true", VERDICT_UNKNOWN,
+               "the check did not say what remains; call history:judged(count), too; left out: 1 read (all)");
     check_text("history:judged(-1)", VERDICT_UNKNOWN,
                "test.lua:2: history:judged: the count must be a whole number, 0 or more");
     check_text("history:left_out(1)", VERDICT_UNKNOWN,

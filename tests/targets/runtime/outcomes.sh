@@ -49,12 +49,18 @@ toy_operations 'read = function() return ok(nil) end, write = function() return 
 judge ./toy.lua
 expect_check "a cas may mismatch in other words" success valid
 expect_says "and the result says that harrow guessed" "$out$err" 'only contains the word "mismatch"'
+expect_check "no verdict rests on that guess alone" load unknown 'no cas succeeded, and "value mismatch" may be'
+toy_operations 'read = function() return ok(nil) end, write = function() return ok() end,
+  cas = function() return math.random(2) == 1 and ok() or fail("value mismatch") end'
+judge ./toy.lua
+expect_status "a cas that also succeeds keeps its own words" 0
 
 scenario 'workload = register { clients = 10, rate = 20, mix = { read = 1 } },
-  checks = { latency { p99 = 0.2, when = "always" } }'
+  checks = { latency { p99 = 0.2, when = "always" }, latency { p99 = 0.2 } }'
 toy_operations 'read = function() if math.random(5) == 1 then os.sleep(0.5) return fail("timeout") end return ok() end'
 judge ./toy.lua
 expect_check "reads that timed out count for the latency" latency invalid
+expect_check "without a time span, they leave it unknown" latency unknown 'only without [0-9]+ operations that timed'
 toy_operations 'read = function() return math.random(5) == 1 and fail("busy") or ok() end'
 judge ./toy.lua
 expect_check "quick refusals do not, and the result says so" latency valid 'left out: [0-9]+ operations'
@@ -114,5 +120,6 @@ expect_check "and its writes are found" minority_refuses invalid 'n1 acknowledge
 scenario "client = { timeout = 0.5 }, workload = register { rate = 20 }, checks = { majority_serves { within = 1 } },
       nemesis = function(cluster) sleep(0.5) cluster:during(process.kill(1), 3) end"
 judge redis
-expect_check "clients that wait for a dead primary see an outage" majority_serves invalid 'served no request'
+expect_check "clients that wait for a dead primary see an outage" majority_serves unknown \
+    'no request was served .* did not ask the healthy majority'
 finish

@@ -13,6 +13,7 @@ struct period { /* a time in which no fault starts or ends and the members stay;
     uint32_t bad_links[NODES_MAX]; /* for each node, the peers with which it has a faulty link */
     uint32_t sides[NODES_MAX];     /* for each node, its side of the partition (see sides_of) */
     uint32_t lost;                 /* nodes that are paused, or have no direct connection to a majority */
+    uint32_t unreachable;          /* nodes that are paused, or cut off from all clients */
     uint32_t healthy;              /* nodes of a majority in which no node or link has a fault */
 };
 /* Divides the time from 0 to end_ns into periods. The caller frees them. */

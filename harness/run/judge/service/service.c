@@ -85,18 +85,19 @@ static void analyze_period(const struct service_record *s, struct period *p) {
         p->faulty = true;
         p->disturbed |= scope->nodes;
         if (scope->changes_members) p->changing |= scope->nodes;
-        if (scope->pauses) p->lost |= scope->nodes;
+        if (scope->pauses) p->unreachable |= scope->nodes;
         for (uint32_t from = 0; from < s->endpoints; from++) {
             bad[from] |= scope->links[from];
             if (scope->cuts) cut[from] |= scope->links[from];
         }
     }
     uint32_t present = p->members | p->changing;
-    p->lost |= all & ~present;
+    p->lost = p->unreachable | (all & ~present);
     for (uint32_t i = 0; i < s->nodes; i++) {
         uint32_t bad_peers = linked_peers(bad, s->endpoints, i);
         p->bad_links[i] = bad_peers & all;
         if ((bad_peers & clients) == clients) p->disturbed |= 1u << i;
+        if ((linked_peers(cut, s->endpoints, i) & clients) == clients) p->unreachable |= 1u << i;
         if (!may_be_majority(p, all & ~linked_peers(cut, s->nodes, i))) p->lost |= 1u << i;
     }
     EACH_PLACE(node, all & ~present) cut[node] = all; /* it does not connect two sides */

@@ -32,7 +32,8 @@ struct service_record { /* what a run observed */
     uint64_t end_ns;      /* the end of the main phase */
     uint64_t failover_ns; /* the time in which the target promises to replace a leader; 0: no promise */
     bool several_leaders;
-    uint64_t retry_ns; /* how long a client waits for a node that does not answer */
+    uint64_t retry_ns;   /* how long a client waits for a node that does not answer */
+    uint64_t timeout_ns; /* how long it waits for the result of an operation */
     struct message_counts messages;
 };
 
@@ -42,3 +43,6 @@ void service_judge(const struct service_record *s, const struct service_check *k
  * check_available itself is satisfied by any kind of operation. */
 void service_judge_reads_and_writes(const struct service_record *s, uint64_t within_ns, bool during, uint32_t misses,
                                     struct check_result *available);
+/* Makes a valid result of `latency` unknown if the operations that timed out or failed late could break the limit. */
+void service_review_latency(const struct service_record *s, enum service_when when, uint64_t limit_ns,
+                            struct check_result *out);

@@ -20,6 +20,7 @@ struct outage_search { /* a search for outages of one class of requests */
     uint32_t asked,
         serving;      /* only requests to `asked` nodes and answers from `serving` nodes count, or all if ANY_NODE */
     bool pessimistic; /* an unknown node was asked, but did not serve; by default, it is the other way round */
+    bool redirected;  /* a request also counts if its client turned from an `asked` node to another one, in vain */
     bool first_only;  /* only the wait for the first answer is limited */
     uint32_t allowed; /* this many outages are tolerated */
 
@@ -38,9 +39,8 @@ static bool matches_class(const struct outage_search *w, const struct request *r
     return w->class == ANY_CLASS || r->class == w->class;
 }
 
-/* A client that turns to another node, such as a dead primary, and gets no service there has also tried. */
 static bool was_asked(const struct outage_search *w, const struct request *r) {
-    if (!r->served && r->chosen & w->asked) return true;
+    if (w->redirected && !r->served && r->chosen & w->asked) return true;
     return r->first_node == NODE_NONE ? w->pessimistic || w->asked == ANY_NODE : has_node(w->asked, r->first_node);
 }
 
@@ -147,6 +147,7 @@ void judge_majority_serves(const struct service_record *s, const struct service_
     uint32_t eligible_periods = 0, served = 0;
     size_t unknown = 0;
     bool doubtful = false, bypassed = false;
+    struct outage_search elsewhere = {0}; /* the first outage in which the clients asked other nodes */
     for (const struct period *p = periods; p < periods + count && out->verdict != VERDICT_INVALID; p++) {
         if (!p->faulty || !p->healthy) continue;
         eligible_periods++;
@@ -155,9 +156,11 @@ void judge_majority_serves(const struct service_record *s, const struct service_
         bypassed |= is_served_from_outside(s, p, side);
         for (size_t i = 0; i < sizeof classes && out->verdict != VERDICT_INVALID; i++) {
             struct outage_search w = {k->limit_ns, classes[i], p->healthy, side};
-            struct outage_search worst = w;
-            worst.pessimistic = true;
+            struct outage_search worst = w, redirected = w;
+            worst.pessimistic = worst.redirected = redirected.redirected = true;
             search_period(s, &w, p->from_ns, p->to_ns);
+            search_period(s, &redirected, p->from_ns, p->to_ns);
+            if (!elsewhere.outages) elsewhere = redirected;
             if (unknown) search_period(s, &worst, p->from_ns, p->to_ns);
             doubtful |= worst.outages > 0;
             served += (unknown ? worst.served : w.served) && w.class == required_class;
@@ -172,6 +175,12 @@ void judge_majority_serves(const struct service_record *s, const struct service_
     if (out->verdict == VERDICT_INVALID) return;
     if (eligible_periods == 0) {
         service_result(out, VERDICT_UNKNOWN, "no fault left a healthy majority; use more nodes, or faults on fewer");
+    } else if (elsewhere.outages) {
+        service_result(out, VERDICT_UNKNOWN,
+                       "no %s was served from %.3f s to %.3f s, but the target's clients did not ask the healthy "
+                       "majority (%s); they turned to another node, such as a lost primary",
+                       class_names[elsewhere.class], seconds(elsewhere.from_ns), seconds(elsewhere.to_ns),
+                       node_names_of(elsewhere.asked).text);
     } else if (served == 0 && bypassed) {
         service_result(
             out, VERDICT_UNKNOWN,
@@ -186,7 +195,7 @@ void judge_majority_serves(const struct service_record *s, const struct service_
             out, VERDICT_VALID, "the majority served %ss in %u of %u period%s, and no outage exceeded %.14g s",
             class_names[required_class], served, eligible_periods, plural(eligible_periods), seconds(k->limit_ns));
     }
-    report_unknown_nodes(k, unknown, unknown && (doubtful || served == 0), out);
+    report_unknown_nodes(k, unknown, unknown && !elsewhere.outages && (doubtful || served == 0), out);
 }
 
 /* Returns whether the node stays on the same minority side from period p until until_ns. If the sides change, a write
@@ -205,13 +214,22 @@ static bool any_stays_in_minority(const struct period *p, const struct period *e
 }
 
 void judge_minority_refuses(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    size_t count, asked = 0, unknown = 0, unknown_ok = 0;
+    const struct history *h = s->history;
+    size_t count, asked = 0, lost = 0, unknown = 0, unknown_ok = 0;
+    uint32_t sample = 0, down = 0;
     struct period *periods = periods_of(s, s->end_ns, &count);
     const struct period *p = periods, *end = periods + count;
     for (const struct request *r = s->requests; r < s->requests + s->requests_count && r->sent_ns < s->end_ns; r++) {
         if (r->class != REQUEST_WRITE) continue;
         while (p->to_ns <= r->sent_ns) p++;
-        asked += stays_in_minority(p, end, r->first_node, r->sent_ns);
+        for (; sample < h->samples_count; sample++) {
+            const struct sample *at = &h->samples[sample];
+            if (at->kind != SAMPLE_NODE_DOWN && at->kind != SAMPLE_NODE_UP) continue;
+            if (at->time_ns > r->sent_ns) break;
+            down = at->kind == SAMPLE_NODE_DOWN ? down | 1u << at->node : down & ~(1u << at->node);
+        }
+        if (stays_in_minority(p, end, r->first_node, r->sent_ns))
+            ++*(has_node(p->unreachable | down, r->first_node) ? &lost : &asked);
         if (r->last_node == NODE_NONE && any_stays_in_minority(p, end, r->sent_ns)) {
             unknown++;
             unknown_ok += r->ok && any_stays_in_minority(p, end, r->ended_ns);
@@ -225,7 +243,9 @@ void judge_minority_refuses(const struct service_record *s, const struct service
     free(periods);
     result_judged(out, asked, "writes");
     if (out->verdict == VERDICT_INVALID) return;
-    if (asked == 0) {
+    if (asked == 0 && lost) {
+        service_result(out, VERDICT_UNKNOWN, "no write arrived at a minority; cut nodes off only from other nodes");
+    } else if (asked == 0) {
         service_result(out, VERDICT_UNKNOWN,
                        "no write was sent to a minority; cut some nodes off, and keep clients there with client = { "
                        "pinned = \"side\" }, or cut off the node that the target's clients choose");
@@ -233,6 +253,7 @@ void judge_minority_refuses(const struct service_record *s, const struct service
         service_result(out, VERDICT_VALID, "a minority was asked for %zu write%s and acknowledged none", asked,
                        plural(asked));
     }
+    result_left_out(out, lost, "writes", "the node was down, paused or cut off from the clients");
     report_unknown_nodes(k, unknown, unknown_ok || (unknown && asked == 0), out);
 }
 
@@ -271,8 +292,31 @@ static bool spans_contain(const struct spans *spans, uint64_t time_ns) {
     return first_at_or_after(spans->times, spans->count, time_ns + 1) % 2;
 }
 
+void service_review_latency(const struct service_record *s, enum service_when when, uint64_t limit_ns,
+                            struct check_result *out) {
+    const struct history *h = s->history;
+    struct spans spans = spans_of(s, when);
+    uint64_t quick = 0, slow = 0, open_ended = 0;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (h->status[op] == OP_PENDING || !spans_contain(&spans, h->intended_ns[op])) continue;
+        bool late = h->complete_ns[op] - h->intended_ns[op] > limit_ns, answered = history_answered(h, op);
+        bool timed_out = !answered && h->complete_ns[op] - h->invoke_ns[op] >= s->timeout_ns;
+        quick += answered && !late;
+        slow += late || timed_out;
+        open_ended += (late || timed_out) && h->status[op] != OP_OK;
+    }
+    free(spans.times);
+    if (out->verdict != VERDICT_VALID || open_ended == 0 || 99 * slow <= quick) return;
+    result_caveat(out,
+                  "the limit holds only without %lu operation%s that timed out or failed late; count them with "
+                  "`when`, and a client timeout above the limit",
+                  open_ended, plural(open_ended));
+    out->verdict = VERDICT_UNKNOWN;
+    out->reason = "timeouts hide the latency";
+}
+
 /* Checks the 99th percentile of the latency. An operation without a result counts with the time until its client
- * gave up, unless it failed within the limit: neither an outage nor quick refusals may improve the result. */
+ * gave up, unless that is within the limit: neither an outage nor quick failures may improve the result. */
 void judge_latency(const struct service_record *s, const struct service_check *k, struct check_result *out) {
     const struct history *h = s->history;
     struct spans spans = spans_of(s, k->when);
@@ -283,7 +327,7 @@ void judge_latency(const struct service_record *s, const struct service_check *k
         uint64_t took_ns = h->complete_ns[op] - h->intended_ns[op];
         if (h->status[op] == OP_PENDING)
             pending++;
-        else if (h->status[op] == OP_FAIL && !history_answered(h, op) && took_ns <= k->limit_ns)
+        else if (!history_answered(h, op) && took_ns <= k->limit_ns)
             refused++;
         else
             histogram_add(all, took_ns);
@@ -300,6 +344,7 @@ void judge_latency(const struct service_record *s, const struct service_check *k
     result_judged(out, all->count, "operations");
     result_left_out(out, refused, "operations", "failed within the limit");
     result_left_out(out, pending, "operations", "still open when the run ended");
+    service_review_latency(s, k->when, k->limit_ns, out);
     free(all);
     free(spans.times);
 }
