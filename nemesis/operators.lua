@@ -273,6 +273,7 @@ function operator.evacuate(given)
   local options = options_of("operator.evacuate", given, { limit = 0.2, notice = 3 })
   if options.limit == 0 then core.fail("operator.evacuate: limit must be above 0") end
   return function(cluster)
+    if core.fixed() then core.fail("operator.evacuate: this target has a fixed membership") end
     if #cluster.regions < 2 then core.fail("operator.evacuate: the scenario needs at least two regions") end
     sleep(math.max(0, options.after - now()))
     local since, left = {}, {}

@@ -46,6 +46,7 @@ local function nothing_lost(history)
     last[op.key] = place
     count = count + 1
   end
+  history:judged(count)
   return true, count .. " acknowledged elements are all there, in order"
 end
 

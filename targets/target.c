@@ -408,6 +408,7 @@ bool target_supports(const struct target *t, const char *feature) {
         return program_has_operation(feature) || strcmp(feature, "failover") == 0 || strcmp(feature, "disorder") == 0;
     if (t->file) return third_party_supports(t->file, feature);
     if (strcmp(feature, "slow_minority") == 0) return !t->protocol || !t->protocol->waits_for_all;
+    if (strcmp(feature, "follower_reads") == 0) return t->protocol && t->protocol->reads_elsewhere;
     if (strcmp(feature, "order") == 0) return !t->partial_order;
     return strncmp(feature, "survives_", strlen("survives_")) != 0;
 }

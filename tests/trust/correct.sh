@@ -206,6 +206,10 @@ expect "at most one case in twenty is unfinished" [ "${count[unfinished]:-0}" -l
 if [ "$sample" ]; then
     expect_outcome "rolling-restart waits for a transfer over slow links" valid \
         "rolling-restart --target chain --seed 1 --time 25 --set slow=0.04 --set patience=6 --set min_ops=1"
+    expect_outcome "a read may wait at a slow follower that serves reads" valid \
+        "slow-follower --target zab --seed 2 --set clients=1000"
+    expect_outcome "an evacuation needs members that can change" refused \
+        "slow-region --target paxos --seed 1 --set patience=2"
     for ((i = 0; i < ${#expected_failures[@]}; i += 3)); do
         expect_outcome "it is still true that ${expected_failures[i + 1]}" expected "${expected_failures[i + 2]}"
     done
