@@ -45,7 +45,7 @@ expect_refused() {
 # unknown, and the case counts as skipped. All other checks must be valid even then.
 expect_valid() {
     local undecided late='harrow itself was late|nodes waited for a processor'
-    undecided=$(grep -E '^  [a-z-]+ +unknown ' out.txt || true)
+    undecided=$(grep -E '^  [a-z_-]+ +unknown ' out.txt || true)
     if [ "$status" -eq 2 ] && [ -n "$undecided" ] && ! grep -Eqv "$late" <<<"$undecided"; then
         skip "$1: the machine stood still"
     else
