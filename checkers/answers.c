@@ -145,6 +145,6 @@ void result_require_reads(const struct history *h, const struct check_options *o
     for (uint32_t op = 0; op < h->count; op++)
         if (!is_blind[h->f[op]] && history_answered(h, op) && !(h->f[op] == OP_TXN && only_writes(h, h->argument[op])))
             return;
-    if (!o || !o->writes_suffice) result_judged(out, 0, "successful reads");
+    if (o && o->needs_reads) result_judged(out, 0, "successful reads");
     result_caveat(out, "nothing was read, so nothing shows whether the changes took effect");
 }

@@ -44,7 +44,7 @@ struct check_options {         /* pass NULL for all defaults */
     bool unread_is_valid;      /* if no read follows the last changes, add a remark instead of returning "unknown" */
     bool guess_time_unit;      /* the history is from a file, whose times may not be nanoseconds */
     struct found_order *order; /* if not NULL, check_steps appends the order that it finds for each object */
-    bool writes_suffice;       /* result_require_reads only adds a remark */
+    bool needs_reads;          /* result_require_reads does more than add a remark */
 };
 
 /* A picture is a counterexample as data, for reports and for users of the library. It owns all its memory. Operations
@@ -106,8 +106,8 @@ void result_left_out(struct check_result *out, uint64_t count, const char *what,
 /* No verdict without evidence: turns a valid result that counted, and judged nothing, into an unknown one. Apply it to
  * the verdict on a whole history or run, never to that on a part. */
 void result_require_evidence(struct check_result *out);
-/* For a built-in check that counted all successful operations: it judged nothing if they only changed the state, as
- * writes and enqueues do. Call it before result_require_evidence. */
+/* For a built-in check that counted all successful operations: remarks if they only changed the state, as writes and
+ * enqueues do. With needs_reads, it then judged nothing. Call it before result_require_evidence. */
 void result_require_reads(const struct history *h, const struct check_options *o, struct check_result *out);
 #define NOTHING_CHECKED "nothing could be checked" /* the reason of a result that this rule made unknown */
 /* Adds a clause to the reason: what the check dropped, guessed or ignored. It may be called before or after the verdict

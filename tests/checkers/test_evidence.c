@@ -68,7 +68,10 @@ static void operations_that_cannot_be_wrong_are_no_evidence(void **state) {
             buffer_printf(&text, "{\"process\":0,\"type\":\"%s\",\"f\":\"%s\",\"value\":%s}\n", done ? "ok" : "invoke",
                           cases[i][1], cases[i][2]);
         assert_int_equal(harrow_history_import(h, text.data, text.size, "jsonl"), 0);
-        expect_counted(h, cases[i][0], HARROW_UNKNOWN);
+        struct check_result r;
+        checker_check(checker_find(cases[i][0]), library_history(h), &(struct check_options){.needs_reads = true}, &r);
+        if (r.verdict != VERDICT_UNKNOWN) fail_msg("%s: %s", cases[i][0], r.detail);
+        check_result_free(&r);
         harrow_history_free(h);
         buffer_free(&text);
     }

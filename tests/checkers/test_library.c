@@ -127,7 +127,7 @@ static void a_failed_import_leaves_nothing(void **state) {
     expect_error(h, "there is no format \"xml\"");
     assert_int_equal(harrow_history_import_file(h, "nosuch.jsonl", NULL), -1);
     expect_error(h, "nosuch.jsonl");
-    record(h, 10, 0, "read", NULL, "ok", NULL);
+    record(h, 10, 0, "write", "1", "ok", NULL);
     expect_verdict(h, NULL, HARROW_VALID, "linearizable");
     harrow_history_free(h);
 }
@@ -135,7 +135,7 @@ static void a_failed_import_leaves_nothing(void **state) {
 /* A program that was built when the options were shorter still runs, and its options count. */
 static void older_options_count(void **state) {
     harrow_history *h = harrow_history_new();
-    record(h, 10, 0, "read", NULL, "ok", NULL);
+    record(h, 10, 0, "write", "1", "ok", NULL);
     const harrow_options o = {
         .size = offsetof(harrow_options, consistency), .deadline_ms = 60000, .consistency = "not looked at"};
     harrow_result *r = harrow_check(h, "register", &o);

@@ -73,8 +73,8 @@ static struct check_result linearizable_check(const struct history *h, const cha
 static void scenario_check_run(const struct runner *r, const struct history *h, const struct scenario_check *k,
                                struct check_result *out) {
     *out = (struct check_result){.verdict = VERDICT_UNKNOWN};
-    /* Shrinking removes all reads if another check shows the failure. */
-    struct check_options o = {.writes_suffice = r->scenario->lists_operations};
+    /* Only reads show that writes survived a fault. But shrinking removes them if another check shows the failure. */
+    struct check_options o = {.needs_reads = h->faults_count && !r->scenario->lists_operations};
     switch (k->kind) {
     case CHECK_LINEARIZABLE: *out = linearizable_check(h, k->model, &o); break;
     case CHECK_AVAILABLE:

@@ -170,8 +170,7 @@ expect_refused "a consistency model means nothing to a register" 'rw-register, n
     check stale.jsonl --model register --consistency causal
 printf '{"process":0,"type":"sideways","f":"read","time":5}\n' >bad.jsonl
 expect_refused "a history that makes no sense is refused with its line" 'bad.jsonl:1' check bad.jsonl --model register
-printf '{"process":0,"type":"%s","f":"read","key":"x","value":null,"time":1}\n' invoke ok >cut.jsonl
-head -c -30 stale.jsonl >>cut.jsonl
+head -c -30 stale.jsonl >cut.jsonl
 run check cut.jsonl --model register
 expect_status "a history whose last line is cut short can be checked" 0
 expect_refused "check of neither a file nor a run" 'neither a file nor a stored run' check nosuch --out empty/none

@@ -22,8 +22,11 @@ expect_said "without them, it is left out by name" 2 '^why +faults: .*left out: 
 
 scenario 'workload = register { keys = 1 }, checks = { latency { p99 = 1 } }'
 expect_said "a cas that does not match has not failed" 0 'latency +valid .*operations? \(a comparison did not match\)$'
-scenario 'workload = generator { gen.stagger(0.1, gen.repeated { f = "write", key = "k", value = 1 }) }'
-expect_said "writes alone show nothing" 2 '^why +linearizable: .*nothing was read'
+writes='workload = generator { gen.stagger(0.1, gen.repeated { f = "write", key = "k", value = 1 }) }'
+scenario "$writes"
+expect_said "a load of writes is valid, with a remark" 0 'linearizable +valid .*nothing was read'
+scenario "$writes, nemesis = function(c) sleep(1) c:kill(1) end"
+expect_said "writes alone do not show that they survived a fault" 2 '^why +linearizable: .*nothing was read'
 scenario 'workload = register {}, nemesis = ({
   kill = function(c) sleep(1) c:kill(1) end, watch = function() expect("chosen", true) end }).kill'
 expect_status "an expectation of a nemesis that is not used is not missed" 0
