@@ -4,8 +4,8 @@
 -- Clients avoid the slow node only on a bundled protocol with a leader. Otherwise they wait, and delay the open loop.
 -- So they do if the protocol writes to every replica before it answers.
 local led = supports "cluster" and supports "transfer" and supports "slow_minority"
-local f = supports "follower_reads" and "add" or nil -- a read at the slow node must wait for it
-local no_delay = led and latency { p99 = 0.2, when = "during", f = f } or check("latency", function()
+local avoids = led and not supports "follower_reads" -- a read at the slow node must wait for it
+local no_delay = avoids and latency { p99 = 0.2, when = "during" } or check("latency", function()
   return true, "not checked: clients of this target may have to wait for the slow node"
 end)
 
