@@ -23,6 +23,10 @@ await pgrep -P $pid
 sleep 0.3
 stop
 expect_none "a shard does not record an interrupted run" "$(grep '"index"' shards/*/shard.jsonl || true)"
+start test long.lua --seeds 1 --shard 1/1 --out shards
+expect "when the shard resumes, the seed runs again" await pgrep -P $pid
+stop
+expect_status "and it has no verdict until that run ends" 2
 
 if can "an interrupt while a node starts" local; then
     cat >slow.lua <<'LUA'

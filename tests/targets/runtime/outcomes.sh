@@ -2,6 +2,7 @@
 # What harrow records of an operation's outcome: whether it is a mismatch, which node answered, how long a failure took,
 # and every byte of keys and values.
 # Tier: ci
+# Tier: nightly postgres
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -106,17 +107,28 @@ expect_said "a wrong node is the program's mistake" 2 'toy.lua:3: the client pro
 client ', "value": 1.5'
 expect_said "and so is a wrong value" 2 'toy.lua:3: the client program printed .*"value" must be'
 
+check_sides() { # TARGET
+    isolating 3
+    judge "$1"
+    expect_check "$1: a replica is not blamed for the primary's writes" minority_refuses unknown
+    expect_says "$1: harrow sees that the primary answered" "$(nodes_of write)" '^n1$'
+    isolating 1
+    judge "$1"
+    expect_check "$1: a primary that is cut off is no majority" majority_serves unknown 'cut off from it'
+    expect_check "$1: and its writes are found" minority_refuses invalid 'n1 acknowledged'
+}
+if [ "${1:-}" = postgres ]; then
+    if [ -x /usr/lib/postgresql/15/bin/postgres ]; then
+        check_sides postgres
+    else
+        skip "the node of PostgreSQL: apt-get install postgresql"
+    fi
+fi
 if ! command -v redis-server >/dev/null; then
     skip "the node of Redis: apt-get install redis-server"
     finish
 fi
-judge redis
-expect_check "a replica of Redis is not blamed for the primary's writes" minority_refuses unknown
-expect_says "harrow sees that the primary answered" "$(nodes_of write)" '^n1$'
-isolating 1
-judge redis
-expect_check "a primary that is cut off is no majority" majority_serves unknown 'cut off from it'
-expect_check "and its writes are found" minority_refuses invalid 'n1 acknowledged'
+check_sides redis
 scenario "client = { timeout = 0.5 }, workload = register { rate = 20 }, checks = { majority_serves { within = 1 } },
       nemesis = function(cluster) sleep(0.5) cluster:during(process.kill(1), 3) end"
 judge redis

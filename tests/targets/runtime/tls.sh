@@ -97,6 +97,17 @@ for by in http tcp; do
     try by=$by:with=other
     expect_says "$by: another authority is refused" "$(tr '\n' ' ' <out.txt)" ' 0 operations ok.*certificate'
 done
+mkdir a
+cp tls.lua server.py reads.lua a
+cd a
+try by=tcp
+cd ..
+mv a a-longer-path
+cd a-longer-path
+run replay last
+expect "a replay on another path repeats the run, or names the path" \
+    says "$status $err" '^0 |the path of the target has changed'
+cd ..
 [ "${1:-}" = check-all ] || finish
 
 for by in http tcp; do
