@@ -93,6 +93,9 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     if (spec->kind != FAULT_LINK) return scope;
     memcpy(scope.links, spec->links, sizeof scope.links);
     scope.cuts = (spec->link.cut || spec->link.hold) && !spec->filter[0] && !spec->message[0] && !spec->nth;
+    if (scope.cuts) return scope;
+    scope.lingers_ns = spec->link.delay_ns + spec->link.jitter_ns;
+    scope.queues = spec->link.rate_bytes_per_s != 0;
     return scope;
 }
 

@@ -141,6 +141,8 @@ const char *fault_capability(uint32_t needs); /* returns the name of the lowest 
 struct fault_scope {               /* the nodes and links that a fault affects */
     uint32_t nodes;                /* mask of the affected nodes */
     uint32_t links[ENDPOINTS_MAX]; /* for each sender, the mask of the affected receivers */
+    uint64_t lingers_ns;           /* how long after the fault's end the links may carry messages that it delayed */
+    bool queues;                   /* the links have a rate limit */
     bool pauses;                   /* the nodes do not run */
     bool cuts;                     /* the links drop or hold all traffic */
     bool changes_members;          /* the nodes join, leave or get another role */

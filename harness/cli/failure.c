@@ -33,7 +33,7 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
     FILE *out = cli_out(c);
     const char *folder = c->given[OPTION_OUT];
     if (*stored->run_id) fprintf(out, "stored   %s\n", stored->run_id);
-    if (*stored->warning) fprintf(out, "note     %s\n", stored->warning);
+    run_result_print_warnings(stored, out);
     if (*stored->run_id && stored->verdict != VERDICT_INVALID &&
         !(repetition_interrupts(&s->options) && interrupt_count)) {
         fprintf(out, "warning: the shrunk run did not fail when harrow repeated it\n");

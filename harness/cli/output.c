@@ -138,7 +138,7 @@ void print_result(FILE *out, const struct run_result *r, const struct run_option
         print_explanations(out, r);
         fputc('\n', out);
     }
-    if (*r->warning) fprintf(out, "note     %s\n", r->warning);
+    run_result_print_warnings(r, out);
     fprintf(out, "verdict  %s\n", cli_verdict_text(r->verdict, out));
     fputs("why      ", out);
     finish_line(out, r->why);

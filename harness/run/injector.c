@@ -169,7 +169,9 @@ static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affec
         struct journal_event *event = &in->options->journal->events[fault.event];
         event->lasts_ns = world_now_ns(c->world) - event->at_ns - event->waited_ns;
     }
-    history_fault_end(c->history, record, world_now_ns(c->world), evidence.affected, evidence.offered);
+    uint64_t now = world_now_ns(c->world), queued_until_ns = c->world->activity.queued_until_ns;
+    history_fault_end(c->history, record, now, evidence.affected, evidence.offered);
+    if (c->scopes[record].queues && queued_until_ns > now) c->scopes[record].lingers_ns += queued_until_ns - now;
     update_partition_sides(in);
     *affected = evidence.affected;
     return true;

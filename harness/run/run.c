@@ -272,20 +272,27 @@ const char *run_size_warning(const struct target *target, uint32_t nodes) {
     }
 }
 
-static void add_warning(struct run_result *out, const char *text) {
-    size_t used = strlen(out->warning);
-    const char *joint = !used ? "" : strchr(".?", out->warning[used - 1]) ? " Also, " : ". Also, ";
-    if (text) snprintf(out->warning + used, sizeof out->warning - used, "%s%s", joint, text);
-}
-
 static void warn_of_leak(struct run_result *out) {
     const json_t *leak = findings_first(out->findings, FINDING_NOT_REPEATABLE);
     struct buffer text = {0};
     if (!leak) return;
     buffer_printf(&text, "this run may not be repeatable: ");
     finding_describe(leak, &text);
-    add_warning(out, (char *)text.data);
+    run_result_warn(out, (char *)text.data);
     buffer_free(&text);
+}
+
+static void collect_warnings(const struct runner *r, struct run_result *out) {
+    const struct world *w = r->world;
+    for (size_t i = 0; third_party_warning(r->target->file, i); i++)
+        run_result_warn(out, third_party_warning(r->target->file, i));
+    for (size_t i = 0; script_warning(r->script, i); i++) run_result_warn(out, script_warning(r->script, i));
+    for (size_t i = 0; i < w->caveats.warnings_count; i++) run_result_warn(out, w->caveats.warnings[i]);
+    if (w->no_fuse && !w->real_time)
+        run_result_warn(out, "FUSE is missing, so the nodes had plain disks; with FUSE, this seed may run differently");
+    out->batch_warnings = json_array_size(out->warnings);
+    warn_of_leak(out);
+    if (r->history->faults_count) run_result_warn(out, run_size_warning(r->target, out->nodes));
 }
 
 int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e) {
@@ -307,15 +314,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     judge_run(r, out);
     out->wall_seconds = (double)(monotonic_ns() - r->record.wall_start_ns) / 1e9;
     record_finish(r, out);
-    warn_of_leak(out);
-    for (size_t i = 0; third_party_warning(r->target->file, i); i++)
-        add_warning(out, third_party_warning(r->target->file, i));
-    add_warning(out, script_warning(r->script));
-    add_warning(out, r->world->caveats.notice);
-    if (r->world->no_fuse && !r->world->real_time)
-        add_warning(out, "FUSE is missing, so the nodes had plain disks; with FUSE, this seed may run differently");
-    add_warning(out, r->world->caveats.weak_fault);
-    if (r->history->faults_count) add_warning(out, run_size_warning(r->target, out->nodes));
+    collect_warnings(r, out);
     status = 0;
 out:
     if (status) record_failed(r, e->text);

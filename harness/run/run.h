@@ -78,7 +78,8 @@ struct run_result {
     size_t checks_count;
     char run_id[128];      /* "" if the run was not stored */
     char report_path[512]; /* "" if no report was written */
-    char warning[1024];    /* a warning for the user, for example that plots are missing */
+    json_t *warnings;      /* texts for the user, for example that plots are missing; or NULL */
+    size_t batch_warnings; /* how many of them a batch of runs passes on; it finds the later ones by itself */
     uint64_t ops_ok, ops_fail, ops_info, faults;
     struct failures failures; /* why operations did not end ok */
     json_t *lost_files;       /* as lost_files_json returns */
@@ -112,6 +113,8 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
 struct script *run_load_script(const struct run_options *o, struct error *e);
 /* Returns a warning if this number of nodes is a poor choice for a test with faults, or else NULL. */
 const char *run_size_warning(const struct target *target, uint32_t nodes);
+void run_result_warn(struct run_result *r, const char *text); /* does nothing for NULL and "" */
+void run_result_print_warnings(const struct run_result *r, FILE *out);
 void run_result_free(struct run_result *r);
 double run_per_operation(const struct run_result *r, uint64_t count); /* 0 if there was no operation */
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out); /* run --json */

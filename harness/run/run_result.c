@@ -102,6 +102,28 @@ static json_t *messages_json(const struct run_result *r) {
                      run_per_operation(r, servers));
 }
 
+void run_result_warn(struct run_result *r, const char *text) {
+    if (!text || !*text) return;
+    if (!r->warnings) r->warnings = json_array();
+    json_array_append_new(r->warnings, json_text(text));
+}
+
+void run_result_print_warnings(const struct run_result *r, FILE *out) {
+    for (size_t i = 0; i < json_array_size(r->warnings); i++)
+        fprintf(out, "note     %s\n", json_string_value(json_array_get(r->warnings, i)));
+}
+
+static json_t *joined_warnings(const struct run_result *r) {
+    struct buffer all = {0};
+    for (size_t i = 0; i < json_array_size(r->warnings); i++) {
+        const char *joint = i == 0 ? "" : strchr(".?", all.data[all.size - 1]) ? " Also, " : ". Also, ";
+        buffer_printf(&all, "%s%s", joint, json_string_value(json_array_get(r->warnings, i)));
+    }
+    json_t *text = json_text_or_null((char *)all.data);
+    buffer_free(&all);
+    return text;
+}
+
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out) {
     char *replay = run_replay_command(o);
     json_t *root = json_object();
@@ -136,7 +158,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "events", json_integer((json_int_t)r->events));
     json_object_set_new(root, "trace_hash", json_sprintf("%016lx", r->trace_hash));
     json_object_set_new(root, "report", json_text_or_null(r->report_path));
-    json_object_set_new(root, "warning", json_text_or_null(r->warning));
+    json_object_set_new(root, "warning", joined_warnings(r));
     json_object_set_new(root, "replay", json_text(replay));
     json_object_set_new(root, "version", json_text(HARROW_VERSION));
     char *text = shorten_json_numbers(json_dumps(root, JSON_INDENT(2)));
@@ -225,6 +247,7 @@ void run_result_free(struct run_result *r) {
     failures_free(&r->failures);
     json_decref(r->lost_files);
     json_decref(r->findings);
+    json_decref(r->warnings);
     json_decref(r->changes);
     json_decref(r->hosts);
     json_decref(r->links);

@@ -133,9 +133,8 @@ static void write_report(struct runner *r, struct run_result *out) {
         r->options->explain(r->options, out, r->history, folder);
     if (run_write_report(r->options->rundb, &r->record.info, r->history, out->checks, out->checks_count,
                          out->report_path, sizeof out->report_path, &warning, &e))
-        snprintf(out->warning, sizeof out->warning, "cannot write the report: %.480s", e.text);
-    else
-        snprintf(out->warning, sizeof out->warning, "%s", warning.text);
+        error_set(&warning, "cannot write the report: %s", e.text);
+    run_result_warn(out, warning.text);
 }
 
 /* A replay is interrupted at the same time. The run's options are stored at its start, so they cannot hold it. */

@@ -91,7 +91,7 @@ struct script_nemeses {
     struct nemesis *running; /* or NULL */
     bool stopped, reseeded;
     struct script_expectations expectations;
-    const char *warning;    /* for script_warning */
+    json_t *warnings;       /* for script_warning */
     json_t *pending_events; /* a set: the names of the timeline events that have not begun yet */
 };
 

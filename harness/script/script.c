@@ -266,6 +266,7 @@ void script_free(struct script *s) {
     json_decref(s->load.params);
     free(s->load.betweens);
     json_decref(s->nemeses.pending_events);
+    json_decref(s->nemeses.warnings);
     free(s);
 }
 

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 /* A worker reuses the runner and the run database for all its runs. */
+#define WARNINGS_MAX 40 /* the text of a warning may differ from run to run */
+
 static struct runner *runner;
 static struct rundb *rundb;
 
@@ -26,14 +28,14 @@ int run_once(const struct run_options *o, struct run_result *out, struct error *
     return status;
 }
 
-/* Packs into the report the simulated kernel's findings as arrays, then the target's warnings that fit as strings. */
-static void findings_pack(const json_t *findings, const struct third_party_target *file, struct pool_report *out) {
+/* Packs into the report the simulated kernel's findings as arrays, then the warnings that fit as strings. */
+static void findings_pack(const struct run_result *r, struct pool_report *out) {
     static const char cut[] = "a run has more warnings than fit here; run a seed to see all of them";
     const size_t room = sizeof out->findings - sizeof cut - strlen(",\"\"");
     json_t *packed = json_array();
     for (int kind = FINDING_KINDS - 1; kind >= 0; kind--) { /* the gravest first, in case not all of them fit */
-        for (size_t i = 0; i < json_array_size(findings); i++) {
-            const json_t *f = json_array_get(findings, i);
+        for (size_t i = 0; i < json_array_size(r->findings); i++) {
+            const json_t *f = json_array_get(r->findings, i);
             json_t *name = json_object_get(f, "kind");
             if (strcmp(json_string_value(name), history_finding_names[kind]) == 0)
                 json_array_append_new(
@@ -46,8 +48,8 @@ static void findings_pack(const json_t *findings, const struct third_party_targe
                            json_pack("[s, s, s]", history_finding_names[FINDING_UNSUPPORTED], "some programs",
                                      "more findings than fit here; run a seed to see all of them"));
     }
-    for (size_t i = 0; third_party_warning(file, i); i++) {
-        json_array_append_new(packed, json_text(third_party_warning(file, i)));
+    for (size_t i = 0; i < r->batch_warnings; i++) {
+        json_array_append(packed, json_array_get(r->warnings, i));
         if (json_dumpb(packed, NULL, 0, JSON_COMPACT) <= room) continue;
         json_array_set_new(packed, json_array_size(packed) - 1, json_string(cut));
         break;
@@ -90,7 +92,10 @@ void warnings_collect(const struct pool_report *r) {
     json_array_foreach(packed, i, item) {
         if (!json_is_string(item)) continue;
         if (!warnings) warnings = json_object();
-        json_object_set(warnings, json_string_value(item), item);
+        const char *text = json_string_value(item);
+        if (json_object_size(warnings) >= WARNINGS_MAX && !json_object_get(warnings, text))
+            text = "the runs have more warnings; run a seed to see all of its own";
+        json_object_set_new(warnings, text, json_string(text));
     }
     json_decref(packed);
 }
@@ -148,8 +153,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     snprintf(out->cause, sizeof out->cause, "%s", r->cause);
     snprintf(out->invariant, sizeof out->invariant, "%s", r->invariant);
     record_unknown_checks(r, out);
-    const struct third_party_target *file = target_of(o.target)->file;
-    if (json_array_size(r->findings) || third_party_warning(file, 0)) findings_pack(r->findings, file, out);
+    if (json_array_size(r->findings) || r->batch_warnings) findings_pack(r, out);
     out->events = r->events;
     out->trace_hash = r->trace_hash;
     out->end_ns = (uint64_t)(r->virtual_seconds * 1e9);

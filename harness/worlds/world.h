@@ -253,6 +253,7 @@ struct roster {           /* what the run has decided about the nodes; a world o
 };
 
 struct world_activity {          /* what the nodes have done; the run only reads it */
+    uint64_t queued_until_ns;    /* in simulated time: when the last message leaves the queue of a rate limit */
     uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
     struct message_counts messages;
@@ -265,8 +266,9 @@ struct world_activity {          /* what the nodes have done; the run only reads
     } mistake;
 };
 
-struct world_caveats { /* what limits the evidence of a run; the run only reads it */
-    bool halted;       /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or a node_mistake says why */
+#define WORLD_WARNINGS_MAX 16 /* more than there are calls of world_warn */
+struct world_caveats {        /* what limits the evidence of a run; the run only reads it */
+    bool halted; /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or a node_mistake says why */
     /* In real time, harrow itself can fall behind. The world counts the windows of 0.1 s in which that happened, and
      * keeps the longest delay. Times measured in those windows say nothing about the system. */
     uint64_t late_windows, late_worst_ns;
@@ -276,8 +278,8 @@ struct world_caveats { /* what limits the evidence of a run; the run only reads 
     const char *machine_fault;
     const char *host_problem; /* names a host that was lost, late or broken, or is NULL; the run is then unknown */
     json_t *hosts, *links;    /* on several machines, after add_final_samples: as in the result; the world owns them */
-    const char *notice;       /* a warning for the user, or NULL */
-    const char *weak_fault;   /* a warning that a fault works only in part on this machine, or NULL */
+    const char *warnings[WORLD_WARNINGS_MAX]; /* see world_warn */
+    size_t warnings_count;
 };
 
 struct world {
@@ -329,6 +331,19 @@ static inline void world_trace(const struct world *w, const char *line) { /* onl
 
 static inline void world_note(const struct world *w, const struct trace_note *n) {
     if (w->caller.observers.note) w->caller.observers.note(w->caller.observers.trace_ctx, n);
+}
+
+static inline void world_queued(struct world *w, uint64_t until_ns) {
+    if (until_ns > w->activity.queued_until_ns) w->activity.queued_until_ns = until_ns;
+}
+
+/* Adds a warning to the result, once for each address. The text must last as long as the world. */
+static inline void world_warn(struct world *w, const char *text) {
+    struct world_caveats *c = &w->caveats;
+    for (size_t i = 0; i < c->warnings_count; i++)
+        if (c->warnings[i] == text) return;
+    assert(c->warnings_count < WORLD_WARNINGS_MAX);
+    c->warnings[c->warnings_count++] = text;
 }
 
 /* Adds a sample to the history at the current time; `text` may be NULL. */

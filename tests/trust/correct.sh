@@ -208,6 +208,8 @@ if [ "$sample" ]; then
         "rolling-restart --target chain --seed 1 --time 25 --set slow=0.04 --set patience=6 --set min_ops=1"
     expect_outcome "a read may wait at a slow follower that serves reads" valid \
         "slow-follower --target zab --seed 2 --set clients=1000"
+    expect_outcome "a follower has a fault until the queue of its slow link is empty" valid \
+        "slow-follower --target zab --seed 1 --set clients=1000"
     expect_outcome "an evacuation needs members that can change" refused \
         "slow-region --target paxos --seed 1 --set patience=2"
     for ((i = 0; i < ${#expected_failures[@]}; i += 3)); do

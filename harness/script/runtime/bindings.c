@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define WARNING_BYTES_MAX 640 /* leaves room for the other warnings of a result */
+#define WARNINGS_MAX 8 /* a mistake in a loop may come with ever new texts */
 
 static const char nil_hint[] =
     "cluster:leader() is nil while there is no leader, and cluster:await_leader() waits for one";
@@ -233,20 +233,23 @@ static struct awaited_moment moment_of_caller(const struct script *s) {
 /* Adds to the run's warning, once for each place in the scenario. It is for mistakes that released versions accepted.
  * `hint` follows only the first message that has it. */
 static void warn(lua_State *L, const char *message, const char *hint) {
-    static const char more[] = "there are more such warnings";
     struct script *s = script_of(L);
-    const char *old = s->nemeses.warning ? s->nemeses.warning : "";
     struct script_place at = script_place(s, L);
     struct error text;
     char line[16] = "";
+    size_t count = json_array_size(s->nemeses.warnings);
     if (at.line) snprintf(line, sizeof line, ":%d", at.line);
     error_set(&text, "%s%s: %s", at.file, line, message);
-    if (strstr(old, at.line ? text.text : message) || strstr(old, more)) return;
-    if (*old && strlen(old) + strlen(text.text) > WARNING_BYTES_MAX) error_set(&text, "%s", more), hint = "";
-    if (strstr(old, hint)) hint = "";
-    char *all = xformat("%s%s%s%s%s", old, *old ? ". Also, " : "", text.text, *hint ? "; " : "", hint);
-    s->nemeses.warning = script_keep(s, all);
-    free(all);
+    for (size_t i = 0; i < count; i++) {
+        if (strstr(script_warning(s, i), at.line ? text.text : message)) return;
+        if (strstr(script_warning(s, i), hint)) hint = "";
+    }
+    if (count > WARNINGS_MAX) return;
+    if (count == 0) s->nemeses.warnings = json_array();
+    char *whole = count < WARNINGS_MAX ? xformat("%s%s%s", text.text, *hint ? "; " : "", hint)
+                                       : xstrdup("there are more such warnings");
+    json_array_append_new(s->nemeses.warnings, json_text(whole));
+    free(whole);
 }
 
 static int core_warn_of_nil(lua_State *L) {
@@ -261,8 +264,8 @@ static void warn_of_ignored_field(const struct fields *f, enum fault_kind kind, 
     warn(f->L, e.text, "");
 }
 
-const char *script_warning(const struct script *s) {
-    return s->nemeses.warning;
+const char *script_warning(const struct script *s, size_t index) {
+    return json_string_value(json_array_get(s->nemeses.warnings, index));
 }
 
 /* begin { kind =, name =, nodes = or links =, ... }: injects a fault, and returns its index in the history. */

@@ -36,9 +36,8 @@ struct inside {
     size_t files_count, files_capacity;
     struct moment_waiters waiters;
     bool timer_set;
-    uint32_t broken_off; /* mask of the nodes with an assertion whose JSON breaks off */
-    char notice[1024];   /* the world's, with a warning about them */
-    char *variables[2];  /* those that inside_follow returned last */
+    char warning[64];   /* about an assertion whose JSON breaks off */
+    char *variables[2]; /* those that inside_follow returned last */
 };
 
 int inside_open(struct cluster *c, struct error *e) {
@@ -159,7 +158,9 @@ static void on_assertion_line(struct cluster *c, const struct followed_file *fil
     if (!json) json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, &why); /* for a huge integer */
     if (!json) json = parse_without_details(line);
     if (!json && !has_newline && (size_t)why.position >= line.size) {
-        c->inside->broken_off |= 1u << file->node;
+        snprintf(c->inside->warning, sizeof c->inside->warning, "an assertion of n%u breaks off, so harrow left it out",
+                 file->node + 1u);
+        world_warn(&c->world, c->inside->warning);
         return;
     }
     const json_t *assertion = json_object_get(json, KEY);
@@ -301,11 +302,6 @@ static void read_to_end(struct cluster *c, struct followed_file *f) {
 void inside_finish(struct cluster *c) {
     inside_read(c);
     for (size_t i = 0; c->inside && i < c->inside->files_count; i++) read_to_end(c, &c->inside->files[i]);
-    if (!c->inside || !c->inside->broken_off) return;
-    const char *other = c->world.caveats.notice;
-    snprintf(c->inside->notice, sizeof c->inside->notice, "an assertion of n%d breaks off, so harrow left it out%s%s",
-             __builtin_ctz(c->inside->broken_off) + 1, other ? ". Also, " : "", other ? other : "");
-    c->world.caveats.notice = c->inside->notice;
 }
 
 /* Follows a file from its present end. If harrow follows it already, reads what the last process left there. */

@@ -216,7 +216,7 @@ int host_log_pipe(struct host_log *log, struct error *e); /* returns a descripto
 void host_flush_logs(const struct host *h, uint8_t node); /* afterwards, the logs have all that the node has printed */
 void host_close_log(struct host_log *log);
 
-/* stray_data.c. Both set caveats.notice at the first file that holds data outside the node's
+/* stray_data.c. Both warn at the first file that holds data outside the node's
  * folder. The first looks at the files that the node has open, and the second also at its /tmp and /dev/shm. */
 void host_inspect_open_files(struct host *h, uint8_t node);
 void host_inspect_node(struct host *h, uint8_t node);

@@ -62,7 +62,7 @@ static void inspect_file(struct inspection *s, const char *path, const struct st
              s->node + 1u, path, h->user.target->has_data_folder ? "node.folder" : "its working folder");
     for (char *at = h->stray_data; *at; at++)
         if ((unsigned char)*at < ' ' || *at == 0x7f) *at = '?';
-    h->user.world->caveats.notice = h->stray_data;
+    world_warn(h->user.world, h->stray_data);
 }
 
 static void inspect_descriptors(void *ctx, int process, pid_t id) {

@@ -190,7 +190,7 @@ static void judge_silences(const struct service_record *s, const struct applied_
         service_result(
             out, VERDICT_UNKNOWN,
             "n%u had no fault, but reported no index from %.1f s to %.1f s; `status` in the target file must "
-            "return `applied` for every node",
+            "return an `applied` above 0 for every node",
             found.longest_node + 1u, seconds(found.longest_from_ns), seconds(found.longest_from_ns + found.longest_ns));
         out->reason = "a node reported no index";
     }

@@ -76,12 +76,17 @@ static uint32_t healthy_majorities(const struct period *p, uint32_t chosen, uint
     return found;
 }
 
+static uint64_t end_of_effect_ns(const struct service_record *s, uint32_t fault) {
+    uint64_t end_ns = s->history->faults[fault].end_ns;
+    return end_ns == UINT64_MAX ? end_ns : end_ns + s->scopes[fault].lingers_ns;
+}
+
 static void analyze_period(const struct service_record *s, struct period *p) {
     uint32_t all = (1u << s->nodes) - 1, clients = ((1u << s->endpoints) - 1) & ~all;
     uint32_t bad[ENDPOINTS_MAX] = {0}, cut[ENDPOINTS_MAX] = {0};
     for (uint32_t i = 0; i < s->history->faults_count && s->history->faults[i].start_ns <= p->from_ns; i++) {
         const struct fault_scope *scope = &s->scopes[i];
-        if (s->history->faults[i].end_ns <= p->from_ns) continue;
+        if (end_of_effect_ns(s, i) <= p->from_ns) continue;
         p->faulty = true;
         p->disturbed |= scope->nodes;
         if (scope->changes_members) p->changing |= scope->nodes;
@@ -113,7 +118,7 @@ struct period *periods_of(const struct service_record *s, uint64_t end_ns, size_
     times[times_count++] = end_ns;
     for (uint32_t i = 0; i < h->faults_count; i++) {
         times[times_count++] = h->faults[i].start_ns;
-        times[times_count++] = h->faults[i].end_ns;
+        times[times_count++] = end_of_effect_ns(s, i);
     }
     for (uint32_t i = 0; i < h->samples_count; i++)
         if (h->samples[i].kind == SAMPLE_MEMBERS) times[times_count++] = h->samples[i].time_ns;

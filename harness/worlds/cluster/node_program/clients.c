@@ -95,10 +95,11 @@ static void note_stray_message(struct node_programs *np, struct rpc_client *clie
     const char *what = json_object_get(message->body, "in_reply_to") ? "whose in_reply_to is no msg_id of that client"
                                                                      : "without in_reply_to";
     if (client && client->waiting) error_set(&client->outcome.reason, "timeout, after a message %s", what);
-    if (np->cluster->world.caveats.notice) return;
+    if (np->stray_notice) return;
     char *body = json_dumps(message->body, JSON_ENSURE_ASCII);
-    np->cluster->world.caveats.notice = np->stray_notice =
+    np->stray_notice =
         xformat("n%u sent a client a message %s, which was ignored: %.200s", message->from + 1u, what, body);
+    world_warn(&np->cluster->world, np->stray_notice);
     free(body);
 }
 

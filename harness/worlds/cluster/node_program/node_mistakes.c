@@ -207,6 +207,6 @@ void mistakes_on_end(struct cluster *c) {
         if (!served) report_if_stuck(np, node, 2);
         if (c->world.activity.mistake.text || np->node[node].watch.unread_s < PATIENCE_S) continue;
         snprintf(np->notice, sizeof np->notice, "n%u %s", node + 1u, how_it_is_stuck(&np->node[node]));
-        c->world.caveats.notice = np->notice;
+        world_warn(&c->world, np->notice);
     }
 }

@@ -98,6 +98,7 @@ static struct frame_fate transmit(struct node_programs *np, const struct message
     if (fate.copies && condition.rate_bytes_per_s) {
         if (link->free_at_ns > now) leaves_ns = link->free_at_ns;
         link->free_at_ns = leaves_ns += message->line.size * NS_PER_S / condition.rate_bytes_per_s;
+        world_queued(&c->world, leaves_ns);
     }
     faults_on_frame(&c->faults, message->from, message->to, &fate, leaves_ns > now);
     uint64_t arrival_ns = leaves_ns + fate.delay_ns[0];
@@ -148,7 +149,7 @@ static const char *give_to_node(struct node_programs *np, const struct message *
                     !service_exists(message->src);
     if (!p->open || starting) return "down";
     if (pipes_write(np, message->to, bytes_of(message->line.data, message->line.size))) return NULL;
-    np->cluster->world.caveats.notice = "a node did not read its standard input, so messages to it were lost";
+    world_warn(&np->cluster->world, "a node did not read its standard input, so messages to it were lost");
     return "its input is full";
 }
 

@@ -46,6 +46,7 @@ static uint32_t cross_link(struct simulated *s, uint8_t from, uint8_t to, size_t
         uint64_t start = l->free_at_ns > now ? l->free_at_ns : now;
         l->free_at_ns = start + size * NS_PER_S / l->condition.rate_bytes_per_s;
         queueing = l->free_at_ns - now;
+        world_queued(s->world, l->free_at_ns);
     }
     if (l->faults) faults_on_frame(s->faults, from, to, &fate, queueing > 0);
     if (from < s->nodes && to < s->nodes) {
@@ -130,8 +131,7 @@ static void apply_preemption(struct simulated *s, uint8_t node, struct preempt_c
         s->tried_debug_registers = true;
         s->lacks_debug_registers = !kernel_has_debug_registers();
         if (s->lacks_debug_registers)
-            s->world->caveats.weak_fault =
-                "this machine has no debug registers, so process.preempt worked at system calls only";
+            world_warn(s->world, "this machine has no debug registers, so process.preempt worked at system calls only");
     }
     c.calls_only |= s->lacks_debug_registers;
     kernel_preempt(s->kernel, node, c);
