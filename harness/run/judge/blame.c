@@ -57,6 +57,19 @@ static struct duration_setting find_overlong_setting(const struct runner *r) {
     return (struct duration_setting){delay_ns > s->settle_ns ? "a delay" : NULL, delay_ns};
 }
 
+/* An election needs a round trip, and a request two: to the leader, and from there to the followers. */
+static void blame_round_trips(const struct runner *r, struct check_list *c) {
+    const struct world_config *w = &r->scenario->world;
+    uint64_t trip_ns = w->regions.count ? 0 : 2 * w->latency_ns;
+    uint64_t request_ns = client_try_timeout_ns(r) < w->op_timeout_ns ? client_try_timeout_ns(r) : w->op_timeout_ns;
+    if (r->target->takes_settings && trip_ns >= w->election_timeout_ns)
+        BLAME_SETTING(c, "a round trip of %g s leaves no time for an election; set a longer election_timeout than %g s",
+                      seconds(trip_ns), seconds(w->election_timeout_ns));
+    else if (2 * trip_ns >= request_ns)
+        BLAME_SETTING(c, "a request needs two round trips of %g s, but clients wait only %g s; set a longer %s",
+                      seconds(trip_ns), seconds(request_ns), request_ns < w->op_timeout_ns ? "try_timeout" : "timeout");
+}
+
 /* A cluster may fail to recover only because a setting makes its work or its messages take too long. */
 static void blame_slowness(const struct runner *r, struct check_list *c) {
     const struct world_config *w = &r->scenario->world;
@@ -65,6 +78,8 @@ static void blame_slowness(const struct runner *r, struct check_list *c) {
     if (s.name)
         BLAME_SETTING(c, "the cluster cannot recover in time with %s of %g seconds; write %g if you meant milliseconds",
                       s.name, seconds(s.ns), (double)s.ns / 1e12);
+    else
+        blame_round_trips(r, c);
     if (node != NODE_NONE)
         BLAME_SETTING(c,
                       "the processor of n%u was still busy after the main phase; use lower costs, longer timeouts or a "

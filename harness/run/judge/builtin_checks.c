@@ -280,10 +280,11 @@ struct check_result faults_check(const struct runner *r) {
         out.reason = "an operator's procedure did not end";
     } else if (nemeses && r->history->faults_count == 0 && !only_expectations) {
         out = check_result_new("faults", VERDICT_UNKNOWN,
-                               "no fault started within %.1f s, although the scenario has %u nemes%s; set a longer "
-                               "--time, or start a fault in the nemesis, for example with "
+                               "no fault started within %.1f s, although the scenario has %u nemes%s; %s, or start a "
+                               "fault in the nemesis, for example with "
                                "cluster:during(partition.halves(), 5)",
-                               seconds(r->main_end_ns), nemeses, nemeses == 1 ? "is" : "es");
+                               seconds(r->main_end_ns), nemeses, nemeses == 1 ? "is" : "es",
+                               r->main_end_ns < r->time_ns ? "let the workload last longer" : "set a longer --time");
         out.reason = "no fault started";
         if (r->target->text.size && !target_names_leader(r->target))
             detail_append(&out,

@@ -199,6 +199,25 @@ static bool clients_caused_delay(const struct runner *r, const struct scenario_c
     return excused;
 }
 
+/* The first operations wait for the cluster to start, and in a short run they decide a quantile. */
+static bool start_caused_delay(const struct runner *r, const struct scenario_check *k) {
+    const struct history *h = r->history;
+    struct service_record record = service_record_of(r);
+    uint64_t served_ns = UINT64_MAX, end_ns = 0;
+    for (uint32_t op = 0; op < h->count; op++)
+        if (h->status[op] == OP_OK && h->complete_ns[op] < served_ns) served_ns = h->complete_ns[op];
+    if (k->kind != CHECK_LATENCY || served_ns == UINT64_MAX) return false;
+    for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < served_ns; op++)
+        if (h->complete_ns[op] > end_ns && h->complete_ns[op] <= served_ns + record.retry_ns)
+            end_ns = h->complete_ns[op];
+    struct lateness start = {.count = end_ns / LATE_WINDOW_NS + 1};
+    start.start_ns = xmalloc(start.count * sizeof *start.start_ns);
+    for (size_t i = 0; i < start.count; i++) start.start_ns[i] = i * LATE_WINDOW_NS;
+    bool excused = lateness_excuses(&start, record, k);
+    lateness_free(&start);
+    return excused;
+}
+
 void excuse_timed_check(const struct runner *r, const struct scenario_check *k, const struct lateness *late,
                         struct check_result *out) {
     bool throughput = k->kind == CHECK_SERVICE && k->service.kind == SERVICE_THROUGHPUT;
@@ -212,6 +231,9 @@ void excuse_timed_check(const struct runner *r, const struct scenario_check *k, 
                              "%s in %zu windows of 0.1 s, and the limit would have been met without those delays; use "
                              "a less busy machine, fewer nodes or a lower rate",
                              late->cause, late->count);
+    else if (start_caused_delay(r, k))
+        downgrade_to_unknown(out,
+                             "only operations that waited for the cluster to start were too slow; set a longer --time");
 }
 
 /* Returns the node whose processor worked longest between two readings. */

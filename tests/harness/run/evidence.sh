@@ -20,6 +20,23 @@ expect_said "invariants test a fault after the listed operations" 0 \
 scenario "$late" --no-invariants
 expect_said "without them, it is left out by name" 2 '^why +faults: .*left out: 1 fault \([a-z]+ at 1.5 s: no later'
 
+run run calm --seed 1 --time 0.3 --no-report
+expect_said "the first election is not the fault of a short run" 2 'stable_leader +unknown' 'latency +unknown'
+run run calm --seed 1 --time 12 --set clients=1 --no-report
+expect_status "nor of a run with one client" 2
+scenario 'workload = register { rate = 1 }, checks = { throughput { at_least = 50, when = "during" } },
+  nemesis = function(c) sleep(1) c:during(process.kill(1), 0.01) end'
+expect_said "a rate needs time" 2 'throughput +unknown .*too short'
+scenario 'workload = register {}, checks = { catches_up {} }' --set nodes=1
+expect_said "one node has nobody to catch up with" 2 'catches_up +unknown'
+run run leader-restart --seed 1 --time 10 --set latency=0.06 --no-report
+expect_said "links may be too slow for the clients" 2 '^why +settings: .*longer try_timeout'
+run run leader-kill --seed 1 --time 10 --set latency=0.2 --no-report
+expect_said "or for elections" 2 '^why +settings: .*longer election_timeout'
+scenario 'workload = generator { gen.limit(3, gen.repeated { f = "read", key = "k" }) },
+  nemesis = function(c) sleep(1.9) c:kill(1) end'
+expect_said "more time cannot help a workload that has ended" 2 'let the workload last longer'
+
 scenario 'workload = register { keys = 1 }, checks = { latency { p99 = 1 } }'
 expect_said "a cas that does not match has not failed" 0 'latency +valid .*operations? \(a comparison did not match\)$'
 writes='workload = generator { gen.stagger(0.1, gen.repeated { f = "write", key = "k", value = 1 }) }'

@@ -265,6 +265,13 @@ static void a_follower_has_time_to_catch_up_only_from_the_end_of_its_fault(void 
     assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 2 * S), VERDICT_INVALID);
 }
 
+static void a_stuck_node_is_not_hidden_by_frequent_faults_or_a_high_limit(void **state) {
+    for (uint64_t t = 0; t < 20; t++) history_add_applied(h, t * S, (uint64_t[]){1, t, t, t, t}, 5);
+    assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 30 * S), VERDICT_UNKNOWN);
+    for (uint64_t t = 0; t < 20; t += 4) fault(t * S, (t + 2) * S, 16);
+    assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 3 * S), VERDICT_UNKNOWN);
+}
+
 /* All nodes apply an entry a second, but n5 reports no index from one second until another. */
 static void expect_after_silence(uint64_t from_s, uint64_t to_s, enum verdict verdict) {
     h->samples_count = 0;
@@ -327,6 +334,7 @@ int main(void) {
         TEST(a_leader_in_the_minority_does_not_count),
         TEST(without_terms_a_change_of_the_leader_is_an_election),
         TEST(a_follower_has_time_to_catch_up_only_from_the_end_of_its_fault),
+        TEST(a_stuck_node_is_not_hidden_by_frequent_faults_or_a_high_limit),
         TEST(a_node_that_reports_no_index_may_be_stuck),
         TEST(a_node_may_be_silent_while_it_starts_or_has_a_fault),
         TEST(only_a_system_that_served_everywhere_must_do_so_again),

@@ -102,7 +102,7 @@ void judge_stable_leader(const struct service_record *s, const struct service_ch
         if (at->role == ROLE_LEADER) leader = at->node;
     }
     if (leader == NODE_NONE) {
-        service_result(out, VERDICT_INVALID, "no leader was elected");
+        service_result(out, VERDICT_UNKNOWN, "no node reported itself as the leader before the workload ended");
     } else if (elections > allowed) {
         service_result(out, VERDICT_INVALID,
                        "%lu election%s after the first leader; the limit of %lu was exceeded at %.3f s", elections,
@@ -243,7 +243,7 @@ static void measure_catch_up(const struct applied_sample *first, const struct ap
     for (const struct applied_sample *p = first; p < end; p++) {
         if (p->applied[node] == APPLIED_UNKNOWN) continue;
         while (oldest < p && !is_behind(p, node, highest_applied(oldest, healthy))) oldest++;
-        d->caught_up += oldest > first;
+        d->caught_up += oldest > first && healthy != 1u << node;
         if (p->time_ns - oldest->time_ns <= d->lasted_ns) continue;
         d->lasted_ns = p->time_ns - oldest->time_ns;
         d->from_ns = oldest->time_ns;
@@ -251,6 +251,32 @@ static void measure_catch_up(const struct applied_sample *first, const struct ap
         d->reached = p->applied[node];
         d->node = node;
     }
+}
+
+/* Faults in quick succession, or a short run, may keep a node that is stuck within the limit. It is no evidence if it
+ * was behind and undisturbed for longer than that without applying anything, or if it never applied anything. */
+static void judge_stalls(const struct applied_sample *all, size_t count, const struct period *period, uint8_t node,
+                         uint64_t limit_ns, struct check_result *out) {
+    uint64_t stalled_ns = 0, index = APPLIED_UNKNOWN;
+    bool has_moved = false;
+    for (const struct applied_sample *p = all; p < all + count && stalled_ns <= limit_ns; p++) {
+        bool was_undisturbed = is_undisturbed(period, node);
+        while (period->to_ns <= p->time_ns) period++;
+        if (p->applied[node] == APPLIED_UNKNOWN) continue;
+        if (p->applied[node] != index) {
+            has_moved |= index != APPLIED_UNKNOWN;
+            index = p->applied[node];
+            stalled_ns = 0;
+        } else if (was_undisturbed && is_undisturbed(period, node) && index < highest_applied(p - 1, period->healthy)) {
+            stalled_ns += p->time_ns - p[-1].time_ns;
+        }
+    }
+    if (out->verdict != VERDICT_VALID || stalled_ns <= (has_moved ? limit_ns : 0)) return;
+    service_result(out, VERDICT_UNKNOWN,
+                   "n%u stayed at index %lu behind the others, but never for %.14g s in which no fault began or ended; "
+                   "let the faults and the run last longer",
+                   node + 1u, index, seconds(limit_ns));
+    out->reason = "a node may be stuck";
 }
 
 void judge_catches_up(const struct service_record *s, const struct service_check *k, struct check_result *out) {
@@ -273,12 +299,13 @@ void judge_catches_up(const struct service_record *s, const struct service_check
                        d.node + 1u, d.reached, seconds(d.from_ns + d.lasted_ns), seconds(d.lasted_ns), d.index,
                        seconds(k->limit_ns));
     } else if (d.caught_up == 0) {
-        service_result(out, VERDICT_UNKNOWN, "no node was free of faults for long enough to catch up");
+        service_result(out, VERDICT_UNKNOWN, "no two nodes were free of faults for long enough to catch up");
     } else {
         service_result(out, VERDICT_VALID,
                        "no node without a fault stayed behind for more than %.1f s; the limit is %.14g s",
                        seconds(d.lasted_ns), seconds(k->limit_ns));
     }
+    for (uint8_t node = 0; node < s->nodes; node++) judge_stalls(all, count, periods, node, k->limit_ns, out);
     result_judged(out, d.caught_up, "samples");
     judge_silences(s, all, count, periods, k->limit_ns, out);
     free(periods);

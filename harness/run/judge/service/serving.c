@@ -349,14 +349,21 @@ void judge_latency(const struct service_record *s, const struct service_check *k
     free(spans.times);
 }
 
+#define THROUGHPUT_SAMPLE_MIN 10 /* operations; fewer may be missing by chance */
+
 void judge_throughput(const struct service_record *s, const struct service_check *k, struct check_result *out) {
     const struct history *h = s->history;
     struct spans spans = spans_of(s, k->when);
+    double needed = k->least * seconds(spans.total_ns);
     uint32_t ok = 0;
     for (uint32_t op = 0; op < h->count; op++)
         ok += h->status[op] == OP_OK && spans_contain(&spans, h->complete_ns[op]);
     if (spans.total_ns == 0) {
         service_result(out, VERDICT_UNKNOWN, "the run had no time %s", when_texts[k->when]);
+    } else if (ok < needed && needed < THROUGHPUT_SAMPLE_MIN) {
+        service_result(out, VERDICT_UNKNOWN,
+                       "the run had only %.3g s %s, which is too short to measure a rate of %.14g",
+                       seconds(spans.total_ns), when_texts[k->when], k->least);
     } else {
         double rate_hz = ok / seconds(spans.total_ns);
         service_result(out, rate_hz < k->least ? VERDICT_INVALID : VERDICT_VALID,
