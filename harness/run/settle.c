@@ -97,20 +97,34 @@ static bool all_nodes_running(const struct runner *r, struct recovery *v, struct
     return true;
 }
 
-/* Updates v->backlog, and returns whether all nodes that are behind make steady progress. */
-static bool track_backlogs(const struct runner *r, struct recovery *v, const struct node_status *status,
-                           uint64_t last_index) {
-    bool steady = true, any = false;
+/* Updates v->backlog. Returns the nodes that are behind, and sets *steady to those that make steady progress. */
+static uint32_t track_backlogs(const struct runner *r, struct recovery *v, const struct node_status *status,
+                               uint64_t last_index, uint32_t *steady) {
+    uint32_t behind = *steady = 0;
     EACH_PLACE(node, first_nodes(r->scenario->world.nodes) & ~absent_nodes(r)) {
         struct backlog *b = &v->backlog[node];
         uint64_t entries = last_index > status[node].applied_index ? last_index - status[node].applied_index : 0;
         if (entries < b->least || status[node].snapshot_bytes > b->snapshot_bytes)
             *b = (struct backlog){entries < b->least ? entries : b->least, status[node].snapshot_bytes,
                                   b->least == UINT64_MAX ? 0 : now_ns(r)};
-        any |= entries > 0;
-        steady &= !entries || (b->shrank_ns && now_ns(r) - b->shrank_ns <= v->allowed_ns / PROGRESS_PARTS);
+        if (!entries) continue;
+        behind |= 1u << node;
+        if (b->shrank_ns && now_ns(r) - b->shrank_ns <= v->allowed_ns / PROGRESS_PARTS) *steady |= 1u << node;
     }
-    return any && steady;
+    return behind;
+}
+
+/* In some protocols, a node must fetch the latest state before it can lead. */
+static bool report_no_leader(const struct runner *r, struct recovery *v, const struct node_status *status,
+                             bool compare_states) {
+    uint64_t last_index = 0;
+    uint32_t steady = 0;
+    EACH_PLACE(node, first_nodes(r->scenario->world.nodes) & ~absent_nodes(r)) {
+        if (status[node].last_index > last_index) last_index = status[node].last_index;
+    }
+    if (compare_states) track_backlogs(r, v, status, last_index, &steady);
+    v->catching_up = steady;
+    return recovery_set_problem(v, "there is no leader");
 }
 
 /* Whether all nodes run, follow one leader and, with compare_states, have the same log and state. Sets v->problem if
@@ -134,10 +148,11 @@ static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_
     }
     if (r->target->several_leaders) return leaders > 0 || recovery_set_problem(v, "there is no leader");
     if (!reported) return true;
-    if (!leaderless && leaders != 1)
-        return recovery_set_problem(v, leaders ? "%u nodes claim to be the leader" : "there is no leader", leaders);
+    if (!leaderless && leaders == 0) return report_no_leader(r, v, status, compare_states);
+    if (!leaderless && leaders > 1) return recovery_set_problem(v, "%u nodes claim to be the leader", leaders);
     const struct node_status *l = &status[leader];
-    bool steady = compare_states && track_backlogs(r, v, status, l->last_index);
+    uint32_t moving = 0, behind = compare_states ? track_backlogs(r, v, status, l->last_index, &moving) : 0;
+    bool steady = behind && behind == moving;
     for (uint32_t i = 0; i < nodes; i++) {
         const struct node_status *n = &status[i];
         if (absent >> i & 1) continue;

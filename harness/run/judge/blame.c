@@ -62,6 +62,7 @@ static void blame_round_trips(const struct runner *r, struct check_list *c) {
     const struct world_config *w = &r->scenario->world;
     uint64_t trip_ns = w->regions.count ? 0 : 2 * w->latency_ns;
     uint64_t request_ns = client_try_timeout_ns(r) < w->op_timeout_ns ? client_try_timeout_ns(r) : w->op_timeout_ns;
+    if (trip_ns == 0) return;
     if (r->target->takes_settings && trip_ns >= w->election_timeout_ns)
         BLAME_SETTING(c, "a round trip of %g s leaves no time for an election; set a longer election_timeout than %g s",
                       seconds(trip_ns), seconds(w->election_timeout_ns));
