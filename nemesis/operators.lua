@@ -210,8 +210,11 @@ function operator.reconcile(given)
   end
 end
 
--- Returns the nodes that run, but take more than `seconds` to apply the leader's latest entry.
+-- Returns the nodes that run, but take more than `seconds` to apply the leader's next entry. Its latest entry may be
+-- so old that even a late node has it.
 local function late_nodes(cluster, leader, seconds)
+  local old = core.status(leader).last_index
+  while core.leader() == leader and core.status(leader).last_index == old do sleep(seconds / 25) end
   local index, late = core.status(leader).last_index, {}
   sleep(seconds)
   for _, node in ipairs(cluster.nodes) do

@@ -30,6 +30,9 @@ expected_failures=(
     "/calm\.lua' --target paxos .*--set slow=.*: latency: "
     "the proposers of Basic Paxos outbid each other on slow links, and it then serves less than the scenario's rate"
     "calm --target paxos --seed 1 --set slow=0.01 --set patience=2"
+    "/leader-restart\.lua' --target epaxos .*--set slow=.*: available: "
+    "EPaxos can serve nothing for hundreds of round trips after a replica has restarted"
+    "leader-restart --target epaxos --seed 12 --time 600 --set slow=0.04 --set patience=6 --set binary=true"
 )
 
 # Sets $drawn to one of the arguments, and uses up a byte of $entropy.
@@ -210,6 +213,9 @@ if [ "$sample" ]; then
         "slow-follower --target zab --seed 2 --set clients=1000"
     expect_outcome "a follower has a fault until the queue of its slow link is empty" valid \
         "slow-follower --target zab --seed 1 --set clients=1000"
+    expect_outcome "a node may have to catch up before it can lead" unknown "figure-eight --target vr --seed 9 --time 600"
+    expect_outcome "an operator notices a slow region under a light load" valid \
+        "slow-region --target multipaxos --seed 15 --set clients=1 --set min_ops=1 --set slow=0.01 --time 120"
     expect_outcome "an evacuation needs members that can change" refused \
         "slow-region --target paxos --seed 1 --set patience=2"
     for ((i = 0; i < ${#expected_failures[@]}; i += 3)); do
