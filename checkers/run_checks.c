@@ -16,6 +16,7 @@ struct availability {
     uint64_t *invoke_ns;             /* of all operations, then UINT64_MAX */
     uint64_t *start_ns, *end_ns_of;  /* of the faults, ascending, each then UINT64_MAX */
     uint32_t judged, late, late_max; /* moments; of these those without an answer in time: so many may be */
+    uint64_t endless_ns;             /* the first attempt of a late wait that no success ended, or UINT64_MAX */
 };
 
 static uint64_t next_time(const uint64_t *times, uint32_t count, uint64_t t) {
@@ -50,6 +51,7 @@ static bool answered_in_time(struct availability *a, uint64_t from_ns, uint64_t 
     uint64_t due_ns = time_after(*tried_ns, a->within_ns);
     if (due_ns > a->end_ns && *ok_ns > a->end_ns) return true; /* the run ended first: not judged */
     a->judged++;
+    if (*ok_ns == UINT64_MAX && *tried_ns < a->endless_ns) a->endless_ns = *tried_ns;
     return *ok_ns <= due_ns;
 }
 
@@ -92,13 +94,30 @@ static bool available_throughout(struct availability *a, struct check_result *ou
     return true;
 }
 
+/* Only an outage that ends is an allowed miss. But a miss has no limit, so an outage at the end of the run is a
+ * violation only if the clients tried for most of the run, and for longer than all allowed waits together. */
+static bool outages_ended(const struct availability *a, struct check_result *out) {
+    if (a->endless_ns == UINT64_MAX) return true;
+    uint64_t tried_for_ns = a->invoke_ns[a->h->count - 1] - a->endless_ns;
+    bool certain = tried_for_ns > a->end_ns / 2 && tried_for_ns / ((uint64_t)a->late_max + 1) > a->within_ns;
+    result_set(out, certain ? VERDICT_INVALID : VERDICT_UNKNOWN,
+               "no operation succeeded from %s on, although clients tried for %s; %s",
+               show_duration(a->endless_ns).text, show_duration(tried_for_ns).text,
+               certain ? "`misses` allows only outages that end"
+                       : "the run ended too soon to tell whether service resumes");
+    if (!certain) out->reason = "the run ended during an outage";
+    return false;
+}
+
 void check_available(const struct history *h, uint64_t within_ns, bool during, uint32_t misses, uint64_t end_ns,
                      struct check_result *out) {
     result_start(out, "available");
     if (!history_trusted(h, out)) return;
-    struct availability a = {.h = h, .within_ns = within_ns, .late_max = misses, .end_ns = end_ns};
+    struct availability a = {
+        .h = h, .within_ns = within_ns, .late_max = misses, .end_ns = end_ns, .endless_ns = UINT64_MAX};
     availability_start(&a);
     bool available = available_after_faults(&a, out) && (!during || available_throughout(&a, out));
+    available = available && outages_ended(&a, out);
     if (available) result_judged(out, a.judged, "waits for service");
     if (available && a.judged == 0)
         result_caveat(out, "each period had no operations, or a new fault or the end of the run came too early");

@@ -408,6 +408,29 @@ static void some_waits_may_be_longer(void **state) {
     history_free(h);
 }
 
+static void an_outage_that_never_ends_is_no_allowed_miss(void **state) {
+    static const struct {
+        uint64_t from_s, to_s; /* operations fail in this time; the run ends at 60 s */
+        enum verdict verdict;
+    } rows[] = {{0, 60, VERDICT_INVALID},
+                {20, 60, VERDICT_INVALID},
+                {50, 60, VERDICT_UNKNOWN},
+                {57, 60, VERDICT_VALID},
+                {0, 50, VERDICT_VALID}};
+    const uint64_t s = NS_PER_S;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct history *h = history_new();
+        for (uint64_t at = 0; at < 60; at++)
+            add_op(h, 1, at * s, at * s + 1, OP_READ, "x", NIL,
+                   at >= rows[i].from_s && at < rows[i].to_s ? OP_FAIL : OP_OK, NIL);
+        struct check_result r;
+        check_available(h, 5 * s, true, 1, 60 * s, &r);
+        assert_int_equal(r.verdict, rows[i].verdict);
+        check_result_free(&r);
+        history_free(h);
+    }
+}
+
 static void available_judges_only_what_was_tried(void **state) {
     const uint64_t s = NS_PER_S;
     struct history *h = history_new();
@@ -506,6 +529,7 @@ int main(void) {
         cmocka_unit_test(changes_that_nobody_read_are_a_remark_if_the_options_say_so),
         cmocka_unit_test(available_after_the_last_fault),
         cmocka_unit_test(some_waits_may_be_longer),
+        cmocka_unit_test(an_outage_that_never_ends_is_no_allowed_miss),
         cmocka_unit_test(available_judges_only_what_was_tried),
         cmocka_unit_test(load_is_unknown_when_too_low),
         cmocka_unit_test(faults_without_effect_are_named),
