@@ -262,6 +262,31 @@ int harrow_check_understands(const harrow_history *h, size_t i) {
     return checker_at(i) && checker_understands(checker_at(i), h->columns);
 }
 
+#define RENUMBERED_SHOWN_MAX 8u
+
+/* Says what the file calls the processes that the result names, if the import gave them other numbers. */
+static void name_renumbered(const harrow_history *h, struct check_result *r) {
+    const struct history *c = h->columns;
+    struct value names = h->import.renumbered;
+    if (names.kind != VALUE_LIST || (uint64_t)names.first + names.size > c->pool_count) return;
+    struct map64 shown = {0};
+    struct buffer text = {0};
+    for (uint32_t i = 0; i < r->ops_count && shown.count <= RENUMBERED_SHOWN_MAX; i++) {
+        uint32_t process = c->process[r->ops[i]], nth = process - h->import.first_renumbered;
+        bool fresh = false;
+        if (nth < names.size) map64_put(&shown, process, &fresh);
+        if (fresh && shown.count > RENUMBERED_SHOWN_MAX)
+            buffer_printf(&text, ", and so on");
+        else if (fresh)
+            buffer_printf(&text, "%s%u is %s in the file", text.size ? ", " : "", process,
+                          show_value(c, c->pool[names.first + nth]).text);
+    }
+    if (text.size)
+        result_caveat(r, "harrow renumbered processes that are names or go on after an info: %s", buffer_text(&text));
+    buffer_free(&text);
+    map64_free(&shown);
+}
+
 static harrow_result *judge(harrow_history *h, const char *check, const harrow_options *given, bool choose) {
     struct check_options o;
     if (options_of(h, given, &o)) return NULL;
@@ -273,6 +298,7 @@ static harrow_result *judge(harrow_history *h, const char *check, const harrow_o
     } else {
         checker_check(c, h->columns, &o, &r);
     }
+    name_renumbered(h, &r);
     if (h->columns->caveats) result_caveat(&r, "%s", h->columns->caveats);
     return library_result(&r);
 }

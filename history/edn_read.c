@@ -311,6 +311,7 @@ int edn_read(struct text *t, struct history *h, struct import_result *result, st
     if (in->events.clock == EVENTS_TIMES) result->order_lost = in->events.order_lost;
     if (rc == 0 && !events_finish(&in->events, in->keyed))
         rc = error_set(e, "%s: %s", t->name, in->events.json.why.text);
+    if (rc == 0) events_number_processes(&in->events, result);
     events_free(&in->events);
     free(in->kinds.of);
     free(in);

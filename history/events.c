@@ -31,6 +31,7 @@ void events_free(struct events *ev) {
     map64_free(&ev->named);
     map64_free(&ev->key_is_number);
     buffer_free(&ev->changed_values);
+    buffer_free(&ev->added_names);
 }
 
 uint8_t events_node(struct bytes name) {
@@ -163,12 +164,20 @@ static inline struct process_state *state_of(struct events *ev, uint32_t process
     return process < ev->dense_count ? &ev->dense[process] : new_state_of(ev, process);
 }
 
+static struct value process_name(const struct events *ev, uint32_t process) {
+    if (process <= UINT32_MAX - ev->added_processes) return VALUE_OF_INT(process);
+    return ((const struct value *)(const void *)ev->added_names.data)[UINT32_MAX - process];
+}
+
+static uint32_t add_process(struct events *ev, struct value name) {
+    buffer_append(&ev->added_names, &name, sizeof name);
+    return UINT32_MAX - ev->added_processes++;
+}
+
 /* As it stands in the file. */
 static const char *process_text(const struct events *ev, uint32_t process, char number[static 16]) {
-    for (uint32_t id = 0; process > UINT32_MAX - ev->added_processes && id < ev->h->strings.count; id++) {
-        const uint64_t *named = map64_get(&ev->named, id);
-        if (named && *named == process) return history_text(ev->h, id);
-    }
+    struct value name = process_name(ev, process);
+    if (name.kind == VALUE_STRING) return history_text(ev->h, name.string);
     snprintf(number, 16, "%u", process);
     return number;
 }
@@ -182,8 +191,9 @@ bool events_named_process(struct events *ev, struct bytes name, uint32_t *out) {
     *out = (uint32_t)number;
     if (!fresh) return true;
     if (name.size == 0) return json_fail(&ev->json, "process must be a number or a name");
-    uint64_t *named = map64_put(&ev->named, history_intern_bytes(ev->h, name), &fresh);
-    if (fresh) *named = UINT32_MAX - ev->added_processes++;
+    uint32_t id = history_intern_bytes(ev->h, name);
+    uint64_t *named = map64_put(&ev->named, id, &fresh);
+    if (fresh) *named = add_process(ev, (struct value){.kind = VALUE_STRING, .string = id});
     *out = (uint32_t)*named;
     return true;
 }
@@ -334,10 +344,12 @@ bool events_invoke(struct events *ev, const struct event *event, uint32_t *op) {
     if (h->count == UINT32_MAX - 1) return json_fail(&ev->json, "more than 4294967294 operations");
     uint32_t key = event->key.data ? intern(ev, event->key) : NO_STRING;
     /* What ended info may go on for ever, so its process continues as another, as in Jepsen. */
-    uint32_t process = state->doing == PROCESS_RETIRED ? UINT32_MAX - ev->added_processes++ : event->process;
+    if (state->doing == PROCESS_RETIRED) state->continues_as = add_process(ev, process_name(ev, event->process));
+    uint32_t process = state->continues_as ? state->continues_as : event->process;
     *op = history_invoke(h, event->time_ns, event->intended_ns, process, event->node, f, key, event->value);
     h->final_phase[*op] = event->final_phase;
-    *state = (struct process_state){.op = *op, .doing = PROCESS_OPEN, .line = ev->line};
+    *state =
+        (struct process_state){.op = *op, .continues_as = state->continues_as, .doing = PROCESS_OPEN, .line = ev->line};
     bool other = ev->completed && ev->completion_ns == event->time_ns;
     if (other && (ev->completed_by_two || ev->completion_process != event->process)) ev->order_lost++;
     return true;

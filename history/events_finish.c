@@ -263,14 +263,16 @@ static void settle_versions(struct history *h) {
     }
 }
 
-/* Processes that are names, or go on after an info, follow those that are numbers. */
-static void number_added_processes(const struct events *ev) {
+void events_number_processes(const struct events *ev, struct import_result *result) {
+    if (!ev->added_processes) return;
     struct history *h = ev->h;
     uint32_t first_added = UINT32_MAX - ev->added_processes + 1, next = 0;
     for (uint32_t op = 0; op < h->count; op++)
         if (h->process[op] < first_added && h->process[op] >= next) next = h->process[op] + 1;
     for (uint32_t op = 0; op < h->count; op++)
         if (h->process[op] >= first_added) h->process[op] = next + (UINT32_MAX - h->process[op]);
+    result->first_renumbered = next;
+    result->renumbered = history_list(h, (const void *)ev->added_names.data, ev->added_processes);
 }
 
 bool events_finish(struct events *ev, bool keyed) {
@@ -280,6 +282,5 @@ bool events_finish(struct events *ev, bool keyed) {
         resolve_changed_values(h, (const uint32_t *)(const void *)ev->changed_values.data,
                                ev->changed_values.size / sizeof(uint32_t));
     if (values_have_versions(h)) settle_versions(h);
-    if (ev->added_processes) number_added_processes(ev);
     return true;
 }

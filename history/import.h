@@ -38,6 +38,10 @@ struct import_result {
     /* In JSON lines: the invocations that follow another process's completion with the same time. Checks treat the two
      * as concurrent and may miss a violation, so the caller should warn if this is not 0. */
     uint64_t order_lost;
+    /* A process that is a name, or goes on after an info, gets a new number, from first_renumbered on. The list, in the
+     * pool of the history, has what the file calls each of them. */
+    uint32_t first_renumbered;
+    struct value renumbered;
 };
 
 /* These replace the contents of h. FORMAT_GUESS detects the format from the first bytes. `name` is for messages, and

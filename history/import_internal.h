@@ -73,6 +73,7 @@ enum events_clock { EVENTS_TIMES, EVENTS_ORDER };
 
 struct process_state {
     uint32_t op;
+    uint32_t continues_as; /* its number since its last info, or 0 */
     enum { PROCESS_IDLE, PROCESS_OPEN, PROCESS_RETIRED } doing;
     uint64_t line; /* where `op` was invoked, or ended */
 };
@@ -101,6 +102,7 @@ struct events {
 
     struct map64 named;           /* processes that are names: intern id -> number */
     uint32_t added_processes;     /* processes without a number in the file; at first they count down from UINT32_MAX */
+    struct buffer added_names;    /* for each of them, a struct value: what the file calls it */
     uint32_t process_next;        /* the next number for events without a process */
     uint32_t nameless;            /* the open operation's process among those, or UINT32_MAX */
     uint32_t unseen;              /* operations that completed without an invocation */
@@ -196,6 +198,8 @@ void events_complete(struct events *ev, const struct event *event, uint32_t op, 
 /* Call this after the last event. It splits [key value] pairs into key and value, and fills in arguments that only the
  * completion had. With `keyed`, all values are such pairs; otherwise that is detected. */
 bool events_finish(struct events *ev, bool keyed);
+/* Gives the added processes their final numbers, after those that are numbers in the file. */
+void events_number_processes(const struct events *ev, struct import_result *result);
 bool events_is_transaction(const struct history *h, struct value v); /* [[:append 1 2] [:r 1 nil]] */
 
 /* Starts or stops a fault if the event has a name such as start-partition or kill. Returns whether it has. */

@@ -232,6 +232,7 @@ int jsonl_read(struct text *t, struct history *h, struct import_result *result, 
     events_start(ev, h, ordered ? EVENTS_ORDER : EVENTS_TIMES);
     int rc = import_lines(ev, t, result, e);
     if (rc == 0 && !events_finish(ev, false)) rc = error_set(e, "%s: %s", t->name, ev->json.why.text);
+    if (rc == 0) events_number_processes(ev, result);
     events_free(ev);
     free(ev);
     return rc;
