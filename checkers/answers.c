@@ -137,14 +137,43 @@ static bool only_writes(const struct history *h, struct value steps) {
     return steps.kind == VALUE_LIST;
 }
 
+static bool is_blind(const struct history *h, const uint8_t *blind, uint32_t op) {
+    return blind[h->f[op]] || (h->f[op] == OP_TXN && only_writes(h, h->argument[op]));
+}
+
+/* Counts the acknowledged changes that began after all reads of their key had ended. An operation without a key, such
+ * as a transaction, may concern every key. */
+static uint64_t count_unread(const struct history *h, const uint8_t *blind, bool *any_read) {
+    uint64_t *read_ns = xcalloc((size_t)h->strings.count + 1, sizeof *read_ns); /* by key: just after its last read */
+    uint64_t keyless_ns = 0, last_ns = 0, count = 0;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (!history_answered(h, op) || is_blind(h, blind, op)) continue;
+        uint64_t *of_key = h->key[op] == NO_STRING ? &keyless_ns : &read_ns[h->key[op]], ns = h->complete_ns[op] + 1;
+        if (ns > *of_key) *of_key = ns;
+        if (ns > last_ns) last_ns = ns;
+    }
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (h->status[op] != OP_OK || h->invoke_ns[op] < keyless_ns) continue;
+        count +=
+            h->invoke_ns[op] >= (h->key[op] == NO_STRING ? last_ns : read_ns[h->key[op]]) && is_blind(h, blind, op);
+    }
+    free(read_ns);
+    *any_read = last_ns > 0;
+    return count;
+}
+
 void result_require_reads(const struct history *h, const struct check_options *o, struct check_result *out) {
-    static const char *const blind[] = {"write", "delete", "add", "append", "enqueue", "push", "insert", NULL};
+    static const char *const names[] = {"write", "delete", "add", "append", "enqueue", "push", "insert", NULL};
     if (out->verdict != VERDICT_VALID || !out->judged || strcmp(out->judged_what, ALL_SUCCESSES) != 0) return;
-    uint8_t is_blind[FUNCTIONS_MAX];
-    roles_find(h, blind, is_blind);
-    for (uint32_t op = 0; op < h->count; op++)
-        if (!is_blind[h->f[op]] && history_answered(h, op) && !(h->f[op] == OP_TXN && only_writes(h, h->argument[op])))
-            return;
-    if (o && o->needs_reads) result_judged(out, 0, "successful reads");
+    uint8_t blind[FUNCTIONS_MAX];
+    roles_find(h, names, blind);
+    bool any_read;
+    uint64_t unread = count_unread(h, blind, &any_read);
+    result_left_out_quietly(out, unread, "changes", NEVER_READ);
+    if (any_read) {
+        if (unread < out->judged) out->judged -= unread;
+        return;
+    }
+    result_judged(out, 0, o && o->needs_reads ? "successful reads" : optional_reads);
     result_caveat(out, "nothing was read, so nothing shows whether the changes took effect");
 }

@@ -75,17 +75,25 @@ bool history_has_success(const struct history *h, struct check_result *out) {
     return false;
 }
 
-void result_left_out(struct check_result *out, uint64_t count, const char *what, const char *why) {
+void result_left_out_quietly(struct check_result *out, uint64_t count, const char *what, const char *why) {
     if (count == 0) return;
     out->left_out = xrealloc(out->left_out, (out->left_out_count + 1) * sizeof *out->left_out);
     out->left_out[out->left_out_count++] = (struct left_out){count, xstrdup(what), xstrdup(why)};
+}
+
+void result_left_out(struct check_result *out, uint64_t count, const char *what, const char *why) {
+    if (count == 0) return;
+    result_left_out_quietly(out, count, what, why);
     int noun = (int)strcspn(what, " ");
     bool singular = count == 1 && noun > 0 && what[noun - 1] == 's';
     result_caveat(out, "left out: %lu %.*s%s (%s)", count, noun - singular, what, what + noun, why);
 }
 
+const char optional_reads[] = "reads";
+
 void result_require_evidence(struct check_result *out) {
-    if (out->verdict != VERDICT_VALID || !out->judged_what || out->judged > 0) return;
+    if (out->verdict != VERDICT_VALID || !out->judged_what || out->judged > 0 || out->judged_what == optional_reads)
+        return;
     result_set(out, VERDICT_UNKNOWN, NOTHING_CHECKED ": there were no %s to judge", out->judged_what);
     out->reason = NOTHING_CHECKED;
 }

@@ -98,7 +98,8 @@ HARROW_API harrow_verdict harrow_result_verdict(const harrow_result *r);
 HARROW_API const char *harrow_result_check(const harrow_result *r);       /* such as "linearizable" */
 HARROW_API const char *harrow_result_detail(const harrow_result *r);      /* the reason, in one line */
 HARROW_API const char *harrow_result_explanation(const harrow_result *r); /* many lines, or "" */
-/* A check that judged nothing is never valid. Sets *count to the number of things that the check judged, and returns
+/* A check that judged nothing is not valid, except with a remark for a history of changes alone.
+ * Sets *count to the number of things that the check judged, and returns
  * what they are, such as "successful reads". Returns NULL if it stopped before it had counted, as at a violation. */
 HARROW_API const char *harrow_result_judged(const harrow_result *r, uint64_t *count);
 /* Returns kind i (from 0) of the things that the check could not judge, or NULL past the last one. Sets their number

@@ -117,6 +117,11 @@ void result_show_ops(struct check_result *out, const struct history *h, const ui
 void result_blame(struct check_result *out, uint32_t op, const char *format, ...) PRINTF_LIKE(3, 4);
 
 #define ALL_SUCCESSES "successful operations"
+/* Like result_left_out, but adds nothing to the detail: for what has a remark already, or is very common. */
+void result_left_out_quietly(struct check_result *out, uint64_t count, const char *what, const char *why);
+#define NEVER_READ "acknowledged, but never read"
+/* What a check of changes alone judged. Such a history is valid with a remark, although the count is 0. */
+extern const char optional_reads[];
 /* Counts all successful operations as judged. */
 void result_judged_successes(struct check_result *out, const struct history *h);
 void result_judged_returns(struct check_result *out, const struct history *h); /* also a failed cas that saw a value */

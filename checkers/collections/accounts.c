@@ -220,7 +220,10 @@ static void judge_ids(const void *what, const struct history *h, const struct ch
         return;
     }
     uint32_t count = find_duplicate_ids(&k, &ids);
-    if (key_check_end(&k, out)) result_set(out, VERDICT_VALID, "%u id%s, all different", count, plural(count));
+    if (key_check_end(&k, out)) {
+        if (count == 1 && !memchr(h->status, OP_FAIL, h->count)) result_judged(out, 0, "pairs of ids");
+        result_set(out, VERDICT_VALID, "%u id%s, all different", count, plural(count));
+    }
     element_table_free(&ids);
 }
 

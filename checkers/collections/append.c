@@ -38,6 +38,7 @@ struct append_check {
     struct anomaly anomalies[ANOMALIES_MAX];
     uint32_t anomalies_count;
     uint64_t counts[ANOMALY_KINDS], appends, reads;
+    uint64_t unread_count;
     struct buffer unread;
 };
 
@@ -208,7 +209,7 @@ static uint32_t appender_of(struct append_check *a, const struct lists *l, struc
 
 static void judge_unseen(struct append_check *a, const struct lists *l, const struct front *front,
                          const uint8_t *seen) {
-    bool unread = false;
+    uint64_t unread = 0;
     for (uint32_t y = 0; y < l->count; y++) {
         uint32_t op = l->ops[y];
         if (a->k.h->f[op] != OP_APPEND || a->k.h->status[op] != OP_OK || seen[y]) continue;
@@ -217,9 +218,10 @@ static void judge_unseen(struct append_check *a, const struct lists *l, const st
         } else if (began_after_end(l, front->latest_append, y)) {
             note(a, APPEND_LOST, op, l->ops[front->latest_append], a->k.h->argument[op]);
         } else {
-            unread = true;
+            unread++;
         }
     }
+    a->unread_count += unread;
     if (unread) unread_note(&a->unread, a->k.h, a->k.h->key[l->ops[0]], "appends");
 }
 
@@ -358,6 +360,7 @@ static void judge(const void *what, const struct history *h, const struct check_
         report_anomalies(&a, o && o->verdict_only);
     } else if (known) {
         result_judged(out, a.appends ? a.reads : 0, a.appends ? "successful reads" : "appends");
+        result_left_out_quietly(out, a.unread_count, "appends", NEVER_READ);
         result_set_read(out, o, &a.unread, "%llu append%s, %llu read%s, %u key%s", (unsigned long long)a.appends,
                         plural(a.appends), (unsigned long long)a.reads, plural(a.reads), a.k.keys, plural(a.k.keys));
     }

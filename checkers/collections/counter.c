@@ -24,6 +24,7 @@ struct counter_check {
     uint64_t adds, reads, wrong;
     bool found;
     struct wrong_read first;
+    uint64_t unread_count;
     struct buffer unread;
 };
 
@@ -203,7 +204,9 @@ static void look_for_final_read(struct counter_check *k, const struct counter *c
     for (uint32_t i = 0; i < c->count; i++) {
         uint32_t op = c->ops[i];
         if (!is_add(k->k.h, op) || c->returned[i] == NONE || c->returned[i] < last_read) continue;
-        if (k->k.h->argument[op].integer != 0) unread_note(&k->unread, k->k.h, k->k.h->key[op], "adds");
+        if (k->k.h->argument[op].integer == 0) continue;
+        k->unread_count++;
+        unread_note(&k->unread, k->k.h, k->k.h->key[op], "adds");
     }
 }
 
@@ -274,6 +277,7 @@ static void judge_all(const void *what, const struct history *h, const struct ch
         report_finding(&k);
     } else if (known) {
         result_judged(out, k.adds ? k.reads : 0, k.adds ? "successful reads" : "adds");
+        result_left_out_quietly(out, k.unread_count, "adds", NEVER_READ);
         result_set_read(out, o, &k.unread,
                         "%" PRIu64 " add%s, %" PRIu64 " read%s, %u key%s; only the bounds of each read were checked",
                         k.adds, plural(k.adds), k.reads, plural(k.reads), k.k.keys, plural(k.k.keys));

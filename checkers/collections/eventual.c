@@ -29,7 +29,8 @@ struct eventual_counter { /* one key */
 
 struct eventual_check {
     struct key_check k;
-    uint64_t adds, final_reads;
+    uint64_t adds, final_reads, unread_count;
+    struct buffer unread;
 };
 
 static bool is_final_read(const struct history *h, uint32_t op) {
@@ -163,6 +164,19 @@ static bool are_sums(struct eventual_check *k, const uint32_t *ops, uint32_t cou
     return !why;
 }
 
+static void count_unread_adds(struct eventual_check *k, const struct eventual_counter *c) {
+    uint32_t last_read = NONE;
+    uint64_t unread = 0;
+    for (uint32_t i = 0; i < c->count; i++)
+        if (is_final_read(c->h, c->ops[i])) last_read = c->invoked[i];
+    for (uint32_t i = 0; i < c->count; i++)
+        unread +=
+            is_add(c->h, c->ops[i]) && c->returned[i] != NONE && (last_read == NONE || c->returned[i] > last_read);
+    k->unread_count += unread;
+    if (unread && last_read == NONE)
+        unknown_note(&k->unread, c->h, c->h->key[c->ops[0]], "no final read shows whether the adds persisted");
+}
+
 static void judge_counter(struct key_check *check, const uint32_t *ops, uint32_t count) {
     struct eventual_check *k = (struct eventual_check *)check;
     uint64_t bytes = (3 + ORDER_SCRATCH_WORDS(1)) * (uint64_t)count * sizeof(uint32_t);
@@ -174,21 +188,30 @@ static void judge_counter(struct key_check *check, const uint32_t *ops, uint32_t
         if (is_add(k->k.h, ops[i]) || is_final_read(k->k.h, ops[i])) kept[c.count++] = ops[i];
     order_events(k->k.h, c.ops, c.count, c.invoked, c.returned);
     judge_final_reads(k, &c);
+    count_unread_adds(k, &c);
     free(kept);
+}
+
+static void report_counters(struct eventual_check *k, const struct check_options *o, struct check_result *out) {
+    const struct history *h = k->k.h;
+    uint64_t reads = 0;
+    for (uint32_t op = 0; op < h->count; op++) reads += is_ok_read(h, op);
+    result_judged(out, k->final_reads, "final reads");
+    result_left_out(out, reads - k->final_reads, "reads", "not final, and so allowed to be stale");
+    if (k->final_reads == 0) result_caveat(out, "mark a read with \"final\": true, or :final? true in EDN");
+    if (k->final_reads == 0) k->unread.size = 0; /* no key has one, so nothing was judged */
+    result_left_out_quietly(out, k->unread_count, "adds", "no final read began after them");
+    result_set_read(out, o, &k->unread, "%" PRIu64 " add%s, %" PRIu64 " final read%s", k->adds, plural(k->adds),
+                    k->final_reads, plural(k->final_reads));
 }
 
 static void judge_counters(const void *name, const struct history *h, const struct check_options *o,
                            struct check_result *out) {
     static const char *const names[] = {"add", "read", NULL};
     struct eventual_check k = {.adds = 0};
-    if (!key_check_start(&k.k, name, names, h, o, out) || !key_check_all(&k.k, judge_counter, out)) return;
-    uint64_t reads = 0;
-    for (uint32_t op = 0; op < h->count; op++) reads += is_ok_read(h, op);
-    result_judged(out, k.final_reads, "final reads");
-    result_left_out(out, reads - k.final_reads, "reads", "not final, and so allowed to be stale");
-    if (k.final_reads == 0) result_caveat(out, "mark a read with \"final\": true, or :final? true in EDN");
-    result_set(out, VERDICT_VALID, "%" PRIu64 " add%s, %" PRIu64 " final read%s", k.adds, plural(k.adds), k.final_reads,
-               plural(k.final_reads));
+    if (key_check_start(&k.k, name, names, h, o, out) && key_check_all(&k.k, judge_counter, out))
+        report_counters(&k, o, out);
+    buffer_free(&k.unread);
 }
 
 void check_g_counter(const struct history *h, const struct check_options *o, struct check_result *out) {

@@ -59,10 +59,12 @@ static void judge_set(struct set_history *s, struct budget *b, struct set_verdic
     const struct set_read *last = &s->reads[s->reads_count - 1];
     uint64_t lost = 0, later = 0;
     find_bad_elements(s, last, 1, v);
+    v->earlier_reads += s->reads_count - 1;
     for (uint32_t e = 0; e < s->table.count && !budget_spent(b); e++) {
         const struct member *m = &s->members[e];
         bool read = s->stamps[e] == 1;
         v->recovered += read && m->returned == NONE && m->add != NONE;
+        v->stable |= read;
         if (read || m->returned == NONE) continue;
         if (m->returned < last->invoked)
             set_name(s, e, ++lost, "lost", &v->k.finding);
@@ -74,6 +76,7 @@ static void judge_set(struct set_history *s, struct budget *b, struct set_verdic
         v->k.finding.violations |= SET_LOST;
         finding_op(&v->k.finding, last->op);
     } else if (later) {
+        v->never_read += later;
         unread_note(&v->unread, s->h, s->key, "adds");
     }
 }
@@ -212,6 +215,7 @@ void check_stable_latency(const struct history *h, const struct check_options *o
         print_figure("p99", ns[count * 99 / 100], o, NULL, &text);
         good &= print_figure("max", ns[count - 1], o, &max_ms_option, &text);
         result_judged(out, count, "elements that persisted");
+        result_left_out(out, v.never_read, "elements", NEVER_READ);
         result_set(out, good ? VERDICT_VALID : VERDICT_INVALID, "%zu element%s%s", count, plural(count),
                    buffer_text(&text));
     } else if (judged) {

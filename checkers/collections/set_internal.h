@@ -43,6 +43,7 @@ struct set_verdict {
     void (*judge)(struct set_history *, struct budget *, struct set_verdict *);
     struct buffer unread;
     uint64_t adds, reads, recovered, never_read, stale, stale_ns_max;
+    uint64_t earlier_reads;   /* that the check ignores */
     uint64_t repeating;       /* reads that have an element twice, if that is allowed */
     struct buffer *latencies; /* if not NULL, gets a uint64_t for each element that stayed: for how long it was stale */
     bool stable, repeats_allowed;

@@ -161,8 +161,10 @@ static void judge_sets(const void *what, const struct history *h, const struct c
     if (set_judge_keys(&v, check->name, h, o, out)) {
         struct buffer account = {0};
         print_account(&v, &account);
-        result_judged(out, v.reads, "successful reads");
-        result_left_out(out, v.never_read, "elements", "acknowledged, but never read");
+        result_judged(out, v.reads - v.earlier_reads, "successful reads");
+        if (v.never_read && !v.stable) result_judged(out, 0, "reads after an add");
+        result_left_out_quietly(out, v.earlier_reads, "reads", "not the last read of the set");
+        result_left_out(out, v.never_read, "elements", NEVER_READ);
         result_set_read(out, o, &v.unread, "%s", buffer_text(&account));
         buffer_free(&account);
     }

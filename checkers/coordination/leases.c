@@ -105,6 +105,7 @@ struct leases {
     uint64_t leases, reads;
     uint64_t unbounded; /* leases that may live forever, because a renewal or a fault never ended */
     bool imported;      /* a file may lack its faults, and the marks of its final reads */
+    uint64_t unread_count;
     struct buffer unread;
 };
 
@@ -261,6 +262,7 @@ static void judge_lease(struct key_check *k, const uint32_t *ops, uint32_t count
     judge_reads_and_keepalives(&l);
     all->leases++;
     all->unbounded += l.gone == NONE && (l.last_ns == UINT64_MAX || all->faults_end_ns == UINT64_MAX);
+    all->unread_count += l.gone == NONE;
     if (l.gone == NONE)
         unknown_note(&all->unread, k->h, k->h->key[l.grant], "no read shows that its keys vanished with the lease");
 }
@@ -280,6 +282,7 @@ void check_leases(const struct history *h, const struct check_options *o, struct
                    "the history has no times, so nothing shows how long a lease lived; the other rules hold");
     } else if (valid) {
         result_judged(out, all.reads, "reads of granted leases");
+        result_left_out_quietly(out, all.unread_count, "ends of a lease", "no read shows that the keys vanished");
         result_set_read(out, o, &all.unread,
                         "%" PRIu64 " read%s of %" PRIu64 " lease%s found no keys that vanished early or came back",
                         all.reads, plural(all.reads), all.leases, plural(all.leases));

@@ -225,6 +225,19 @@ static bool count_acquires(const struct lock_check *c, uint64_t *acquired, struc
     return true;
 }
 
+/* An acquire by itself cannot be wrong. A refusal of another shows that the lock excludes. */
+static void count_and_judge(struct key_check *k, const uint32_t *ops, uint32_t count) {
+    uint32_t answers = 0, last = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (k->h->status[ops[i]] != OP_OK && k->h->status[ops[i]] != OP_FAIL) continue;
+        answers++;
+        last = ops[i];
+    }
+    ((struct lock_check *)k)->lone_acquires +=
+        answers == 1 && k->h->status[last] == OP_OK && k->roles[k->h->f[last]] == LOCK_ACQUIRE;
+    judge_lock(k, ops, count);
+}
+
 static void judge_locks(const void *what, const struct history *h, const struct check_options *o,
                         struct check_result *out) {
     static const char *const functions_with_use[] = {"acquire", "release", "use", NULL};
@@ -233,10 +246,13 @@ static void judge_locks(const void *what, const struct history *h, const struct 
     if (!key_check_start(&c.k, c.kind->name, c.kind->uses ? functions_with_use : functions, h, o, out)) return;
     if (!count_acquires(&c, &acquired, out)) return;
     bool ready = !c.kind->by_owner || owners_find(&c, out);
-    bool valid = ready && key_check_all(&c.k, judge_lock, out) && owners_search(&c, o, out);
+    bool valid = ready && key_check_all(&c.k, count_and_judge, out) && owners_search(&c, o, out);
     owners_free(&c.owners);
     if (!valid) return;
-    result_judged(out, acquired, "successful acquires");
+    result_judged(out, acquired - c.lone_acquires,
+                  c.lone_acquires == acquired && acquired ? "locks with two answered operations"
+                                                          : "successful acquires");
+    result_left_out_quietly(out, c.lone_acquires, "acquires", "no other operation on the lock was answered");
     result_set(out, VERDICT_VALID, "%" PRIu64 " acquire%s of %u lock%s", acquired, plural(acquired), c.k.keys,
                plural(c.k.keys));
     if (c.kind->permits == DEPTH_UNLIMITED && c.owners.held_max > 1)

@@ -56,6 +56,7 @@ struct lock_check {
     struct key_check k;
     const struct lock_kind *kind;
     struct owners owners;
+    uint64_t lone_acquires;
 };
 void check_lock(const struct history *h, const struct lock_kind *kind, const struct check_options *o,
                 struct check_result *out);

@@ -104,6 +104,7 @@ static void conclude(struct log *l, const struct check_options *o) {
         result_set(l->out, VERDICT_UNKNOWN, "%s", buffer_text(&l->doubt));
     } else {
         result_judged(l->out, l->answers_count, "polled messages");
+        result_left_out_quietly(l->out, l->unseen_count, "messages", "acknowledged, but never polled");
         result_set_read(l->out, o, &l->unseen, "%u message%s, polled %u time%s", l->messages_count,
                         plural(l->messages_count), l->answers_count, plural(l->answers_count));
         uint32_t resultless = 0;

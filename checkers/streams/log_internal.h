@@ -81,6 +81,7 @@ struct log {
     uint32_t resultless;  /* the ok operation that ended last among those with a poll that has no result; NONE */
     bool has_final_phase; /* it is marked, and somebody tried to poll in it */
     bool unseen_is_lost;  /* the option unseen=invalid */
+    uint64_t unseen_count;
     struct buffer unseen; /* messages whose loss no poll could have shown */
     struct buffer doubt;  /* a message that may be lost, and why the history does not decide it */
     uint32_t unfit_op;    /* NONE */

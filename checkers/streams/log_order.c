@@ -105,6 +105,7 @@ static void judge_unseen(struct log *l, uint32_t message) {
                           "--model log:unseen=invalid",
                           end.perhaps);
     } else {
+        l->unseen_count++;
         struct buffer *why = l->has_final_phase ? &l->doubt : &l->unseen;
         if (note_missing(l, message, why))
             buffer_printf(why, ", but no poll reached the end of the log in the final phase");

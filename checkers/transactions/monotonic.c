@@ -153,6 +153,7 @@ static void compare_rows(struct pattern *p, const struct rows *rows, const struc
     for (uint32_t i = 0; i < rows->count && pattern_continues(p); i++) {
         const struct row *row = &rows->all[i];
         struct row *same = find_value(last, row->value);
+        p->unread_count += !same && added;
         if (!same && ended_before)
             report_conflict(p, rows->op, row, "it is missing from the last read", last->op);
         else if (!same && added)

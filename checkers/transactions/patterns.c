@@ -24,6 +24,7 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
 
 static void conclude(struct pattern *p, const struct check_options *o, struct check_result *out) {
     result_judged(out, p->judged, p->kind->evidence);
+    result_left_out_quietly(out, p->unread_count, "adds", NEVER_READ);
     result_set_read(out, o, &p->unread, "%s: %" PRIu64 " %s%s", p->kind->holds, p->judged, p->kind->unit,
                     plural(p->judged));
 }

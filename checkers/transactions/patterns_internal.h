@@ -9,8 +9,9 @@ struct pattern {        /* a check under way */
     struct key_check k; /* first */
     const struct pattern_kind *kind;
     uint32_t key;
-    uint64_t judged;      /* units that could have shown what the check looks for */
-    uint32_t unfit_op;    /* that k.unknown is about, or NONE */
+    uint64_t judged;   /* units that could have shown what the check looks for */
+    uint32_t unfit_op; /* that k.unknown is about, or NONE */
+    uint64_t unread_count;
     struct buffer unread; /* as of unread_note */
 };
 

@@ -26,6 +26,8 @@ struct sessions {
     uint32_t *parent; /* by version: the relation by which a search came to it */
     uint32_t *seen, *queue, search;
     uint32_t *cycle, cycle_length;
+    uint8_t *paired; /* by transaction: its process has another step on one of its keys */
+    bool any_read;
 };
 
 static void relate(struct sessions *s, uint32_t from, uint32_t to, uint8_t relation, uint32_t earlier, uint32_t later) {
@@ -48,6 +50,8 @@ static struct touch touch_unpack(uint64_t word) {
 
 static bool collect(struct sessions *s) {
     const struct tables *t = s->t;
+    s->paired = memory_zeros(&s->t->memory, (uint64_t)t->count + 1, 1);
+    if (!s->paired) return false;
     struct map64 latest = {0}; /* process and key -> touch */
     for (uint32_t txn = 0; txn < t->count && !budget_spent(t->budget); txn++) {
         if (!t->happened[txn]) continue;
@@ -55,12 +59,14 @@ static bool collect(struct sessions *s) {
             const struct micro *m = &t->micros[i];
             bool write = m->kind == MICRO_WRITE, first = false;
             if (m->version == VERSION_NONE || (!write && !m->known)) continue;
+            s->any_read |= !write;
             uint64_t *word = map64_put(&latest, (uint64_t)t->h->process[t->op[txn]] << 32 | m->key, &first);
             if (!first) {
                 struct touch a = touch_unpack(*word);
                 uint8_t relation = a.write ? (write ? MONOTONIC_WRITES : READ_YOUR_WRITES)
                                            : (write ? WRITES_FOLLOW_READS : MONOTONIC_READS);
                 relate(s, a.version, m->version, relation, a.txn, txn);
+                s->paired[a.txn] = s->paired[txn] = 1;
             }
             *word = touch_pack((struct touch){m->version, write, txn});
         }
@@ -200,6 +206,18 @@ static void set_broken(const struct sessions *s, struct check_result *out) {
     free(ops);
 }
 
+static void count_judged(const struct sessions *s, struct check_result *out) {
+    result_judged_successes(out, s->t->h);
+    if (!s->any_read) return; /* result_require_reads deals with writes alone */
+    uint32_t paired = 0, alone = 0;
+    for (uint32_t txn = 0; txn < s->t->count; txn++) {
+        paired += s->paired[txn];
+        alone += !s->paired[txn] && s->t->status[txn] == OP_OK;
+    }
+    result_judged(out, paired, "repeated uses of a key by one process");
+    result_left_out_quietly(out, alone, "transactions", "the process used each of the keys only once");
+}
+
 static void judge(struct sessions *s, struct check_result *out) {
     const struct tables *t = s->t;
     struct memory *memory = &s->t->memory;
@@ -215,7 +233,7 @@ static void judge(struct sessions *s, struct check_result *out) {
     add_known(s);
     sort_relations(s);
     if (peel(s) == 0) {
-        result_judged_successes(out, t->h);
+        count_judged(s, out);
         result_set(out, VERDICT_VALID, "%u transactions on %u keys: no process sees a key go back in time", t->count,
                    t->keys);
         return;
