@@ -333,7 +333,8 @@ static inline void world_note(const struct world *w, const struct trace_note *n)
     if (w->caller.observers.note) w->caller.observers.note(w->caller.observers.trace_ctx, n);
 }
 
-static inline void world_queued(struct world *w, uint64_t until_ns) {
+static inline void world_queued(struct world *w, uint64_t wait_ns) {
+    uint64_t until_ns = world_now_ns(w) + wait_ns;
     if (until_ns > w->activity.queued_until_ns) w->activity.queued_until_ns = until_ns;
 }
 

@@ -159,7 +159,7 @@ NEVER_INLINE static void transmit_frame(struct sim *s, uint32_t id, bool was_hel
         uint64_t start = l->free_at_ns > s->now_ns ? l->free_at_ns : s->now_ns;
         l->free_at_ns = start + (uint64_t)(f->size + FRAME_HEADER_BYTES) * NS_PER_S / l->condition.rate_bytes_per_s;
         queueing = l->free_at_ns - s->now_ns;
-        world_queued(&s->world, l->free_at_ns);
+        world_queued(&s->world, queueing);
     }
     if (l->faults) faults_on_frame(&s->faults, f->from, f->to, &fate, queueing > 0);
     if (world_is_traced(&s->world) && !was_held) trace_send(s, f, &fate);

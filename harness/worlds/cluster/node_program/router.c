@@ -98,7 +98,7 @@ static struct frame_fate transmit(struct node_programs *np, const struct message
     if (fate.copies && condition.rate_bytes_per_s) {
         if (link->free_at_ns > now) leaves_ns = link->free_at_ns;
         link->free_at_ns = leaves_ns += message->line.size * NS_PER_S / condition.rate_bytes_per_s;
-        world_queued(&c->world, leaves_ns);
+        world_queued(&c->world, leaves_ns - now);
     }
     faults_on_frame(&c->faults, message->from, message->to, &fate, leaves_ns > now);
     uint64_t arrival_ns = leaves_ns + fate.delay_ns[0];

@@ -46,7 +46,7 @@ static uint32_t cross_link(struct simulated *s, uint8_t from, uint8_t to, size_t
         uint64_t start = l->free_at_ns > now ? l->free_at_ns : now;
         l->free_at_ns = start + size * NS_PER_S / l->condition.rate_bytes_per_s;
         queueing = l->free_at_ns - now;
-        world_queued(s->world, l->free_at_ns);
+        world_queued(s->world, queueing);
     }
     if (l->faults) faults_on_frame(s->faults, from, to, &fate, queueing > 0);
     if (from < s->nodes && to < s->nodes) {
