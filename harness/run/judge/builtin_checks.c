@@ -214,10 +214,10 @@ static const char *const why_left_out[FAULT_TESTS] = {
  * needs nobody else, unless it relies on a service. Any other fault needs an operation on a node that it hit. */
 static enum fault_test test_of(const struct runner *r, uint32_t fault, bool independent) {
     const struct fault_record *f = &r->history->faults[fault];
-    const struct fault_scope *scope = &r->injector.base.scopes[fault];
-    if (independent && is_between_nodes(r, scope)) return r->seen.final.messages.servers ? NO_MESSAGES : BY_OPERATIONS;
+    const struct fault_scope *scope = independent ? &r->injector.base.scopes[fault] : NULL;
+    if (scope && is_between_nodes(r, scope)) return r->seen.final.messages.servers ? NO_MESSAGES : BY_OPERATIONS;
     if (!f->affected) return NO_EFFECT;
-    uint32_t hit = independent ? scope->nodes & ~r->world->roster.dead : 0;
+    uint32_t hit = scope ? scope->nodes & ~r->world->roster.dead : 0;
     if (last_served_ns(r, hit ? hit : UINT32_MAX) > f->start_ns) return BY_OPERATIONS;
     /* Shrinking removes the operations after a fault if an invariant shows the failure. */
     bool invariants =
