@@ -1,7 +1,10 @@
 /* Texts and numbers in JSON; see the header. */
 #include "base/json.h"
 
+#include <ctype.h>
 #include <errno.h>
+#include <float.h>
+#include <math.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +12,7 @@
 
 #include "base/base.h"
 
-#define BIG_PREFIX "\"\\u0000integer "
+#define BIG_PREFIX "\"\\u0000number "
 
 /* Returns the size of the JSON number or string at `at`; otherwise 1. */
 static size_t json_token_size(const char *at) {
@@ -39,31 +42,56 @@ char *shorten_json_numbers(char *json) {
     return json;
 }
 
-/* Returns the size of the integer at `at` if it does not fit into 64 bits with a sign; otherwise 0. */
-static size_t big_integer_size(const char *at) {
-    char *end;
-    errno = 0;
-    bool big = (*at == '-' || (*at >= '1' && *at <= '9')) && strtoll(at, &end, 10) && errno == ERANGE;
-    return big && *end != '.' && *end != 'e' && *end != 'E' ? (size_t)(end - at) : 0;
+/* Returns whether a fraction is the shortest one that is read as its double. No two such fractions share a double. */
+static bool is_shortest(const char *number, double value) {
+    char digits[DBL_DECIMAL_DIG], printed[32];
+    int count = 0, zeros = 0;
+    for (const char *at = number + strspn(number, "-0."); isdigit((uint8_t)*at) || *at == '.'; at++) {
+        zeros += *at == '0';
+        if (*at == '0' || *at == '.') continue;
+        if (count + zeros >= DBL_DECIMAL_DIG) return false;
+        for (; zeros; zeros--) digits[count++] = '0';
+        digits[count++] = *at;
+    }
+    if (count <= DBL_DIG) return true;
+    snprintf(printed, sizeof printed, "%.*e", count - 2, value);
+    if (strtod(printed, NULL) == value) return false;
+    snprintf(printed, sizeof printed, "%.*e", count - 1, fabs(value));
+    return printed[0] == digits[0] && memcmp(printed + 2, digits + 1, (size_t)count - 1) == 0;
 }
 
-char *quote_big_integers(const char *json) {
-    struct buffer out = {0};
-    for (size_t size; *json; json += size) {
-        size_t big = big_integer_size(json);
-        size = big ? big : json_token_size(json);
-        buffer_printf(&out, big ? BIG_PREFIX "%.*s\"" : "%.*s", (int)size, json);
+/* Returns the size of the number at `at` if jansson would refuse or round it; otherwise 0. */
+static size_t big_number_size(const char *at) {
+    char *end;
+    if (!isdigit((uint8_t)at[*at == '-'])) return 0;
+    errno = 0;
+    (void)strtoll(at, &end, 10);
+    bool exact = true;
+    if (*end == '.' || *end == 'e' || *end == 'E') {
+        errno = 0;
+        exact = is_shortest(at, strtod(at, &end));
     }
-    buffer_append(&out, "", 1);
+    return exact && errno != ERANGE ? 0 : (size_t)(end - at);
+}
+
+char *quote_big_numbers(const char *json) {
+    struct buffer out = {0};
+    const char *rest = json;
+    for (size_t big; *json; json += big ? big : json_token_size(json)) {
+        if (!(big = big_number_size(json))) continue;
+        buffer_printf(&out, "%.*s" BIG_PREFIX "%.*s\"", (int)(json - rest), rest, (int)big, json);
+        rest = json + big;
+    }
+    if (out.size) buffer_append(&out, rest, strlen(rest) + 1);
     return (char *)out.data;
 }
 
-char *unquote_big_integers(char *json) {
+char *unquote_big_numbers(char *json) {
     char *to = json;
     size_t prefix = strlen(BIG_PREFIX);
     for (const char *at = json; *at;) {
         size_t size = json_token_size(at);
-        size_t big = strncmp(at, BIG_PREFIX, prefix) == 0 ? big_integer_size(at + prefix) : 0;
+        size_t big = strncmp(at, BIG_PREFIX, prefix) == 0 ? big_number_size(at + prefix) : 0;
         bool quoted = big && size == prefix + big + 1;
         to = (char *)memmove(to, quoted ? at + prefix : at, quoted ? big : size) + (quoted ? big : size);
         at += size;

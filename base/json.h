@@ -28,7 +28,8 @@ json_t *json_text_or_null(const char *text); /* like json_text, but returns JSON
  * keep its value. Returns `json`; accepts NULL. */
 char *shorten_json_numbers(char *json);
 
-/* jansson refuses integers that need more than 64 bits. The first function returns a copy of the text in which they
- * are marked strings, for JSON_ALLOW_NUL. The second makes them integers again in place, and returns `json`. */
-char *quote_big_integers(const char *json);
-char *unquote_big_integers(char *json);
+/* jansson refuses integers that need more than 64 bits, and rounds fractions to doubles. The first function returns a
+ * copy of the text in which such numbers are marked strings, for JSON_ALLOW_NUL; or NULL if it has none. The second
+ * makes them numbers again in place, and returns `json`. */
+char *quote_big_numbers(const char *json);
+char *unquote_big_numbers(char *json);

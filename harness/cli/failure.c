@@ -41,9 +41,11 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
     }
     if (!s->stopped_early) return;
     fprintf(out, "note     shrinking stopped early, %s", interrupt_count ? "when it was interrupted" : "at its limit");
-    if (*stored->run_id)
-        fprintf(out, "; to go on: harrow shrink %s --runs %lu%s%s", stored->run_id, 2 * s->runs + 100,
-                folder ? " --out " : "", folder ? folder : "");
+    struct buffer command = {0};
+    buffer_printf(&command, "harrow shrink %s --runs %lu", stored->run_id, 2 * s->runs + 100);
+    if (folder) run_add_option(&command, "--out", folder);
+    if (*stored->run_id) fprintf(out, "; to go on: %.*s", (int)command.size, (char *)command.data);
+    buffer_free(&command);
     fputc('\n', out);
 }
 

@@ -88,17 +88,21 @@ static bool run_failure_again(const struct cli *c, const struct hunt *h, struct 
 }
 
 /* Runs the first seed again, and warns if the two runs differ. A third-party program in simulated time may do
- * something that harrow does not control, and then its failures are not reproducible. */
-static void repeat_first_seed(const struct cli *c, const struct hunt *h) {
+ * something that harrow does not control, and then its failures are not reproducible. Returns whether they differ. */
+static bool repeat_first_seed(const struct cli *c, const struct hunt *h) {
+    if (h->failures || target_of(h->options.target)->runs_in_process || cli_real_time(c) || !h->first_hash)
+        return false;
     struct run_result result = {0};
     struct error e;
-    if (run_once(&h->options, &result, &e) == 0 && result.trace_hash != h->first_hash && !interrupt_count) {
+    bool differs = run_once(&h->options, &result, &e) == 0 && result.trace_hash != h->first_hash && !interrupt_count;
+    if (differs) {
         fprintf(cli_out(c),
                 "warning: two runs with seed %lu differ, so failures of this target may not be reproducible\n",
                 h->options.seed);
         repeat_to_find_difference(cli_out(c), &h->options, NULL);
     }
     run_result_free(&result);
+    return differs;
 }
 
 static void print_causes(FILE *out, json_t *hunt) {
@@ -188,10 +192,12 @@ static int write_junit(const char *path, json_t *hunt, struct error *e) {
     return failed;
 }
 
-static int finish_hunt(const struct cli *c, const struct hunt *h) {
+static int finish_hunt(const struct cli *c, struct hunt *h) {
     struct error e = {{0}};
     struct run_result stored = {0};
     int status;
+    bool merges = c->shard && !shard_is_part(c->shard);
+    h->contradicts_record = merges && repeat_first_seed(c, h);
     json_t *shrunk = NULL, *hunt = hunt_json(h, &status);
     const struct pool_report *f = h->failures;
     print_hunt(c, hunt);
@@ -206,7 +212,7 @@ static int finish_hunt(const struct cli *c, const struct hunt *h) {
         char *folder = *stored.run_id ? xformat("%s/%s", cli_rundb_path(c), stored.run_id) : NULL;
         if (shrinks && cli_shrink(c, &o, folder, &shrunk, &e)) status = cli_write_failed(status, c, &e);
         free(folder);
-    } else if (!target_of(h->options.target)->runs_in_process && !cli_real_time(c) && h->first_hash) {
+    } else if (!merges) {
         repeat_first_seed(c, h);
     }
     cli_log_result(c, h->options.scenario_name, &h->options,

@@ -154,10 +154,12 @@ void cli_warn_if_rundb_large(const struct cli *c) {
     uint64_t limit = RUNDB_LARGE_BYTES, bytes = folder_bytes(cli_rundb_path(c));
     if (given && parse_size(given, &limit))
         fprintf(stderr, "note     HARROW_STORE_LIMIT must be a size such as 20G, not \"%s\"\n", given);
-    if (bytes > limit)
-        fprintf(stderr,
-                "note     the stored runs have grown to %.0f MB; to make room: harrow runs prune --keep 50 --out %s\n",
-                (double)bytes / 1e6, cli_rundb_path(c));
+    if (bytes <= limit) return;
+    struct buffer option = {0};
+    run_add_option(&option, "--out", cli_rundb_path(c));
+    fprintf(stderr, "note     the stored runs have grown to %.0f MB; to make room: harrow runs prune --keep 50%s\n",
+            (double)bytes / 1e6, (char *)option.data);
+    buffer_free(&option);
 }
 
 int command_runs(struct cli *c) {

@@ -4,7 +4,9 @@
  * A program that opens its log again, as with `>/dev/stderr`, can only append to it. */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/openat2.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -102,8 +104,32 @@ static bool needs_watching(int flags, const struct statx *st) {
     return flags & O_DSYNC || is_random_device(st) || (S_ISFIFO(st->stx_mode) && !(flags & O_NONBLOCK));
 }
 
-static void on_opened(struct thread *t, int flags, int64_t fd) {
+/* Reports a file that was opened for reading, and each link in the path that the thread gave for it. */
+static void report_read(const struct thread *t, const struct open_call *call, int copy) {
+    const struct kernel_events *events = t->k->events;
+    char given[PATH_MAX] = "", real[PATH_MAX] = "", path[PATH_MAX + 48];
+    events->on_read(events->ctx, copy);
+    memory_read(t, call->path, given, sizeof given - 1); /* may end early, with the thread's memory */
+    if (readlink(descriptor_path(copy).text, real, sizeof real - 1) < 0) return;
+    if (strcmp(given, real) == 0 || strncmp(given, "/proc/", 6) == 0 || strncmp(given, "/dev/", 5) == 0) return;
+    int start = *given == '/'                   ? sprintf(path, "/proc/%d/root", t->tid)
+                : (int)call->folder == AT_FDCWD ? sprintf(path, "/proc/%d/cwd/", t->tid)
+                                                : sprintf(path, "/proc/%d/fd/%d/", t->tid, (int)call->folder);
+    for (const char *end = given; *end;) {
+        struct statx st;
+        end = strchrnul(end + 1, '/');
+        sprintf(path + start, "%.*s", (int)(end - given), given);
+        int link = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        if (link < 0) return;
+        if (!statx(link, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &st) && S_ISLNK(st.stx_mode))
+            events->on_read(events->ctx, link);
+        close(link);
+    }
+}
+
+static void on_opened(struct thread *t, const struct open_call *call, int64_t fd) {
     struct statx st;
+    int flags = (int)call->how.flags;
     int copy = descriptor_copy(t, (uint64_t)fd);
     if (copy < 0) return;
     if (!(flags & O_NONBLOCK)) fcntl(copy, F_SETFL, fcntl(copy, F_GETFL) & ~O_NONBLOCK);
@@ -120,7 +146,7 @@ static void on_opened(struct thread *t, int flags, int64_t fd) {
     else if (!st.stx_dev_major && !st.stx_blocks) /* as are all files of /proc and /sys */
         syscall_return(t, proc_on_open(t, fd, copy, flags));
     else if (events->on_read)
-        events->on_read(events->ctx, copy);
+        report_read(t, call, copy);
 }
 
 void handle_open(struct thread *t) {
@@ -132,7 +158,7 @@ void handle_open(struct thread *t) {
     if (!read_open_call(t, &call) || call.how.flags & O_PATH) return;
     int64_t result = open_without_blocking(t, call);
     if (result >= 0)
-        on_opened(t, (int)call.how.flags, result);
+        on_opened(t, &call, result);
     else if (would_wait(t, &call, result))
         syscall_block(t, WAIT_ACTIVITY, 0);
 }

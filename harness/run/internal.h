@@ -121,6 +121,7 @@ struct loop {
     uint64_t until_ns;              /* no operation starts from this time on */
     uint64_t timer_ns;              /* the earliest pending wake-up, or UINT64_MAX */
     uint64_t stuck_ns, stuck_count; /* counts wake-ups at one instant, to detect an endless loop */
+    uint64_t slice_wakes;           /* counts them in one slice, which tiny sleeps can make very long */
     uint64_t wall_tick_ns;          /* when the periodic work was last done */
 };
 

@@ -18,6 +18,7 @@
  * millisecond, so the loop also checks for interrupts in between. */
 #define WAKES_PER_INSTANT_MAX 100000u
 #define WAKES_BETWEEN_TICKS 256u
+#define SLICE_WAKES_BETWEEN_TICKS 16384u /* so many that an ordinary run is interrupted only between slices */
 
 bool runner_stopped(const struct runner *r) {
     return r->halt != HALT_NONE && r->halt != HALT_DONE;
@@ -302,7 +303,8 @@ static bool detect_endless_loop(struct runner *r) {
         r->loop.stuck_ns = now;
         r->loop.stuck_count = 0;
     }
-    if (++r->loop.stuck_count % WAKES_BETWEEN_TICKS == 0) do_periodic_work(r);
+    if (++r->loop.stuck_count % WAKES_BETWEEN_TICKS == 0 || ++r->loop.slice_wakes % SLICE_WAKES_BETWEEN_TICKS == 0)
+        do_periodic_work(r);
     if (r->halt != HALT_NONE) world_stop(r->world);
     if (r->loop.stuck_count <= WAKES_PER_INSTANT_MAX) return false;
     error_set(&r->failure, "%s: time does not advance after %.3f s, because an endless loop never waits; let it sleep",
@@ -449,6 +451,7 @@ static void run_slice(struct runner *r, uint64_t until_ns) {
     if (r->options->branch_seed && !r->loop.branched) end_ns = branch_if_due(r, end_ns);
     const struct stops *stops = r->options->observers.stops;
     if (stops && from_ns < stops->time_ns && stops->time_ns < end_ns) end_ns = stops->time_ns;
+    r->loop.slice_wakes = 0;
     advance_world(r, end_ns < until_ns ? end_ns : until_ns);
     if (stops && stops->on_time && now_ns(r) >= stops->time_ns) stops->on_time(stops->ctx);
     if (from_ns < warm_ns && warm_ns <= now_ns(r)) r->world->ops->counters(r->world, &r->seen.counted_before);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "history/member_samples.h"
+#include "reports/console.h"
 
 json_t *lost_files_json(const struct history *h) {
     json_t *array = json_array();
@@ -168,6 +169,15 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     free(replay);
 }
 
+/* Returns whether the console prints the word unchanged, and on one line. */
+static bool prints_as_it_is(const char *word) {
+    struct buffer printed = {0};
+    console_escape(bytes_str(word), &printed);
+    bool same = printed.size == strlen(word) && !strpbrk(word, "\t\n");
+    buffer_free(&printed);
+    return same;
+}
+
 /* Appends a shell argument, with quotes only if it needs them. */
 static void add_argument(struct buffer *out, const char *word) {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./=:,+@%";
@@ -175,9 +185,12 @@ static void add_argument(struct buffer *out, const char *word) {
         buffer_printf(out, " %s", word);
         return;
     }
-    buffer_printf(out, " '");
+    bool escapes = !prints_as_it_is(word);
+    buffer_printf(out, escapes ? " $'" : " '");
     for (; *word; word++) {
-        if (*word == '\'')
+        if (escapes && (*word < ' ' || *word > '~' || strchr("'\\#", *word)))
+            buffer_printf(out, "\\%03o", (uint8_t)*word);
+        else if (*word == '\'')
             buffer_printf(out, "'\\''");
         else
             buffer_append(out, word, 1);

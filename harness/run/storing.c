@@ -48,6 +48,31 @@ static char *new_run_id(const char *name) {
     return id;
 }
 
+/* "sets" must be UTF-8, so "set_bytes" has each other value as an array of its bytes. */
+static void add_set_bytes(json_t *root, const struct run_options *o) {
+    json_t *all = json_object();
+    for (const struct script_set *set = o->sets; set && set < o->sets + o->sets_count; set++) {
+        json_t *text = json_string(set->value);
+        bool is_utf8 = text;
+        json_object_del(all, set->key); /* the last value of a key counts */
+        json_decref(text);
+        if (is_utf8) continue;
+        json_t *bytes = json_array();
+        for (const char *at = set->value; *at; at++) json_array_append_new(bytes, json_integer((uint8_t)*at));
+        json_object_set_new(all, set->key, bytes);
+    }
+    if (json_object_size(all)) json_object_set(root, "set_bytes", all);
+    json_decref(all);
+}
+
+static void restore_set_bytes(json_t *root, const char *key, json_t *value) {
+    const json_t *bytes = json_object_get(json_object_get(root, "set_bytes"), key);
+    char *text = xcalloc(json_array_size(bytes) + 1, 1);
+    for (size_t i = 0; i < json_array_size(bytes); i++) text[i] = (char)json_integer_value(json_array_get(bytes, i));
+    if (*text) json_string_set_nocheck(value, text);
+    free(text);
+}
+
 static char *options_json(const struct runner *r) {
     const struct run_options *o = r->options;
     json_t *sets = json_object();
@@ -60,6 +85,7 @@ static char *options_json(const struct runner *r) {
                              "pcap_snap_bytes", (json_int_t)o->output.pcap_snap_bytes, "record", o->output.record,
                              "nodes", (json_int_t)(w->nodes - w->spares), "sets", sets, "regions", regions,
                              "parameters", parameters ? parameters : json_object());
+    add_set_bytes(root, o);
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));
     if (o->hosts.names) json_object_set_new(root, "hosts", json_text(o->hosts.names));
     if (o->hosts.connect) json_object_set_new(root, "connect", json_text(o->hosts.connect));
@@ -286,6 +312,7 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
     json_t *value;
     json_object_foreach(json_object_get(root, "sets"), key, value) {
         if (o->sets_count == SETS_MAX || !json_is_string(value)) continue;
+        restore_set_bytes(root, key, value);
         s->sets[o->sets_count++] = (struct script_set){key, json_string_value(value)};
     }
     return s;

@@ -214,10 +214,33 @@ static int write_timed_line(const struct shard *s, json_t *line, struct error *e
     return write_line(s, line, e);
 }
 
-/* Returns NULL if there is no such file. */
-static json_t *hash_of_file(const char *name) {
+/* Returns a file's name in the record, which must be UTF-8: other bytes and backslashes become \xNN. */
+static char *recorded_name(const char *path) {
+    struct buffer out = {0};
+    char *name = program_portable_name(path);
+    for (const char *at = name; *at;) {
+        size_t size = *at == '\\' ? 0 : utf8_size(bytes_str(at));
+        if (size) buffer_printf(&out, "%.*s", (int)size, at);
+        if (!size) buffer_printf(&out, "\\x%02x", (uint8_t)*at++);
+        at += size;
+    }
+    free(name);
+    return (char *)out.data;
+}
+
+/* Takes a recorded name. Returns NULL if there is no such file. */
+static json_t *hash_of_file(const char *recorded) {
+    char *name = xcalloc(strlen(recorded) + 1, 1);
+    for (char *to = name; *recorded; to++, recorded++) {
+        *to = *recorded;
+        if (*to != '\\' || strnlen(recorded, 4) < 4) continue;
+        *to = (char)strtol((char[]){recorded[2], recorded[3], 0}, NULL, 16);
+        recorded += 3;
+    }
     uint64_t hash;
-    return program_hash(name, &hash) ? json_sprintf("%016lx", hash) : NULL;
+    bool exists = program_hash(name, &hash);
+    free(name);
+    return exists ? json_sprintf("%016lx", hash) : NULL;
 }
 
 /* Returns the files that have become known, except for those that nodes have made in the shard's store, and for cached
@@ -227,7 +250,7 @@ static json_t *new_files(struct shard *s) {
     json_t *files = json_object();
     for (; s->used_recorded < s->used.count; s->used_recorded++) {
         const char *path = s->used.paths[s->used_recorded];
-        char *name = program_portable_name(path), *source = program_source(path);
+        char *name = recorded_name(path), *source = program_source(path);
         if (!source && strncmp(path, below, strlen(below)) != 0 && !json_object_get(s->files, name))
             json_object_set_new(files, name, hash_of_file(name));
         free(source);

@@ -10,6 +10,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/text.h"
+
 #define THIRD_PARTY_ANSWER_BYTES_MAX ((size_t)16 << 20) /* a larger answer is an error */
 #define THIRD_PARTY_LOAD_NS (2 * NS_PER_S)              /* the time limit for loading the file or node() */
 #define POLL_TIMEOUT_NS NS_PER_S                        /* longer than a healthy node takes to answer */
@@ -244,3 +246,10 @@ void digest_query(struct state *s, uint32_t node, struct node_digest *out);
 /* Each tries its function of the file once, and returns 0 if the step is done, or -1 with the reason in e. */
 int step_setup(struct state *s, bool *hopeless, struct error *e); /* sets *hopeless if it must not be tried again */
 int step_started(struct state *s, uint32_t node, struct error *e);
+
+/* Returns the string on top of the stack as the text of a message. */
+static inline struct error message_on_top(lua_State *L) {
+    size_t size;
+    const char *text = lua_tolstring(L, -1, &size);
+    return message_text(bytes_of(text, size));
+}

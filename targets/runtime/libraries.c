@@ -45,7 +45,8 @@ static int print_to_stderr(lua_State *L) {
         luaL_addvalue(&b);
     }
     luaL_pushresult(&b);
-    fprintf(stderr, "%s\n", lua_tostring(L, -1));
+    bool has_nul = strlen(lua_tostring(L, -1)) < lua_rawlen(L, -1);
+    fprintf(stderr, "%s\n", has_nul ? message_on_top(L).text : lua_tostring(L, -1));
     return 0;
 }
 

@@ -121,19 +121,34 @@ void log_matcher_free(struct log_matcher *m) {
     free(m);
 }
 
+/* Returns whether a pattern applies to a window of a line, given its anchors. */
+static bool applies(const char *pattern, bool is_first, bool is_last) {
+    if (is_first && is_last) return true;
+    if (*pattern == '^') return is_first;
+    while (pattern[0] && pattern[1]) pattern += *pattern == '%' ? 2 : 1;
+    return is_last || *pattern != '$';
+}
+
+/* The windows of a long line overlap by half. */
 int log_matcher_match(struct log_matcher *m, struct bytes line, uint64_t *matches, struct error *e) {
     lua_State *L = m->L;
     *matches = 0;
-    lua_settop(L, 1);
-    lua_pushlstring(L, (const char *)line.data, line.size);
-    for (uint32_t i = 0; i < m->patterns->count; i++, lua_pop(L, 1)) {
-        const char *pattern = m->patterns->items[i].pattern;
-        lua_pushvalue(L, 1);
-        lua_pushvalue(L, 2);
-        lua_pushstring(L, pattern);
-        if (lua_pcall(L, 2, 1, 0) != LUA_OK)
-            return error_set(e, "the pattern \"%s\" of the target file is wrong: %s", pattern, lua_tostring(L, -1));
-        if (lua_toboolean(L, -1)) *matches |= UINT64_C(1) << i;
+    bool is_last = false;
+    for (size_t at = 0; !is_last; at += LOG_WINDOW_BYTES / 2) {
+        is_last = line.size - at <= LOG_WINDOW_BYTES;
+        lua_settop(L, 1);
+        lua_pushlstring(L, (const char *)line.data + at, is_last ? line.size - at : LOG_WINDOW_BYTES);
+        for (uint32_t i = 0; i < m->patterns->count; i++) {
+            const char *pattern = m->patterns->items[i].pattern;
+            if (!applies(pattern, at == 0, is_last)) continue;
+            lua_pushvalue(L, 1);
+            lua_pushvalue(L, 2);
+            lua_pushstring(L, pattern);
+            if (lua_pcall(L, 2, 1, 0) != LUA_OK)
+                return error_set(e, "the pattern \"%s\" of the target file is wrong: %s", pattern, lua_tostring(L, -1));
+            if (lua_toboolean(L, -1)) *matches |= UINT64_C(1) << i;
+            lua_pop(L, 1);
+        }
     }
     return 0;
 }

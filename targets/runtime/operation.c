@@ -129,6 +129,7 @@ static void push_reason(lua_State *L) {
     } else {
         luaL_tolstring(L, -1, NULL);
     }
+    if (strlen(lua_tostring(L, -1)) < lua_rawlen(L, -1)) lua_pushstring(L, message_on_top(L).text);
 }
 
 /* Returns the status of an outcome (ok, fail, info or retry), and pushes its value or reason. Raises an error for
@@ -202,7 +203,7 @@ static int open_connection(lua_State *L) {
     if (lua_rawgeti(L, -1, (lua_Integer)w->call.node + 1) != LUA_TNIL) return 0;
     state_call(L, "open", w->call.node, 2);
     if (lua_isnil(L, -2)) {
-        lua_pushfstring(L, "open: %s", lua_isstring(L, -1) ? lua_tostring(L, -1) : "no connection");
+        lua_pushfstring(L, "open: %s", lua_isstring(L, -1) ? message_on_top(L).text : "no connection");
         work_fail(w, THIRD_PARTY_REFUSED, lua_tostring(L, -1));
         return 0;
     }

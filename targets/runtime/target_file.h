@@ -116,7 +116,8 @@ int third_party_timeouts(const struct third_party_target *t, const char *spec, u
 /* Returns false if `sdk_in_command` is set, and the installed command is a build without an SDK of Antithesis. */
 bool third_party_may_assert(const struct third_party_target *t);
 
-#define LOG_PATTERNS_MAX 64u /* of failures and moments together, so that a mask can hold the matches */
+#define LOG_WINDOW_BYTES 4096u /* what a pattern sees at once; its time can grow with the square of this */
+#define LOG_PATTERNS_MAX 64u   /* of failures and moments together, so that a mask can hold the matches */
 /* The field `logs`: Lua patterns for log lines that are failures or moments. See docs/inside.md. */
 struct log_patterns {
     struct log_pattern {

@@ -115,6 +115,7 @@ static const char *why_unknown(const struct hunt *h, const json_t *untested) {
     if (b->shard && !shard_is_part(b->shard) && !b->for_ns && runs <= b->seeds.last - b->seeds.first)
         return "the records of the shards lack some seeds; start the shards again";
     if (h->unknown > tolerated) return json_string_at(json_object_iter_value(json_object_iter(h->reasons)), "why");
+    if (h->contradicts_record) return "the first seed runs differently here than in its shard; has the system changed?";
     if (json_array_size(untested)) return json_string_value(json_array_get(untested, 0));
     return interrupt_count ? "interrupted" : runs == 0 ? "no run was completed" : "";
 }

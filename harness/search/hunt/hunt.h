@@ -17,7 +17,8 @@ struct hunt {
     json_t *causes, *reasons; /* failed runs by cause, unknown runs by reason; each is {lowest seed, why, count} */
     json_t *findings;         /* as findings_collect sets it */
     struct coverage *coverage;
-    uint64_t first_hash; /* the trace hash of the first seed; 0 if that run did not finish */
+    uint64_t first_hash;     /* the trace hash of the first seed; 0 if that run did not finish */
+    bool contradicts_record; /* set by a merge: here, the first seed gives another trace than its shard recorded */
 };
 int hunt_run(struct hunt *h, struct error *e);
 /* Returns the result, and sets *status to the exit status. The unprinted part has first_seed, ops_ok, replays (a

@@ -9,12 +9,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "nemesis/process/process.h"
 #include "targets/runtime/target_file.h"
 
 #define MOMENT_POLL_NS (NS_PER_MS / 2) /* in real time */
 #define LINE_BYTES_MAX (1u << 20)      /* the rest of a line is dropped */
-#define MATCHED_BYTES_MAX 4096u        /* of a log line; the time for a pattern can grow with the square of this */
 #define QUOTED_BYTES_MAX 300           /* of a log line */
 #define KEY "antithesis_assert"
 #define DECODE_FLAGS (JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL)
@@ -109,7 +109,8 @@ static struct node_failure failure_in(const struct followed_file *file, enum fai
 static void add_broken(struct cluster *c, const struct followed_file *file, const json_t *a, const char *how) {
     const json_t *place = json_object_get(a, "location"), *details = json_object_get(a, "details");
     struct buffer text = {0};
-    buffer_printf(&text, "\"%.*s\" %s", FIELD_BYTES_MAX, json_text_at(a, "message"), how);
+    struct bytes message = bytes_of(json_text_at(a, "message"), json_string_length(json_object_get(a, "message")));
+    buffer_printf(&text, "\"%.*s\" %s", FIELD_BYTES_MAX, message_text(message).text, how);
     if (*json_text_at(place, "file"))
         buffer_printf(&text, " at %.*s:%.0f", FIELD_BYTES_MAX, json_text_at(place, "file"),
                       json_number_at(place, "begin_line"));
@@ -165,8 +166,7 @@ static void on_assertion_line(struct cluster *c, const struct followed_file *fil
     }
     const json_t *assertion = json_object_get(json, KEY);
     if (!json || (assertion && !on_assertion(c, file, assertion))) {
-        char *text = xformat("harrow cannot read this assertion: %.*s",
-                             line.size < FIELD_BYTES_MAX ? (int)line.size : FIELD_BYTES_MAX, line.data);
+        char *text = xformat("harrow cannot read this assertion: %.*s", FIELD_BYTES_MAX, message_text(line).text);
         add_failure(c, failure_in(file, FAILURE_WRONG_ASSERTION), text);
         free(text);
     }
@@ -199,21 +199,25 @@ void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct 
 
 static void on_failure_line(struct cluster *c, const struct followed_file *log, bool is_default, struct bytes line) {
     struct node_failure f = failure_in(log, is_default ? FAILURE_PANIC : FAILURE_LINE);
-    char *text = xformat("%.*s", line.size < QUOTED_BYTES_MAX ? (int)line.size : QUOTED_BYTES_MAX, line.data);
+    size_t tail = line.size > LOG_WINDOW_BYTES ? QUOTED_BYTES_MAX / 2 : 0;
+    char *text = xformat("%.*s%s%s", QUOTED_BYTES_MAX - (int)tail, message_text(line).text, tail ? " ... " : "",
+                         message_text(bytes_of(line.data + line.size - tail, tail)).text);
     add_failure(c, f, text);
     free(text);
 }
 
 static void on_log_line(struct cluster *c, const struct followed_file *log, struct bytes line) {
+    static const char long_line[] = "harrow searched a very long log line in pieces, and may have missed a failure";
     const struct inside *in = c->inside;
     struct error e;
     uint64_t matches;
     if (line.data[line.size - 1] == '\r') line.size--;
-    if (line.size > MATCHED_BYTES_MAX) line.size = MATCHED_BYTES_MAX;
     if (c->target->routed) inside_on_event(c, log->node, EVENT_LOGS, line);
     if (log_matcher_match(in->matcher, line, &matches, &e))
         add_failure(c, failure_in(log, FAILURE_WRONG_PATTERN), e.text);
     for (uint32_t i = 0; i < in->patterns->count; i++) {
+        if (line.size > LOG_WINDOW_BYTES && in->patterns->items[i].kind == LOG_FAILURE)
+            world_warn(&c->world, long_line);
         if (!(matches >> i & 1)) continue;
         if (in->patterns->items[i].kind == LOG_MOMENT)
             inside_on_moment(c, log->node, in->patterns->items[i].moment);

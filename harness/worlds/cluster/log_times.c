@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "history/logs.h"
 
 #define POLL_NS (5 * NS_PER_MS) /* in real time */
@@ -71,8 +72,8 @@ static void read_log(struct cluster *c, uint8_t node, uint8_t program, uint64_t 
         for (ssize_t i = 0; i < got; i++) {
             if (block[i] == '\n')
                 end_line(c, node, program, time_ns);
-            else if (block[i] && r->line.size <= LOG_LINE_BYTES_MAX)
-                buffer_append(&r->line, &block[i], 1);
+            else if ((block[i] || r->line.size) && r->line.size <= LOG_LINE_BYTES_MAX) /* skips a hole in the file */
+                buffer_append(&r->line, block[i] ? &block[i] : ESCAPED_NUL, block[i] ? 1 : strlen(ESCAPED_NUL));
         }
     }
 }

@@ -48,7 +48,8 @@ int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const c
     int folder_size = (int)(strrchr(logs[0].path, '/') - logs[0].path);
     dprintf(logs[0].fd, "harrow: the output of %s is in %s.log\n", name, name);
     host_close_log(&logs[program]); /* of an earlier node in this place */
-    return host_open_log_file(&logs[program], xformat("%.*s/%s.log", folder_size, logs[0].path, name), e);
+    if (host_open_log_file(&logs[program], xformat("%.*s/%s.log", folder_size, logs[0].path, name), e)) return -1;
+    return logs[0].sealed ? host_seal_log(&logs[program], e) : 0;
 }
 
 int host_disk_error(const struct host *h) {

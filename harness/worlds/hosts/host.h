@@ -142,9 +142,10 @@ struct host {
     struct third_party_cluster layout; /* addresses and folders of the nodes, and how a target file reaches them */
     struct host_node {
         struct host_log {
-            char *path;            /* NULL if the node has no such program */
-            int fd;                /* for the program's standard output and error */
-            struct log_pipe *pipe; /* NULL unless host_log_pipe has made one */
+            char *path;                /* NULL if the node has no such program */
+            int fd;                    /* for the program's standard output and error */
+            struct log_pipe *pipe;     /* NULL unless host_log_pipe has made one */
+            struct sealed_log *sealed; /* NULL unless host_seal_log has replaced `fd` */
         } log[PROGRAMS_MAX];
         struct filesystem *filesystem;       /* the node's disk; NULL if it is a plain folder */
         uint64_t start_ns;                   /* when to start the node for the first time */
@@ -213,6 +214,7 @@ static inline const char *disk_of(const struct host *h, uint8_t node) {
 
 /* log_pipe.c */
 int host_log_pipe(struct host_log *log, struct error *e); /* returns a descriptor that leads to the log, or -1 */
+int host_seal_log(struct host_log *log, struct error *e);
 void host_flush_logs(const struct host *h, uint8_t node); /* afterwards, the logs have all that the node has printed */
 void host_close_log(struct host_log *log);
 

@@ -1,5 +1,6 @@
 /* In real time, a third-party program prints into a pipe, and a thread appends that to its log. If the program had the
- * file itself, `>/dev/stderr` would open it again and empty it. The simulated kernel prevents that in its open.c. */
+ * file itself, `>/dev/stderr` or ftruncate would empty it. In simulated time, where a pipe could block, it prints into
+ * a file in memory that cannot shrink, and host_flush_logs appends that to the log. */
 #include "harness/worlds/hosts/host.h"
 
 #include <errno.h>
@@ -9,11 +10,19 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/thread.h"
 
-#define PIPE_BYTES (256 << 10) /* so that a burst of output need not wait for the thread */
+#define PIPE_BYTES (256 << 10)   /* so that a burst of output need not wait for the thread */
+#define RELEASED_BYTES (1 << 20) /* a sealed log frees its memory in pieces of this size */
+
+struct sealed_log {
+    int file;
+    off_t copied;
+};
 
 struct log_pipe {
     int ends[2], file, stop;
@@ -22,12 +31,11 @@ struct log_pipe {
     pthread_mutex_t lock; /* held from a read until its bytes are in the file */
 };
 
-static void append(struct log_pipe *p, const char *at, ssize_t size) {
-    for (ssize_t written; size > 0; at += written, size -= written) {
-        if ((written = write(p->file, at, (size_t)size)) > 0) continue;
-        p->error = written ? errno : ENOSPC;
-        return;
-    }
+/* Returns 0 or an errno value. */
+static int append(int file, const char *at, ssize_t size) {
+    for (ssize_t written; size > 0; at += written, size -= written)
+        if ((written = write(file, at, (size_t)size)) <= 0) return written ? errno : ENOSPC;
+    return 0;
 }
 
 /* Takes only what the pipe holds now, so that a flood cannot keep the caller here. */
@@ -36,8 +44,10 @@ static void drain(struct log_pipe *p) {
     int left = 0;
     pthread_mutex_lock(&p->lock);
     ioctl(p->ends[0], FIONREAD, &left);
-    for (ssize_t got; left > 0 && (got = read(p->ends[0], block, sizeof block)) > 0; left -= (int)got)
-        append(p, block, got);
+    for (ssize_t got; left > 0 && (got = read(p->ends[0], block, sizeof block)) > 0; left -= (int)got) {
+        int error = append(p->file, block, got);
+        if (error) p->error = error;
+    }
     pthread_mutex_unlock(&p->lock);
 }
 
@@ -77,11 +87,38 @@ int host_log_pipe(struct host_log *log, struct error *e) {
     return p->ends[1];
 }
 
+int host_seal_log(struct host_log *log, struct error *e) {
+    off_t size = lseek(log->fd, 0, SEEK_END);
+    int fd = memfd_create("log", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    if (fd < 0 || ftruncate(fd, size) || fchmod(fd, 0644) || fcntl(fd, F_SETFL, O_APPEND) ||
+        fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_SEAL)) {
+        error_set(e, "cannot make a buffer for %s: %s", log->path, strerror(errno));
+        if (fd >= 0) close(fd);
+        return -1;
+    }
+    log->sealed = xmalloc(sizeof *log->sealed);
+    *log->sealed = (struct sealed_log){log->fd, size};
+    log->fd = fd;
+    return 0;
+}
+
+/* Returns 0 or an errno value. */
+static int copy_sealed(const struct host_log *log) {
+    struct sealed_log *s = log->sealed;
+    char block[1 << 14];
+    off_t pieces = s->copied / RELEASED_BYTES;
+    int error = 0;
+    for (ssize_t got; !error && (got = pread(log->fd, block, sizeof block, s->copied)) > 0; s->copied += got)
+        error = append(s->file, block, got);
+    if (s->copied / RELEASED_BYTES > pieces)
+        fallocate(log->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, s->copied);
+    return error;
+}
+
 void host_flush_logs(const struct host *h, uint8_t node) {
     for (const struct host_log *log = h->node[node].log; log < h->node[node].log + PROGRAMS_MAX; log++) {
-        if (!log->pipe) continue;
-        drain(log->pipe);
-        int error = atomic_exchange(&log->pipe->error, 0);
+        if (log->pipe) drain(log->pipe);
+        int error = log->pipe ? atomic_exchange(&log->pipe->error, 0) : log->sealed ? copy_sealed(log) : 0;
         if (error) machine_check(h->user.machine, h->user.config->output.folder, error);
     }
 }
@@ -91,6 +128,11 @@ void host_close_log(struct host_log *log) {
         eventfd_write(log->pipe->stop, 1);
         pthread_join(log->pipe->thread, NULL);
         free_pipe(log->pipe);
+    }
+    if (log->sealed) {
+        copy_sealed(log);
+        close(log->sealed->file);
+        free(log->sealed);
     }
     if (log->path && log->fd >= 0) close(log->fd);
     free(log->path);

@@ -40,11 +40,14 @@ void programs_add_path(struct programs *all, const char *path) {
 
 void programs_subtract(struct programs *all, struct programs *others) {
     size_t kept = 0;
-    for (size_t i = 0; i < all->count; i++)
-        if (index_of(others, all->paths[i]) == others->count)
+    for (size_t i = 0; i < all->count; i++) {
+        char real[PATH_MAX];
+        const char *file = others->count && realpath(all->paths[i], real) ? real : all->paths[i];
+        if (index_of(others, file) == others->count)
             all->paths[kept++] = all->paths[i];
         else
             free(all->paths[i]);
+    }
     all->count = kept;
     while (others->count) free(others->paths[--others->count]);
 }
@@ -154,10 +157,12 @@ char *program_portable_name(const char *path) {
 bool program_hash(const char *name, uint64_t *hash) {
     struct stat st;
     char *path = strchr(name, '/') ? xstrdup(name) : program_find(name);
-    bool exists = path && stat(path, &st) == 0 && S_ISREG(st.st_mode);
-    *hash = exists ? hash_file(path) : 0;
+    bool found = path && stat(path, &st) == 0, exists = found && S_ISREG(st.st_mode);
+    char target[PATH_MAX];
+    ssize_t size = found && S_ISDIR(st.st_mode) ? readlink(path, target, sizeof target) : 0;
+    *hash = exists ? hash_file(path) : size > 0 ? hash_bytes(bytes_of(target, (size_t)size), 0) : 0;
     free(path);
-    return exists;
+    return exists || size > 0;
 }
 
 void programs_save(const struct programs *all, const char *folder, const char *temporary, const char *here) {

@@ -40,5 +40,6 @@ bool programs_moved(const char *folder, const char *here, char path[PATH_MAX]);
 char *program_portable_name(const char *path);
 /* Returns the source of a cached Python module, which programs_add_file adds with it, or NULL. The caller frees it. */
 char *program_source(const char *path);
-/* Hashes the file that such a name leads to: 0 if it is empty or cannot be read. Returns false if there is none. */
+/* Hashes the file that such a name leads to: 0 if it is empty or cannot be read. A link to a folder has
+ * the hash of its text. Returns false if there is neither. */
 bool program_hash(const char *name, uint64_t *hash);

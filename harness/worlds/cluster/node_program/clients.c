@@ -96,7 +96,7 @@ static void note_stray_message(struct node_programs *np, struct rpc_client *clie
                                                                      : "without in_reply_to";
     if (client && client->waiting) error_set(&client->outcome.reason, "timeout, after a message %s", what);
     if (np->stray_notice) return;
-    char *body = json_dumps(message->body, JSON_ENSURE_ASCII);
+    char *body = unquote_big_numbers(json_dumps(message->body, JSON_ENSURE_ASCII));
     np->stray_notice =
         xformat("n%u sent a client a message %s, which was ignored: %.200s", message->from + 1u, what, body);
     world_warn(&np->cluster->world, np->stray_notice);
@@ -105,7 +105,7 @@ static void note_stray_message(struct node_programs *np, struct rpc_client *clie
 
 static void report_malformed(struct node_programs *np, const struct message *reply, const char *request,
                              const char *why) {
-    char *body = json_dumps(reply->body, JSON_ENSURE_ASCII);
+    char *body = unquote_big_numbers(json_dumps(reply->body, JSON_ENSURE_ASCII));
     char *text = xformat("gave a wrong reply: %s; it answered %.200s with %.200s", why, request, body);
     mistake_in_reply(np, reply->from, text);
     free(body);

@@ -7,6 +7,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/text.h"
+
 #define QUOTE_BYTES_MAX 200
 #define PATIENCE_S 10 /* how long a node may be stuck; Maelstrom waits as long for init_ok */
 #define LOG_LINES 12
@@ -59,8 +61,8 @@ static void end_run(struct node_programs *np, uint8_t node, bool certain, const 
     add_last_lines(np, node, &lines);
     bool cut = line.size > QUOTE_BYTES_MAX;
     w->activity.mistake = (struct node_mistake){
-        xformat("n%u %s%s%.*s%s", node + 1u, text, line.size ? ". The line: " : "",
-                cut ? QUOTE_BYTES_MAX : (int)line.size, line.size ? (const char *)line.data : "", cut ? "..." : ""),
+        xformat("n%u %s%s%s%s", node + 1u, text, line.size ? ". The line: " : "",
+                message_text(bytes_of(line.data, cut ? QUOTE_BYTES_MAX : line.size)).text, cut ? "..." : ""),
         (char *)lines.data, certain};
     make_printable(w->activity.mistake.text);
     log_node_event(np->cluster, node, strchr(w->activity.mistake.text, ' ') + 1);

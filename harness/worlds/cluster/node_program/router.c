@@ -237,7 +237,7 @@ static struct message message_of(const struct node_programs *np, uint8_t from, j
 void router_send(struct node_programs *np, uint8_t from, const char *src, const char *dest, json_t *body) {
     json_t *json = json_pack("{s:s, s:s, s:o}", "src", src, "dest", dest, "body", body);
     struct message message = message_of(np, from, json);
-    char *text = unquote_big_integers(json_dumps(json, JSON_COMPACT));
+    char *text = unquote_big_numbers(json_dumps(json, JSON_COMPACT));
     if (message.to < np->cluster->config.nodes) send_message(np, message, bytes_str(text));
     free(text);
     json_decref(json);
@@ -246,9 +246,12 @@ void router_send(struct node_programs *np, uint8_t from, const char *src, const 
 static json_t *parse_line(struct bytes line) {
     json_error_t why;
     json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, &why);
-    if (json || json_error_code(&why) != json_error_numeric_overflow) return json;
-    char *text = xformat("%.*s", (int)line.size, (const char *)line.data), *quoted = quote_big_integers(text);
-    json = json_loads(quoted, JSON_ALLOW_NUL, NULL);
+    if (!json && json_error_code(&why) != json_error_numeric_overflow) return json;
+    char *text = xformat("%.*s", (int)line.size, (const char *)line.data), *quoted = quote_big_numbers(text);
+    if (quoted) {
+        json_decref(json);
+        json = json_loads(quoted, JSON_ALLOW_NUL, NULL);
+    }
     free(quoted);
     free(text);
     return json;

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/text.h"
+
 #define CODE_NO_SUCH_KEY 20
 #define CODE_PRECONDITION 22
 
@@ -191,7 +193,8 @@ static json_t *answered_steps(const struct rpc_call *call, json_t *result) {
 
 static void read_error(const struct rpc_call *call, const json_t *reply, struct rpc_outcome *out) {
     json_int_t code = json_integer_at(reply, "code");
-    const char *text = json_string_at(reply, "text");
+    const json_t *text = json_object_get(reply, "text");
+    struct error said = message_text(bytes_of(json_string_value(text), json_string_length(text)));
     bool known = code >= 0 && code < (json_int_t)(sizeof definite_errors / sizeof *definite_errors);
     const char *name = known ? definite_errors[code] : NULL;
     if (code == CODE_NO_SUCH_KEY && is_named(call->rpc, "read") && json_object_get(call->body, "key")) {
@@ -201,7 +204,7 @@ static void read_error(const struct rpc_call *call, const json_t *reply, struct 
     } else {
         out->status = name ? OP_FAIL : OP_INFO;
         if (!name) name = code == 0 ? "timeout" : code == 13 ? "crash" : "unknown";
-        error_set(&out->reason, "error %lld (%s)%s%.200s", code, name, text ? ": " : "", text ? text : "");
+        error_set(&out->reason, "error %lld (%s)%s%.200s", code, name, json_is_string(text) ? ": " : "", said.text);
         make_printable(out->reason.text);
     }
 }
@@ -210,7 +213,8 @@ static void read_error(const struct rpc_call *call, const json_t *reply, struct 
  * do strings that cannot be taken for one, such as "n1-7". */
 static json_t *comparable_id(json_t *id) {
     if (json_is_integer(id)) return id;
-    char *text = unquote_big_integers(json_dumps(id, JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS));
+    char *text =
+        unquote_big_numbers(shorten_json_numbers(json_dumps(id, JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS)));
     bool is_plain = *text == '"' && !strpbrk(text, "\\[{") && text[1 + strspn(text + 1, "0123456789+-.e")] != '"' &&
                     !strstr("\"true\"false\"null\"", text);
     if (!is_plain) {

@@ -161,7 +161,8 @@ int nodes_make(struct simulated *s, struct error *e) {
         snprintf(place->folder, sizeof place->folder, SIMULATED_FOLDER "/n%u", i + 1u);
         snprintf(place->disk, sizeof place->disk, SIMULATED_FOLDER "/devices/disk%u", i + 1u);
         if (host_make_folder(place->folder, e) || host_make_folder(place->disk, e) ||
-            host_open_log(h, i, s->config->output.folder ? s->config->output.folder : SIMULATED_FOLDER "/devices", e))
+            host_open_log(h, i, s->config->output.folder ? s->config->output.folder : SIMULATED_FOLDER "/devices", e) ||
+            host_seal_log(h->node[i].log, e))
             return -1;
         if (!has_disks) place->disk[0] = 0;
         if (host_make_disk(h, i, e)) return -1;

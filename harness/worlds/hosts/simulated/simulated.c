@@ -37,13 +37,19 @@ static bool on_idle(void *ctx) {
     return ran;
 }
 
+static void flush_logs(const struct simulated *s) {
+    for (uint8_t node = 0; node < s->nodes; node++) host_flush_logs(&s->host, node);
+}
+
 static void on_step(void *ctx, uint8_t host) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
+    flush_logs(ctx);
     if (user->on_step && host < user->config->nodes) user->on_step(user->ctx, host);
 }
 
 static void on_thread_stop(void *ctx) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
+    flush_logs(ctx);
     user->on_output(user->ctx);
 }
 
@@ -68,6 +74,7 @@ static void on_read(void *ctx, int fd) {
 
 static void on_process_exit(void *ctx, uint8_t node, uint8_t program, int status) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
+    flush_logs(ctx);
     user->on_exit(user->ctx, node, program, status);
 }
 
@@ -92,6 +99,7 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     struct world *w = s->world;
     kernel_trace(s->kernel, world_is_traced(w) ? on_trace_line : NULL, s);
     kernel_run(s->kernel, until_ns, stop);
+    flush_logs(s);
     w->activity.events = kernel_events_count(s->kernel);
     w->activity.trace_hash = kernel_hash(s->kernel);
     w->caveats.halted |= kernel_has_halted(s->kernel);
@@ -179,6 +187,7 @@ static void free_host(struct host *h) {
     stacks_free(s->stacks);
     kernel_free(s->kernel);
     capture_free(s->capture);
+    flush_logs(s);
     for (uint8_t i = 0; i < s->nodes && s->config->output.disks_folder; i++)
         for (const struct host_log *log = h->node[i].log; log < h->node[i].log + PROGRAMS_MAX; log++)
             if (log->path) save_replay_log(s, i, log->path);

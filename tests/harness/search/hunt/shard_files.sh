@@ -41,12 +41,17 @@ for file in bin/server "my server.conf" variable.conf client.sh; do
     mv saved "$file"
 done
 run "${suite[@]}" 2/2
+run hunt reads.lua --target ./store.lua --seeds 1 --out hunted --shard 1/1
 cd ..
 mv job desk
 cd desk
 run merge shards
 expect_status "a merge needs neither the program nor the same checkout" 0
+run merge hunted
+expect_status "nor does that of a hunt" 0
 PATH=$PWD/bin:$PATH
+run merge hunted
+expect_status "whose first seed repeats in the other checkout" 0
 echo '# changed' >>bin/server
 rm -r shards/shard-2-of-2
 run "${suite[@]}" 2/2
@@ -98,6 +103,38 @@ cp v2/module.sh v1
 printf '#!/bin/sh\nexit 3\n' >v1/node
 expect_refused "nor with another program" 'another version of .*/node' "${suite[@]}"
 expect_refused "which a merge refuses, too" 'another version of .*/node' merge nodes
+
+mkdir -p linked/one linked/two
+cat >linked/node <<'SH'
+#!/bin/sh
+for file in "${0%/*}"/*.conf "${0%/*}/folder/more"; do . "$file"; done
+SH
+cat v2/module.sh >>linked/node
+chmod +x linked/node
+echo 'size=1' | tee linked/{first,one/more,two/more} linked/$'odd\xff.conf' >outside
+echo 'size=2' >linked/second
+ln -s first linked/inside.conf
+ln -s ../outside linked/outside.conf
+ln -s one linked/folder
+hunt=(hunt echo --target ./linked/node --set nodes=1 --time 2 --seeds 1 --out links --shard 1/1)
+run "${hunt[@]}"
+run merge links
+expect_status "shards of a program that reads through links merge" 0
+cp -a linked saved-links
+refused_after() { # what, pattern, command
+    "${@:3}"
+    expect_refused "a shard does not resume after $1" "another version of \./linked/$2;" "${hunt[@]}"
+    echo 'size=1' >outside
+    rm -r linked
+    cp -a saved-links linked
+}
+refused_after "a link has changed" inside.conf ln -sfn second linked/inside.conf
+refused_after "a link to a folder has changed" folder ln -sfn two linked/folder
+refused_after "a change behind a link" outside.conf cp linked/second outside
+refused_after "a change of a file whose name is not UTF-8" 'odd.xff.conf' cp linked/second linked/$'odd\xff.conf'
+echo 'sleep 0.1' >linked/new.conf
+run merge links
+expect_said "a merge that cannot repeat the first seed is unknown" 2 '^why +the first seed runs differently'
 
 if command -v python3 >/dev/null; then
     cat >node.py <<'PY'

@@ -136,7 +136,18 @@ check_no_output_is_lost() {
     expect_run "a node that opens its log again cannot hide a failure" 1 'why +logs: panic: a'
     expect "$world: and the log keeps all lines" \
         [ "$(xargs <"$(echo "kept-$world"/s-*/n1/log)")" = 'first panic: a third the last line' ]
+    if command -v perl >/dev/null; then
+        try "perl -e 'print STDERR qq(panic: a\\n); truncate STDERR, 0'"
+        expect_run "nor can one that truncates it" 1 'why +logs: panic: a'
+    fi
     [ "$world" = sim ] || return 0
+    local fatal='logs = { failures = { "FATAL bad$" } },'
+    try "printf 'x\\000y FATAL bad\\n'" "$fatal"
+    expect_run "NUL does not cut a line" 1 'why +logs: x\\u0000y FATAL bad'
+    try "printf '%09000d FATAL bad\\n' 0" "$fatal"
+    expect_run "a failure may end a long line" 1 'why +logs: 0+ \.\.\. 0+ FATAL bad'
+    try "printf '%04087dFATAL bad%09000d\\n' 0 0" "$fatal"
+    expect_run "the end of a piece is not the end of the line" 0 'a very long log line'
     try "$broken | tr -d '\n' >$sdk"
     expect_run "the last assertion may lack its newline" 1 'why +assertions: "indices grow" is false'
     try "$broken | head -c 40 >$sdk"

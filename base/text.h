@@ -1,0 +1,9 @@
+/* Turns bytes from a system under test into the text of a message. */
+#pragma once
+
+#include "base/base.h"
+
+#define ESCAPED_NUL "\\u0000" /* as the console writes other control characters */
+
+/* Escapes each NUL. Cuts what does not fit into an error. */
+struct error message_text(struct bytes text);
