@@ -213,7 +213,8 @@ if [ "$sample" ]; then
         "slow-follower --target zab --seed 2 --set clients=1000"
     expect_outcome "a follower has a fault until the queue of its slow link is empty" valid \
         "slow-follower --target zab --seed 1 --set clients=1000"
-    expect_outcome "a node may have to catch up before it can lead" unknown "figure-eight --target vr --seed 9 --time 600"
+    expect_outcome "a node may have to catch up before it can lead" unknown \
+        "figure-eight --target vr --seed 9 --time 600"
     expect_outcome "an operator notices a slow region under a light load" valid \
         "slow-region --target multipaxos --seed 15 --set clients=1 --set min_ops=1 --set slow=0.01 --time 120"
     expect_outcome "an evacuation needs members that can change" refused \
