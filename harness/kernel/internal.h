@@ -506,6 +506,7 @@ void inodes_update(struct kernel *k, uint8_t host);           /* gives the host'
 uint64_t file_number(struct kernel *k, uint8_t host, int fd); /* the inode number that programs see for our `fd` */
 /* Follows the changes of a file that the thread may write, or has created. harrow reaches it through `path`. */
 void inode_watch(const struct thread *t, const char *path, const struct statx *real, bool may_be_new);
+void inode_on_log_write(const struct thread *t, const struct statx *real);
 
 struct descriptor_path {
     char text[32];

@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -211,6 +212,9 @@ void handle_io(struct thread *t) {
     if (S_ISSOCK(type) && call.works != ON_FILES && socket_answers_io(t, copy, status.stx_ino, call.writes, call.flags))
         return;
     call.drops_address = t->call == CALL_sendto && t->args[4] && is_tcp_socket(t->k, status.stx_ino);
+    if (S_ISREG(type) && call.writes && status.stx_ino == t->program->log.inode &&
+        makedev(status.stx_dev_major, status.stx_dev_minor) == t->program->log.device)
+        inode_on_log_write(t, &status);
     if (S_ISREG(type) && call.writes)
         file_on_write(t, copy);
     else if (is_random_device(&status) && !call.writes && call.works != ON_SOCKETS)

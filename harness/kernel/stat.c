@@ -161,6 +161,12 @@ void inode_watch(const struct thread *t, const char *path, const struct statx *r
     if (is_new && may_be_new) renew(t->k, t->program->host, inode, real, false);
 }
 
+/* inotify does not report writes to a file in memory, such as a node's log. */
+void inode_on_log_write(const struct thread *t, const struct statx *real) {
+    struct inode *inode = inode_get(t->k, t->program->host, real);
+    inode->modified = inode->changed = inode_time_now(t->k, t->program->host);
+}
+
 void inodes_update(struct kernel *k, uint8_t host) {
     struct inodes *s = k->inodes;
     struct statx_timestamp now = {0};
