@@ -204,9 +204,13 @@ static bool start_caused_delay(const struct runner *r, const struct scenario_che
     const struct history *h = r->history;
     struct service_record record = service_record_of(r);
     uint64_t served_ns = UINT64_MAX, end_ns = 0;
-    for (uint32_t op = 0; op < h->count; op++)
-        if (h->status[op] == OP_OK && h->complete_ns[op] < served_ns) served_ns = h->complete_ns[op];
-    if (k->kind != CHECK_LATENCY || served_ns == UINT64_MAX) return false;
+    bool was_ever_fast = false;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (h->status[op] != OP_OK) continue;
+        if (h->complete_ns[op] < served_ns) served_ns = h->complete_ns[op];
+        was_ever_fast |= h->complete_ns[op] - h->invoke_ns[op] <= k->within_ns;
+    }
+    if (k->kind != CHECK_LATENCY || !was_ever_fast) return false;
     for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < served_ns; op++)
         if (h->complete_ns[op] > end_ns && h->complete_ns[op] <= served_ns + record.retry_ns)
             end_ns = h->complete_ns[op];
