@@ -276,6 +276,7 @@ struct world_caveats {        /* what limits the evidence of a run; the run only
     /* A problem of the machine that runs harrow, such as a full disk, or NULL. Failures that it can explain become
      * unknown. */
     const char *machine_fault;
+    bool lost_output;         /* because of it, a log lacks lines, which may have shown a failure */
     const char *host_problem; /* names a host that was lost, late or broken, or is NULL; the run is then unknown */
     json_t *hosts, *links;    /* on several machines, after add_final_samples: as in the result; the world owns them */
     const char *warnings[WORLD_WARNINGS_MAX]; /* see world_warn */

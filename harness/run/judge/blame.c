@@ -218,6 +218,7 @@ static void check_findings(const struct runner *r, struct check_list *c) {
 
 void check_outside_causes(const struct runner *r, struct check_list *c) {
     const char *fault = r->world->caveats.machine_fault;
+    enum verdict least = r->world->caveats.lost_output ? VERDICT_UNKNOWN : VERDICT_VALID;
     const struct recovery *v = &r->recovery;
     if (r->interrupted_ns)
         add_cause(c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", seconds(r->interrupted_ns)),
@@ -226,7 +227,7 @@ void check_outside_causes(const struct runner *r, struct check_list *c) {
     if (v->members.state.quorum_lost && !v->recovered)
         BLAME_SETTING(c, "a change with force = true left no majority of the voters alive");
     if (fault && !r->world->caveats.host_problem)
-        add_cause(c, check_result_new("machine", VERDICT_VALID, "%s", fault), TRAIT_EXCUSABLE);
+        add_cause(c, check_result_new("machine", least, "%s", fault), TRAIT_EXCUSABLE);
     if (!r->world->activity.mistake.text) blame_target_file(r, c);
     blame_full_lists(r, c);
     if (r->world->caveats.hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);

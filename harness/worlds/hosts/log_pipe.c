@@ -119,7 +119,9 @@ void host_flush_logs(const struct host *h, uint8_t node) {
     for (const struct host_log *log = h->node[node].log; log < h->node[node].log + PROGRAMS_MAX; log++) {
         if (log->pipe) drain(log->pipe);
         int error = log->pipe ? atomic_exchange(&log->pipe->error, 0) : log->sealed ? copy_sealed(log) : 0;
-        if (error) machine_check(h->user.machine, h->user.config->output.folder, error);
+        if (!error) continue;
+        machine_check(h->user.machine, h->user.config->output.folder, error);
+        h->user.world->caveats.lost_output = true;
     }
 }
 
