@@ -172,11 +172,13 @@ static void describe_unanswered(const struct runner *r, struct buffer *text) {
     if (h->count == 0) buffer_printf(text, "the workload generated no operations");
 }
 
-struct check_result load_check(const struct runner *r) {
+struct check_result load_check(const struct runner *r, const struct lateness *late) {
     struct check_result out = {0};
     struct buffer unanswered = {0};
     check_load(r->history, r->scenario->min_ops, &out);
     overload_note(r, &out);
+    if (out.verdict == VERDICT_UNKNOWN && 2 * lateness_between(late, 0, r->main_end_ns) > r->main_end_ns)
+        detail_append(&out, "; %s most of the time", late->cause);
     describe_unanswered(r, &unanswered);
     if (unanswered.size == 0) return out;
     free(out.detail);

@@ -64,7 +64,7 @@ static void run_checks(const struct runner *r, const struct lateness *late, stru
     checks_insert(c, exits.verdict == VERDICT_INVALID && !r->recovery.dead ? first_timed : c->count, exits,
                   TRAIT_EXCUSABLE | TRAIT_IN_SUMMARY);
     add_check(c, logs_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
-    add_check(c, load_check(r), TRAIT_LOAD);
+    add_check(c, load_check(r, late), TRAIT_LOAD);
     add_check(c, crashes_check(r), TRAIT_IN_SUMMARY);
     add_check(c, faults_check(r), 0);
     if (r->world->real_time) add_check(c, lateness_check(r->world), 0);

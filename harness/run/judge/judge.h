@@ -58,7 +58,7 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
 struct check_result expectations_check(const struct runner *r, const struct lateness *late);
 struct check_result members_check(const struct runner *r, const struct lateness *late);
 bool members_conflict(const struct runner *r); /* whether two nodes committed different members */
-struct check_result load_check(const struct runner *r);
+struct check_result load_check(const struct runner *r, const struct lateness *late);
 struct check_result faults_check(const struct runner *r);
 struct check_result crashes_check(const struct runner *r);
 struct check_result lateness_check(const struct world *w);
