@@ -16,7 +16,7 @@
 const char *const history_status_names[4] = {"pending", "ok", "fail", "info"};
 const char *const history_sample_names[SAMPLE_KINDS] = {"role",    "node-down", "node-up", "log",     "late",  "link",
                                                         "applied", "loss",      "finding", "members", "change"};
-const char *const history_finding_names[FINDING_KINDS] = {"unsupported", "not repeatable", "standstill",
+const char *const history_finding_names[FINDING_KINDS] = {"delayed", "unsupported", "not repeatable", "standstill",
                                                           "wrong answer"};
 const char *const history_try_names[TRY_OUTCOMES] = {"answered", "session", "refused", "timeout", "unknown"};
 const char *const history_role_names[ROLES] = {"follower", "candidate", "leader", "peer"};

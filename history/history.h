@@ -77,6 +77,7 @@ enum sample_kind {
 };
 /* What the simulated kernel could not do, the least grave first. */
 enum finding_kind {
+    FINDING_DELAYED,        /* harrow skipped time for a thread that may have been working */
     FINDING_UNSUPPORTED,    /* a call failed in a way that Linux allows */
     FINDING_NOT_REPEATABLE, /* real time or real randomness may have reached a program */
     FINDING_STANDSTILL,     /* simulated time no longer advances, which ends the run */

@@ -273,6 +273,23 @@ struct frame_fate frame_decide(const struct link_condition *c, uint64_t base_ns,
     return f;
 }
 
+#define RATE_QUEUE_NS NS_PER_S
+#define RATE_QUEUE_BYTES_MIN (32u << 10)
+
+bool link_queue_limit(struct link_queue *q, uint64_t rate_bytes_per_s, uint64_t now_ns, size_t size,
+                      struct frame_fate *fate) {
+    if (!rate_bytes_per_s || !fate->copies) return false;
+    uint64_t wait_ns = q->free_at_ns > now_ns ? q->free_at_ns - now_ns : 0;
+    if (wait_ns > RATE_QUEUE_NS && wait_ns > RATE_QUEUE_BYTES_MIN * NS_PER_S / rate_bytes_per_s) {
+        fate->copies = 0;
+        return true;
+    }
+    wait_ns += size * NS_PER_S / rate_bytes_per_s;
+    q->free_at_ns = now_ns + wait_ns;
+    for (int i = 0; i < 2; i++) fate->delay_ns[i] += wait_ns;
+    return wait_ns > 0;
+}
+
 /* Each macro tests a frame for one effect in the `mark` column of faults.def. A lost frame shows no other effect. */
 #define MARK_LOST (fate->copies == 0)
 #define MARK_DELAYED (fate->copies > 0)

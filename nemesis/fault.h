@@ -194,6 +194,22 @@ static inline uint64_t frame_delay(const struct link_condition *c, uint64_t base
     uint64_t drawn = middle + prng_below(p, 2 * c->jitter_ns + 1);
     return drawn > c->jitter_ns ? drawn - c->jitter_ns : 0;
 }
+
+struct link_queue {           /* of one direction of a link, in every world */
+    uint64_t last_arrival_ns; /* of the latest frame that keeps its place */
+    uint64_t free_at_ns;      /* when the rate limit will have sent all frames */
+};
+/* Adds the wait for a rate limit to a frame's delays, or drops the frame if the queue is full. Returns whether it did
+ * either. The queue holds what the link sends in a second, but at least 32 KiB. A rate of 0 is no limit. */
+bool link_queue_limit(struct link_queue *q, uint64_t rate_bytes_per_s, uint64_t now_ns, size_t size,
+                      struct frame_fate *fate);
+/* Returns when a frame that is sent now arrives. Unless it is reordered, it does not overtake another one. */
+static inline uint64_t link_queue_order(struct link_queue *q, uint64_t now_ns, const struct frame_fate *fate) {
+    uint64_t arrival_ns = now_ns + fate->delay_ns[0];
+    if (!fate->copies || fate->reordered) return arrival_ns;
+    return q->last_arrival_ns = arrival_ns > q->last_arrival_ns ? arrival_ns : q->last_arrival_ns;
+}
+
 /* Returns whether this condition, rather than the link's normal latency or another fault, affected the frame. `late`
  * means that a rate limit delayed or dropped the frame. If two faults could have dropped a frame, both count it. */
 bool frame_affected(const struct link_condition *c, const struct frame_fate *fate, bool late);

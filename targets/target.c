@@ -212,7 +212,7 @@ static int describe_node_program(struct target *t, struct error *e) {
     t->driver = DRIVER_NODE_PROGRAM;
     t->why_fixed = "Maelstrom's protocol names all nodes in `init`";
     t->maelstrom_workloads = t->routed = true;
-    t->third_party = t->has_own_folder = t->polls_wait = t->assertions = true;
+    t->third_party = t->has_own_folder = t->assertions = true;
     return 0;
 }
 

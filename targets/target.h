@@ -27,7 +27,6 @@ struct target {
     bool has_data_folder;  /* a node finds an empty folder `data` in its own */
     bool has_own_folder;   /* its file is on disk, and may have programs beside it */
     bool runs_as_nobody;   /* its programs refuse to run as root */
-    bool polls_wait;       /* as in struct kernel_options */
     bool may_exit;         /* a node that exits by itself is no failure */
     bool stays_down;       /* and is not restarted */
     bool may_exit_joining; /* a new node may exit until the cluster has accepted it */

@@ -77,7 +77,7 @@ static void complete_request(struct thread *t, int64_t result) {
         memory_write(t, event_address(t, &c, c.count++), &event, sizeof event);
         memory_write(t, t->args[0], &c, sizeof c);
         if (r.aio_flags & IOCB_FLAG_RESFD) eventfd_write(descriptor_copy(t, r.aio_resfd), 1);
-        host_request_poll(t->k, t->program->host);
+        host_note_event(t->k, t->program->host);
         threads_wake(t->k, t->program->host, WAIT_AIO, t->args[0]);
     }
     t->progress++;
@@ -151,7 +151,7 @@ void handle_io_getevents(struct thread *t) {
     if (least < 0 || least > most) {
         syscall_return(t, -EINVAL);
     } else if (c.count >= least || deadline_has_passed(t) || (c.count && signal_interrupts(t))) {
-        if (c.count == 0 && !t->wake) throttle_count_fruitless(t);
+        if (c.count == 0 && !t->wake) pace_note_fruitless(t);
         syscall_return(t, take_events(t, &c, (uint64_t)most));
     } else if (signal_interrupts(t)) {
         syscall_interrupt(t, RESTART_WITHOUT_HANDLER);

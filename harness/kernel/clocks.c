@@ -2,8 +2,8 @@
  * The clocks of hosts, deadlines on them, and the calls that read a clock or sleep. Also the faults and calls that set
  * a clock or change its speed; Linux never executes those calls.
  *
- * Each reading on a host is 40 ns later than the previous one, so that timestamps differ. Readings therefore run ahead
- * of simulated time. A thread that would get too far ahead waits for simulated time, and other threads run meanwhile.
+ * Each reading on a host is 40 ns later than the previous one, and each system call takes a little time (pace.c). So
+ * the clock runs ahead of simulated time. A thread that would get too far ahead waits for simulated time, and other threads run meanwhile.
  */
 #include <errno.h>
 #include <sys/mman.h>
@@ -167,7 +167,19 @@ static void catch_up(struct thread *t, bool readings_are_charged) {
     t->deadline = deadline_after(t, skip_ns);
     t->polling_until_ns = deadline_time_ns(t->k, t->program->host, t->deadline);
     processor_charge(t, readings_are_charged ? skip_ns : t->polling_until_ns - now_ns);
-    thread_wait(t, WAIT_TIME);
+    pace_note_skip(t, skip_ns);
+    thread_wait(t, WAIT_CLOCK);
+}
+
+bool clock_charge(struct thread *t, uint64_t ns) {
+    struct clock_page *page = page_of(t->k, t->program->host);
+    page->last_ns = later_of(page->last_ns, page->now_ns) + ns;
+    processor_charge(t, ns);
+    return page->last_ns > page->now_ns + AHEAD_MAX_NS;
+}
+
+bool is_clock_reading(const struct thread *t) {
+    return t->call == CALL_clock_gettime || t->call == CALL_gettimeofday || t->call == CALL_time;
 }
 
 bool clock_take_reading(struct thread *t, bool of_processor_time) {
@@ -234,7 +246,7 @@ static void sleep_on_host_clock(struct thread *t, struct sleep_call call) {
                           : !deadline_read_relative(t, call.time_at, 1, &t->deadline))
             return;
         go_adjust_sleep(t);
-        if (deadline_has_passed(t)) throttle_count_fruitless(t);
+        if (deadline_has_passed(t)) pace_note_fruitless(t);
     }
     if (t->wake && deadline_has_passed(t)) {
         syscall_return(t, 0);

@@ -1,5 +1,5 @@
 /*
- * Opens and ends TCP connections, for programs (bind, listen, accept, connect and shutdown) and for the caller.
+ * Opens and ends TCP connections, for programs (bind, listen, accept, connect, shutdown and close) and for the caller.
  *
  * Each connection reaches a listener as a message that carries its descriptor, so the listener is readable exactly
  * while it has one to accept.
@@ -28,18 +28,30 @@ void socket_release_port(struct socket *s) {
     s->shadow = -1;
 }
 
-/* We learn that a socket is closed only when all threads wait, but a program may use its port before that. */
-static void release_closed_ports(const struct net *net, uint8_t host) {
-    for (size_t i = net->bound_count; i--;) {
-        struct socket *s = net->bound[i];
-        if (s->host == host && descriptors_ready(&(struct pollfd){.fd = s->our_fd}, 1)) socket_release_port(s);
+static bool reuses_address(const struct socket *s) {
+    return sockopt_value(s, SOL_SOCKET, SO_REUSEADDR, 0) || sockopt_value(s, SOL_SOCKET, SO_REUSEPORT, 0);
+}
+
+/* The shadows know only bound sockets. A connection keeps its port, too, up to the end of TIME_WAIT. */
+static bool is_used_by_connection(const struct socket *s, struct address a) {
+    const struct net *net = s->k->net;
+    for (size_t id = 0; id < net->sockets_count; id++) {
+        const struct socket *other = net->sockets[id];
+        if (other->host != s->host || other->local.port != a.port || other->tcp.state == TCP_CLOSE) continue;
+        bool overlaps = address_is_wildcard(a)
+                            ? IN6_IS_ADDR_V4MAPPED(&a.ip) == IN6_IS_ADDR_V4MAPPED(&other->local.ip) ||
+                                  (s->family == AF_INET6 && !sockopt_value(s, IPPROTO_IPV6, IPV6_V6ONLY, 0))
+                            : IN6_ARE_ADDR_EQUAL(&a.ip, &other->local.ip);
+        if (overlaps && !(reuses_address(s) && reuses_address(other))) return true;
     }
+    return false;
 }
 
 static int take_port(struct socket *s, struct raw_address a) {
     struct net *net = s->k->net;
-    release_closed_ports(net, s->host);
+    network_read_sockets(s->k); /* the program may just have closed a socket at this port */
     int shadow = shadow_open(s), error = shadow < 0 ? ENOBUFS : address_bind(s->k, s->host, shadow, a);
+    if (!error && a.v4.sin_port && is_used_by_connection(s, address_of_socket(shadow))) error = EADDRINUSE;
     if (error) {
         if (shadow >= 0) close(shadow);
         return error;
@@ -61,7 +73,7 @@ void socket_bind(struct thread *t, struct socket *s) {
 void socket_listen(struct thread *t, struct socket *s, int copy) {
     uint32_t backlog = (uint32_t)t->args[1];
     int error = s->state == SOCKET_IDLE || s->state == SOCKET_LISTENING ? 0 : EINVAL;
-    if (!error) release_closed_ports(t->k->net, s->host);
+    if (!error) network_read_sockets(t->k);
     if (!error && s->shadow < 0) error = take_port(s, address_to_raw(s->local, s->family));
     if (!error && listen(s->shadow, (int)backlog)) error = errno;
     syscall_return(t, -error);
@@ -81,15 +93,13 @@ static int match(const struct socket *s, uint8_t host, struct address a) {
 }
 
 /* Listeners that share a port with SO_REUSEPORT each get a part of the clients. */
-static struct socket *find_listener(const struct socket *client) {
-    const struct net *net = client->k->net;
+static struct socket *find_listener(const struct net *net, uint8_t host, struct address at, uint16_t client_port) {
     struct socket *best = NULL;
     uint64_t best_rank = 0;
-    if (client->host == client->remote_host) release_closed_ports(net, client->host);
     for (size_t i = 0; i < net->bound_count; i++) {
         struct socket *s = net->bound[i];
-        int closeness = match(s, client->remote_host, client->remote);
-        uint64_t rank = (uint64_t)closeness << 32 | (uint32_t)hash_mix(hash_u64(s->id), client->id);
+        int closeness = match(s, host, at);
+        uint64_t rank = (uint64_t)closeness << 32 | (uint32_t)hash_mix(hash_u64(s->id), client_port);
         if (!closeness || rank <= best_rank) continue;
         best = s;
         best_rank = rank;
@@ -97,33 +107,76 @@ static struct socket *find_listener(const struct socket *client) {
     return best;
 }
 
+static bool is_full(const struct socket *listener) {
+    return listener->unaccepted > listener->backlog;
+}
+
+static struct socket *add_server(struct socket *listener, struct address local, struct address remote, uint8_t from) {
+    struct socket *s = socket_add(listener->k, listener->host, listener->family);
+    s->listener = listener;
+    s->local = local;
+    s->remote = remote;
+    s->remote_host = from;
+    s->go_pid = listener->go_pid;
+    options_inherit(s, listener);
+    return s;
+}
+
+/* Queues the program's end of the connection for accept. */
+static bool hand_over(struct socket *s, int program_fd, int our_fd) {
+    if (!descriptor_send(s->listener->our_fd, program_fd, s->id)) return false;
+    s->is_unaccepted = true;
+    s->listener->unaccepted++;
+    socket_attach(s, program_fd, our_fd);
+    socket_wake(s);
+    return true;
+}
+
+bool listener_on_syn(struct kernel *k, const struct packet *p) {
+    struct socket *listener = find_listener(k->net, p->to, p->destination, p->source.port);
+    if (!listener || is_full(listener)) return listener;
+    struct socket *s = add_server(listener, p->destination, p->source, p->from);
+    s->deferred_until_ns = k->now_ns + (uint64_t)sockopt_value(s, IPPROTO_TCP, TCP_DEFER_ACCEPT, 0) * NS_PER_S;
+    connection_open(s, &p->segment);
+    return true;
+}
+
+bool listener_lets_pass(const struct socket *s, const struct tcp_segment *segment) {
+    if (s->tcp.state != TCP_SYN_RECV || segment->flags & (TH_SYN | TH_RST) || s->listener->state != SOCKET_LISTENING)
+        return true;
+    return !is_full(s->listener) &&
+           (segment->data.size || segment->flags & TH_FIN || s->k->now_ns >= s->deferred_until_ns);
+}
+
+static bool admit(struct socket *s) {
+    int pair[2];
+    if (s->listener->state != SOCKET_LISTENING || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
+        return false;
+    bool is_queued = hand_over(s, pair[0], pair[1]);
+    close(pair[0]);
+    if (!is_queued) close(pair[1]);
+    return is_queued;
+}
+
+void connection_establish(struct socket *s) {
+    if (s->listener && !admit(s))
+        tcp_reset(&s->tcp);
+    else
+        s->state = SOCKET_CONNECTED;
+}
+
 /* A Go program that connects to itself, as etcd's JSON gateway does, gets both ends of one pair, which saves us a third
  * of etcd's packets. Other programs would notice that a UNIX socket closes differently, and gain less. */
-int listener_admit(struct socket *client) {
-    struct socket *listener = find_listener(client);
-    if (!listener) return ECONNREFUSED;
-    bool joins = client->go_pid && client->go_pid == listener->go_pid && client->host == listener->host;
-    int pair[2] = {client->our_fd, -1};
-    if (listener->unaccepted > listener->backlog ||
-        (!joins && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair)))
-        return EAGAIN;
-    if (!descriptor_send(listener->our_fd, pair[0], (uint32_t)client->k->net->sockets_count)) {
-        for (int i = 0; !joins && i < 2; i++) close(pair[i]);
-        return EAGAIN;
-    }
-    struct socket *server = socket_add_peer(client, listener->family);
-    server->is_unaccepted = true;
-    listener->unaccepted++;
-    options_inherit(server, listener);
-    socket_attach(server, pair[0], pair[1]);
-    connection_establish(server);
-    if (joins) {
-        connection_establish(client);
-        socket_detach(client);
-    } else {
-        close(pair[0]);
-    }
-    return 0;
+static bool join_to_itself(struct socket *client) {
+    struct socket *listener = find_listener(client->k->net, client->host, client->remote, client->local.port);
+    if (!listener || !client->go_pid || client->go_pid != listener->go_pid || is_full(listener)) return false;
+    struct socket *server = add_server(listener, client->remote, client->local, client->host);
+    if (!hand_over(server, client->our_fd, -1)) return false;
+    server->joined = client;
+    client->joined = server;
+    server->state = client->state = SOCKET_CONNECTED;
+    socket_detach(client);
+    return true;
 }
 
 void socket_accept(struct thread *t, struct socket *s, int copy) {
@@ -142,6 +195,8 @@ void socket_accept(struct thread *t, struct socket *s, int copy) {
         recv(copy, &id, sizeof id, MSG_DONTWAIT);
         s->unaccepted--;
         server->is_unaccepted = false;
+        server->holder = t->program->pid;
+        server->holder_fd = fd;
         fcntl(descriptor_copy(t, (uint64_t)fd), F_SETFL, flags & SOCK_NONBLOCK ? O_NONBLOCK : 0);
         if (t->args[1]) address_write(t, server->remote, server->family);
     }
@@ -149,41 +204,14 @@ void socket_accept(struct thread *t, struct socket *s, int copy) {
 }
 
 static void start_connecting(struct socket *s, int program_fd) {
-    if (!s->local.port) s->local.port = ephemeral_port(s->k, s->host);
-    s->state = SOCKET_CONNECTING;
-    s->peer = NULL;
-    s->fin_sent = s->fin_received = s->is_forgotten = false;
-    tcp_send(s, PACKET_SYN);
-    if (s->host == s->remote_host) tcp_flush(s);
-    if (s->peer) tcp_flush(s->peer);
+    for (bool has_port = s->local.port; !has_port; has_port = !connection_find(s->k, s->host, s->local, s->remote))
+        s->local.port = ephemeral_port(s->k, s->host);
+    if (s->host == s->remote_host) {
+        network_read_sockets(s->k); /* the program may just have closed the listener */
+        if (join_to_itself(s)) return;
+    }
+    connection_open(s, NULL);
     if (s->state == SOCKET_CONNECTING) socket_hide_room(s, program_fd);
-}
-
-void connection_establish(struct socket *s) {
-    s->state = SOCKET_CONNECTED;
-    s->heard_ns = s->k->now_ns;
-    socket_show_room(s);
-    tcp_watch(s);
-    tcp_schedule_keepalive(s);
-    host_request_poll(s->k, s->host);
-}
-
-/* A client that has no answer to its SYN sends it again. After a FIN, Linux lets a reader see the end of the stream,
- * whatever happens later. */
-void connection_abort(struct socket *s, int error) {
-    struct socket *client = s->first && s->first->kind == PACKET_ACCEPTED ? s->peer : NULL;
-    tcp_discard(s);
-    if (client && client->state == SOCKET_CONNECTING && client->peer == s) {
-        client->peer = NULL;
-        tcp_send(client, PACKET_SYN);
-    }
-    if (s->our_fd >= 0 && error && !s->fin_received) {
-        s->error = error;
-        socket_prepare_reset(s);
-    }
-    s->state = SOCKET_ENDED;
-    s->is_forgotten = true;
-    socket_detach(s);
 }
 
 /* Returns the result of a connect whose attempt is over. After a failure, the socket may connect again. */
@@ -199,7 +227,10 @@ static int report_attempt(struct socket *s, int copy) {
 static int begin_attempt(struct thread *t, struct socket *s, int copy) {
     struct raw_address to;
     int error = address_read(t, &to);
+    if (!error && to.any.sa_family == AF_UNSPEC)
+        report_finding(t, FINDING_UNSUPPORTED, "connect with AF_UNSPEC, which would disconnect a TCP socket");
     if (!error) error = s->state == SOCKET_IDLE ? address_route(s, &to) : EISCONN;
+    if (!error && s->local.port && connection_find(t->k, s->host, s->local, s->remote)) error = EADDRNOTAVAIL;
     if (error) return error;
     s->connect_unreported = true;
     start_connecting(s, copy);
@@ -221,7 +252,7 @@ void socket_connect(struct thread *t, struct socket *s, int copy) {
     if (s->state != SOCKET_CONNECTING && (blocks || t->progress == EALREADY)) {
         syscall_return(t, -report_attempt(s, copy));
     } else if (!blocks) {
-        if (t->progress == EALREADY) throttle_count_fruitless(t);
+        if (t->progress == EALREADY) pace_note_fruitless(t);
         syscall_return(t, -(int64_t)t->progress);
     } else {
         wait_add_descriptor(t, copy, POLLOUT);
@@ -239,18 +270,41 @@ static void stop_listening(struct socket *s, int copy) {
     socket_detach(s);
 }
 
+static void connection_abort(struct socket *s, int error) {
+    tcp_abort(&s->tcp, error);
+    stream_update(s);
+}
+
 void socket_shutdown(struct thread *t, struct socket *s, int copy) {
     uint32_t how = (uint32_t)t->args[1];
     if (how > SHUT_RDWR) return; /* Linux returns the error */
     if (s->state == SOCKET_CONNECTED) {
         s->shut_read |= how != SHUT_WR;
-        s->shut_write |= how != SHUT_RD;
-        if (s->host == s->remote_host) t->k->net->unflushed = s;
+        if (how != SHUT_RD) stream_shut_output(s);
         return;
     }
     syscall_return(t, s->state == SOCKET_IDLE || s->state == SOCKET_ENDED ? -ENOTCONN : 0);
     if (s->state == SOCKET_CONNECTING) connection_abort(s, ECONNRESET);
     if (s->state == SOCKET_LISTENING && how != SHUT_WR) stop_listening(s, copy);
+}
+
+/* Runs only in a program that has set a linger time. The last close of such a socket waits for the peer. */
+void handle_close(struct thread *t) {
+    struct socket *s = t->wake ? t->k->net->sockets[t->key] : socket_of(t->k, descriptor_copy(t, t->args[0]));
+    thread_close_copies(t);
+    if (!s || s->joined || socket_linger_s(s) <= 0) return;
+    if (!t->wake) {
+        syscall_execute(t);
+        network_read_sockets(t->k);
+        t->key = s->id;
+        t->deadline = deadline_after(t, (uint64_t)socket_linger_s(s) * NS_PER_S);
+    }
+    s->is_lingering =
+        s->tcp.is_orphan && stream_has_unacknowledged(s) && !deadline_has_passed(t) && !signal_interrupts(t);
+    if (s->is_lingering)
+        thread_wait(t, WAIT_LINGER);
+    else
+        syscall_return(t, 0);
 }
 
 int kernel_connect(struct kernel *k, uint8_t from, uint8_t to, uint16_t port, uint32_t *connection) {
@@ -261,6 +315,7 @@ int kernel_connect(struct kernel *k, uint8_t from, uint8_t to, uint16_t port, ui
     s->remote = address_of_ipv4(k->hosts[to].address, port);
     s->remote_host = to;
     s->wake_bytes = CALLER_WAKE_BYTES;
+    s->is_callers = true;
     socket_attach(s, pair[0], pair[1]);
     start_connecting(s, pair[0]);
     *connection = s->id;
@@ -275,6 +330,7 @@ static void replace_our_end(struct socket *s, int fd, bool awaits_caller) {
     socket_detach(s);
     s->our_fd = fd;
     s->awaits_caller = awaits_caller;
+    s->watched_events = EPOLLIN;
     if (fd >= 0) net_watch(s->k, EPOLL_CTL_ADD, fd, EPOLLIN, NET_SOCKET, s->id);
 }
 
@@ -299,15 +355,13 @@ void connection_accept_caller(struct socket *s) {
 }
 
 uint32_t kernel_reset_connections(struct kernel *k, uint8_t a, uint8_t b) {
-    uint32_t count = 0;
+    uint32_t counts[2] = {0};
     for (size_t id = 0; id < k->net->sockets_count; id++) {
-        struct socket *s = k->net->sockets[id], *peer = s->peer;
-        if (s->host != a || !peer || peer->host != b || peer->peer != s) continue;
-        if (s->state == SOCKET_CONNECTING || peer->state == SOCKET_CONNECTING) continue;
-        if (s->our_fd < 0 && peer->our_fd < 0) continue;
+        struct socket *s = k->net->sockets[id];
+        bool is_between = (s->host == a && s->remote_host == b) || (s->host == b && s->remote_host == a);
+        if (!is_between || s->state == SOCKET_CONNECTING || s->tcp.state == TCP_CLOSE) continue;
+        counts[s->host == b] += s->our_fd >= 0;
         connection_abort(s, ECONNRESET);
-        connection_abort(peer, ECONNRESET);
-        count++;
     }
-    return count;
+    return counts[0] > counts[1] ? counts[0] : counts[1];
 }

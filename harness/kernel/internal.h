@@ -8,7 +8,8 @@
  *   scheduler.c     the tables of threads and programs, the run queue, and waits
  *   tracer.c        runs one thread under ptrace until it waits; follows fork and exec
  *   syscalls.c      selects the calls that stop a thread, and dispatches them by syscalls.def
- *   throttle.c      makes time pass for threads that never wait, and spares Go programs useless wake-ups
+ *   pace.c          makes time pass for threads that do not wait
+ *   go.c            spares Go programs useless wake-ups
  *   watchdog.c      waits for the running thread, and ends a run in which simulated time stands still
  *   spin.c          holds threads that wait in a loop without system calls
  *   preempt.c       the preemption fault
@@ -27,6 +28,7 @@
 #include <time.h>
 
 #include "harness/kernel/kernel.h"
+#include "harness/kernel/spin.h"
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/switch/endpoints.h"
 
@@ -80,10 +82,22 @@ enum wait_kind {                   /* what ends a wait, besides its deadline and
                  WAIT_SPINNING,    /* the memory that its loop reads changes; it then continues without a handler */
                  WAIT_FIFO,        /* a thread opens the FIFO `key` for writing */
                  WAIT_AIO,         /* a request of the context `key` completes */
+                 WAIT_LINGER,      /* the peer acknowledges all that the socket `key` has sent */
                  WAIT_DISK,        /* nothing, not even a signal */
-                 WAIT_THROTTLED,   /* the same, before the handler has run */
+                 WAIT_BUSY,        /* the same, before the handler has run; the node's clock is ahead */
+                 WAIT_POLLING,     /* any event of the host, before the handler has run */
+                 WAIT_CLOCK,       /* nothing else; the thread has read the clock ahead of simulated time */
+                 WAIT_PREEMPTED,   /* nothing, not even a signal, before the handler has run */
                  WAIT_HELD,        /* nothing, not even a signal; the thread then continues without a handler */
                  WAIT_VFORK,       /* like WAIT_HELD, until the child `key` calls exec or exits */
+};
+
+static inline bool is_paced(enum wait_kind wait) { /* the thread did not ask for this wait */
+    return wait == WAIT_BUSY || wait == WAIT_POLLING || wait == WAIT_CLOCK;
+}
+
+struct delay { /* simulated time that harrow may have cost a thread */
+    uint64_t from_ns, sum_ns, longest_ns;
 };
 
 enum wake_reason { WAKE_NONE, WAKE_EVENT, WAKE_DEADLINE, WAKE_SIGNAL };
@@ -131,22 +145,16 @@ struct thread {
     struct pollfd *descriptors;
     size_t descriptors_count, descriptors_capacity;
 
-    struct throttle {
-        uint64_t at_ns, until_ns; /* the simulated time of the counted calls, and the end of the last hold */
-        uint32_t calls, fruitless_calls, yields;
-        uint32_t holds, all_holds; /* since another thread woke it, and since time last passed while it waited */
-        bool polls_wait;           /* its polls without a timeout wait a little, until it waits for anything else */
-        uint32_t poll_waits;       /* since a descriptor woke it */
-    } throttle;
+    struct pace {
+        uint32_t fruitless_calls; /* since the thread last waited by itself, up to a limit */
+        bool was_fruitless;       /* its previous call */
+        uint64_t waits_from_ns;
+        uint64_t seen_events, idle_from_ns; /* the host's `events`, and when they last changed */
+        struct delay skipped;               /* since then */
+    } pace;
     uint64_t polling_from_ns, polling_until_ns; /* of the latest loop that read the clock without waiting */
     uint64_t processor_ns;
-    struct spin {
-        uint64_t *watched, watched_hash; /* the addresses that its loop uses, and a hash of what is there */
-        size_t watched_count, watched_capacity;
-        size_t period; /* the instructions in the last loop */
-        uint32_t holds, growths;
-        bool counts_rounds; /* it has been held in a loop that has no cycle */
-    } spin;
+    struct spin spin;
     struct thread_preemption {
         uint32_t steps; /* how many more instructions it executes one by one */
         bool holds_after_step;
@@ -175,9 +183,11 @@ struct program { /* one traced process */
     struct {
         int fd, copy;
     } go_epoll;
-    bool lost_main_thread;     /* it has exited, and the others run on */
-    uint64_t known_epolls;     /* bit n: a descriptor whose number is n modulo 64 was accepted by epoll_wait */
-    bool watches_io;           /* the calls of the class WATCHED are intercepted */
+    bool lost_main_thread; /* it has exited, and the others run on */
+    uint64_t known_epolls; /* bit n: a descriptor whose number is n modulo 64 was accepted by epoll_wait */
+    bool watches_io;       /* the calls of the class WATCHED are intercepted */
+    bool needs_watching;   /* they must be, from the next call on */
+    bool watches_close;
     bool stopped;              /* by SIGSTOP or a similar signal */
     uint64_t signalfd_signals; /* all signals that its signalfds may report */
 
@@ -204,7 +214,9 @@ struct host_state {
     bool needs_poll; /* something happened here, so waiting threads must be checked */
     uint64_t runs;   /* how often a thread has continued in its own code, or a program has exited */
     bool has_run;    /* a thread has had a turn since the last on_step */
-    struct prng prng;
+    uint64_t events; /* counts what may change the answer that a polling thread gets */
+    uint64_t last_call_ns, calls_in_a_row;
+    struct prng prng, cost_prng;
     int64_t wall_ns; /* the offset of its wall clock: random at first, and changed by its programs */
     struct clock_condition clock;
     int64_t drifted_ns; /* drift accumulated before drift_from_ns */
@@ -272,10 +284,12 @@ struct host_name {
 };
 struct host_name host_name(const struct kernel *k, uint8_t host);
 void host_request_poll(struct kernel *k, uint8_t host);
+void host_note_event(struct kernel *k, uint8_t host); /* the same, and ends the skips of its polling threads */
 bool is_caller_host(const struct kernel *k, uint8_t host);
 void event_add(struct kernel *k, uint64_t time_ns, enum event kind, uint64_t payload);
 void trace(struct kernel *k, const char *format, ...) PRINTF_LIKE(2, 3);
 void report_finding(const struct thread *t, enum finding_kind kind, const char *format, ...) PRINTF_LIKE(3, 4);
+void report_delay(const struct thread *t, struct delay delay, const char *why);
 
 /* start.c */
 int namespaces_prepare(struct kernel *k, struct error *e);
@@ -349,40 +363,26 @@ void syscall_finish(struct thread *t);               /* prepares the thread to c
 bool is_interrupted_result(int64_t result);
 
 /* syscalls.c */
-void program_watch_io(struct thread *t); /* intercepts the WATCHED calls from now on; use it before answering */
-void syscall_dispatch(struct thread *t); /* runs the handler */
+void program_watch_io(struct thread *t);    /* intercepts the WATCHED calls from now on; use it before answering */
+void program_watch_close(struct thread *t); /* the same for close */
+void syscall_dispatch(struct thread *t);    /* runs the handler */
 int filters_prepare(struct error *e);
 int filter_install(void); /* in a new process, just before exec */
 
-/* throttle.c */
-/* Counts a call that has found nothing to do, such as a poll with a timeout of zero. Such calls make time pass. */
-void throttle_count_fruitless(struct thread *t);
-/* The same for a poll. Returns true if the poll is to wait after all, until the deadline that this sets. */
-bool throttle_poll(struct thread *t);
-static inline bool has_throttle_deadline(const struct thread *t) {
-    return t->throttle.polls_wait && t->deadline.ns == t->throttle.until_ns;
-}
+/* pace.c */
+bool pace_before_call(struct thread *t);    /* charges the call; returns true if the thread must wait first */
+void pace_note_fruitless(struct thread *t); /* the call finds nothing to do, such as a poll with a timeout of zero */
+void pace_note_work(struct thread *t);      /* it moves data */
+void pace_note_wait(struct thread *t);      /* the thread begins a wait of its own */
+void pace_note_skip(struct thread *t, uint64_t skip_ns);
+bool pace_is_polling(const struct thread *t);
+
+/* go.c */
 void go_adjust_sleep(struct thread *t); /* may change t->deadline */
 void go_wake_monitor(const struct thread *t);
 bool go_wait_for_network(struct thread *t); /* returns false if the call is not the runtime's */
 void go_forget_epoll(struct program *p);
 uint64_t go_epoll_timeout_ms(const struct thread *t, uint64_t ms);
-bool throttle_if_busy(struct thread *t); /* counts a call; returns true if the thread must wait first */
-
-/* watchdog.c */
-#define STATUS_INTERRUPTED (PTRACE_EVENT_STOP << 16 | W_STOPCODE(SIGTRAP)) /* after PTRACE_INTERRUPT */
-struct watchdog *watchdog_new(struct error *e);
-void watchdog_free(struct watchdog *w);
-void watchdog_on_start(struct kernel *k); /* each start of a node has the whole compute_limit, even if many coincide */
-/* Waits for the next stop or the exit of a thread that was resumed, and returns the status from waitpid. Only in the
- * thread's own code (`in_own_code`) may the watchdog interrupt it. */
-int thread_await(struct thread *t, bool in_own_code);
-void watchdog_on_interrupt(struct thread *t);
-
-/* spin.c */
-/* Steps an interrupted thread, and holds it if it spins. If `is_overdue`, any loop with a PAUSE counts as spinning. */
-void spin_hold_if_found(struct thread *t, size_t steps_max, bool is_overdue);
-bool spin_may_end(const struct thread *t); /* whether the memory that a held thread reads has changed */
 
 /* preempt.c */
 bool preempt_at_call(struct thread *t); /* returns true if the thread must wait before its call */
@@ -390,24 +390,6 @@ void preempt_shuffle(struct kernel *k); /* may move another thread to the front 
 void atomics_on_turn(struct thread *t); /* call it before a ready thread runs */
 bool atomics_on_trap(struct thread *t); /* returns false if the SIGTRAP is meant for the program */
 void atomics_free(struct host_state *h);
-
-/* instructions.c */
-struct instruction {
-    enum {
-        INSTRUCTION_OTHER,
-        INSTRUCTION_ATOMIC, /* it has a lock prefix, or is an xchg with memory */
-        INSTRUCTION_PAUSE,
-        INSTRUCTION_SYSCALL,
-        INSTRUCTION_FLAGS, /* pushf or popf; a single step would leave its trap flag to the program */
-    } kind;
-    /* The address of its operand in memory, or up to 4 bytes less. If it has none, this is 0 or any other address. */
-    uint64_t operand;
-};
-
-struct instruction instruction_next(const struct thread *t, const struct registers *r);
-struct instruction instruction_at(const struct thread *t, uint64_t at); /* without a valid operand */
-/* Returns the si_code of the SIGTRAP at which the thread has stopped, and sets *at to its address. */
-int trap_cause(const struct thread *t, uint64_t *at);
 
 /* exec.c */
 extern const bool arch_supported;
@@ -470,6 +452,8 @@ void clock_page_update(struct thread *t); /* call it before a thread runs */
 struct clock clock_find(const struct thread *t, clockid_t id);
 /* Advances the host's clock for a reading. Returns false if the thread must wait first; its handler then runs again. */
 bool clock_take_reading(struct thread *t, bool of_processor_time);
+bool clock_charge(struct thread *t, uint64_t ns); /* advances it; returns true if it is then too far ahead */
+bool is_clock_reading(const struct thread *t);
 /* Converts a timespec or timeval. Returns false if it is invalid. */
 bool time_to_ns(const uint64_t time[2], uint64_t unit_ns, uint64_t *ns);
 bool time_write(const struct thread *t, uint64_t at, uint64_t ns, uint64_t unit_ns); /* does nothing for NULL */
@@ -522,8 +506,12 @@ int64_t proc_on_open(struct thread *t, int64_t fd, int copy, int flags);
 /* Returns whether a call that reads from `copy` can go on. Otherwise it blocks, with the socket's timeout if any. */
 bool descriptor_await_input(struct thread *t, int copy);
 struct deadline socket_deadline(const struct thread *t, int copy, int option); /* SO_RCVTIMEO or SO_SNDTIMEO */
-/* Calls `visit` for each buffer of a call that handle_io handles, until it returns false. */
-void io_each_buffer(struct thread *t, bool (*visit)(struct thread *t, uint64_t at, uint64_t size, void *ctx),
+bool io_may_block(int copy, uint64_t flags);                                   /* takes MSG_DONTWAIT and the like */
+/* Blocks until the descriptor is ready. A call that has transferred something returns that instead of an error. */
+void io_block_on(struct thread *t, int copy, short events);
+/* Calls `visit` for each buffer of a call that handle_io handles, until it returns false. Returns false if the list of
+ * buffers cannot be read. */
+bool io_each_buffer(struct thread *t, bool (*visit)(struct thread *t, uint64_t at, uint64_t size, void *ctx),
                     void *ctx);
 
 /* syncs.c */
@@ -538,13 +526,14 @@ void aio_on_synced(struct thread *t, int64_t result); /* continues an io_submit 
 /* network.c */
 struct net *net_new(struct error *e);
 void net_free(struct net *net);
-void network_on_packet(struct kernel *k, uint64_t payload);
-bool network_read_sockets(struct kernel *k); /* reads what programs wrote; true if a blocked thread may now continue */
-void network_flush_loopback(struct kernel *k); /* delivers what the last call wrote to a socket of its own host */
+/* These two return whether a thread or the caller may now continue. */
+bool network_on_event(struct kernel *k, uint64_t payload);
+bool network_read_sockets(struct kernel *k); /* reads what programs wrote, and sees what they have read or closed */
 
 /* sockets.c */
 bool is_tcp_socket(const struct kernel *k, uint64_t inode);
-/* Answers a read or write on a socket if the descriptor itself would not give the answer of TCP or UDP. */
+bool socket_corrects_broken_pipe(struct thread *t); /* at a SIGPIPE; returns true if the thread must not get it */
+/* Handles a read or write on a socket if the descriptor itself would not give the answer of TCP or UDP. */
 bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, uint64_t flags);
 
 /* The handlers. */

@@ -14,7 +14,6 @@
 #include "harness/kernel/internal.h"
 
 #define TRACED_OUTPUT_BYTES_MAX 1000 /* the most bytes of one buffer that the trace shows */
-#define UNCHECKED_CALLS_MAX 20u      /* after so many calls at one time, we check whether a read finds anything */
 
 enum layout { BUFFER, VECTOR, MESSAGE, MESSAGES };
 
@@ -49,21 +48,22 @@ static struct io_call describe(const struct thread *t) {
     }
 }
 
-void io_each_buffer(struct thread *t, bool (*visit)(struct thread *t, uint64_t at, uint64_t size, void *ctx),
+bool io_each_buffer(struct thread *t, bool (*visit)(struct thread *t, uint64_t at, uint64_t size, void *ctx),
                     void *ctx) {
     enum layout layout = describe(t).layout;
     uint64_t at = t->args[1], count = t->args[2];
     struct msghdr message;
     struct iovec buffers[IOV_MAX];
     if (layout == BUFFER) visit(t, at, count, ctx);
-    if (layout == BUFFER || layout == MESSAGES) return;
+    if (layout == BUFFER || layout == MESSAGES) return true;
     if (layout == MESSAGE) {
-        if (!memory_read(t, at, &message, sizeof message)) return;
+        if (!memory_read(t, at, &message, sizeof message)) return false;
         at = (uintptr_t)message.msg_iov;
         count = message.msg_iovlen;
     }
-    if (count > IOV_MAX || !memory_read(t, at, buffers, count * sizeof *buffers)) return;
+    if (count > IOV_MAX || !memory_read(t, at, buffers, count * sizeof *buffers)) return false;
     for (size_t i = 0; i < count && visit(t, (uintptr_t)buffers[i].iov_base, buffers[i].iov_len, ctx); i++) continue;
+    return true;
 }
 
 static bool trace_output(struct thread *t, uint64_t at, uint64_t size, void *ctx) {
@@ -107,8 +107,11 @@ struct deadline socket_deadline(const struct thread *t, int copy, int option) {
     return deadline_after(t, (uint64_t)timeout.tv_sec * NS_PER_S + (uint64_t)timeout.tv_usec * NS_PER_US);
 }
 
-/* Blocks until the descriptor is ready. A call that has transferred something returns that instead of an error. */
-static void block_on(struct thread *t, int copy, short events) {
+bool io_may_block(int copy, uint64_t flags) {
+    return !(flags & (MSG_DONTWAIT | MSG_ERRQUEUE)) && !(fcntl(copy, F_GETFL) & O_NONBLOCK);
+}
+
+void io_block_on(struct thread *t, int copy, short events) {
     if (!t->wake) t->deadline = socket_deadline(t, copy, events == POLLIN ? SO_RCVTIMEO : SO_SNDTIMEO);
     wait_add_descriptor(t, copy, events);
     if (t->progress && (signal_interrupts(t) || deadline_has_passed(t)))
@@ -121,8 +124,12 @@ static bool is_ready(int copy, short events) {
     return descriptors_ready(&(struct pollfd){.fd = copy, .events = events}, 1);
 }
 
+/* Only a thread that seems to be polling is worth the question whether this call is in fact fruitless. */
 static void count_if_fruitless(struct thread *t, int copy, short events) {
-    if (t->throttle.calls > UNCHECKED_CALLS_MAX && !is_ready(copy, events)) throttle_count_fruitless(t);
+    if (pace_is_polling(t) && is_ready(copy, events))
+        pace_note_work(t);
+    else
+        pace_note_fruitless(t);
 }
 
 bool descriptor_await_input(struct thread *t, int copy) {
@@ -131,7 +138,7 @@ bool descriptor_await_input(struct thread *t, int copy) {
         return true;
     }
     if (is_ready(copy, POLLIN)) return true;
-    block_on(t, copy, POLLIN);
+    io_block_on(t, copy, POLLIN);
     return false;
 }
 
@@ -153,7 +160,7 @@ static void transfer(struct thread *t, struct io_call call, int copy, int mode, 
     }
     fcntl(copy, F_SETFL, mode);
     if (result == -EAGAIN)
-        block_on(t, copy, call.writes ? POLLOUT : POLLIN);
+        io_block_on(t, copy, call.writes ? POLLOUT : POLLIN);
     else if (t->progress)
         syscall_return(t, (int64_t)t->progress);
 }
@@ -167,7 +174,10 @@ static bool fits_into_pipe(struct thread *t, struct io_call call, int copy, mode
 
 /* Handles a call on a pipe, socket, terminal or other descriptor that can block. */
 static void handle_stream(struct thread *t, struct io_call call, int copy, mode_t type) {
-    if (fits_into_pipe(t, call, copy, type)) return;
+    if (fits_into_pipe(t, call, copy, type)) {
+        pace_note_work(t);
+        return;
+    }
     bool is_socket = S_ISSOCK(type);
     int mode = fcntl(copy, F_GETFL);
     if (mode & O_NONBLOCK || call.flags & (MSG_DONTWAIT | MSG_ERRQUEUE)) {
@@ -175,6 +185,7 @@ static void handle_stream(struct thread *t, struct io_call call, int copy, mode_
         if (call.drops_address) transfer_rest(t, call, rest_of(t), true);
         return;
     }
+    pace_note_work(t);
     bool wants_all =
         (call.flags & (MSG_WAITALL | MSG_PEEK)) == MSG_WAITALL && socket_option(copy, SO_TYPE) == SOCK_STREAM;
     bool whole = call.layout != MESSAGES && (call.writes || wants_all);
@@ -185,7 +196,7 @@ static void handle_stream(struct thread *t, struct io_call call, int copy, mode_
     if (!is_ordinary_read)
         transfer(t, call, copy, mode, is_socket, whole);
     else if (!is_ready(copy, POLLIN))
-        block_on(t, copy, POLLIN);
+        io_block_on(t, copy, POLLIN);
 }
 
 static struct statx file_status(int copy) {
@@ -212,6 +223,7 @@ void handle_io(struct thread *t) {
     if (S_ISSOCK(type) && call.works != ON_FILES && socket_answers_io(t, copy, status.stx_ino, call.writes, call.flags))
         return;
     call.drops_address = t->call == CALL_sendto && t->args[4] && is_tcp_socket(t->k, status.stx_ino);
+    if (is_on_disk(type)) pace_note_work(t);
     if (S_ISREG(type) && call.writes && status.stx_ino == t->program->log.inode &&
         makedev(status.stx_dev_major, status.stx_dev_minor) == t->program->log.device)
         inode_on_log_write(t, &status);
@@ -244,7 +256,7 @@ void handle_splice(struct thread *t) {
     int side = is_ready(copies[0], POLLIN); /* the one that stopped the call */
     bool is_pipe = S_ISFIFO(file_status(copies[side]).stx_mode);
     if (modes[side] & O_NONBLOCK || (is_pipe && flags & SPLICE_F_NONBLOCK))
-        throttle_count_fruitless(t);
+        pace_note_fruitless(t);
     else
-        block_on(t, copies[side], events[side]);
+        io_block_on(t, copies[side], events[side]);
 }

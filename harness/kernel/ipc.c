@@ -78,7 +78,7 @@ static void futex_wait(struct thread *t) {
         if (command_of(t) == FUTEX_WAIT ? !deadline_read_relative(t, timeout_at, 1, &t->deadline)
                                         : !deadline_read_absolute(t, timeout_at, base, &t->deadline))
             return;
-        if (deadline_has_passed(t)) throttle_count_fruitless(t);
+        if (deadline_has_passed(t)) pace_note_fruitless(t);
     }
     t->key = t->args[0];
     t->progress = (uint32_t)t->args[2];
@@ -163,7 +163,7 @@ void handle_blocking(struct thread *t) {
     if (!syscall_try(t, args))
         syscall_block(t, WAIT_ACTIVITY, is_queue ? -ETIMEDOUT : -EAGAIN);
     else if (syscall_result(t) == -EAGAIN)
-        throttle_count_fruitless(t);
+        pace_note_fruitless(t);
 }
 
 /* The times of System V objects stand still at the start of the run. A time of 0 still means "never". */

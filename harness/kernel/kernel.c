@@ -49,6 +49,11 @@ void host_request_poll(struct kernel *k, uint8_t host) {
     k->caller_has_work |= is_caller_host(k, host);
 }
 
+void host_note_event(struct kernel *k, uint8_t host) {
+    if (host != HOST_NONE) k->hosts[host].events++;
+    host_request_poll(k, host);
+}
+
 void kernel_address(uint8_t host, char out[16]) {
     snprintf(out, 16, "10.77.0.%u", host + 1u);
 }
@@ -65,6 +70,7 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
         *h = (struct host_state){.address = __builtin_bswap32(ADDRESS_FIRST + i)};
         prng_seed(&h->prng, o->seed, i + 1);
         prng_seed(&h->preemption.prng, o->seed, KERNEL_HOSTS_MAX + i + 1);
+        prng_seed(&h->cost_prng, o->seed, 2 * KERNEL_HOSTS_MAX + i + 1);
         h->wall_ns = (int64_t)prng_below(&k->prng, WALL_CLOCK_SKEW_MAX_NS);
     }
     if ((k->net = net_new(e)) && (k->watchdog = watchdog_new(e)) && (k->inodes = inodes_new(e)) &&
@@ -119,6 +125,7 @@ static void run_until_idle(struct kernel *k) {
 
 void kernel_wake(struct kernel *k, uint8_t host) {
     k->hosts[host].needs_poll = k->woken = true;
+    k->hosts[host].events++;
 }
 
 static void handle_event(struct kernel *k, struct heap_item item) {
@@ -133,7 +140,9 @@ static void handle_event(struct kernel *k, struct heap_item item) {
     case EVENT_THREAD:
         if (!thread_on_deadline(k, payload)) return;
         break;
-    case EVENT_PACKET: network_on_packet(k, payload); break;
+    case EVENT_PACKET:
+        if (!network_on_event(k, payload)) return;
+        break;
     case EVENT_TIMER: timer_on_due(k, payload); break;
     }
     run_until_idle(k);
@@ -186,24 +195,41 @@ void kernel_trace(struct kernel *k, void (*line)(void *ctx, const char *text), v
 }
 
 /* Each finding is kept once for each program's name, with a count. */
-void report_finding(const struct thread *t, enum finding_kind kind, const char *format, ...) {
+static struct kernel_finding *count_finding(const struct thread *t, enum finding_kind kind, const char *what) {
     struct kernel *k = t->k;
-    struct kernel_finding found = {.kind = kind, .host = t->program->host, .time_ns = k->now_ns, .count = 1};
+    struct kernel_finding *f = k->findings;
+    size_t i = 0;
+    while (i < k->findings_count &&
+           (f[i].kind != kind || strcmp(f[i].what, what) || strcmp(f[i].program, t->program->name)))
+        i++;
+    if (i == k->findings_count) {
+        ARRAY_ROOM(k->findings, k->findings_count, k->findings_capacity);
+        f = &k->findings[k->findings_count++];
+        *f = (struct kernel_finding){.kind = kind, .host = t->program->host, .time_ns = k->now_ns};
+        snprintf(f->what, sizeof f->what, "%s", what);
+        snprintf(f->program, sizeof f->program, "%s", t->program->name);
+        trace(k, "%s: %s: %s", history_finding_names[kind], f->program, f->what);
+    }
+    k->findings[i].count++;
+    return &k->findings[i];
+}
+
+void report_finding(const struct thread *t, enum finding_kind kind, const char *format, ...) {
+    char what[sizeof t->k->findings->what];
     va_list args;
     va_start(args, format);
-    vsnprintf(found.what, sizeof found.what, format, args);
+    vsnprintf(what, sizeof what, format, args);
     va_end(args);
-    snprintf(found.program, sizeof found.program, "%s", t->program->name);
-    k->halted |= kind == FINDING_STANDSTILL;
-    for (size_t i = 0; i < k->findings_count; i++) {
-        struct kernel_finding *known = &k->findings[i];
-        if (known->kind != kind || strcmp(known->what, found.what) || strcmp(known->program, found.program)) continue;
-        known->count++;
-        return;
-    }
-    trace(k, "%s: %s: %s", history_finding_names[kind], found.program, found.what);
-    ARRAY_ROOM(k->findings, k->findings_count, k->findings_capacity);
-    k->findings[k->findings_count++] = found;
+    t->k->halted |= kind == FINDING_STANDSTILL;
+    count_finding(t, kind, what);
+}
+
+void report_delay(const struct thread *t, struct delay delay, const char *why) {
+    const struct kernel_events *events = t->k->events;
+    struct kernel_finding *f = count_finding(t, FINDING_DELAYED, why);
+    f->delay_ns += delay.sum_ns;
+    if (delay.longest_ns > f->longest_hold_ns) f->longest_hold_ns = delay.longest_ns;
+    if (events->on_delay) events->on_delay(events->ctx, t->program->host, delay.from_ns);
 }
 
 const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count) {

@@ -33,6 +33,8 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     bool (*on_idle)(void *ctx);
     void (*on_step)(void *ctx, uint8_t host); /* it has run, all programs wait, and time will pass; may be NULL */
     void (*on_thread_stop)(void *ctx);        /* the running thread has stopped at a system call; may be NULL */
+    /* harrow may have delayed a thread of the host from that time until now. May be NULL. */
+    void (*on_delay)(void *ctx, uint8_t host, uint64_t from_ns);
     /* A main process has exited; status as from waitpid. */
     void (*on_exit)(void *ctx, uint8_t host, uint8_t number, int status);
     /* A program has opened a regular file for writing; `fd` is a borrowed copy. May be NULL. */
@@ -41,11 +43,11 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     uint64_t (*on_sync)(void *ctx, uint8_t host);           /* a program syncs a file; returns the duration in ns */
     struct filesystem *(*disk_of)(void *ctx, uint8_t host); /* NULL for a plain folder; may itself be NULL */
     void (*on_exec)(void *ctx, pid_t pid);                  /* a process is stopped after an exec; may be NULL */
-    /* Called when a packet is sent. Returns false if it is lost, and otherwise sets *delay_ns. */
-    bool (*on_packet)(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns);
-    /* The same for a datagram. Returns how many copies arrive, at most two, and sets the delay of each. */
-    uint32_t (*on_datagram)(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]);
-    /* May change the data of the packet or datagram that has just passed. May be NULL. */
+    /* Called when a packet is sent. Returns how many copies arrive, at most two, and sets the delay of each. */
+    uint32_t (*on_packet)(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]);
+    /* Whether the link has a fault or a rate limit. If not, several segments may travel as one packet. May be NULL. */
+    bool (*is_impaired)(void *ctx, uint8_t from, uint8_t to);
+    /* May change the data of the packet that has just passed. May be NULL. */
     void (*on_data)(void *ctx, uint8_t *data, size_t size);
     /* Called when a packet is about to arrive. Returns false if it is lost instead. */
     bool (*on_arrival)(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns);
@@ -61,7 +63,6 @@ struct kernel_options {
     const char *folder;                 /* an empty folder, for the files that replace /etc/hosts and the like */
     const struct kernel_events *events; /* not copied; must outlive the kernel */
     uint64_t compute_limit_ns;          /* the processor time after which a standstill ends the run; 0 selects 30 s */
-    bool polls_wait; /* a loop that polls without a timeout stays responsive, for more processor time */
     /* Counts the user's interrupts; may be NULL. The kernel halts two seconds after the first, or at the second. */
     const volatile sig_atomic_t *interrupts;
     struct capture *capture; /* gets all packets; may be NULL */
@@ -143,6 +144,7 @@ struct kernel_finding { /* something that the simulation could not do */
     uint8_t host; /* where and when it first happened */
     uint64_t time_ns;
     uint64_t count;
+    uint64_t delay_ns, longest_hold_ns; /* of FINDING_DELAYED */
     char program[32], what[160];
 };
 const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count);

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <netinet/ip.h>
 #include <netinet/udp.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -38,16 +39,22 @@ void net_free(struct net *net) {
     if (!net) return;
     for (size_t id = 0; id < net->sockets_count; id++) {
         struct socket *s = net->sockets[id];
-        tcp_discard(s);
+        tcp_free(&s->tcp);
         if (s->our_fd >= 0) close(s->our_fd);
         if (s->shadow >= 0) close(s->shadow);
         free(s->options);
         free(s);
     }
+    for (size_t i = 0; i < net->travelling_count; i++) free(net->travelling[i]);
     udp_free(net);
     close(net->epoll_fd);
     map64_free(&net->ids);
+    map64_free(&net->connections);
     map64_free(&net->valid_options);
+    free(net->awaiting);
+    free(net->looped);
+    free(net->travelling);
+    free(net->free_places);
     free(net->sockets);
     free(net->bound);
     free(net->ready);
@@ -68,13 +75,35 @@ void net_schedule(struct kernel *k, uint64_t time_ns, enum net_source source, ui
     event_add(k, time_ns, EVENT_PACKET, id << SOURCE_BITS | source);
 }
 
-void network_on_packet(struct kernel *k, uint64_t payload) {
-    uint64_t id = payload >> SOURCE_BITS;
-    switch (payload & SOURCE_MASK) {
-    case NET_SOCKET: tcp_on_arrival(k->net->sockets[id]); break;
-    case NET_KEEPALIVE: tcp_on_keepalive(k->net->sockets[id]); break;
-    default: udp_on_arrival(k, id);
-    }
+void net_send(struct kernel *k, uint64_t arrival_ns, enum net_source source, void *packet) {
+    struct net *net = k->net;
+    if (!net->free_count) ARRAY_ROOM(net->travelling, net->travelling_count, net->travelling_capacity);
+    size_t place = net->free_count ? net->free_places[--net->free_count] : net->travelling_count++;
+    net->travelling[place] = packet;
+    net_schedule(k, arrival_ns, source, place);
+}
+
+static void on_arrival(struct kernel *k, enum net_source source, size_t place) {
+    struct net *net = k->net;
+    void *packet = net->travelling[place];
+    net->travelling[place] = NULL;
+    ARRAY_ROOM(net->free_places, net->free_count, net->free_capacity);
+    net->free_places[net->free_count++] = place;
+    if (source == NET_SEGMENT)
+        packets_on_arrival(k, packet);
+    else
+        udp_on_arrival(k, packet);
+    free(packet);
+}
+
+bool network_on_event(struct kernel *k, uint64_t payload) {
+    enum net_source source = payload & SOURCE_MASK;
+    k->net->has_woken = source == NET_DATAGRAM;
+    if (source == NET_SOCKET)
+        packets_on_timer(k->net->sockets[payload >> SOURCE_BITS]);
+    else
+        on_arrival(k, source, payload >> SOURCE_BITS);
+    return k->net->has_woken;
 }
 
 void net_watch(struct kernel *k, int operation, int fd, uint32_t events, enum net_source source, uint64_t id) {
@@ -103,43 +132,29 @@ static int compare_by_id(const void *a, const void *b) {
 bool network_read_sockets(struct kernel *k) {
     struct net *net = k->net;
     size_t count = net->has_watched ? find_ready(net) : 0;
-    bool room = false;
+    net->has_woken = false;
     if (count > 1) qsort(net->ready, count, sizeof *net->ready, compare_by_id);
     for (size_t i = 0; i < count; i++) {
         uint64_t payload = net->ready[i].data.u64, id = payload >> SOURCE_BITS;
         if ((payload & SOURCE_MASK) == NET_TAP)
             udp_read_tap(k, (uint8_t)id, NULL);
         else
-            room |= tcp_on_ready(net->sockets[id], net->ready[i].events);
+            stream_on_ready(net->sockets[id], net->ready[i].events);
     }
-    return room;
+    streams_check_readers(k);
+    return net->has_woken;
 }
 
-/* On Linux, such data has arrived when the write returns. */
-void network_flush_loopback(struct kernel *k) {
-    struct socket *s = k->net->unflushed;
-    k->net->unflushed = NULL;
-    if (!s || s->state != SOCKET_CONNECTED) return;
-    tcp_on_ready(s, EPOLLIN);
-    tcp_flush(s);
-}
-
-static bool is_all_on_the_wire(const struct socket *s) {
-    const struct packet *p = s->first;
-    while (p && !p->lost) p = p->next;
-    return !p && !s->blocked;
-}
-
-/* What is on the wire still arrives, but nothing is retransmitted. */
+/* What is on the wire still arrives. */
 void kernel_set_power(struct kernel *k, uint8_t host, bool on) {
     k->net->without_power[host] = !on;
     for (size_t id = 0; !on && id < k->net->sockets_count; id++) {
         struct socket *s = k->net->sockets[id];
         if (s->host != host) continue;
         s->state = SOCKET_ENDED;
-        s->is_forgotten = true;
         socket_detach(s);
-        if (!is_all_on_the_wire(s)) connection_abort(s, 0);
+        tcp_abort(&s->tcp, 0);
+        tcp_free(&s->tcp);
     }
 }
 
@@ -252,20 +267,24 @@ static void trace_passage(struct kernel *k, enum packet_event event, struct pass
     buffer_free(&line);
 }
 
-void observe_packet(const struct socket *s, const struct packet *p, enum packet_event event) {
-    static const char *const names[] = {"SYN", "SYN-ACK", "", "FIN", "RST"};
-    static const uint8_t flags[] = {TH_SYN, TH_SYN | TH_ACK, TH_PUSH | TH_ACK, TH_FIN | TH_ACK, TH_RST | TH_ACK};
-    struct kernel *k = s->k;
-    struct bytes data = bytes_of(p->data, p->size);
+/* The trace leaves out the acknowledgements that carry nothing else, unless they are lost. */
+void observe_packet(struct kernel *k, const struct packet *p, enum packet_event event) {
+    const struct tcp_segment *s = &p->segment;
     bool arrives = event == PACKET_ARRIVES;
-    if (k->line)
+    if (k->line && (s->flags != TH_ACK || s->data.size || event == PACKET_LOST)) {
+        const char *name = s->flags & TH_SYN   ? (s->flags & TH_ACK ? "SYN-ACK" : "SYN")
+                           : s->flags & TH_RST ? "RST"
+                           : s->flags & TH_FIN ? (s->data.size ? "FIN after " : "FIN")
+                                               : (s->data.size ? "" : "ACK");
+        char what[32];
+        snprintf(what, sizeof what, "%s%s", s->is_repeated ? "again " : "", name);
         trace_passage(k, event,
-                      (struct passage){s->host, s->remote_host, s->local.port, s->remote.port, names[p->kind], data,
-                                       p->first_sent_ns});
-    if (k->options.capture && !(arrives && s->host == s->remote_host))
-        capture_segment(k->options.capture, arrives ? s->remote_host : s->host, k->now_ns,
-                        (struct segment){s->local.ip, s->remote.ip, s->local.port, s->remote.port, flags[p->kind],
-                                         p->sequence, p->acknowledged, data});
+                      (struct passage){p->from, p->to, p->source.port, p->destination.port, what, s->data, p->sent_ns});
+    }
+    if (k->options.capture && !(arrives && p->from == p->to))
+        capture_segment(k->options.capture, arrives ? p->to : p->from, k->now_ns,
+                        (struct segment){p->source.ip, p->destination.ip, p->source.port, p->destination.port, s->flags,
+                                         (uint32_t)s->sequence, (uint32_t)s->acknowledged, s->data});
 }
 
 void observe_datagram(struct kernel *k, uint8_t from, uint8_t to, struct bytes packet, uint64_t sent_ns,

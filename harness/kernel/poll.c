@@ -152,12 +152,15 @@ static void poll_or_wait(struct thread *t, struct poll_call call) {
 void handle_poll(struct thread *t) {
     struct poll_call call = describe(t);
     if (!t->wake && !read_deadline(t, call)) return;
-    if (!t->wake && deadline_has_passed(t) && !throttle_poll(t)) return;
+    if (!t->wake && deadline_has_passed(t)) { /* if it finds something, the thread will read that */
+        pace_note_fruitless(t);
+        return;
+    }
     /* After a pause, descriptors may have become ready since the deadline. */
     if (t->wake == WAKE_DEADLINE && t->woken_ns == t->k->now_ns)
         return_nothing_ready(t, call.family);
     else
         poll_or_wait(t, call);
-    if (t->answered && call.unit_ns && call.family != FAMILY_EPOLL && !has_throttle_deadline(t))
+    if (t->answered && call.unit_ns && call.family != FAMILY_EPOLL)
         deadline_write_remaining(t, t->args[call.timeout_arg], call.unit_ns);
 }

@@ -189,7 +189,8 @@ static const char *state_of(const struct proc_file *f, char real) {
     const struct thread *t = thread_of(f);
     if (!t) return real == 'Z' || real == 'X' ? "Z (zombie)" : "S (sleeping)";
     if (t->program->stopped) return "T (stopped)";
-    if (t->state != THREAD_WAITING || t->wait == WAIT_THROTTLED || t->wait == WAIT_HELD) return "R (running)";
+    if (t->state != THREAD_WAITING || is_paced(t->wait) || t->wait == WAIT_PREEMPTED || t->wait == WAIT_HELD)
+        return "R (running)";
     return t->wait == WAIT_DISK ? "D (disk sleep)" : "S (sleeping)";
 }
 
@@ -321,7 +322,8 @@ static void write_address(struct buffer *text, struct address a, int family) {
 }
 
 static bool is_listed(const struct socket *s) {
-    return s->state != SOCKET_IDLE && s->our_fd >= 0 && !descriptors_ready(&(struct pollfd){.fd = s->our_fd}, 1);
+    if (s->state != SOCKET_LISTENING) return s->tcp.state != TCP_CLOSE;
+    return !descriptors_ready(&(struct pollfd){.fd = s->our_fd}, 1);
 }
 
 /* Lists the TCP sockets of the reader's host; the argument is "6" for tcp6. ss, netstat and lsof read the list, and
@@ -338,7 +340,7 @@ static void proc_tcp(struct proc_file *f) {
         write_address(&f->text, s->state == SOCKET_LISTENING ? (struct address){0} : s->remote, family);
         buffer_printf(&f->text, "%02X 00000000:%08X 00:00000000 00000000 %5u        0 %llu 1 %016d 100 0 0 10 0\n",
                       socket_tcp_state(s), s->unaccepted, getuid(),
-                      s->is_unaccepted ? 0 : (unsigned long long)s->number, 0);
+                      s->is_unaccepted || s->our_fd < 0 ? 0 : (unsigned long long)s->number, 0);
     }
 }
 

@@ -121,7 +121,7 @@ void programs_kill(struct kernel *k, uint8_t host, uint32_t numbers) {
 void kernel_kill_programs(struct kernel *k, uint8_t host, uint32_t numbers) {
     trace(k, "%s%s killed", numbers == ALL_PROGRAMS ? "" : "a program of ", host_name(k, host).text);
     programs_kill(k, host, numbers);
-    if (numbers != ALL_PROGRAMS) host_request_poll(k, host); /* the others may wait on its pipes */
+    if (numbers != ALL_PROGRAMS) host_note_event(k, host); /* the others may wait on its pipes */
 }
 
 void kernel_kill_tool(struct kernel *k, int pid) {
@@ -141,7 +141,7 @@ bool kernel_is_running(const struct kernel *k, uint8_t host) {
 }
 
 void handle_child_wait(struct thread *t) {
-    if (t->args[t->call == CALL_wait4 ? 2 : 3] & WNOHANG) throttle_count_fruitless(t);
+    if (t->args[t->call == CALL_wait4 ? 2 : 3] & WNOHANG) pace_note_fruitless(t);
     if (!syscall_try(t, t->args))
         thread_wait(t, WAIT_CHILD);
     else

@@ -121,6 +121,7 @@ static void check_host(struct kernel *k, uint8_t host) {
         struct thread *t = k->threads[i];
         if (!waits_on_host(t, host)) continue;
         bool ready = t->wait == WAIT_ACTIVITY && t->seen_runs != k->hosts[host].runs;
+        ready |= t->wait == WAIT_POLLING && t->pace.seen_events != k->hosts[host].events;
         ready |= t->wait == WAIT_SPINNING && spin_may_end(t);
         for (size_t j = 0; any_ready && t->wait == WAIT_DESCRIPTORS && j < t->descriptors_count; j++)
             ready |= k->polled[next++].revents != 0;
@@ -273,8 +274,10 @@ void thread_change_deadline(struct thread *t, struct deadline deadline) {
 
 void thread_wait(struct thread *t, enum wait_kind wait) {
     if (t->unhandled) return; /* it was killed */
-    if (wait == WAIT_THROTTLED || wait == WAIT_HELD) processor_charge(t, t->deadline.ns - t->k->now_ns);
-    t->throttle.polls_wait = has_throttle_deadline(t);
+    if (wait == WAIT_PREEMPTED || wait == WAIT_HELD)
+        processor_charge(t, t->deadline.ns - t->k->now_ns);
+    else if (!is_paced(wait))
+        pace_note_wait(t);
     t->state = THREAD_WAITING;
     t->wait = wait;
     t->answered = false;

@@ -50,13 +50,13 @@ void program_note_signal(struct program *p) {
     struct kernel *k = p->k;
     for (size_t i = 0; i < k->threads_count; i++)
         if (k->threads[i]->program == p) k->threads[i]->has_new_signal = k->threads[i]->may_have_signal = true;
-    host_request_poll(k, p->host);
+    host_note_event(k, p->host);
 }
 
 void host_note_signal(struct kernel *k, uint8_t host) {
     for (size_t i = 0; i < k->programs_count; i++)
         if (k->programs[i]->host == host) program_note_signal(k->programs[i]);
-    host_request_poll(k, host);
+    host_note_event(k, host);
 }
 
 static void continue_program(struct program *p) {
@@ -126,7 +126,7 @@ void handle_kill(struct thread *t) {
     bool to_thread = t->call == CALL_tgkill || t->call == CALL_rt_tgsigqueueinfo;
     int signal_number = (int)t->args[to_thread ? 2 : 1];
     if (signal_number == 0) {
-        throttle_count_fruitless(t);
+        pace_note_fruitless(t);
         return;
     }
     struct program *receiver = find_receiver(t);
@@ -159,7 +159,7 @@ void handle_signal_wait(struct thread *t) {
             memory_write(t, args[1], &info, sizeof info);
         return;
     }
-    if (!t->wake && deadline_has_passed(t)) throttle_count_fruitless(t);
+    if (!t->wake && deadline_has_passed(t)) pace_note_fruitless(t);
     syscall_block(t, WAIT_TIME, -EAGAIN);
 }
 

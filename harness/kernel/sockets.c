@@ -1,8 +1,6 @@
 /*
- * Creates sockets, dispatches the calls on them, and keeps the options of TCP sockets.
- *
- * We know a TCP socket by its inode, so we need not track descriptors across dup and fork. We keep the options that a
- * program has set, and ask a shadow with the same options for every answer, so that Linux checks and rounds the values.
+ * Creates sockets, and dispatches the calls on them. We know a TCP socket by its inode, so we need not track
+ * descriptors across dup and fork.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -19,167 +17,9 @@
 
 #include "harness/kernel/network.h"
 
-#define ANSWER_BYTES_MAX 512
-
-#define FILLER_BYTES 16384
 #define TYPE_FLAGS (SOCK_NONBLOCK | SOCK_CLOEXEC)
 #define FILLING_WRITES_MIN 256 /* so many writes of one byte fill a UNIX socket */
 #define MULTIPATH_TCP 262      /* IPPROTO_MPTCP */
-
-enum support {
-    REFUSED,   /* it would need a capability, point into the program's memory, or change what the program reads */
-    READ_ONLY, /* the shadow answers */
-    KEPT,      /* we act on it, or it only tunes TCP */
-    FORWARDED, /* the UNIX socket implements it */
-};
-
-static const uint8_t socket_level[] = {
-    [SO_REUSEADDR] = KEPT,   [SO_REUSEPORT] = KEPT,     [SO_KEEPALIVE] = KEPT,     [SO_LINGER] = KEPT,
-    [SO_RCVBUF] = KEPT,      [SO_BROADCAST] = KEPT,     [SO_OOBINLINE] = KEPT,     [SO_DONTROUTE] = KEPT,
-    [SO_PRIORITY] = KEPT,    [SO_BINDTODEVICE] = KEPT,  [SO_SNDLOWAT] = KEPT,      [SO_MAX_PACING_RATE] = KEPT,
-    [SO_SNDBUF] = FORWARDED, [SO_RCVTIMEO] = FORWARDED, [SO_SNDTIMEO] = FORWARDED, [SO_RCVLOWAT] = FORWARDED,
-    [SO_TYPE] = READ_ONLY,   [SO_DOMAIN] = READ_ONLY,   [SO_PROTOCOL] = READ_ONLY, [SO_ACCEPTCONN] = READ_ONLY,
-    [SO_ERROR] = READ_ONLY,  [SO_PEERCRED] = READ_ONLY, [SO_DEBUG] = READ_ONLY,    [SO_MARK] = READ_ONLY,
-};
-static const uint8_t tcp_level[] = {
-    [TCP_NODELAY] = KEPT,      [TCP_CORK] = KEPT,         [TCP_QUICKACK] = KEPT,      [TCP_MAXSEG] = KEPT,
-    [TCP_KEEPIDLE] = KEPT,     [TCP_KEEPINTVL] = KEPT,    [TCP_KEEPCNT] = KEPT,       [TCP_SYNCNT] = KEPT,
-    [TCP_USER_TIMEOUT] = KEPT, [TCP_DEFER_ACCEPT] = KEPT, [TCP_WINDOW_CLAMP] = KEPT,  [TCP_LINGER2] = KEPT,
-    [TCP_CONGESTION] = KEPT,   [TCP_FASTOPEN] = KEPT,     [TCP_NOTSENT_LOWAT] = KEPT, [TCP_FASTOPEN_CONNECT] = KEPT,
-    [TCP_INFO] = READ_ONLY,
-};
-static const uint8_t ip_level[] = {
-    [IP_TOS] = KEPT,      [IP_TTL] = KEPT,           [IP_MTU_DISCOVER] = KEPT,         [IP_RECVERR] = KEPT,
-    [IP_FREEBIND] = KEPT, [IP_MULTICAST_ALL] = KEPT, [IP_BIND_ADDRESS_NO_PORT] = KEPT, [IP_OPTIONS] = READ_ONLY,
-    [IP_RECVTOS] = KEPT,  [IP_RECVTTL] = KEPT,
-};
-static const uint8_t ipv6_level[] = {
-    [IPV6_V6ONLY] = KEPT,         [IPV6_TCLASS] = KEPT,  [IPV6_UNICAST_HOPS] = KEPT, [IPV6_MTU_DISCOVER] = KEPT,
-    [IPV6_MULTICAST_HOPS] = KEPT, [IPV6_RECVERR] = KEPT, [IPV6_RECVTCLASS] = KEPT,
-};
-
-static enum support support_of(int level, int name) {
-    struct bytes table = level == SOL_SOCKET     ? bytes_of(socket_level, sizeof socket_level)
-                         : level == IPPROTO_TCP  ? bytes_of(tcp_level, sizeof tcp_level)
-                         : level == IPPROTO_IP   ? bytes_of(ip_level, sizeof ip_level)
-                         : level == IPPROTO_IPV6 ? bytes_of(ipv6_level, sizeof ipv6_level)
-                                                 : bytes_of(NULL, 0);
-    return (size_t)name < table.size ? table.data[name] : REFUSED;
-}
-
-static int apply(int fd, const struct socket_option *o) {
-    return setsockopt(fd, o->level, o->name, o->value, o->size) ? errno : 0;
-}
-
-int shadow_open(const struct socket *s) {
-    int fd = host_socket(s->k, s->host, s->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    for (size_t i = 0; fd >= 0 && i < s->options_count; i++) apply(fd, &s->options[i]);
-    return fd;
-}
-
-/* Sets the options that the UNIX socket implements. */
-static void options_apply(const struct socket *s, int program_fd) {
-    for (size_t i = 0; i < s->options_count; i++)
-        if (support_of(s->options[i].level, s->options[i].name) == FORWARDED) apply(program_fd, &s->options[i]);
-}
-
-static struct socket_option *find_option(const struct socket *s, int level, int name) {
-    for (size_t i = 0; i < s->options_count; i++)
-        if (s->options[i].level == level && s->options[i].name == name) return &s->options[i];
-    return NULL;
-}
-
-int sockopt_value(const struct socket *s, int level, int name, int otherwise) {
-    const struct socket_option *o = find_option(s, level, name);
-    return o ? o->value[0] : otherwise;
-}
-
-bool option_resets_on_close(const struct socket *s) {
-    const struct socket_option *linger = find_option(s, SOL_SOCKET, SO_LINGER);
-    return linger && linger->value[0] && !linger->value[1];
-}
-
-static void keep_option(struct socket *s, const struct socket_option *o) {
-    struct socket_option *place = find_option(s, o->level, o->name);
-    if (!place) {
-        s->options = xrealloc(s->options, ++s->options_count * sizeof *o);
-        place = &s->options[s->options_count - 1];
-    }
-    *place = *o;
-}
-
-void options_inherit(struct socket *s, const struct socket *listener) {
-    for (size_t i = 0; i < listener->options_count; i++) keep_option(s, &listener->options[i]);
-}
-
-static void refuse_option(struct thread *t, int level, int name) {
-    report_finding(t, FINDING_UNSUPPORTED, "option %d of level %d on a TCP socket", name, level);
-    syscall_return(t, -ENOPROTOOPT);
-}
-
-/* Returns Linux's error for the option. Programs set the same options on every connection, so we ask only once. */
-static int try_option(const struct socket *s, const struct socket_option *o) {
-    if (s->shadow >= 0) return apply(s->shadow, o);
-    struct map64 *valid = &s->k->net->valid_options;
-    uint64_t key = hash_bytes(bytes_of(o, sizeof *o), (uint64_t)s->family);
-    if (map64_get(valid, key)) return 0;
-    int shadow = shadow_open(s), error = apply(shadow, o);
-    close(shadow);
-    if (!error) map64_put(valid, key, &(bool){false});
-    return error;
-}
-
-static void socket_set_option(struct thread *t, struct socket *s, int copy) {
-    int size = (int)t->args[4];
-    struct socket_option o = {(int)t->args[1], (int)t->args[2]};
-    enum support support = support_of(o.level, o.name);
-    o.size = (size_t)size < sizeof o.value ? (socklen_t)size : sizeof o.value;
-    if (support < KEPT) {
-        refuse_option(t, o.level, o.name);
-        return;
-    }
-    int error = size < 0 ? EINVAL : !memory_read(t, t->args[3], o.value, o.size) ? EFAULT : try_option(s, &o);
-    syscall_return(t, -error);
-    if (error) return;
-    keep_option(s, &o);
-    if (support == FORWARDED) apply(copy, &o);
-    if (o.level == SOL_SOCKET && o.name == SO_SNDBUF) s->wake_bytes = 1;
-    tcp_schedule_keepalive(s);
-}
-
-uint8_t socket_tcp_state(const struct socket *s) {
-    static const uint8_t states[] = {TCP_CLOSE, TCP_LISTEN, TCP_SYN_SENT, TCP_ESTABLISHED, TCP_CLOSE};
-    if (s->state != SOCKET_CONNECTED) return states[s->state];
-    return s->fin_received ? TCP_CLOSE_WAIT : s->shut_write ? TCP_FIN_WAIT2 : TCP_ESTABLISHED;
-}
-
-/* Corrects the answers that depend on the connection, of which the shadow knows nothing. */
-static void correct_answer(struct socket *s, int copy, int level, int name, uint8_t *answer) {
-    if (level == SOL_SOCKET && name == SO_ERROR) memcpy(answer, &(int){socket_take_error(s, copy)}, sizeof(int));
-    if (level != IPPROTO_TCP || name != TCP_INFO) return;
-    memset(answer, 0, ANSWER_BYTES_MAX); /* the shadow's times are real */
-    answer[offsetof(struct tcp_info, tcpi_state)] = socket_tcp_state(s);
-}
-
-static void socket_get_option(struct thread *t, struct socket *s, int copy) {
-    int level = (int)t->args[1], name = (int)t->args[2], room;
-    uint8_t answer[ANSWER_BYTES_MAX] = {0};
-    if (support_of(level, name) == REFUSED) {
-        refuse_option(t, level, name);
-        return;
-    }
-    int error = !memory_read(t, t->args[4], &room, sizeof room) ? EFAULT : room < 0 ? EINVAL : 0;
-    if (!error) {
-        socklen_t size = room < ANSWER_BYTES_MAX ? (socklen_t)room : ANSWER_BYTES_MAX;
-        int shadow = s->shadow >= 0 ? s->shadow : shadow_open(s);
-        error = getsockopt(shadow, level, name, answer, &size) ? errno : 0;
-        if (shadow != s->shadow) close(shadow);
-        if (!error) correct_answer(s, copy, level, name, answer);
-        if (!error && !(memory_write(t, t->args[3], answer, size) && memory_write(t, t->args[4], &size, sizeof size)))
-            error = EFAULT;
-    }
-    syscall_return(t, -error);
-}
 
 static uint64_t inode_of(int fd) {
     struct stat status;
@@ -191,6 +31,10 @@ static struct socket *socket_find(const struct kernel *k, uint64_t inode) {
     return id ? k->net->sockets[*id] : NULL;
 }
 
+struct socket *socket_of(const struct kernel *k, int copy) {
+    return socket_find(k, inode_of(copy));
+}
+
 bool is_tcp_socket(const struct kernel *k, uint64_t inode) {
     return socket_find(k, inode);
 }
@@ -198,24 +42,14 @@ bool is_tcp_socket(const struct kernel *k, uint64_t inode) {
 struct socket *socket_add(struct kernel *k, uint8_t host, int family) {
     struct net *net = k->net;
     struct socket *s = xmalloc(sizeof *s);
-    *s = (struct socket){.k = k, .id = (uint32_t)net->sockets_count, .host = host, .family = family, .last = &s->first};
+    *s = (struct socket){.k = k, .id = (uint32_t)net->sockets_count, .host = host, .family = family};
     s->our_fd = s->shadow = -1;
-    s->arrival_ns = s->keepalive_ns = NEVER;
+    s->timer_ns = NEVER;
+    tcp_abort(&s->tcp, 0);
     s->wake_bytes = FILLING_WRITES_MIN;
     if (family == AF_INET) s->local = address_of_ipv4(INADDR_ANY, 0);
     ARRAY_ROOM(net->sockets, net->sockets_count, net->sockets_capacity);
     return net->sockets[net->sockets_count++] = s;
-}
-
-struct socket *socket_add_peer(struct socket *client, int family) {
-    struct socket *s = socket_add(client->k, client->remote_host, family);
-    s->local = client->remote;
-    s->remote = client->local;
-    s->remote_host = client->host;
-    s->peer = client;
-    client->peer = s;
-    s->acknowledged = client->next_sequence;
-    return s;
 }
 
 void socket_attach(struct socket *s, int program_fd, int our_fd) {
@@ -235,25 +69,13 @@ void socket_detach(struct socket *s) {
     close(s->our_fd);
     s->our_fd = -1;
     s->filler = 0;
-    host_request_poll(s->k, s->host);
-    tcp_resume(s->peer);
+    s->watched_events = 0;
+    socket_wake(s);
 }
 
-void socket_hide_room(struct socket *s, int program_fd) {
-    static const char zeros[FILLER_BYTES];
-    while (descriptors_ready(&(struct pollfd){.fd = program_fd, .events = POLLOUT}, 1)) {
-        ssize_t count = send(program_fd, zeros, sizeof zeros, MSG_DONTWAIT | MSG_NOSIGNAL);
-        if (count <= 0) return;
-        s->filler += (size_t)count;
-    }
-}
-
-void socket_show_room(struct socket *s) {
-    char zeros[FILLER_BYTES];
-    while (s->filler) {
-        ssize_t count = recv(s->our_fd, zeros, s->filler < sizeof zeros ? s->filler : sizeof zeros, MSG_DONTWAIT);
-        s->filler -= count > 0 ? (size_t)count : s->filler;
-    }
+void socket_wake(struct socket *s) {
+    s->k->net->has_woken = true;
+    host_note_event(s->k, s->host);
 }
 
 /* The UNIX socket has an error of its own after a reset, and reading it clears it. */
@@ -265,35 +87,17 @@ int socket_take_error(struct socket *s, int copy) {
     return error;
 }
 
-static bool send_through_program(const struct socket *s, const struct program *p) {
-    char path[64];
-    bool found = false;
-    snprintf(path, sizeof path, "/proc/%d/fd", p->pid);
-    DIR *d = opendir(path);
-    for (struct dirent *entry; d && !found && (entry = readdir(d));) {
-        int fd = entry->d_name[0] == '.' ? -1 : (int)syscall(SYS_pidfd_getfd, p->pidfd, atoi(entry->d_name), 0);
-        struct statx status = {0};
-        if (fd < 0) continue;
-        statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &status);
-        found = S_ISSOCK(status.stx_mode) && status.stx_ino == s->inode;
-        if (found) send(fd, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
-        close(fd);
-    }
-    if (d) closedir(d);
-    return found;
-}
-
-/* A UNIX socket gets ECONNRESET if its peer is closed with unread data. So we send a byte from the program's end. */
-void socket_prepare_reset(const struct socket *s) {
-    const struct kernel *k = s->k;
-    int unread = 0;
-    if (ioctl(s->our_fd, FIONREAD, &unread) || unread) return;
-    for (size_t i = 0; i < k->programs_count; i++)
-        if (k->programs[i]->host == s->host && send_through_program(s, k->programs[i])) return;
-}
-
 static int64_t close_in_program(struct thread *t, int fd) {
     return syscall_execute_as(t, CALL_close, (uint64_t[6]){(uint64_t)fd});
+}
+
+/* The second descriptor of the pair is only for a moment, but it counts against the limit. */
+static int explain_lack_of_descriptors(struct thread *t) {
+    int64_t fd = syscall_execute_as(t, CALL_socket, (uint64_t[6]){AF_UNIX, SOCK_STREAM});
+    if (fd < 0) return (int)fd;
+    close_in_program(t, (int)fd);
+    report_finding(t, FINDING_UNSUPPORTED, "a TCP socket as the last descriptor below the limit");
+    return -EMFILE;
 }
 
 /* Has the thread make a pair of UNIX sockets, and takes one. Returns the other, or a negative errno value. */
@@ -301,6 +105,7 @@ static int make_pair(struct thread *t, struct socket *s, uint64_t flags) {
     int pair[2];
     int64_t failed =
         syscall_execute_as(t, CALL_socketpair, (uint64_t[6]){AF_UNIX, SOCK_STREAM | flags, 0, SCRATCH_PAGE});
+    if (failed == -EMFILE) return explain_lack_of_descriptors(t);
     if (failed || !memory_read(t, SCRATCH_PAGE, pair, sizeof pair)) return failed ? (int)failed : -ENOMEM;
     int copy = descriptor_copy(t, (uint64_t)pair[0]);
     int our_fd = copy < 0 ? -1 : fcntl(descriptor_copy(t, (uint64_t)pair[1]), F_DUPFD_CLOEXEC, 0);
@@ -310,6 +115,8 @@ static int make_pair(struct thread *t, struct socket *s, uint64_t flags) {
         return -ENFILE;
     }
     socket_attach(s, copy, our_fd);
+    s->holder = t->program->pid;
+    s->holder_fd = pair[0];
     return pair[0];
 }
 
@@ -324,14 +131,39 @@ static void create_tcp_socket(struct thread *t, int family, uint64_t flags) {
     syscall_return(t, make_pair(t, s, flags));
 }
 
+/* Finds the first epoll of the program that watches a descriptor. Returns -1 if there is none. */
+static int find_epoll(const struct thread *t, int fd, struct epoll_event *event) {
+    char path[64], text[PAGE_BYTES], start[32];
+    int found = -1;
+    snprintf(path, sizeof path, "/proc/%d/fdinfo", t->tid);
+    snprintf(start, sizeof start, "tfd: %8d events:", fd);
+    DIR *d = opendir(path);
+    for (struct dirent *entry; d && found < 0 && (entry = readdir(d));) {
+        snprintf(path, sizeof path, "fdinfo/%d", atoi(entry->d_name));
+        proc_read(t->tid, path, text, sizeof text);
+        char *at = strstr(text, start);
+        if (!at) continue;
+        event->events = (uint32_t)strtoul(at + strlen(start), &at, 16);
+        event->data.u64 = strtoull(at + strlen(" data:"), NULL, 16);
+        found = atoi(entry->d_name);
+    }
+    if (d) closedir(d);
+    return found;
+}
+
 /* A failed connect has closed our end. A program that uses the socket again gets a new pair under the same number. */
 static void renew_pair(struct thread *t, struct socket *s, int copy) {
     uint64_t fd = t->args[0];
     int64_t descriptor_flags = syscall_execute_as(t, CALL_fcntl, (uint64_t[6]){fd, F_GETFD});
     int fresh = make_pair(t, s, fcntl(copy, F_GETFL) & O_NONBLOCK ? SOCK_NONBLOCK : 0);
     if (fresh < 0) return;
+    struct epoll_event event;
+    int epoll = find_epoll(t, (int)fd, &event);
+    thread_close_copies(t); /* so that the old socket leaves its epoll */
     syscall_execute_as(t, CALL_dup3, (uint64_t[6]){(uint64_t)fresh, fd, descriptor_flags & FD_CLOEXEC ? O_CLOEXEC : 0});
     close_in_program(t, fresh);
+    if (epoll >= 0 && memory_write(t, SCRATCH_PAGE, &event, sizeof event))
+        syscall_execute_as(t, CALL_epoll_ctl, (uint64_t[6]){(uint64_t)epoll, EPOLL_CTL_ADD, fd, SCRATCH_PAGE});
 }
 
 static void refuse_socket(struct thread *t, int error) {
@@ -407,7 +239,7 @@ static void handle_native_call(struct thread *t, int copy) {
 void handle_socket_call(struct thread *t) {
     int copy = descriptor_copy(t, t->args[0]);
     if (copy < 0) return; /* Linux returns the error */
-    struct socket *s = socket_find(t->k, inode_of(copy));
+    struct socket *s = socket_of(t->k, copy);
     if (s)
         handle_tcp_call(t, s, copy);
     else if (is_udp_socket(copy))
@@ -416,18 +248,68 @@ void handle_socket_call(struct thread *t) {
         handle_native_call(t, copy);
 }
 
+static bool has_unread(int copy) {
+    int unread = 0;
+    return ioctl(copy, FIONREAD, &unread) == 0 && unread;
+}
+
+/* The two ends of a joined connection close like UNIX sockets. So we work out what TCP would have done. */
+static void follow_joined(struct socket *s, int copy) {
+    if (s->state != SOCKET_CONNECTED || !descriptors_ready(&(struct pollfd){.fd = copy}, 1)) return;
+    if (socket_linger_s(s->joined) != 0 || s->joined->fin_sent) return;
+    s->state = SOCKET_ENDED;
+    s->error = ECONNRESET;
+}
+
 /* Returns the error of a read or write that the UNIX socket would not give, or 0. */
 static int transfer_error(struct thread *t, struct socket *s, int copy, bool writes, uint64_t flags) {
-    int unread = 0;
     if (writes && flags & (MSG_OOB | MSG_FASTOPEN)) {
         report_finding(t, FINDING_UNSUPPORTED, flags & MSG_OOB ? "urgent data of TCP" : "TCP Fast Open");
         return EOPNOTSUPP;
     }
     if (flags & MSG_ERRQUEUE && !writes) return EAGAIN;
-    if (s->error && (writes || ioctl(copy, FIONREAD, &unread) || !unread)) return socket_take_error(s, copy);
+    if (s->joined) follow_joined(s, copy);
+    if (s->error && (writes || !has_unread(copy))) return socket_take_error(s, copy);
     if (s->state == SOCKET_IDLE || s->state == SOCKET_LISTENING) return writes ? EPIPE : ENOTCONN;
-    bool may_block = s->state != SOCKET_CONNECTING || !(flags & MSG_DONTWAIT || fcntl(copy, F_GETFL) & O_NONBLOCK);
-    return may_block ? 0 : EAGAIN;
+    return s->state != SOCKET_CONNECTING || io_may_block(copy, flags) ? 0 : EAGAIN;
+}
+
+static void fail_transfer(struct thread *t, int error, uint64_t flags) {
+    syscall_return(t, t->progress ? (int64_t)t->progress : -error);
+    if (t->progress) return; /* the error waits for the next call */
+    if (error == EAGAIN) pace_note_fruitless(t);
+    if (error == EPIPE && !(flags & MSG_NOSIGNAL)) {
+        syscall(SYS_tgkill, t->program->pid, t->tid, SIGPIPE);
+        program_note_signal(t->program);
+    }
+}
+
+static void write_to_stream(struct thread *t, struct socket *s, int copy, uint64_t flags) {
+    int error = stream_write(t, s, copy, flags);
+    if (t->progress) pace_note_work(t);
+    if (!error)
+        syscall_return(t, (int64_t)t->progress);
+    else if (error == EAGAIN && s->state == SOCKET_CONNECTED && io_may_block(copy, flags))
+        io_block_on(t, copy, POLLOUT);
+    else
+        fail_transfer(t, error, flags);
+}
+
+/* Answers the reads that a UNIX socket treats differently. */
+static void read_from_stream(struct thread *t, struct socket *s, int copy, uint64_t flags) {
+    if (tcp_received(&s->tcp).size) stream_before_read(s, io_may_block(copy, flags));
+    if (s->shut_read && tcp_received(&s->tcp).size)
+        report_finding(t, FINDING_WRONG_ANSWER, "it reads data that came after SHUT_RD, and harrow gives it none");
+    if (flags & MSG_TRUNC && !(flags & MSG_PEEK) && t->call == CALL_recvfrom && has_unread(copy)) {
+        char scrap[PAGE_BYTES];
+        ssize_t count;
+        while (t->progress < t->args[2] &&
+               (count =
+                    recv(copy, scrap, t->args[2] - t->progress < sizeof scrap ? t->args[2] - t->progress : sizeof scrap,
+                         MSG_DONTWAIT)) > 0)
+            t->progress += (uint64_t)count;
+        syscall_return(t, (int64_t)t->progress);
+    }
 }
 
 bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, uint64_t flags) {
@@ -436,18 +318,37 @@ bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, 
         if (writes && is_udp_socket(copy)) udp_send(t, copy);
         return t->answered;
     }
-    if (writes && s->host == s->remote_host) t->k->net->unflushed = s;
-    if (t->progress) { /* an error waits for the next call */
-        if (writes && s->state == SOCKET_ENDED) syscall_return(t, (int64_t)t->progress);
-        return t->answered;
+    if (!writes && s->error && s->fin_delivered && !has_unread(copy)) { /* the reader sees the FIN, not the error */
+        syscall_return(t, (int64_t)t->progress);
+        return true;
     }
-    int error = transfer_error(t, s, copy, writes, flags);
-    if (error) syscall_return(t, -error);
-    if (error == EAGAIN) throttle_count_fruitless(t);
-    if (error == EPIPE && !(flags & MSG_NOSIGNAL)) {
-        syscall(SYS_tgkill, t->program->pid, t->tid, SIGPIPE);
-        program_note_signal(t->program);
-    }
-    if (writes) s->wake_bytes = 1; /* this program may poll for room before it has filled the socket */
-    return error;
+    int error = !t->progress                         ? transfer_error(t, s, copy, writes, flags)
+                : writes && s->state == SOCKET_ENDED ? EPIPE
+                                                     : 0;
+    if (error)
+        fail_transfer(t, error, flags);
+    else if (!writes)
+        read_from_stream(t, s, copy, flags);
+    else if (s->state == SOCKET_CONNECTED && !s->joined && !s->fin_sent && t->call != CALL_sendmmsg)
+        write_to_stream(t, s, copy, flags);
+    else
+        s->wake_bytes = 1; /* the data goes through the pair, and the program may poll for room before that is full */
+    return t->answered || t->state == THREAD_WAITING;
+}
+
+/* A Go program writes without us, and so gets EPIPE from the pair whenever the other end is gone. TCP reports the
+ * reason first, and takes one more write after an ordinary close. */
+bool socket_corrects_broken_pipe(struct thread *t) {
+    struct registers r;
+    if (t->program->watches_io || !registers_get(t, &r) || r.orig_rax != CALL_write || (int64_t)r.rax != -EPIPE)
+        return false;
+    int copy = descriptor_copy(t, r.rdi), error = EPIPE;
+    struct socket *s = socket_of(t->k, copy);
+    if (s && (s->error || s->joined)) error = socket_take_error(s, copy);
+    thread_close_copies(t);
+    if (!error && (s->fin_sent || s->state == SOCKET_ENDED)) error = EPIPE;
+    if (error == EPIPE) return false;
+    s->state = SOCKET_ENDED;
+    r.rax = error ? (uint64_t)-error : r.rdx;
+    return registers_set(t, &r);
 }

@@ -135,7 +135,7 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
         errno = failed ? failure.error : ESRCH;
         return NULL;
     }
-    host_request_poll(k, host);
+    host_note_event(k, host);
     kernel_hash_add(k, hash_mix(k->now_ns, host));
     trace(k, "%s started: %s", host_name(k, host).text, p->path);
     return started;

@@ -12,6 +12,7 @@
 #include <linux/seccomp.h>
 #include <linux/sockios.h>
 #include <seccomp.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -73,8 +74,8 @@ static void run_handler(struct thread *t) {
 }
 
 void syscall_dispatch(struct thread *t) {
-    network_flush_loopback(t->k);
-    if (!throttle_if_busy(t) && !preempt_at_call(t)) run_handler(t);
+    if (t->program->needs_watching) program_watch_io(t);
+    if (!pace_before_call(t) && !preempt_at_call(t)) run_handler(t);
     if (t->state != THREAD_WAITING && t->in_call) syscall_finish(t);
     if (t->state != THREAD_WAITING || t->wait != WAIT_DESCRIPTORS) thread_close_copies(t);
 }
@@ -91,8 +92,12 @@ static const struct exception {
     {CALL_epoll_pwait, {3, SCMP_CMP_EQ, 0}},
     {CALL_fcntl, {1, SCMP_CMP_LT, F_SETLKW}}, /* only F_SETLKW and F_OFD_SETLKW block */
     {CALL_fcntl, {1, SCMP_CMP_GT, F_OFD_SETLKW}},
-    {CALL_ioctl, {1, SCMP_CMP_LT, SIOCGSTAMP}}, /* only SIOCGSTAMP and SIOCGSTAMPNS would show real time */
-    {CALL_ioctl, {1, SCMP_CMP_GT, SIOCGSTAMPNS}},
+    {CALL_ioctl, {1, SCMP_CMP_LT, SIOCOUTQ}}, /* the most common of those that handle_ioctl would let pass */
+    {CALL_ioctl, {1, SCMP_CMP_GT, SIOCOUTQNSD}},
+    {CALL_ioctl, {1, SCMP_CMP_EQ, FIONREAD}},
+    {CALL_ioctl, {1, SCMP_CMP_EQ, FIONBIO}},
+    {CALL_ioctl, {1, SCMP_CMP_EQ, FIOCLEX}},
+    {CALL_close, {0, SCMP_CMP_GE, 0}}, /* until a socket has a linger time */
     {CALL_openat, {2, SCMP_CMP_MASKED_EQ, O_TMPFILE, O_DIRECTORY}},
     {CALL_setrlimit, {0, SCMP_CMP_NE, RLIMIT_CPU}},
     {CALL_pipe2, {1, SCMP_CMP_MASKED_EQ, O_NONBLOCK, O_NONBLOCK}},
@@ -102,7 +107,7 @@ static const struct exception {
 static struct filter {
     struct sock_filter code[BPF_MAXINSNS];
     struct sock_fprog program;
-} base_filter, io_filter;
+} base_filter, io_filter, close_filter;
 
 static int add_base_rules(scmp_filter_ctx filter) {
     int failed = 0;
@@ -126,6 +131,10 @@ static int add_io_rules(scmp_filter_ctx filter) {
     return failed;
 }
 
+static int add_close_rule(scmp_filter_ctx filter) {
+    return seccomp_rule_add(filter, STOP, CALL_close, 0);
+}
+
 static bool build(struct filter *f, uint32_t default_action, int (*add_rules)(scmp_filter_ctx filter)) {
     if (f->program.len) return true;
     f->program.filter = f->code;
@@ -136,7 +145,9 @@ static bool build(struct filter *f, uint32_t default_action, int (*add_rules)(sc
 }
 
 int filters_prepare(struct error *e) {
-    if (build(&base_filter, STOP, add_base_rules) && build(&io_filter, SCMP_ACT_ALLOW, add_io_rules)) return 0;
+    if (build(&base_filter, STOP, add_base_rules) && build(&io_filter, SCMP_ACT_ALLOW, add_io_rules) &&
+        build(&close_filter, SCMP_ACT_ALLOW, add_close_rule))
+        return 0;
     return error_set(e, "cannot build the system call filter (libseccomp)");
 }
 
@@ -144,16 +155,24 @@ int filter_install(void) {
     return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &base_filter.program);
 }
 
-void program_watch_io(struct thread *t) {
-    if (t->program->watches_io) return;
-    t->program->watches_io = true;
-    const uint64_t header[2] = {io_filter.program.len, SCRATCH_PAGE + sizeof(struct sock_fprog)};
+static void add_filter(struct thread *t, const struct filter *f, bool *is_added, const char *calls) {
+    if (*is_added) return;
+    *is_added = true;
+    const uint64_t header[2] = {f->program.len, SCRATCH_PAGE + sizeof(struct sock_fprog)};
     const uint64_t args[6] = {SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_TSYNC, SCRATCH_PAGE};
     memory_write(t, SCRATCH_PAGE, header, sizeof header);
-    memory_write(t, header[1], io_filter.code, io_filter.program.len * sizeof *io_filter.code);
+    memory_write(t, header[1], f->code, f->program.len * sizeof *f->code);
     if (syscall_execute_as(t, CALL_seccomp, args) && !t->unhandled)
-        report_finding(t, FINDING_WRONG_ANSWER, "harrow cannot intercept its reads and writes");
+        report_finding(t, FINDING_WRONG_ANSWER, "harrow cannot intercept its %s", calls);
     t->answered = false; /* that was not the thread's own call */
+}
+
+void program_watch_io(struct thread *t) {
+    add_filter(t, &io_filter, &t->program->watches_io, "reads and writes");
+}
+
+void program_watch_close(struct thread *t) {
+    add_filter(t, &close_filter, &t->program->watches_close, "calls of close");
 }
 
 void handle_pipe(struct thread *t) {

@@ -148,7 +148,7 @@ static void timerfd_make_readable(struct kernel *k, struct timer *timer) {
     const uint64_t token = 1;
     if (free_if_closed(timer) || timer->is_readable) return;
     timer->is_readable = write(timer->pipe_fd, &token, sizeof token) > 0;
-    host_request_poll(k, timer->host);
+    host_note_event(k, timer->host);
 }
 
 static void expire(struct kernel *k, struct timer *timer) {

@@ -197,6 +197,7 @@ static struct program *fork_program(const struct program *parent, pid_t pid) {
     p->log = parent->log;
     p->is_go = parent->is_go;
     p->watches_io = parent->watches_io;
+    p->watches_close = parent->watches_close;
     p->signalfd_signals = parent->signalfd_signals;
     p->parent_pid = parent->pid;
     memcpy(p->name, parent->name, sizeof p->name);
@@ -300,6 +301,7 @@ static int on_stop(struct thread *t, int status) {
     default: break;
     }
     if (signal_number == SIGTRAP && atomics_on_trap(t)) return 0;
+    if (signal_number == SIGPIPE && socket_corrects_broken_pipe(t)) return 0;
     if (signal_number == SYSCALL_STOP || (signal_number == SIGSEGV && thread_emulate_rdtsc(t))) return 0;
     siginfo_t info;
     if (thread_ptrace(t, PTRACE_GETSIGINFO, 0, (uintptr_t)&info) && signal_complete_info(t, &info))

@@ -64,8 +64,6 @@ static bool open_host(struct kernel *k, uint8_t host) {
 void udp_free(struct net *net) {
     for (size_t host = 0; host < KERNEL_HOSTS_MAX; host++)
         if (net->udp[host].is_open) close_host(&net->udp[host]);
-    for (size_t id = 0; id < net->datagrams_count; id++) free(net->datagrams[id]);
-    free(net->datagrams);
 }
 
 static bool prepare_host(struct thread *t) {
@@ -101,11 +99,6 @@ static bool asks_for_timestamps(const struct thread *t) {
     int name = (int)t->args[2];
     return t->call == CALL_setsockopt && (int)t->args[1] == SOL_SOCKET &&
            (name == SO_TIMESTAMP || name == SO_TIMESTAMPNS || name == SO_TIMESTAMPING);
-}
-
-void handle_timestamp_ioctl(struct thread *t) {
-    report_finding(t, FINDING_UNSUPPORTED, "timestamps of datagrams");
-    syscall_return(t, -ENOTTY);
 }
 
 void udp_handle_call(struct thread *t, int copy) {
@@ -147,16 +140,12 @@ static void expose_to_corruption(const struct kernel *k, struct datagram *d) {
 }
 
 static void transmit(struct kernel *k, struct datagram *d) {
-    struct net *net = k->net;
     uint64_t delay_ns[2];
-    uint32_t copies = k->events->on_datagram(k->events->ctx, d->from, d->to, d->size + ETH_HLEN, delay_ns);
+    uint32_t copies = k->events->on_packet(k->events->ctx, d->from, d->to, d->size + ETH_HLEN, delay_ns);
     observe_datagram(k, d->from, d->to, bytes_of(d->data, d->size), d->sent_ns, copies ? PACKET_SENT : PACKET_LOST);
     if (copies) expose_to_corruption(k, d);
-    for (uint32_t i = 0; i < copies; i++) {
-        ARRAY_ROOM(net->datagrams, net->datagrams_count, net->datagrams_capacity);
-        net->datagrams[net->datagrams_count] = memcpy(xmalloc(sizeof *d), d, sizeof *d);
-        net_schedule(k, k->now_ns + delay_ns[i], NET_DATAGRAM, net->datagrams_count++);
-    }
+    for (uint32_t i = 0; i < copies; i++)
+        net_send(k, k->now_ns + delay_ns[i], NET_DATAGRAM, memcpy(xmalloc(sizeof *d), d, sizeof *d));
 }
 
 /* Other packets, such as those of ARP and IGMP, follow timers in real time. */
@@ -184,9 +173,7 @@ void udp_read_tap(struct kernel *k, uint8_t host, const struct thread *sender) {
     }
 }
 
-void udp_on_arrival(struct kernel *k, uint64_t id) {
-    struct datagram *d = k->net->datagrams[id];
-    k->net->datagrams[id] = NULL;
+void udp_on_arrival(struct kernel *k, struct datagram *d) {
     if (net_is_reachable(k, d->to) && k->events->on_arrival(k->events->ctx, d->from, d->to, d->sent_ns) &&
         open_host(k, d->to)) {
         struct raw_address to = address_to_raw(address_of_ipv4(header_of(d)->daddr, 0), AF_INET);
@@ -194,7 +181,6 @@ void udp_on_arrival(struct kernel *k, uint64_t id) {
         observe_datagram(k, d->from, d->to, bytes_of(d->data, d->size), d->sent_ns, PACKET_ARRIVES);
         sendto(k->net->udp[d->to].injector, d->data, d->size, 0, &to.any, to.size);
         await_loopback(&k->net->udp[d->to]);
-        host_request_poll(k, d->to);
+        host_note_event(k, d->to);
     }
-    free(d);
 }

@@ -293,6 +293,9 @@ void finding_describe(const json_t *finding, struct buffer *out) {
     buffer_printf(out, "%s", json_text_at(finding, "program"));
     if (!seeds) buffer_printf(out, " on %s at %.3f s", json_text_at(finding, "node"), json_number_at(finding, "time"));
     buffer_printf(out, ": %s", json_text_at(finding, "what"));
+    if (json_object_get(finding, "delay"))
+        buffer_printf(out, ", so harrow skipped %.3g s, at most %.3g ms at a time", json_number_at(finding, "delay"),
+                      1e3 * json_number_at(finding, "longest_hold"));
     if (seeds) buffer_printf(out, " (seed %lld", json_integer_at(finding, "seed"));
     if (seeds > 1) buffer_printf(out, " and %lld more", seeds - 1);
     if (seeds) buffer_printf(out, ")");

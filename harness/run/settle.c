@@ -182,7 +182,7 @@ static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_
 /* Returns the time from from_ns to to_ns, minus the windows in which harrow was late. */
 static uint64_t elapsed_on_time_ns(const struct runner *r, uint64_t from_ns, uint64_t to_ns) {
     if (!r->world->real_time) return to_ns - from_ns;
-    struct lateness late = find_late_windows(r->history);
+    struct lateness late = find_late_windows(r);
     uint64_t late_ns = lateness_between(&late, from_ns, to_ns);
     lateness_free(&late);
     return to_ns - from_ns - late_ns;

@@ -46,29 +46,18 @@ static void enqueue_frame(struct net_switch *s, uint8_t from, uint8_t to, struct
 
 /* Sends one copy of a frame at once if it has no delay and its lane is empty, and otherwise queues it. */
 static void send_or_queue(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t arrival_ns,
-                          uint64_t delay_ns, struct lane *lane) {
+                          uint64_t delay_ns, struct link_queue *lane) {
     if (delay_ns) s->links[from][to].counters.delayed++;
-    if (delay_ns == 0 && (!lane || lane->last_due_ns <= s->released_ns)) {
+    if (delay_ns == 0 && (!lane || lane->last_arrival_ns <= s->released_ns)) {
         inject_frame(s, to, frame, (struct send_info){.from = from, .due_ns = arrival_ns});
         return;
     }
     uint64_t due_ns = arrival_ns + delay_ns;
     if (lane) {
-        if (due_ns < lane->last_due_ns) due_ns = lane->last_due_ns;
-        lane->last_due_ns = due_ns;
+        if (due_ns < lane->last_arrival_ns) due_ns = lane->last_arrival_ns;
+        lane->last_arrival_ns = due_ns;
     }
     enqueue_frame(s, from, to, frame, due_ns);
-}
-
-/* Sets *queueing_ns to the delay that the rate limit adds to a frame. Returns false if the lane's queue is full. */
-static bool limit_rate(struct lane *lane, uint64_t rate, uint64_t arrival_ns, size_t size, uint64_t *queueing_ns) {
-    uint64_t start_ns = lane->free_at_ns > arrival_ns ? lane->free_at_ns : arrival_ns;
-    uint64_t queue_ns = RATE_QUEUE_BYTES_MIN * NS_PER_S / rate;
-    if (queue_ns < RATE_QUEUE_NS) queue_ns = RATE_QUEUE_NS;
-    if (start_ns - arrival_ns > queue_ns) return false;
-    lane->free_at_ns = start_ns + size * NS_PER_S / rate;
-    *queueing_ns = lane->free_at_ns - arrival_ns;
-    return true;
 }
 
 /* Returns a changed copy of the frame if `fate` asks for one. Clears the flags in `fate` that could not be applied. */
@@ -84,31 +73,28 @@ static void forward_frame(struct net_switch *s, uint8_t from, uint8_t to, struct
     struct link *l = &s->links[from][to];
     struct link_counters *n = &l->counters;
     struct link_condition c = l->condition;
-    struct lane *lane = &l->lane;
+    struct link_queue *lane = &l->lane;
     n->offered++;
     uint64_t rules = l->plain | l->filtered;
     if (l->filtered) rules = rules_match(s, from, to, frame, &c, &lane);
     bool reset = c.reset_ns && reset_if_old(s, from, to, frame, c.reset_ns);
     struct frame_fate fate = reset ? (struct frame_fate){.copies = 0} : frame_decide(&c, l->base_ns, &s->prng);
-    uint64_t queueing_ns = 0;
     if (fate.copies == 0) {
         n->cut += c.cut;
         n->lost += !c.cut;
-    } else if (c.rate_bytes_per_s && !limit_rate(lane, c.rate_bytes_per_s, arrival_ns, frame.size, &queueing_ns)) {
-        fate.copies = 0;
-        queueing_ns = 1; /* nonzero, so that the rate limit counts the drop as evidence */
-        n->rate_dropped++;
     }
+    bool is_limited = link_queue_limit(lane, c.rate_bytes_per_s, arrival_ns, frame.size, &fate);
+    n->rate_dropped += is_limited && fate.copies == 0;
     struct bytes first = fate.copies ? corrupted_copy(s, frame, &fate) : frame;
-    if (rules) rules_count_evidence(s, rules, &fate, queueing_ns > 0);
+    if (rules) rules_count_evidence(s, rules, &fate, is_limited);
     if (fate.copies == 0) return;
     n->duplicated += fate.copies == 2;
     n->reordered += fate.reordered;
     n->corrupted += fate.corrupted;
     n->damaged += fate.damaged;
     if (fate.reordered && l->base_ns == 0) fate.delay_ns[0] += prng_below(&s->prng, REORDER_NS_MAX + 1);
-    send_or_queue(s, from, to, first, arrival_ns, fate.delay_ns[0] + queueing_ns, fate.reordered ? NULL : lane);
-    if (fate.copies == 2) send_or_queue(s, from, to, frame, arrival_ns, fate.delay_ns[1] + queueing_ns, NULL);
+    send_or_queue(s, from, to, first, arrival_ns, fate.delay_ns[0], fate.reordered ? NULL : lane);
+    if (fate.copies == 2) send_or_queue(s, from, to, frame, arrival_ns, fate.delay_ns[1], NULL);
 }
 
 static void on_frame(u_char *user, const struct pcap_pkthdr *header, const u_char *data) {
@@ -147,7 +133,7 @@ void forward_due_frames(struct net_switch *s) {
         struct link *l = &s->links[f->from][f->to];
         struct bytes frame = bytes_of(f->data, f->size);
         struct link_condition c = l->condition;
-        struct lane *lane = NULL;
+        struct link_queue *lane = NULL;
         uint64_t rules = l->filtered ? rules_match(s, f->from, f->to, frame, &c, &lane) : l->plain;
         if (c.cut || (c.reset_ns && reset_if_old(s, f->from, f->to, frame, c.reset_ns))) {
             l->counters.cut++;

@@ -19,27 +19,18 @@
 #include <stdio.h>
 #include <sys/epoll.h>
 
-#define FRAME_BYTES_MAX 2048u            /* also the slot size of a port's ring, so keep it small */
-#define RULES_MAX 64u                    /* a set of rules is a 64-bit mask */
-#define QUEUED_BYTES_MAX (256ull << 20)  /* further frames are dropped, which is reported as a late window */
-#define RATE_QUEUE_NS NS_PER_S           /* the queue length of a rate-limited link */
-#define RATE_QUEUE_BYTES_MIN (32u << 10) /* the minimum capacity of a rate-limited link's queue */
-#define REORDER_NS_MAX NS_PER_MS         /* the longest delay of a reordered frame on a link without latency */
-#define BATCH_FRAMES_MAX 32u             /* frames sent in one system call */
-
-/* Frames in one lane keep their order. Each link has a lane, and so does each filter on it, so that delaying the
- * matching frames does not delay the others. */
-struct lane {
-    uint64_t last_due_ns; /* the due time of the last frame queued in this lane */
-    uint64_t free_at_ns;  /* when the rate limit will have sent all queued frames */
-};
+#define FRAME_BYTES_MAX 2048u           /* also the slot size of a port's ring, so keep it small */
+#define RULES_MAX 64u                   /* a set of rules is a 64-bit mask */
+#define QUEUED_BYTES_MAX (256ull << 20) /* further frames are dropped, which is reported as a late window */
+#define REORDER_NS_MAX NS_PER_MS        /* the longest delay of a reordered frame on a link without latency */
+#define BATCH_FRAMES_MAX 32u            /* frames sent in one system call */
 
 struct link {
     struct link_condition condition; /* the link's normal jitter, combined with all rules that have no filter */
     uint64_t base_ns, jitter_ns;     /* the link's latency and jitter without faults */
     uint64_t bandwidth;              /* in bytes per second, without faults; 0: no limit */
     uint64_t plain, filtered;        /* masks of the rules that apply, without and with a filter */
-    struct lane lane;
+    struct link_queue lane;          /* a filter has its own, so that delaying its frames does not delay the others */
     struct link_counters counters;
     uint32_t next_packet; /* between machines: the number of the packet that is sent or expected next */
     int64_t transit_ns;   /* the usual time from a packet's stamp to its arrival, with the offset of the clocks */
@@ -51,8 +42,8 @@ struct rule {
     uint32_t links[ENDPOINTS_MAX];
     struct link_condition condition;
     char filter[FAULT_FILTER_MAX];
-    struct bpf_program program;          /* the compiled filter, if there is a filter */
-    struct lane (*lanes)[ENDPOINTS_MAX]; /* the filter's lanes, indexed by [from][to]; NULL without a filter */
+    struct bpf_program program;                /* the compiled filter, if there is a filter */
+    struct link_queue (*lanes)[ENDPOINTS_MAX]; /* the filter's lanes, indexed by [from][to]; NULL without a filter */
     struct fault_evidence evidence;
 };
 
@@ -165,7 +156,7 @@ void forward_free(struct net_switch *s);
 void rules_refresh_link(struct net_switch *s, uint8_t from, uint8_t to);
 /* Returns the mask of rules that apply to the frame. Adds the matching filter rules to *c; the first one sets *lane. */
 uint64_t rules_match(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, struct link_condition *c,
-                     struct lane **lane);
+                     struct link_queue **lane);
 /* Counts what happened to a frame as evidence for the rules in the mask `slots`. */
 void rules_count_evidence(struct net_switch *s, uint64_t slots, const struct frame_fate *fate, bool late);
 void rules_free(struct net_switch *s);

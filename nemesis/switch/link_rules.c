@@ -33,7 +33,7 @@ static void refresh_all_links(struct net_switch *s) {
 }
 
 uint64_t rules_match(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, struct link_condition *c,
-                     struct lane **lane) {
+                     struct link_queue **lane) {
     const struct link *l = &s->links[from][to];
     const struct pcap_pkthdr header = {.caplen = (uint32_t)frame.size, .len = (uint32_t)frame.size};
     uint64_t matched = l->plain;

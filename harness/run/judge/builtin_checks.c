@@ -41,9 +41,8 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
                                 v->not_probed[0] ? "; not tried again: " : "", v->not_probed);
     if (v->recovered)
         return check_result_new(name, VERDICT_UNKNOWN,
-                                "recovered %.1f s after %s; the limit is %.1f s, but %s for %.1f s of that time; use a "
-                                "less busy machine",
-                                took_s, since, seconds(v->allowed_ns), late->cause, seconds(late_ns));
+                                "recovered %.1f s after %s; the limit is %.1f s, but %s for %.1f s of that time; %s",
+                                took_s, since, seconds(v->allowed_ns), late->cause, seconds(late_ns), late->cure);
     if (v->catching_up) {
         struct check_result out = check_result_new(
             name, VERDICT_UNKNOWN, "%s (%.1f s after %s), but the nodes were still catching up; set a longer `settle`",
@@ -53,9 +52,8 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
     }
     if (v->dead || took_ns - late_ns >= v->allowed_ns)
         return check_result_new(name, VERDICT_INVALID, "%s (%.1f s after %s)", v->problem, took_s, since);
-    return check_result_new(name, VERDICT_UNKNOWN,
-                            "%s (%.1f s after %s; %s for %.1f s of that time); use a less busy machine", v->problem,
-                            took_s, since, late->cause, seconds(late_ns));
+    return check_result_new(name, VERDICT_UNKNOWN, "%s (%.1f s after %s; %s for %.1f s of that time); %s", v->problem,
+                            took_s, since, late->cause, seconds(late_ns), late->cure);
 }
 
 static void append_outcomes(const struct runner *r, struct check_result *out) {
@@ -83,7 +81,7 @@ static struct check_result describe_standstill(enum verdict verdict, const char 
     struct check_result out = check_result_new("members", verdict, "%s, after %.1f s in a healthy cluster", problem,
                                                seconds(until_ns - from_ns));
     if (verdict == VERDICT_INVALID && 2 * lateness_between(late, from_ns, until_ns) > until_ns - from_ns)
-        downgrade_to_unknown(&out, "%s; use a less busy machine", late->cause);
+        downgrade_to_unknown(&out, "%s; %s", late->cause, late->cure);
     return out;
 }
 
@@ -125,7 +123,7 @@ struct check_result expectations_check(const struct runner *r, const struct late
             check_result_new(name, VERDICT_INVALID, "%s (%lu of %lu failed)", x->failure, x->failed, x->stated);
         uint64_t from_ns = x->began_ns > LATENESS_EFFECT_NS ? x->began_ns - LATENESS_EFFECT_NS : 0;
         if (lateness_between(late, from_ns, x->failed_ns + 1))
-            downgrade_to_unknown(&out, "%s at that time; use a less busy machine", late->cause);
+            downgrade_to_unknown(&out, "%s at that time; %s", late->cause, late->cure);
         return out;
     }
     if (x->held == 0)

@@ -2,6 +2,7 @@
  *
  * A slow machine: a world in real time records the windows of 0.1 s in which harrow was late or a node waited for a
  * processor. A limit counts as violated only if it is also violated on a clock that stops during those windows.
+ * In simulated time, such windows are those in which harrow may have delayed a thread.
  *
  * Too few clients: in an open loop, latency counts from when an operation was due, so it includes the wait for a free
  * client. The system is to blame for that wait if it answered slowly, and harrow if it had too few clients. */
@@ -11,8 +12,11 @@
 
 #include "base/clock.h"
 
-struct lateness find_late_windows(const struct history *h) {
-    struct lateness l = {.cause = "harrow itself was late"};
+struct lateness find_late_windows(const struct runner *r) {
+    const struct history *h = r->history;
+    struct lateness l = {.cause = "harrow itself was late", .cure = "use a less busy machine"};
+    if (!r->world->real_time)
+        l = (struct lateness){.cause = "harrow delayed a thread that never waited", .cure = "use --world local"};
     bool late = false, starved = false;
     size_t capacity = 0;
     for (size_t sample = 0; sample < h->samples_count; sample++) {
@@ -232,9 +236,9 @@ void excuse_timed_check(const struct runner *r, const struct scenario_check *k, 
                              r->loop.clients, seconds(longest_wait_ns(r->history)));
     else if (late->count && lateness_excuses(late, service_record_of(r), k))
         downgrade_to_unknown(out,
-                             "%s in %zu windows of 0.1 s, and the limit would have been met without those delays; use "
-                             "a less busy machine, fewer nodes or a lower rate",
-                             late->cause, late->count);
+                             "%s in %zu windows of 0.1 s, and the limit would have been met without those delays; %s, "
+                             "fewer nodes or a lower rate",
+                             late->cause, late->count, late->cure);
     else if (start_caused_delay(r, k))
         downgrade_to_unknown(out,
                              "only operations that waited for the cluster to start were too slow; set a longer --time");

@@ -161,7 +161,7 @@ static bool only_speed_failed(const struct check_list *list) {
 
 void judge_run(struct runner *r, struct run_result *out) {
     struct check_list c = {0};
-    struct lateness late = find_late_windows(r->history);
+    struct lateness late = find_late_windows(r);
     if (r->world->activity.mistake.text)
         run_checks_after_mistake(r, &late, &c);
     else

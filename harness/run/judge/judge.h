@@ -19,8 +19,9 @@ struct lateness {
     uint64_t *start_ns; /* the sorted start times of the windows (LATE_WINDOW_NS long) in which harrow was late */
     size_t count;
     const char *cause; /* describes the delay in messages, such as "harrow itself was late" */
+    const char *cure;
 };
-struct lateness find_late_windows(const struct history *h);
+struct lateness find_late_windows(const struct runner *r);
 void lateness_free(struct lateness *l);
 uint64_t lateness_between(const struct lateness *l, uint64_t from_ns, uint64_t to_ns);
 

@@ -99,12 +99,8 @@ static uint32_t frame_copy(struct sim *s, uint32_t id) {
 }
 
 static void schedule_arrival(struct sim *s, struct sim_link *l, uint32_t id, uint64_t delay_ns, bool in_order) {
-    uint64_t at = s->now_ns + delay_ns;
-    if (in_order) {
-        if (at < l->last_arrival_ns) at = l->last_arrival_ns;
-        l->last_arrival_ns = at;
-    }
-    sim_schedule(s, at, event_payload(EV_FRAME, s->frames[id].to, id));
+    struct frame_fate fate = {.copies = 1, .reordered = !in_order, .delay_ns = {delay_ns}};
+    sim_schedule(s, link_queue_order(&l->queue, s->now_ns, &fate), event_payload(EV_FRAME, s->frames[id].to, id));
 }
 
 /* Returns true if a connection reset loses the frame: it was in flight, or was sent before the next handshake ended. */
@@ -141,35 +137,24 @@ static struct frame_fate decide_frame_fate(struct sim *s, const struct sim_link 
     return frame_decide(&c, l->base_ns, p);
 }
 
-/* Whether the link's queue is full. Without a bandwidth, only a fault makes a queue, and that one has no limit. */
-static bool overflows(struct sim *s, const struct sim_link *l) {
-    if (!s->config.bandwidth || l->free_at_ns <= s->now_ns + QUEUE_BYTES_MAX * NS_PER_S / l->condition.rate_bytes_per_s)
-        return false;
-    world_warn(&s->world, "the queue of an overloaded link was full, so messages were lost");
-    return true;
-}
-
 NEVER_INLINE static void transmit_frame(struct sim *s, uint32_t id, bool was_held) {
     struct frame *f = &s->frames[id];
     struct sim_link *l = f->link;
     struct frame_fate fate = decide_frame_fate(s, l, f);
-    uint64_t queueing = 0;
-    if (overflows(s, l)) fate = (struct frame_fate){.copies = 0};
-    if (fate.copies && l->condition.rate_bytes_per_s) {
-        uint64_t start = l->free_at_ns > s->now_ns ? l->free_at_ns : s->now_ns;
-        l->free_at_ns = start + (uint64_t)(f->size + FRAME_HEADER_BYTES) * NS_PER_S / l->condition.rate_bytes_per_s;
-        queueing = l->free_at_ns - s->now_ns;
-        world_queued(&s->world, queueing);
-    }
-    if (l->faults) faults_on_frame(&s->faults, f->from, f->to, &fate, queueing > 0);
+    bool is_limited =
+        link_queue_limit(&l->queue, l->condition.rate_bytes_per_s, s->now_ns, f->size + FRAME_HEADER_BYTES, &fate);
+    if (is_limited) world_queued(&s->world, l->queue.free_at_ns - s->now_ns);
+    if (is_limited && !fate.copies && l->condition.rate_bytes_per_s == s->config.bandwidth)
+        world_warn(&s->world, "the queue of an overloaded link was full, so messages were lost");
+    if (l->faults) faults_on_frame(&s->faults, f->from, f->to, &fate, is_limited);
     if (world_is_traced(&s->world) && !was_held) trace_send(s, f, &fate);
-    if (fate.copies == 2) schedule_arrival(s, l, frame_copy(s, id), fate.delay_ns[1] + queueing, false);
+    if (fate.copies == 2) schedule_arrival(s, l, frame_copy(s, id), fate.delay_ns[1], false);
     if (!fate.copies || fate.damaged) { /* the receiving kernel drops a damaged frame */
         frame_release(s, id);
         return;
     }
     if (fate.corrupted) corrupt_frame(s, &s->frames[id]);
-    schedule_arrival(s, l, id, fate.delay_ns[0] + queueing, !fate.reordered);
+    schedule_arrival(s, l, id, fate.delay_ns[0], !fate.reordered);
 }
 
 NEVER_INLINE static void hold_or_transmit(struct sim *s, uint32_t id) {

@@ -29,7 +29,7 @@ enum event_type {
 enum { FRAME_MIN_BYTES = 192, SYNCS_MAX = 8 };
 enum {
     FRAME_HEADER_BYTES = 64,
-    QUEUE_BYTES_MAX = 8 << 20 /* what may wait for a processor or a link's bandwidth, like large socket buffers */
+    QUEUE_BYTES_MAX = 8 << 20 /* what may wait for a processor, like large socket buffers */
 };
 /* The simulated wall clock starts at 2020-01-01 UTC in every run. */
 #define SIM_EPOCH_NS (UINT64_C(1577836800) * NS_PER_S)
@@ -109,10 +109,10 @@ struct sim_node {
 };
 
 struct sim_link {
-    uint64_t base_ns, last_arrival_ns;
+    uint64_t base_ns;
+    struct link_queue queue;
     uint32_t faults;                 /* the number of active faults on this link; a bandwidth counts as one */
     struct link_condition condition; /* the combined effect of those faults, plus the link's own jitter */
-    uint64_t free_at_ns;
 };
 
 struct sim_client {

@@ -190,13 +190,9 @@ static uint64_t on_sync(void *ctx, uint8_t host) {
     return NS_PER_MS;
 }
 
-static bool on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns) {
-    *delay_ns = NS_PER_MS;
-    return true;
-}
-
-static uint32_t on_datagram(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]) {
-    return on_packet(ctx, from, to, size, delay_ns);
+static uint32_t on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]) {
+    delay_ns[0] = NS_PER_MS;
+    return 1;
 }
 
 static bool on_arrival(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns) {
@@ -220,7 +216,6 @@ static struct trial run_simulated(const struct probe *probe, uint64_t seed) {
                                    .on_exit = on_probe_exit,
                                    .on_sync = on_sync,
                                    .on_packet = on_packet,
-                                   .on_datagram = on_datagram,
                                    .on_arrival = on_arrival};
     struct kernel_options o = {.seed = seed, .hosts = probe->peer ? 2 : 1, .folder = FOLDER, .events = &events};
     struct error e;

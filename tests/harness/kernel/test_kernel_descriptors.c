@@ -183,7 +183,7 @@ static void round_trips_through_pipes_take_little_time(void) {
         _exit(0);
     }
     while (trips < 1000 && write(there[1], &byte, 1) == 1 && read(back[0], &byte, 1) == 1) trips++;
-    printf("%d %s\n", trips, timing(0));
+    printf("%d %s\n", trips, timing(is_simulated() ? 4 : 0)); /* four calls each, of a microsecond */
 }
 
 static void a_loop_of_calls_that_never_block_lets_others_run(void) {

@@ -247,7 +247,7 @@ static void a_thread_that_works_with_another_is_held_only_briefly(void) {
         sem_wait(&reply);
     }
     uint64_t took_ns = monotonic_ns() - began_ns;
-    printf("%d %d\n", took_ns >= 300 * NS_PER_US, took_ns < 5 * NS_PER_MS);
+    printf("%d %d\n", took_ns >= 3 * NS_PER_MS, took_ns < 15 * NS_PER_MS);
 }
 
 static void a_sleep_on_the_processor_clock_waits_for_other_threads(void) {
@@ -282,8 +282,8 @@ static const struct probe probes[] = {
     PROBE(sleeping_takes_simulated_time_by_every_clock, "5.00 5.00 1767225605 1767225605\n", .simulated_only = true),
     PROBE(readings_never_go_backwards_between_processes, "1\n"),
     PROBE(no_sleep_looks_too_short, "1\n"),
-    PROBE(a_loop_that_polls_the_clock_lets_other_threads_run, "done\n"),
-    PROBE(a_long_loop_that_polls_the_clock_needs_few_readings, "1 1\n", .simulated_only = true),
+    PROBE(a_loop_that_polls_the_clock_lets_other_threads_run, "done\n", .finding = "polled"),
+    PROBE(a_long_loop_that_polls_the_clock_needs_few_readings, "1 1\n", .simulated_only = true, .finding = "polled"),
     PROBE(each_clock_id_works_or_fails_as_on_linux, NULL),
     PROBE(an_interrupted_sleep_returns_the_remaining_time, "EINTR 1\n"),
     PROBE(an_absolute_wait_follows_a_jump_back, "ETIMEDOUT on time\n", .act = jump_back),

@@ -235,7 +235,7 @@ static const struct probe probes[] = {
     PROBE(timers_follow_drift, "on time\n", .act = speed_up),
     PROBE(posix_timers_queue_one_signal_each_and_count_overruns, "1 7 1 1\n8 0\nok EINVAL\n"),
     PROBE(a_posix_timer_calls_a_function_or_stays_silent, "5 on time\n1\nEINVAL\n"),
-    PROBE(timers_on_processor_time_expire_only_while_a_thread_is_busy, "1 1\n1 1\n1 1\n"),
+    PROBE(timers_on_processor_time_expire_only_while_a_thread_is_busy, "1 1\n1 1\n1 1\n", .finding = "polled"),
     PROBE(fork_clears_an_alarm, "0\n1\n"),
     PROBE(exec_keeps_an_alarm_and_deletes_posix_timers, "ALRM on time\n", .simulated_only = true),
 };

@@ -5,13 +5,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* Without latency, a real message still needs this long to pass two pipes and to wake its receiver. */
+#define PASSING_MIN_NS (50 * NS_PER_US)
+#define PASSING_MAX_NS (250 * NS_PER_US)
+
 struct router {
     struct heap due, held; /* the messages under way; those that a fault holds back */
     uint64_t sent, sequence;
     size_t bytes; /* of all these messages */
-    struct link_times {
-        uint64_t last_arrival_ns, free_at_ns;
-    } link[ENDPOINTS_MAX][ENDPOINTS_MAX];
+    struct link_queue link[ENDPOINTS_MAX][ENDPOINTS_MAX];
 };
 
 struct router *router_new(void) {
@@ -84,8 +86,8 @@ static void schedule(struct node_programs *np, const struct message *message, ui
 static struct frame_fate transmit(struct node_programs *np, const struct message *message,
                                   struct link_condition condition) {
     struct cluster *c = np->cluster;
-    struct link_times *link = &np->router->link[message->from][message->to];
-    uint64_t now = host_now_ns(c), leaves_ns = now;
+    struct link_queue *link = &np->router->link[message->from][message->to];
+    uint64_t now = host_now_ns(c);
     if (condition.hold) {
         count_loss(c, message);
         push(np->router, &np->router->held, message->number, message_copy(np->router, message));
@@ -95,19 +97,13 @@ static struct frame_fate transmit(struct node_programs *np, const struct message
     prng_seed(&prng, hash_mix(c->seed, now), message->hash);
     struct frame_fate fate = frame_decide(&condition, latency_ns(c, message), &prng);
     if (fate.copies && !is_between_nodes(c, message)) fate.copies = 1; /* a node cannot tell a copy from a request */
-    if (fate.copies && condition.rate_bytes_per_s) {
-        if (link->free_at_ns > now) leaves_ns = link->free_at_ns;
-        link->free_at_ns = leaves_ns += message->line.size * NS_PER_S / condition.rate_bytes_per_s;
-        world_queued(&c->world, leaves_ns - now);
-    }
-    faults_on_frame(&c->faults, message->from, message->to, &fate, leaves_ns > now);
-    uint64_t arrival_ns = leaves_ns + fate.delay_ns[0];
-    if (fate.copies && !fate.reordered) {
-        if (arrival_ns < link->last_arrival_ns) arrival_ns = link->last_arrival_ns;
-        link->last_arrival_ns = arrival_ns;
-    }
-    if (fate.copies) schedule(np, message, arrival_ns);
-    if (fate.copies == 2) schedule(np, message, leaves_ns + fate.delay_ns[1]);
+    if (!c->host->real_time && !fate.delay_ns[0])
+        fate.delay_ns[0] = prng_between(&prng, PASSING_MIN_NS, PASSING_MAX_NS);
+    bool is_limited = link_queue_limit(link, condition.rate_bytes_per_s, now, message->line.size, &fate);
+    if (is_limited) world_queued(&c->world, link->free_at_ns - now);
+    faults_on_frame(&c->faults, message->from, message->to, &fate, is_limited);
+    if (fate.copies) schedule(np, message, link_queue_order(link, now, &fate));
+    if (fate.copies == 2) schedule(np, message, now + fate.delay_ns[1]);
     return fate;
 }
 

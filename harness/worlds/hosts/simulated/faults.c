@@ -29,43 +29,28 @@ int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, st
     return 0;
 }
 
-/* Decides the fate of a frame, and counts it. Returns how many copies arrive. TCP repairs loss, duplicates and
- * reordering, so a fault changes only when its data arrives. Datagrams suffer them all. */
-static uint32_t cross_link(struct simulated *s, uint8_t from, uint8_t to, size_t size, bool is_tcp,
-                           uint64_t delay_ns[2]) {
+/* Decides the fate of a packet, and counts it. Returns how many copies arrive. */
+static uint32_t links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]) {
+    struct simulated *s = ctx;
     struct simulated_link *l = &s->links[from][to];
-    uint64_t now = kernel_now(s->kernel), queueing = 0;
     struct frame_fate fate = frame_decide(&l->condition, l->base_ns, &s->network_prng);
-    if (is_tcp && fate.copies) { /* no program sees the copy or the wrong order, so they are no evidence */
-        fate.copies = 1;
-        fate.reordered = false;
-    }
-    uint32_t copies = fate.damaged ? 0 : fate.copies; /* Linux drops a packet with a wrong checksum */
-    s->corrupts = fate.corrupted;
-    if (copies && l->condition.rate_bytes_per_s) {
-        uint64_t start = l->free_at_ns > now ? l->free_at_ns : now;
-        l->free_at_ns = start + size * NS_PER_S / l->condition.rate_bytes_per_s;
-        queueing = l->free_at_ns - now;
-        world_queued(s->world, queueing);
-    }
-    if (l->faults) faults_on_frame(s->faults, from, to, &fate, queueing > 0);
+    uint64_t now = kernel_now(s->kernel);
+    bool is_limited = link_queue_limit(&l->queue, l->condition.rate_bytes_per_s, now, size, &fate);
+    if (is_limited) world_queued(s->world, l->queue.free_at_ns - now);
+    if (l->faults) faults_on_frame(s->faults, from, to, &fate, is_limited);
     if (from < s->nodes && to < s->nodes) {
         s->counters.messages++;
         s->counters.message_bytes += size;
     }
-    for (int i = 0; i < 2; i++) delay_ns[i] = fate.delay_ns[i] + queueing;
-    return copies;
+    s->corrupts = fate.corrupted;
+    delay_ns[0] = link_queue_order(&l->queue, now, &fate) - now;
+    delay_ns[1] = fate.delay_ns[1];
+    return fate.damaged ? 0 : fate.copies; /* Linux drops a packet with a wrong checksum */
 }
 
-static bool links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t *delay_ns) {
-    uint64_t delays_ns[2];
-    bool arrives = cross_link(ctx, from, to, size, true, delays_ns);
-    *delay_ns = delays_ns[0];
-    return arrives;
-}
-
-static uint32_t links_on_datagram(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]) {
-    return cross_link(ctx, from, to, size, false, delay_ns);
+static bool links_is_impaired(void *ctx, uint8_t from, uint8_t to) {
+    const struct simulated_link *l = &((struct simulated *)ctx)->links[from][to];
+    return l->faults || l->condition.rate_bytes_per_s;
 }
 
 static void links_describe(void *ctx, uint8_t from, uint8_t to, struct buffer *line) {
@@ -205,7 +190,7 @@ void conditions_begin(struct simulated *s) {
     s->events.on_sync = faults_on_sync;
     s->events.disk_of = disk_of_node;
     s->events.on_packet = links_on_packet;
-    s->events.on_datagram = links_on_datagram;
+    s->events.is_impaired = links_is_impaired;
     s->events.on_data = links_on_data;
     s->events.describe_link = links_describe;
     s->events.on_arrival = links_on_arrival;

@@ -47,6 +47,17 @@ static void on_step(void *ctx, uint8_t host) {
     if (user->on_step && host < user->config->nodes) user->on_step(user->ctx, host);
 }
 
+/* Marks the windows of the delay, as the local world does when it is late, so that checks of time allow for them. */
+static void on_delay(void *ctx, uint8_t host, uint64_t from_ns) {
+    struct simulated *s = ctx;
+    uint64_t now_ns = world_now_ns(s->world), lasted_ns = kernel_now(s->kernel) - from_ns;
+    uint64_t window = (lasted_ns < now_ns ? now_ns - lasted_ns : 0) / LATE_WINDOW_NS;
+    if (window < s->next_late_window) window = s->next_late_window;
+    for (; s->begun && window <= now_ns / LATE_WINDOW_NS; s->next_late_window = ++window)
+        world_sample_json(s->world, window * LATE_WINDOW_NS, SAMPLE_LATE, NODE_NONE,
+                          json_pack("{s:I}", "late_ns", (json_int_t)lasted_ns));
+}
+
 static void on_thread_stop(void *ctx) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
     flush_logs(ctx);
@@ -124,6 +135,10 @@ static void add_findings(struct host *h) {
             "{s:s, s:o, s:o, s:o, s:f, s:I}", "kind", history_finding_names[f->kind], "program", ascii_json(f->program),
             "what", ascii_json(f->what), "node", on_node ? json_sprintf("n%u", f->host + 1u) : json_string("a client"),
             "time", f->time_ns > start_ns ? (double)(f->time_ns - start_ns) / 1e9 : 0.0, "count", (json_int_t)f->count);
+        if (f->kind == FINDING_DELAYED) {
+            json_object_set_new(facts, "delay", json_real((double)f->delay_ns / 1e9));
+            json_object_set_new(facts, "longest_hold", json_real((double)f->longest_hold_ns / 1e9));
+        }
         world_sample_json(s->world, world_now_ns(s->world), SAMPLE_FINDING, on_node ? f->host : NODE_NONE, facts);
     }
 }
@@ -259,6 +274,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_time = on_time,
                                        .on_idle = on_idle,
                                        .on_step = on_step,
+                                       .on_delay = on_delay,
                                        .on_exit = on_process_exit,
                                        .on_exec = record_program,
                                        .on_open = on_open,
@@ -276,7 +292,6 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .callers = s->endpoints - s->nodes,
                                .processors = c->processors,
                                .compute_limit_ns = user->target->compute_limit_ns,
-                               .polls_wait = user->target->polls_wait,
                                .interrupts = observers->interrupts,
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};

@@ -19,7 +19,8 @@
 
 struct simulated_link {
     struct link_condition condition; /* the sum of the active faults and the link's own jitter */
-    uint64_t base_ns, free_at_ns;
+    uint64_t base_ns;
+    struct link_queue queue;
     uint32_t faults; /* the number of active faults on this link */
 };
 
@@ -45,6 +46,7 @@ struct simulated {
     struct kernel_events events;
     bool mounted;
     bool begun; /* all nodes have been ready */
+    uint64_t next_late_window;
     bool tried_debug_registers, lacks_debug_registers;
     struct prng network_prng, sync_prng;
     struct simulated_link links[ENDPOINTS_MAX][ENDPOINTS_MAX];

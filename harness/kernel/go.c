@@ -1,0 +1,76 @@
+/*
+ * Go's runtime wakes up often to find nothing to do, and each time costs a stop. We let two of its waits last longer,
+ * as Linux may. Its monitor thread sleeps for 20 us in a loop. Its main job is to take the processor from a goroutine
+ * that is blocked in a system call, so it may sleep long while there is none.
+ */
+#include <fcntl.h>
+#include <linux/futex.h>
+#include <unistd.h>
+
+#include "harness/kernel/internal.h"
+
+#define MONITOR_SLEEP_NS (20 * NS_PER_US)
+#define MONITOR_SLEEP_MAX_NS (10 * NS_PER_MS) /* the longest that it asks for */
+#define IDLE_SLEEP_NS (100 * NS_PER_MS)
+#define LOOKS 2 /* it needs so many to see that a goroutine is blocked */
+
+/* The runtime parks its threads on a plain futex or in epoll_pwait. */
+static bool blocks_a_goroutine(const struct thread *t) {
+    if (t->state != THREAD_WAITING || t->is_go_monitor || is_paced(t->wait)) return false;
+    if (t->wait == WAIT_FUTEX) return t->args[1] != FUTEX_WAIT_PRIVATE;
+    return t->wait != WAIT_DESCRIPTORS || t->call != CALL_epoll_pwait;
+}
+
+static uint64_t monitor_sleep_ns(struct thread *t) {
+    const struct kernel *k = t->k;
+    bool is_needed = false;
+    for (size_t i = 0; i < k->threads_count; i++)
+        is_needed |= k->threads[i]->program == t->program && blocks_a_goroutine(k->threads[i]);
+    if (!is_needed) return IDLE_SLEEP_NS;
+    return ++t->short_sleeps < LOOKS ? MONITOR_SLEEP_NS : MONITOR_SLEEP_MAX_NS;
+}
+
+void go_adjust_sleep(struct thread *t) {
+    uint64_t time[2];
+    if (!t->program->is_go || t->call != CALL_nanosleep || !memory_read(t, t->args[0], time, sizeof time)) return;
+    if (time[0] || time[1] > MONITOR_SLEEP_MAX_NS) return;
+    t->is_go_monitor |= time[1] == MONITOR_SLEEP_NS;
+    if (t->is_go_monitor) t->deadline = deadline_after(t, monitor_sleep_ns(t));
+}
+
+void go_wake_monitor(const struct thread *t) {
+    const struct kernel *k = t->k;
+    if (!t->program->is_go || !blocks_a_goroutine(t)) return;
+    for (size_t i = 0; i < k->threads_count; i++) {
+        struct thread *monitor = k->threads[i];
+        if (monitor->program != t->program || !monitor->is_go_monitor) continue;
+        struct deadline soon = deadline_after(monitor, MONITOR_SLEEP_NS);
+        monitor->short_sleeps = 0;
+        if (monitor->state == THREAD_WAITING && monitor->wait == WAIT_TIME && soon.ns < monitor->deadline.ns)
+            thread_change_deadline(monitor, soon);
+    }
+}
+
+/* The runtime has just polled, and never closes its epoll. So we need not check it now, and can keep our duplicate. */
+bool go_wait_for_network(struct thread *t) {
+    struct program *p = t->program;
+    if (!p->is_go || t->call != CALL_epoll_pwait) return false;
+    if (p->go_epoll.copy < 0) {
+        p->go_epoll.fd = (int)t->args[0];
+        p->go_epoll.copy = fcntl(descriptor_copy(t, t->args[0]), F_DUPFD_CLOEXEC, 0);
+    }
+    if (p->go_epoll.copy < 0 || p->go_epoll.fd != (int)t->args[0]) return false;
+    wait_add_descriptor(t, p->go_epoll.copy, POLLIN);
+    thread_wait(t, WAIT_DESCRIPTORS);
+    return true;
+}
+
+void go_forget_epoll(struct program *p) {
+    if (p->go_epoll.copy >= 0) close(p->go_epoll.copy);
+    p->go_epoll.copy = -1;
+}
+
+/* The runtime rounds a timeout down to milliseconds, and then waits for another millisecond. */
+uint64_t go_epoll_timeout_ms(const struct thread *t, uint64_t ms) {
+    return t->program->is_go && t->call == CALL_epoll_pwait && ms > 1 ? ms + 1 : ms;
+}

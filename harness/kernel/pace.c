@@ -1,0 +1,107 @@
+/*
+ * Makes time pass for threads that do not wait. docs/real-systems.md has the rules, under "Threads that do not wait".
+ *
+ * A system call advances the node's clock by about a microsecond. That is the only cost of work. Two shortcuts keep a
+ * run affordable when a thread never waits. They may delay real work, so each is reported as a delay.
+ */
+#include "harness/kernel/internal.h"
+
+#define CALL_MIN_NS 500
+#define CALL_MAX_NS 1500
+
+#define FREE_POLLS 10000u /* fruitless calls, after which a thread that has never waited is taken to be polling */
+#define POLLING_SHARE 8   /* it then skips this fraction of the time since anything happened */
+#define SKIP_MAX_NS (5 * NS_PER_MS)
+#define REPORTED_NS_MIN NS_PER_MS /* Linux delays a thread by less than this, too */
+
+#define FREE_CALLS 500000u /* of a node without a break, after which its calls are slowed down */
+#define SLOW_CALL_NS (50 * NS_PER_US)
+#define BREAK_NS (200 * NS_PER_US)
+
+void pace_note_fruitless(struct thread *t) {
+    t->pace.was_fruitless = true;
+    t->pace.fruitless_calls += t->pace.fruitless_calls < FREE_POLLS;
+}
+
+bool pace_is_polling(const struct thread *t) {
+    return t->pace.fruitless_calls == FREE_POLLS;
+}
+
+static void end_skipping(struct thread *t) {
+    t->pace.idle_from_ns = t->k->now_ns;
+    t->pace.seen_events = host_of(t)->events;
+    t->pace.skipped = (struct delay){0};
+}
+
+/* The thread has got on without any event, so the time that it skipped may have delayed it. */
+static void report_skipped(struct thread *t) {
+    if (t->pace.skipped.sum_ns >= REPORTED_NS_MIN) report_delay(t, t->pace.skipped, "it polled without waiting");
+    end_skipping(t);
+}
+
+void pace_note_work(struct thread *t) {
+    host_of(t)->events++;
+    report_skipped(t);
+}
+
+void pace_note_skip(struct thread *t, uint64_t skip_ns) {
+    struct delay *d = &t->pace.skipped;
+    if (!d->sum_ns) d->from_ns = t->k->now_ns;
+    d->sum_ns += skip_ns;
+    if (skip_ns > d->longest_ns) d->longest_ns = skip_ns;
+}
+
+void pace_note_wait(struct thread *t) {
+    report_skipped(t);
+    t->pace.waits_from_ns = t->k->now_ns;
+}
+
+static bool hold_until(struct thread *t, enum wait_kind wait, struct deadline deadline) {
+    t->deadline = deadline;
+    thread_wait(t, wait);
+    return true;
+}
+
+static uint64_t call_cost_ns(struct thread *t) {
+    struct host_state *h = host_of(t);
+    if (t->k->now_ns > h->last_call_ns + BREAK_NS) h->calls_in_a_row = 0;
+    h->last_call_ns = t->k->now_ns;
+    if (++h->calls_in_a_row <= FREE_CALLS) return prng_between(&h->cost_prng, CALL_MIN_NS, CALL_MAX_NS);
+    report_delay(t, (struct delay){t->k->now_ns, SLOW_CALL_NS, SLOW_CALL_NS}, "it made calls without a break");
+    return SLOW_CALL_NS;
+}
+
+static uint64_t skip_ns(struct thread *t) {
+    uint64_t share_ns = (t->k->now_ns - t->pace.idle_from_ns) / POLLING_SHARE;
+    bool skips = t->pace.was_fruitless && pace_is_polling(t);
+    t->pace.was_fruitless = false;
+    return !skips ? 0 : share_ns < SKIP_MAX_NS ? share_ns : SKIP_MAX_NS;
+}
+
+/* A hold comes before the handler's first run, which therefore is repeated with WAKE_NONE. */
+bool pace_before_call(struct thread *t) {
+    bool is_repeated = t->wake;
+    if (t->wake && (t->wait == WAIT_BUSY || t->wait == WAIT_POLLING || t->wait == WAIT_PREEMPTED)) {
+        t->wake = WAKE_NONE;
+        t->deadline = (struct deadline){TIME_NEVER};
+    } else if (t->wake && t->wait != WAIT_CLOCK && t->k->now_ns > t->pace.waits_from_ns + BREAK_NS) {
+        t->pace.fruitless_calls = 0;
+    }
+    if (pace_is_polling(t) && t->pace.seen_events != host_of(t)->events) end_skipping(t);
+    if (!pace_is_polling(t) && !is_clock_reading(t)) pace_note_work(t);
+    if (is_repeated || is_clock_reading(t)) return false;
+    t->polling_until_ns = 0;
+    uint64_t skipped_ns = skip_ns(t);
+    bool is_ahead = clock_charge(t, call_cost_ns(t));
+    if (!skipped_ns) return is_ahead && hold_until(t, WAIT_BUSY, deadline_after(t, 0));
+    pace_note_skip(t, skipped_ns);
+    processor_charge(t, skipped_ns);
+    return hold_until(t, WAIT_POLLING, deadline_after(t, skipped_ns));
+}
+
+void handle_yield(struct thread *t) {
+    pace_note_fruitless(t);
+    syscall_return(t, 0);
+    syscall_finish(t);
+    thread_make_ready(t);
+}

@@ -1,0 +1,125 @@
+/* Carries the segments of TCP between sockets, and runs their timers. Within a host, a segment arrives at once. */
+#include <stdlib.h>
+
+#include "harness/kernel/network.h"
+
+#define HEADER_BYTES 66              /* of Ethernet, IP and TCP */
+#define JOINED_BYTES_MAX (64u << 10) /* as with Linux's offloading */
+
+static uint64_t connection_key(struct address local, struct address remote, uint8_t host) {
+    uint64_t ports = (uint64_t)host << 32 | (uint64_t)local.port << 16 | remote.port;
+    return hash_bytes(bytes_of(&remote.ip, sizeof remote.ip), hash_bytes(bytes_of(&local.ip, sizeof local.ip), ports));
+}
+
+struct socket *connection_find(const struct kernel *k, uint8_t host, struct address local, struct address remote) {
+    const uint64_t *id = map64_get(&k->net->connections, connection_key(local, remote, host));
+    struct socket *s = id ? k->net->sockets[*id] : NULL;
+    bool is_same = s && connection_key(s->local, s->remote, host) == connection_key(local, remote, host);
+    return is_same && s->tcp.state != TCP_CLOSE ? s : NULL;
+}
+
+void connection_open(struct socket *s, const struct tcp_segment *syn) {
+    *map64_put(&s->k->net->connections, connection_key(s->local, s->remote, s->host), NULL) = s->id;
+    s->state = SOCKET_CONNECTING;
+    s->fin_sent = s->fin_delivered = false;
+    tcp_free(&s->tcp);
+    tcp_open(&s->tcp, s->k->now_ns, socket_settings(s), syn);
+    stream_update(s);
+}
+
+static struct packet *packet_copy(const struct packet *p) {
+    struct bytes data = p->segment.data;
+    struct packet *copy = xmalloc(sizeof *p + data.size);
+    *copy = *p;
+    copy->segment.data = bytes_of(data.size ? memcpy(copy->data, data.data, data.size) : NULL, data.size);
+    return copy;
+}
+
+static void transmit(struct kernel *k, const struct packet *p) {
+    struct net *net = k->net;
+    uint64_t delay_ns[2];
+    size_t size = p->segment.data.size;
+    if (p->from == p->to) {
+        observe_packet(k, p, PACKET_SENT);
+        QUEUE_ROOM(net->looped, net->looped_first, net->looped_count, net->looped_capacity);
+        net->looped[net->looped_count++] = packet_copy(p);
+        return;
+    }
+    uint32_t copies = net_is_reachable(k, p->to)
+                          ? k->events->on_packet(k->events->ctx, p->from, p->to, size + HEADER_BYTES, delay_ns)
+                          : 0;
+    observe_packet(k, p, copies ? PACKET_SENT : PACKET_LOST);
+    for (uint32_t i = 0; i < copies; i++) {
+        struct packet *copy = packet_copy(p);
+        if (i == 0 && size && k->events->on_data) k->events->on_data(k->events->ctx, copy->data, size);
+        net_send(k, k->now_ns + delay_ns[i], NET_SEGMENT, copy);
+    }
+}
+
+static bool continues(const struct tcp_segment *first, const struct tcp_segment *next) {
+    return first->data.size && next->data.size && next->sequence == first->sequence + first->data.size &&
+           first->data.size + next->data.size <= JOINED_BYTES_MAX;
+}
+
+/* On a link without faults or a rate limit, segments that leave together travel as one packet. */
+void packets_send(struct socket *s) {
+    struct kernel *k = s->k;
+    struct packet p = {s->host, s->remote_host, s->local, s->remote, k->now_ns};
+    struct tcp_segment next;
+    bool has_next = tcp_output(&s->tcp, k->now_ns, &next);
+    while (has_next) {
+        p.segment = next;
+        while ((has_next = tcp_output(&s->tcp, k->now_ns, &next)) && continues(&p.segment, &next) &&
+               (p.from == p.to || !k->events->is_impaired || !k->events->is_impaired(k->events->ctx, p.from, p.to))) {
+            p.segment.data.size += next.data.size;
+            p.segment.flags |= next.flags;
+        }
+        transmit(k, &p);
+    }
+    uint64_t deadline_ns = tcp_deadline_ns(&s->tcp);
+    if (deadline_ns >= s->timer_ns) return; /* the earlier event will schedule this one */
+    s->timer_ns = deadline_ns;
+    net_schedule(k, deadline_ns, NET_SOCKET, s->id);
+}
+
+void packets_on_timer(struct socket *s) {
+    if (s->timer_ns != s->k->now_ns) return;
+    s->timer_ns = NEVER;
+    tcp_on_time(&s->tcp, s->k->now_ns);
+    stream_update(s);
+}
+
+static void deliver(struct kernel *k, const struct packet *p) {
+    const struct tcp_segment *segment = &p->segment;
+    struct socket *s = connection_find(k, p->to, p->destination, p->source);
+    bool opens = segment->flags == TH_SYN;
+    observe_packet(k, p, PACKET_ARRIVES);
+    kernel_hash_add(k, hash_bytes(segment->data, k->now_ns));
+    kernel_hash_add(k, (uint64_t)p->source.port << 24 | (uint64_t)p->destination.port << 8 | segment->flags);
+    if (s && opens && s->tcp.state == TCP_TIME_WAIT) {
+        tcp_abort(&s->tcp, 0);
+        s = NULL;
+    }
+    if (s && listener_lets_pass(s, segment)) {
+        tcp_input(&s->tcp, k->now_ns, segment);
+        stream_update(s);
+    } else if (!s && !(opens && listener_on_syn(k, p)) && !(segment->flags & TH_RST)) {
+        transmit(k, &(struct packet){p->to, p->from, p->destination, p->source, k->now_ns, tcp_refusal(segment)});
+    }
+}
+
+void packets_deliver_looped(struct kernel *k) {
+    struct net *net = k->net;
+    if (net->delivers) return;
+    net->delivers = true;
+    while (net->looped_first < net->looped_count) {
+        struct packet *p = net->looped[net->looped_first++];
+        deliver(k, p);
+        free(p);
+    }
+    net->delivers = false;
+}
+
+void packets_on_arrival(struct kernel *k, const struct packet *p) {
+    if (net_is_reachable(k, p->to) && k->events->on_arrival(k->events->ctx, p->from, p->to, p->sent_ns)) deliver(k, p);
+}
