@@ -3,7 +3,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <sched.h>
+#include <seccomp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +22,10 @@
 
 #define NAMESPACE_FLAGS (CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC)
 #define NOBODY 65534u /* the id of a user and a group that every /etc/passwd has */
+
+/* Instructions of a seccomp filter. A comparison skips as many instructions as `then` or `otherwise` says. */
+#define LOAD(member) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)offsetof(struct seccomp_data, member))
+#define IF_EQUAL(value, then, otherwise) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, then, otherwise)
 
 /* Programs may own files, change their user (also in a user namespace of their own), and use the run's own processes,
  * memory and network. */
@@ -241,13 +248,41 @@ pid_t confinement_fork(const struct confinement *c) {
     return pid;
 }
 
+/* The user namespace knows only one id, so Linux would call each other one invalid. An ordinary user gets EPERM. This
+ * filter is not from libseccomp, which allocates memory and cannot compare one argument with two values. */
+static int forbid_other_ids(void) {
+    static const struct {
+        int call;
+        uint32_t first, last; /* the arguments that are ids */
+    } calls[] = {{SCMP_SYS(setuid), 0, 0},   {SCMP_SYS(setgid), 0, 0},    {SCMP_SYS(setreuid), 0, 1},
+                 {SCMP_SYS(setregid), 0, 1}, {SCMP_SYS(setresuid), 0, 2}, {SCMP_SYS(setresgid), 0, 2},
+                 {SCMP_SYS(chown), 1, 2},    {SCMP_SYS(lchown), 1, 2},    {SCMP_SYS(fchown), 1, 2},
+                 {SCMP_SYS(fchownat), 2, 3}};
+    const struct sock_filter allow = BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW);
+    struct sock_filter code[BPF_MAXINSNS] = {LOAD(arch), IF_EQUAL(seccomp_arch_native(), 1, 0), allow};
+    unsigned short size = 3;
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
+        for (uint32_t arg = calls[i].first; arg <= calls[i].last; arg++) {
+            const struct sock_filter test[] = {LOAD(nr),
+                                               IF_EQUAL((uint32_t)calls[i].call, 0, 4),
+                                               LOAD(args[arg]),
+                                               IF_EQUAL(NOBODY, 2, 0),
+                                               IF_EQUAL(UINT32_MAX, 1, 0), /* leaves the id as it is */
+                                               BPF_STMT(BPF_RET, SECCOMP_RET_ERRNO | EPERM)};
+            memcpy(code + size, test, sizeof test);
+            size += sizeof test / sizeof *test;
+        }
+    code[size++] = allow;
+    return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &(struct sock_fprog){size, code});
+}
+
 int confinement_enter(const struct confinement *c) {
     if (setns(c->handles[IPC], 0) || setns(c->handles[HOST], 0) || setns(c->handles[MOUNTS], 0)) return -1;
     if (fchdir(c->handles[ROOT]) || chroot(".") || fchdir(c->handles[FOLDER])) return -1;
     if (!c->as_nobody) return 0;
     uid_t uid = geteuid();
     gid_t gid = getegid();
-    return unshare(CLONE_NEWUSER) ? -1 : user_namespace_map(uid, gid, NOBODY);
+    return unshare(CLONE_NEWUSER) || user_namespace_map(uid, gid, NOBODY) ? -1 : forbid_other_ids();
 }
 
 void confinement_run_as_nobody(struct confinement *c) {

@@ -58,6 +58,29 @@ for world in sim local; do
     expect "$world: the user is not root, and owns the folder" grep -rqx "user 65534 owner 65534" "shared-$world"
 done
 
+cat >ids.pl <<'END'
+use POSIX;
+use Socket;
+sub outcome { $_[0] ? "ok" : $!{EPERM} ? "EPERM" : $! + 0 }
+open my $file, ">", "data/a";
+for my $id (0, 65533, 65535, 65534) {
+    print STDERR "id $id: ", join(" ", outcome(chown $id, -1, "data/a"), outcome(chown -1, $id, $file),
+        outcome(POSIX::lchown($id, $id, "data/a")), outcome(setuid $id), outcome(setgid $id),
+        outcome(do { $! = 0; $> = $id; !$! }), outcome(do { $! = 0; $( = $id; !$! })), "\n";
+}
+socket(S, AF_INET, SOCK_STREAM, 0) && bind(S, sockaddr_in(7000, INADDR_ANY)) && listen(S, 9) && sleep 1000;
+END
+target ids.lua <<'END'
+user = true,
+node = function(cluster) return { argv = { "perl", cluster.here .. "/ids.pl" } } end,
+ready = function(_, node) return tcp.connect(node.address, 7000) ~= nil end,
+END
+for world in sim local; do
+    run run once.lua --target ./ids.lua --world $world --set nodes=1 --no-report --out "ids-$world"
+    expect_says "$world: another user or group is forbidden, not invalid" "$(cat "ids-$world"/*/n1/log | xargs)" \
+        '^(id (0|65533|65535):( EPERM){7} ){3}id 65534:( ok){7}$'
+done
+
 export XDG_CACHE_HOME=$PWD/cache
 echo first >input
 target prepared.lua <<'END'
