@@ -34,6 +34,7 @@
 
 /* std::random_device::_M_getval of libstdc++, which executes RDSEED or RDRAND. */
 #define RANDOM_DEVICE_SYMBOL "_ZNSt13random_device9_M_getvalEv"
+#define LEAK_SANITIZER_SYMBOL "__lsan_do_recoverable_leak_check"
 #define TICKS_HEAD_BYTES_MAX 32u
 
 const bool arch_supported = true;
@@ -52,7 +53,7 @@ __asm__(".pushsection .rodata\n"
         "    mov eax, 0x8f3\n"
         "    bt eax, edi\n"
         "    jnc 3f\n"
-        "1:  movabs r8, 0x6ff000000000\n"
+        "1:  movabs r8, 0x7e8000000000\n"
         "    mov rax, [r8]\n"
         "    add rax, 40\n"
         "    cmp rax, [r8 + 8]\n"
@@ -348,6 +349,7 @@ static bool replace(struct thread *t, struct mapping m, uint64_t offset, const u
 }
 
 static bool patch_mapping(struct thread *t, const struct image *image, struct mapping m) {
+    t->program->has_leak_sanitizer |= find_function(image, LEAK_SANITIZER_SYMBOL) != 0;
     return replace(t, m, find_function(image, RANDOM_DEVICE_SYMBOL), guest_random) &&
            (!is_go(image) || replace(t, m, find_go_ticks(image, m), guest_ticks));
 }
@@ -360,6 +362,7 @@ static bool patch_executable(struct thread *t) { /* also sets is_go */
     bool opened = image_open(&image, fd), patched = true;
     if (fd >= 0) close(fd);
     t->program->is_go = opened && is_go(&image);
+    t->program->has_leak_sanitizer = false;
     if (!opened) return true;
     uint64_t base = process_auxv(t->tid, AT_ENTRY) - image.header->e_entry;
     for (size_t i = 0; i < image.segments_count; i++) {

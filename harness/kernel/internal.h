@@ -40,8 +40,9 @@
 #define PAGE_BYTES 4096u
 #define DEBUG_REGISTERS 4
 
-/* Every program has these pages. A handler may use the scratch page for the arguments of a call that it executes. */
-#define CLOCK_PAGE UINT64_C(0x6ff000000000)
+/* Every program has these pages. A handler may use the scratch page for the arguments of a call that it executes.
+ * They lie at the low end of the range that ThreadSanitizer leaves to libraries; it refuses most other addresses. */
+#define CLOCK_PAGE UINT64_C(0x7e8000000000)
 #define CODE_PAGE (CLOCK_PAGE + PAGE_BYTES)
 #define SCRATCH_PAGE (CODE_PAGE + PAGE_BYTES)
 
@@ -180,6 +181,7 @@ struct program { /* one traced process */
         ino_t inode;
     } log; /* the file that the main process got as its standard error; 0 if that is no file */
     bool is_go;
+    bool has_leak_sanitizer;
     struct {
         int fd, copy;
     } go_epoll;
@@ -216,6 +218,9 @@ struct host_state {
     bool has_run;    /* a thread has had a turn since the last on_step */
     uint64_t events; /* counts what may change the answer that a polling thread gets */
     uint64_t last_call_ns, calls_in_a_row;
+    bool has_signal_owner;   /* a program has asked Linux for signals about a file, such as SIGIO */
+    bool has_terminal;       /* a pseudo-terminal may be open */
+    size_t first_new_socket; /* no TCP socket of the host with a lower id is still unused */
     struct prng prng, cost_prng;
     int64_t wall_ns; /* the offset of its wall clock: random at first, and changed by its programs */
     struct clock_condition clock;
@@ -412,6 +417,7 @@ void program_signal(struct program *p, int signal_number);
 bool signal_is_deliverable(struct thread *t);       /* like signal_interrupts, also for signals that nobody has noted */
 void signals_check(struct kernel *k, uint8_t host); /* wakes the threads that must handle a new signal */
 void host_note_signal(struct kernel *k, uint8_t host);
+bool call_sets_signal_owner(const struct thread *t);
 
 /* ipc.c */
 void futex_recheck(struct kernel *k, uint8_t host); /* wakes threads whose futex Linux changed when a thread exited */

@@ -13,6 +13,8 @@
 
 #include "harness/kernel/internal.h"
 
+#define PTMX_DEVICE makedev(5, 2)
+
 struct open_call {
     uint64_t folder, path;
     struct open_how how;
@@ -56,7 +58,6 @@ static int64_t open_without_blocking(struct thread *t, struct open_call call) {
 
 /* Returns whether an open that has failed would have waited without O_NONBLOCK. */
 static bool would_wait(struct thread *t, const struct open_call *call, int64_t result) {
-    if (result == -EWOULDBLOCK && !t->wake) host_note_signal(t->k, t->program->host); /* for a lease's holder */
     if (call->how.flags & O_NONBLOCK) return false;
     if (result != -ENXIO) return result == -EWOULDBLOCK && !call->how.resolve;
     struct stat st;
@@ -137,6 +138,10 @@ static void on_opened(struct thread *t, const struct open_call *call, int64_t fd
     if (needs_watching(flags, &st)) program_watch_io(t);
     syscall_return(t, fd);
     if (S_ISFIFO(st.stx_mode)) on_fifo_opened(t, flags, copy, &st);
+    if (S_ISCHR(st.stx_mode) && makedev(st.stx_rdev_major, st.stx_rdev_minor) == PTMX_DEVICE) {
+        host_of(t)->has_terminal = true;
+        report_finding(t, FINDING_NOT_REPEATABLE, "it opens a pseudo-terminal, whose data Linux moves in real time");
+    }
     if (!S_ISREG(st.stx_mode)) return;
     if (is_log(t, &st)) fcntl(copy, F_SETFL, fcntl(copy, F_GETFL) | O_APPEND);
     const struct kernel_events *events = t->k->events;

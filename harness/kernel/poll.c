@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "harness/kernel/internal.h"
+#include "harness/kernel/network.h"
 
 #define DESCRIPTORS_MAX (1u << 20) /* more than a process can open */
 #define SELECT_SETS 3
@@ -149,9 +149,28 @@ static void poll_or_wait(struct thread *t, struct poll_call call) {
         thread_wait(t, WAIT_DESCRIPTORS);
 }
 
+static bool is_new_socket(const struct socket *s, uint8_t host) {
+    return s && s->host == host && s->state == SOCKET_IDLE && s->our_fd >= 0;
+}
+
+/* On Linux, a TCP socket has hung up until it connects or listens. Hosts seldom have such a socket during a poll. */
+static void report_new_sockets(struct thread *t, enum family family) {
+    const struct net *net = t->k->net;
+    uint8_t host = t->program->host;
+    size_t *first = &host_of(t)->first_new_socket;
+    while (*first < net->sockets_count && !is_new_socket(net->sockets[*first], host)) ++*first;
+    if (*first == net->sockets_count) return;
+    add_descriptors(t, family);
+    for (const struct pollfd *d = t->descriptors; d && d < t->descriptors + t->descriptors_count; d++)
+        if ((family == FAMILY_POLL || d->events == POLLIN) && is_new_socket(socket_of(t->k, d->fd), host))
+            report_finding(t, FINDING_WRONG_ANSWER, "it polls an unconnected TCP socket, and harrow gives no POLLHUP");
+    thread_close_copies(t);
+}
+
 void handle_poll(struct thread *t) {
     struct poll_call call = describe(t);
     if (!t->wake && !read_deadline(t, call)) return;
+    if (!t->wake && call.family != FAMILY_EPOLL) report_new_sockets(t, call.family);
     if (!t->wake && deadline_has_passed(t)) { /* if it finds something, the thread will read that */
         pace_note_fruitless(t);
         return;

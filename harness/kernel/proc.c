@@ -26,7 +26,8 @@
 
 struct proc_file {
     struct thread *reader;
-    const char *real;     /* what Linux has in the file */
+    const char *real; /* what Linux has in the file */
+    size_t real_size;
     const char *argument; /* from the row of the table */
     pid_t pid, tid;       /* from a path /proc/PID or /proc/PID/task/TID, and otherwise 0 */
     struct buffer text;
@@ -278,6 +279,19 @@ static void proc_maps(struct proc_file *f) {
     }
 }
 
+/* LeakSanitizer must trace its own process, which harrow already does. It takes its options from this file, where the
+ * first LSAN_OPTIONS counts and overrides ASAN_OPTIONS. So we can switch it off whatever the environment is. */
+static void proc_environ(struct proc_file *f) {
+    static const char name[] = "LSAN_OPTIONS=", off[] = "detect_leaks=0";
+    const char *own = f->real, *end = f->real + f->real_size;
+    while (own < end && strncmp(own, name, strlen(name))) own += strlen(own) + 1;
+    buffer_printf(&f->text, "%s:", own < end ? own : name);
+    buffer_append(&f->text, off, sizeof off);
+    buffer_append(&f->text, f->real, f->real_size);
+    if (!memmem(f->real, f->real_size, off, strlen(off)))
+        report_finding(f->reader, FINDING_UNSUPPORTED, "leak detection");
+}
+
 /* See NODE_PER_USER_MAX in base/resources.h. */
 static rlim_t shown_limit(rlim_t real) {
     return real < NODE_PER_USER_MAX ? real : NODE_PER_USER_MAX;
@@ -360,6 +374,7 @@ static const struct row {
     {"PID/statm", proc_statm},
     {"PID/status", proc_status},
     {"PID/limits", proc_limits},
+    {"PID/environ", proc_environ},
     {"PID/schedstat", proc_schedstat},
     {"PID/@(maps|smaps|smaps_rollup)", proc_maps},
     {"PID/@(io|oom_score|wchan|net/dev|net/snmp|net/snmp6|net/netstat|net/sockstat|net/sockstat6)", proc_zero_numbers},
@@ -418,6 +433,7 @@ static void generate(const struct row *row, int copy, struct proc_file *f) {
         buffer_reserve(&real, PAGE_BYTES);
         got = row->write == proc_constant ? 0 : read(copy, real.data + real.size, PAGE_BYTES);
     }
+    f->real_size = real.size;
     buffer_append(&real, "", 1);
     f->real = (const char *)real.data;
     f->argument = row->argument ? row->argument : "";
@@ -443,6 +459,7 @@ int64_t proc_on_open(struct thread *t, int64_t fd, int copy, int flags) {
     char name[256];
     const struct row *row = read_name(copy, &f, name, sizeof name) ? find_row(name) : NULL;
     if (!row) return fd;
+    if (row->write == proc_environ && (!t->program->has_leak_sanitizer || program_of(&f) != t->program)) return fd;
     if (row->write == not_simulated) {
         report_finding(t, FINDING_NOT_REPEATABLE, "it reads %s%s", f.pid ? "/proc/" : "", name);
         return fd;

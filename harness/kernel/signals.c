@@ -1,9 +1,17 @@
 /*
  * Signals. Linux queues and delivers them, but a stopped thread takes one only when it continues. So we note when a
  * signal may have been sent, read from /proc what is pending, and wake the thread that Linux would interrupt.
+ *
+ * Linux itself sends signals for terminals and to the owners of files. On a host that has either, we always look.
  */
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "harness/kernel/internal.h"
 
@@ -93,7 +101,45 @@ static void check_program(struct program *p) {
         }
 }
 
+bool call_sets_signal_owner(const struct thread *t) {
+    uint32_t command = (uint32_t)t->args[1];
+    if (t->call == CALL_ioctl) return command == FIOSETOWN || command == SIOCSPGRP;
+    return t->call == CALL_fcntl &&
+           (command == F_SETOWN || command == F_SETOWN_EX || command == F_SETLEASE || command == F_NOTIFY);
+}
+
+/* Linux passes on the input of a terminal in the background. A poll waits for that, unless the terminal is readable
+ * already. Returns whether the program has a terminal. */
+static bool await_terminals(const struct program *p) {
+    static const char prefix[] = "/dev/pt"; /* ptmx and pts/N */
+    char path[32];
+    bool found = false;
+    snprintf(path, sizeof path, "/proc/%d/fd", p->pid);
+    DIR *d = opendir(path);
+    for (const struct dirent *entry; d && (entry = readdir(d));) {
+        if (readlinkat(dirfd(d), entry->d_name, path, sizeof path) < (ssize_t)sizeof prefix ||
+            memcmp(path, prefix, strlen(prefix)))
+            continue;
+        int copy = (int)syscall(SYS_pidfd_getfd, p->pidfd, atoi(entry->d_name), 0);
+        descriptors_ready(&(struct pollfd){.fd = copy, .events = POLLIN}, 1);
+        if (copy >= 0) close(copy);
+        found = true;
+    }
+    if (d) closedir(d);
+    return found;
+}
+
 void signals_check(struct kernel *k, uint8_t host) {
+    struct host_state *h = &k->hosts[host];
+    for (size_t i = 0; (h->has_signal_owner || h->has_terminal) && i < k->threads_count; i++) {
+        struct thread *t = k->threads[i];
+        if (t->program && t->program->host == host) t->has_new_signal = t->may_have_signal = true;
+    }
+    for (int round = 0; round < 2 && h->has_terminal; round++) { /* the second is for the echo */
+        h->has_terminal = false;
+        for (size_t i = 0; i < k->programs_count; i++)
+            if (k->programs[i]->host == host) h->has_terminal |= await_terminals(k->programs[i]);
+    }
     for (size_t i = 0; i < k->threads_count; i++)
         if (k->threads[i]->has_new_signal && k->threads[i]->program->host == host)
             check_program(k->threads[i]->program);

@@ -60,6 +60,7 @@ void handle_rseq(struct thread *t) {
 
 static void run_handler(struct thread *t) {
     const struct kernel_syscall *call = kernel_syscall(t->call);
+    host_of(t)->has_signal_owner |= call_sets_signal_owner(t);
     if (t->sync.running) {
         sync_finish(t);
     } else if (!call) {
@@ -90,8 +91,8 @@ static const struct exception {
     {CALL_mmap, {3, SCMP_CMP_MASKED_EQ, MAP_ANONYMOUS, MAP_ANONYMOUS}},
     {CALL_mmap, {3, SCMP_CMP_MASKED_EQ, MAP_SHARED, MAP_SHARED}},
     {CALL_epoll_pwait, {3, SCMP_CMP_EQ, 0}},
-    {CALL_fcntl, {1, SCMP_CMP_LT, F_SETLKW}}, /* only F_SETLKW and F_OFD_SETLKW block */
-    {CALL_fcntl, {1, SCMP_CMP_GT, F_OFD_SETLKW}},
+    {CALL_fcntl, {1, SCMP_CMP_LT, F_SETLKW}}, /* the commands that block or ask for signals lie between these */
+    {CALL_fcntl, {1, SCMP_CMP_GT, F_NOTIFY}},
     {CALL_ioctl, {1, SCMP_CMP_LT, SIOCOUTQ}}, /* the most common of those that handle_ioctl would let pass */
     {CALL_ioctl, {1, SCMP_CMP_GT, SIOCOUTQNSD}},
     {CALL_ioctl, {1, SCMP_CMP_EQ, FIONREAD}},

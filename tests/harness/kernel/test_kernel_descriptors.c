@@ -215,6 +215,33 @@ static void calls_keep_their_argument_registers(void) {
     printf("%ld %d\n", timeout_ms, domain == AF_INET);
 }
 
+static void epoll_sees_the_data_of_a_terminal_at_once(void) {
+    int master = posix_openpt(O_RDWR | O_NOCTTY), epoll = epoll_create1(0), seen = 0;
+    int slave = unlockpt(master) ? -1 : open(ptsname(master), O_RDWR | O_NOCTTY);
+    struct epoll_event event = {EPOLLIN};
+    char word[8];
+    epoll_ctl(epoll, EPOLL_CTL_ADD, master, &event);
+    for (int i = 0; i < MANY; i++) {
+        write_word(slave);
+        seen += epoll_wait(epoll, &event, 1, LONG_MS) == 1 && read(master, word, sizeof word) > 0;
+    }
+    printf("%d\n", seen == MANY);
+}
+
+static void a_poll_of_an_unconnected_socket_is_a_finding(void) {
+    printf("%d\n", poll(&(struct pollfd){socket(AF_INET, SOCK_STREAM, 0), POLLOUT}, 1, 0));
+}
+
+static void an_unconnected_socket_does_not_disturb_other_waits(void) {
+    int fd = socket(AF_INET, SOCK_STREAM, 0), other = eventfd(0, 0);
+    fd_set writable;
+    FD_ZERO(&writable);
+    FD_SET(fd, &writable);
+    printf("%d\n", select(fd + 1, NULL, &writable, NULL, NULL));
+    later(write_word, other);
+    report(poll(&(struct pollfd){other, POLLIN}, 1, LONG_MS));
+}
+
 static const struct probe probes[] = {
     PROBE(poll_and_select_watch_many_descriptors, "1 ok on time\n1 ok on time\n1 1 0\n"),
     PROBE(a_timeout_clears_the_results, "0 ok on time\n0 ok on time\n0 0 0\n"),
@@ -229,6 +256,9 @@ static const struct probe probes[] = {
     PROBE(round_trips_through_pipes_take_little_time, "1000 on time\n"),
     PROBE(a_loop_of_calls_that_never_block_lets_others_run, "ended\n"),
     PROBE(calls_keep_their_argument_registers, "1 1\n"),
+    PROBE(epoll_sees_the_data_of_a_terminal_at_once, "1\n", .finding = "pseudo-terminal"),
+    PROBE(a_poll_of_an_unconnected_socket_is_a_finding, "1\n", .finding = "no POLLHUP"),
+    PROBE(an_unconnected_socket_does_not_disturb_other_waits, "1\n1 ok on time\n"),
 };
 
 PROBES_MAIN(probes)

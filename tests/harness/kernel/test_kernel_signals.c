@@ -1,6 +1,7 @@
 /* Signals between threads and processes, on the real and on the simulated kernel. */
 /* Tier: check no-valgrind */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
@@ -8,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/select.h>
 #include <sys/signalfd.h>
@@ -265,6 +267,46 @@ static void a_signal_from_harrow_reaches_a_program_that_waits(void) {
     report(pause());
 }
 
+static int written_fd;
+
+/* The caller is a thread that stays, because harrow looks for signals anyway when a process exits. */
+static void write_character(long character) {
+    if (write(written_fd, &(char){(char)character}, 1) != 1) printf("cannot write\n");
+    sleep_forever(0);
+}
+
+static void await_sigio(bool with_ioctl) {
+    int ends[2];
+    handle(SIGIO, 0);
+    socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
+    written_fd = ends[1];
+    fcntl(ends[0], F_SETFL, O_ASYNC);
+    if (with_ioctl ? ioctl(ends[0], FIOSETOWN, &(int){getpid()}) : fcntl(ends[0], F_SETOWN, getpid())) return;
+    later(write_character, 'x');
+    report(pause());
+}
+
+static void sigio_ends_a_wait_after_fcntl(void) {
+    await_sigio(false);
+}
+
+static void sigio_ends_a_wait_after_ioctl(void) {
+    await_sigio(true);
+}
+
+static void control_c_ends_a_wait(void) {
+    written_fd = posix_openpt(O_RDWR | O_NOCTTY);
+    unlockpt(written_fd);
+    if (fork() == 0) {
+        handle(SIGINT, 0);
+        if (setsid() < 0 || open(ptsname(written_fd), O_RDWR) < 0) _exit(1);
+        later(write_character, '\3');
+        report(pause());
+        _exit(0);
+    }
+    wait(NULL);
+}
+
 #define INTERRUPTED "EINTR on time, 1 handled\n"
 #define ENDED "ok on time, 0 handled\n"
 
@@ -285,6 +327,9 @@ static const struct probe probes[] = {
     PROBE(a_stopped_process_does_nothing_until_it_continues, "stopped 1, 0 ready\ncontinued 1, 1 ready\n"),
     PROBE(a_child_dies_with_its_parent_if_it_asks_to, "0\n"),
     PROBE(a_signal_from_harrow_reaches_a_program_that_waits, INTERRUPTED, .act = send_sigterm),
+    PROBE(sigio_ends_a_wait_after_fcntl, INTERRUPTED),
+    PROBE(sigio_ends_a_wait_after_ioctl, INTERRUPTED),
+    PROBE(control_c_ends_a_wait, INTERRUPTED, .finding = "pseudo-terminal"),
 };
 
 PROBES_MAIN(probes)
