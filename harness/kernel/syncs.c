@@ -11,8 +11,11 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include "harness/kernel/internal.h"
+
+#define REAL_RESERVATION_BYTES_MAX (4 << 20) /* zeroing the 64 MB that etcd reserves would take a sixth of a run */
 
 static struct filesystem *disk_of(const struct thread *t) {
     const struct kernel_events *events = t->k->events;
@@ -131,8 +134,26 @@ void handle_fsync(struct thread *t) {
         file_execute_as(t, -1, CALL_fsync, (const uint64_t[6]){t->args[0]});
 }
 
+static bool add_alignment(struct thread *t, uint64_t at, uint64_t size, void *bits) {
+    if (size) *(uint64_t *)bits |= at | size;
+    return true;
+}
+
+/* With O_DIRECT, ext4 takes only whole sectors from aligned buffers. tmpfs takes anything. */
+static bool is_unaligned(struct thread *t, int copy) {
+    int flags = fcntl(copy, F_GETFL);
+    uint64_t bits = 0;
+    if (!(flags & O_DIRECT) || !io_each_buffer(t, add_alignment, &bits) || !bits) return false;
+    bool has_offset = t->call != CALL_write && t->call != CALL_writev && (int64_t)t->args[3] != -1;
+    if (!(flags & O_APPEND)) bits |= has_offset ? t->args[3] : (uint64_t)lseek(copy, 0, SEEK_CUR);
+    return bits % DISK_SECTOR_BYTES;
+}
+
 void file_on_write(struct thread *t, int copy) {
-    if (write_syncs(copy, t->call, t->args[5])) file_execute_as(t, copy, t->call, t->args);
+    if (t->call != CALL_copy_file_range && is_unaligned(t, copy))
+        syscall_return(t, -EINVAL);
+    else if (write_syncs(copy, t->call, t->args[5]))
+        file_execute_as(t, copy, t->call, t->args);
 }
 
 void handle_copy_file_range(struct thread *t) {
@@ -140,15 +161,20 @@ void handle_copy_file_range(struct thread *t) {
     if (copy >= 0) file_on_write(t, copy);
 }
 
-/* On tmpfs, only grows the length. Zeroing the space that etcd reserves would take a sixth of a run. */
+/* On tmpfs, a large reservation only grows the length, and a hole stands in for ZERO_RANGE, which tmpfs lacks. */
 void handle_fallocate(struct thread *t) {
-    int copy = descriptor_copy(t, t->args[0]), mode = (int)t->args[1];
+    int copy = descriptor_copy(t, t->args[0]), mode = (int)t->args[1] & ~FALLOC_FL_ZERO_RANGE;
     int64_t offset = (int64_t)t->args[2], size = (int64_t)t->args[3];
+    uint64_t args[6] = {t->args[0], FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, t->args[2], t->args[3]};
     struct stat st;
     if (copy < 0 || mode & ~FALLOC_FL_KEEP_SIZE || offset < 0 || size <= 0 || size > INT64_MAX - offset) return;
     if (type_of_filesystem(copy) != TMPFS_MAGIC || (fcntl(copy, F_GETFL) & O_ACCMODE) == O_RDONLY) return;
     if (fstat(copy, &st) || !S_ISREG(st.st_mode)) return;
-    if (mode || offset + size <= st.st_size)
+    if (t->args[1] & FALLOC_FL_ZERO_RANGE && syscall_execute_as(t, CALL_fallocate, args)) return;
+    args[1] = (uint64_t)mode;
+    if (size <= REAL_RESERVATION_BYTES_MAX)
+        syscall_execute_as(t, CALL_fallocate, args);
+    else if (mode || offset + size <= st.st_size)
         syscall_return(t, 0);
     else
         syscall_execute_as(t, CALL_ftruncate, (const uint64_t[6]){t->args[0], (uint64_t)(offset + size)});

@@ -53,6 +53,32 @@ static void fallocate_takes_no_memory(void) {
     if (fallocate(fd, 0, 0, 1 << 26) == 0 && fstat(fd, &st) == 0) printf("%ld blocks", (long)st.st_blocks);
 }
 
+static void fallocate_reserves_and_zeroes(void) {
+    struct stat st;
+    char text[4] = "";
+    int fd = open("small", O_RDWR | O_CREAT, 0600);
+    if (fallocate(fd, 0, 0, 1 << 20) == 0 && fstat(fd, &st) == 0) printf("%ld blocks ", (long)st.st_blocks);
+    if (write(fd, "abc", 3) == 3) say_size(fd, FALLOC_FL_ZERO_RANGE, 1, 1 << 20);
+    say_size(fd, FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE, 1 << 21, 1);
+    if (pread(fd, text, 3, 0) == 3) printf("%s", text);
+}
+
+static const char *o_direct_unavailable(void) {
+    int fd = open("/dev/shm", O_TMPFILE | O_WRONLY | O_DIRECT, 0600);
+    return fd < 0 || close(fd) ? "tmpfs has O_DIRECT only since Linux 6.6" : NULL;
+}
+
+static void o_direct_writes_only_whole_sectors(void) {
+    static _Alignas(4096) char data[4096];
+    int fd = open("direct", O_WRONLY | O_CREAT | O_DIRECT, 0600);
+    printf("%ld %ld ", (long)write(fd, data, 512), (long)pwrite(fd, data + 1, 0, 7));
+    say(write(fd, data, 100));
+    say(write(fd, data + 1, 512));
+    say(pwrite(fd, data, 512, 7));
+    lseek(fd, 7, SEEK_SET);
+    say(writev(fd, &(struct iovec){data, 512}, 1));
+}
+
 /* Prints the milliseconds since the last call. */
 static void lap(long result) {
     static double last_ms;
@@ -145,6 +171,9 @@ static const struct probe probes[] = {
     PROBE(asynchronous_io_completes,
           "ok 0 events, on time, 1 events 9=3, 2 submitted, 2 events 1=2 2=0, bc 1 EBADF ok EINVAL "),
     PROBE(fallocate_takes_no_memory, "0 blocks", .simulated_only = true),
+    PROBE(fallocate_reserves_and_zeroes, "2048 blocks ok 1048577, ok 1048577, a", .simulated_only = true),
+    PROBE(o_direct_writes_only_whole_sectors, "512 0 EINVAL EINVAL EINVAL EINVAL ", .simulated_only = true,
+          .unavailable = o_direct_unavailable),
     PROBE(only_syncs_take_time, "3:0 0:0 0:0 3:1 2:1 3:1 0:1 0:1 ", .simulated_only = true),
     PROBE(a_signal_does_not_interrupt_a_sync, "alarm 3:1 3", .simulated_only = true),
 };
