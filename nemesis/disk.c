@@ -3,10 +3,10 @@
  *
  * - Writes reach the page cache at once, and the disk later in any order. So a power loss keeps, drops or tears each
  *   unsynced write independently: it may keep a later one and drop an earlier one.
- * - Sectors are written atomically: a torn write leaves any subset of its sectors. The file's length is stored
- *   separately, so it may grow without the data; the gap then reads as zeros.
+ * - Sectors are written atomically, with all older writes to them: a torn write leaves any subset of its sectors. The
+ *   file's length is stored separately, so it may grow without the data; the gap then reads as zeros.
  * - Creating or removing a file is durable only after a sync of the directory (or of the new file). A power loss keeps
- *   or drops each of these changes independently, whereas filesystem/names.c keeps them in order.
+ *   or drops each of these changes independently, whereas filesystem/name_log.c keeps them in order.
  * - A failed sync marks the pages that it could not write as clean (Rebello et al., ATC'20): the cache still has them,
  *   and no later sync writes them. The sync chooses which writes are lost; they disappear at the next power loss.
  *
@@ -33,11 +33,55 @@ size_t disk_choose_byte(struct bytes file, uint64_t *seen, struct prng *p) {
     return chosen;
 }
 
+enum disk_fate disk_draw_fate(struct prng *p, struct disk_crash chances) {
+    uint64_t draw = prng_below(p, PPM);
+    if (draw < chances.keep_ppm) return DISK_KEPT;
+    return draw - chances.keep_ppm < chances.tear_ppm ? DISK_TORN : DISK_DROPPED;
+}
+
+void disk_count_fate(struct disk_counters *c, enum disk_fate fate) {
+    *(fate == DISK_KEPT ? &c->writes_kept : fate == DISK_TORN ? &c->writes_torn : &c->writes_dropped) += 1;
+}
+
+static uint64_t next_sector(struct disk_write w, uint64_t at) {
+    uint64_t next = (at / DISK_SECTOR_BYTES + 1) * DISK_SECTOR_BYTES;
+    return next < w.offset + w.size ? next : w.offset + w.size;
+}
+
+bool disk_draw_sectors(struct disk_write w, enum disk_fate drawn, struct prng *p) {
+    bool lost = false; /* a torn write must lose a sector */
+    for (uint64_t at = w.offset, end = at + w.size; drawn != DISK_DROPPED && at < end; at = next_sector(w, at)) {
+        if (drawn == DISK_KEPT || (prng_next(p) >> 63 && (lost || next_sector(w, at) < end)))
+            *map64_put(w.newest, at / DISK_SECTOR_BYTES, NULL) = w.number;
+        else
+            lost = true;
+    }
+    return drawn == DISK_TORN && prng_next(p) >> 63;
+}
+
+uint64_t disk_next_stored(struct disk_write w, uint64_t *at) {
+    uint64_t end = *at;
+    for (; end < w.offset + w.size; end = next_sector(w, end)) {
+        const uint64_t *newest = map64_get(w.newest, end / DISK_SECTOR_BYTES);
+        if (newest && *newest >= w.number) continue;
+        if (end > *at) break;
+        *at = next_sector(w, end);
+    }
+    return end - *at;
+}
+
+enum disk_fate disk_final_fate(struct disk_write w, enum disk_fate drawn) {
+    uint64_t at = w.offset, stored = disk_next_stored(w, &at);
+    return stored == 0 ? drawn : stored == w.size ? DISK_KEPT : DISK_TORN;
+}
+
 enum change_kind { CHANGE_WRITE, CHANGE_TRUNCATE };
 struct change { /* an unsynced change of a file */
     enum change_kind kind;
     uint64_t offset, size; /* for CHANGE_TRUNCATE, offset is the new length */
     size_t data_at;        /* the offset of its data in the inode's `pending` */
+    enum disk_fate fate;   /* this and `grows` are drawn in a power loss */
+    bool grows;
 };
 
 struct inode {
@@ -357,7 +401,7 @@ static int sync_finish(struct sim_disk *d, const struct sync_request *r) {
         bool lost = failed && prng_chance(d->prng, LOST_BY_FAILED_SYNC_PPM);
         if (!lost) change_apply(inode, &inode->changes[i]);
         if (failed && inode->changes[i].kind == CHANGE_WRITE)
-            *(lost ? &d->counters.writes_dropped : &d->counters.writes_kept) += 1;
+            disk_count_fate(&d->counters, lost ? DISK_DROPPED : DISK_KEPT);
     }
     if (covered) changes_drop(inode, covered);
     if (failed) return -EIO;
@@ -430,44 +474,32 @@ void sim_disk_process_crash(struct sim_disk *d) {
     d->state->generation++;
 }
 
-enum fate { FATE_KEPT, FATE_TORN, FATE_DROPPED };
-
-static enum fate draw_fate(struct prng *prng, struct disk_crash chances) {
-    uint64_t draw = prng_below(prng, PPM);
-    return draw < chances.keep_ppm                                ? FATE_KEPT
-           : draw < (uint64_t)chances.keep_ppm + chances.tear_ppm ? FATE_TORN
-                                                                  : FATE_DROPPED;
-}
-
-/* Writes a random subset of the write's sectors, and may extend the file to the write's end without the data. */
-static void tear_write(struct sim_disk *d, struct inode *inode, const struct change *c) {
-    uint64_t end = c->offset + c->size, next;
-    bool lost = false;
-    for (uint64_t at = c->offset; at < end; at = next) {
-        next = (at / DISK_SECTOR_BYTES + 1) * DISK_SECTOR_BYTES;
-        if (next > end) next = end;
-        bool arrived = prng_next(d->prng) >> 63 && (next < end || lost); /* at least one sector must be lost */
-        lost |= !arrived;
-        const uint8_t *data = inode->pending.data + c->data_at + (at - c->offset);
-        if (arrived) contents_write(&inode->durable, at, data, (size_t)(next - at));
+static void keep_or_drop_changes(struct sim_disk *d, struct inode *inode, struct disk_crash chances) {
+    struct map64 newest = {0};
+    for (size_t i = 0; i < inode->changes_count; i++) {
+        struct change *c = &inode->changes[i];
+        c->fate = disk_draw_fate(d->prng, chances);
+        if (c->kind == CHANGE_WRITE)
+            c->grows = disk_draw_sectors((struct disk_write){&newest, i, c->offset, c->size}, c->fate, d->prng);
     }
-    if (prng_next(d->prng) >> 63 && end > inode->durable.size) contents_resize(&inode->durable, end);
-}
-
-static void apply_crash_fate(struct sim_disk *d, struct inode *inode, const struct change *c,
-                             struct disk_crash chances) {
-    enum fate fate = draw_fate(d->prng, chances);
-    struct disk_counters *n = &d->counters;
-    if (fate == FATE_KEPT) change_apply(inode, c);
-    if (c->kind == CHANGE_TRUNCATE) return; /* a change of length is atomic */
-    if (fate == FATE_TORN) tear_write(d, inode, c);
-    *(fate == FATE_KEPT ? &n->writes_kept : fate == FATE_TORN ? &n->writes_torn : &n->writes_dropped) += 1;
+    for (size_t i = 0; i < inode->changes_count; i++) {
+        const struct change *c = &inode->changes[i];
+        struct disk_write w = {&newest, i, c->offset, c->size};
+        if (c->kind == CHANGE_TRUNCATE && c->fate == DISK_KEPT) change_apply(inode, c);
+        if (c->kind == CHANGE_WRITE) disk_count_fate(&d->counters, disk_final_fate(w, c->fate));
+        for (uint64_t at = c->offset, size; (size = disk_next_stored(w, &at)); at += size)
+            contents_write(&inode->durable, at, inode->pending.data + c->data_at + (at - c->offset), (size_t)size);
+        if (c->grows && c->offset + c->size > inode->durable.size)
+            contents_resize(&inode->durable, c->offset + c->size);
+    }
+    map64_free(&newest);
+    changes_drop(inode, inode->changes_count);
 }
 
 static void keep_or_drop_name_changes(struct sim_disk *d, struct disk_crash chances) {
     struct sim_disk_state *s = d->state;
     for (size_t i = 0; i < s->name_changes_count; i++)
-        if (draw_fate(d->prng, chances) == FATE_KEPT) name_change_apply(s, &s->name_changes[i]);
+        if (disk_draw_fate(d->prng, chances) == DISK_KEPT) name_change_apply(s, &s->name_changes[i]);
     s->name_changes_count = 0;
 }
 
@@ -523,8 +555,7 @@ void sim_disk_power_loss(struct sim_disk *d, struct disk_crash fate) {
     for (uint32_t i = 0; i < s->inodes_count; i++) {
         struct inode *inode = &s->inodes[i];
         if (!inode_is_used(s, i)) continue;
-        for (size_t j = 0; j < inode->changes_count; j++) apply_crash_fate(d, inode, &inode->changes[j], fate);
-        if (inode->changes_count) changes_drop(inode, inode->changes_count);
+        keep_or_drop_changes(d, inode, fate);
         inode->visible.size = 0;
         buffer_append(&inode->visible, inode->durable.data, inode->durable.size);
     }

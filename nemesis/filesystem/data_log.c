@@ -1,6 +1,6 @@
 /*
  * The undo log of one file's bytes. Each change records what it replaced, so that a power loss can roll back to the
- * durable state and then redo the changes that survive. The result is the same as on the simulator's disk.
+ * durable state and then redo the changes that survive. A sector gets its writes in order (nemesis/disk.h).
  *
  * A synced change is dropped from the log, unless an older change is unsynced or lost: to undo the older change, we
  * must first undo all newer ones. Modes, owners and times are not logged: they are durable at once.
@@ -74,6 +74,15 @@ static void change_add(struct filesystem *f, struct node *n, struct change *c) {
     n->changes[n->changes_count++] = *c;
 }
 
+/* Returns ENOSPC if the disk has no room for the part of [from, end) that is neither reserved nor written yet. */
+static int check_space(struct filesystem *f, struct node *n, uint64_t from, uint64_t end) {
+    if (!filesystem_condition_now(f).capacity_bytes) return 0;
+    from = larger_of(from, space_reserved(f, n->number));
+    off_t hole = lseek(n->data, (off_t)from, SEEK_HOLE);
+    if (hole > 0) from = (uint64_t)hole;
+    return from < end && end - from > space_left(f) ? ENOSPC : 0;
+}
+
 /* Writes to the backing file. For an append, sets w->offset. */
 static int write_locked(struct filesystem *f, struct node *n, struct write_request *w) {
     uint64_t old_size = 0;
@@ -81,10 +90,10 @@ static int write_locked(struct filesystem *f, struct node *n, struct write_reque
     if (error) return error;
     if (w->append) w->offset = old_size;
     uint64_t offset = w->offset, size = w->size, end = offset + size, more = end > old_size ? end - old_size : 0;
-    error = filesystem_reserve(f, more);
-    if (error) return error;
-    struct change c = {
-        .offset = offset, .size = size, .old_size = old_size, .new_size = old_size + more, .writer = w->writer};
+    if (!w->mapped && check_space(f, n, offset, end)) return ENOSPC;
+    struct change c = {.offset = offset, .size = size, .old_size = old_size, .new_size = old_size + more};
+    c.writer = w->writer;
+    c.mapped = w->mapped;
     error = save_old_bytes(n, &c, smaller_of(end, old_size));
     if (!error) error = filesystem_record_error(f, write_all(n->data, w->data, w->size, offset));
     if (!error) {
@@ -95,7 +104,6 @@ static int write_locked(struct filesystem *f, struct node *n, struct write_reque
     write_all(n->data, c.before, c.before_size, offset);
     if (more) resize_fd(n->data, old_size);
     free(c.before);
-    filesystem_unreserve(f, more);
     return error;
 }
 
@@ -109,7 +117,7 @@ static size_t find_page(const struct node *n, uint64_t offset) {
 static void copy_range(const struct node *n, uint64_t from, uint64_t to, const uint8_t *in, uint8_t *out) {
     for (size_t i = find_page(n, from); i < n->pages_count && n->pages[i].offset < to; i++) {
         const struct page *p = &n->pages[i];
-        uint64_t start = p->offset > from ? p->offset : from;
+        uint64_t start = larger_of(p->offset, from);
         size_t size = (size_t)(smaller_of(p->offset + PAGE_BYTES, to) - start);
         uint8_t *held = p->data + (start - p->offset);
         if (out)
@@ -138,7 +146,7 @@ int data_write(struct filesystem *f, struct node *n, struct write_request w) {
 /* Writes a page, up to the end of the file. Returns whether that changed the file. Needs n->lock. */
 static bool data_write_page(struct filesystem *f, struct node *n, const struct page *p) {
     uint8_t old[PAGE_BYTES];
-    struct write_request w = {.data = p->data, .offset = p->offset};
+    struct write_request w = {.data = p->data, .offset = p->offset, .mapped = true};
     int error = node_open_data(n);
     if (!error) error = read_all(n->data, old, sizeof old, p->offset, &w.size);
     if (!error && memcmp(old, p->data, w.size) == 0) return false;
@@ -150,21 +158,17 @@ static bool data_write_page(struct filesystem *f, struct node *n, const struct p
 static int resize_locked(struct filesystem *f, struct node *n, uint64_t size) {
     uint64_t old_size = 0;
     int error = get_file_size(n, &old_size);
+    if (!error && size <= old_size) space_set_reserved(f, n->number, smaller_of(size, space_reserved(f, n->number)));
     if (error || size == old_size) return error;
-    uint64_t more = size > old_size ? size - old_size : 0;
-    error = filesystem_reserve(f, more);
-    if (error) return error;
     struct change c = {.resize = true, .offset = size, .old_size = old_size, .new_size = size};
     error = save_old_bytes(n, &c, old_size);
     if (!error) error = resize_fd(n->data, size);
     if (error) {
         free(c.before);
-        filesystem_unreserve(f, more);
         return error;
     }
     change_add(f, n, &c);
     mapped_update(n, smaller_of(size, old_size), UINT64_MAX, NULL);
-    if (size < old_size) filesystem_unreserve(f, old_size - size);
     return 0;
 }
 
@@ -175,36 +179,33 @@ int data_resize(struct filesystem *f, struct node *n, uint64_t size) {
     return error;
 }
 
-/* Zeroes a range; the file keeps its length. */
-static int zero_range_locked(struct filesystem *f, struct node *n, int mode, uint64_t offset, uint64_t size) {
-    uint64_t old_size = 0;
-    int error = get_file_size(n, &old_size);
-    if (error || offset >= old_size) return error;
-    uint64_t end = size < old_size - offset ? offset + size : old_size;
-    struct change c = {.offset = offset, .size = end - offset, .old_size = old_size, .new_size = old_size};
-    error = save_old_bytes(n, &c, end);
-    if (!error && fallocate(n->data, mode, (off_t)offset, (off_t)(end - offset))) error = errno;
-    if (error) {
-        free(c.before);
-        return error;
-    }
-    change_add(f, n, &c);
+/* Zeroes [offset, end) in a file of the given size. Needs n->lock. */
+static int punch_hole(struct filesystem *f, struct node *n, uint64_t offset, uint64_t end, uint64_t size) {
     mapped_update(n, offset, end, NULL);
-    return 0;
+    end = end_of_data(n->data, offset, smaller_of(end, size));
+    if (end <= offset) return 0;
+    struct change c = {.offset = offset, .size = end - offset, .old_size = size, .new_size = size};
+    int error = save_old_bytes(n, &c, end);
+    if (!error && fallocate(n->data, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)c.size))
+        error = errno;
+    if (error)
+        free(c.before);
+    else
+        change_add(f, n, &c);
+    return error;
 }
 
+/* A reservation is only noted: real space would cost more than many a run. */
 int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offset, uint64_t size) {
-    int error = 0;
-    uint64_t now = 0;
+    if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) return EOPNOTSUPP;
+    bool reserves = !(mode & FALLOC_FL_PUNCH_HOLE);
+    uint64_t old_size = 0, end = offset + size;
     pthread_mutex_lock(&n->lock);
-    if (mode == (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE)) {
-        error = zero_range_locked(f, n, mode, offset, size);
-    } else if (mode == 0) { /* only grows the length: reserving real space would cost more than many a run */
-        error = get_file_size(n, &now);
-        if (!error && offset + size > now) error = resize_locked(f, n, offset + size);
-    } else if (mode != FALLOC_FL_KEEP_SIZE) { /* KEEP_SIZE alone is ignored, as it changes no data or length */
-        error = EOPNOTSUPP;
-    }
+    int error = get_file_size(n, &old_size);
+    if (!error && reserves) error = check_space(f, n, offset, end);
+    if (!error && mode & ~FALLOC_FL_KEEP_SIZE) error = punch_hole(f, n, offset, end, old_size);
+    if (!error && !(mode & FALLOC_FL_KEEP_SIZE) && end > old_size) error = resize_locked(f, n, end);
+    if (!error && reserves) space_set_reserved(f, n->number, larger_of(end, space_reserved(f, n->number)));
     pthread_mutex_unlock(&n->lock);
     return error;
 }
@@ -217,7 +218,7 @@ void data_claim_writes(struct node *n, pid_t thread, uint64_t *from, uint64_t *t
         if (c->writer != thread) continue;
         c->writer = 0;
         low = smaller_of(low, c->offset);
-        if (c->offset + c->size > high) high = c->offset + c->size;
+        high = larger_of(high, c->offset + c->size);
     }
     pthread_mutex_unlock(&n->lock);
     if (high == 0) return;
@@ -258,58 +259,71 @@ void data_discard_log(struct node *n) {
     drop_oldest_changes(n, n->changes_count);
 }
 
-static void draw_fate(struct filesystem *f, struct change *c, struct disk_crash chances) {
-    c->survives = c->settled == SETTLED_KEPT;
-    if (c->settled != SETTLED_NOT) return;
-    uint64_t draw = prng_below(&f->prng, PPM);
-    c->survives = draw < chances.keep_ppm;
-    c->torn = !c->survives && !c->resize && draw < (uint64_t)chances.keep_ppm + chances.tear_ppm;
-    if (c->resize) return;
-    struct disk_counters *k = &f->counters;
-    *(c->survives ? &k->writes_kept : c->torn ? &k->writes_torn : &k->writes_dropped) += 1;
+static void draw_fates(struct filesystem *f, struct node *n, struct disk_crash chances, struct map64 *newest) {
+    bool written = false; /* an unsynced ordinary write reached the disk */
+    for (size_t i = 0; i < n->changes_count; i++) {
+        struct change *c = &n->changes[i];
+        c->fate = c->settled == SETTLED_KEPT ? DISK_KEPT : DISK_DROPPED;
+        if (c->settled == SETTLED_NOT) c->fate = disk_draw_fate(&f->prng, chances);
+        if (c->resize) continue;
+        /* A page enters the log late, so it may have been changed before the ordinary writes that it overlaps. */
+        struct disk_write any = {newest, 0, c->offset, c->size};
+        if (c->mapped && written && disk_final_fate(any, DISK_DROPPED) != DISK_DROPPED) c->fate = DISK_KEPT;
+        c->grows = disk_draw_sectors((struct disk_write){newest, i, c->offset, c->size}, c->fate, &f->prng);
+        written |= !c->mapped && c->settled == SETTLED_NOT && c->fate != DISK_DROPPED;
+    }
 }
 
-static int undo_change(struct node *n, struct change *c) {
+/* Also settles the change's fate. As in a journal, a change of length survives if a newer one does, or a newer write to
+ * the sectors that it removed or added. *reach is the end of what the newer surviving changes touch. */
+static int undo_change(struct node *n, struct change *c, struct disk_write w, uint64_t *reach) {
     int error = 0;
-    if (!c->resize && (c->survives || c->torn)) {
-        c->after = xmalloc((size_t)c->size);
-        error = read_all(n->data, c->after, (size_t)c->size, c->offset, &c->after_size);
+    if (c->resize) {
+        if (smaller_of(c->old_size, c->new_size) < *reach) c->fate = DISK_KEPT;
+        if (c->fate == DISK_KEPT) *reach = UINT64_MAX;
+        if (c->fate == DISK_KEPT && c->new_size < c->old_size && c->new_size % DISK_SECTOR_BYTES) {
+            /* Zeroing the rest of the last sector stores that sector. */
+            uint64_t *newest = map64_put(w.newest, c->new_size / DISK_SECTOR_BYTES, NULL);
+            *newest = larger_of(*newest, w.number);
+        }
+    } else if ((c->fate = disk_final_fate(w, c->fate)) != DISK_DROPPED) {
+        *reach = larger_of(*reach, ((c->offset + c->size - 1) | (DISK_SECTOR_BYTES - 1)) + 1);
+        c->after = xcalloc(1, (size_t)c->size);
+        error = read_all(n->data, c->after, (size_t)c->size, c->offset, &(size_t){0});
     }
     if (!error && c->new_size != c->old_size) error = resize_fd(n->data, c->old_size);
-    if (!error) error = write_all(n->data, c->before, c->before_size, c->offset);
-    return error;
+    return error ? error : write_all(n->data, c->before, c->before_size, c->offset);
 }
 
-/* Writes a random subset of the write's sectors, never all, and may extend the file without writing the data. */
-static int tear_write(struct filesystem *f, struct node *n, const struct change *c) {
-    uint64_t end = c->offset + c->after_size, next;
-    bool lost = false;
-    int error = 0;
-    for (uint64_t at = c->offset; at < end && !error; at = next) {
-        next = smaller_of((at / DISK_SECTOR_BYTES + 1) * DISK_SECTOR_BYTES, end);
-        bool arrived = prng_next(&f->prng) >> 63 && (next < end || lost);
-        lost |= !arrived;
-        if (arrived) error = write_all(n->data, c->after + (at - c->offset), (size_t)(next - at), at);
-    }
+static int redo_change(struct node *n, const struct change *c, struct disk_write w) {
+    if (c->resize) return c->fate == DISK_KEPT ? resize_fd(n->data, c->new_size) : 0;
     uint64_t size = 0;
-    if (!error) error = get_file_size(n, &size);
-    if (!error && prng_next(&f->prng) >> 63 && end > size) error = resize_fd(n->data, end);
-    return error;
+    int error = 0;
+    for (uint64_t at = c->offset; !error && (size = disk_next_stored(w, &at)); at += size)
+        error = write_all(n->data, c->after + (at - c->offset), (size_t)size, at);
+    if (error || !c->grows || (error = get_file_size(n, &size))) return error;
+    return resize_fd(n->data, larger_of(size, c->offset + c->size));
 }
 
 int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate, struct file_loss *loss) {
     if (n->changes_count == 0) return 0;
+    struct map64 newest = {0};
+    uint64_t reach = 0;
     int error = node_open_data(n);
-    for (size_t i = 0; i < n->changes_count; i++) draw_fate(f, &n->changes[i], fate);
-    for (size_t i = n->changes_count; i-- > 0 && !error;) error = undo_change(n, &n->changes[i]);
+    draw_fates(f, n, fate, &newest);
+    for (size_t i = n->changes_count; i-- > 0 && !error;) {
+        struct change *c = &n->changes[i];
+        error = undo_change(n, c, (struct disk_write){&newest, i, c->offset, c->size}, &reach);
+    }
     for (size_t i = 0; i < n->changes_count && !error; i++) {
         const struct change *c = &n->changes[i];
-        loss->writes_torn += c->torn;
-        loss->writes_lost += !c->resize && !c->survives && !c->torn;
-        if (c->torn) error = tear_write(f, n, c);
-        if (!c->survives) continue;
-        error = c->resize ? resize_fd(n->data, c->new_size) : write_all(n->data, c->after, c->after_size, c->offset);
+        error = redo_change(n, c, (struct disk_write){&newest, i, c->offset, c->size});
+        if (c->resize) continue;
+        if (c->settled == SETTLED_NOT) disk_count_fate(&f->counters, c->fate);
+        loss->writes_torn += c->fate == DISK_TORN;
+        loss->writes_lost += c->fate == DISK_DROPPED;
     }
+    map64_free(&newest);
     data_discard_log(n);
     return error ? error : get_file_size(n, &loss->size_after);
 }

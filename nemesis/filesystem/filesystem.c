@@ -6,7 +6,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <linux/fuse.h>
 #include <linux/magic.h>
 #include <sched.h>
@@ -58,20 +57,41 @@ int filesystem_host_error(struct filesystem *f) {
     return f->host_error;
 }
 
-int filesystem_reserve(struct filesystem *f, uint64_t more) {
-    if (more == 0) return 0;
+uint64_t space_reserved(struct filesystem *f, ino_t number) {
     pthread_mutex_lock(&f->state);
-    uint64_t capacity = f->condition.capacity_bytes;
-    int error = capacity && f->used_bytes + more > capacity ? ENOSPC : 0;
-    if (!error) f->used_bytes += more;
+    const uint64_t *known = map64_get(&f->reserved, number);
+    uint64_t bytes = known ? *known : 0;
     pthread_mutex_unlock(&f->state);
-    return error;
+    return bytes;
 }
 
-void filesystem_unreserve(struct filesystem *f, uint64_t less) {
+void space_set_reserved(struct filesystem *f, ino_t number, uint64_t bytes) {
     pthread_mutex_lock(&f->state);
-    f->used_bytes -= less < f->used_bytes ? less : f->used_bytes;
+    if (bytes || map64_get(&f->reserved, number)) *map64_put(&f->reserved, number, NULL) = bytes;
     pthread_mutex_unlock(&f->state);
+}
+
+struct space_survey {
+    struct filesystem *filesystem;
+    uint64_t left;
+    struct map64 seen; /* a file with several names counts once */
+};
+
+static int subtract_file(void *ctx, const FTSENT *entry, const char *below) {
+    struct space_survey *s = ctx;
+    const struct stat *st = entry->fts_statp;
+    if (entry->fts_info != FTS_F || (*map64_put(&s->seen, st->st_ino, NULL))++) return 0;
+    uint64_t data = smaller_of((uint64_t)st->st_size, (uint64_t)st->st_blocks * S_BLKSIZE);
+    s->left -= smaller_of(s->left, larger_of(data, space_reserved(s->filesystem, st->st_ino)));
+    return s->left ? 0 : ENOSPC;
+}
+
+uint64_t space_left(struct filesystem *f) {
+    struct space_survey s = {f, filesystem_condition_now(f).capacity_bytes};
+    if (!s.left) return UINT64_MAX;
+    walk_folder(f->backing, subtract_file, &s);
+    map64_free(&s.seen);
+    return s.left;
 }
 
 static void drop_cache(struct filesystem *f, struct node *n, void *only_if_read) {
@@ -149,17 +169,6 @@ static void remove_trash(struct filesystem *f) {
     free(path);
 }
 
-static _Thread_local uint64_t measured_bytes;
-static int add_file_size(const char *path, const struct stat *st, int kind, struct FTW *at) {
-    if (S_ISREG(st->st_mode)) measured_bytes += (uint64_t)st->st_size / st->st_nlink;
-    return 0;
-}
-static uint64_t total_file_bytes(const struct filesystem *f) { /* the trash must be empty */
-    measured_bytes = 0;
-    nftw(f->backing, add_file_size, 16, FTW_PHYS | FTW_MOUNT);
-    return measured_bytes;
-}
-
 /* Raises the limit to its maximum, because we hold a descriptor for each file that the kernel has looked up. */
 static void raise_descriptor_limit(void) {
     struct rlimit limit;
@@ -220,7 +229,6 @@ int session_open(struct filesystem *f, struct error *e) {
     int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (fd < 0) return error_set(e, "/dev/fuse: %s; %s", strerror(errno), filesystem_unavailable());
     f->stopping = f->closing = false;
-    f->used_bytes = total_file_bytes(f);
     f->session = fuse_session_new(&args, &serve_ops, sizeof serve_ops, f);
     fuse_opt_free_args(&args);
     int error = f->session ? mount_at(f->mountpoint, fd) : EINVAL;
@@ -298,6 +306,7 @@ void filesystem_free(struct filesystem *f) {
     nodes_free(f);
     remove_trash(f);
     losses_clear(f);
+    map64_free(&f->reserved);
     free(f->losses);
     free(f->name_changes);
     free(f->mountpoint);

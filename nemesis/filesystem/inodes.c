@@ -93,7 +93,9 @@ int node_create_unnamed(struct filesystem *f, struct node *folder, const struct 
     if (fd < 0) return filesystem_record_error(f, errno);
     if (fchown(fd, m->uid, m->gid)) errno = 0; /* without permission to change the owner, the file stays ours */
     fchmod(fd, m->mode & 07777);
-    return node_adopt(f, fd, out);
+    int error = node_adopt(f, fd, out);
+    if (!error) space_set_reserved(f, (*out)->number, 0); /* a deleted file may have had this number */
+    return error;
 }
 
 struct node *node_of(struct filesystem *f, fuse_ino_t number) {
@@ -141,6 +143,8 @@ int node_stat(struct filesystem *f, struct node *n, struct stat *st) {
     pthread_mutex_lock(&f->table);
     st->st_nlink -= n->trashed < st->st_nlink ? n->trashed : st->st_nlink;
     pthread_mutex_unlock(&f->table);
+    uint64_t pages = (space_reserved(f, n->number) + PAGE_BYTES - 1) / PAGE_BYTES;
+    st->st_blocks = (blkcnt_t)larger_of((uint64_t)st->st_blocks, pages * (PAGE_BYTES / S_BLKSIZE));
     return 0;
 }
 

@@ -30,16 +30,17 @@
 
 enum settled { SETTLED_NOT, SETTLED_KEPT, SETTLED_LOST }; /* the outcome of the sync that covered a change */
 
-struct change {    /* a change of a file's bytes */
-    bool resize;   /* true for a change of length; false for a write of [offset, offset + size) */
-    bool survives; /* the power loss keeps the whole change */
-    bool torn;     /* the power loss keeps only some sectors of the write */
+struct change {  /* a change of a file's bytes */
+    bool resize; /* true for a change of length; false for a write of [offset, offset + size) */
+    bool mapped; /* the write stores a page that was changed through mmap */
+    bool grows;  /* this and `fate` are drawn in a power loss */
+    enum disk_fate fate;
     enum settled settled;
     pid_t writer; /* the thread that wrote with O_DSYNC, until its sync begins; otherwise 0 */
     uint64_t sequence, offset, size, old_size, new_size;
     uint8_t *before; /* the old bytes at `offset` */
     uint8_t *after;  /* the new bytes, saved when a power loss undoes the change */
-    size_t before_size, after_size;
+    size_t before_size;
 };
 
 struct page { /* a page that was changed through mmap, and is not in the backing file yet */
@@ -56,11 +57,10 @@ struct node { /* a file, folder or link that the kernel knows, or that has unsyn
     _Atomic bool may_be_mapped; /* it was opened for reading and writing */
     _Atomic bool was_read;      /* during a read fault, since the last filesystem_expire_reads */
     uint64_t names_synced_by;   /* used by name_log.c, under the lock `names` */
-    uint64_t lookups;           /* the kernel's lookup count; `table` protects this and the next four members */
+    uint64_t lookups;           /* the kernel's lookup count; `table` protects this and the next three members */
     uint32_t references;
     uint32_t opens;
     uint32_t trashed;     /* how many of its links are in the trash */
-    uint32_t creations;   /* how many unsynced name changes created a name for this node */
     pthread_mutex_t lock; /* protects the members below */
     struct change *changes;
     size_t changes_count, changes_capacity;
@@ -138,12 +138,16 @@ struct filesystem {
     struct disk_condition condition;
     struct disk_counters counters;
     struct prng prng;
-    uint64_t used_bytes;
+    struct map64 reserved;  /* maps an inode number to the bytes that fallocate reserved at the start of the file */
     _Atomic int host_error; /* see filesystem_host_error */
 };
 
 static inline uint64_t smaller_of(uint64_t a, uint64_t b) {
     return a < b ? a : b;
+}
+
+static inline uint64_t larger_of(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
 }
 
 /* Returns true with the probability `ppm`, and then increments *counter unless it is NULL. */
@@ -155,9 +159,9 @@ struct disk_condition filesystem_condition_now(struct filesystem *f);
 void filesystem_count(struct filesystem *f, uint64_t *counter, uint64_t by);
 /* Saves `error` for filesystem_host_error if it means that the real disk is full or broken. Returns `error`. */
 int filesystem_record_error(struct filesystem *f, int error);
-/* Reserves space for `more` bytes. Returns 0 or ENOSPC. */
-int filesystem_reserve(struct filesystem *f, uint64_t more);
-void filesystem_unreserve(struct filesystem *f, uint64_t less);
+uint64_t space_reserved(struct filesystem *f, ino_t number);
+void space_set_reserved(struct filesystem *f, ino_t number, uint64_t bytes);
+uint64_t space_left(struct filesystem *f); /* UINT64_MAX unless the condition limits the capacity */
 void trash_empty(struct filesystem *f);
 int session_open(struct filesystem *f, struct error *e);
 void session_close(struct filesystem *f); /* works even if processes have open files */
@@ -194,7 +198,8 @@ struct write_request {
     size_t size;
     uint64_t offset;
     bool append;
-    pid_t writer; /* as in struct change */
+    pid_t writer; /* this and `mapped` are as in struct change */
+    bool mapped;
 };
 int data_write(struct filesystem *f, struct node *n, struct write_request w);
 int data_resize(struct filesystem *f, struct node *n, uint64_t size);
@@ -229,4 +234,8 @@ extern const struct fuse_lowlevel_ops serve_ops; /* serve.c */
 /* syncs.c: begins a thread's sync of a file or folder. Returns true if it was captured, and must return at once. */
 bool sync_begin_file(struct filesystem *f, struct node *n, pid_t thread, struct disk_sync *s);
 
-void losses_clear(struct filesystem *f); /* power.c */
+/* power.c */
+
+/* Visits everything below the folder except the trash, sorted by name. Returns 0 or the first errno value. */
+int walk_folder(char *folder, int (*visit)(void *ctx, const FTSENT *entry, const char *below), void *ctx);
+void losses_clear(struct filesystem *f);

@@ -3,7 +3,8 @@
  * is really removed once the change is durable.
  *
  * Name changes survive in order, as on ext4 and XFS, which write them to one journal: a sync of a folder makes its
- * changes and all older ones durable, and so does the sync of a new file. A power loss keeps a prefix of the others.
+ * changes and all older ones durable. So does the sync of a file or folder that got or lost a name. A power loss keeps
+ * a prefix of the others.
  * With the setting folder_sync, a sync of a folder covers only that folder, and the sync of a file no name at all.
  * Pillai et al., All File Systems Are Not Created Equal, OSDI 2014, compare file systems.
  */
@@ -35,7 +36,6 @@ static void record_name_change(struct filesystem *f, struct name_change c) {
     c.name = xstrdup(c.name);
     if (c.to) c.to = xstrdup(c.to);
     for (size_t i = 0; i < 4; i++) node_hold(f, c.nodes[i]);
-    if (c.kind == NAME_CREATE) c.child->creations++;
     f->name_changes[f->name_changes_count++] = c;
 }
 
@@ -46,7 +46,6 @@ static void free_name_change(struct filesystem *f, struct name_change *c) {
         unlinkat(f->trash, trash_path(c->trash).text, gone->folder ? AT_REMOVEDIR : 0);
         adjust_trashed_count(f, gone, -1);
     }
-    if (c->kind == NAME_CREATE) c->child->creations--;
     for (size_t i = 0; i < 4; i++) node_drop(f, c->nodes[i]);
     free(c->name);
     free(c->to);
@@ -76,6 +75,7 @@ int names_add(struct filesystem *f, struct node *folder, const char *name, const
             errno = 0; /* without permission to change the owner, the file stays ours */
         error = node_lookup(f, folder, name, out);
     }
+    if (!error && m->kind != MAKE_LINK) space_set_reserved(f, (*out)->number, 0); /* inode numbers are reused */
     if (!error)
         record_name_change(f,
                            (struct name_change){
@@ -104,9 +104,6 @@ static int move_to_trash(struct filesystem *f, struct node *folder, const char *
     if (n->folder && !folder_is_empty(folder, name)) return ENOTEMPTY;
     if (renameat(folder->fd, name, f->trash, trash_path(*trash).text)) return errno;
     adjust_trashed_count(f, n, 1);
-    struct stat st; /* the file's space counts as free now, unless the file has other links */
-    if (fstat(n->fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1)
-        filesystem_unreserve(f, (uint64_t)st.st_size);
     return 0;
 }
 
@@ -166,7 +163,7 @@ int names_rename(struct filesystem *f, struct node *folder, const char *name, st
 }
 
 static bool sync_covers(const struct name_change *c, const struct node *synced) {
-    return !synced || c->folder == synced || c->to_folder == synced || (c->kind == NAME_CREATE && c->child == synced);
+    return !synced || c->folder == synced || c->to_folder == synced || c->child == synced || c->replaced == synced;
 }
 
 /* Marks the changes that a sync covers, and all older ones. */
@@ -212,13 +209,11 @@ static void drop_durable_changes(struct filesystem *f) {
 
 void names_complete_sync(struct filesystem *f, struct node *n, uint64_t end) {
     pthread_mutex_lock(&f->names);
-    if (!n || n->folder || (n->creations && !f->settings.folder_sync)) {
-        if (n && f->settings.folder_sync)
-            mark_folder(f, n, end);
-        else
-            mark_in_order(f, n, end);
-        drop_durable_changes(f);
-    }
+    if (!n || !f->settings.folder_sync)
+        mark_in_order(f, n, end);
+    else if (n->folder)
+        mark_folder(f, n, end);
+    drop_durable_changes(f);
     pthread_mutex_unlock(&f->names);
 }
 

@@ -22,8 +22,7 @@ static int compare_names(const FTSENT **a, const FTSENT **b) {
     return strcmp((*a)->fts_name, (*b)->fts_name);
 }
 
-/* Visits everything below the folder except the trash, sorted by name. Returns 0 or the first errno value. */
-static int walk_folder(char *folder, int (*visit)(void *ctx, const FTSENT *entry, const char *below), void *ctx) {
+int walk_folder(char *folder, int (*visit)(void *ctx, const FTSENT *entry, const char *below), void *ctx) {
     FTS *tree = fts_open((char *[]){folder, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, compare_names);
     if (!tree) return errno;
     int error = 0;
@@ -107,7 +106,10 @@ static int change_while_off(struct filesystem *f, struct disk_crash fate) {
     char *image = xformat("%s.image", f->backing);
     struct chosen_byte v = {.prng = &f->prng};
     int error = fate.backup ? replace_folder(image, f->backing) : 0;
-    if (!error && (fate.restore || fate.restore_from)) error = replace_folder(f->backing, image);
+    if (!error && (fate.restore || fate.restore_from)) {
+        map64_clear(&f->reserved);
+        error = replace_folder(f->backing, image);
+    }
     if (!error && fate.flip) error = walk_folder(f->backing, choose_byte, &v);
     if (v.file) {
         v.file[v.offset] ^= (uint8_t)(1u << prng_below(v.prng, 8));

@@ -202,10 +202,8 @@ static void on_statfs(fuse_req_t request, fuse_ino_t number) {
         return;
     }
     if (f->settings.simulated) st.f_bavail = st.f_bfree = UINT32_MAX; /* the machine's free memory must not show */
-    pthread_mutex_lock(&f->state);
-    uint64_t capacity = f->condition.capacity_bytes, left = capacity > f->used_bytes ? capacity - f->used_bytes : 0;
-    pthread_mutex_unlock(&f->state);
-    if (capacity && left / st.f_frsize < st.f_bavail) st.f_bavail = st.f_bfree = left / st.f_frsize;
+    uint64_t left = space_left(f) / st.f_frsize;
+    if (left < st.f_bavail) st.f_bavail = st.f_bfree = left;
     fuse_reply_statfs(request, &st);
 }
 
@@ -277,9 +275,17 @@ static void flip_random_bit(struct filesystem *f, uint8_t *data, size_t size) {
     data[bit / 8] ^= (uint8_t)(1U << bit % 8);
 }
 
+/* Replies with EINVAL, as ext4 does, to a request with O_DIRECT for something other than whole sectors. */
+static bool refuse_unaligned(fuse_req_t request, const struct fuse_file_info *file, size_t size, off_t offset) {
+    bool unaligned = file->flags & O_DIRECT && (size | (size_t)offset) % DISK_SECTOR_BYTES;
+    if (unaligned) fuse_reply_err(request, EINVAL);
+    return unaligned;
+}
+
 static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t offset, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
     struct disk_condition c = filesystem_condition_now(f);
+    if (refuse_unaligned(request, file, size, offset)) return;
     filesystem_count(f, &f->counters.reads, 1);
     if (!wait_io_delay(f, request, &c) || filesystem_fault_occurs(f, c.read_error_ppm, &f->counters.read_errors)) {
         fuse_reply_err(request, EIO);
@@ -312,6 +318,7 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
         fuse_reply_write(request, size);
         return;
     }
+    if (refuse_unaligned(request, file, size, offset)) return;
     pid_t writer = file->flags & O_DSYNC ? fuse_req_ctx(request)->pid : 0; /* its sync follows as another request */
     int error = EIO;
     if (wait_io_delay(f, request, &c) && !filesystem_fault_occurs(f, c.write_error_ppm, &f->counters.write_errors)) {
@@ -330,7 +337,9 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
 static void on_fallocate(fuse_req_t request, fuse_ino_t number, int mode, off_t offset, off_t length,
                          struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    fuse_reply_err(request, data_allocate(f, node_of(f, number), mode, (uint64_t)offset, (uint64_t)length));
+    int error = data_allocate(f, node_of(f, number), mode, (uint64_t)offset, (uint64_t)length);
+    filesystem_count(f, &f->counters.write_errors, error == ENOSPC);
+    fuse_reply_err(request, error);
 }
 
 static int sync_backing(struct filesystem *f, struct node *n) {

@@ -170,25 +170,36 @@ static void a_truncation_is_durable_after_a_sync_only(void **state) {
     sim_disk_free(&b.disk);
 }
 
-static void unsynced_writes_are_kept_or_lost_independently(void **state) {
+/* Returns the subsets of three unsynced writes, `apart` bytes from each other, that power losses keep: one bit each. */
+static unsigned kept_subsets(size_t apart, struct disk_crash chances) {
     enum { WRITES = 3 };
-    bool seen[1 << WRITES] = {false};
+    unsigned seen = 0;
     for (uint64_t seed = 0; seed < 300; seed++) {
         struct bench b;
         struct disk *d = setup(&b, seed);
-        make_file(d, "f", "...");
         uint32_t file = open_file(d, "f");
-        for (uint64_t i = 0; i < WRITES; i++) write_text(d, file, i, "x");
-        sim_disk_power_loss(&b.disk, (struct disk_crash){500000, 0});
+        assert_false(d->ops->truncate(d, file, WRITES * apart) || d->ops->sync_now(d, file));
+        for (uint64_t i = 0; i < WRITES; i++) write_text(d, file, i * apart, "x");
+        sim_disk_power_loss(&b.disk, chances);
         char *text = contents(d, "f");
-        size_t kept = 0;
-        for (size_t i = 0; i < WRITES; i++) kept |= (size_t)(text[i] == 'x') << i;
-        seen[kept] = true;
-        assert_int_equal(b.disk.counters.writes_kept + b.disk.counters.writes_dropped, WRITES);
+        unsigned kept = 0;
+        for (size_t i = 0; i < WRITES; i++) kept |= (unsigned)(text[i * apart] == 'x') << i;
+        seen |= 1u << kept;
+        assert_int_equal(b.disk.counters.writes_kept, __builtin_popcount(kept));
+        assert_int_equal(b.disk.counters.writes_kept + b.disk.counters.writes_torn + b.disk.counters.writes_dropped,
+                         WRITES);
         free(text);
         sim_disk_free(&b.disk);
     }
-    for (size_t i = 0; i < sizeof seen; i++) assert_true(seen[i]); /* also a later write without an earlier one */
+    return seen;
+}
+
+static void unsynced_writes_are_kept_or_lost_independently(void **state) {
+    assert_int_equal(kept_subsets(DISK_SECTOR_BYTES, (struct disk_crash){500000, 0}), 0xff);
+}
+
+static void a_sector_keeps_its_writes_in_order(void **state) {
+    assert_int_equal(kept_subsets(1, (struct disk_crash){300000, 200000}), 1 << 0 | 1 << 1 | 1 << 3 | 1 << 7);
 }
 
 static void a_torn_write_leaves_some_whole_sectors(void **state) {
@@ -559,6 +570,7 @@ int main(void) {
         cmocka_unit_test(a_crash_cancels_running_syncs),
         cmocka_unit_test(a_truncation_is_durable_after_a_sync_only),
         cmocka_unit_test(unsynced_writes_are_kept_or_lost_independently),
+        cmocka_unit_test(a_sector_keeps_its_writes_in_order),
         cmocka_unit_test(a_torn_write_leaves_some_whole_sectors),
         cmocka_unit_test(a_torn_append_may_leave_zeros_or_a_short_file),
         cmocka_unit_test(names_are_listed_in_bytewise_order),

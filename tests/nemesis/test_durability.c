@@ -251,6 +251,174 @@ static void a_file_without_a_name_can_be_locked_and_linked(void **state) {
     teardown(&p);
 }
 
+enum { SECTORS = 4, HISTORY_BYTES = SECTORS * DISK_SECTOR_BYTES, STEPS = 8 };
+
+/* Changes the file at random, and saves what it holds before each step and after the last, padded with zeros. */
+static void write_history(struct place *p, struct prng *steps, char history[STEPS + 1][HISTORY_BYTES]) {
+    int fd = open_in(p, "a", O_RDWR);
+    char data[HISTORY_BYTES];
+    memset(history, 0, (STEPS + 1) * HISTORY_BYTES);
+    for (int i = 0; pread(fd, history[i], HISTORY_BYTES, 0) >= 0 && i < STEPS; i++) {
+        size_t at = prng_below(steps, HISTORY_BYTES), size = 1 + prng_below(steps, HISTORY_BYTES - at) / 2;
+        memset(data, 1 + (int)prng_below(steps, 255), size);
+        if (prng_below(steps, 5))
+            assert_int_equal(pwrite(fd, data, size, (off_t)at), size);
+        else
+            assert_int_equal(ftruncate(fd, (off_t)at), 0);
+    }
+    close(fd);
+}
+
+static void after_a_power_loss_each_sector_is_as_it_once_was(void **state) {
+    struct place p;
+    struct prng steps;
+    char history[STEPS + 1][HISTORY_BYTES];
+    int outdated = 0;
+    setup(&p);
+    ok(&p, "touch a; sync a");
+    prng_seed(&steps, 1, 0);
+    for (int round = 0; round < 100; round++) {
+        write_history(&p, &steps, history);
+        power_loss(&p, (struct disk_crash){200000, 200000});
+        size_t size;
+        char *data = slurp(p.back, "a", &size);
+        for (size_t at = 0; at < size; at += DISK_SECTOR_BYTES) {
+            size_t length = size - at < DISK_SECTOR_BYTES ? size - at : DISK_SECTOR_BYTES;
+            int step = STEPS;
+            while (step >= 0 && memcmp(data + at, history[step] + at, length) != 0) step--;
+            if (step < 0) fail_msg("round %d: the sector at %zu never had these bytes", round, at);
+            outdated += step < STEPS;
+        }
+        free(data);
+    }
+    assert_true(outdated > 0);
+    teardown(&p);
+}
+
+static void a_write_does_not_survive_without_an_older_mapped_write_to_its_sector(void **state) {
+    struct place p;
+    int kept = 0;
+    setup(&p);
+    for (int round = 0; round < 20; round++) {
+        ok(&p, "printf .. >a; sync a");
+        pid_t child = fork_with_file(&p, "a");
+        if (child == 0) {
+            *(volatile char *)mmap(NULL, 2, PROT_WRITE, MAP_SHARED, 0, 0) = '1';
+            _exit(pwrite(0, "2", 1, 1) != 1);
+        }
+        assert_int_equal(wait_for(child), 0);
+        power_loss(&p, (struct disk_crash){500000, 0});
+        char *data = slurp(p.back, "a", NULL);
+        assert_string_not_equal(data, ".2");
+        kept += data[1] == '2';
+        free(data);
+    }
+    assert_in_range(kept, 1, 19);
+    teardown(&p);
+}
+
+/* The expected names are those in a copy of an ext4 image. */
+static void a_sync_covers_the_names_of_its_file(void **state) {
+    static const struct {
+        const char *command, *names;
+    } cases[] = {
+        {"mv a z; sync z", "b d l z"},         {"mv a z; sync b", "a b d l"},
+        {"ln b z; sync b", "a b d l z"},       {"rm l; sync a", "a b d"},
+        {"mv b l; sync a", "a d l"},           {"mv d z; sync z", "a b l z"},
+        {"mv a z; sync z; mv z y", "b d l z"},
+    };
+    struct place p;
+    setup(&p);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        ok(&p, "rm -rf ./*; touch a b; ln a l; mkdir d");
+        sync_disk(&p);
+        ok(&p, cases[i].command);
+        power_loss(&p, all_lost);
+        ok(&p, "printf %s \"$(echo *)\"");
+        char *names = slurp(p.root, "out", NULL);
+        assert_string_equal(names, cases[i].names);
+        free(names);
+    }
+    filesystem_configure(p.f, (struct filesystem_settings){.folder_sync = true});
+    ok(&p, "mv b c; sync c");
+    power_loss(&p, all_lost);
+    holds(&p, "c", NULL);
+    teardown(&p);
+}
+
+static int error_of(long result) {
+    return result < 0 ? errno : 0;
+}
+
+static long blocks_of(int fd) {
+    struct stat st;
+    assert_int_equal(fstat(fd, &st), 0);
+    return st.st_blocks;
+}
+
+static void on_a_full_disk_only_reserved_space_can_be_written(void **state) {
+    struct place p;
+    setup(&p);
+    int fd = open_in(&p, "reserved", O_RDWR | O_CREAT);
+    assert_false(fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, 1 << 20) || fsync(fd) || close(fd));
+    power_loss(&p, all_lost);
+    fd = open_in(&p, "reserved", O_RDWR);
+    int sparse = open_in(&p, "sparse", O_RDWR | O_CREAT);
+    assert_int_equal(blocks_of(fd), 2048);
+    filesystem_condition(p.f, &(struct disk_condition){.capacity_bytes = 1 << 20});
+    assert_int_equal(error_of(pwrite(fd, "x", 1, (1 << 20) - 1)), 0);
+    assert_int_equal(error_of(pwrite(fd, "x", 1, 1 << 20)), ENOSPC);
+    assert_int_equal(error_of(fallocate(fd, 0, 0, 1 << 20)), 0);
+    assert_int_equal(error_of(fallocate(sparse, FALLOC_FL_KEEP_SIZE, 0, 4096)), ENOSPC);
+    assert_int_equal(counters(&p).write_errors, 2);
+    assert_int_equal(error_of(ftruncate(sparse, 1 << 30)), 0);
+    assert_int_equal(error_of(pwrite(sparse, "x", 1, 8192)), ENOSPC);
+    assert_int_equal(error_of(ftruncate(fd, 4096)), 0); /* frees the rest of the reservation */
+    assert_int_equal(blocks_of(fd), 8);
+    assert_int_equal(error_of(pwrite(sparse, "x", 1, 8192)), 0);
+    assert_false(close(fd) || close(sparse));
+    teardown(&p);
+}
+
+static void a_file_with_two_names_takes_its_space_once_until_both_are_gone(void **state) {
+    struct place p;
+    setup(&p);
+    filesystem_condition(p.f, &(struct disk_condition){.capacity_bytes = 10});
+    ok(&p, "printf 12345 >a && ln a b && printf 12345 >c && rm a && ! printf x >>c && rm b && printf 12345 >>c");
+    teardown(&p);
+}
+
+static void zero_range_zeroes_and_reserves_and_needs_a_sync(void **state) {
+    struct place p;
+    setup(&p);
+    ok(&p, "printf abc >a; sync a");
+    int fd = open_in(&p, "a", O_RDWR), error = error_of(fallocate(fd, FALLOC_FL_ZERO_RANGE, 1, 8192));
+    long blocks = blocks_of(fd);
+    close(fd);
+    assert_int_equal(error, 0);
+    assert_int_equal(blocks, 24);
+    ok(&p, "(printf a; head -c 8192 /dev/zero) | cmp - a");
+    power_loss(&p, all_lost);
+    ok(&p, "printf abc | cmp - a");
+    teardown(&p);
+}
+
+static void o_direct_transfers_only_whole_sectors(void **state) {
+    static _Alignas(4096) char data[1024];
+    struct place p;
+    setup(&p);
+    int fd = open_in(&p, "a", O_RDWR | O_CREAT | O_DIRECT);
+    assert_int_equal(pwrite(fd, data, 512, 512), 512);
+    assert_int_equal(error_of(pwrite(fd, data, 512, 7)), EINVAL);
+    assert_int_equal(error_of(pwrite(fd, data, 100, 0)), EINVAL);
+    assert_int_equal(ftruncate(fd, 700), 0);
+    assert_int_equal(pread(fd, data, 1024, 0), 700);
+    assert_int_equal(pread(fd, data, 1024, 700), 0);
+    assert_int_equal(error_of(pread(fd, data, 700, 0)), EINVAL);
+    close(fd);
+    teardown(&p);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_power_loss_lists_the_files_that_it_changed),
@@ -262,6 +430,13 @@ int main(void) {
         cmocka_unit_test(with_folder_sync_a_name_needs_a_sync_of_its_own_folder),
         cmocka_unit_test(with_folder_sync_a_power_loss_undoes_any_sequence_of_name_changes),
         cmocka_unit_test(a_file_without_a_name_can_be_locked_and_linked),
+        cmocka_unit_test(after_a_power_loss_each_sector_is_as_it_once_was),
+        cmocka_unit_test(a_write_does_not_survive_without_an_older_mapped_write_to_its_sector),
+        cmocka_unit_test(a_sync_covers_the_names_of_its_file),
+        cmocka_unit_test(on_a_full_disk_only_reserved_space_can_be_written),
+        cmocka_unit_test(a_file_with_two_names_takes_its_space_once_until_both_are_gone),
+        cmocka_unit_test(zero_range_zeroes_and_reserves_and_needs_a_sync),
+        cmocka_unit_test(o_direct_transfers_only_whole_sectors),
     };
     unavailable = filesystem_unavailable();
     if (!unavailable && !enter_namespace()) unavailable = "no mount namespace can be made";

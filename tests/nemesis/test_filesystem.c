@@ -364,13 +364,12 @@ static void an_older_write_may_go_and_a_newer_one_stay(void **state) {
     setup(&p);
     bool seen = false;
     for (int round = 0; round < 1000 && !seen; round++) {
-        ok(&p, "printf ________ >f; sync f; printf aaaa | dd of=f conv=notrunc; printf bb | dd of=f bs=2 seek=1 "
-               "conv=notrunc; "
-               "printf cc | dd of=f bs=2 seek=3 conv=notrunc");
+        ok(&p, "printf %514s >f; sync f; printf aaaa | dd of=f conv=notrunc; "
+               "printf cc | dd of=f bs=512 seek=1 conv=notrunc");
         power_loss(&p, (struct disk_crash){500000, 0});
         char *data = slurp(p.back, "f", NULL);
-        assert_int_equal(strlen(data), 8);
-        seen = strcmp(data, "______cc") == 0;
+        assert_int_equal(strlen(data), 514);
+        seen = data[0] == ' ' && strcmp(data + 512, "cc") == 0;
         free(data);
     }
     assert_true(seen);
@@ -416,15 +415,16 @@ static void a_failed_sync_loses_for_good(void **state) {
     setup(&p);
     int lost = 0, kept = 0;
     for (int round = 0; round < 24; round++) {
-        ok(&p, "printf old >f; sync f");
+        ok(&p, "printf %-512s old >f; sync f"); /* a later write to the same sector would store it again */
         filesystem_condition(p.f, &(struct disk_condition){.sync_error_ppm = 1000000});
         assert_int_not_equal(shell(&p, "printf new | dd of=f conv=fsync,notrunc"), 0);
         filesystem_condition(p.f, &(struct disk_condition){0});
         ok(&p, "printf '!' >>f; sync f");
         power_loss(&p, all_kept);
         char *data = slurp(p.back, "f", NULL);
-        lost += strcmp(data, "old!") == 0;
-        kept += strcmp(data, "new!") == 0;
+        assert_string_equal(data + 512, "!");
+        lost += strncmp(data, "old", 3) == 0;
+        kept += strncmp(data, "new", 3) == 0;
         free(data);
     }
     assert_int_equal(lost + kept, 24);
