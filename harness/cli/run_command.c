@@ -22,8 +22,9 @@ static int run_repeatedly(struct cli *c, const struct run_options *o, struct run
     int status = run_traced(runner, o, written, &(struct traced){0}, result, e);
     char *folder = xformat("%s/%s", cli_rundb_path(c), result->run_id), *path = xformat("%s/" TRACE_FILE, folder);
     runner_free(runner);
+    bool stood_still = status == 0 && findings_first(result->findings, FINDING_STANDSTILL); /* so would each run */
     if (status == 0 && *result->run_id && folder_make_parents(path) == 0 && rename(written, path) == 0)
-        *repeats = repeat_run(o, folder, result->trace_hash, c->number[OPTION_REPEAT]);
+        *repeats = repeat_run(o, folder, result->trace_hash, stood_still ? 1 : c->number[OPTION_REPEAT]);
     unlink(written);
     free(written);
     free(folder);
@@ -53,6 +54,8 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     if (unfinished && interrupt_count)
         fprintf(out, "interrupted after %lu of %lu runs, so it is unknown whether all are the same\n", repeats.runs,
                 c->number[OPTION_REPEAT]);
+    if (unfinished && findings_first(result.findings, FINDING_STANDSTILL))
+        fprintf(out, "note     harrow does not repeat a run in which simulated time stood still\n");
     if (status == EXIT_VALID && unfinished) status = EXIT_UNKNOWN;
     if (status == EXIT_VALID && o->report && !*result.report_path && !interrupt_count) status = EXIT_USAGE;
     if (repeats.first_hash != repeats.last_hash) status = EXIT_INTERNAL;
