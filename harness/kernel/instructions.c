@@ -1,4 +1,4 @@
-/* Decodes as much of an x86-64 instruction as is needed to find its kind and its operand in memory. */
+/* Decodes as much of an x86-64 instruction as is needed to find its kind and its operands. */
 #include <sys/ptrace.h>
 
 #include "harness/kernel/internal.h"
@@ -7,6 +7,8 @@
 #define PREFIXES_MAX 14
 #define REX_B 1u /* extends the base register */
 #define REX_X 2u /* extends the index register */
+#define REX_R 4u /* extends the other register */
+#define REX_W 8u /* selects operands of 8 bytes */
 
 static uint64_t register_value(const struct registers *r, unsigned number) {
     const uint64_t values[] = {r->rax, r->rcx, r->rdx, r->rbx, r->rsp, r->rbp, r->rsi, r->rdi,
@@ -44,6 +46,25 @@ static size_t opcode_size(const uint8_t *code, unsigned *rex) {
     }
 }
 
+/* Knows the integer instructions with which compilers set the flags for a branch. */
+static struct arithmetic decode_arithmetic(const uint8_t *op, const uint8_t *modrm, unsigned rex, bool is_short,
+                                           const struct registers *r) {
+    bool is_exchange = *op == 0x0f && memchr("\xb0\xb1\xc0\xc1", op[1], 4); /* cmpxchg and xadd */
+    unsigned other = *modrm >> 3 & 7u;
+    bool has_constant = *op < 0xd0 || ((*op == 0xf6 || *op == 0xf7) && !other);
+    struct arithmetic a = {.size = !(op[is_exchange] & 1) ? 1 : rex & REX_W ? 8 : is_short ? 2 : 4};
+    if (*modrm >= 0xc0) a.registers[0] = register_value(r, (*modrm & 7u) | (rex & REX_B ? 8 : 0));
+    if ((*op < 0x40 && (*op & 6) == 4) || *op == 0xa8 || *op == 0xa9)
+        a.registers[0] = r->rax;
+    else if ((*op < 0x40 && !(*op & 4)) || *op == 0x84 || *op == 0x85 || is_exchange)
+        a.registers[1] = register_value(r, other | (rex & REX_R ? 8 : 0));
+    else if (!memchr("\x80\x81\x83\xc0\xc1\xd0\xd1\xd2\xd3\xf6\xf7", *op, 11) && (*op < 0xfe || other > 1))
+        a.size = 0;
+    else if ((*modrm & 0xc7) == 5 && has_constant) /* an address that is relative to rip counts from its end */
+        a.offset = *op != 0x81 && *op != 0xf7 ? 1 : is_short ? 2 : 4;
+    return a;
+}
+
 struct instruction instruction_next(const struct thread *t, const struct registers *r) {
     static const uint8_t prefixes[] = {0xf0, 0xf2, 0xf3, 0x2e, 0x36, 0x3e, 0x26, 0x64, 0x65, 0x66, 0x67};
     uint8_t code[INSTRUCTION_BYTES_MAX] = {0};
@@ -54,7 +75,14 @@ struct instruction instruction_next(const struct thread *t, const struct registe
     const uint8_t *op = code + count + (rex != 0), *modrm = op + opcode_size(op, &rex);
 
     struct instruction i = {.operand = operand_address(modrm, r->rip + (uint64_t)(modrm - code), rex, r)};
-    if (*op >= 0xa4 && *op <= 0xa7) i.operand = r->rsi; /* movs and cmps */
+    i.arithmetic = decode_arithmetic(op, modrm, rex, memchr(code, 0x66, count), r);
+    i.only_computes_address = *op == 0x8d;
+    if ((*op >> 4 == 0xa && !i.arithmetic.size && count) || (*op >= 0xe0 && *op <= 0xe3)) { /* rep and loop */
+        i.arithmetic = (struct arithmetic){sizeof r->rcx, 0, {r->rcx}};
+        i.decides = true;
+    }
+    i.decides |= *op >> 4 == 7 || (*op == 0x0f && (op[1] >> 4 == 4 || op[1] >> 5 == 4)); /* jcc, cmovcc and setcc */
+    if (*op >= 0xa4 && *op <= 0xa7) i.operand = r->rsi;                                  /* movs and cmps */
     if (memchr(code, 0x64, count)) i.operand += r->fs_base;
     if (memchr(code, 0x65, count)) i.operand += r->gs_base;
     if (memchr(code, 0xf0, count) || ((*op == 0x86 || *op == 0x87) && *modrm < 0xc0)) i.kind = INSTRUCTION_ATOMIC;

@@ -55,9 +55,9 @@ static uint64_t preempt_draw_hold_ns(const struct thread *t, const char *where) 
 
 bool preempt_at_call(struct thread *t) {
     struct host_preemption *p = &host_of(t)->preemption;
-    if (!p->condition.hold_max_ns || t->wake) return false;
-    p->evidence.offered++;
-    if (prng_below(&p->prng, CALLS_PER_HOLD)) return false;
+    bool is_offered = p->condition.hold_max_ns && !t->wake;
+    p->evidence.offered += is_offered;
+    if (!is_offered || prng_below(&p->prng, CALLS_PER_HOLD)) return java_handle_futex(t);
     const struct kernel_syscall *call = kernel_syscall(t->call);
     t->deadline = (struct deadline){TIME_SIMULATED, t->k->now_ns + preempt_draw_hold_ns(t, call ? call->name : "?")};
     thread_wait(t, WAIT_PREEMPTED);
@@ -210,6 +210,7 @@ void atomics_on_turn(struct thread *t) {
     t->preemption.holds_after_step = false;
     if (image && ++image->turns > IDLE_TURNS) take_turn(t, image);
     load_debug_registers(t, image);
+    if (!t->in_call && t->wait == WAIT_HELD) java_await_compilers(t);
 }
 
 static void hold_at(struct thread *t, uint64_t at) {

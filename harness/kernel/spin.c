@@ -6,6 +6,10 @@
  * Further rounds change nothing, and so it does not matter when we began to look. The thread is held at a point that
  * depends only on the cycle, until the memory that the cycle uses changes. Any other thread just runs on, and cannot
  * tell that it was stepped.
+ *
+ * A loop that counts its rounds has no such cycle. But its path has one: the instructions, their addresses in memory,
+ * and the values that decide each branch. Work cannot look like that, since it must test its progress in order to end.
+ * Such a loop is held in the same way, but its count depends on real time.
  */
 #include <elf.h>
 #include <stdlib.h>
@@ -20,8 +24,10 @@
 #define FIRST_HOLD_NS (100 * NS_PER_US)
 #define HOLD_GROWTHS_MAX 7u /* each by a factor of 4, up to 1.6 s */
 
+enum view { VIEW_STATE, VIEW_PATH, VIEWS };
+
 struct step {
-    uint64_t state; /* a hash */
+    uint64_t hash[VIEWS];
     struct instruction instruction;
 };
 
@@ -29,6 +35,8 @@ struct walk { /* the states that a thread has gone through; it is now in the las
     struct thread *t;
     struct step *steps;
     size_t count, capacity;
+    uint64_t compared; /* a hash of the values from which the flags come */
+    uint64_t outermost_rsp;
 };
 
 static uint64_t hash_words(uint64_t hash, const void *words, size_t size) {
@@ -40,10 +48,17 @@ static uint64_t hash_words(uint64_t hash, const void *words, size_t size) {
     return hash;
 }
 
-static uint64_t hash_operand(const struct thread *t, uint64_t hash, uint64_t at) {
-    uint64_t words[OPERAND_WORDS] = {0};
-    if (at >= PAGE_BYTES) memory_read(t, at, words, sizeof words);
-    return hash_words(hash, words, sizeof words);
+static bool read_operand(const struct thread *t, uint64_t at, uint64_t words[OPERAND_WORDS]) {
+    memset(words, 0, OPERAND_WORDS * sizeof *words);
+    return at >= PAGE_BYTES && memory_read(t, at, words, OPERAND_WORDS * sizeof *words);
+}
+
+static uint64_t hash_inputs(struct arithmetic a, const uint64_t *operand) {
+    uint64_t inputs[3] = {0};
+    memcpy(&inputs[0], &a.registers[0], a.size);
+    memcpy(&inputs[1], &a.registers[1], a.size);
+    memcpy(&inputs[2], (const char *)operand + a.offset, a.size);
+    return hash_words(0, inputs, sizeof inputs);
 }
 
 static bool note_state(struct walk *w) {
@@ -57,9 +72,18 @@ static bool note_state(struct walk *w) {
     r.eflags &= ARITHMETIC_FLAGS;
     r.orig_rax = 0;
     struct instruction next = instruction_next(w->t, &r);
-    uint64_t hash = hash_words(hash_words(0, &r, sizeof r), floats.values, sizeof floats.values);
+    uint64_t operand[OPERAND_WORDS];
+    bool uses_memory = read_operand(w->t, next.operand, operand) && !next.only_computes_address;
+    if (next.arithmetic.size) w->compared = hash_inputs(next.arithmetic, operand);
+    uint64_t state = hash_words(hash_words(0, &r, sizeof r), floats.values, sizeof floats.values);
+    uint64_t path = hash_words(hash_mix(r.rip, uses_memory ? next.operand : 0), floats.values, sizeof floats.values);
+    if (next.decides) path = hash_mix(hash_mix(path, w->compared), r.eflags);
+    if (r.rsp > w->outermost_rsp) {
+        w->outermost_rsp = r.rsp;
+        w->t->spin.stretch.at = r.rip;
+    }
     ARRAY_ROOM(w->steps, w->count, w->capacity);
-    w->steps[w->count++] = (struct step){hash_operand(w->t, hash, next.operand), next};
+    w->steps[w->count++] = (struct step){{hash_words(state, operand, sizeof operand), path}, next};
     return true;
 }
 
@@ -80,31 +104,31 @@ static bool walk_on(struct walk *w) {
 }
 
 /* Returns the length of the cycle that the walk has just completed for the second time, or 0. */
-static size_t find_period(const struct walk *w) {
+static size_t find_period(const struct walk *w, enum view v) {
     size_t last = w->count - 1;
     for (size_t period = 1; 2 * period <= last; period++) {
         size_t back = 0;
-        while (back <= period && w->steps[last - back].state == w->steps[last - back - period].state) back++;
+        while (back <= period && w->steps[last - back].hash[v] == w->steps[last - back - period].hash[v]) back++;
         if (back > period) return period;
     }
     return 0;
 }
 
 /* Returns the position from which the cycle's states are least in lexicographic order. */
-static size_t canonical_start(const struct step *cycle, size_t period) {
+static size_t canonical_start(const struct step *cycle, size_t period, enum view v) {
     size_t best = 0;
     for (size_t start = 1; start < period; start++) {
         size_t i = 0;
-        while (i < period - 1 && cycle[(start + i) % period].state == cycle[(best + i) % period].state) i++;
-        if (cycle[(start + i) % period].state < cycle[(best + i) % period].state) best = start;
+        while (i < period - 1 && cycle[(start + i) % period].hash[v] == cycle[(best + i) % period].hash[v]) i++;
+        if (cycle[(start + i) % period].hash[v] < cycle[(best + i) % period].hash[v]) best = start;
     }
     return best;
 }
 
 /* A loop may take and release a lock that the awaited thread needs. So each hold is before its next atomic
  * instruction, in turn. */
-static size_t hold_position(const struct step *cycle, size_t period, uint32_t holds) {
-    size_t at = canonical_start(cycle, period), atomics = 0;
+static size_t hold_position(const struct step *cycle, size_t period, enum view v, uint32_t holds) {
+    size_t at = canonical_start(cycle, period, v), atomics = 0;
     for (size_t i = 0; i < period; i++) atomics += cycle[i].instruction.kind == INSTRUCTION_ATOMIC;
     if (!atomics) return at;
     for (size_t passed = 0;; at = (at + 1) % period)
@@ -112,8 +136,11 @@ static size_t hold_position(const struct step *cycle, size_t period, uint32_t ho
 }
 
 static uint64_t hash_watched_memory(const struct thread *t) {
-    uint64_t hash = 0;
-    for (size_t i = 0; i < t->spin.watched_count; i++) hash = hash_operand(t, hash, t->spin.watched[i]);
+    uint64_t hash = 0, operand[OPERAND_WORDS];
+    for (size_t i = 0; i < t->spin.watched_count; i++) {
+        read_operand(t, t->spin.watched[i], operand);
+        hash = hash_words(hash, operand, sizeof operand);
+    }
     return hash;
 }
 
@@ -137,49 +164,90 @@ static void hold(struct thread *t, const struct step *steps, size_t count) {
     s->holds++;
     bool timed_out = t->wait == WAIT_SPINNING && t->wake == WAKE_DEADLINE;
     s->growths = timed_out ? s->growths + (s->growths < HOLD_GROWTHS_MAX) : 0;
+    s->stretch.held_ns = t->k->now_ns;
+    if (!timed_out || s->stretch.slices) s->stretch.holds_from_ns = t->k->now_ns;
     t->awaited_signals = 0;
     t->deadline = (struct deadline){TIME_SIMULATED, t->k->now_ns + (FIRST_HOLD_NS << 2 * s->growths)};
     thread_wait(t, WAIT_SPINNING);
 }
 
-static void hold_in_cycle(struct walk *w, size_t period) {
+static void hold_in_cycle(struct walk *w, size_t period, enum view v) {
     const struct step *cycle = w->steps + w->count - 1 - period;
-    for (size_t left = hold_position(cycle, period, w->t->spin.holds); left; left--)
+    for (size_t left = hold_position(cycle, period, v, w->t->spin.holds); left; left--)
         if (!single_step(w->t)) return;
     w->t->spin.period = period;
     hold(w->t, cycle, period);
 }
 
-/* A loop that counts its rounds has no cycle. Its count depends on real time wherever we hold it. */
-static void hold_if_it_pauses(const struct walk *w) {
-    size_t pauses = 0;
-    for (size_t i = 0; i < w->count; i++) pauses += w->steps[i].instruction.kind == INSTRUCTION_PAUSE;
-    if (pauses < 2 || w->t->unhandled) return;
-    report_finding(w->t, FINDING_NOT_REPEATABLE, "a thread waits for another one in a loop that counts its rounds");
-    w->t->spin.counts_rounds = true;
-    hold(w->t, w->steps, w->count);
+/* Returns a hash of the path's last cycle, or 0 if it has none with a branch by which it could end. */
+static uint64_t hash_loop(const struct walk *w, size_t period) {
+    uint64_t sum = 0;
+    bool decides = false;
+    for (const struct step *step = w->steps + w->count - period; step < w->steps + w->count; step++) {
+        sum += step->hash[VIEW_PATH];
+        decides |= step->instruction.decides;
+    }
+    return decides ? sum : 0;
 }
 
-static void walk_and_hold(struct thread *t, size_t steps_max, bool is_overdue) {
+/* Two walks must find the same path, because work may test only the high bits of a count. With PAUSE, a loop says by
+ * itself that it waits. */
+static void hold_without_proof(struct walk *w, enum spin_evidence needed) {
+    struct spin *s = &w->t->spin;
+    size_t period = find_period(w, VIEW_PATH), pauses = 0;
+    uint64_t loop = hash_loop(w, period);
+    for (size_t i = 0; i < w->count; i++) pauses += w->steps[i].instruction.kind == INSTRUCTION_PAUSE;
+    bool is_steady = loop && (s->counts_rounds || loop == s->stretch.loop);
+    bool waits = (is_steady || pauses >= 2) && (s->counts_rounds || needed >= SPIN_LIKELY);
+    s->stretch.loop = loop;
+    if (!waits && needed < SPIN_ASSUMED) return;
+    if (waits && !s->counts_rounds)
+        report_finding(w->t, FINDING_NOT_REPEATABLE, "a thread %s, in a loop that counts its rounds",
+                       thread_describe(w->t, "waits", s->stretch.at).text);
+    s->counts_rounds |= waits;
+    if (!waits && !s->stretch.slices++) s->stretch.began_ns = w->t->k->now_ns;
+    if (is_steady)
+        hold_in_cycle(w, period, VIEW_PATH);
+    else
+        hold(w->t, w->steps, w->count);
+    s->stretch.was_held = w->t->state == THREAD_WAITING;
+}
+
+static void walk_and_hold(struct thread *t, size_t steps_max, enum spin_evidence needed) {
     struct walk w = {.t = t};
     size_t period = 0;
     if (note_state(&w))
-        while (!period && w.count <= steps_max && walk_on(&w)) period = find_period(&w);
+        while (!period && w.count <= steps_max && walk_on(&w)) period = find_period(&w, VIEW_STATE);
     if (period)
-        hold_in_cycle(&w, period);
-    else if (is_overdue || t->spin.counts_rounds)
-        hold_if_it_pauses(&w);
+        hold_in_cycle(&w, period, VIEW_STATE);
+    else if (w.count > steps_max)
+        hold_without_proof(&w, needed);
     free(w.steps);
 }
 
+/* A hold may have delayed work if the thread was preempted, or has left its loop although nothing woke it. */
+static void report_hold(struct thread *t, bool has_left_loop) {
+    struct spin_stretch *s = &t->spin.stretch;
+    struct delay delay = {s->holds_from_ns, t->woken_ns - s->holds_from_ns, t->woken_ns - s->held_ns};
+    if (s->was_held && delay.sum_ns && (s->slices || (has_left_loop && t->wake == WAKE_DEADLINE)))
+        report_delay(t, delay, "it computed without a call");
+    s->was_held = false;
+}
+
+void spin_on_stop(struct thread *t) {
+    report_hold(t, true);
+    t->spin.stretch = (struct spin_stretch){0};
+}
+
 /* If SIGTRAP is blocked, a step unblocks it and resets its handler. So we unblock it for the time of the walk. */
-void spin_hold_if_found(struct thread *t, size_t steps_max, bool is_overdue) {
+void spin_hold_if_found(struct thread *t, size_t steps_max, enum spin_evidence needed) {
     struct registers r;
     uint64_t mask = 0;
+    report_hold(t, false);
     if (!registers_get(t, &r) || (int64_t)r.orig_rax >= 0) return; /* it is on its way back from a system call */
     thread_ptrace(t, PTRACE_GETSIGMASK, sizeof mask, (uintptr_t)&mask);
     uint64_t open_mask = mask & ~(UINT64_C(1) << (SIGTRAP - 1));
     if (open_mask != mask) thread_ptrace(t, PTRACE_SETSIGMASK, sizeof mask, (uintptr_t)&open_mask);
-    walk_and_hold(t, steps_max, is_overdue);
+    walk_and_hold(t, steps_max, needed);
     if (open_mask != mask) thread_ptrace(t, PTRACE_SETSIGMASK, sizeof mask, (uintptr_t)&mask);
 }

@@ -12,7 +12,16 @@ struct spin {
     size_t watched_count, watched_capacity;
     size_t period; /* the instructions in the last loop */
     uint32_t holds, growths;
-    bool counts_rounds; /* it has been held in a loop that has no cycle */
+    bool counts_rounds;    /* it has been held in a loop that changes in each round */
+    bool is_preemptible;   /* it has reached the compute_limit */
+    char java_name[17];    /* as java.c last read it */
+    struct spin_stretch {  /* since its last stop */
+        uint64_t at, loop; /* of the last walk: an address in its outermost function, and a hash of its loop or 0 */
+        uint64_t began_ns; /* when it was first preempted */
+        uint32_t slices;   /* how often */
+        bool was_held;     /* without proof that it waits, from held_ns on; such holds began at holds_from_ns */
+        uint64_t held_ns, holds_from_ns;
+    } stretch;
 };
 
 /* watchdog.c */
@@ -26,9 +35,22 @@ int thread_await(struct thread *t, bool in_own_code);
 void watchdog_on_interrupt(struct thread *t);
 
 /* spin.c */
-/* Steps an interrupted thread, and holds it if it spins. If `is_overdue`, any loop with a PAUSE counts as spinning. */
-void spin_hold_if_found(struct thread *t, size_t steps_max, bool is_overdue);
+/* Steps an interrupted thread, and holds it if it spins. The longer it has computed, the less evidence is needed. */
+enum spin_evidence { SPIN_PROVEN, SPIN_LIKELY, SPIN_ASSUMED };
+void spin_hold_if_found(struct thread *t, size_t steps_max, enum spin_evidence needed);
+void spin_on_stop(struct thread *t);       /* the thread has stopped by itself */
 bool spin_may_end(const struct thread *t); /* whether the memory that a held thread reads has changed */
+
+/* java.c */
+bool java_handle_futex(struct thread *t);    /* returns false for other calls and programs */
+void java_await_compilers(struct thread *t); /* holds the thread if one of them can run */
+
+/* symbols.c */
+struct thread_text {
+    char text[104];
+};
+/* Returns "(NAME) VERB in FUNCTION", without the function if no symbol covers the address. */
+struct thread_text thread_describe(const struct thread *t, const char *verb, uint64_t at);
 
 /* instructions.c */
 struct instruction {
@@ -41,6 +63,12 @@ struct instruction {
     } kind;
     /* The address of its operand in memory, or up to 4 bytes less. If it has none, this is 0 or any other address. */
     uint64_t operand;
+    bool only_computes_address; /* lea */
+    bool decides;               /* what it does depends on the flags, or on a count in rcx */
+    struct arithmetic {         /* the inputs from which it sets the flags */
+        uint8_t size, offset; /* of each, or 0 if it is no such instruction; and of the one in memory from `operand` */
+        uint64_t registers[2];
+    } arithmetic;
 };
 
 struct instruction instruction_next(const struct thread *t, const struct registers *r);

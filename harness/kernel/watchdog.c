@@ -1,7 +1,7 @@
 /*
- * The only part of the kernel that looks at real time. It changes nothing in a run that goes on: it finds threads that
+ * The only part of the kernel that looks at real time. It changes nothing in a run that repeats: it finds threads that
  * spin (spin.c) or sleep in a call that was not intercepted. And it ends the run if simulated time stands still for too
- * long, or if the user has asked for that.
+ * long, or if the user has asked for that. Before that, it preempts a thread that computes, in case it needs another.
  *
  * A timer ticks while threads run. Its signal restarts the calls that it interrupts, so the caller's code does not
  * notice it. Only if a tick comes during a wait for a thread does the next one interrupt that wait.
@@ -31,11 +31,14 @@
 #define STEPS_MIN 32u
 #define STEPS_MAX 16384u
 #define OVERDUE_NS (250 * NS_PER_MS) /* no loop that gives up after some rounds spins for so long */
+#define SLICES_PER_LIMIT 16          /* a slice lasts for OVERDUE_NS, or for this part of a short compute_limit */
+#define SLICES_MAX 8u                /* in a row; the holds after them add up to 2.2 s */
 
 struct watchdog {
     timer_t timer;
     volatile sig_atomic_t is_armed, is_awaiting, has_awaited, has_ticked, interrupts_calls;
     uint32_t fast_ticks_left;
+    uint64_t slices; /* of all preempted threads */
     struct stretch { /* the running thread since its last stop */
         uint64_t first_cpu_ns, computed_ns, next_look_ns;
         enum { LOOK_FOR_NOTHING, LOOK_FOR_SPIN, LOOK_FOR_SLEEP } look; /* why we have interrupted it */
@@ -114,19 +117,47 @@ static void halt(struct thread *t) {
     kill(t->program->pid, SIGKILL);
 }
 
-static void report_standstill(struct thread *t, uint64_t limit_ns) {
-    const struct watchdog *w = t->k->watchdog;
+static uint64_t compute_limit_ns(const struct kernel *k) {
+    return k->options.compute_limit_ns ? k->options.compute_limit_ns : DEFAULT_LIMIT_NS;
+}
+
+static uint64_t slice_ns(const struct kernel *k) {
+    uint64_t part_ns = compute_limit_ns(k) / SLICES_PER_LIMIT;
+    return part_ns < OVERDUE_NS ? part_ns : OVERDUE_NS;
+}
+
+/* Preemption ends, so that an endless loop is still a standstill, even if signals or other threads interrupt it. */
+static bool has_slices_left(const struct thread *t) {
+    return t->spin.stretch.slices < SLICES_MAX && t->k->watchdog->slices < compute_limit_ns(t->k) / slice_ns(t->k);
+}
+
+static bool slice_is_over(const struct thread *t) {
+    return t->spin.is_preemptible && t->k->watchdog->stretch.computed_ns >= slice_ns(t->k);
+}
+
+/* The time of a finding is 0 until all nodes are ready, so the text has the kernel's own. */
+static void handle_standstill(struct thread *t) {
+    struct watchdog *w = t->k->watchdog;
+    const struct spin_stretch *s = &t->spin.stretch;
     unsigned long first_arg;
+    uint64_t limit_ns = compute_limit_ns(t->k);
     long call = sleeping_call(t, &first_arg);
-    double seconds = (double)limit_ns / 1e9;
-    pid_t id = thread_inner_tid(t);
-    if (call >= 0 && w->standstill.asleep_ns > limit_ns / 2)
-        report_finding(t, FINDING_STANDSTILL, "thread %d slept in %s for %g s of real time", id, call_name(call),
-                       seconds);
-    else
-        report_finding(t, FINDING_STANDSTILL, "thread %d %s after %s; the target's compute_limit is %g s", id,
-                       w->stretch.computed_ns > limit_ns / 8 ? "kept computing" : "and others kept running",
-                       call_name(t->call), seconds);
+    bool sleeps = call >= 0 && w->standstill.asleep_ns > limit_ns / 2;
+    bool computes = !sleeps && (slice_is_over(t) || w->stretch.computed_ns > limit_ns / 8);
+    const char *verb = sleeps ? "slept" : computes ? "kept computing" : "and others kept running";
+    struct thread_text who = thread_describe(t, verb, computes ? s->at : 0);
+    if (computes && t->program->threads > 1 && !t->spin.is_preemptible && has_slices_left(t)) {
+        report_finding(t, FINDING_NOT_REPEATABLE, "a thread %s until the compute_limit, so harrow preempts it",
+                       who.text);
+        t->spin.is_preemptible = true;
+        w->stretch.next_look_ns = 0;
+        watchdog_on_start(t->k);
+        return;
+    }
+    report_finding(t, FINDING_STANDSTILL, "thread %d %s %s %s, %.3f s after the first start; compute_limit is %g s",
+                   thread_inner_tid(t), who.text, sleeps ? "in" : "after", call_name(sleeps ? call : t->call),
+                   (double)(s->slices ? s->began_ns : t->k->now_ns) / 1e9, (double)limit_ns / 1e9);
+    halt(t);
 }
 
 static bool user_wants_end(struct watchdog *w, int interrupts, uint64_t real_ns) {
@@ -144,16 +175,16 @@ static void check_progress(struct thread *t) {
     w->checked_ns = real_ns;
     if (k->options.interrupts && user_wants_end(w, *k->options.interrupts, real_ns)) {
         halt(t);
+    } else if (slice_is_over(t) && !has_slices_left(t)) {
+        handle_standstill(t);
     } else if (k->now_ns - s->at_ns >= PROGRESS_NS) {
         *s = (struct standstill){.at_ns = k->now_ns};
     } else {
-        uint64_t limit_ns = k->options.compute_limit_ns ? k->options.compute_limit_ns : DEFAULT_LIMIT_NS;
+        uint64_t limit_ns = compute_limit_ns(k);
         uint64_t cpu_ns = kernel_cpu_ns(k) + clock_ns(CLOCK_THREAD_CPUTIME_ID);
         if (!s->first_cpu_ns || cpu_ns < s->first_cpu_ns) s->first_cpu_ns = cpu_ns;
         if (is_asleep(t)) s->asleep_ns += CHECK_NS;
-        if (cpu_ns - s->first_cpu_ns < limit_ns && s->asleep_ns < limit_ns) return;
-        report_standstill(t, limit_ns);
-        halt(t);
+        if (cpu_ns - s->first_cpu_ns >= limit_ns || s->asleep_ns >= limit_ns) handle_standstill(t);
     }
 }
 
@@ -204,7 +235,10 @@ int thread_await(struct thread *t, bool in_own_code) {
     }
     w->is_awaiting = false;
     if (w->interrupts_calls) set_handler(w, false);
-    if (in_own_code && status != STATUS_INTERRUPTED) w->stretch = (struct stretch){0};
+    if (in_own_code && status != STATUS_INTERRUPTED) {
+        w->stretch = (struct stretch){0};
+        spin_on_stop(t);
+    }
     return status;
 }
 
@@ -213,7 +247,10 @@ static void look_for_spin(struct thread *t) {
     struct stretch *s = &w->stretch;
     size_t steps = STEPS_MIN + s->computed_ns / COMPUTING_PER_STEP_NS + (s->next_look_ns ? 0 : 2 * t->spin.period);
     s->next_look_ns = 2 * s->computed_ns;
-    spin_hold_if_found(t, steps < STEPS_MAX ? steps : STEPS_MAX, s->computed_ns >= OVERDUE_NS);
+    enum spin_evidence needed = s->computed_ns >= OVERDUE_NS ? SPIN_LIKELY : SPIN_PROVEN;
+    if (slice_is_over(t) && has_slices_left(t)) needed = SPIN_ASSUMED;
+    w->slices += needed == SPIN_ASSUMED;
+    spin_hold_if_found(t, steps < STEPS_MAX ? steps : STEPS_MAX, needed);
     if (t->state == THREAD_WAITING) {
         if (!w->fast_ticks_left) set_timer(w, FAST_TICK_NS);
         w->fast_ticks_left = FAST_TICKS;

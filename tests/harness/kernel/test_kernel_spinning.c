@@ -2,10 +2,13 @@
 /* Tier: check no-valgrind */
 #include <pthread.h>
 #include <sched.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -135,6 +138,26 @@ static void a_loop_that_counts_its_rounds_ends_but_may_not_repeat(void) {
     puts(timing(LATER_MS));
 }
 
+static void *raise_flag_when_woken(void *semaphore) {
+    prctl(PR_SET_NAME, "C2 CompilerThread0");
+    sem_wait(semaphore);
+    /* These calls take the clock so far ahead that the thread must wait. */
+    for (int i = 0; i < 500; i++) syscall(SYS_getrandom, NULL, 0, 0);
+    return raise_flag_now(NULL);
+}
+
+static void a_compiler_of_java_runs_when_it_is_woken(void) {
+    sem_t semaphore;
+    pthread_t thread;
+    if (!getenv("IS_JAVA") && symlink("/proc/self/exe", "java") == 0 && setenv("IS_JAVA", "1", 1) == 0)
+        execl("./java", "java", __func__, NULL);
+    sem_init(&semaphore, 0, 0);
+    pthread_create(&thread, NULL, raise_flag_when_woken, &semaphore);
+    sleep_ms(1);
+    sem_post(&semaphore);
+    printf("it has run: %d\n", flag);
+}
+
 static void the_affinity_can_be_read_and_narrowed(void) {
     cpu_set_t set;
     unsigned first = 0, now = 0;
@@ -169,6 +192,7 @@ static const struct probe probes[] = {
           .simulated_only = true),
     PROBE(a_loop_that_counts_its_rounds_ends_but_may_not_repeat, .expected = "on time\n",
           .finding = "counts its rounds"),
+    PROBE(a_compiler_of_java_runs_when_it_is_woken, .expected = "it has run: 1\n", .simulated_only = true),
     PROBE(the_affinity_can_be_read_and_narrowed),
     PROBE(the_scheduling_policy_is_always_the_normal_one, .expected = "0 1 0\n", .simulated_only = true),
 };

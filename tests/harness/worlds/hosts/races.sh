@@ -69,7 +69,7 @@ check_standstills() {
     target counts 'compute_limit = 0.3,' "$counts"
     run run short.lua --target ./counts.lua --no-report
     expect_says "endless computing ends the run as unknown" "$status ${out//$'\n'/}" \
-        '^2 .*stood still: sh on n1 .*thread [0-9]+ kept computing after [a-z_0-9]+; .*compute_limit is 0.3 s'
+        '^2 .*stood still: sh on n1 .*thread [0-9]+ \(sh\) kept computing .*after [a-z_0-9]+, .*compute_limit is 0.3 s'
 
     # A truncation waits for the holder of a lease, which is stopped.
     target sleeps 'compute_limit = 1,' '"/usr/bin/python3", "-Sc", [[
@@ -79,7 +79,7 @@ fcntl.fcntl(os.open("leased", os.O_CREAT), fcntl.F_SETLEASE, fcntl.F_RDLCK)
 os.truncate("leased", 0)]]'
     run run short.lua --target ./sleeps.lua --no-report
     expect_says "so does a thread that sleeps in Linux" "$status ${out//$'\n'/}" \
-        '^2 .*stood still: python3 on n1 .*thread [0-9]+ slept in truncate'
+        '^2 .*stood still: python3 on n1 .*thread [0-9]+ \(python3\) slept in truncate'
 
     target counts 'compute_limit = 86400,' "${counts/sleep 1/echo counting}"
     "$harrow" run short.lua --target ./counts.lua --out stopped --no-report >out.txt 2>&1 </dev/null &
