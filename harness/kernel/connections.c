@@ -13,9 +13,7 @@
 
 #include "harness/kernel/network.h"
 
-#define BACKLOG_MAX 4096u         /* Linux's default for somaxconn */
-#define LARGE_BUFFER_BYTES 212992 /* the most that Linux allows by default; it then doubles the number */
-
+#define BACKLOG_MAX 4096u      /* Linux's default for somaxconn */
 #define CALLER_WAKE_BYTES 4096 /* waking the caller is dear, and it does not write byte by byte */
 
 void socket_release_port(struct socket *s) {
@@ -203,9 +201,18 @@ void socket_accept(struct thread *t, struct socket *s, int copy) {
     syscall_return(t, fd);
 }
 
+/* Returns false if no port is free. One in TIME_WAIT counts as free, as with Linux's tcp_tw_reuse. */
+static bool find_port(struct socket *s) {
+    for (uint32_t tries = s->is_bound ? 1 : EPHEMERAL_PORTS; tries; tries--) {
+        if (!s->is_bound) s->local.port = ephemeral_port(s->k, s->host);
+        struct socket *other = connection_find(s->k, s->host, s->local, s->remote);
+        if (other && other->tcp.state == TCP_TIME_WAIT) tcp_abort(&other->tcp, 0);
+        if (!other || other->tcp.state == TCP_CLOSE) return true;
+    }
+    return false;
+}
+
 static void start_connecting(struct socket *s, int program_fd) {
-    for (bool has_port = s->local.port; !has_port; has_port = !connection_find(s->k, s->host, s->local, s->remote))
-        s->local.port = ephemeral_port(s->k, s->host);
     if (s->host == s->remote_host) {
         network_read_sockets(s->k); /* the program may just have closed the listener */
         if (join_to_itself(s)) return;
@@ -230,7 +237,7 @@ static int begin_attempt(struct thread *t, struct socket *s, int copy) {
     if (!error && to.any.sa_family == AF_UNSPEC)
         report_finding(t, FINDING_UNSUPPORTED, "connect with AF_UNSPEC, which would disconnect a TCP socket");
     if (!error) error = s->state == SOCKET_IDLE ? address_route(s, &to) : EISCONN;
-    if (!error && s->local.port && connection_find(t->k, s->host, s->local, s->remote)) error = EADDRNOTAVAIL;
+    if (!error && !find_port(s)) error = EADDRNOTAVAIL;
     if (error) return error;
     s->connect_unreported = true;
     start_connecting(s, copy);
@@ -317,6 +324,7 @@ int kernel_connect(struct kernel *k, uint8_t from, uint8_t to, uint16_t port, ui
     s->wake_bytes = CALLER_WAKE_BYTES;
     s->is_callers = true;
     socket_attach(s, pair[0], pair[1]);
+    find_port(s);
     start_connecting(s, pair[0]);
     *connection = s->id;
     return pair[0];

@@ -19,7 +19,6 @@
 #define SOURCE_MASK ((1u << SOURCE_BITS) - 1)
 
 #define EPHEMERAL_FIRST 40000u /* within Linux's default range, which ends at 60999 */
-#define EPHEMERAL_PORTS 21000u
 #define LOOPBACK_FIRST_OCTET 127
 
 #define PAYLOAD_SHOWN_BYTES 80u

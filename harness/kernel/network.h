@@ -20,6 +20,9 @@
 #include "harness/kernel/internal.h"
 #include "harness/kernel/tcp/tcp.h"
 
+#define LARGE_BUFFER_BYTES 212992 /* the most that Linux allows by default; it then doubles the number */
+#define EPHEMERAL_PORTS 21000u
+
 struct address {
     struct in6_addr ip; /* an IPv4 address is mapped */
     uint16_t port;

@@ -15,7 +15,6 @@
 /* Linux's defaults. */
 #define ETHERNET_MSS 1448u
 #define LOOPBACK_MSS 65483u
-#define BUFFER_OPTION_MAX 212992u /* it then doubles the number */
 #define SEND_BUFFER_MIN 4608u
 #define RECEIVE_BUFFER_MIN 2304u
 
@@ -95,7 +94,7 @@ int socket_linger_s(const struct socket *s) {
 static uint32_t buffer_option(const struct socket *s, int name, uint32_t least) {
     const struct socket_option *o = find_option(s, SOL_SOCKET, name);
     if (!o) return 0;
-    uint32_t size = 2 * ((uint32_t)o->value[0] < BUFFER_OPTION_MAX ? (uint32_t)o->value[0] : BUFFER_OPTION_MAX);
+    uint32_t size = 2 * ((uint32_t)o->value[0] < LARGE_BUFFER_BYTES ? (uint32_t)o->value[0] : LARGE_BUFFER_BYTES);
     return size > least ? size : least;
 }
 
@@ -149,8 +148,9 @@ static int try_option(const struct socket *s, const struct socket_option *o) {
     return error;
 }
 
-/* Linux closes a socket without us, and lets a Go program read without us. A linger time changes what both must see. */
-static void prepare_lingering(struct thread *t, const struct socket *s) {
+/* Linux closes a socket without us, and lets a Go program read and write without us. Some options forbid that. */
+static void watch_for_options(struct thread *t, const struct socket *s) {
+    if (find_option(s, SOL_SOCKET, SO_SNDBUF)) program_watch_io(t);
     if (socket_linger_s(s) > 0) program_watch_close(t);
     if (socket_linger_s(s) == 0 && s->go_pid && (s->joined || s->state != SOCKET_CONNECTED)) program_watch_io(t);
 }
@@ -167,7 +167,7 @@ void socket_set_option(struct thread *t, struct socket *s, int copy) {
     int error = size < 0 ? EINVAL : !memory_read(t, t->args[3], o.value, o.size) ? EFAULT : try_option(s, &o);
     if (!error) {
         keep_option(s, &o);
-        prepare_lingering(t, s);
+        watch_for_options(t, s);
     }
     syscall_return(t, -error);
     if (!error && support == FORWARDED) apply(copy, &o);
@@ -246,7 +246,7 @@ static void answer_queue_size(struct thread *t, struct socket *s, bool only_unse
     if (s->state == SOCKET_CONNECTED) stream_on_ready(s, EPOLLIN); /* a Go program has written without us */
     const struct tcp_sender *o = &s->tcp.out;
     uint64_t end = o->written + o->has_fin;
-    int size = s->state == SOCKET_CONNECTED ? (int)(end - (only_unsent ? o->next : o->unacknowledged)) : 0;
+    int size = s->state >= SOCKET_CONNECTED ? (int)(end - (only_unsent ? o->next : o->unacknowledged)) : 0;
     syscall_return(t, s->state == SOCKET_LISTENING                      ? -EINVAL
                       : memory_write(t, t->args[2], &size, sizeof size) ? 0
                                                                         : -EFAULT);

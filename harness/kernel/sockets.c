@@ -256,7 +256,7 @@ static bool has_unread(int copy) {
 /* The two ends of a joined connection close like UNIX sockets. So we work out what TCP would have done. */
 static void follow_joined(struct socket *s, int copy) {
     if (s->state != SOCKET_CONNECTED || !descriptors_ready(&(struct pollfd){.fd = copy}, 1)) return;
-    if (socket_linger_s(s->joined) != 0 || s->joined->fin_sent) return;
+    if (socket_linger_s(s->joined) != 0 || s->joined->fin_sent || (s->fin_sent && s->shut_read)) return;
     s->state = SOCKET_ENDED;
     s->error = ECONNRESET;
 }
@@ -336,19 +336,25 @@ bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, 
     return t->answered || t->state == THREAD_WAITING;
 }
 
+static bool has_pair_error(int copy) {
+    struct pollfd p = {.fd = copy};
+    return descriptors_ready(&p, 1) && p.revents & POLLERR;
+}
+
 /* A Go program writes without us, and so gets EPIPE from the pair whenever the other end is gone. TCP reports the
  * reason first, and takes one more write after an ordinary close. */
 bool socket_corrects_broken_pipe(struct thread *t) {
     struct registers r;
-    if (t->program->watches_io || !registers_get(t, &r) || r.orig_rax != CALL_write || (int64_t)r.rax != -EPIPE)
-        return false;
-    int copy = descriptor_copy(t, r.rdi), error = EPIPE;
+    if (!t->program->is_go || !registers_get(t, &r) || (int64_t)r.rax != -EPIPE) return false;
+    if (r.orig_rax != CALL_write && r.orig_rax != CALL_writev) return false;
+    int copy = descriptor_copy(t, r.rdi);
     struct socket *s = socket_of(t->k, copy);
-    if (s && (s->error || s->joined)) error = socket_take_error(s, copy);
+    if (s && !has_pair_error(copy)) s->error = 0; /* a read has reported it */
+    int error = s ? socket_take_error(s, copy) : EPIPE;
     thread_close_copies(t);
-    if (!error && (s->fin_sent || s->state == SOCKET_ENDED)) error = EPIPE;
-    if (error == EPIPE) return false;
+    bool is_taken = !error && s->state == SOCKET_CONNECTED && !s->fin_sent && r.orig_rax == CALL_write;
+    if (!is_taken && (!error || error == EPIPE)) return false;
     s->state = SOCKET_ENDED;
-    r.rax = error ? (uint64_t)-error : r.rdx;
+    r.rax = is_taken ? r.rdx : (uint64_t)-error;
     return registers_set(t, &r);
 }

@@ -174,12 +174,17 @@ static void exchange(struct socket *s) {
 }
 
 /* A UNIX socket gets ECONNRESET if its peer is closed with unread data. So we send a byte from the program's end. A Go
- * program reads without us, and must first be stopped from that if it should see another error. */
+ * program reads without us, and must first be stopped from that if it should see an error that we cannot show so. */
 static void report_error(struct socket *s, int error) {
     int copy = borrow(s);
     struct program *holder = copy < 0 ? NULL : holder_of(s);
     s->error = error;
-    if (holder && error == ETIMEDOUT) holder->needs_watching = true;
+    if (s->state == SOCKET_CONNECTED) { /* what came before the error can still be read */
+        setsockopt(s->our_fd, SOL_SOCKET, SO_SNDBUF, &(int){LARGE_BUFFER_BYTES}, sizeof(int));
+        deliver_input(s, 1);
+        if (holder) take_output(s);
+        if (holder && (error == ETIMEDOUT || (s->fin_sent && !s->fin_delivered))) holder->needs_watching = true;
+    }
     if (holder && (holder->watches_io || !s->fin_delivered)) send(copy, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (copy >= 0) close(copy);
 }
@@ -202,7 +207,10 @@ void stream_update(struct socket *s) {
     if (s->state == SOCKET_CONNECTED && s->our_fd >= 0 && !s->awaits_caller) exchange(s);
     packets_send(s);
     end_if_over(s);
-    if (s->is_lingering && !stream_has_unacknowledged(s)) threads_wake(s->k, s->host, WAIT_LINGER, s->id);
+    if (s->is_lingering && !stream_has_unacknowledged(s)) {
+        threads_wake(s->k, s->host, WAIT_LINGER, s->id);
+        socket_wake(s);
+    }
     if (s->state == SOCKET_ENDED && s->tcp.state == TCP_CLOSE) tcp_free(&s->tcp);
     packets_deliver_looped(s->k);
 }
@@ -271,13 +279,12 @@ static bool write_buffer(struct thread *t, uint64_t at, uint64_t size, void *ctx
     return true;
 }
 
-/* Like Linux, a write that finds any room may exceed it, here by up to one segment. */
 int stream_write(struct thread *t, struct socket *s, int copy, uint64_t flags) {
     struct transfer w = {s, .expects_more = flags & MSG_MORE};
     if (!s->filler) take_output(s); /* of sendfile, say */
     do {
         w.skip = t->progress;
-        w.room = tcp_room(&s->tcp) ? tcp_room(&s->tcp) + s->tcp.out.mss : 0;
+        w.room = tcp_write_limit(&s->tcp);
         w.taken = w.left = 0;
         bool is_valid = io_each_buffer(t, write_buffer, &w);
         t->progress += w.taken;

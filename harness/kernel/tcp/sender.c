@@ -16,8 +16,9 @@
 #define INITIAL_WINDOW 10u
 #define DUPLICATE_ACKS 3
 #define BUFFER_BYTES_MAX 4194304u
-#define BUFFER_WINDOWS 6u          /* the send buffer grows to so many congestion windows */
+#define BUFFER_WINDOWS 5u          /* the send buffer grows to so many congestion windows */
 #define SEGMENT_OVERHEAD_BYTES 832 /* what a segment costs in that buffer, besides its data */
+#define BLOCK_BYTES_MAX 32768u     /* of a block of that buffer */
 
 #define EACH_FLIGHT(f, o) for (struct tcp_flight *f = (o)->flights + (o)->first; f < (o)->flights + (o)->count; f++)
 
@@ -31,6 +32,7 @@ void sender_open(struct tcp *c, uint64_t now_ns) {
     o->initial = o->unacknowledged = o->next = now_ns + 1; /* beyond those of earlier connections */
     o->bytes.first = o->written = o->initial + 1;
     o->rtt_min_ns = TCP_NEVER;
+    o->stalled_ns = now_ns;
 }
 
 uint64_t tcp_send_buffer_bytes(const struct tcp *c) {
@@ -49,6 +51,14 @@ size_t tcp_room(const struct tcp *c) {
     uint64_t size = tcp_send_buffer_bytes(c), unsent_max = c->settings.unsent_max;
     if (unsent_max && unsent_bytes(&c->out) >= unsent_max) return 0;
     return size - lesser(size, queued_bytes(&c->out));
+}
+
+/* Linux fills its buffer in blocks of up to half the peer's window, and looks for room only before it begins one. */
+size_t tcp_write_limit(const struct tcp *c) {
+    const struct tcp_sender *o = &c->out;
+    uint64_t block = greater(lesser(o->largest_window / 2, BLOCK_BYTES_MAX) / o->mss, 1) * o->mss;
+    uint64_t unsent = unsent_bytes(o), room = lesser(tcp_room(c), c->settings.unsent_max ? block : UINT64_MAX);
+    return greater(unsent + room, unsent + block - !room) / block * block - unsent;
 }
 
 bool tcp_is_writable(const struct tcp *c) {
@@ -76,7 +86,8 @@ static uint64_t give_up_ns(const struct tcp *c) {
 }
 
 static void start_retransmit_timer(struct tcp *c, uint64_t now_ns) {
-    c->timers_ns[TIMER_RETRANSMIT] = greater(now_ns, lesser(now_ns + tcp_timeout_ns(c), give_up_ns(c)));
+    uint64_t limit_ns = c->out.backoff ? greater(now_ns, give_up_ns(c)) : TCP_NEVER;
+    c->timers_ns[TIMER_RETRANSMIT] = lesser(now_ns + tcp_timeout_ns(c), limit_ns);
 }
 
 /* The loss of the last segments causes no acknowledgement. So the sender soon repeats one, to get one. */
@@ -169,7 +180,6 @@ static void advance(struct tcp *c, uint64_t now_ns, const struct tcp_segment *s)
     o->unacknowledged = s->acknowledged;
     bytes_drop_before(&o->bytes, lesser(s->acknowledged, o->written));
     o->backoff = 0;
-    o->stalled_ns = now_ns;
     if (o->recovery.end) continue_recovery(o, s);
     grow_window(o, acknowledged);
     c->timers_ns[TIMER_RETRANSMIT] = TCP_NEVER;
@@ -180,6 +190,7 @@ void sender_on_ack(struct tcp *c, uint64_t now_ns, const struct tcp_segment *s) 
     struct tcp_sender *o = &c->out;
     bool advances = s->acknowledged > o->unacknowledged;
     o->window_end = greater(o->window_end, s->acknowledged + s->window);
+    o->largest_window = greater(o->largest_window, s->window);
     if (advances) advance(c, now_ns, s);
     for (const struct tcp_range *sack = s->sacks; sack < s->sacks + TCP_SACKS_MAX && sack->to; sack++) {
         EACH_FLIGHT(f, o) {
@@ -190,7 +201,7 @@ void sender_on_ack(struct tcp *c, uint64_t now_ns, const struct tcp_segment *s) 
     }
     detect_losses(c, now_ns);
     o->has_probed_tail &= !advances;
-    if (advances) start_tail_probe_timer(c, now_ns);
+    if (advances || o->sacked) start_tail_probe_timer(c, now_ns);
 }
 
 void tcp_write(struct tcp *c, uint64_t now_ns, struct bytes data, bool expects_more) {
@@ -238,7 +249,6 @@ static uint64_t new_size(const struct tcp *c) {
 static void leave_idle(struct tcp *c, uint64_t now_ns) {
     struct tcp_sender *o = &c->out;
     o->backoff = 0;
-    o->stalled_ns = now_ns;
     c->timers_ns[TIMER_PERSIST] = TCP_NEVER;
     for (uint64_t idle = (now_ns - o->last_sent_ns) / tcp_timeout_ns(c); idle && o->window > INITIAL_WINDOW; idle--)
         o->window = (uint32_t)greater(o->window / 2, INITIAL_WINDOW);
@@ -296,7 +306,8 @@ void sender_repeat_last(struct tcp *c) {
 
 static void on_timeout(struct tcp *c, uint64_t now_ns) {
     struct tcp_sender *o = &c->out;
-    if (now_ns >= give_up_ns(c)) {
+    if (!o->backoff && !is_opening(c)) o->stalled_ns = now_ns;
+    if (o->backoff && now_ns >= give_up_ns(c)) {
         tcp_abort(c, ETIMEDOUT);
         return;
     }

@@ -68,7 +68,9 @@ void tcp_free(struct tcp *c) {
     free(c->out.flights);
     free(c->in.bytes.data);
     free(c->in.ranges);
-    c->out = (struct tcp_sender){0};
+    struct tcp_sender *o = &c->out;
+    *o = (struct tcp_sender){
+        .unacknowledged = o->unacknowledged, .next = o->next, .written = o->written, .has_fin = o->has_fin};
     c->in = (struct tcp_receiver){0};
 }
 

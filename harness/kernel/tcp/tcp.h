@@ -60,7 +60,8 @@ struct tcp_sender {
     uint64_t push_end;                                           /* nothing before it waits for more data */
     bool has_fin, expects_more;
     uint32_t mss;
-    uint64_t buffer_bytes; /* unless the program has set a size */
+    uint64_t buffer_bytes;   /* unless the program has set a size */
+    uint64_t largest_window; /* that the peer has offered */
 
     struct tcp_flight *flights;
     size_t first, count, capacity;
@@ -69,7 +70,7 @@ struct tcp_sender {
 
     uint64_t rtt_ns, rtt_variation_ns, rtt_min_ns; /* rtt_min_ns is TCP_NEVER before the first sample */
     uint32_t backoff;                              /* timeouts in a row */
-    uint64_t stalled_ns;                           /* since when data has waited without progress */
+    uint64_t stalled_ns; /* of the first SYN, of the first of those timeouts, or of the first window probe */
 
     uint32_t window, threshold, growth; /* of congestion control, in segments */
     bool is_window_full;                /* the congestion window has held data back */
@@ -120,7 +121,7 @@ struct tcp {
 
 /* Opens a connection, or answers `syn` unless that is NULL. */
 void tcp_open(struct tcp *c, uint64_t now_ns, struct tcp_settings settings, const struct tcp_segment *syn);
-void tcp_free(struct tcp *c); /* frees its buffers; it may then be opened again */
+void tcp_free(struct tcp *c); /* frees its buffers, but still shows what was not acknowledged */
 void tcp_configure(struct tcp *c, uint64_t now_ns, struct tcp_settings settings);
 
 void tcp_input(struct tcp *c, uint64_t now_ns, const struct tcp_segment *s);
@@ -130,7 +131,8 @@ uint64_t tcp_deadline_ns(const struct tcp *c);
 void tcp_on_time(struct tcp *c, uint64_t now_ns);
 struct tcp_segment tcp_refusal(const struct tcp_segment *s); /* the answer of a host that has no such connection */
 
-size_t tcp_room(const struct tcp *c); /* how much a write may take; tcp_write takes any amount */
+size_t tcp_room(const struct tcp *c);        /* in the send buffer */
+size_t tcp_write_limit(const struct tcp *c); /* of a write, until tcp_output; tcp_write takes any amount */
 bool tcp_is_writable(const struct tcp *c);
 void tcp_write(struct tcp *c, uint64_t now_ns, struct bytes data, bool expects_more);
 uint64_t tcp_send_buffer_bytes(const struct tcp *c);

@@ -14,6 +14,7 @@
 #include "tests/harness/kernel/probes.h"
 
 #define PORT 7000
+#define BIG_BYTES (16u << 20) /* more than all buffers hold */
 #define LOCAL "127.0.0.1"
 #define PEER "10.77.0.2" /* the host of a probe's `peer` */
 
@@ -100,6 +101,10 @@ static inline short await(int fd, short events) {
     struct pollfd p = {.fd = fd, .events = events};
     poll(&p, 1, -1);
     return p.revents;
+}
+
+static inline bool ready_soon(int fd, short events) {
+    return poll(&(struct pollfd){.fd = fd, .events = events}, 1, LATER_MS) > 0;
 }
 
 static inline void show(const char *what, long result) {

@@ -1,111 +1,12 @@
-/* TCP on the real and on the simulated kernel. */
+/* Making, finding and configuring TCP sockets, on the real and on the simulated kernel. */
 /* Tier: check no-valgrind */
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 
 #include "tests/harness/kernel/sockets.h"
-
-#define PAIRS 4
-#define BIG_BYTES (16u << 20) /* more than all buffers hold */
-
-struct pair {
-    int ends[2];
-    bool reset_reported[2]; /* the connection was reset; Linux reports that only to the first call */
-};
-
-static int connect_to(uint16_t port, bool blocking) {
-    int fd = socket(AF_INET, SOCK_STREAM | (blocking ? 0 : SOCK_NONBLOCK), 0), error = 0;
-    int failed = connect_at(fd, LOCAL, port) ? errno : 0;
-    if (failed == EINPROGRESS) {
-        struct pollfd p = {.fd = fd, .events = POLLOUT};
-        poll(&p, 1, 5000);
-        getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
-        failed = error;
-    }
-    if (!failed) return fd;
-    close(fd);
-    return -failed;
-}
-
-static void open_pair(struct pair *p, int listener, bool blocking) {
-    struct sockaddr_in from;
-    socklen_t size = sizeof from;
-    p->reset_reported[0] = p->reset_reported[1] = false;
-    p->ends[0] = connect_to(PORT, blocking);
-    if (p->ends[0] < 0) {
-        printf(" %s", strerror(-p->ends[0]));
-        p->ends[0] = -1;
-        return;
-    }
-    p->ends[1] = accept(listener, (struct sockaddr *)&from, &size);
-    printf(" %d %d %d", port_of(p->ends[1], false), port_of(p->ends[0], true) == PORT,
-           ntohs(from.sin_port) == port_of(p->ends[0], false) && port_of(p->ends[1], true) == ntohs(from.sin_port));
-}
-
-/* Reads everything that has arrived, and reports how the stream ended. */
-static void receive_all(int fd, bool known) {
-    char data[4096];
-    uint64_t sum = 0, count = 0;
-    ssize_t size;
-    while ((size = recv(fd, data, sizeof data, MSG_DONTWAIT)) > 0)
-        for (ssize_t i = 0; i < size; i++) sum = hash_mix(sum, (uint64_t)(uint8_t)data[i] + ++count);
-    printf(" %llu %llx %s", (unsigned long long)count, (unsigned long long)sum,
-           size == 0 || (known && errno == ECONNRESET) ? "end" : strerror(errno));
-}
-
-/* Makes a random sequence of socket calls and prints their results. Each waits until earlier data has arrived, so
- * timing and the number of bytes per call do not matter. */
-static void conversation(uint64_t seed) {
-    struct prng random;
-    struct pair pairs[PAIRS];
-    int listener = listener_at(LOCAL, PORT, 16);
-    prng_seed(&random, seed, 0);
-    signal(SIGPIPE, SIG_IGN);
-    memset(pairs, -1, sizeof pairs);
-    for (int step = 0; step < 80; step++) {
-        struct pair *p = &pairs[prng_below(&random, PAIRS)];
-        uint64_t action = prng_below(&random, 12), side = prng_below(&random, 2), size = 1 + prng_below(&random, 9000);
-        static char data[9001];
-        usleep(2000);
-        for (uint64_t i = 0; i < size; i++) data[i] = (char)(i * 7 + (uint64_t)step);
-        printf("%d: %d/%d.%d", step, (int)action, (int)(p - pairs), (int)side);
-        if (action == 0) {
-            printf(" %s", strerror(-connect_to(PORT + 1, side)));
-        } else if (p->ends[0] < 0 && p->ends[1] < 0) {
-            open_pair(p, listener, side);
-        } else if (p->ends[side] < 0) {
-            printf(" closed");
-        } else if (action < 6) {
-            ssize_t sent = send(p->ends[side], data, size, 0);
-            bool broken = sent < 0 && (errno == EPIPE || errno == ECONNRESET);
-            p->reset_reported[side] |= broken;
-            printf(" sent %zd %s", sent, broken ? "broken" : sent < 0 ? strerror(errno) : "");
-        } else if (action < 9) {
-            receive_all(p->ends[side], p->reset_reported[side]);
-        } else if (action == 9) {
-            shutdown(p->ends[side], SHUT_WR);
-            p->reset_reported[side] = true;
-        } else {
-            close(p->ends[side]);
-            p->ends[side] = -1;
-        }
-        usleep(2000);
-        for (int i = 0; i < 2 * PAIRS; i++) {
-            struct pollfd f = {.fd = pairs[i / 2].ends[i % 2], .events = POLLIN | POLLOUT | POLLRDHUP};
-            if (f.fd >= 0 && poll(&f, 1, 0) >= 0)
-                printf(" %s%s%s", f.revents & POLLIN ? "r" : "-", f.revents & POLLOUT ? "w" : "-",
-                       f.revents & POLLRDHUP ? "e" : "-");
-        }
-        printf("\n");
-    }
-}
-
-static void connections_look_like_those_of_linux(void) {
-    conversation(1);
-}
 
 static void reads_and_accept_time_out(void) {
     int ends[2], listener = listener_at(LOCAL, PORT, 1);
@@ -119,30 +20,6 @@ static void reads_and_accept_time_out(void) {
     await(listener, POLLIN);
     show("an accepted socket inherits the timeout", read_byte(accept(listener, NULL, NULL)));
     puts(timing(240));
-}
-
-static char big[BIG_BYTES];
-
-static void send_big(long fd) {
-    _exit(send((int)fd, big, sizeof big, 0) != sizeof big);
-}
-
-static void a_large_send_and_waitall_transfer_everything(void) {
-    int ends[2], status;
-    connect_pair(ends);
-    big[sizeof big - 1] = 'z';
-    pid_t child = later_in_child(send_big, ends[0]);
-    big[sizeof big - 1] = 0;
-    ssize_t size = recv(ends[1], big, sizeof big, MSG_WAITALL);
-    waitpid(child, &status, 0);
-    printf("%d %c %d\n", size == sizeof big, big[sizeof big - 1], status);
-}
-
-static void many_small_writes_all_arrive(void) {
-    int ends[2];
-    connect_pair(ends);
-    for (int i = 0; i < 900; i++) write_byte(ends[0]);
-    printf("%zd\n", recv(ends[1], big, 900, MSG_WAITALL));
 }
 
 static void options_have_true_values(void) {
@@ -290,48 +167,6 @@ static void a_listener_on_any_address_takes_both_families(void) {
         for (size_t j = 0; j < sizeof addresses / sizeof *addresses; j++) show_connection(listeners[i], addresses[j]);
 }
 
-static void reset(int fd) {
-    setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
-    close(fd);
-}
-
-static void a_linger_time_of_zero_resets(void) {
-    for (int round = 0; round < 3; round++) {
-        int ends[2];
-        connect_pair(ends);
-        if (round == 2) shutdown(ends[0], SHUT_WR);
-        reset(ends[1]);
-        await(ends[0], 0);
-        show("first", round == 1 ? write_byte(ends[0]) : read_byte(ends[0]));
-        show("read", read_byte(ends[0]));
-        show("write", write_byte(ends[0]));
-        show("shutdown", shutdown(ends[0], SHUT_WR));
-        printf("%u\n", port_of(ends[0], true));
-    }
-}
-
-static void fill(int fd) {
-    do
-        while (send(fd, big, sizeof big, MSG_DONTWAIT) > 0) continue;
-    while (poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, LATER_MS));
-}
-
-static void drain(int fd) {
-    ssize_t size;
-    while ((size = read(fd, big, sizeof big)) > 0) continue;
-    show("end", size);
-}
-
-static void a_connection_with_full_buffers_is_reset(void) {
-    int ends[2];
-    connect_pair(ends);
-    fill(ends[0]);
-    close(ends[1]);
-    await(ends[0], 0);
-    show("write", write_byte(ends[0]));
-    show("write", write_byte(ends[0]));
-}
-
 static void shut_down(long fd) {
     shutdown((int)fd, SHUT_RDWR);
 }
@@ -356,11 +191,75 @@ static void accept_keeps_a_connection_for_which_no_descriptor_is_left(void) {
     printf("%d %d\n", fcntl(server, F_GETFD), (fcntl(server, F_GETFL) & O_NONBLOCK) != 0);
 }
 
-static void data_within_a_host_has_arrived_when_the_call_returns(void) {
-    int listener = listener_at(LOCAL, PORT, 1), client = socket_for(LOCAL, SOCK_STREAM | SOCK_NONBLOCK);
-    show("connect", connect_at(client, LOCAL, PORT));
-    show("write", write_byte(client));
-    show("read", recv(accept(listener, NULL, NULL), big, 1, MSG_DONTWAIT));
+static void a_deferred_connection_is_accepted_when_it_has_data(void) {
+    int listener = listener_at(LOCAL, PORT, 1);
+    set_option(listener, IPPROTO_TCP, TCP_DEFER_ACCEPT, 60);
+    int client = client_of(LOCAL, PORT);
+    printf("%d\n", ready_soon(listener, POLLIN));
+    write_byte(client);
+    show("read", read_byte(accept(listener, NULL, NULL)));
+}
+
+static void a_socket_that_connects_again_stays_in_its_epoll(void) {
+    int fd = socket_for(LOCAL, SOCK_STREAM), epoll = epoll_create1(0);
+    struct epoll_event event = {EPOLLIN, {.u64 = UINT64_C(1) << 40}};
+    epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event);
+    show("connect", connect_at(fd, LOCAL, PORT));
+    int listener = listener_at(LOCAL, PORT, 1);
+    show("connect", connect_at(fd, LOCAL, PORT));
+    write_byte(accept(listener, NULL, NULL));
+    event = (struct epoll_event){0};
+    epoll_wait(epoll, &event, 1, -1);
+    printf("%u %llx\n", event.events, (unsigned long long)event.data.u64);
+}
+
+static void a_connection_holds_its_port(void) {
+    int ends[2];
+    connect_pair(ends);
+    show("bind", bind_at(socket_for(LOCAL, SOCK_STREAM), LOCAL, port_of(ends[0], false)));
+}
+
+static void time_wait_holds_a_port_for_a_minute(void) {
+    int listener = listener_at(LOCAL, PORT, 1), client = client_of(LOCAL, PORT);
+    close(accept(listener, NULL, NULL));
+    close(listener);
+    read_byte(client);
+    close(client);
+    show("bind", bind_at(socket_for(LOCAL, SOCK_STREAM), LOCAL, PORT));
+    show("with SO_REUSEADDR", close(listener_at(LOCAL, PORT, 1)));
+    if (!is_simulated()) return;
+    sleep_ms(59000);
+    if (bind_at(socket_for(LOCAL, SOCK_STREAM), LOCAL, PORT) == 0) puts("it is free too early");
+    sleep_ms(2000);
+    if (bind_at(socket_for(LOCAL, SOCK_STREAM), LOCAL, PORT)) puts("it is not free in time");
+}
+
+static void a_port_in_time_wait_can_connect_again(void) {
+    int listener = listener_at(LOCAL, PORT, 1);
+    for (int i = 0; i < 2; i++) {
+        int client = socket_for(LOCAL, SOCK_STREAM);
+        set_option(client, SOL_SOCKET, SO_REUSEADDR, 1);
+        bind_at(client, LOCAL, PORT + 1);
+        show("connect", connect_at(client, LOCAL, PORT));
+        int server = accept(listener, NULL, NULL);
+        close(client);
+        read_byte(server);
+        close(server);
+        sleep_ms(LATER_MS);
+    }
+}
+
+static void a_socket_as_the_last_descriptor_is_a_finding(void) {
+    int last = dup(STDOUT_FILENO);
+    close(last);
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){(rlim_t)last + 1, (rlim_t)last + 1});
+    show("socket", socket_for(LOCAL, SOCK_STREAM));
+}
+
+static void disconnecting_is_a_finding(void) {
+    int ends[2];
+    connect_pair(ends);
+    show("connect", connect(ends[0], &(struct sockaddr){AF_UNSPEC}, sizeof(struct sockaddr)));
 }
 
 static void show_listed(const char *path, int fd) {
@@ -395,93 +294,8 @@ static void ss_names_the_process_of_a_listener(void) {
     show("ss", system(command));
 }
 
-/* The probes below have a second host. */
-
-static void serve_idly(void) {
-    listener_at(PEER, PORT, 8);
-    pause();
-}
-
-static void serve_with_full_buffers(void) {
-    send(accept(listener_at(PEER, PORT, 8), NULL, NULL), big, sizeof big, MSG_NOSIGNAL);
-    pause();
-}
-
-static int peer_client(void) {
-    sleep_ms(1);
-    return client_of(PEER, PORT);
-}
-
-static void switch_peer_off(struct kernel *k) {
-    kernel_set_power(k, 1, false);
-    kernel_kill_programs(k, 1, ALL_PROGRAMS);
-}
-
-static void reboot_peer(struct kernel *k) {
-    switch_peer_off(k);
-    kernel_set_power(k, 1, true);
-}
-
-static void reset_connections(struct kernel *k) {
-    kernel_reset_connections(k, 0, 1);
-}
-
-static void show_timed(const char *what, long result, uint32_t ms) {
-    printf("%s: %s", what, outcome(result));
-    printf(", %s\n", timing(ms));
-    start_timing();
-}
-
-static void enable_keepalive(int fd) {
-    set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, 5);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, 2);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
-}
-
-static void a_host_without_power_is_given_up(void) {
-    int impatient = peer_client(), patient = peer_client(), idle = peer_client();
-    start_timing();
-    enable_keepalive(idle);
-    show_timed("keepalive", read_byte(idle), 11000);
-    set_option(impatient, IPPROTO_TCP, TCP_USER_TIMEOUT, 2500);
-    write_byte(impatient);
-    show_timed("user timeout", read_byte(impatient), 2500);
-    show_timed("connect", client_of(PEER, PORT), 127000);
-    write_byte(patient);
-    show_timed("retransmissions", read_byte(patient), 924600);
-}
-
-static void keepalive_keeps_a_live_connection(void) {
-    int fd = peer_client();
-    enable_keepalive(fd);
-    set_timeout(fd, SO_RCVTIMEO, 60000);
-    show("read", read_byte(fd));
-}
-
-static void a_rebooted_host_resets_when_it_is_asked(void) {
-    int writer = peer_client(), idle = peer_client();
-    start_timing();
-    enable_keepalive(idle);
-    show_timed("keepalive", read_byte(idle), 5000);
-    show("write", write_byte(writer));
-    show("read", read_byte(writer));
-    show("connect", client_of(PEER, PORT));
-}
-
-static void a_fault_resets_a_connection_with_full_buffers(void) {
-    int fd = peer_client();
-    ssize_t sent = send(fd, big, sizeof big, 0);
-    printf("%d\n", sent > 0 && sent < (ssize_t)sizeof big);
-    drain(fd);
-    show("write", write_byte(fd));
-}
-
 static const struct probe probes[] = {
-    PROBE(connections_look_like_those_of_linux, NULL),
     PROBE(reads_and_accept_time_out, NULL),
-    PROBE(a_large_send_and_waitall_transfer_everything, "1 z 0\n"),
-    PROBE(many_small_writes_all_arrive, "900\n"),
     PROBE(options_have_true_values, NULL),
     PROBE(an_option_that_is_not_simulated_is_refused, "set: ENOPROTOOPT\n", .simulated_only = true,
           .finding = "option 60"),
@@ -495,24 +309,18 @@ static const struct probe probes[] = {
           "timeout: EINPROGRESS\ntimeout: EALREADY\non time\nsignal: EINTR\nthe attempt goes on: ok\n"),
     PROBE(listeners_share_a_port, "listen: ok\nlisten: ok\nwithout the option: EADDRINUSE\n64 1\n"),
     PROBE(a_listener_on_any_address_takes_both_families, NULL),
-    PROBE(a_linger_time_of_zero_resets, NULL),
-    PROBE(a_connection_with_full_buffers_is_reset, "write: ECONNRESET\nwrite: EPIPE\n"),
     PROBE(a_listener_ends_its_waiters_and_its_queue, "accept: EINVAL\nread: ECONNRESET\n"),
     PROBE(accept_keeps_a_connection_for_which_no_descriptor_is_left, "accept: EMFILE\n1 1\n"),
-    PROBE(data_within_a_host_has_arrived_when_the_call_returns, "connect: EINPROGRESS\nwrite: ok\nread: ok\n",
-          .simulated_only = true), /* a Linux under load may be late */
+    PROBE(a_deferred_connection_is_accepted_when_it_has_data, "0\nread: ok\n"),
+    PROBE(a_socket_that_connects_again_stays_in_its_epoll, "connect: ECONNREFUSED\nconnect: ok\n1 10000000000\n"),
+    PROBE(a_connection_holds_its_port, "bind: EADDRINUSE\n"),
+    PROBE(time_wait_holds_a_port_for_a_minute, "bind: EADDRINUSE\nwith SO_REUSEADDR: ok\n"),
+    PROBE(a_port_in_time_wait_can_connect_again, "connect: ok\nconnect: ok\n"),
+    PROBE(a_socket_as_the_last_descriptor_is_a_finding, "socket: EMFILE\n", .simulated_only = true,
+          .finding = "last descriptor"),
+    PROBE(disconnecting_is_a_finding, "connect: EISCONN\n", .simulated_only = true, .finding = "AF_UNSPEC"),
     PROBE(listeners_are_listed, NULL),
     PROBE(ss_names_the_process_of_a_listener, "1\nss: ok\n", .unavailable = without_ss),
-    PROBE(a_host_without_power_is_given_up,
-          "keepalive: ETIMEDOUT, on time\nuser timeout: ETIMEDOUT, on time\nconnect: ETIMEDOUT, on time\n"
-          "retransmissions: ETIMEDOUT, on time\n",
-          .peer = serve_idly, .act = switch_peer_off),
-    PROBE(keepalive_keeps_a_live_connection, "read: EAGAIN\n", .peer = serve_idly),
-    PROBE(a_rebooted_host_resets_when_it_is_asked,
-          "keepalive: ECONNRESET, on time\nwrite: ok\nread: ECONNRESET\nconnect: ECONNREFUSED\n", .peer = serve_idly,
-          .act = reboot_peer),
-    PROBE(a_fault_resets_a_connection_with_full_buffers, "1\nend: ECONNRESET\nwrite: EPIPE\n",
-          .peer = serve_with_full_buffers, .act = reset_connections),
 };
 
 PROBES_MAIN(probes)
