@@ -98,7 +98,7 @@ static void start_tail_probe_timer(struct tcp *c, uint64_t now_ns) {
     c->timers_ns[TIMER_TAIL_PROBE] = probes ? lesser(probe_ns, c->timers_ns[TIMER_RETRANSMIT]) : TCP_NEVER;
 }
 
-static void set_flight_state(struct tcp_sender *o, struct tcp_flight *f, int state) {
+static void set_flight_state(struct tcp_sender *o, struct tcp_flight *f, enum flight_state state) {
     o->sacked += (uint32_t)((state == FLIGHT_SACKED) - (f->state == FLIGHT_SACKED));
     o->lost += (uint32_t)((state == FLIGHT_LOST) - (f->state == FLIGHT_LOST));
     f->state = state;

@@ -49,7 +49,7 @@ struct tcp_bytes { /* a part of a stream */
 struct tcp_flight { /* a segment that was sent, and is not yet acknowledged */
     struct tcp_range range;
     uint64_t sent_ns, order; /* of its latest transmission */
-    enum { FLIGHT_ON_ITS_WAY, FLIGHT_SACKED, FLIGHT_LOST } state;
+    enum flight_state { FLIGHT_ON_ITS_WAY, FLIGHT_SACKED, FLIGHT_LOST } state;
     bool retransmitted;
 };
 
