@@ -33,15 +33,17 @@ static void end_skipping(struct thread *t) {
     t->pace.skipped = (struct delay){0};
 }
 
-/* The thread has got on without any event, so the time that it skipped may have delayed it. */
 static void report_skipped(struct thread *t) {
-    if (t->pace.skipped.sum_ns >= REPORTED_NS_MIN) report_delay(t, t->pace.skipped, "it polled without waiting");
-    end_skipping(t);
+    if (t->pace.skipped.sum_ns < REPORTED_NS_MIN) return;
+    report_delay(t, t->pace.skipped, "it polled without waiting");
+    t->pace.skipped = (struct delay){0};
 }
 
+/* The thread has got on without any event, so it may have been working while it skipped time. */
 void pace_note_work(struct thread *t) {
     host_of(t)->events++;
     report_skipped(t);
+    end_skipping(t);
 }
 
 void pace_note_skip(struct thread *t, uint64_t skip_ns) {
@@ -53,6 +55,7 @@ void pace_note_skip(struct thread *t, uint64_t skip_ns) {
 
 void pace_note_wait(struct thread *t) {
     report_skipped(t);
+    end_skipping(t);
     t->pace.waits_from_ns = t->k->now_ns;
 }
 
@@ -86,7 +89,9 @@ bool pace_before_call(struct thread *t) {
         t->deadline = (struct deadline){TIME_NEVER};
     } else if (t->wake && t->wait != WAIT_CLOCK && t->k->now_ns > t->pace.waits_from_ns + BREAK_NS) {
         t->pace.fruitless_calls = 0;
+        t->pace.can_block |= t->wait == WAIT_DESCRIPTORS;
     }
+    if (t->pace.can_block) report_skipped(t); /* such an event loop polls only when it has work */
     if (pace_is_polling(t) && t->pace.seen_events != host_of(t)->events) end_skipping(t);
     if (!pace_is_polling(t) && !is_clock_reading(t)) pace_note_work(t);
     if (is_repeated || is_clock_reading(t)) return false;

@@ -250,6 +250,42 @@ static void a_thread_that_works_with_another_is_held_only_briefly(void) {
     printf("%d %d\n", took_ns >= 3 * NS_PER_MS, took_ns < 15 * NS_PER_MS);
 }
 
+static void work_in_slices(int count) {
+    for (int i = 0; i < count; i++) poll(NULL, 0, 0);
+}
+
+static void work_between_polls_costs_only_its_calls(void) {
+    for (int round = 0; round < 5; round++) {
+        sleep_ms(1);
+        start_timing();
+        work_in_slices(3000);
+        printf("%s\n", timing(3));
+    }
+}
+
+static void a_long_job_between_polls_is_reported_as_delayed(void) {
+    work_in_slices(10200);
+    puts("done");
+}
+
+static void write_byte(long fd) {
+    if (write((int)fd, "x", 1) != 1) puts("the write failed");
+}
+
+/* Skipping a second in steps of a microsecond would take a million calls. */
+static void a_thread_that_only_polls_skips_time_and_is_woken_at_once(void) {
+    int ends[2], calls = 0;
+    if (pipe(ends)) return;
+    if (fork() == 0) {
+        sleep_ms(1002);
+        write_byte(ends[1]);
+        pause();
+    }
+    uint64_t due_ns = monotonic_ns() + 1002 * NS_PER_MS;
+    while (poll(&(struct pollfd){ends[0], POLLIN}, 1, 0) == 0) calls++;
+    printf("%d %d\n", calls < 11000, monotonic_ns() < due_ns + 300 * NS_PER_US);
+}
+
 static void a_sleep_on_the_processor_clock_waits_for_other_threads(void) {
     later(compute_ms, 1000000);
     int result = clock_nanosleep(CLOCK_PROCESS_CPUTIME_ID, 0, &(struct timespec){0, 5 * NS_PER_MS}, NULL);
@@ -296,6 +332,10 @@ static const struct probe probes[] = {
           .simulated_only = true, .finding = "ADJ_OFFSET"),
     PROBE(only_a_busy_thread_uses_processor_time, "1 1 1\n"),
     PROBE(a_thread_that_works_with_another_is_held_only_briefly, "1 1\n", .simulated_only = true),
+    PROBE(work_between_polls_costs_only_its_calls, "on time\non time\non time\non time\non time\n",
+          .simulated_only = true),
+    PROBE(a_long_job_between_polls_is_reported_as_delayed, "done\n", .simulated_only = true, .finding = "polled"),
+    PROBE(a_thread_that_only_polls_skips_time_and_is_woken_at_once, "1 1\n", .simulated_only = true),
     PROBE(a_sleep_on_the_processor_clock_waits_for_other_threads, "0 on time\n"),
     PROBE(the_processor_time_of_a_child_goes_to_its_parent, "4 0 4 4 4 1000\n", .simulated_only = true),
 };
