@@ -3,7 +3,8 @@
  * a clock or change its speed; Linux never executes those calls.
  *
  * Each reading on a host is 40 ns later than the previous one, and each system call takes a little time (pace.c). So
- * the clock runs ahead of simulated time. A thread that would get too far ahead waits for simulated time, and other threads run meanwhile.
+ * the clock runs ahead of simulated time. A thread that would get too far ahead waits for simulated time, and other
+ * threads run meanwhile.
  */
 #include <errno.h>
 #include <sys/mman.h>

@@ -12,8 +12,10 @@
  *   go.c            spares Go programs useless wake-ups
  *   watchdog.c      waits for the running thread, and ends a run in which simulated time stands still
  *   spin.c          holds threads that wait in a loop without system calls
+ *   java.c          lets the compiler threads of Java finish
+ *   symbols.c       names the function at an address
  *   preempt.c       the preemption fault
- *   instructions.c  decodes instructions for those two
+ *   instructions.c  decodes instructions for spin.c and preempt.c
  *
  * Each other file handles the family of system calls that it is named after; network.h lists those of the network.
  * A handler runs when a thread stops at its call. It ends in one of three ways:

@@ -291,7 +291,10 @@ const json_t *findings_first(const json_t *findings, enum finding_kind kind) {
 void finding_describe(const json_t *finding, struct buffer *out) {
     json_int_t count = json_integer_at(finding, "count"), seeds = json_integer_at(finding, "seeds");
     buffer_printf(out, "%s", json_text_at(finding, "program"));
-    if (!seeds) buffer_printf(out, " on %s at %.3f s", json_text_at(finding, "node"), json_number_at(finding, "time"));
+    if (json_object_get(finding, "starting"))
+        buffer_printf(out, " on %s, before all nodes were ready", json_text_at(finding, "node"));
+    else if (!seeds)
+        buffer_printf(out, " on %s at %.3f s", json_text_at(finding, "node"), json_number_at(finding, "time"));
     buffer_printf(out, ": %s", json_text_at(finding, "what"));
     if (json_object_get(finding, "delay"))
         buffer_printf(out, ", so harrow skipped %.3g s, at most %.3g ms at a time", json_number_at(finding, "delay"),

@@ -135,6 +135,7 @@ static void add_findings(struct host *h) {
             "{s:s, s:o, s:o, s:o, s:f, s:I}", "kind", history_finding_names[f->kind], "program", ascii_json(f->program),
             "what", ascii_json(f->what), "node", on_node ? json_sprintf("n%u", f->host + 1u) : json_string("a client"),
             "time", f->time_ns > start_ns ? (double)(f->time_ns - start_ns) / 1e9 : 0.0, "count", (json_int_t)f->count);
+        if (f->time_ns < start_ns) json_object_set_new(facts, "starting", json_true());
         if (f->kind == FINDING_DELAYED) {
             json_object_set_new(facts, "delay", json_real((double)f->delay_ns / 1e9));
             json_object_set_new(facts, "longest_hold", json_real((double)f->longest_hold_ns / 1e9));
