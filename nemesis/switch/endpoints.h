@@ -31,6 +31,8 @@ int network_make(struct network *n, const struct network_options *o, struct erro
 void network_free(struct network *n);
 /* Moves the calling thread into a network namespace. */
 int network_enter(int namespace_fd, struct error *e);
+/* Destroys all TCP sockets of an endpoint, as a restart of its machine would. Returns false if Linux cannot. */
+bool network_forget_connections(const struct network *n, uint32_t endpoint);
 struct sockaddr_in network_address(const struct network *n, uint32_t endpoint, uint16_t port);
 /* Returns a socket bound to the endpoint's address; port 0 means any. Moves the calling thread into the fabric. */
 int network_socket(const struct network *n, uint32_t endpoint, int type, uint16_t port, struct error *e);

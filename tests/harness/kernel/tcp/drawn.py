@@ -115,8 +115,6 @@ def draw_case(r, number, fault):
     for steps in programs:
         steps[:0] = [f"open {r.choice([0, 0, 16384, 65536])}"] + ["no_delay 1"] * r.randrange(2)
     r.shuffle(programs)
-    if fault == "power":  # the local world keeps the closed sockets of a node without power, which then send their FIN
-        programs[1].insert(1, "linger 0")
     return Case(number, programs, is_exact)
 
 
