@@ -250,8 +250,8 @@ static void a_thread_that_works_with_another_is_held_only_briefly(void) {
     printf("%d %d\n", took_ns >= 3 * NS_PER_MS, took_ns < 15 * NS_PER_MS);
 }
 
-static void work_in_slices(int count) {
-    for (int i = 0; i < count; i++) poll(NULL, 0, 0);
+static void work_in_slices(size_t count) {
+    for (size_t i = 0; i < count; i++) poll(NULL, 0, 0);
 }
 
 static void work_between_polls_costs_only_its_calls(void) {
