@@ -17,7 +17,9 @@
 
 #include "nemesis/filesystem/internal.h"
 
-static int read_all(int fd, void *data, size_t size, uint64_t offset, size_t *got) {
+#define PIECE_BYTES 65536u /* the most that visit_data reads at once */
+
+static int pread_all(int fd, void *data, size_t size, uint64_t offset, size_t *got) {
     for (*got = 0; *got < size;) {
         ssize_t n = pread(fd, (uint8_t *)data + *got, size - *got, (off_t)(offset + *got));
         if (n < 0 && errno == EINTR) continue;
@@ -28,7 +30,7 @@ static int read_all(int fd, void *data, size_t size, uint64_t offset, size_t *go
     return 0;
 }
 
-static int write_all(int fd, const void *data, size_t size, uint64_t offset) {
+int pwrite_all(int fd, const void *data, size_t size, uint64_t offset) {
     for (size_t done = 0; done < size;) {
         ssize_t n = pwrite(fd, (const uint8_t *)data + done, size - done, (off_t)(offset + done));
         if (n < 0 && errno == EINTR) continue;
@@ -42,6 +44,10 @@ static int resize_fd(int fd, uint64_t size) {
     return ftruncate(fd, (off_t)size) ? errno : 0;
 }
 
+static int punch_fd(int fd, uint64_t size, uint64_t offset) {
+    return fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)size) ? errno : 0;
+}
+
 static int get_file_size(struct node *n, uint64_t *size) {
     struct stat st;
     int error = node_open_data(n);
@@ -50,22 +56,57 @@ static int get_file_size(struct node *n, uint64_t *size) {
     return error;
 }
 
-/*
- * Returns the end of the data in [from, end); the rest is a hole. This avoids copying the space that databases reserve.
- */
-static uint64_t end_of_data(int fd, uint64_t from, uint64_t end) {
-    uint64_t last = from;
-    for (off_t at = (off_t)from; (at = lseek(fd, at, SEEK_DATA)) >= 0 && (uint64_t)at < end; last = (uint64_t)at)
-        if ((at = lseek(fd, at, SEEK_HOLE)) < 0) return end;
-    return smaller_of(last, end);
+/* Advances *at to the next data before `end`, and returns its size, or 0 if only a hole is left. */
+static uint64_t next_data(int fd, uint64_t *at, uint64_t end) {
+    off_t data = lseek(fd, (off_t)*at, SEEK_DATA);
+    if (data < 0 && errno == ENXIO) return 0;
+    if (data >= 0) *at = (uint64_t)data;
+    return *at < end ? smaller_of((uint64_t)lseek(fd, (off_t)*at, SEEK_HOLE), end) - *at : 0; /* all data on failure */
 }
 
-/* Saves the bytes that the change is about to replace. */
+int visit_data(int fd, uint64_t from, uint64_t end, int (*visit)(void *ctx, struct bytes data, uint64_t offset),
+               void *ctx) {
+    uint8_t *piece = xmalloc(PIECE_BYTES);
+    int error = 0;
+    for (uint64_t left = 0, size; !error && (left || (left = next_data(fd, &from, end))); from += size, left -= size) {
+        size_t got;
+        size = smaller_of(left, PIECE_BYTES);
+        error = pread_all(fd, piece, (size_t)size, from, &got);
+        if (!error) error = visit(ctx, bytes_of(piece, got), from);
+    }
+    free(piece);
+    return error;
+}
+
+static struct old_bytes *add_old_bytes(struct change *c, size_t size, uint64_t offset) {
+    struct old_bytes *e = xmalloc(sizeof *e + size);
+    *e = (struct old_bytes){c->before, offset, size};
+    return c->before = e;
+}
+
+static int save_piece(void *change, struct bytes data, uint64_t offset) {
+    memcpy(add_old_bytes(change, data.size, offset)->data, data.data, data.size);
+    return 0;
+}
+
+/* Saves the bytes that the change is about to replace. Undoing a truncation recreates its holes. */
 static int save_old_bytes(struct node *n, struct change *c, uint64_t end) {
-    if (c->resize && c->offset < end) end = end_of_data(n->data, c->offset, end); /* undoing recreates the hole */
     if (c->offset >= end) return 0;
-    c->before = xmalloc((size_t)(end - c->offset));
-    return read_all(n->data, c->before, (size_t)(end - c->offset), c->offset, &c->before_size);
+    if (c->resize) return visit_data(n->data, c->offset, end, save_piece, c);
+    struct old_bytes *e = add_old_bytes(c, (size_t)(end - c->offset), c->offset);
+    return pread_all(n->data, e->data, e->size, e->offset, &e->size);
+}
+
+static int restore_old_bytes(struct node *n, const struct change *c) {
+    int error = 0;
+    for (const struct old_bytes *e = c->before; e && !error; e = e->next)
+        error = pwrite_all(n->data, e->data, e->size, e->offset);
+    return error;
+}
+
+static void change_free(struct change *c) {
+    for (struct old_bytes *e; (e = c->before); free(e)) c->before = e->next;
+    free(c->after);
 }
 
 static void change_add(struct filesystem *f, struct node *n, struct change *c) {
@@ -95,15 +136,15 @@ static int write_locked(struct filesystem *f, struct node *n, struct write_reque
     c.writer = w->writer;
     c.mapped = w->mapped;
     error = save_old_bytes(n, &c, smaller_of(end, old_size));
-    if (!error) error = filesystem_record_error(f, write_all(n->data, w->data, w->size, offset));
+    if (!error) error = filesystem_record_error(f, pwrite_all(n->data, w->data, w->size, offset));
     if (!error) {
         change_add(f, n, &c);
         return 0;
     }
     /* Roll back the failed write. */
-    write_all(n->data, c.before, c.before_size, offset);
+    restore_old_bytes(n, &c);
     if (more) resize_fd(n->data, old_size);
-    free(c.before);
+    change_free(&c);
     return error;
 }
 
@@ -148,7 +189,7 @@ static bool data_write_page(struct filesystem *f, struct node *n, const struct p
     uint8_t old[PAGE_BYTES];
     struct write_request w = {.data = p->data, .offset = p->offset, .mapped = true};
     int error = node_open_data(n);
-    if (!error) error = read_all(n->data, old, sizeof old, p->offset, &w.size);
+    if (!error) error = pread_all(n->data, old, sizeof old, p->offset, &w.size);
     if (!error && memcmp(old, p->data, w.size) == 0) return false;
     if (!error) error = write_locked(f, n, &w);
     if (error) filesystem_record_error(f, EIO); /* the program cannot be told, so the run must not blame it */
@@ -164,7 +205,7 @@ static int resize_locked(struct filesystem *f, struct node *n, uint64_t size) {
     error = save_old_bytes(n, &c, old_size);
     if (!error) error = resize_fd(n->data, size);
     if (error) {
-        free(c.before);
+        change_free(&c);
         return error;
     }
     change_add(f, n, &c);
@@ -179,19 +220,19 @@ int data_resize(struct filesystem *f, struct node *n, uint64_t size) {
     return error;
 }
 
-/* Zeroes [offset, end) in a file of the given size. Needs n->lock. */
+/* Zeroes [offset, end) in a file of the given size, with one change for each run of data. Needs n->lock. */
 static int punch_hole(struct filesystem *f, struct node *n, uint64_t offset, uint64_t end, uint64_t size) {
     mapped_update(n, offset, end, NULL);
-    end = end_of_data(n->data, offset, smaller_of(end, size));
-    if (end <= offset) return 0;
-    struct change c = {.offset = offset, .size = end - offset, .old_size = size, .new_size = size};
-    int error = save_old_bytes(n, &c, end);
-    if (!error && fallocate(n->data, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)c.size))
-        error = errno;
-    if (error)
-        free(c.before);
-    else
-        change_add(f, n, &c);
+    int error = 0;
+    for (uint64_t length; !error && (length = next_data(n->data, &offset, smaller_of(end, size))); offset += length) {
+        struct change c = {.hole = true, .offset = offset, .size = length, .old_size = size, .new_size = size};
+        error = save_old_bytes(n, &c, offset + length);
+        if (!error) error = punch_fd(n->data, length, offset);
+        if (error)
+            change_free(&c);
+        else
+            change_add(f, n, &c);
+    }
     return error;
 }
 
@@ -227,10 +268,7 @@ void data_claim_writes(struct node *n, pid_t thread, uint64_t *from, uint64_t *t
 }
 
 static void drop_oldest_changes(struct node *n, size_t count) {
-    for (size_t i = 0; i < count; i++) {
-        free(n->changes[i].before);
-        free(n->changes[i].after);
-    }
+    for (size_t i = 0; i < count; i++) change_free(&n->changes[i]);
     n->changes_count -= count;
     if (n->changes_count == 0 || count == 0) return;
     memmove(n->changes, n->changes + count, n->changes_count * sizeof *n->changes);
@@ -288,11 +326,11 @@ static int undo_change(struct node *n, struct change *c, struct disk_write w, ui
         }
     } else if ((c->fate = disk_final_fate(w, c->fate)) != DISK_DROPPED) {
         *reach = larger_of(*reach, ((c->offset + c->size - 1) | (DISK_SECTOR_BYTES - 1)) + 1);
-        c->after = xcalloc(1, (size_t)c->size);
-        error = read_all(n->data, c->after, (size_t)c->size, c->offset, &(size_t){0});
+        c->after = c->hole ? NULL : xcalloc(1, (size_t)c->size);
+        if (c->after) error = pread_all(n->data, c->after, (size_t)c->size, c->offset, &(size_t){0});
     }
     if (!error && c->new_size != c->old_size) error = resize_fd(n->data, c->old_size);
-    return error ? error : write_all(n->data, c->before, c->before_size, c->offset);
+    return error ? error : restore_old_bytes(n, c);
 }
 
 static int redo_change(struct node *n, const struct change *c, struct disk_write w) {
@@ -300,7 +338,8 @@ static int redo_change(struct node *n, const struct change *c, struct disk_write
     uint64_t size = 0;
     int error = 0;
     for (uint64_t at = c->offset; !error && (size = disk_next_stored(w, &at)); at += size)
-        error = write_all(n->data, c->after + (at - c->offset), (size_t)size, at);
+        error =
+            c->hole ? punch_fd(n->data, size, at) : pwrite_all(n->data, c->after + (at - c->offset), (size_t)size, at);
     if (error || !c->grows || (error = get_file_size(n, &size))) return error;
     return resize_fd(n->data, larger_of(size, c->offset + c->size));
 }
@@ -365,9 +404,13 @@ size_t mapped_store(struct filesystem *f, struct node *n, uint64_t from, uint64_
 }
 
 /* Invalidating a file is the only way to make Linux send its changed pages and wait until they have arrived. */
-static void fetch_and_store(struct filesystem *f, struct node *n, void *stored) {
+size_t mapped_fetch(struct filesystem *f, struct node *n) {
     if (n->may_be_mapped) node_drop_cache(f, n);
-    *(size_t *)stored += mapped_store(f, n, 0, UINT64_MAX);
+    return mapped_store(f, n, 0, UINT64_MAX);
+}
+
+static void fetch_and_store(struct filesystem *f, struct node *n, void *stored) {
+    *(size_t *)stored += mapped_fetch(f, n);
 }
 
 size_t mapped_store_all(struct filesystem *f) {

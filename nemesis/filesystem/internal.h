@@ -30,17 +30,24 @@
 
 enum settled { SETTLED_NOT, SETTLED_KEPT, SETTLED_LOST }; /* the outcome of the sync that covered a change */
 
+struct old_bytes { /* a range that a change replaced */
+    struct old_bytes *next;
+    uint64_t offset;
+    size_t size;
+    uint8_t data[];
+};
+
 struct change {  /* a change of a file's bytes */
     bool resize; /* true for a change of length; false for a write of [offset, offset + size) */
     bool mapped; /* the write stores a page that was changed through mmap */
+    bool hole;   /* the write punches a hole */
     bool grows;  /* this and `fate` are drawn in a power loss */
     enum disk_fate fate;
     enum settled settled;
     pid_t writer; /* the thread that wrote with O_DSYNC, until its sync begins; otherwise 0 */
     uint64_t sequence, offset, size, old_size, new_size;
-    uint8_t *before; /* the old bytes at `offset` */
-    uint8_t *after;  /* the new bytes, saved when a power loss undoes the change */
-    size_t before_size;
+    struct old_bytes *before; /* the old bytes; a truncation saves no holes */
+    uint8_t *after;           /* the new bytes, saved when a power loss undoes the change; NULL for a hole */
 };
 
 struct page { /* a page that was changed through mmap, and is not in the backing file yet */
@@ -193,6 +200,10 @@ struct proc_path node_path(const struct node *n); /* returns /proc/self/fd/N, by
 
 /* data_log.c: each int result is 0 or an errno value. */
 
+int pwrite_all(int fd, const void *data, size_t size, uint64_t offset);
+/* Passes the bytes in [from, end) to `visit` in pieces, in order, and skips the holes. */
+int visit_data(int fd, uint64_t from, uint64_t end, int (*visit)(void *ctx, struct bytes data, uint64_t offset),
+               void *ctx);
 struct write_request {
     const void *data;
     size_t size;
@@ -215,7 +226,8 @@ void mapped_write(struct node *n, const void *data, size_t size, uint64_t offset
 ssize_t mapped_read(struct node *n, void *data, size_t size, uint64_t offset);     /* like pread, but sees the pages */
 /* Moves the pages in [from, to) to the file and its undo log. Returns how many of them changed the file. */
 size_t mapped_store(struct filesystem *f, struct node *n, uint64_t from, uint64_t to);
-size_t mapped_store_all(struct filesystem *f); /* likewise for all files, including the pages that Linux still has */
+size_t mapped_fetch(struct filesystem *f, struct node *n); /* likewise for all pages, also those that Linux still has */
+size_t mapped_store_all(struct filesystem *f);             /* likewise for all files */
 
 /* name_log.c: each int result is 0 or an errno value. The caller must not hold the lock `names`. */
 

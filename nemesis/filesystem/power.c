@@ -12,8 +12,6 @@
 #include <fcntl.h>
 #include <fts.h>
 #include <stdlib.h>
-#include <sys/mman.h>
-#include <sys/sendfile.h>
 #include <unistd.h>
 
 #include "nemesis/filesystem/internal.h"
@@ -44,11 +42,13 @@ static int empty_folder(char *folder) { /* keeps the trash folder; returns 0 or 
     return walk_folder(folder, remove_entry, NULL);
 }
 
-static int copy_file(const char *from, const char *to, mode_t mode) {
+static int copy_piece(void *fd, struct bytes data, uint64_t offset) {
+    return pwrite_all(*(int *)fd, data.data, data.size, offset);
+}
+
+static int copy_file(const char *from, const char *to, mode_t mode, off_t size) {
     int in = open(from, O_RDONLY | O_CLOEXEC), out = open(to, O_WRONLY | O_CREAT | O_CLOEXEC, mode);
-    ssize_t copied = in < 0 || out < 0 ? -1 : 1;
-    while (copied > 0) copied = sendfile(out, in, NULL, 1 << 30);
-    int error = copied < 0 ? errno : 0;
+    int error = in < 0 || out < 0 || ftruncate(out, size) ? errno : visit_data(in, 0, (uint64_t)size, copy_piece, &out);
     if (in >= 0) close(in);
     if (out >= 0) close(out);
     return error;
@@ -57,7 +57,7 @@ static int copy_file(const char *from, const char *to, mode_t mode) {
 static int copy_entry(void *folder, const FTSENT *entry, const char *below) {
     char *to = xformat("%s%s", (char *)folder, below), link[4096] = "";
     mode_t mode = entry->fts_statp->st_mode & 07777;
-    int error = entry->fts_info == FTS_F ? copy_file(entry->fts_path, to, mode) : 0;
+    int error = entry->fts_info == FTS_F ? copy_file(entry->fts_path, to, mode, entry->fts_statp->st_size) : 0;
     if (entry->fts_info == FTS_D && mkdir(to, mode)) error = errno;
     if (entry->fts_info == FTS_SL && (readlink(entry->fts_path, link, sizeof link - 1) < 0 || symlink(link, to)))
         error = errno;
@@ -79,41 +79,45 @@ int filesystem_copy_image(struct filesystem *f, const struct filesystem *from, s
     return error ? -1 : 0;
 }
 
-struct chosen_byte { /* the byte chosen so far; its file stays mapped */
+struct chosen_byte { /* the byte chosen so far */
     struct prng *prng;
-    uint64_t seen;
-    uint8_t *file;
-    size_t size, offset;
+    uint64_t seen, offset;
+    int fd, reading; /* its file, or -1; the file that is being read */
+    uint8_t value;
 };
+
+static int choose_in_piece(void *ctx, struct bytes data, uint64_t offset) {
+    struct chosen_byte *v = ctx;
+    size_t at = disk_choose_byte(data, &v->seen, v->prng);
+    if (at == SIZE_MAX) return 0;
+    if (v->fd >= 0 && v->fd != v->reading) close(v->fd);
+    *v = (struct chosen_byte){v->prng, v->seen, offset + at, v->reading, v->reading, data.data[at]};
+    return 0;
+}
 
 static int choose_byte(void *ctx, const FTSENT *entry, const char *below) {
     struct chosen_byte *v = ctx;
-    size_t size = (size_t)entry->fts_statp->st_size;
-    int fd = entry->fts_info == FTS_F && size ? open(entry->fts_path, O_RDWR | O_CLOEXEC) : -1;
-    if (fd < 0) return 0;
-    uint8_t *file = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    close(fd);
-    if (file == MAP_FAILED) return errno;
-    size_t offset = disk_choose_byte(bytes_of(file, size), &v->seen, v->prng);
-    if (offset == SIZE_MAX) return munmap(file, size) ? errno : 0;
-    if (v->file) munmap(v->file, v->size);
-    *v = (struct chosen_byte){v->prng, v->seen, file, size, offset};
-    return 0;
+    v->reading = entry->fts_info == FTS_F ? open(entry->fts_path, O_RDWR | O_CLOEXEC) : -1;
+    if (v->reading < 0) return 0;
+    int error = visit_data(v->reading, 0, (uint64_t)entry->fts_statp->st_size, choose_in_piece, v);
+    if (v->reading != v->fd) close(v->reading);
+    return error;
 }
 
 /* Backs up the disk, restores it or flips a bit, as `fate` requests. Returns 0 or an errno value. */
 static int change_while_off(struct filesystem *f, struct disk_crash fate) {
     char *image = xformat("%s.image", f->backing);
-    struct chosen_byte v = {.prng = &f->prng};
+    struct chosen_byte v = {.prng = &f->prng, .fd = -1};
     int error = fate.backup ? replace_folder(image, f->backing) : 0;
     if (!error && (fate.restore || fate.restore_from)) {
         map64_clear(&f->reserved);
         error = replace_folder(f->backing, image);
     }
     if (!error && fate.flip) error = walk_folder(f->backing, choose_byte, &v);
-    if (v.file) {
-        v.file[v.offset] ^= (uint8_t)(1u << prng_below(v.prng, 8));
-        munmap(v.file, v.size);
+    if (v.fd >= 0) {
+        v.value ^= (uint8_t)(1u << prng_below(v.prng, 8));
+        if (!error) error = pwrite_all(v.fd, &v.value, 1, v.offset);
+        close(v.fd);
     }
     free(image);
     return error;

@@ -98,11 +98,19 @@ static void on_forget(fuse_req_t request, fuse_ino_t number, uint64_t lookups) {
     fuse_reply_none(request);
 }
 
+/* A folder with the setgid bit passes on its group, and to subfolders also the bit. */
+static void set_owner(fuse_req_t request, const struct node *folder, struct new_entry *m) {
+    struct stat st;
+    bool inherits = fstat(folder->fd, &st) == 0 && st.st_mode & S_ISGID;
+    m->uid = fuse_req_ctx(request)->uid;
+    m->gid = inherits ? st.st_gid : fuse_req_ctx(request)->gid;
+    if (inherits && m->kind == MAKE_FOLDER) m->mode |= S_ISGID;
+}
+
 static void make_entry(fuse_req_t request, fuse_ino_t parent, const char *name, struct new_entry m) {
     struct filesystem *f = filesystem_of(request);
     struct node *n = NULL;
-    m.uid = fuse_req_ctx(request)->uid;
-    m.gid = fuse_req_ctx(request)->gid;
+    set_owner(request, node_of(f, parent), &m);
     int error = names_add(f, node_of(f, parent), name, &m, &n);
     reply_entry(request, n, error);
 }
@@ -250,8 +258,8 @@ static void on_create(fuse_req_t request, fuse_ino_t parent, const char *name, m
                       struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
     struct node *folder = node_of(f, parent), *n = NULL;
-    const struct fuse_ctx *caller = fuse_req_ctx(request);
-    struct new_entry m = {.kind = MAKE_FILE, .mode = mode, .uid = caller->uid, .gid = caller->gid};
+    struct new_entry m = {.kind = MAKE_FILE, .mode = mode};
+    set_owner(request, folder, &m);
     struct fuse_entry_param e;
     int error = *name == '/' ? node_create_unnamed(f, folder, &m, &n) : names_add(f, folder, name, &m, &n);
     if (!error) error = describe_entry(f, n, &e);
@@ -340,6 +348,18 @@ static void on_fallocate(fuse_req_t request, fuse_ino_t number, int mode, off_t 
     int error = data_allocate(f, node_of(f, number), mode, (uint64_t)offset, (uint64_t)length);
     filesystem_count(f, &f->counters.write_errors, error == ENOSPC);
     fuse_reply_err(request, error);
+}
+
+/* Serves SEEK_DATA and SEEK_HOLE. */
+static void on_lseek(fuse_req_t request, fuse_ino_t number, off_t offset, int whence, struct fuse_file_info *file) {
+    struct filesystem *f = filesystem_of(request);
+    struct node *n = node_of(f, number);
+    mapped_fetch(f, n); /* a page that was changed through mmap may fill a hole */
+    off_t found = lseek(n->data, offset, whence);
+    if (found < 0)
+        fuse_reply_err(request, errno);
+    else
+        fuse_reply_lseek(request, found);
 }
 
 static int sync_backing(struct filesystem *f, struct node *n) {
@@ -460,4 +480,5 @@ const struct fuse_lowlevel_ops serve_ops = {
     .fsyncdir = on_fsync,
     .statfs = on_statfs,
     .fallocate = on_fallocate,
+    .lseek = on_lseek,
 };

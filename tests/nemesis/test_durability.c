@@ -403,6 +403,91 @@ static void zero_range_zeroes_and_reserves_and_needs_a_sync(void **state) {
     teardown(&p);
 }
 
+#define TIB ((off_t)1 << 40)
+
+/* Makes the file `a` of 1 TiB, which has the bytes "x" and "y" far apart, and holes before, between and after them. */
+static void make_sparse(struct place *p) {
+    int fd = open_in(p, "a", O_RDWR | O_CREAT);
+    assert_int_equal(pwrite(fd, "x", 1, TIB / 4) + pwrite(fd, "y", 1, TIB / 2), 2);
+    assert_false(ftruncate(fd, TIB) || fsync(fd) || close(fd));
+}
+
+/* Returns the two bytes of that file, and checks that the rest is still holes. */
+static const char *sparse_bytes(struct place *p) {
+    static char found[3];
+    int fd = open_in(p, "a", O_RDONLY);
+    assert_int_equal(lseek(fd, 0, SEEK_END), TIB);
+    assert_in_range(blocks_of(fd), 1, 16384);
+    assert_int_equal(pread(fd, found, 1, TIB / 4) + pread(fd, found + 1, 1, TIB / 2), 2);
+    close(fd);
+    return found;
+}
+
+static void the_holes_of_a_huge_file_cost_no_memory(void **state) {
+    static const char *const changes[] = {"truncate -s 0 a", "echo new >a", "rm a", "touch b; mv b a"};
+    struct place p;
+    setup(&p);
+    make_sparse(&p);
+    for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
+        ok(&p, changes[i]);
+        power_loss(&p, all_lost);
+        assert_string_equal(sparse_bytes(&p), "xy");
+    }
+    power_loss(&p, (struct disk_crash){.backup = true});
+    for (int i = 0; i < 4; i++) {
+        int fd = open_in(&p, "a", O_RDWR), mode = i / 2 ? FALLOC_FL_ZERO_RANGE : FALLOC_FL_PUNCH_HOLE;
+        assert_false(fallocate(fd, mode | FALLOC_FL_KEEP_SIZE, 0, TIB) || close(fd));
+        power_loss(&p, i % 2 ? all_kept : all_lost);
+        fd = open_in(&p, "a", O_RDONLY);
+        assert_int_equal(lseek(fd, 0, SEEK_DATA), i % 2 ? -1 : TIB / 4);
+        close(fd);
+        power_loss(&p, (struct disk_crash){.restore = true});
+        assert_string_equal(sparse_bytes(&p), "xy");
+    }
+    power_loss(&p, (struct disk_crash){.flip = true});
+    const char *flipped = sparse_bytes(&p);
+    assert_int_equal((flipped[0] != 'x') + (flipped[1] != 'y'), 1);
+    teardown(&p);
+}
+
+static void a_truncation_and_a_backup_keep_long_runs_of_data(void **state) {
+    struct place p;
+    setup(&p);
+    ok(&p, "seq 40000 >../a; truncate -s 9M ../a; seq 30000 >>../a; cp --sparse=always ../a a; sync a; : >a");
+    power_loss(&p, (struct disk_crash){.backup = true});
+    power_loss(&p, (struct disk_crash){.restore = true});
+    ok(&p, "cmp a ../a");
+    teardown(&p);
+}
+
+static void seek_data_sees_a_mapped_write_into_a_hole(void **state) {
+    enum { STEP = 4 << 20 };
+    struct place p;
+    setup(&p);
+    ok(&p, "truncate -s 12M a");
+    pid_t child = fork_with_file(&p, "a");
+    if (child == 0) {
+        *(volatile char *)mmap(NULL, 1, PROT_WRITE, MAP_SHARED, 0, STEP) = 'x';
+        _exit(lseek(0, 0, SEEK_DATA) != STEP || lseek(0, STEP, SEEK_HOLE) > 2 * STEP);
+    }
+    assert_int_equal(wait_for(child), 0);
+    teardown(&p);
+}
+
+static void a_subfolder_inherits_the_setgid_bit(void **state) {
+    struct place p;
+    setup(&p);
+    ok(&p, "mkdir d e; chmod g+s d; mkdir d/d e/e; touch d/f; test -g d/d && test ! -g e/e && test ! -g d/f");
+    teardown(&p);
+}
+
+static void a_removed_folder_has_no_links(void **state) {
+    struct place p;
+    setup(&p);
+    ok(&p, "mkdir d; exec 3<d; rmdir d; test $(stat -L -c %h /dev/fd/3) = 0");
+    teardown(&p);
+}
+
 static void o_direct_transfers_only_whole_sectors(void **state) {
     static _Alignas(4096) char data[1024];
     struct place p;
@@ -436,6 +521,11 @@ int main(void) {
         cmocka_unit_test(on_a_full_disk_only_reserved_space_can_be_written),
         cmocka_unit_test(a_file_with_two_names_takes_its_space_once_until_both_are_gone),
         cmocka_unit_test(zero_range_zeroes_and_reserves_and_needs_a_sync),
+        cmocka_unit_test(the_holes_of_a_huge_file_cost_no_memory),
+        cmocka_unit_test(a_truncation_and_a_backup_keep_long_runs_of_data),
+        cmocka_unit_test(seek_data_sees_a_mapped_write_into_a_hole),
+        cmocka_unit_test(a_subfolder_inherits_the_setgid_bit),
+        cmocka_unit_test(a_removed_folder_has_no_links),
         cmocka_unit_test(o_direct_transfers_only_whole_sectors),
     };
     unavailable = filesystem_unavailable();
