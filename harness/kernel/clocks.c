@@ -247,7 +247,10 @@ static void sleep_on_host_clock(struct thread *t, struct sleep_call call) {
                           : !deadline_read_relative(t, call.time_at, 1, &t->deadline))
             return;
         go_adjust_sleep(t);
-        if (deadline_has_passed(t)) pace_note_fruitless(t);
+        if (deadline_has_passed(t) && !signal_interrupts(t)) {
+            handle_yield(t);
+            return;
+        }
     }
     if (t->wake && deadline_has_passed(t)) {
         syscall_return(t, 0);

@@ -65,6 +65,7 @@ static int take_port(struct socket *s, struct raw_address a) {
 void socket_bind(struct thread *t, struct socket *s) {
     struct raw_address a;
     int error = address_read(t, &a);
+    if (!error && is_port_forbidden(t, &a)) error = EACCES;
     syscall_return(t, error ? -error : s->is_bound || s->state != SOCKET_IDLE ? -EINVAL : -take_port(s, a));
 }
 
@@ -120,9 +121,34 @@ static struct socket *add_server(struct socket *listener, struct address local, 
     return s;
 }
 
+static void end_first_wait(struct socket *listener) {
+    struct socket *first = listener->last_waiting->next_waiting;
+    close(first->waiting_fd);
+    listener->last_waiting->next_waiting = first->next_waiting;
+    if (first == listener->last_waiting) listener->last_waiting = NULL;
+}
+
+void listener_drop_waiting(struct socket *s) {
+    while (s->last_waiting) end_first_wait(s);
+}
+
+static void pass_on_waiting(struct socket *listener) {
+    while (listener->last_waiting) {
+        const struct socket *first = listener->last_waiting->next_waiting;
+        if (!descriptor_send(listener->our_fd, first->waiting_fd, first->id)) return;
+        end_first_wait(listener);
+    }
+}
+
 /* Queues the program's end of the connection for accept. */
 static bool hand_over(struct socket *s, int program_fd, int our_fd) {
-    if (!descriptor_send(s->listener->our_fd, program_fd, s->id)) return false;
+    struct socket *last = s->listener->last_waiting;
+    if (last || !descriptor_send(s->listener->our_fd, program_fd, s->id)) {
+        if ((s->waiting_fd = fcntl(program_fd, F_DUPFD_CLOEXEC, 0)) < 0) return false;
+        s->next_waiting = last ? last->next_waiting : s;
+        if (last) last->next_waiting = s;
+        s->listener->last_waiting = s;
+    }
     s->is_unaccepted = true;
     s->listener->unaccepted++;
     socket_attach(s, program_fd, our_fd);
@@ -174,6 +200,7 @@ static bool join_to_itself(struct socket *client) {
     client->joined = server;
     server->state = client->state = SOCKET_CONNECTED;
     socket_detach(client);
+    stream_tend_joined(client);
     return true;
 }
 
@@ -192,6 +219,7 @@ void socket_accept(struct thread *t, struct socket *s, int copy) {
         struct socket *server = t->k->net->sockets[id];
         recv(copy, &id, sizeof id, MSG_DONTWAIT);
         s->unaccepted--;
+        pass_on_waiting(s);
         server->is_unaccepted = false;
         server->holder = t->program->pid;
         server->holder_fd = fd;
@@ -306,10 +334,10 @@ void handle_close(struct thread *t) {
         t->key = s->id;
         t->deadline = deadline_after(t, (uint64_t)socket_linger_s(s) * NS_PER_S);
     }
-    s->is_lingering =
+    s->has_waiter =
         s->tcp.is_orphan && stream_has_unacknowledged(s) && !deadline_has_passed(t) && !signal_interrupts(t);
-    if (s->is_lingering)
-        thread_wait(t, WAIT_LINGER);
+    if (s->has_waiter)
+        thread_wait(t, WAIT_SOCKET);
     else
         syscall_return(t, 0);
 }

@@ -85,7 +85,7 @@ enum wait_kind {                   /* what ends a wait, besides its deadline and
                  WAIT_SPINNING,    /* the memory that its loop reads changes; it then continues without a handler */
                  WAIT_FIFO,        /* a thread opens the FIFO `key` for writing */
                  WAIT_AIO,         /* a request of the context `key` completes */
-                 WAIT_LINGER,      /* the peer acknowledges all that the socket `key` has sent */
+                 WAIT_SOCKET,      /* the TCP socket `key` changes */
                  WAIT_DISK,        /* nothing, not even a signal */
                  WAIT_BUSY,        /* the same, before the handler has run; the node's clock is ahead */
                  WAIT_POLLING,     /* any event of the host, before the handler has run */

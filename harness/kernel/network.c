@@ -39,6 +39,7 @@ void net_free(struct net *net) {
     for (size_t id = 0; id < net->sockets_count; id++) {
         struct socket *s = net->sockets[id];
         tcp_free(&s->tcp);
+        listener_drop_waiting(s);
         if (s->our_fd >= 0) close(s->our_fd);
         if (s->shadow >= 0) close(s->shadow);
         free(s->options);
@@ -98,7 +99,9 @@ static void on_arrival(struct kernel *k, enum net_source source, size_t place) {
 bool network_on_event(struct kernel *k, uint64_t payload) {
     enum net_source source = payload & SOURCE_MASK;
     k->net->has_woken = source == NET_DATAGRAM;
-    if (source == NET_SOCKET)
+    if (source == NET_SOCKET && k->net->sockets[payload >> SOURCE_BITS]->joined)
+        stream_tend_joined(k->net->sockets[payload >> SOURCE_BITS]);
+    else if (source == NET_SOCKET)
         packets_on_timer(k->net->sockets[payload >> SOURCE_BITS]);
     else
         on_arrival(k, source, payload >> SOURCE_BITS);
@@ -199,6 +202,12 @@ int address_write(const struct thread *t, struct address a, int family) {
     if (room < 0) return EINVAL;
     size_t size = (socklen_t)room < raw.size ? (size_t)room : raw.size;
     return memory_write(t, at, &raw, size) && memory_write(t, size_at, &raw.size, sizeof raw.size) ? 0 : EFAULT;
+}
+
+/* We bind for the program, with more rights than it may have. */
+bool is_port_forbidden(struct thread *t, const struct raw_address *a) {
+    uint16_t port = ntohs(a->v4.sin_port);
+    return port && port < IPPORT_RESERVED && syscall_execute_as(t, CALL_geteuid, (uint64_t[6]){0}) != 0;
 }
 
 uint16_t ephemeral_port(struct kernel *k, uint8_t host) {

@@ -80,7 +80,10 @@ struct socket { /* a TCP socket; it is freed with the kernel */
     uint32_t backlog, unaccepted; /* of a listener */
     struct socket *listener;      /* of a socket that has answered a SYN */
     uint64_t deferred_until_ns;   /* by its TCP_DEFER_ACCEPT */
-    bool is_bound;                /* by the program */
+    /* The listener's pair holds only about 500 connections. The others wait in a ring, and we keep their program's end. */
+    struct socket *last_waiting, *next_waiting;
+    int waiting_fd;
+    bool is_bound; /* by the program */
     bool is_unaccepted;
     bool connect_unreported; /* connect has not yet returned the outcome of its attempt */
 
@@ -88,7 +91,7 @@ struct socket { /* a TCP socket; it is freed with the kernel */
     struct socket *joined; /* the other end of a connection without TCP; see join_to_itself */
     uint64_t timer_ns;     /* of the socket's earliest event, or NEVER */
     bool shut_read, fin_sent, fin_delivered;
-    bool is_lingering;    /* a close waits for the last acknowledgement */
+    bool has_waiter;      /* a thread may be in WAIT_SOCKET, for a lingering close or a peek */
     bool awaits_reader;   /* it is in net->awaiting */
     uint64_t seen_events; /* of its host, when we last counted the unread bytes */
 };
@@ -141,6 +144,7 @@ int address_read(const struct thread *t, struct raw_address *out);
 int address_write(const struct thread *t, struct address a, int family);
 int address_bind(struct kernel *k, uint8_t host, int fd, struct raw_address a); /* port 0 is a port that repeats */
 int address_route(struct socket *s, const struct raw_address *to);              /* sets the socket's addresses */
+bool is_port_forbidden(struct thread *t, const struct raw_address *a);
 uint16_t ephemeral_port(struct kernel *k, uint8_t host);
 enum packet_event { PACKET_SENT, PACKET_LOST, PACKET_ARRIVES };
 void observe_packet(struct kernel *k, const struct packet *p, enum packet_event event);
@@ -173,6 +177,7 @@ void socket_accept(struct thread *t, struct socket *s, int copy);
 void socket_connect(struct thread *t, struct socket *s, int copy);
 void socket_shutdown(struct thread *t, struct socket *s, int copy);
 void socket_release_port(struct socket *s);
+void listener_drop_waiting(struct socket *s);                   /* closes the connections that its pair did not take */
 bool listener_on_syn(struct kernel *k, const struct packet *p); /* returns false if nobody listens */
 /* Returns false if the listener of a half-open connection ignores the segment that would complete it. */
 bool listener_lets_pass(const struct socket *s, const struct tcp_segment *segment);
@@ -182,6 +187,7 @@ void connection_accept_caller(struct socket *s);
 /* streams.c */
 void stream_update(struct socket *s); /* call it after each change of s->tcp */
 void stream_on_ready(struct socket *s, uint32_t events);
+void stream_tend_joined(struct socket *s); /* repeats itself while both ends are open */
 void streams_check_readers(struct kernel *k);
 void stream_shut_output(struct socket *s);
 bool stream_has_unacknowledged(const struct socket *s);

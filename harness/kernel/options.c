@@ -108,7 +108,8 @@ struct tcp_settings socket_settings(const struct socket *s) {
                                  .send_buffer = buffer_option(s, SO_SNDBUF, SEND_BUFFER_MIN),
                                  .receive_buffer = buffer_option(s, SO_RCVBUF, RECEIVE_BUFFER_MIN),
                                  .unsent_max = tcp_option(s, TCP_NOTSENT_LOWAT),
-                                 .syn_retries = tcp_option(s, TCP_SYNCNT),
+                                 /* Linux asks for an unknown address for 3 s, which is as long as one retry. */
+                                 .syn_retries = s->remote_host == HOST_NONE ? 1 : tcp_option(s, TCP_SYNCNT),
                                  .keepalive_probes = tcp_option(s, TCP_KEEPCNT),
                                  .user_timeout_ns = tcp_option(s, TCP_USER_TIMEOUT) * NS_PER_MS,
                                  .keepalive_idle_ns = tcp_option(s, TCP_KEEPIDLE) * NS_PER_S,
@@ -257,8 +258,11 @@ void handle_ioctl(struct thread *t) {
     if (request == SIOCGSTAMP_OLD || request == SIOCGSTAMPNS_OLD) { /* they would show real time */
         report_finding(t, FINDING_UNSUPPORTED, "timestamps of datagrams");
         syscall_return(t, -ENOTTY);
+    } else if (request == FIONREAD) { /* if it finds something, the thread will read that */
+        pace_note_fruitless(t);
     } else if (request == SIOCOUTQ || request == SIOCOUTQNSD) {
         struct socket *s = socket_of(t->k, descriptor_copy(t, t->args[0]));
+        pace_note_fruitless(t);
         if (s) answer_queue_size(t, s, request == SIOCOUTQNSD);
     }
 }

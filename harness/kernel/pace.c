@@ -30,7 +30,7 @@ bool pace_is_polling(const struct thread *t) {
 static void end_skipping(struct thread *t) {
     t->pace.idle_from_ns = t->k->now_ns;
     t->pace.seen_events = host_of(t)->events;
-    t->pace.skipped = (struct delay){0};
+    if (!t->pace.can_block) t->pace.skipped = (struct delay){0};
 }
 
 static void report_skipped(struct thread *t) {
@@ -56,6 +56,7 @@ void pace_note_skip(struct thread *t, uint64_t skip_ns) {
 void pace_note_wait(struct thread *t) {
     report_skipped(t);
     end_skipping(t);
+    t->pace.skipped = (struct delay){0};
     t->pace.waits_from_ns = t->k->now_ns;
 }
 

@@ -64,6 +64,7 @@ void socket_attach(struct socket *s, int program_fd, int our_fd) {
 
 void socket_detach(struct socket *s) {
     socket_release_port(s);
+    listener_drop_waiting(s);
     if (s->our_fd < 0) return;
     net_watch(s->k, EPOLL_CTL_DEL, s->our_fd, 0, NET_SOCKET, s->id);
     close(s->our_fd);
@@ -75,6 +76,7 @@ void socket_detach(struct socket *s) {
 
 void socket_wake(struct socket *s) {
     s->k->net->has_woken = true;
+    if (s->has_waiter) threads_wake(s->k, s->host, WAIT_SOCKET, s->id);
     host_note_event(s->k, s->host);
 }
 
@@ -295,9 +297,30 @@ static void write_to_stream(struct thread *t, struct socket *s, int copy, uint64
         fail_transfer(t, error, flags);
 }
 
+static bool add_size(struct thread *t, uint64_t at, uint64_t size, void *total) {
+    *(uint64_t *)total += size;
+    return true;
+}
+
+/* The descriptor is readable after the first byte, so the thread waits for the socket to change instead. */
+static void await_whole_peek(struct thread *t, struct socket *s, int copy) {
+    uint64_t wanted = 0;
+    int unread = 0;
+    io_each_buffer(t, add_size, &wanted);
+    ioctl(copy, FIONREAD, &unread);
+    if (!t->wake) t->deadline = socket_deadline(t, copy, SO_RCVTIMEO);
+    if (!unread || (uint64_t)unread >= wanted || s->our_fd < 0 || s->fin_delivered || deadline_has_passed(t)) return;
+    if (signal_interrupts(t)) return;
+    s->has_waiter = true;
+    t->key = s->id;
+    thread_wait(t, WAIT_SOCKET);
+}
+
 /* Answers the reads that a UNIX socket treats differently. */
 static void read_from_stream(struct thread *t, struct socket *s, int copy, uint64_t flags) {
-    if (tcp_received(&s->tcp).size) stream_before_read(s, io_may_block(copy, flags));
+    if (tcp_received(&s->tcp).size) stream_before_read(s, io_may_block(copy, flags) && t->wake != WAKE_DEADLINE);
+    if ((flags & (MSG_PEEK | MSG_WAITALL)) == (MSG_PEEK | MSG_WAITALL) && io_may_block(copy, flags))
+        await_whole_peek(t, s, copy);
     if (s->shut_read && tcp_received(&s->tcp).size)
         report_finding(t, FINDING_WRONG_ANSWER, "it reads data that came after SHUT_RD, and harrow gives it none");
     if (flags & MSG_TRUNC && !(flags & MSG_PEEK) && t->call == CALL_recvfrom && has_unread(copy)) {

@@ -15,6 +15,8 @@
 #include "harness/kernel/network.h"
 
 #define CHUNK_BYTES (64u << 10)
+#define TEND_PERIOD_NS (50 * NS_PER_MS)
+#define JOINED_BYTES_MAX (128u << 10) /* so much fits into the pair as one piece, with room to spare */
 
 static int copy_if_socket(const struct socket *s, const struct program *p, int fd) {
     struct statx status = {0};
@@ -123,15 +125,38 @@ static void on_closed_before_data(struct socket *s) {
     tcp_reset(&s->tcp);
 }
 
+/* Takes the unread data out of the program's end again, if it is less than `below` bytes. Returns whether it did. */
+static bool take_back(struct socket *s, size_t below) {
+    int copy = s->fin_delivered ? -1 : borrow(s), unread = 0;
+    if (copy < 0) return false;
+    ioctl(copy, FIONREAD, &unread);
+    uint8_t *data = unread && (size_t)unread < below ? xmalloc((size_t)unread) : NULL;
+    ssize_t count = data ? recv(copy, data, (size_t)unread, MSG_DONTWAIT) : 0;
+    if (count > 0) tcp_give_back(&s->tcp, bytes_of(data, (size_t)count));
+    free(data);
+    close(copy);
+    return count > 0;
+}
+
+/* The pair is full after 278 pieces of any size. So small ones are then joined. */
+static ssize_t send_input(struct socket *s) {
+    struct bytes data = tcp_received(&s->tcp);
+    ssize_t count = data.size ? send(s->our_fd, data.data, data.size, MSG_DONTWAIT | MSG_NOSIGNAL) : 0;
+    if (count >= 0 || errno != EAGAIN) return count;
+    if (!take_back(s, JOINED_BYTES_MAX)) return 0;
+    data = tcp_received(&s->tcp);
+    return send(s->our_fd, data.data, data.size, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
 static void deliver_input(struct socket *s, size_t low_water) {
     struct bytes data = tcp_received(&s->tcp);
     bool has_fin = tcp_has_received_fin(&s->tcp);
     if (s->shut_read || (data.size + tcp_unread(&s->tcp) < low_water && !has_fin && !tcp_is_filling_up(&s->tcp)))
         return;
-    ssize_t count = data.size ? send(s->our_fd, data.data, data.size, MSG_DONTWAIT | MSG_NOSIGNAL) : 0;
+    ssize_t count = send_input(s);
     if (count < 0 && errno != EAGAIN) on_closed_before_data(s);
     if (count > 0) tcp_take(&s->tcp, (size_t)count);
-    bool ends = has_fin && !s->fin_delivered && (size_t)count == data.size;
+    bool ends = has_fin && !s->fin_delivered && s->our_fd >= 0 && !tcp_received(&s->tcp).size;
     if (ends) s->fin_delivered = shutdown(s->our_fd, SHUT_WR) == 0;
     if (count > 0 || ends) socket_wake(s);
 }
@@ -149,12 +174,16 @@ static size_t low_water_of(const struct socket *s) {
 }
 
 static bool awaits_reader(const struct socket *s) {
-    return s->our_fd >= 0 && (tcp_is_filling_up(&s->tcp) || tcp_received(&s->tcp).size);
+    bool may_sink_below_mark = tcp_unread(&s->tcp) && low_water_of(s) > 1;
+    return s->our_fd >= 0 && (tcp_is_filling_up(&s->tcp) || tcp_received(&s->tcp).size || may_sink_below_mark);
 }
 
 static void exchange(struct socket *s) {
     struct net *net = s->k->net;
-    if (low_water_of(s) > 1) count_unread(s);
+    if (low_water_of(s) > 1) {
+        count_unread(s);
+        if (!tcp_is_filling_up(&s->tcp)) take_back(s, low_water_of(s));
+    }
     deliver_input(s, low_water_of(s));
     if (!s->awaits_reader && awaits_reader(s)) {
         s->awaits_reader = true;
@@ -194,6 +223,7 @@ static void end_if_over(struct socket *s) {
     bool has_finished = s->fin_sent && s->fin_delivered && s->tcp.out.unacknowledged > s->tcp.out.written;
     if (s->state != SOCKET_CONNECTING && s->state != SOCKET_CONNECTED) return;
     if (!has_failed && !has_finished) return;
+    if (s->tcp.error == ETIMEDOUT && s->remote_host == HOST_NONE) s->tcp.error = EHOSTUNREACH;
     if (s->our_fd >= 0 && s->tcp.error) report_error(s, s->tcp.error);
     s->state = SOCKET_ENDED;
     socket_detach(s);
@@ -207,10 +237,7 @@ void stream_update(struct socket *s) {
     if (s->state == SOCKET_CONNECTED && s->our_fd >= 0 && !s->awaits_caller) exchange(s);
     packets_send(s);
     end_if_over(s);
-    if (s->is_lingering && !stream_has_unacknowledged(s)) {
-        threads_wake(s->k, s->host, WAIT_LINGER, s->id);
-        socket_wake(s);
-    }
+    if (s->has_waiter && s->tcp.is_orphan && !stream_has_unacknowledged(s)) socket_wake(s);
     if (s->state == SOCKET_ENDED && s->tcp.state == TCP_CLOSE) tcp_free(&s->tcp);
     packets_deliver_looped(s->k);
 }
@@ -233,6 +260,25 @@ void stream_on_ready(struct socket *s, uint32_t events) {
         take_output(s);
     }
     stream_update(s);
+}
+
+static bool join_pieces(int writer, int reader) {
+    static uint8_t data[JOINED_BYTES_MAX];
+    int unread = 0;
+    if (descriptors_ready(&(struct pollfd){writer, POLLOUT}, 1) || ioctl(reader, FIONREAD, &unread)) return false;
+    ssize_t count = (size_t)unread <= sizeof data ? recv(reader, data, sizeof data, MSG_DONTWAIT) : 0;
+    return count > 0 && send(writer, data, (size_t)count, MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
+}
+
+/* We do not see the writes to a joined connection. So we look now and then whether small ones have filled it. */
+void stream_tend_joined(struct socket *s) {
+    int own = borrow(s), other = own < 0 ? -1 : borrow(s->joined);
+    if (other >= 0 && !s->fin_sent && join_pieces(own, other)) socket_wake(s);
+    if (other >= 0 && !s->joined->fin_sent && join_pieces(other, own)) socket_wake(s);
+    if (own >= 0 && (other >= 0 || s->joined->is_unaccepted))
+        net_schedule(s->k, s->k->now_ns + TEND_PERIOD_NS, NET_SOCKET, s->id);
+    if (own >= 0) close(own);
+    if (other >= 0) close(other);
 }
 
 void streams_check_readers(struct kernel *k) {

@@ -95,7 +95,6 @@ static const struct exception {
     {CALL_fcntl, {1, SCMP_CMP_GT, F_NOTIFY}},
     {CALL_ioctl, {1, SCMP_CMP_LT, SIOCOUTQ}}, /* the most common of those that handle_ioctl would let pass */
     {CALL_ioctl, {1, SCMP_CMP_GT, SIOCOUTQNSD}},
-    {CALL_ioctl, {1, SCMP_CMP_EQ, FIONREAD}},
     {CALL_ioctl, {1, SCMP_CMP_EQ, FIONBIO}},
     {CALL_ioctl, {1, SCMP_CMP_EQ, FIOCLEX}},
     {CALL_close, {0, SCMP_CMP_GE, 0}}, /* until a socket has a linger time */

@@ -104,7 +104,7 @@ static bool asks_for_timestamps(const struct thread *t) {
 void udp_handle_call(struct thread *t, int copy) {
     struct raw_address a;
     if (t->call == CALL_bind) {
-        if (!address_read(t, &a)) syscall_return(t, -bind_socket(t, copy, a));
+        if (!address_read(t, &a)) syscall_return(t, is_port_forbidden(t, &a) ? -EACCES : -bind_socket(t, copy, a));
     } else if (t->call == CALL_connect) {
         if (!address_read(t, &a) && a.any.sa_family != AF_UNSPEC) bind_if_unbound(t, copy);
         prepare_host(t); /* a Go program can now write without a stop */

@@ -302,7 +302,7 @@ void finding_describe(const json_t *finding, struct buffer *out) {
     if (seeds) buffer_printf(out, " (seed %lld", json_integer_at(finding, "seed"));
     if (seeds > 1) buffer_printf(out, " and %lld more", seeds - 1);
     if (seeds) buffer_printf(out, ")");
-    if (count > 1) buffer_printf(out, " (%lld times)", count);
+    if (count > 1 && !json_object_get(finding, "delay")) buffer_printf(out, " (%lld times)", count);
 }
 
 /* Unsupported calls are harmless in most runs, so each program gets only one line for all of them. */

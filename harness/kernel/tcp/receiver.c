@@ -1,4 +1,6 @@
 /* The receiving half of a connection: puts data in order, and decides on the window and on when to acknowledge. */
+#include <stdlib.h>
+
 #include "harness/kernel/tcp/internal.h"
 
 /* Linux's defaults. */
@@ -97,6 +99,14 @@ struct bytes tcp_received(const struct tcp *c) {
 
 void tcp_take(struct tcp *c, size_t size) {
     bytes_drop_before(&c->in.bytes, c->in.bytes.first + size);
+}
+
+void tcp_give_back(struct tcp *c, struct bytes data) {
+    struct tcp_bytes old = c->in.bytes;
+    c->in.bytes = (struct tcp_bytes){.first = old.first - data.size};
+    bytes_put(&c->in.bytes, c->in.bytes.first, data);
+    bytes_put(&c->in.bytes, old.first, bytes_between(&old, old.first, old.first + old.used));
+    free(old.data);
 }
 
 size_t tcp_unread(const struct tcp *c) {

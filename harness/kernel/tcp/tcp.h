@@ -141,6 +141,7 @@ uint64_t tcp_timeout_ns(const struct tcp *c); /* of a retransmission */
 /* The user takes the data that has arrived, and later tells how much of it the program has not read. */
 struct bytes tcp_received(const struct tcp *c);
 void tcp_take(struct tcp *c, size_t size);
+void tcp_give_back(struct tcp *c, struct bytes data); /* all that was taken, but not read */
 void tcp_set_unread(struct tcp *c, uint64_t now_ns, size_t size);
 size_t tcp_unread(const struct tcp *c);         /* of what was taken */
 bool tcp_is_filling_up(const struct tcp *c);    /* so that the window depends on tcp_set_unread */

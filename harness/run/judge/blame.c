@@ -199,24 +199,35 @@ static void insert_simulator_check(struct check_list *c, const json_t *finding, 
     buffer_free(&text);
 }
 
-/* Makes the verdict unknown after a wrong answer or a standstill. A violation counts only if it came first. */
-static void check_findings(const struct runner *r, struct check_list *c) {
+/* Returns the first exit that no fault explains, if harrow was delaying a thread then. A watchdog may have caused it. */
+static const struct node_exit *exit_during_delay(const struct runner *r, const struct lateness *late) {
+    for (const struct node_exit *x = r->seen.exits; x && x < r->seen.exits + r->seen.exits_count; x++)
+        if (!injector_explain_exit(&r->injector, x))
+            return lateness_between(late, x->time_ns, x->time_ns + 1) ? x : NULL;
+    return NULL;
+}
+
+/* Makes the verdict unknown after a wrong answer, such an exit or a standstill. A violation counts only if it came first. */
+static void check_findings(const struct runner *r, const struct lateness *late, struct check_list *c) {
     json_t *findings = findings_json(r->history);
     const json_t *wrong = findings_first(findings, FINDING_WRONG_ANSWER);
     const json_t *standstill = findings_first(findings, FINDING_STANDSTILL);
-    uint64_t wrong_ns = (uint64_t)(json_number_at(wrong, "time") * 1e9);
-    for (size_t i = 0; wrong && i < c->count; i++) {
+    const json_t *delay = findings_first(findings, FINDING_DELAYED);
+    const struct node_exit *x = delay && !wrong && !r->target->may_exit ? exit_during_delay(r, late) : NULL;
+    uint64_t wrong_ns = x ? x->time_ns : (uint64_t)(json_number_at(wrong, "time") * 1e9);
+    for (size_t i = 0; (wrong || x) && i < c->count; i++) {
         struct listed_check *k = &c->items[i];
         if (k->result.verdict == VERDICT_INVALID && !failed_before(r, k->source, wrong_ns))
             downgrade_to_unknown(&k->result, "see simulator");
     }
     if (wrong) insert_simulator_check(c, wrong, "a program may have got an answer that Linux never gives");
+    if (x) insert_simulator_check(c, delay, "a node exited while harrow delayed a thread");
     if (standstill && !wrong && !r->world->activity.mistake.text)
         insert_simulator_check(c, standstill, "simulated time stood still");
     json_decref(findings);
 }
 
-void check_outside_causes(const struct runner *r, struct check_list *c) {
+void check_outside_causes(const struct runner *r, const struct lateness *late, struct check_list *c) {
     const char *fault = r->world->caveats.machine_fault;
     enum verdict least = r->world->caveats.lost_output ? VERDICT_UNKNOWN : VERDICT_VALID;
     const struct recovery *v = &r->recovery;
@@ -232,5 +243,5 @@ void check_outside_causes(const struct runner *r, struct check_list *c) {
     blame_full_lists(r, c);
     if (r->world->caveats.hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
     if (r->world->caveats.host_problem) blame_host(r->world, c);
-    check_findings(r, c);
+    check_findings(r, late, c);
 }

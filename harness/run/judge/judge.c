@@ -167,7 +167,7 @@ void judge_run(struct runner *r, struct run_result *out) {
     else
         run_checks(r, &late, &c);
     for (size_t i = 0; i < c.count; i++) result_require_evidence(&c.items[i].result);
-    check_outside_causes(r, &c);
+    check_outside_causes(r, &late, &c);
     lateness_free(&late);
     result_summarize(r, out);
     out->checks = xmalloc(c.count * sizeof *out->checks);

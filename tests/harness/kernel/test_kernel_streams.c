@@ -269,7 +269,63 @@ static void reading_after_shutting_that_down_is_a_finding(void) {
     printf("%ld\n", read_byte(ends[1]));
 }
 
+static void many_small_pieces_can_be_read_at_once(void) {
+    char data[1000];
+    int ends[2];
+    connect_pair(ends);
+    set_option(ends[0], IPPROTO_TCP, TCP_NODELAY, 1);
+    for (int i = 0; i < 600; i++) write_byte(ends[0]);
+    close(ends[0]);
+    await(ends[1], POLLRDHUP);
+    printf("%zd\n", read(ends[1], data, sizeof data));
+}
+
+static void write_five_bytes(long fd) {
+    if (write((int)fd, "12345", 5) != 5) puts("the write failed");
+}
+
+static void a_peek_and_a_raised_mark_wait_for_all_their_bytes(void) {
+    char data[10];
+    int ends[2];
+    connect_pair(ends);
+    write_five_bytes(ends[0]);
+    await(ends[1], POLLIN);
+    set_option(ends[1], SOL_SOCKET, SO_RCVLOWAT, 10);
+    printf("%d\n", poll(&(struct pollfd){ends[1], POLLIN}, 1, 0));
+    set_timeout(ends[1], SO_RCVTIMEO, 20);
+    printf("%zd\n", recv(ends[1], data, sizeof data, MSG_PEEK));
+    set_timeout(ends[1], SO_RCVTIMEO, 0);
+    set_option(ends[1], SOL_SOCKET, SO_RCVLOWAT, 1);
+    later(write_five_bytes, ends[0]);
+    printf("%zd\n", recv(ends[1], data, sizeof data, MSG_PEEK | MSG_WAITALL));
+}
+
+static void a_long_accept_queue_keeps_its_connections_in_order(void) {
+    enum { CLIENTS = 700 };
+    int listener = listener_at(LOCAL, PORT, 1024), right = 0;
+    for (int i = 0; i < CLIENTS; i++) {
+        int fd = client_of(LOCAL, PORT);
+        send(fd, &i, sizeof i, MSG_NOSIGNAL);
+        close(fd);
+    }
+    for (int i = 0, got = -1; i < CLIENTS; i++) {
+        int fd = accept(listener, NULL, NULL);
+        right += read(fd, &got, sizeof got) == sizeof got && got == i;
+        close(fd);
+    }
+    printf("%d\n", right);
+}
+
+static void an_address_without_a_host_is_unreachable(void) {
+    show("connect", client_of("10.77.0.99", PORT));
+    puts(timing(3000));
+}
+
 static const struct probe probes[] = {
+    PROBE(many_small_pieces_can_be_read_at_once, "600\n"),
+    PROBE(a_peek_and_a_raised_mark_wait_for_all_their_bytes, "0\n5\n10\n"),
+    PROBE(a_long_accept_queue_keeps_its_connections_in_order, "700\n", .simulated_only = true),
+    PROBE(an_address_without_a_host_is_unreachable, "connect: EHOSTUNREACH\non time\n", .simulated_only = true),
     PROBE(connections_look_like_those_of_linux, NULL),
     PROBE(a_large_send_and_waitall_transfer_everything, "1 z 0\n"),
     PROBE(many_small_writes_all_arrive, "900\n"),

@@ -7,7 +7,7 @@
 can "programs that never wait" 'local|programs' || finish
 
 cat >server.py <<'END'
-import select, socket, sys, time
+import select, signal, socket, sys, time
 mode, listener = sys.argv[2], socket.create_server((sys.argv[1], 7000))
 sockets = [listener]
 while True:
@@ -15,7 +15,9 @@ while True:
         if s is listener:
             sockets.append(listener.accept()[0])
         elif s.recv(1):
-            for _ in range({"slices": 3000, "long_job": 10300}.get(mode, 0)):
+            if mode == "watchdog":
+                signal.setitimer(signal.ITIMER_REAL, 0.3)
+            for _ in range({"slices": 3000, "long_job": 10300, "watchdog": 10300}.get(mode, 0)):
                 select.select([], [], [], 0)
             time.sleep(0.6 if mode == "slow" else 0)
             s.send(b"\n")
@@ -47,6 +49,8 @@ expect_status "so does one that works in slices" 0
 try long_job
 expect_said "a longer job is delayed, which is not its fault" 2 'latency +unknown .*harrow delayed a thread' \
     'delayed: python3 on n1 .*skipped [0-9.]+ s, at most 5 ms at a time'
+try watchdog
+expect_said "nor is it if a watchdog then ends the server" 2 '^why +simulator: a node exited while harrow delayed'
 try slow
 expect_status "a server that sleeps is still too slow" 1
 
