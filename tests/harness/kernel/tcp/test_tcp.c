@@ -171,25 +171,25 @@ static void connect_with(struct tcp_settings of_a, struct tcp_settings of_b) {
 }
 
 #define SETTINGS(...) ((struct tcp_settings){.mss = MSS, __VA_ARGS__})
-#define DEFAULTS SETTINGS()
-#define CONNECT(...) connect_with(SETTINGS(__VA_ARGS__), DEFAULTS)
+static const struct tcp_settings defaults = {.mss = MSS};
+#define CONNECT(...) connect_with(SETTINGS(__VA_ARGS__), defaults)
 
 static void cut(bool is_cut) {
     a.is_cut = b.is_cut = is_cut;
 }
 
 static void a_lost_syn_is_sent_again_until_the_limit(void **state) {
-    begin(DEFAULTS, DEFAULTS);
+    begin(defaults, defaults);
     a.drops = 2;
     assert_int_equal(await_state(&a, TCP_ESTABLISHED), 3000 + RTT_MS);
-    begin(DEFAULTS, DEFAULTS);
+    begin(defaults, defaults);
     cut(true);
     assert_int_equal(await_state(&a, TCP_CLOSE), 127000);
     assert_int_equal(a.tcp.error, ETIMEDOUT);
 }
 
 static void a_host_without_a_listener_refuses(void **state) {
-    begin(DEFAULTS, DEFAULTS);
+    begin(defaults, defaults);
     wire.has_answered = true;
     assert_int_equal(await_state(&a, TCP_CLOSE), RTT_MS);
     assert_int_equal(a.tcp.error, ECONNREFUSED);
@@ -291,7 +291,7 @@ static void data_stops_when_only_the_acknowledgements_are_cut(void **state) {
 }
 
 static void a_reader_that_stops_closes_the_window(void **state) {
-    connect_with(DEFAULTS, SETTINGS(.receive_buffer = 16384));
+    connect_with(defaults, SETTINGS(.receive_buffer = 16384));
     b.stops_reading = true;
     a.to_write = 1u << 20;
     pass(HOUR_MS);
@@ -354,7 +354,7 @@ static void a_user_timeout_ends_the_wait_for_a_reader(void **state) {
 static void keepalive_ends_only_a_connection_that_is_cut(void **state) {
     struct tcp_settings alive = SETTINGS(.keepalive = true, .keepalive_idle_ns = NS_PER_S,
                                          .keepalive_interval_ns = NS_PER_S, .keepalive_probes = 2);
-    connect_with(alive, DEFAULTS);
+    connect_with(alive, defaults);
     pass(60000);
     assert_int_equal(a.tcp.state, TCP_ESTABLISHED);
     CONNECT();
@@ -426,7 +426,7 @@ static void only_a_closed_socket_stops_waiting_for_the_fin(void **state) {
 
 static struct tcp_settings draw_settings(struct prng *p) {
     static const uint32_t sizes[] = {0, 0, 4608, 20000, 400000};
-    struct tcp_settings s = DEFAULTS;
+    struct tcp_settings s = defaults;
     s.send_buffer = sizes[prng_below(p, 5)];
     s.receive_buffer = sizes[prng_below(p, 5)];
     s.no_delay = prng_below(p, 2);

@@ -32,6 +32,7 @@ static void *work(void *unused) {
     pthread_join(thread, NULL);
     fprintf(stderr, "the child exited with %d, and the count is %d\n", WEXITSTATUS(child_status), *counter);
     free(counter);
+    /* cppcheck-suppress deallocret */
     return has_bug("free") ? count(counter) : NULL;
 }
 
