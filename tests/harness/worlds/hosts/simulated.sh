@@ -146,7 +146,8 @@ END
         'n1 is down: exited by itself with status 3.*last words'
     target flood 'while :; do echo more; done'
     simulate short.lua --target ./flood.lua
-    expect_said "a program that prints without end does not stop the run" 1 'ran for [3-9][.0-9]* simulated seconds'
+    expect_said "a program that prints without end does not stop the run" 2 'ran for [3-9][.0-9]* simulated seconds' \
+        'delayed: sh .*made calls without a break'
     target compute 'while :; do :; done'
     simulate short.lua --target ./compute.lua
     expect_said "nor does one that computes without end" 1 'ran for [3-9][.0-9]* simulated seconds'
@@ -191,13 +192,13 @@ return {
   checks = { counter() },
 }
 END
-    target writer 'while :; do echo more >file; sync file; done'
+    target writer 'while :; do echo more >file; sync file; sleep 0.02; done'
     simulate disk.lua --target ./writer.lua
     expect_said "a slow disk delays syncs" 1 'faults +valid +1 fault of 1 kind; every kind took effect'
 
     # It shows no more than a kill does. The file that harrow writes for the node is none of its own.
     sed 's/disk.slow(.*})/disk.power_loss(1)/' disk.lua >power.lua
-    target elsewhere "while :; do echo more >'$temporary/file'; sync '$temporary/file'; done"
+    target elsewhere "while :; do echo more >'$temporary/file'; sync '$temporary/file'; sleep 0.02; done"
     sed -i 's/return { argv/return { files = { conf = "a=1" }, argv/' elsewhere.lua
     simulate power.lua --target ./elsewhere.lua
     expect_said "a power loss of a node that keeps its files elsewhere has no effect" 1 \
