@@ -80,7 +80,7 @@ struct socket { /* a TCP socket; it is freed with the kernel */
     uint32_t backlog, unaccepted; /* of a listener */
     struct socket *listener;      /* of a socket that has answered a SYN */
     uint64_t deferred_until_ns;   /* by its TCP_DEFER_ACCEPT */
-    /* The listener's pair holds only about 500 connections. The others wait in a ring, and we keep their program's end. */
+    /* The listener's pair holds only about 500 connections. The others wait in a ring, with their program's end. */
     struct socket *last_waiting, *next_waiting;
     int waiting_fd;
     bool is_bound; /* by the program */

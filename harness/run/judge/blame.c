@@ -199,7 +199,7 @@ static void insert_simulator_check(struct check_list *c, const json_t *finding, 
     buffer_free(&text);
 }
 
-/* Returns the first exit that no fault explains, if harrow was delaying a thread then. A watchdog may have caused it. */
+/* Returns the first exit that no fault explains, if harrow was delaying a thread then. A watchdog may do that. */
 static const struct node_exit *exit_during_delay(const struct runner *r, const struct lateness *late) {
     for (const struct node_exit *x = r->seen.exits; x && x < r->seen.exits + r->seen.exits_count; x++)
         if (!injector_explain_exit(&r->injector, x))
@@ -207,7 +207,7 @@ static const struct node_exit *exit_during_delay(const struct runner *r, const s
     return NULL;
 }
 
-/* Makes the verdict unknown after a wrong answer, such an exit or a standstill. A violation counts only if it came first. */
+/* Makes the verdict unknown after a wrong answer, such an exit or a standstill. Only earlier violations count. */
 static void check_findings(const struct runner *r, const struct lateness *late, struct check_list *c) {
     json_t *findings = findings_json(r->history);
     const json_t *wrong = findings_first(findings, FINDING_WRONG_ANSWER);
