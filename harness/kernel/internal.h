@@ -152,6 +152,7 @@ struct thread {
         uint32_t fruitless_calls; /* since the thread last waited by itself, up to a limit */
         bool was_fruitless;       /* its previous call */
         bool can_block;           /* it has waited for descriptors before */
+        uint64_t sigactions;      /* calls of rt_sigaction in a row */
         uint64_t waits_from_ns;
         uint64_t seen_events, idle_from_ns; /* the host's `events`, and when they last changed */
         struct delay skipped;               /* since then */

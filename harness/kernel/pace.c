@@ -8,6 +8,7 @@
 
 #define CALL_MIN_NS 500
 #define CALL_MAX_NS 1500
+#define FREE_SIGACTIONS 1000u /* in a row; programs set up every signal when they start */
 
 #define FREE_POLLS 10000u /* fruitless calls, after which a thread that has never waited is taken to be polling */
 #define POLLING_SHARE 8   /* it then skips this fraction of the time since anything happened */
@@ -85,6 +86,8 @@ static uint64_t skip_ns(struct thread *t) {
 /* A hold comes before the handler's first run, which therefore is repeated with WAKE_NONE. */
 bool pace_before_call(struct thread *t) {
     bool is_repeated = t->wake;
+    t->pace.sigactions = t->call == CALL_rt_sigaction ? t->pace.sigactions + 1 : 0;
+    if (t->pace.sigactions && t->pace.sigactions <= FREE_SIGACTIONS) return false;
     if (t->wake && (t->wait == WAIT_BUSY || t->wait == WAIT_POLLING || t->wait == WAIT_PREEMPTED)) {
         t->wake = WAKE_NONE;
         t->deadline = (struct deadline){TIME_NEVER};
@@ -103,6 +106,10 @@ bool pace_before_call(struct thread *t) {
     pace_note_skip(t, skipped_ns);
     processor_charge(t, skipped_ns);
     return hold_until(t, WAIT_POLLING, deadline_after(t, skipped_ns));
+}
+
+/* Linux executes the call. We stop at it only so that time passes in a loop that makes no other. */
+void handle_sigaction(struct thread *t) {
 }
 
 void handle_yield(struct thread *t) {

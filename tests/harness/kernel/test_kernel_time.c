@@ -268,6 +268,19 @@ static void a_long_job_between_polls_is_reported_as_delayed(void) {
     puts("done");
 }
 
+static volatile bool may_stop;
+
+static void allow_stop(long unused) {
+    may_stop = true;
+}
+
+static void time_passes_in_a_loop_that_only_sets_a_signal_handler(void) {
+    later(allow_stop, 0);
+    sleep_ms(LATER_MS - 2);
+    for (int i = 0; !may_stop; i++) signal(SIGUSR1, i % 2 ? SIG_IGN : SIG_DFL);
+    puts(timing(LATER_MS));
+}
+
 static void write_byte(long fd) {
     if (write((int)fd, "x", 1) != 1) puts("the write failed");
 }
@@ -334,6 +347,7 @@ static const struct probe probes[] = {
     PROBE(a_thread_that_works_with_another_is_held_only_briefly, "1 1\n", .simulated_only = true),
     PROBE(work_between_polls_costs_only_its_calls, "on time\non time\non time\non time\non time\n",
           .simulated_only = true),
+    PROBE(time_passes_in_a_loop_that_only_sets_a_signal_handler, "on time\n", .simulated_only = true),
     PROBE(a_long_job_between_polls_is_reported_as_delayed, "done\n", .simulated_only = true, .finding = "polled"),
     PROBE(a_thread_that_only_polls_skips_time_and_is_woken_at_once, "1 1\n", .simulated_only = true),
     PROBE(a_sleep_on_the_processor_clock_waits_for_other_threads, "0 on time\n"),
