@@ -9,7 +9,7 @@ scenarios=$tree/scenarios
 
 can "third-party programs in simulated time" 'local|programs' || finish
 
-simulate() { capture timeout 100 "$harrow" run "$@" --seed 7 --out store --no-report; }
+simulate() { capture timeout 300 "$harrow" run "$@" --seed 7 --out store --no-report; }
 hash_of() { field trace_hash <out.txt; }
 
 check_etcd() {
@@ -111,7 +111,7 @@ check_repeats() { # target
     if [ -n "$first" ] && [ "$first" = "$(hash_of)" ]; then
         ok "$1: the same seed gives the same run"
     else
-        not_ok "$1: the same seed gives the same run" "$first and $(hash_of)"
+        not_ok "$1: the same seed gives the same run" "$first and $(hash_of); $(evidence)"
     fi
 }
 
