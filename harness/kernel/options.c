@@ -22,22 +22,23 @@ enum support {
     REFUSED,   /* it would need a capability, point into the program's memory, or change what the program reads */
     READ_ONLY, /* the shadow answers */
     KEPT,      /* we act on it, or it only tunes TCP */
+    IGNORED,   /* Linux would act on it, so it is a finding */
     FORWARDED, /* the UNIX socket implements it */
 };
 
 static const uint8_t socket_level[] = {
     [SO_REUSEADDR] = KEPT,  [SO_REUSEPORT] = KEPT,     [SO_KEEPALIVE] = KEPT,     [SO_LINGER] = KEPT,
     [SO_RCVBUF] = KEPT,     [SO_BROADCAST] = KEPT,     [SO_OOBINLINE] = KEPT,     [SO_DONTROUTE] = KEPT,
-    [SO_PRIORITY] = KEPT,   [SO_BINDTODEVICE] = KEPT,  [SO_SNDLOWAT] = KEPT,      [SO_MAX_PACING_RATE] = KEPT,
+    [SO_PRIORITY] = KEPT,   [SO_BINDTODEVICE] = KEPT,  [SO_SNDLOWAT] = KEPT,      [SO_MAX_PACING_RATE] = IGNORED,
     [SO_SNDBUF] = KEPT,     [SO_RCVTIMEO] = FORWARDED, [SO_SNDTIMEO] = FORWARDED, [SO_RCVLOWAT] = KEPT,
     [SO_TYPE] = READ_ONLY,  [SO_DOMAIN] = READ_ONLY,   [SO_PROTOCOL] = READ_ONLY, [SO_ACCEPTCONN] = READ_ONLY,
     [SO_ERROR] = READ_ONLY, [SO_PEERCRED] = READ_ONLY, [SO_DEBUG] = READ_ONLY,    [SO_MARK] = READ_ONLY,
 };
 static const uint8_t tcp_level[] = {
-    [TCP_NODELAY] = KEPT,      [TCP_CORK] = KEPT,         [TCP_QUICKACK] = KEPT,      [TCP_MAXSEG] = KEPT,
-    [TCP_KEEPIDLE] = KEPT,     [TCP_KEEPINTVL] = KEPT,    [TCP_KEEPCNT] = KEPT,       [TCP_SYNCNT] = KEPT,
-    [TCP_USER_TIMEOUT] = KEPT, [TCP_DEFER_ACCEPT] = KEPT, [TCP_WINDOW_CLAMP] = KEPT,  [TCP_LINGER2] = KEPT,
-    [TCP_CONGESTION] = KEPT,   [TCP_FASTOPEN] = KEPT,     [TCP_NOTSENT_LOWAT] = KEPT, [TCP_FASTOPEN_CONNECT] = KEPT,
+    [TCP_NODELAY] = KEPT,      [TCP_CORK] = KEPT,         [TCP_QUICKACK] = KEPT,        [TCP_MAXSEG] = KEPT,
+    [TCP_KEEPIDLE] = KEPT,     [TCP_KEEPINTVL] = KEPT,    [TCP_KEEPCNT] = KEPT,         [TCP_SYNCNT] = KEPT,
+    [TCP_USER_TIMEOUT] = KEPT, [TCP_DEFER_ACCEPT] = KEPT, [TCP_WINDOW_CLAMP] = IGNORED, [TCP_LINGER2] = IGNORED,
+    [TCP_CONGESTION] = KEPT,   [TCP_FASTOPEN] = KEPT,     [TCP_NOTSENT_LOWAT] = KEPT,   [TCP_FASTOPEN_CONNECT] = KEPT,
     [TCP_INFO] = READ_ONLY,
 };
 static const uint8_t ip_level[] = {
@@ -168,6 +169,9 @@ void socket_set_option(struct thread *t, struct socket *s, int copy) {
     int error = size < 0 ? EINVAL : !memory_read(t, t->args[3], o.value, o.size) ? EFAULT : try_option(s, &o);
     if (!error) {
         keep_option(s, &o);
+        if (support == IGNORED)
+            report_finding(t, FINDING_UNSUPPORTED, "option %d of level %d, which is accepted but ignored", o.name,
+                           o.level);
         watch_for_options(t, s);
     }
     syscall_return(t, -error);

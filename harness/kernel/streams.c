@@ -16,7 +16,7 @@
 
 #define CHUNK_BYTES (64u << 10)
 #define TEND_PERIOD_NS (50 * NS_PER_MS)
-#define JOINED_BYTES_MAX (128u << 10) /* so much fits into the pair as one piece, with room to spare */
+#define PIECE_BYTES_MAX (128u << 10) /* so much fits into the pair as one piece, with room to spare */
 
 static int copy_if_socket(const struct socket *s, const struct program *p, int fd) {
     struct statx status = {0};
@@ -143,7 +143,7 @@ static ssize_t send_input(struct socket *s) {
     struct bytes data = tcp_received(&s->tcp);
     ssize_t count = data.size ? send(s->our_fd, data.data, data.size, MSG_DONTWAIT | MSG_NOSIGNAL) : 0;
     if (count >= 0 || errno != EAGAIN) return count;
-    if (!take_back(s, JOINED_BYTES_MAX)) return 0;
+    if (!take_back(s, PIECE_BYTES_MAX)) return 0;
     data = tcp_received(&s->tcp);
     return send(s->our_fd, data.data, data.size, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
@@ -263,7 +263,7 @@ void stream_on_ready(struct socket *s, uint32_t events) {
 }
 
 static bool join_pieces(int writer, int reader) {
-    static uint8_t data[JOINED_BYTES_MAX];
+    static uint8_t data[PIECE_BYTES_MAX];
     int unread = 0;
     if (descriptors_ready(&(struct pollfd){writer, POLLOUT}, 1) || ioctl(reader, FIONREAD, &unread)) return false;
     ssize_t count = (size_t)unread <= sizeof data ? recv(reader, data, sizeof data, MSG_DONTWAIT) : 0;

@@ -321,7 +321,12 @@ static void an_address_without_a_host_is_unreachable(void) {
     puts(timing(3000));
 }
 
+static void an_option_without_effect_is_a_finding(void) {
+    show("set", set_option(socket_for(LOCAL, SOCK_STREAM), IPPROTO_TCP, TCP_WINDOW_CLAMP, 10000));
+}
+
 static const struct probe probes[] = {
+    PROBE(an_option_without_effect_is_a_finding, "set: ok\n", .finding = "accepted but ignored"),
     PROBE(many_small_pieces_can_be_read_at_once, "600\n"),
     PROBE(a_peek_and_a_raised_mark_wait_for_all_their_bytes, "0\n5\n10\n"),
     PROBE(a_long_accept_queue_keeps_its_connections_in_order, "700\n", .simulated_only = true),
