@@ -57,6 +57,17 @@ void result_caveat(struct check_result *out, const char *format, ...) {
     free(clause);
 }
 
+void result_anomaly(struct check_result *out, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    vsnprintf(out->anomaly, sizeof out->anomaly, format, args);
+    va_end(args);
+}
+
+const char *article_for(const char *noun) {
+    return *noun && strchr("aeiou", *noun) ? "an" : "a";
+}
+
 void result_judged(struct check_result *out, uint64_t count, const char *what) {
     out->judged = count;
     out->judged_what = what;

@@ -89,6 +89,7 @@ struct check_result { /* every check initialises this itself */
     uint32_t *ops;
     uint32_t ops_count;
     bool maybe_fewer;
+    char anomaly[104];         /* for an invalid verdict: the worst kind of violation, in words; may be "" */
     uint32_t violations;       /* for an invalid verdict: a bit for each kind of violation, the worst lowest */
     struct picture *picture;   /* for an invalid verdict; may be NULL; owned */
     uint64_t judged;           /* the evidence for a valid verdict */
@@ -113,6 +114,10 @@ void result_require_reads(const struct history *h, const struct check_options *o
 /* Adds a clause to the reason: what the check dropped, guessed or ignored. It may be called before or after the verdict
  * is set. A clause that is repeated appears once. */
 void result_caveat(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Names the kind of violation: "a watch missed a deletion". Hunts group failures by it, and shrinking keeps it, so it
+ * must not contain keys, values, nodes or times. */
+void result_anomaly(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
+const char *article_for(const char *noun); /* "a" or "an" */
 /* Returns whether a part of a history has the worst violation of the whole, and none that the whole lacks. */
 bool violations_alike(uint32_t of_whole, uint32_t of_part);
 const char *verdict_name(enum verdict v);

@@ -108,6 +108,9 @@ before_function completes_before; /* for operations; the context is their histor
 
 void result_start(struct check_result *out, const char *name);
 /* Sets verdict and detail. */
+struct rule_text {
+    const char *name, *anomaly; /* as the detail calls the rule, and as result_anomaly describes its violation */
+};
 void result_set(struct check_result *out, enum verdict v, const char *format, ...) PRINTF_LIKE(3, 4);
 void result_explain(struct check_result *out, struct buffer *text);             /* takes over the text */
 void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count); /* sorted, each once */

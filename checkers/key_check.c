@@ -24,6 +24,7 @@ void finding_clear(struct finding *f) {
     f->line.size = 0;
     f->ops_count = 0;
     f->violations = 0;
+    f->anomaly = NULL;
 }
 
 void finding_op(struct finding *f, uint32_t op) {
@@ -65,6 +66,7 @@ void finding_report(struct finding *f, const struct history *h, struct check_res
     if (f->more) buffer_printf(&f->line, " (and %" PRIu64 " more)", f->more);
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&f->line));
     out->violations = f->violations;
+    if (f->anomaly) result_anomaly(out, "%s", f->anomaly);
     result_ops(out, f->ops, f->ops_count);
     buffer_printf(&text, "%s\n\n", buffer_text(&f->line));
     uint32_t shown = out->ops_count < OPS_SHOWN_MAX ? out->ops_count : OPS_SHOWN_MAX;

@@ -18,6 +18,7 @@ struct finding { /* a violation and its evidence; zero-initialise */
     uint32_t ops_count, ops_capacity;
     uint64_t more;       /* the number of further findings */
     uint32_t violations; /* as in check_result */
+    const char *anomaly; /* a constant for result_anomaly; may be NULL */
 };
 void finding_clear(struct finding *f);
 void finding_op(struct finding *f, uint32_t op); /* ignores NONE */

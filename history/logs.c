@@ -105,13 +105,26 @@ static bool is_variable(const char *word, size_t size) {
     return size >= RANDOM_ID_BYTES_MIN && 3 * capitals > size && capitals < size;
 }
 
+/* Returns the next word that is neither a number nor an id, and moves *at behind it. It is empty at the end. */
+static struct bytes next_constant_word(const char **at) {
+    while (**at) {
+        const char *word = *at;
+        size_t size = 0;
+        while (is_in_word(word[size])) size++;
+        *at += size ? size : 1;
+        if (size && !is_variable(word, size)) return bytes_of(word, size);
+    }
+    return (struct bytes){0};
+}
+
+void log_kind(const char *text, struct buffer *out) {
+    for (struct bytes word; (word = next_constant_word(&text)).size;)
+        buffer_printf(out, "%s%.*s", out->size ? " " : "", (int)word.size, (const char *)word.data);
+}
+
 uint64_t log_pattern(const struct log_line *line) {
     uint64_t hash = hash_bytes(bytes_str(line->program), 0);
-    for (const char *at = line->text; *at;) {
-        size_t size = 0;
-        while (is_in_word(at[size])) size++;
-        if (size && !is_variable(at, size)) hash = hash_bytes(bytes_of(at, size), hash);
-        at += size ? size : 1;
-    }
+    const char *at = line->text;
+    for (struct bytes word; (word = next_constant_word(&at)).size;) hash = hash_bytes(word, hash);
     return hash >> 1 | 1; /* a key that any map can hold */
 }

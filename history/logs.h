@@ -35,4 +35,5 @@ void logs_load(struct logs *logs, const char *folder, const struct history *h);
 void logs_add(void *logs, const struct log_line *line); /* copies the line; fits observers.on_log_line */
 void logs_free(struct logs *logs);
 void log_line_write(FILE *out, const struct log_line *line);
-uint64_t log_pattern(const struct log_line *line); /* a hash of the program and the text, without numbers and ids */
+void log_kind(const char *text, struct buffer *out); /* prints the words of the text, without numbers and ids */
+uint64_t log_pattern(const struct log_line *line);   /* a hash of the program and the text, without numbers and ids */

@@ -146,6 +146,7 @@ static void judge_total(struct total *t, struct totals *all) {
     bool excused = t->missing <= t->unknown_takes || !t->drained;
     if (t->unexpected || (t->lost && !excused)) {
         finding_name_key(&f, t->h, t->h->key[t->ops[0]]);
+        f.anomaly = t->unexpected ? "an element came out without being added" : "an acknowledged element was lost";
         buffer_printf(&f.line,
                       " (%" PRIu64 " lost, %" PRIu64 " unexpected, %" PRIu64 " duplicated, %" PRIu64 " recovered)",
                       t->lost, t->unexpected, t->duplicated, t->recovered);
@@ -202,6 +203,7 @@ static uint32_t find_duplicate_ids(struct key_check *k, struct element_table *id
             buffer_printf(&k->finding.line, "%s was generated twice, by process %u and process %u",
                           show_value(h, h->result[op]).text, (unsigned)h->process[first[id]], (unsigned)h->process[op]);
             finding_op(&k->finding, first[id]);
+            k->finding.anomaly = "an id was generated twice";
             finding_op(&k->finding, op);
         }
     }

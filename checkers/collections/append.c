@@ -19,9 +19,16 @@ enum anomaly_kind { /* the worst first: the first of the worst kind is what the 
                     READ_FUTURE,
                     ANOMALY_KINDS,
 };
-static const char *const kind_names[ANOMALY_KINDS] = {
-    "lost",         "duplicate", "failed but there", "never appended", "not a list", "diverging",
-    "out of order", "stale",     "from the future",
+static const struct rule_text kinds[ANOMALY_KINDS] = {
+    [APPEND_LOST] = {"lost", "an acknowledged append was lost"},
+    [APPEND_TWICE] = {"duplicate", "an append was applied twice"},
+    [APPEND_FAILED] = {"failed but there", "a failed append was applied"},
+    [APPEND_NEVER] = {"never appended", "a read returned an element that nobody appended"},
+    [READ_NOT_A_LIST] = {"not a list", "a read did not return a list"},
+    [READ_DIVERGES] = {"diverging", "two reads returned different orders"},
+    [APPEND_DISORDER] = {"out of order", "appends were applied out of order"},
+    [READ_STALE] = {"stale", "a read returned an old value"},
+    [READ_FUTURE] = {"from the future", "a read returned an element before it was appended"},
 };
 
 struct anomaly {
@@ -309,11 +316,12 @@ static void report_anomalies(const struct append_check *a, bool verdict_only) {
     for (uint32_t kind = 0; kind < ANOMALY_KINDS; kind++) {
         if (a->counts[kind] == 0) continue;
         a->out->violations |= 1u << kind;
-        buffer_printf(&line, "%s%llu %s", before, (unsigned long long)a->counts[kind], kind_names[kind]);
+        buffer_printf(&line, "%s%llu %s", before, (unsigned long long)a->counts[kind], kinds[kind].name);
         before = ", ";
     }
     buffer_printf(&line, ")");
     result_set(a->out, VERDICT_INVALID, "%s", buffer_text(&line));
+    result_anomaly(a->out, "%s", kinds[__builtin_ctz(a->out->violations)].anomaly);
     buffer_free(&line);
     if (verdict_only) return;
     result_ops(a->out, ops, ops_count);

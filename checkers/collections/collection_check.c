@@ -48,6 +48,7 @@ static bool is_fabricated(const struct collection *c, uint32_t element, struct f
     bool early = item->puts == 1 && item->take_returned < item->put_invoked;
     if (!never && !often && !early) return false;
     if (!f) return true;
+    f->anomaly = often && !never ? "an element came out twice" : "an element came out without being added";
     buffer_printf(&f->line, "%s was %s", show_element(c, element).text, c->d->taken);
     if (never)
         buffer_printf(&f->line, ", but %s", put_failed(c, element, f) ? "adding it had failed" : "was never added");
@@ -198,6 +199,7 @@ static void judge_collection(struct judgement *j, const struct collection *c, ui
             report_few_elements(c, keep, &j->k.budget, &f);
         }
         finding_name_key(&f, j->k.h, key);
+        if (!f.anomaly) f.anomaly = "an element was lost or overtaken";
         if (c->unknowns) buffer_printf(&f.line, "; %ss with an unknown outcome cannot explain it", c->d->take);
         j->k.finding = f;
         f = (struct finding){0};

@@ -258,6 +258,7 @@ static void report_finding(const struct counter_check *k) {
     }
     if (k->wrong > 1) buffer_printf(&line, " (%" PRIu64 " contradictions in all)", k->wrong);
     result_set(k->out, VERDICT_INVALID, "%s", buffer_text(&line));
+    result_anomaly(k->out, "a read %s", too_low ? "missed an add" : "returned more than was added");
     uint32_t ops[2 + ADDS_NAMED_MAX] = {f->op, f->other}, reads = f->other == NONE ? 1 : 2;
     uint32_t adds = list_adds(h, f, ops + reads);
     result_ops(k->out, ops, adds == NONE ? reads : reads + adds);

@@ -135,7 +135,12 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
 bool set_judge_keys(struct set_verdict *v, const char *name, const struct history *h, const struct check_options *o,
                     struct check_result *out) {
     static const char *const names[] = {"read", "add", "broadcast", NULL}; /* the last is Maelstrom's word for add */
-    return key_check_start(&v->k, name, names, h, o, out) && key_check_all(&v->k, judge_key, out);
+    static const char *const anomalies[] = {"a read returned an element that nobody added", /* by enum set_violation */
+                                            "a read returned an element twice", "an acknowledged element was lost",
+                                            "a read returned elements out of order"};
+    bool valid = key_check_start(&v->k, name, names, h, o, out) && key_check_all(&v->k, judge_key, out);
+    if (out->violations) result_anomaly(out, "%s", anomalies[__builtin_ctz(out->violations)]);
+    return valid;
 }
 
 static void print_account(const struct set_verdict *v, struct buffer *out) {

@@ -101,6 +101,7 @@ static bool apply_earliest_open(struct semaphore *s, bool acquires) {
 static void report_blocked_operation(const struct semaphore *s, uint32_t i, struct finding *f) {
     const struct lock *l = s->l;
     bool acquires = lock_acquires(l, i);
+    f->anomaly = acquires ? ACQUIRED_WHILE_HELD : RELEASED_UNHELD;
     buffer_printf(&f->line, "%s: process %u %s, but ", show_key(l->h, l->h->key[l->ops[i]]).text,
                   (unsigned)l->h->process[l->ops[i]], acquires ? "acquired" : "released");
     if (acquires && s->permits == 1)
@@ -151,6 +152,7 @@ void lock_report_tokens(const struct lock *l, uint32_t first, uint32_t second, s
     uint32_t a = l->ops[first], b = l->ops[second];
     const char *done = lock_acquires(l, first) ? "granted" : "accepted by the resource";
     buffer_printf(&f->line, "%s: ", show_key(h, h->key[a]).text);
+    f->anomaly = "a fencing token did not grow";
     if (l->tokens[first] == l->tokens[second])
         buffer_printf(&f->line, "token %" PRId64 " was %s twice", l->tokens[first], done);
     else

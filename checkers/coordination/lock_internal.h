@@ -5,6 +5,9 @@
 #include "checkers/elements.h"
 #include "checkers/key_check.h"
 
+#define ACQUIRED_WHILE_HELD "a client got a lock that was held"
+#define RELEASED_UNHELD "a client released a lock that it did not hold"
+
 enum lock_role { LOCK_ACQUIRE = 1, LOCK_RELEASE, LOCK_USE };
 
 #define NO_TOKEN INT64_MIN

@@ -112,6 +112,7 @@ static void report_acquire_while_held(const struct lock_state *s, uint32_t i, co
     const struct lock_kind *kind = s->c->kind;
     const struct owner *other = add_holders_to_finding(s, owner);
     struct buffer *line = &s->f->line;
+    s->f->anomaly = ACQUIRED_WHILE_HELD;
     buffer_printf(line, "%s: %s", show_key(s->l->h, s->l->h->key[s->l->ops[i]]).text, show_owner(s, owner).text);
     int64_t amount = lock_amount(s->c, s->l->ops[i]);
     if (amount != 1) {
@@ -130,6 +131,7 @@ static void report_acquire_while_held(const struct lock_state *s, uint32_t i, co
 }
 
 static void report_release_without_hold(const struct lock_state *s, uint32_t i, const struct owner *owner) {
+    s->f->anomaly = RELEASED_UNHELD;
     buffer_printf(&s->f->line, "%s: %s%s", show_key(s->l->h, s->l->h->key[s->l->ops[i]]).text,
                   show_owner(s, owner).text,
                   s->c->kind->shared ? " released more permits than it can have held"
@@ -418,6 +420,7 @@ static bool make_undecided_history(struct lock_check *c, struct history *h) {
 static void report_stuck(const struct lock_check *c, uint32_t stuck, struct check_result *out) {
     const struct history *h = c->k.h;
     struct finding f = {.violations = 1}; /* the count reports 0, so a counterexample keeps the unknown outcomes */
+    f.anomaly = c->k.roles[h->f[stuck]] == LOCK_ACQUIRE ? ACQUIRED_WHILE_HELD : RELEASED_UNHELD;
     buffer_printf(&f.line,
                   "%s: %s %s %s, but no order allows that, whatever the operations with an unknown outcome did",
                   show_key(h, h->key[stuck]).text, c->owners.named ? "client" : "process",

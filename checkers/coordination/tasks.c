@@ -394,6 +394,9 @@ static void task_queue_free(struct task_queue *q) {
 }
 
 enum task_violation { TASK_UNEXPECTED = 1, TASK_LOST = 2, TASK_AFTER_END = 4, TASK_HIDDEN = 8, TASK_COUNT = 16 };
+static const char *const anomalies[] = {"a message was delivered without being enqueued", "a message was lost",
+                                        "a message was delivered after its end", "a hidden message was delivered",
+                                        "a delivery had a wrong count"};
 
 const struct model_option visibility_option = {
     .name = "visibility", .doc = "whether a delivery hides its message", .words = YES_OR_NO, .fallback = "yes"};
@@ -421,6 +424,7 @@ struct tasks {
 static struct buffer *begin_finding(const struct task_queue *q, uint32_t message, enum task_violation violation,
                                     uint32_t first, uint32_t second, struct finding *f) {
     f->violations = violation;
+    f->anomaly = anomalies[__builtin_ctz(violation)];
     finding_op(f, q->messages[message].enqueue);
     finding_op(f, first);
     finding_op(f, second);
@@ -599,7 +603,7 @@ static bool is_lost(const struct task_queue *q, const struct message *m) {
 
 static void check_missing_messages(const struct task_queue *q, struct key_check *k) {
     uint64_t lost = 0, missing = 0, hidden = 0;
-    struct finding f = {.violations = TASK_LOST};
+    struct finding f = {.violations = TASK_LOST, .anomaly = anomalies[__builtin_ctz(TASK_LOST)]};
     for (uint32_t i = 0; i < q->names.count; i++) {
         const struct message *m = &q->messages[i];
         if (!is_missing(q, m)) continue;

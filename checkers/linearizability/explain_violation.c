@@ -236,6 +236,21 @@ void counterexample_name(const struct counterexample *ce, const struct partition
     free(ops);
 }
 
+/* `stale` says that the last call saw a value that had been replaced. */
+static void name_anomaly(const struct partition *p, const struct call *last, bool stale, struct check_result *out) {
+    const char *function = history_function_name(p->h, p->h->f[last->op]);
+    const char *did = stale ? "returned an old value" : "returned a value that no order allows";
+    if (p->sets_only && last->guard != GUARD_ANY && first_set(p, last->guard) > last->returned) {
+        uint32_t setter = missed_setter(p, last);
+        did = setter == NONE                    ? "saw a value that nobody wrote"
+              : p->h->status[setter] == OP_FAIL ? "saw the value of a failed write"
+                                                : "saw a value before it was written";
+    } else if (p->h->f[last->op] != OP_READ) {
+        did = "acted on a wrong value";
+    }
+    result_anomaly(out, "%s %s %s", article_for(function), function, did);
+}
+
 void counterexample_explain(const struct counterexample *ce, const struct partition *p, const struct extent *whole,
                             const struct model *m, struct check_result *out) {
     const struct partition *least = &ce->least;
@@ -249,6 +264,7 @@ void counterexample_explain(const struct counterexample *ce, const struct partit
                  (observes && (explain_stale(least, least, last, &line) || explain_crossed(least, least, last, &line)));
     if (!named) explain_otherwise(ce, last, &line);
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&line));
+    name_anomaly(p, last, named, out);
     print_evidence(ce, whole, m, for_all, out, &text);
     result_explain(out, &text);
     buffer_free(&line);

@@ -3,22 +3,22 @@
 
 #include <stdlib.h>
 
-static const char *const names[ANOMALIES] = {
-    [INCONSISTENT_OFFSETS] = "inconsistent-offsets",
-    [DUPLICATE] = "duplicate",
-    [GARBAGE_READ] = "garbage-read",
-    [G1A] = "G1a",
-    [LOST_WRITE] = "lost-write",
-    [G1C] = "G1c",
-    [PRECOMMITTED_READ] = "precommitted-read",
-    [INT_NONMONOTONIC_SEND] = "int-nonmonotonic-send",
-    [NONMONOTONIC_SEND] = "nonmonotonic-send",
-    [INT_NONMONOTONIC_POLL] = "int-nonmonotonic-poll",
-    [INT_POLL_SKIP] = "int-poll-skip",
-    [NONMONOTONIC_POLL] = "nonmonotonic-poll",
-    [POLL_SKIP] = "poll-skip",
-    [UNSEEN] = "unseen",
-    [PROCESSED_TWICE] = "processed-twice",
+static const struct rule_text rules[ANOMALIES] = {
+    [INCONSISTENT_OFFSETS] = {"inconsistent-offsets", "one offset had two messages"},
+    [DUPLICATE] = {"duplicate", "a message had two offsets"},
+    [GARBAGE_READ] = {"garbage-read", "a poll returned a message that nobody sent"},
+    [G1A] = {"G1a", "a poll returned the message of a failed send"},
+    [LOST_WRITE] = {"lost-write", "an acknowledged message was lost"},
+    [G1C] = {"G1c", "transactions polled each other's messages"},
+    [PRECOMMITTED_READ] = {"precommitted-read", "a transaction polled its own uncommitted message"},
+    [INT_NONMONOTONIC_SEND] = {"int-nonmonotonic-send", "the sends of one transaction were reordered"},
+    [NONMONOTONIC_SEND] = {"nonmonotonic-send", "the sends of one process were reordered"},
+    [INT_NONMONOTONIC_POLL] = {"int-nonmonotonic-poll", "a poll went backwards within a transaction"},
+    [INT_POLL_SKIP] = {"int-poll-skip", "a poll skipped messages within a transaction"},
+    [NONMONOTONIC_POLL] = {"nonmonotonic-poll", "a poll went backwards"},
+    [POLL_SKIP] = {"poll-skip", "a poll skipped messages"},
+    [UNSEEN] = {"unseen", "no poll returned an acknowledged message"},
+    [PROCESSED_TWICE] = {"processed-twice", "a message was consumed twice"},
 };
 
 const struct model_option unseen_option = {
@@ -71,12 +71,13 @@ static bool report_found(struct log *l) {
         const struct found *f = &l->found[a];
         if (f->count == 0) continue;
         l->out->violations |= 1u << a;
-        if (gravest) buffer_printf(&others, "%s%s (%u)", others.size ? ", " : "; also ", names[a], f->count);
+        if (gravest) buffer_printf(&others, "%s%s (%u)", others.size ? ", " : "; also ", rules[a].name, f->count);
         if (!gravest) gravest = f;
     }
     if (!gravest) return false;
-    result_set(l->out, VERDICT_INVALID, "%s: %.*s%s", names[gravest - l->found], (int)gravest->why.size,
+    result_set(l->out, VERDICT_INVALID, "%s: %.*s%s", rules[gravest - l->found].name, (int)gravest->why.size,
                (const char *)gravest->why.data, others.size ? buffer_text(&others) : "");
+    result_anomaly(l->out, "%s", rules[gravest - l->found].anomaly);
     result_show_ops(l->out, l->h, gravest->ops, gravest->ops_count);
     buffer_free(&others);
     return true;

@@ -55,6 +55,7 @@ static void judge_read(struct key_check *k, const struct writes *w, uint32_t op)
     if (room && other != NONE && rank_of(h, other) == found.integer) return;
     struct buffer *line = &k->finding.line;
     k->finding.violations = 1;
+    k->finding.anomaly = "a read of an old revision returned a wrong value";
     finding_op(&k->finding, op);
     finding_op(&k->finding, last);
     buffer_printf(line, "%s: operation %u read %s at revision %" PRId64 ", but ", show_key(h, h->key[op]).text, op,

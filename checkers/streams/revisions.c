@@ -110,7 +110,15 @@ static int condition_holds(const struct history *h, struct value condition, stru
 
 enum revisions_role { UPDATE = 1, LIST, READ_AT, COMPACT };
 enum revisions_rule { BRANCH, EFFECT, UNIQUE, REAL_TIME, CONSISTENT, RANGE, PAST };
-static const char *const rule_names[] = {"branch", "effect", "unique", "real-time", "consistent", "range", "past"};
+static const struct rule_text rules[] = {
+    [BRANCH] = {"branch", "an update took the wrong branch"},
+    [EFFECT] = {"effect", "an update had a wrong effect"},
+    [UNIQUE] = {"unique", "two updates made the same revision"},
+    [REAL_TIME] = {"real-time", "an operation returned an old revision"},
+    [CONSISTENT] = {"consistent", "keys changed without an update"},
+    [RANGE] = {"range", "a list returned wrong keys or values"},
+    [PAST] = {"past", "a read of an old revision returned a wrong value"},
+};
 
 struct state { /* all keys at a revision, as an update saw them */
     uint64_t revision;
@@ -155,9 +163,10 @@ static void unfit(struct revisions *r, uint32_t op, const char *why) {
 static struct buffer *violate(struct revisions *r, enum revisions_rule rule, uint32_t op, uint32_t other) {
     struct finding *f = &r->k.finding;
     f->violations = 1u << rule;
+    f->anomaly = rules[rule].anomaly;
     finding_op(f, op);
     finding_op(f, other);
-    buffer_printf(&f->line, "%s: operation %u ", rule_names[rule], op);
+    buffer_printf(&f->line, "%s: operation %u ", rules[rule].name, op);
     return &f->line;
 }
 

@@ -16,21 +16,21 @@ const struct model_option watch_streams_option = {
     .words = YES_OR_NO,
     .fallback = "no"};
 
-static const char *const rules[] = {
-    [RULE_FILTERABLE] = "filterable",
-    [RULE_ORDERED] = "ordered",
-    [RULE_UNIQUE] = "unique",
-    [RULE_ATOMIC] = "atomic",
-    [RULE_RELIABLE] = "reliable",
-    [RULE_RESUMABLE] = "resumable",
-    [RULE_BOOKMARKABLE] = "bookmarkable",
-    [RULE_REAL_TIME] = "real-time",
-    [RULE_COMPACTED] = "compacted",
-    [RULE_CONSISTENT] = "consistent",
-    [RULE_EARLY] = "early",
-    [RULE_ENDLESS] = "endless",
-    [RULE_PREVIOUS] = "previous",
-    [RULE_CREATED] = "created",
+static const struct rule_text rules[] = {
+    [RULE_FILTERABLE] = {"filterable", "a watch or a list returned a key that it did not ask for"},
+    [RULE_ORDERED] = {"ordered", "a watch or a list returned its results out of order"},
+    [RULE_UNIQUE] = {"unique", "a change or a revision appeared twice"},
+    [RULE_ATOMIC] = {"atomic", "a watch split the changes of one revision"},
+    [RULE_RELIABLE] = {"reliable", "a watch returned a change that no operation made"},
+    [RULE_RESUMABLE] = {"resumable", "a watch returned a change from before its start"},
+    [RULE_BOOKMARKABLE] = {"bookmarkable", "a watch contradicted the progress that it had reported"},
+    [RULE_REAL_TIME] = {"real-time", "revisions contradict the order of the operations"},
+    [RULE_COMPACTED] = {"compacted", "a watch was refused without a compaction"},
+    [RULE_CONSISTENT] = {"consistent", "a read contradicts the changes"},
+    [RULE_EARLY] = {"early", "a key expired too early"},
+    [RULE_ENDLESS] = {"endless", "a key never expired"},
+    [RULE_PREVIOUS] = {"previous", "a watch returned a wrong previous value"},
+    [RULE_CREATED] = {"created", "a watch confused a new key with a changed one"},
 };
 
 void watches_unfit(struct watches *w, uint32_t op, const char *why) {
@@ -44,7 +44,8 @@ void watches_violate(struct watches *w, enum watch_rule rule, const uint32_t *op
     assert(count <= sizeof named / sizeof *named);
     for (uint32_t i = 0; i < count; i++)
         if (ops[i] != NONE) named[named_count++] = ops[i];
-    result_set(w->out, VERDICT_INVALID, "%s: %s", rules[rule], buffer_text(why));
+    result_set(w->out, VERDICT_INVALID, "%s: %s", rules[rule].name, buffer_text(why));
+    result_anomaly(w->out, "%s", rules[rule].anomaly);
     result_show_ops(w->out, w->h, named, named_count);
     w->out->violations = 1u << rule;
     buffer_free(why);

@@ -244,6 +244,7 @@ static void report_missing(struct watches *w, uint32_t op, const struct answer *
                       op, a->from, a->upto, change.text);
     if (r->op != NONE) buffer_printf(&why, ", which operation %u made", r->op);
     watches_violate(w, partly ? RULE_ATOMIC : RULE_RELIABLE, (const uint32_t[]){op, r->op, witness_of(w, r)}, 3, &why);
+    result_anomaly(w->out, "a watch missed a %s", missing->value.kind == VALUE_NIL ? "deletion" : "write");
 }
 
 static void find_missing(struct counting *c, const struct range *range) {

@@ -24,6 +24,7 @@ struct watchers {
 
 static struct buffer *violate(struct watchers *w, uint32_t op, uint32_t other) {
     w->k.finding.violations = 1;
+    w->k.finding.anomaly = "watchers saw different changes";
     finding_op(&w->k.finding, op);
     finding_op(&w->k.finding, other);
     buffer_printf(&w->k.finding.line, "process %u ", w->k.h->process[op]);

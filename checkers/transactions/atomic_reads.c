@@ -33,6 +33,7 @@ static void set_fractured(const struct tables *t, const uint32_t *txns, uint32_t
     result_ops(out, ops, count);
     result_explain(out, &text);
     out->violations = 1u << ANOMALIES_END;
+    result_anomaly(out, "a read saw only some writes of a transaction");
     free(ops);
 }
 

@@ -129,6 +129,7 @@ static bool below_zero(const struct tables *t, uint32_t txn, struct check_result
         if (m->kind != MICRO_READ || !m->known || m->value.kind != VALUE_INT || m->value.integer >= 0) continue;
         struct buffer key = {0};
         history_value_print(t->h, t->key_value[m->key], &key);
+        result_anomaly(out, "a balance was negative");
         result_set(out, VERDICT_INVALID, "operation %u read %" PRId64 " from account %s, which is negative", t->op[txn],
                    m->value.integer, buffer_text(&key));
         result_show_ops(out, t->h, &t->op[txn], 1);
@@ -149,6 +150,7 @@ static bool differs(struct bank *b, uint32_t txn, struct check_result *out) {
     }
     if (total == b->total) return false;
     uint32_t ops[2] = {t->op[b->first], t->op[txn]};
+    result_anomaly(out, "the total of the accounts changed");
     result_set(out, VERDICT_INVALID, "the accounts held %" PRId64 " in operation %u, but %" PRId64 " in operation %u",
                b->total, ops[0], total, ops[1]);
     result_show_ops(out, t->h, ops, 2);

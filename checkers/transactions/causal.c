@@ -556,6 +556,7 @@ void causal_judge(const struct tables *t, enum causal_kind kind, struct check_re
     } else if (breaks(&s, kind, &f)) {
         causal_explain(&s, &f, out);
         result_set(out, VERDICT_INVALID, "%s: not %s", causal_pattern_name(f.pattern), causal_kind_name(kind));
+        result_anomaly(out, "a read contradicts the causal order (%s)", causal_pattern_name(f.pattern));
     } else if (t->budget->state != BUDGET_LEFT) {
         tables_unknown(t, out);
     } else {

@@ -71,11 +71,13 @@ static void report_unwritten(struct reverse *r, uint32_t read, struct value v) {
     else
         buffer_printf(why, " before write %u of it began", ops[1]);
     r->p->k.finding.violations = 1;
+    r->p->k.finding.anomaly = "a read returned a value that had not been written";
 }
 
 static void report_missing(struct reverse *r, uint32_t read, const struct write *seen, const struct write *missing) {
     const struct history *h = r->p->k.h;
     r->p->k.finding.violations = 2;
+    r->p->k.finding.anomaly = "a read saw a write, but not an earlier one";
     buffer_printf(pattern_wrong(r->p, (uint32_t[]){missing->sure, seen->op, read}, 3),
                   "read %u saw %s but not %s, although write %u had ended before write %u began", read,
                   show_value(h, h->argument[seen->op]).text, show_value(h, h->argument[missing->sure]).text,

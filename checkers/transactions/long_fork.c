@@ -72,6 +72,7 @@ static bool forked(struct forks *f, const struct seen *a, const struct seen *b, 
     struct buffer kx = {0}, ky = {0};
     history_value_print(t->h, t->key_value[x], &kx);
     history_value_print(t->h, t->key_value[y], &ky);
+    result_anomaly(out, "two reads saw writes in different orders");
     result_set(out, VERDICT_INVALID, "long fork: operation %u saw %s but not %s, operation %u saw %s but not %s",
                ops[0], buffer_text(&kx), buffer_text(&ky), ops[1], buffer_text(&ky), buffer_text(&kx));
     result_show_ops(out, t->h, ops, 2);

@@ -14,28 +14,39 @@
 #include <stdlib.h>
 #include <strings.h>
 
-static const char *const anomaly_names[CYCLES_END] = {
-    [DUPLICATE_ELEMENTS] = "duplicate-elements",
-    [GARBAGE_READ] = "garbage-read",
-    [TORN_WRITES] = "torn-writes",
-    [G1A] = "G1a",
-    [DIRTY_UPDATE] = "dirty-update",
-    [G1B] = "G1b",
-    [INCOMPATIBLE_ORDER] = "incompatible-order",
-    [FUTURE_READ] = "future-read",
-    [INTERNAL] = "internal",
-    [LOST_UPDATE] = "lost-update",
-    [G0] = "G0",
-    [G1C] = "G1c",
-    [G_SINGLE] = "G-single-item",
-    [G_NONADJACENT] = "G-nonadjacent-item",
-    [G2_ITEM] = "G2-item",
+static const struct rule_text anomaly_texts[CYCLES_END] = {
+    [DUPLICATE_ELEMENTS] = {"duplicate-elements", "a read returned an element twice"},
+    [GARBAGE_READ] = {"garbage-read", "a read returned a value that nobody wrote"},
+    [TORN_WRITES] = {"torn-writes", "the writes of a transaction were torn apart"},
+    [G1A] = {"G1a", "a read saw the write of a failed transaction"},
+    [DIRTY_UPDATE] = {"dirty-update", "a write built on that of a failed transaction"},
+    [G1B] = {"G1b", "a read saw an intermediate write"},
+    [INCOMPATIBLE_ORDER] = {"incompatible-order", "two reads returned different orders"},
+    [FUTURE_READ] = {"future-read", "a transaction read its own later write"},
+    [INTERNAL] = {"internal", "a transaction contradicted its own steps"},
+    [LOST_UPDATE] = {"lost-update", "two transactions changed the same version"},
+    [G0] = {"G0", "transactions overwrote each other"},
+    [G1C] = {"G1c", "transactions saw each other's writes"},
+    [G_SINGLE] = {"G-single-item", "a transaction missed an earlier write"},
+    [G_NONADJACENT] = {"G-nonadjacent-item", "transactions saw writes in different orders"},
+    [G2_ITEM] = {"G2-item", "transactions missed each other's writes"},
 };
+
+static uint32_t order_of(uint32_t anomaly) {
+    return anomaly < CYCLES_FIRST ? 0 : (anomaly - CYCLES_FIRST) / CYCLE_KINDS;
+}
 
 void anomaly_print(uint32_t anomaly, struct buffer *out) {
     static const char *const orders[ORDERS] = {"", "-process", "-realtime"};
-    uint32_t beyond = anomaly < CYCLES_FIRST ? 0 : (anomaly - CYCLES_FIRST) / CYCLE_KINDS;
-    buffer_printf(out, "%s%s", anomaly_names[anomaly - beyond * CYCLE_KINDS], orders[beyond]);
+    buffer_printf(out, "%s%s", anomaly_texts[anomaly - order_of(anomaly) * CYCLE_KINDS].name,
+                  orders[order_of(anomaly)]);
+}
+
+void anomaly_name_worst(uint32_t seen, struct check_result *out) {
+    if (!seen) return;
+    uint32_t worst = (uint32_t)__builtin_ctz(seen);
+    const struct rule_text *text = &anomaly_texts[worst - order_of(worst) * CYCLE_KINDS];
+    result_anomaly(out, "%s (%s)", text->anomaly, text->name);
 }
 
 /* What a model forbids beside garbage. */

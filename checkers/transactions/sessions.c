@@ -199,6 +199,7 @@ static void set_broken(const struct sessions *s, struct check_result *out) {
     for (uint32_t r = MONOTONIC_READS; r < RELATIONS; r++)
         if (relations >> r & 1) buffer_printf(&names, "%s%s", names.size ? ", " : "", relation_names[r]);
     result_set(out, VERDICT_INVALID, "%s: broken for %s", buffer_text(&names), buffer_text(&key));
+    result_anomaly(out, "a session broke a guarantee: %s", buffer_text(&names));
     result_ops(out, ops, count);
     result_explain(out, &text);
     buffer_free(&names);

@@ -95,6 +95,7 @@ static void set_invalid(const struct tables *t, const struct findings *f, uint32
     print_findings(f, &what);
     consistency_bounds(ruled_out, &what);
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&what));
+    anomaly_name_worst(out->violations, out);
     findings_explain(t, f, out->violations, out);
     buffer_free(&what);
 }
@@ -109,6 +110,7 @@ static void set_no_order(const struct tables *t, const char *name, struct check_
     check_print_ops(t->h, ops, count, &text);
     result_set(out, VERDICT_INVALID,
                "not %s: no order of the transactions explains all their reads (all orders were tried)", name);
+    result_anomaly(out, "no order of the transactions explains their reads");
     result_ops(out, ops, count);
     result_explain(out, &text);
     free(ops);
@@ -173,6 +175,7 @@ void findings_refute(const struct tables *t, const struct findings *f, uint32_t 
     struct buffer what = {0};
     print_findings(f, &what);
     result_set(out, VERDICT_INVALID, "%snot %s", buffer_text(&what), name);
+    anomaly_name_worst(f->seen & forbidden, out);
     findings_explain(t, f, forbidden, out);
     buffer_free(&what);
 }

@@ -114,7 +114,9 @@ static void print_causes(FILE *out, json_t *hunt) {
         fprintf(out, "  seed %lld", json_integer_at(first, "seed"));
         if (json_integer_at(first, "count") > 1)
             fprintf(out, " and %lld more like it", json_integer_at(first, "count") - 1);
-        fprintf(out, ": %s\n", json_string_at(first, "why"));
+        const char *why = json_text_at(first, "why");
+        fprintf(out, ": %s\n", why);
+        if (strncmp(why, cause, strlen(cause)) != 0) fprintf(out, "    cause: %s\n", cause);
     }
 }
 

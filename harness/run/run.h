@@ -70,8 +70,8 @@ struct run_options {
 
 struct run_result {
     enum verdict verdict;
-    char *why;       /* the reason for the verdict, in one line; the result owns this and all pointers below */
-    char cause[128]; /* equal for runs that failed in the same way: the check, and the invariant or kind of violation */
+    char *why;          /* the reason for the verdict, in one line; the result owns this and all pointers below */
+    char cause[128];    /* equal for runs that failed in the same way: the check, and its anomaly or invariant */
     char invariant[64]; /* the name of the invariant that failed, or "" */
     bool only_speed;    /* the run is not valid, but only by limits on speed or for too few operations */
     struct check_result *checks;

@@ -136,6 +136,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "mutant", json_text_or_null(o->mutant));
     json_object_set_new(root, "verdict", json_text(verdict_name(r->verdict)));
     json_object_set_new(root, "why", json_text(r->why));
+    json_object_set_new(root, "cause", json_text_or_null(r->verdict == VERDICT_INVALID ? r->cause : NULL));
     json_object_set_new(root, "checks", checks_json(r));
     json_object_set_new(root, "ops",
                         json_pack("{s:I, s:I, s:I}", "ok", (json_int_t)r->ops_ok, "fail", (json_int_t)r->ops_fail,

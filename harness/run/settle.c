@@ -85,6 +85,7 @@ static bool all_nodes_running(const struct runner *r, struct recovery *v, struct
         if (absent_nodes(r) >> i & 1) continue;
         status[i] = r->world->ops->node_status(r->world, (uint8_t)i);
         v->dead = !status[i].up && is_dead(r->history, i, v->healed_ns, now_ns(r));
+        v->dead_node = (uint8_t)i;
         if (v->dead) return report_node_down(v, r->history, i);
     }
     for (uint32_t i = 0; i < nodes; i++) {

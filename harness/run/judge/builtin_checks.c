@@ -5,6 +5,7 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
+#include "history/logs.h"
 #include "history/member_samples.h"
 
 #define LATENESS_EFFECT_NS (10 * NS_PER_S) /* how long a delay of harrow may affect the state of a cluster */
@@ -22,6 +23,41 @@ struct check_result invariants_check(const struct runner *r) {
     return check_result_new(
         "invariants", VERDICT_VALID,
         "no node crashed or failed an assertion; only the simulator checks invariants between nodes");
+}
+
+static bool is_log_line(const struct node_failure *f) {
+    return f->kind == FAILURE_LINE || f->kind == FAILURE_PANIC;
+}
+
+static void name_log_line(struct check_result *out, const char *event, const char *line) {
+    struct buffer kind = {0};
+    log_kind(line, &kind);
+    result_anomaly(out, "%s: %s", event, kind.size ? (char *)kind.data : "no message");
+    buffer_free(&kind);
+}
+
+/* Names an exit after the first failure that the node has logged since its previous exit, such as a panic, because the
+ * last line is then a part of the stack trace. */
+static void name_crash(const struct runner *r, const struct node_exit *x, const char *event, struct check_result *out) {
+    const char *line = *x->last_line ? x->last_line : history_text(r->history, x->text);
+    uint64_t since_ns = 0;
+    for (const struct node_exit *earlier = r->seen.exits; earlier < x; earlier++)
+        if (earlier->node == x->node) since_ns = earlier->time_ns;
+    for (size_t i = r->world->activity.failures_count; i-- > 0;) {
+        const struct node_failure *f = &r->world->activity.failures[i];
+        if (is_log_line(f) && f->node == x->node && f->time_ns > since_ns && f->time_ns <= x->time_ns)
+            line = history_text(r->history, f->text);
+    }
+    name_log_line(out, event, line);
+}
+
+static struct check_result describe_no_recovery(const struct runner *r, double took_s, const char *since) {
+    const struct recovery *v = &r->recovery;
+    struct check_result out =
+        check_result_new("recovers", VERDICT_INVALID, "%s (%.1f s after %s)", v->problem, took_s, since);
+    for (size_t i = 0; v->dead && i < r->seen.exits_count; i++)
+        if (r->seen.exits[i].node == v->dead_node) name_crash(r, &r->seen.exits[i], "a node stays down", &out);
+    return out;
 }
 
 struct check_result recovers_check(const struct runner *r, const struct lateness *late) {
@@ -50,8 +86,7 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
         out.reason = "a node was still catching up";
         return out;
     }
-    if (v->dead || took_ns - late_ns >= v->allowed_ns)
-        return check_result_new(name, VERDICT_INVALID, "%s (%.1f s after %s)", v->problem, took_s, since);
+    if (v->dead || took_ns - late_ns >= v->allowed_ns) return describe_no_recovery(r, took_s, since);
     return check_result_new(name, VERDICT_UNKNOWN, "%s (%.1f s after %s; %s for %.1f s of that time); %s", v->problem,
                             took_s, since, late->cause, seconds(late_ns), late->cure);
 }
@@ -343,6 +378,7 @@ struct check_result exits_check(const struct runner *r) {
     const struct node_exit *shown = first_failure ? first_failure : r->seen.exits;
     detail_append(&out, "; n%u at %.1f s: %s", shown->node + 1u, seconds(shown->time_ns),
                   history_text(r->history, shown->text));
+    if (first_failure) name_crash(r, first_failure, "a node crashed", &out);
     if (first_failure && r->seen.exits_count > 1) detail_append(&out, "; all exits: %s", (const char *)all.data);
     if (first_failure && r->target->text.size)
         out.explanation = xstrdup("If these nodes exit by design, write may_exit = true in the target file.\n");
@@ -354,8 +390,10 @@ static struct check_result describe_failure(const struct runner *r, const char *
                                             const struct node_failure *f) {
     const char *text = history_text(r->history, f->text);
     int summary = f->summary_size ? (int)f->summary_size : (int)strlen(text);
-    return check_result_new(name, verdict, "%.*s (n%u at %.1f s)%s", summary, text, f->node + 1u, seconds(f->time_ns),
-                            text + summary);
+    struct check_result out = check_result_new(name, verdict, "%.*s (n%u at %.1f s)%s", summary, text, f->node + 1u,
+                                               seconds(f->time_ns), text + summary);
+    if (is_log_line(f)) name_log_line(&out, "a node logged a failure", text);
+    return out;
 }
 
 static const struct node_failure *first_of_kind(const struct world *w, enum failure_kind kind) {
@@ -389,7 +427,7 @@ struct check_result logs_check(const struct runner *r) {
     if (!r->options->invariants) return NOTHING_TO_REPORT;
     for (size_t i = 0; i < r->world->activity.failures_count; i++) {
         const struct node_failure *f = &r->world->activity.failures[i];
-        if (f->kind != FAILURE_LINE && f->kind != FAILURE_PANIC) continue;
+        if (!is_log_line(f)) continue;
         if (!explain_line(r, f)) return describe_failure(r, "logs", VERDICT_INVALID, f);
         if (excused_count++ == 0) excused = f;
     }
@@ -414,7 +452,11 @@ struct check_result assertions_check(const struct runner *r) {
 struct check_result terms_check(const struct runner *r) {
     const struct terms *t = &r->seen.terms;
     if (!r->options->invariants || !r->target->promises.exact_terms) return NOTHING_TO_REPORT;
-    if (t->conflict[0]) return check_result_new("terms", VERDICT_INVALID, "%s", t->conflict);
+    if (t->conflict[0]) {
+        struct check_result out = check_result_new("terms", VERDICT_INVALID, "%s", t->conflict);
+        result_anomaly(&out, "a term had two leaders");
+        return out;
+    }
     if (t->count == 0)
         return check_result_new("terms", VERDICT_UNKNOWN, "`status` never reported a leader with a term above 0");
     struct check_result out =

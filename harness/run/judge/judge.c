@@ -63,7 +63,7 @@ static void run_checks(const struct runner *r, const struct lateness *late, stru
     struct check_result exits = exits_check(r);
     checks_insert(c, exits.verdict == VERDICT_INVALID && !r->recovery.dead ? first_timed : c->count, exits,
                   TRAIT_EXCUSABLE | TRAIT_IN_SUMMARY);
-    add_check(c, logs_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
+    add_check(c, logs_check(r), TRAIT_EXCUSABLE);
     add_check(c, load_check(r, late), TRAIT_LOAD);
     add_check(c, crashes_check(r), TRAIT_IN_SUMMARY);
     add_check(c, faults_check(r), 0);
@@ -87,7 +87,7 @@ static void run_checks_after_mistake(const struct runner *r, const struct latene
     for (size_t i = 0; i < r->scenario->checks_count && r->history->count; i++)
         if (!(scenario_check_traits(&r->scenario->checks[i]) & TRAIT_NEEDS_WHOLE_RUN))
             add_scenario_check(r, &r->scenario->checks[i], late, c);
-    add_check(c, logs_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
+    add_check(c, logs_check(r), TRAIT_EXCUSABLE);
 }
 
 /* A lack of evidence comes last among the unknown verdicts, since another check may know its cause. */
@@ -104,20 +104,20 @@ const struct check_result *run_deciding_check(const struct run_result *r) {
     return decides;
 }
 
-/* Appends text to out->cause with each number replaced by N, since numbers differ between runs that fail alike. */
+/* Appends text to out->cause with "a node" for each node and N for each number, which differ between similar runs. */
 static void cause_append(struct run_result *out, const char *text, size_t size) {
-    size_t used = strlen(out->cause);
-    for (const char *at = text; at < text + size && used + 1 < sizeof out->cause; at++) {
-        bool digit = isdigit((unsigned char)*at);
-        if (!digit || out->cause[used - 1] != 'N') out->cause[used++] = digit ? 'N' : *at;
+    for (const char *at = text; at < text + size;) {
+        size_t used = strlen(out->cause), digits = strspn(at + (*at == 'n'), "0123456789");
+        bool node = *at == 'n' && digits && (at == text || at[-1] == ' '), number = isdigit((unsigned char)*at);
+        snprintf(out->cause + used, sizeof out->cause - used, "%s", node ? "a node" : number ? "N" : (char[]){*at, 0});
+        at += node ? 1 + digits : number ? digits : 1;
     }
-    out->cause[used] = 0;
 }
 
 static void set_cause(const struct runner *r, const struct listed_check *c, struct run_result *out) {
     const char *name = c->result.name;
-    if (c->result.violations) {
-        snprintf(out->cause, sizeof out->cause, "%s: kind %d", name, __builtin_ctz(c->result.violations) + 1);
+    if (*c->result.anomaly && c->result.verdict == VERDICT_INVALID) {
+        snprintf(out->cause, sizeof out->cause, "%s: %s", name, c->result.anomaly);
         return;
     }
     bool not_recovered = c->traits & TRAIT_RECOVERS && c->result.verdict == VERDICT_INVALID;

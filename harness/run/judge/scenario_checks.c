@@ -182,6 +182,7 @@ static void restore_operations(const struct history *h, const uint32_t *order, s
     c->detail = xstrdup("a read returned a state that the system never had, not even earlier");
     c->explanation = (char *)text.data;
     c->picture = NULL;
+    result_anomaly(c, "a read returned a state that never existed");
 }
 
 static void check_with_early_reads(const struct runner *r, const struct history *h, const struct scenario_check *k,
@@ -286,12 +287,40 @@ static void promises_review(const struct runner *r, const struct scenario_check 
     check_result_free(&promised);
 }
 
+/* Names the violation of a check that has only one rule, or whose rules are the user's. */
+static void name_anomaly(const struct history *h, const struct scenario_check *k, struct check_result *out) {
+    static const char *const of_service[SERVICE_KINDS] = {
+        [SERVICE_NEW_LEADER] = "no new leader was elected in time",
+        [SERVICE_STABLE_LEADER] = "the leader changed without need",
+        [SERVICE_MAJORITY_SERVES] = "a healthy majority did not serve",
+        [SERVICE_MINORITY_REFUSES] = "a minority acknowledged a write",
+        [SERVICE_LAG] = "a replica lagged too far behind",
+        [SERVICE_CATCHES_UP] = "a replica did not catch up in time",
+        [SERVICE_LATENCY] = "operations took too long",
+        [SERVICE_THROUGHPUT] = "the throughput was too low",
+        [SERVICE_SUCCESS] = "too many operations failed",
+        [SERVICE_MESSAGES] = "the nodes sent too many messages"};
+    if (k->kind == CHECK_SERVICE || k->kind == CHECK_LATENCY) {
+        result_anomaly(out, "%s", of_service[k->kind == CHECK_SERVICE ? k->service.kind : SERVICE_LATENCY]);
+    } else if (k->kind == CHECK_AVAILABLE) {
+        result_anomaly(out, "requests were not served in time");
+    } else if (out->ops_count && !scenario_check_traits(k)) {
+        uint32_t last = out->ops[0];
+        for (const uint32_t *op = out->ops; op < out->ops + out->ops_count; op++)
+            if (h->status[*op] == OP_OK && (h->status[last] != OP_OK || h->complete_ns[*op] > h->complete_ns[last]))
+                last = *op;
+        const char *function = history_function_name(h, h->f[last]);
+        result_anomaly(out, "%s %s had an impossible result", article_for(function), function);
+    }
+}
+
 struct check_result scenario_check_judge(const struct runner *r, const struct scenario_check *k,
                                          const struct lateness *late) {
     struct check_result out;
     scenario_check_run(r, r->history, k, &out);
     if (out.verdict == VERDICT_INVALID && is_timed_check(k)) excuse_timed_check(r, k, late, &out);
     promises_review(r, k, &out);
+    if (out.verdict == VERDICT_INVALID && !*out.anomaly) name_anomaly(r->history, k, &out);
     return out;
 }
 

@@ -52,9 +52,13 @@ static json_t *sort_groups(json_t *groups) {
     return sorted;
 }
 
+static const char *cause_of(const struct pool_report *r) {
+    return *r->cause ? r->cause : r->check;
+}
+
 static void add_failure(struct hunt *h, const struct pool_report *r) {
     h->failed++;
-    add_to_group(h, h->causes, *r->cause ? r->cause : r->check, r);
+    add_to_group(h, h->causes, cause_of(r), r);
     if (h->failures_count == FAILURES_MAX) { /* keep the lowest seeds, which may arrive late in a merge */
         if (r->index > h->failures[FAILURES_MAX - 1].index) return;
         h->failures_count--;
@@ -124,9 +128,9 @@ static json_t *failures_json(const struct hunt *h) {
     json_t *array = json_array();
     for (const struct pool_report *f = h->failures; f && f < h->failures + h->failures_count; f++) {
         uint64_t seed = h->batch.seeds.first + f->index;
-        json_array_append_new(array,
-                              json_pack("{s:I, s:o, s:o, s:o}", "seed", (json_int_t)seed, "check", json_text(f->check),
-                                        "why", json_text(f->why), "replay", replay_command_json(&h->options, seed)));
+        json_array_append_new(array, json_pack("{s:I, s:o, s:o, s:o, s:o}", "seed", (json_int_t)seed, "check",
+                                               json_text(f->check), "cause", json_text(cause_of(f)), "why",
+                                               json_text(f->why), "replay", replay_command_json(&h->options, seed)));
     }
     return array;
 }

@@ -34,12 +34,12 @@ size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size) {
 
 /* Joins the last lines of the log, shortened and oldest first; "" when there are none. Lines that begin with a blank
  * are left out: in the stack traces of most languages they are the frames, and the reason stands before them. */
-void format_log_tail(const char *log, uint64_t from, char *out, size_t size) {
+static void format_last_lines(const char *log, uint64_t from, size_t lines, char *out, size_t size) {
     char text[TAIL_BYTES];
     const size_t got = read_log_tail(log, from, text, sizeof text);
     size_t end = got, used = 0;
     size_t starts[TAIL_LINES], sizes[TAIL_LINES], count = 0;
-    while (end > 0 && count < TAIL_LINES) {
+    while (end > 0 && count < lines) {
         size_t start = end;
         while (start > 0 && text[start - 1] != '\n') start--;
         if (end > start && text[end - 1] == '\r') end--;
@@ -54,6 +54,10 @@ void format_log_tail(const char *log, uint64_t from, char *out, size_t size) {
     *out = 0;
     for (size_t i = count; i-- > 0 && used < size;)
         used += (size_t)snprintf(out + used, size - used, "%s%.*s", used ? " | " : "", (int)sizes[i], text + starts[i]);
+}
+
+void format_log_tail(const char *log, uint64_t from, char *out, size_t size) {
+    format_last_lines(log, from, TAIL_LINES, out, size);
 }
 
 /* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
@@ -215,10 +219,12 @@ static bool is_crash(int status) {
     return signal != SIGKILL && signal != SIGTERM && signal != SIGINT && signal != SIGHUP;
 }
 
-static void report_exit(struct cluster *c, uint8_t node, int status, bool has_served) {
+static void report_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool has_served) {
     struct node_exit x = {.node = node, .kind = EXIT_OF_NODE, .starting = !has_served};
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) x.kind = EXIT_KILLED;
     if (c->target->transparent && WIFEXITED(status) && WEXITSTATUS(status) == NODE_ASSERTION) x.kind = EXIT_ASSERTION;
+    format_last_lines(c->host->node[node].log[program].path, c->node[node].program[program].log_start, 1, x.last_line,
+                      sizeof x.last_line);
     machine_on_exit(&c->machine, node, status);
     c->host->ops->check_machine(c->host);
     world_exit(&c->world, x, c->node[node].ended);
@@ -251,7 +257,7 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
     log_node_event(c, node, n->ended);
     mark_stopped(c, node, program);
     bool expected = WIFEXITED(status) && !crash && (node_is_leaving(c, node) || may_exit_joining(c, node));
-    if (!ordered && !expected) report_exit(c, node, status, report.has_served || p->has_served);
+    if (!ordered && !expected) report_exit(c, node, program, status, report.has_served || p->has_served);
     if (crash && !c->violation[0])
         snprintf(c->violation, sizeof c->violation, "n%u %.*s", node + 1u, (int)sizeof n->ended - 8, n->ended);
     p->stays_down = !ordered && (c->target->stays_down || node_is_removed(c, node));

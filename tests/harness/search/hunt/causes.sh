@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# The causes by which hunts group failures: different bugs get different ones, in words.
+#
+# Tier: check
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+
+expect_cause() { # MUTANT CAUSE
+    run run "$tree/tests/targets/protocols/planted/$1.lua" --mutant "$1" --no-report --json
+    expect "$1: $2" [ "$(field cause <out.txt)" = "$2" ]
+}
+expect_cause store/refused-write-applied "linearizable: a read saw the value of a failed write"
+expect_cause store/watch-after-compaction "watch: a watch missed a write"
+expect_cause store/compacts-too-much "watch: a watch was refused without a compaction"
+expect_cause store/lease-never-ends "leases: a lease never ended"
+expect_cause raft/one-node-refuses-writes "recovers: no write succeeds through a node"
+
+cat >stale.lua <<'END'
+return { nodes = 3, time = 3, cluster = { reads = "local" }, workload = register { keys = 1, mix = { read = 3, write = 1 } },
+  nemesis = every { min = 0.5, max = 0.5, duration = 1, fault = network.delay { by = 0.05 } } }
+END
+run hunt stale.lua --seeds 1..5 -k --no-shrink --no-invariants --no-report --json
+cause="linearizable: a read returned an old value"
+expect "one bug has one cause" [ "$(jq -r '[(.causes | keys[]), .failures[].cause] | unique[]' out.txt)" = "$cause" ]
+expect_says "the terminal names it" "$err" "^    cause: $cause\$"
+
+can "naming crashes" 'local|programs' || finish
+# The first start of the node writes its arguments to the log, and crashes.
+cat >node.sh <<'END'
+[ -e crashed ] && exec sleep 100
+sleep 0.3
+touch crashed
+printf '%s\n' "pid $$ started" "$@"
+exit 1
+END
+echo 'return { nodes = 1, time = 2, min_ops = 1, checks = {}, workload = register { rate = 5, mix = { read = 1 } } }' >s.lua
+expect_crash() { # LINES CAUSE
+    cat >store.lua <<END
+return { doc = "a test", ready = function() return true end, open = function() return {} end,
+  node = function(cluster) return { argv = { "sh", cluster.here .. "/node.sh", $1 } } end,
+  operations = { read = function() return ok(nil) end } }
+END
+    run run s.lua --target ./store.lua --seed 1 --no-report --json
+    expect "$2" [ "$(field cause <out.txt)" = "$2" ]
+}
+expect_crash '"12:00:01 member 8e9e05c5 has no snapshot (index 17)"' "exits: a node crashed: member has no snapshot index"
+expect_crash '"panic: commit 7 is out of range", "goroutine 1 [running]:"' "exits: a node crashed: panic commit is out of range"
+finish
