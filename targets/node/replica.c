@@ -252,13 +252,14 @@ static void take_snapshot(struct replica *r, const struct effect *e) {
     assert(s->written == e->written);
 }
 
-/* Checks a received snapshot before it is written, so that a restart never finds an invalid one. */
-static bool is_valid_snapshot(const struct replica *r, struct bytes snapshot) {
+/* Restores a snapshot into a store of its own, and gives that store's hash. Returns false if it does not restore. */
+static bool try_restore(const struct replica *r, const struct buffer *snapshot, uint64_t *hash) {
     struct error e;
     struct bytes header;
     struct kv *kv = kv_new(kv_rules_of(r));
     kv_set_partial_order(kv, !r->protocol->orders_all);
-    bool well = restore(kv, snapshot, &header, &e) == 0;
+    bool well = restore(kv, bytes_of(snapshot->data, snapshot->size), &header, &e) == 0;
+    *hash = kv_hash(kv);
     kv_free(kv);
     return well;
 }
@@ -270,7 +271,8 @@ static void receive_snapshot(struct replica *r, const struct effect *e) {
     sometimes(&r->fx, !e->last, "part of a snapshot had arrived");
     sometimes(&r->fx, e->last, "a received snapshot was being installed");
     if (!e->last) return;
-    if (!is_valid_snapshot(r, bytes_of(r->receiving.data, r->receiving.size))) {
+    uint64_t hash;
+    if (!try_restore(r, &r->receiving, &hash)) { /* before it is written, so that no restart finds an invalid one */
         stop_fatally(r, true, "a snapshot from another replica does not restore");
         return;
     }
@@ -614,6 +616,11 @@ size_t replica_snapshot_received(const struct replica *r) {
 
 uint64_t replica_state_hash(const struct replica *r) {
     return kv_hash(r->kv);
+}
+
+uint64_t replica_snapshot_hash(const struct replica *r) {
+    uint64_t hash;
+    return try_restore(r, &r->taken.data, &hash) ? hash : 0;
 }
 
 void replica_visit(const struct replica *r, const struct visitor *v) {

@@ -68,6 +68,7 @@ uint64_t replica_counter(const struct replica *r, const struct protocol_counter 
 uint32_t replica_withheld(const struct replica *r);        /* messages that wait for the disk */
 size_t replica_snapshot_received(const struct replica *r); /* the bytes of a snapshot that is still arriving */
 uint64_t replica_state_hash(const struct replica *r);
+uint64_t replica_snapshot_hash(const struct replica *r); /* of the state in the snapshot that the last step took */
 void replica_visit(const struct replica *r, const struct visitor *v); /* the protocol's own state, once started */
 const char *replica_check(const struct replica *r);                   /* local invariants; NULL if they hold */
 /* The log entries, meta block and snapshot that replica_start found on disk, for the invariants. */

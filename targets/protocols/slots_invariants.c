@@ -4,8 +4,6 @@
 
 #include <stdlib.h>
 
-#include "targets/protocols/slots.h"
-
 struct configuration {
     uint64_t slot;   /* 0 for the founders */
     uint64_t ballot; /* the lowest at which it was chosen; lower ballots cannot choose anything behind it */
@@ -120,6 +118,7 @@ struct slot_seen {                         /* by one node */
     uint64_t promised, accepted;           /* in memory */
     uint64_t recorded;                     /* the last recorded promise; an acceptance may be higher */
     uint64_t disk_promised, disk_accepted; /* surely on disk */
+    uint64_t disk_hash;                    /* of the value at disk_accepted */
 };
 struct paxos_node {
     struct slot_seen *slots; /* by number */
@@ -127,6 +126,7 @@ struct paxos_node {
     uint64_t top;                     /* highest slot seen */
     uint64_t promised, disk_promised; /* of all slots */
     uint64_t disk_snapshot;           /* the last slot in the durable snapshot */
+    uint64_t prefix, prefix_ballot;   /* what slots_check_prefix has checked */
     struct disk_write *writes;        /* a queue */
     uint32_t writes_first, writes_count, writes_capacity;
 };
@@ -174,7 +174,7 @@ void slots_observed_free(void *state) {
 
 static void erase(struct paxos_node *n) {
     if (n->slots) memset(n->slots, 0, n->slots_capacity * sizeof *n->slots);
-    n->top = n->promised = n->disk_promised = n->disk_snapshot = 0;
+    n->top = n->promised = n->disk_promised = n->disk_snapshot = n->prefix = 0;
     n->writes_first = n->writes_count = 0;
 }
 
@@ -332,10 +332,13 @@ static void on_meta(struct observer *o, uint8_t node, const struct effect *e) {
 static void disk_accepts(struct observer *o, uint8_t node, const struct disk_write *w) {
     struct slot_seen *s = slot_of(&observed(o)->node[node], w->slot);
     if (w->type == RECORD_PROMISED) {
-        s->disk_promised = w->ballot;
+        if (w->ballot > s->disk_promised) s->disk_promised = w->ballot;
         return;
     }
-    s->disk_accepted = w->ballot;
+    if (w->ballot >= s->disk_accepted) { /* a boot also finds the earlier records */
+        s->disk_accepted = w->ballot;
+        s->disk_hash = w->hash;
+    }
     if (w->type == RECORD_CHOSEN) return;
     struct vote *v = vote_for(observed(o), w->slot, w->ballot, w->hash);
     if (v->disks >> node & 1) return;
@@ -385,6 +388,8 @@ void slots_observe_boot(struct observer *o, uint8_t node, const struct durable *
         *(r.type == RECORD_PROMISED ? &s->promised : &s->accepted) = r.ballot;
         if (r.type == RECORD_PROMISED) s->recorded = r.ballot;
         struct disk_write found = {0, EFFECT_APPEND, r.type, r.slot, r.ballot, value_hash(r.kind, r.value)};
+        if (r.type != RECORD_PROMISED && r.ballot == s->disk_accepted && found.hash != s->disk_hash)
+            invariant_broken(o, "recovery", "n%u restarted with another value for slot %llu", node + 1u, U(r.slot));
         disk_accepts(o, node, &found);
     }
     for (uint64_t i = d->snapshot_index + 1; i <= n->top; i++) {
@@ -395,21 +400,50 @@ void slots_observe_boot(struct observer *o, uint8_t node, const struct durable *
     }
 }
 
-void slots_check_answer(struct observer *o, uint8_t node, uint64_t slot, uint64_t ballot, bool accepted) {
+/* Whether the disk has the slot's value of this ballot, or what supersedes it: a later one, or the chosen one. */
+static bool disk_holds(struct observer *o, uint8_t node, uint64_t slot, uint64_t ballot) {
     struct paxos_node *n = &observed(o)->node[node];
-    if (slot <= o->node[node].commit || slot <= n->disk_snapshot) return;
+    if (slot <= n->disk_snapshot) return true;
     const struct slot_seen *s = slot_of(n, slot);
-    if (s->disk_accepted < ballot && (accepted || s->disk_promised < ballot))
+    return s->disk_accepted >= ballot || (s->disk_accepted && s->disk_hash == chosen_of(observed(o), slot)->hash);
+}
+
+void slots_check_answer(struct observer *o, uint8_t node, uint64_t slot, uint64_t ballot, bool accepted) {
+    const struct slot_seen *s = slot_of(&observed(o)->node[node], slot);
+    if (accepted ? !disk_holds(o, node, slot, ballot) : s->disk_promised < ballot && s->disk_accepted < ballot)
         invariant_broken(
             o, accepted ? "durable before accepted" : "durable before promised",
-            "n%u answered ballot %llu of slot %llu, but its disk has the promise %llu and a value accepted at %llu",
+            "n%u sent ballot %llu of slot %llu, but its disk has the promise %llu and a value accepted at %llu",
             node + 1u, U(ballot), U(slot), U(s->disk_promised), U(s->disk_accepted));
+}
+
+void slots_check_prefix(struct observer *o, uint8_t node, uint64_t last, uint64_t ballot) {
+    struct paxos_node *n = &observed(o)->node[node];
+    if (ballot != n->prefix_ballot && n->prefix > o->node[node].commit) n->prefix = o->node[node].commit;
+    n->prefix_ballot = ballot;
+    while (n->prefix < last) slots_check_answer(o, node, ++n->prefix, ballot, true);
+}
+
+void slots_check_report(struct observer *o, uint8_t node, const struct slot_record *r) {
+    slots_check_answer(o, node, r->slot, r->ballot, true);
+    const struct slot_seen *s = slot_of(&observed(o)->node[node], r->slot);
+    if (s->disk_accepted == r->ballot && s->disk_hash != value_hash(r->kind, r->value))
+        invariant_broken(o, "durable before accepted",
+                         "n%u reported a value for slot %llu at ballot %llu, but its disk has another one", node + 1u,
+                         U(r->slot), U(r->ballot));
+}
+
+void slots_observe_matched(struct observer *o, uint8_t leader, uint64_t ballot, uint8_t member, uint64_t slot) {
+    if (!disk_holds(o, member, slot, ballot))
+        invariant_broken(o, "matched means held",
+                         "n%u, leader of ballot %llu, counts on n%u for its value of slot %llu, which that disk lacks",
+                         leader + 1u, U(ballot), member + 1u, U(slot));
 }
 
 void slots_check_promise(struct observer *o, uint8_t node, uint64_t ballot) {
     uint64_t promised = observed(o)->node[node].disk_promised;
     if (promised < ballot)
-        invariant_broken(o, "durable before promised", "n%u answered ballot %llu, but the promise on its disk is %llu",
+        invariant_broken(o, "durable before promised", "n%u sent ballot %llu, but the promise on its disk is %llu",
                          node + 1u, U(ballot), U(promised));
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "targets/protocols/invariants.h"
+#include "targets/protocols/slots.h"
 
 void *slots_observed_new(void);
 void slots_observed_free(void *state);
@@ -14,11 +15,13 @@ void slots_observe_enlist(struct observer *o, uint8_t node);
 void slots_observe_durable(struct observer *o, uint8_t node, uint64_t written);
 void slots_observe_step(struct observer *o, uint8_t node, const struct probe *p);
 uint64_t slots_observed_committed(const struct observer *o);
+void slots_observe_matched(struct observer *o, uint8_t leader, uint64_t ballot, uint8_t member, uint64_t slot);
 /* All members of `struct invariants` except `effect`, which each protocol defines. */
 #define SLOTS_INVARIANTS                                                                                               \
     .create = slots_observed_new, .destroy = slots_observed_free, .reset = slots_observe_reset,                        \
     .boot = slots_observe_boot, .crash = slots_observe_crash, .durable = slots_observe_durable,                        \
-    .step = slots_observe_step, .committed = slots_observed_committed, .enlist = slots_observe_enlist
+    .step = slots_observe_step, .committed = slots_observed_committed, .enlist = slots_observe_enlist,                 \
+    .matched = slots_observe_matched
 
 /* Handles every effect except SEND. Only the protocol can decode its messages, so it calls the checks below for
  * them. */
@@ -27,3 +30,7 @@ void slots_observe_effect(struct observer *o, uint8_t node, const struct effect 
 void slots_check_answer(struct observer *o, uint8_t node, uint64_t slot, uint64_t ballot, bool accepted);
 /* The same check for a promise that covers all slots. */
 void slots_check_promise(struct observer *o, uint8_t node, uint64_t ballot);
+/* The same check for the acceptance of all slots up to `last`. */
+void slots_check_prefix(struct observer *o, uint8_t node, uint64_t last, uint64_t ballot);
+/* The same check for an accepted value that a promise reports. */
+void slots_check_report(struct observer *o, uint8_t node, const struct slot_record *r);

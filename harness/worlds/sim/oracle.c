@@ -9,6 +9,8 @@ struct oracle {
     const struct invariants *invariants; /* the protocol's invariants, or NULL */
     bool orders_all;
     bool changed;      /* the present step had an effect other than a message */
+    bool elected;      /* the present step made the node a leader */
+    uint64_t snapshot; /* the index of a snapshot that the present step took; 0: none */
     uint64_t *hash_at; /* state hash per applied index; 0: not seen */
     size_t hash_capacity, hash_used;
     uint64_t answered, answered_checked; /* the highest index answered to a client, and the highest one checked */
@@ -46,7 +48,8 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, ui
     if (o->hash_at) memset(o->hash_at, 0, o->hash_used * sizeof *o->hash_at);
     o->hash_used = 0;
     map64_clear(&o->sessions);
-    o->answered = o->answered_checked = 0;
+    o->answered = o->answered_checked = o->snapshot = 0;
+    o->elected = false;
     o->observer.broken[0] = o->observer.text[0] = 0;
     if (o->invariants) o->invariants->reset(&o->observer);
 }
@@ -76,7 +79,11 @@ void oracle_input(struct oracle *o, struct bytes message, uint8_t from, uint32_t
 
 void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e) {
     if (e->kind != EFFECT_SEND) o->changed = true;
-    if (e->kind == EFFECT_ROLE) o->observer.node[node].role = e->role;
+    if (e->kind == EFFECT_SNAPSHOT_TAKE) o->snapshot = e->index;
+    if (e->kind == EFFECT_ROLE) {
+        o->observer.node[node].role = e->role;
+        o->elected = e->role == ROLE_LEADER;
+    }
     if (o->invariants && o->invariants->effect) o->invariants->effect(&o->observer, node, e);
 }
 
@@ -95,6 +102,16 @@ static void check_state_hash(struct oracle *o, uint8_t node, uint64_t applied, c
             &o->observer, "equal states",
             "n%u applied entries up to %llu, but its state differs from that of another replica at that index",
             node + 1u, U(applied));
+}
+
+/* The step may have applied more after the snapshot. Then only an earlier replica's hash can tell its state. */
+static void check_snapshot(struct oracle *o, uint8_t node, uint64_t applied, const struct replica *r) {
+    uint64_t index = o->snapshot, expected = o->orders_all && index < o->hash_used ? o->hash_at[index] : 0;
+    if (index == applied) expected = replica_state_hash(r) | 1;
+    if (expected && expected != (replica_snapshot_hash(r) | 1))
+        invariant_broken(&o->observer, "snapshots hold their state",
+                         "n%u took a snapshot at index %llu that does not restore the state at that index", node + 1u,
+                         U(index));
 }
 
 static void check_answered(struct oracle *o, uint8_t node) {
@@ -123,11 +140,26 @@ NEVER_INLINE static void check_change(struct oracle *o, uint8_t node, const stru
                          "n%u applied %llu entries, but only %llu are committed", node + 1u, U(p->applied_index),
                          U(p->commit_index));
     if (o->orders_all && p->applied_index != n->applied) check_state_hash(o, node, p->applied_index, r);
+    if (o->snapshot && replica_running(r)) check_snapshot(o, node, p->applied_index, r);
+    o->snapshot = 0;
     n->term = p->term;
     n->last = p->last_index;
     n->commit = p->commit_index;
     n->applied = p->applied_index;
     o->changed = false;
+}
+
+/* A leader may still have a record of a node that has left, whose place has a new disk. */
+static void check_matched(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r) {
+    struct observer *seen = &o->observer;
+    uint32_t places = o->elected ? mask_of_first(seen->nodes) : seen->input.size ? 1u << seen->input_from : 0;
+    EACH_PLACE(place, places & ~(1u << node)) {
+        bool committed;
+        uint8_t member = (uint8_t)place;
+        uint64_t index = replica_matched(r, member), members_index;
+        if (index && members_include(replica_members(r, &members_index, &committed), member, seen->incarnation[member]))
+            o->invariants->matched(seen, node, p->term, member, index);
+    }
 }
 
 void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r) {
@@ -137,6 +169,8 @@ void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, const st
         p->applied_index != n->applied)
         check_change(o, node, p, r);
     if (o->answered != o->answered_checked) check_answered(o, node);
+    if (p->role == ROLE_LEADER && o->invariants && o->invariants->matched) check_matched(o, node, p, r);
+    o->elected = false;
     o->observer.input.size = 0;
     n->leader = p->leader;
 }

@@ -43,22 +43,28 @@ static void on_head(struct observer *o, uint8_t node, uint64_t epoch) {
     logs_check_leader(o, node, epoch);
 }
 
-static void on_send(struct observer *o, uint8_t node, struct bytes message) {
-    struct chain_message m;
-    if (!chain_message_decode(message, &m)) return;
-    if (m.kind == CHAIN_STATUS || (m.kind == CHAIN_ACK && m.success))
-        logs_check_acknowledgement(o, node, m.epoch, m.index);
-    if (m.kind != CHAIN_HEARTBEAT && m.kind != CHAIN_UPDATE) return;
-    struct seen_epoch *e = epoch_of(o, m.epoch);
-    if (e->order.length == 0) e->order = m.order;
-    if (order_pack(&e->order) != order_pack(&m.order) || e->head != m.order.node[0] + 1)
+static void on_order(struct observer *o, uint8_t node, const struct chain_message *m) {
+    struct seen_epoch *e = epoch_of(o, m->epoch);
+    if (e->order.length == 0) e->order = m->order;
+    if (order_pack(&e->order) != order_pack(&m->order) || e->head != m->order.node[0] + 1)
         invariant_broken(o, "one chain an epoch", "n%u uses a chain that is not that of epoch %llu", node + 1u,
-                         U(m.epoch));
-    const struct seen_log *n = &logs_of(o)->node[node];
-    if (m.epoch == n->meta.term && m.index + m.entries > n->disk.last)
-        invariant_broken(o, "durable before forwarded",
-                         "n%u forwarded entries up to %llu, but its disk holds them only up to %llu", node + 1u,
-                         U(m.index + m.entries), U(n->disk.last));
+                         U(m->epoch));
+    struct log_promise forwarded = {.term = m->epoch, .index = m->index + m->entries};
+    logs_check_promise(o, node, "durable before forwarded", forwarded);
+}
+
+static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
+    struct chain_message m;
+    if (!chain_message_decode(e->bytes, &m) || m.pre_vote) return;
+    if (m.kind == CHAIN_HEARTBEAT || m.kind == CHAIN_UPDATE) {
+        on_order(o, node, &m);
+    } else if (m.kind == CHAIN_VOTE_REQUEST || m.kind == CHAIN_VOTE_REPLY) {
+        bool asks = m.kind == CHAIN_VOTE_REQUEST;
+        struct log_promise vote = {.term = m.epoch, .votes = asks || m.success, .vote = asks ? node : e->to};
+        logs_check_promise(o, node, "durable before voting", vote);
+    } else {
+        logs_check_acknowledgement(o, node, m.epoch, m.kind == CHAIN_STATUS || m.success ? m.index : 0);
+    }
 }
 
 /* The paper's Update Propagation Invariant: a node's history is a prefix of its predecessor's. An entry of this epoch
@@ -76,7 +82,7 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     logs_observe_effect(o, node, e);
     if (e->kind == EFFECT_APPEND) check_propagation(o, node, e);
     if (e->kind == EFFECT_META) logs_observe_meta(o, node, e, (struct seen_meta){.term = e->term, .vote = e->to});
-    if (e->kind == EFFECT_SEND) on_send(o, node, e->bytes);
+    if (e->kind == EFFECT_SEND) on_send(o, node, e);
     if (e->kind == EFFECT_ROLE && e->role == ROLE_LEADER) on_head(o, node, e->term);
 }
 
@@ -101,5 +107,5 @@ const struct invariants chain_invariants = {
     .reset = logs_observe_reset,
     .crash = logs_observe_crash,
     .durable = durable,
-    .ignored.messages = ~(1u << CHAIN_HEARTBEAT | 1u << CHAIN_STATUS | 1u << CHAIN_UPDATE | 1u << CHAIN_ACK),
+    .matched = logs_observe_matched,
 };

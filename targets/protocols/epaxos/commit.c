@@ -23,10 +23,11 @@ static void refuse(struct epaxos *e, uint8_t to, uint8_t kind, const struct inst
     epaxos_send(e, to, &m, i->written, fx);
 }
 
-/* The write that a PreAccept waits for: that of the oldest instance led here among the last UNSYNCED_MAX before it, or
+/* The write that a PreAccept waits for: that of the oldest instance led here among the last EPAXOS_UNSYNCED_MAX before it, or
  * else its own. So a restart knows which numbers may be in use. */
 static uint64_t preaccept_barrier(const struct epaxos *e, const struct instance *i) {
-    for (uint32_t k = i->id.number > UNSYNCED_MAX ? i->id.number - UNSYNCED_MAX : 1; k < i->id.number; k++) {
+    for (uint32_t k = i->id.number > EPAXOS_UNSYNCED_MAX ? i->id.number - EPAXOS_UNSYNCED_MAX : 1; k < i->id.number;
+         k++) {
         const struct instance *earlier = epaxos_get(e, (struct epaxos_id){e->c.self, k});
         if (earlier && earlier->lead_written) return earlier->lead_written;
     }

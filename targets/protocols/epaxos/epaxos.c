@@ -209,7 +209,7 @@ static void recover_own_instances(struct epaxos *e, struct effects *fx) {
     for (uint32_t k = led + 1; k <= row->high; k++)
         if (epaxos_get(e, (struct epaxos_id){e->c.self, k})->has_command) led = k;
     if (led == 0 || e->c.nodes == 1) return;
-    e->unsure = led < EPAXOS_NUMBER_MAX - UNSYNCED_MAX ? led + UNSYNCED_MAX : EPAXOS_NUMBER_MAX;
+    e->unsure = led < EPAXOS_NUMBER_MAX - EPAXOS_UNSYNCED_MAX ? led + EPAXOS_UNSYNCED_MAX : EPAXOS_NUMBER_MAX;
     epaxos_open(e, (struct epaxos_id){e->c.self, e->unsure});
     uint32_t work = 0;
     for (uint32_t k = row->committed + 1; k <= row->high; k++) {

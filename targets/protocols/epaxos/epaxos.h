@@ -10,6 +10,7 @@
 #include "targets/protocols/protocol.h"
 
 #define EPAXOS_NUMBER_MAX (UINT32_MAX - 1) /* a replica refuses commands after leading this many instances */
+#define EPAXOS_UNSYNCED_MAX 8              /* instances that a leader proposes ahead of its disk; see commit.c */
 
 /* Instances are named (replica, number), numbers from 1. A ballot is round * 16 + the replica that runs it; 0 is the
  * command leader's own, which needs no prepare. */

@@ -25,7 +25,6 @@ enum {
     TICK_WORK_MAX = 64,    /* instances for which one tick sends messages */
     FETCH_MAX = 32,        /* commits that one fetch brings */
     BATCH_MAX = 64,        /* messages in one BATCH */
-    UNSYNCED_MAX = 8,      /* instances that a leader proposes ahead of its disk; see commit.c */
     ATTEMPTS_MAX = 4,      /* doublings of a recovery's back-off */
     POSTPONED_MAX = 8,     /* Prepares of others that delay a recovery; see recovery_on_prepare */
     GIVEN_UP_MAX = 4,      /* instances that a leader tries for one request */

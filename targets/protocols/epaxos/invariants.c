@@ -9,14 +9,19 @@
 #include "targets/kv/kv.h"
 #include "targets/protocols/epaxos/epaxos.h"
 #include "targets/protocols/invariants.h"
+#include "targets/protocols/quorum.h"
 
+struct stored { /* what a record or a message says about an instance */
+    uint32_t promised, accepted;
+    uint32_t attributes; /* their hash; 0: any */
+    uint8_t status;
+};
 struct record_write { /* a record under way to the disk */
     uint64_t written;
     struct epaxos_id id;
     uint64_t value;
-    uint8_t status;
+    struct stored stored;
     bool original;
-    uint32_t promised;
     struct epaxos_record *fast; /* a fast commit, which counts once durable; owned, with its command appended */
 };
 struct writes { /* a queue */
@@ -29,7 +34,7 @@ struct verdict {                     /* on an instance */
     uint32_t keys_first, keys_count; /* in `keys` */
     uint32_t deps[NODES_MAX];
     uint64_t preaccepted[NODES_MAX]; /* the leader's value, as each disk holds it; 0: it does not */
-    uint32_t promised[NODES_MAX];    /* the highest ballot on each disk */
+    struct stored disk[NODES_MAX];   /* the most advanced state on each disk */
 };
 struct row { /* the instances of one leader, by number */
     struct verdict *verdicts;
@@ -51,7 +56,8 @@ struct user { /* of a key: a committed command */
 struct epaxos_observed {
     struct writes writes[NODES_MAX];
     struct row rows[NODES_MAX];
-    struct map64 key_of; /* hash -> number of the key, plus one */
+    uint32_t disk_led[NODES_MAX]; /* the last of its own instances on each replica's disk */
+    struct map64 key_of;          /* hash -> number of the key, plus one */
     struct key_seen *seen;
     size_t seen_count, seen_capacity;
     struct key_of_verdict *keys;
@@ -91,7 +97,7 @@ static void reset(struct observer *o) {
     struct epaxos_observed *p = observed(o);
     for (uint32_t i = 0; i < o->nodes; i++) {
         drop_writes(&p->writes[i]);
-        p->rows[i].count = 0;
+        p->rows[i].count = p->disk_led[i] = 0;
     }
     map64_clear(&p->key_of);
     p->seen_count = p->keys_count = p->user_count = 0;
@@ -113,6 +119,10 @@ static struct verdict *verdict_on(struct epaxos_observed *p, struct epaxos_id id
     return &row->verdicts[id.number];
 }
 
+static uint32_t attributes_hash(const struct observer *o, const struct epaxos_attributes *at) {
+    return (uint32_t)hash_bytes(bytes_of(at->deps, o->nodes * sizeof at->deps[0]), at->seq) | 1;
+}
+
 static uint64_t value_of(const struct epaxos_record *r, uint8_t nodes) {
     uint64_t hash = hash_bytes(bytes_of(r->at.deps, nodes * sizeof r->at.deps[0]), r->at.seq << 8 | r->entry_kind);
     return (r->entry_kind == ENTRY_COMMAND ? hash_bytes(r->command, hash) : hash) | 1;
@@ -120,8 +130,13 @@ static uint64_t value_of(const struct epaxos_record *r, uint8_t nodes) {
 
 static struct record_write record_write(const struct observer *o, const struct epaxos_record *r, uint64_t written,
                                         struct epaxos_record *fast) {
-    uint64_t value = value_of(r, (uint8_t)o->nodes);
-    return (struct record_write){written, r->id, value, r->status, r->original, r->promised, fast};
+    struct stored stored = {r->promised, r->accepted, attributes_hash(o, &r->at), r->status};
+    return (struct record_write){written, r->id, value_of(r, (uint8_t)o->nodes), stored, r->original, fast};
+}
+
+/* Orders the states of an instance, apart from its promise. */
+static uint64_t progress(const struct stored *s) {
+    return s->status >= EPAXOS_COMMITTED ? UINT64_MAX : (uint64_t)s->accepted << 8 | s->status;
 }
 
 enum { USERS_LOOKED_AT = 32 }; /* only this many of a key's latest users are checked */
@@ -207,10 +222,34 @@ static void check_fast_quorum(struct observer *o, uint8_t node, struct epaxos_id
             node + 1u, id.replica + 1u, id.number, holders, needed);
 }
 
+/* Any other first commit follows an Accept. A disk may have accepted the same value again since, in a later ballot. */
+static void check_slow_quorum(struct observer *o, uint8_t node, const struct record_write *w) {
+    const struct verdict *v = known_of(observed(o), w->id);
+    if (v->value) return;
+    uint32_t holders = 0;
+    for (uint32_t q = 0; q < o->nodes; q++)
+        holders += v->disk[q].status == EPAXOS_ACCEPTED && v->disk[q].attributes == w->stored.attributes;
+    if (holders < majority_of(o->nodes))
+        invariant_broken(o, "committed means recoverable",
+                         "n%u committed instance %u.%u when only %u of %u disks had accepted it", node + 1u,
+                         w->id.replica + 1u, w->id.number, holders, o->nodes);
+}
+
 static void hold(struct epaxos_observed *p, uint8_t node, const struct record_write *w) {
     struct verdict *v = verdict_on(p, w->id);
-    if (w->status == EPAXOS_PREACCEPTED && w->original) v->preaccepted[node] = w->value;
-    if (v->promised[node] < w->promised) v->promised[node] = w->promised;
+    struct stored *disk = &v->disk[node];
+    if (w->stored.status == EPAXOS_PREACCEPTED && w->original) v->preaccepted[node] = w->value;
+    uint32_t promised = disk->promised > w->stored.promised ? disk->promised : w->stored.promised;
+    if (progress(&w->stored) >= progress(disk)) *disk = w->stored;
+    disk->promised = promised;
+    if (w->id.replica == node && w->id.number > p->disk_led[node]) p->disk_led[node] = w->id.number;
+}
+
+/* Whether `have` includes `wanted`, or what has superseded it. */
+static bool covers(const struct stored *have, const struct stored *wanted) {
+    if (have->promised < wanted->promised) return false;
+    if (progress(have) != progress(wanted)) return progress(have) > progress(wanted);
+    return !wanted->attributes || have->attributes == wanted->attributes;
 }
 
 static void durable(struct observer *o, uint8_t node, uint64_t written) {
@@ -237,7 +276,7 @@ static void forget_execution(struct observer *o, uint8_t node, bool whole) {
     for (size_t i = 0; i < p->seen_count; i++) p->seen[i].written_by[node] = whole;
 }
 
-/* A boot must find every durable promise for the instances that are still in its log. */
+/* A boot must find the durable state of the instances that are still in its log. */
 static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     struct epaxos_observed *p = observed(o);
     struct map64 found = {0};
@@ -249,15 +288,14 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
             invariant_broken(o, "recovery", "n%u found a record that cannot be decoded", node + 1u);
             break;
         }
-        uint64_t *promised = map64_put(&found, epaxos_name(r.id), &fresh);
-        if (*promised < r.promised) *promised = r.promised;
+        *map64_put(&found, epaxos_name(r.id), &fresh) = i; /* the last record wins */
     }
     for (size_t i = 0; i < d->entries_count && epaxos_record_decode(d->entries[i].payload, (uint8_t)o->nodes, &r);
          i++) {
-        if (known_of(p, r.id)->promised[node] > *map64_get(&found, epaxos_name(r.id)))
-            invariant_broken(o, "recovery", "n%u forgot a durable promise for instance %u.%u", node + 1u,
-                             r.id.replica + 1u, r.id.number);
         struct record_write w = record_write(o, &r, 0, NULL);
+        if (*map64_get(&found, epaxos_name(r.id)) == i && !covers(&w.stored, &known_of(p, r.id)->disk[node]))
+            invariant_broken(o, "recovery", "n%u forgot what was durable of instance %u.%u", node + 1u,
+                             r.id.replica + 1u, r.id.number);
         hold(p, node, &w);
         if (r.status >= EPAXOS_COMMITTED) on_commit(o, node, &r);
     }
@@ -326,32 +364,64 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
     struct writes *w = &observed(o)->writes[node];
     QUEUE_ROOM(w->items, w->first, w->count, w->capacity);
     w->items[w->count++] = record_write(o, &r, e->written, fast ? copy_of(&r) : NULL);
-    if (committed && !fast) on_commit(o, node, &r);
+    if (!committed || fast) return;
+    check_slow_quorum(o, node, &w->items[w->count - 1]);
+    on_commit(o, node, &r);
 }
 
-/* "Persist before you answer": a promise must be durable before it is sent. */
-static void check_promise(struct observer *o, uint8_t node, struct bytes message) {
-    struct epaxos_message m;
-    bool promises = message.data[0] == EPAXOS_PREPARE_REPLY || message.data[0] == EPAXOS_ACCEPT_REPLY;
-    if (!promises || !epaxos_message_decode(message, (uint8_t)o->nodes, &m) || m.refused) return;
-    if (known_of(observed(o), m.id)->promised[node] < m.ballot)
-        invariant_broken(o, "durable before promised", "n%u answered for instance %u.%u before its promise was durable",
-                         node + 1u, m.id.replica + 1u, m.id.number);
+static void check_stored(struct observer *o, uint8_t node, struct epaxos_id id, struct stored promise) {
+    const struct stored *disk = &known_of(observed(o), id)->disk[node];
+    if (!covers(disk, &promise))
+        invariant_broken(o, "durable before promised", "n%u sent %s instance %u.%u before that was on its disk",
+                         node + 1u, disk->promised < promise.promised ? "a ballot of" : "its state of", id.replica + 1u,
+                         id.number);
 }
 
-static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
+/* Every ballot in a message is promised by its sender. A reply also reports the sender's state of the instance. */
+static struct stored promise_of(const struct observer *o, const struct epaxos_message *m) {
+    if (m->refused) return (struct stored){.promised = m->ballot};
+    switch (m->kind) {
+    case EPAXOS_PREACCEPT_REPLY: return (struct stored){0, 0, attributes_hash(o, &m->at), EPAXOS_PREACCEPTED};
+    case EPAXOS_ACCEPT_REPLY: return (struct stored){m->ballot, m->ballot, 0, EPAXOS_ACCEPTED};
+    case EPAXOS_PREPARE_REPLY: return (struct stored){m->ballot, m->accepted, attributes_hash(o, &m->at), m->status};
+    case EPAXOS_TRY_PREACCEPT_REPLY: return (struct stored){.promised = m->ballot, .status = EPAXOS_TRIED};
+    default: return (struct stored){.promised = m->ballot};
+    }
+}
+
+/* Others may forget what a STATE reports as executed. An instance that came in a snapshot has no record. */
+static void check_frontier(struct observer *o, uint8_t node, const uint32_t *frontier) {
+    for (uint8_t q = 0; q < o->nodes; q++) {
+        struct epaxos_id id = {q, frontier[q]};
+        if (known_of(observed(o), id)->executed >> node & 1)
+            check_stored(o, node, id, (struct stored){.status = EPAXOS_COMMITTED});
+    }
+}
+
+/* "Persist before you answer": what a message says must be durable before it is sent. */
+static void on_send(struct observer *o, uint8_t node, struct bytes message) {
+    const struct epaxos_observed *p = observed(o);
     struct epaxos_message m;
-    check_promise(o, node, e->bytes);
-    if (e->message_kind != EPAXOS_BATCH || !epaxos_message_decode(e->bytes, (uint8_t)o->nodes, &m)) return;
+    if (!epaxos_message_decode(message, (uint8_t)o->nodes, &m)) return;
+    if (m.kind <= EPAXOS_TRY_PREACCEPT_REPLY) check_stored(o, node, m.id, promise_of(o, &m));
+    if (m.kind == EPAXOS_STATE) check_frontier(o, node, m.vector);
+    if (m.kind == EPAXOS_COMMIT && !known_of(p, m.id)->value)
+        invariant_broken(o, "durable before announced",
+                         "n%u announced its commit of instance %u.%u before it was durable", node + 1u,
+                         m.id.replica + 1u, m.id.number);
+    if (m.kind == EPAXOS_PREACCEPT && m.id.number > (uint64_t)p->disk_led[node] + EPAXOS_UNSYNCED_MAX)
+        invariant_broken(o, "durable before announced",
+                         "n%u proposed its instance %u, but its disk ends at instance %u", node + 1u, m.id.number,
+                         p->disk_led[node]);
     struct reader r = {.data = m.data.data, .size = m.data.size};
-    for (uint32_t k = 0; k < m.count; k++) check_promise(o, node, read_bytes(&r));
+    for (uint32_t k = 0; m.kind == EPAXOS_BATCH && k < m.count; k++) on_send(o, node, read_bytes(&r));
 }
 
 static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     switch ((enum effect_kind)e->kind) {
     case EFFECT_APPEND: on_append(o, node, e); break;
     case EFFECT_APPLY: on_apply(o, node, e); break;
-    case EFFECT_SEND: on_send(o, node, e); break;
+    case EFFECT_SEND: on_send(o, node, e->bytes); break;
     case EFFECT_SNAPSHOT_RECEIVE:
         if (e->last) forget_execution(o, node, false);
         break;

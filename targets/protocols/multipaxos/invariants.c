@@ -1,12 +1,24 @@
-/* The invariants of Multi-Paxos: those of slots_invariants.h, and that each answer is on the disk. */
+/* The invariants of Multi-Paxos: those of slots_invariants.h, and that what each message promises is on the disk. */
 #include "targets/protocols/multipaxos/multipaxos.h"
 #include "targets/protocols/slots_invariants.h"
 
+static void on_page(struct observer *o, uint8_t node, const struct multipaxos_message *m) {
+    struct reader r = {.data = m->data.data, .size = m->data.size};
+    struct multipaxos_entry e;
+    for (uint32_t i = 0; i < m->entries && multipaxos_entry_next(&r, m->kind, &e); i++)
+        slots_check_report(o, node, &(struct slot_record){e.slot, e.ballot, RECORD_ACCEPTED, e.kind, e.value});
+}
+
+/* A canvass promises nothing, and a refusal may name the receiver's ballot. */
 static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct multipaxos_message m;
-    if (e->message_kind != MULTIPAXOS_PROMISE && e->message_kind != MULTIPAXOS_ACCEPTED) return;
-    if (!multipaxos_decode(e->bytes, &m) || !m.success || m.canvass) return;
+    if (!multipaxos_decode(e->bytes, &m) || m.canvass || (m.kind == MULTIPAXOS_PROMISE && !m.success)) return;
     slots_check_promise(o, node, m.ballot);
+    if (!m.success) return;
+    if (m.kind == MULTIPAXOS_PROMISE)
+        on_page(o, node, &m);
+    else
+        slots_check_prefix(o, node, m.index, m.ballot);
     for (uint32_t i = 0; m.kind == MULTIPAXOS_ACCEPTED && i < m.entries; i++)
         slots_check_answer(o, node, m.slot + i, m.ballot, true);
 }
@@ -15,4 +27,5 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     (e->kind == EFFECT_SEND ? on_send : slots_observe_effect)(o, node, e);
 }
 
-const struct invariants multipaxos_invariants = {SLOTS_INVARIANTS, .effect = effect};
+const struct invariants multipaxos_invariants = {SLOTS_INVARIANTS, .effect = effect,
+                                                 .ignored.messages = 1u << MULTIPAXOS_ACCEPT};

@@ -1,14 +1,19 @@
-/* The invariants of Basic Paxos: those of slots_invariants.h, and that each answer is on the disk. */
+/* The invariants of Basic Paxos: those of slots_invariants.h, and that what each message promises is on the disk. */
 #include "targets/protocols/paxos/paxos.h"
 #include "targets/protocols/slots_invariants.h"
 
-static void effect(struct observer *o, uint8_t node, const struct effect *e) {
+/* A refusal promises nothing. */
+static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct paxos_message m;
-    if (e->kind != EFFECT_SEND)
-        slots_observe_effect(o, node, e);
-    else if ((e->message_kind == PAXOS_PROMISE || e->message_kind == PAXOS_ACCEPTED) && paxos_decode(e->bytes, &m) &&
-             m.success)
+    if (e->message_kind > PAXOS_ACCEPTED || !paxos_decode(e->bytes, &m)) return;
+    if (m.success || m.kind == PAXOS_PREPARE || m.kind == PAXOS_ACCEPT)
         slots_check_answer(o, node, m.slot, m.ballot, m.kind == PAXOS_ACCEPTED);
+    if (m.accepted)
+        slots_check_report(o, node, &(struct slot_record){m.slot, m.accepted, RECORD_ACCEPTED, m.value_kind, m.data});
+}
+
+static void effect(struct observer *o, uint8_t node, const struct effect *e) {
+    (e->kind == EFFECT_SEND ? on_send : slots_observe_effect)(o, node, e);
 }
 
 const struct invariants paxos_invariants = {SLOTS_INVARIANTS, .effect = effect};

@@ -223,29 +223,33 @@ static void on_refusal(struct observer *o, uint8_t node, uint8_t candidate) {
                          candidate + 1u);
 }
 
-/* A message must be covered by the sender's disk: "persist before you answer". */
-static void on_answer(struct observer *o, uint8_t node, const struct effect *e) {
-    struct raft_message m;
-    if (!raft_message_decode(e->bytes, &m)) return;
-    if (m.pre_vote && !m.success) on_refusal(o, node, e->to);
-    if (m.pre_vote || !m.success) return;
-    if (m.kind != RAFT_VOTE_REPLY) {
-        logs_check_acknowledgement(o, node, m.term, m.index);
-        return;
-    }
-    const struct seen_meta *disk = &logs_of(o)->node[node].disk_meta;
-    if (disk->term < m.term || (disk->term == m.term && disk->vote != e->to))
-        invariant_broken(o, "durable before voting",
-                         "n%u granted n%u its vote of term %llu before the vote was durable", node + 1u, e->to + 1u,
-                         U(m.term));
+static void on_vote(struct observer *o, uint8_t node, uint64_t term, uint8_t candidate) {
+    logs_check_promise(o, node, "durable before voting", (struct log_promise){term, .votes = true, .vote = candidate});
+    if (candidate == node) return; /* see `durable` */
     bool fresh;
     uint64_t voter = identity(node, observed(o)->incarnation[node]);
-    uint64_t *vote = map64_put(&observed(o)->vote_of, key_of(m.term, voter), &fresh);
-    if (!fresh && *vote != e->to + 1u)
+    uint64_t *vote = map64_put(&observed(o)->vote_of, key_of(term, voter), &fresh);
+    if (!fresh && *vote != candidate + 1u)
         invariant_broken(o, "one vote a term", "n%u voted for n%llu and for n%u in term %llu", node + 1u, U(*vote),
-                         e->to + 1u, U(m.term));
-    *vote = e->to + 1u;
-    note_vote(o, node, m.term, e->to);
+                         candidate + 1u, U(term));
+    *vote = candidate + 1u;
+    note_vote(o, node, term, candidate);
+}
+
+/* A message must be covered by the sender's disk: "persist before you answer". A pre-vote promises nothing. */
+static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
+    struct raft_message m;
+    if (!raft_message_decode(e->bytes, &m)) return;
+    if (m.pre_vote) {
+        if (m.kind == RAFT_VOTE_REPLY && !m.success) on_refusal(o, node, e->to);
+    } else if (m.kind == RAFT_VOTE_REQUEST) {
+        on_vote(o, node, m.term, node);
+    } else if (m.kind == RAFT_VOTE_REPLY) {
+        if (m.success) on_vote(o, node, m.term, e->to);
+        logs_check_promise(o, node, "durable before voting", (struct log_promise){.term = m.term});
+    } else {
+        logs_check_acknowledgement(o, node, m.term, m.success ? m.index : 0);
+    }
 }
 
 static const char *quorum_note(const struct members *m) {
@@ -292,11 +296,7 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
                          node + 1u, U(e->index), U(o->node[node].term));
     switch ((enum effect_kind)e->kind) {
     case EFFECT_META: on_meta(o, node, e); break;
-    case EFFECT_SEND:
-        if (e->message_kind == RAFT_VOTE_REPLY || e->message_kind == RAFT_APPEND_REPLY ||
-            e->message_kind == RAFT_SNAPSHOT_REPLY)
-            on_answer(o, node, e);
-        break;
+    case EFFECT_SEND: on_send(o, node, e); break;
     case EFFECT_SNAPSHOT_TAKE: check_snapshot_header(o, configuration_at(o, node, e->index), node, e->bytes); break;
     case EFFECT_ROLE:
         if (e->role == ROLE_LEADER) on_leader(o, node, e->term);
@@ -344,5 +344,6 @@ const struct invariants raft_invariants = {
     .enlist = enlist,
     .crash = crash,
     .durable = durable,
-    .ignored.messages = ~(1u << RAFT_VOTE_REPLY | 1u << RAFT_APPEND_REPLY | 1u << RAFT_SNAPSHOT_REPLY),
+    .matched = logs_observe_matched,
+    .ignored.messages = 1u << RAFT_APPEND_REQUEST, /* "election quorum" shows that a leader's term is durable */
 };

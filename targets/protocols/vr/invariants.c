@@ -87,9 +87,10 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
         invariant_broken(o, "recovering replicas are silent", "n%u answered n%u before it had recovered", node + 1u,
                          e->to + 1u);
     if (observed(o)->diskless || !vr_message_decode(e->bytes, &m)) return;
-    if (m.view > logs_of(o)->node[node].disk_meta.term)
-        invariant_broken(o, "durable before told", "n%u told n%u of view %llu before it was on its disk", node + 1u,
-                         e->to + 1u, U(m.view));
+    struct log_promise promise = {.term = m.view};
+    if (m.kind == VR_DO_VIEW_CHANGE)
+        promise = (struct log_promise){.term = m.view, .index = m.stamp.op, .index_term = m.stamp.view};
+    logs_check_promise(o, node, "durable before told", promise);
     if (m.kind == VR_PREPARE_OK) logs_check_acknowledgement(o, node, m.view, m.op);
 }
 
@@ -156,6 +157,10 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
     if (logs_observe_step(o, node, p, n->led_view == p->term)) check_holders(o, node, p->commit_index);
 }
 
+static void matched(struct observer *o, uint8_t leader, uint64_t view, uint8_t member, uint64_t op) {
+    if (!observed(o)->diskless) logs_observe_matched(o, leader, view, member, op);
+}
+
 const struct invariants vr_invariants = {
     LOG_INVARIANTS,
     .create = create,
@@ -163,6 +168,7 @@ const struct invariants vr_invariants = {
     .reset = reset,
     .crash = crash,
     .received = received,
+    .matched = matched,
     .durable = logs_observe_durable,
     .ignored.messages = 1u << VR_PREPARE | 1u << VR_COMMIT | 1u << VR_NEW_STATE | 1u << VR_CHECKPOINT,
 };

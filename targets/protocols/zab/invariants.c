@@ -56,23 +56,27 @@ static void on_meta(struct observer *o, uint8_t node, const struct effect *e) {
     logs_observe_meta(o, node, e, meta);
 }
 
-static void on_answer(struct observer *o, uint8_t node, const struct effect *e) {
-    const struct seen_meta *disk = &logs_of(o)->node[node].disk_meta;
+static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct zab_message m;
     if (!zab_message_decode(e->bytes, &m) || m.gap) return;
-    if (m.kind == ZAB_ACKEPOCH) {
-        if (disk->term < m.epoch || (m.promised && disk->term == m.epoch && disk->vote != e->to))
-            invariant_broken(o, "durable before promised",
-                             "n%u acknowledged epoch %llu to n%u before that promise was durable", node + 1u,
-                             U(m.epoch), e->to + 1u);
+    if (m.kind == ZAB_NEWEPOCH) {
+        logs_check_promise(o, node, "durable before promised",
+                           (struct log_promise){m.epoch, .votes = true, .vote = node});
+    } else if (m.kind == ZAB_ACKEPOCH) {
+        struct log_promise p = {.term = m.epoch,
+                                .adopted = m.history.current_epoch,
+                                .votes = m.promised,
+                                .vote = e->to,
+                                .index = m.history.last.index,
+                                .index_term = m.history.last.epoch};
+        logs_check_promise(o, node, "durable before promised", p);
         if (m.promised) seen_epoch(o, m.epoch)->promises[e->to] |= (uint16_t)(1u << node);
-        return;
+    } else if (m.kind == ZAB_ACKNEWLEADER) {
+        struct log_promise p = {.term = m.epoch, .adopted = m.epoch, .index = m.zxid.index};
+        logs_check_promise(o, node, "durable before synchronized", p);
+    } else if (m.kind == ZAB_ACK) {
+        logs_check_acknowledgement(o, node, m.epoch, m.zxid.index);
     }
-    if (m.kind == ZAB_ACKNEWLEADER && disk->adopted < m.epoch)
-        invariant_broken(o, "durable before synchronized",
-                         "n%u acknowledged NEWLEADER of epoch %llu before the history and the epoch were durable",
-                         node + 1u, U(m.epoch));
-    logs_check_acknowledgement(o, node, m.epoch, m.zxid.index);
 }
 
 static void on_append(struct observer *o, uint8_t node, const struct effect *e) {
@@ -91,9 +95,7 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
 static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     if (e->kind == EFFECT_APPEND) on_append(o, node, e);
     if (e->kind == EFFECT_META) on_meta(o, node, e);
-    if (e->kind == EFFECT_SEND &&
-        (e->message_kind == ZAB_ACKEPOCH || e->message_kind == ZAB_ACKNEWLEADER || e->message_kind == ZAB_ACK))
-        on_answer(o, node, e);
+    if (e->kind == EFFECT_SEND) on_send(o, node, e);
     if (e->kind == EFFECT_ROLE && e->role == ROLE_LEADER && seen_epoch(o, e->term)->primary != node + 1u)
         invariant_broken(o, "one primary an epoch", "n%u leads epoch %llu, which it did not begin", node + 1u,
                          U(e->term));
@@ -119,5 +121,6 @@ const struct invariants zab_invariants = {
     .reset = logs_observe_reset,
     .crash = logs_observe_crash,
     .durable = logs_observe_durable,
-    .ignored.messages = ~(1u << ZAB_ACKEPOCH | 1u << ZAB_ACKNEWLEADER | 1u << ZAB_ACK),
+    .matched = logs_observe_matched,
+    .ignored.messages = ~(1u << ZAB_NEWEPOCH | 1u << ZAB_ACKEPOCH | 1u << ZAB_ACKNEWLEADER | 1u << ZAB_ACK),
 };

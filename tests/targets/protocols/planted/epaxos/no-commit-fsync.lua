@@ -1,4 +1,4 @@
--- epaxos/no-commit-fsync fails invariants: one value an instance.
+-- epaxos/no-commit-fsync fails invariants: durable before announced.
 -- harrow: --target epaxos --seed 2612
 return {
   nodes = 3, clients = 2, time = 1.4, settle = 42, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- epaxos/one-ballot fails invariants: one value an instance.
+-- epaxos/one-ballot fails invariants: durable before promised.
 -- harrow: --target epaxos --seed 9064
 return {
   nodes = 5, clients = 20, time = 0.8, settle = 10, min_ops = 1,

@@ -1,4 +1,4 @@
--- multipaxos/old-accept-counted fails invariants: committed means chosen.
+-- multipaxos/old-accept-counted fails invariants: matched means held.
 -- harrow: --target multipaxos --seed 7403
 return {
   nodes = 4, clients = 1, time = 6.7, settle = 36, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- raft/wiped-node-keeps-id fails recovers.
+-- raft/wiped-node-keeps-id fails invariants: matched means held.
 -- harrow: --target raft --seed 20
 return {
   nodes = 3, clients = 1, time = 0.7, settle = 10, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- store/created-not-in-snapshot fails invariants: equal states.
+-- store/created-not-in-snapshot fails invariants: snapshots hold their state.
 -- harrow: --target raft --seed 32
 return {
   nodes = 5, clients = 10, time = 2.3, settle = 10, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- store/leases-not-in-snapshot fails invariants: equal states.
+-- store/leases-not-in-snapshot fails invariants: snapshots hold their state.
 -- harrow: --target raft --seed 1
 return {
   nodes = 5, clients = 5, time = 5.3, settle = 10, min_ops = 1, stable = true,

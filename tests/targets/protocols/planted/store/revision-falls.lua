@@ -1,4 +1,4 @@
--- store/revision-falls fails invariants: equal states.
+-- store/revision-falls fails invariants: snapshots hold their state.
 -- harrow: --target raft --seed 1
 return {
   nodes = 5, clients = 10, time = 7.1, settle = 10, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- store/sessions-not-in-snapshot fails invariants: equal states.
+-- store/sessions-not-in-snapshot fails invariants: snapshots hold their state.
 -- harrow: --target raft --seed 1
 return {
   nodes = 3, clients = 5, time = 0.8, settle = 10, min_ops = 1, stable = true,
