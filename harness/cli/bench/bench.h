@@ -1,6 +1,7 @@
 /* bench: `harrow bench`, which measures harrow itself.
  *
  *   bench.c      selects a benchmark; the files bench_*.c implement them
+ *   known_bugs.h lists and recognizes the known bugs of real systems, for `bench hunt`
  *   histories.h  generates large histories, for `bench check` and for the tests of the checkers */
 #pragma once
 
@@ -16,6 +17,10 @@ int bench_local(struct cli *c);
 int bench_sim(struct cli *c);
 int bench_switch(struct cli *c);
 int bench_third_party(struct cli *c);
+
+/* Hunts with this scenario for the known bugs of each real system, or of --target. Appends an object for each. */
+int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct error *e);
+uint64_t total_cpu_ns(void); /* of this process and its children that have ended */
 
 /* With --json, prints the figures and a description of the machine. Always frees `figures`. */
 void bench_print_figures(const struct cli *c, const char *name, json_t *figures);

@@ -1,4 +1,5 @@
-/* harrow bench hunt: measures how fast the default hunt finds each planted bug, and how far the failure shrinks. */
+/* harrow bench hunt: measures how fast the default hunt finds each planted bug, and how far the failure shrinks.
+ * bench_known.c then hunts for the known bugs of real systems. */
 #include "harness/cli/bench/bench.h"
 
 #include <stdlib.h>
@@ -76,7 +77,13 @@ static int hunt_mutant(const struct cli *c, struct run_options o, struct seed_ra
     return last < 0 ? -1 : 0;
 }
 
-int bench_hunt(struct cli *c) {
+static bool is_selected(const struct cli *c, const struct mutant *m) {
+    if (c->arguments_count > 1 || !c->given[OPTION_TARGET]) return cli_names_mutant(c, 1, m);
+    return protocol_of_mutant(m->id) == target_of(c->given[OPTION_TARGET])->protocol;
+}
+
+/* Adds the key "mutants" and the medians to `result`. Returns an exit status. */
+static int bench_planted_bugs(struct cli *c, json_t *result) {
     struct error e = {{0}};
     struct source source;
     struct seed_range range = c->given[OPTION_SEEDS] ? c->seeds : (struct seed_range){1, 20};
@@ -90,11 +97,30 @@ int bench_hunt(struct cli *c) {
             "operations", "shrunk in");
     for (size_t i = 0; mutant_at(i) && !failed && !interrupt_count; i++) {
         c->given[OPTION_MUTANT] = mutant_at(i)->id;
-        if (cli_names_mutant(c, 1, mutant_at(i)))
-            failed = hunt_mutant(c, cli_source_options(&source, c), range, rows, &e);
+        if (is_selected(c, mutant_at(i))) failed = hunt_mutant(c, cli_source_options(&source, c), range, rows, &e);
     }
+    c->given[OPTION_MUTANT] = NULL;
     fprintf(cli_out(c), "%-43s", "all");
-    bench_print_figures(c, "hunt", add_medians(c, json_pack("{s:o}", "mutants", rows), rows));
+    json_object_set_new(result, "mutants", rows);
+    add_medians(c, result, rows);
     scenario_source_free(&source);
-    return failed ? cli_fail(EXIT_INTERNAL, c, &e) : interrupt_count ? EXIT_UNKNOWN : EXIT_VALID;
+    return failed ? cli_fail(EXIT_INTERNAL, c, &e) : EXIT_VALID;
+}
+
+int bench_hunt(struct cli *c) {
+    struct error e = {{0}};
+    const struct target *t = c->given[OPTION_TARGET] ? target_get(c->given[OPTION_TARGET], &e) : NULL;
+    if (c->given[OPTION_TARGET] && !t) return cli_fail(EXIT_USAGE, c, &e);
+    bool planted = !t || t->protocol, real = t ? !t->protocol : c->arguments_count == 1;
+    if (!planted && c->arguments_count > 2) return cli_usage(c, "the hunt of a real system takes at most one scenario");
+    json_t *result = json_object(), *systems = json_array();
+    int status = planted ? bench_planted_bugs(c, result) : EXIT_VALID;
+    if (real && !status && bench_known_bugs(c, c->arguments_count > 1 ? c->arguments[1] : "anything", systems, &e))
+        status = cli_fail(EXIT_USAGE, c, &e);
+    json_object_set_new(result, "systems", systems);
+    if (status == EXIT_USAGE)
+        json_decref(result);
+    else
+        bench_print_figures(c, "hunt", result);
+    return status ? status : interrupt_count ? EXIT_UNKNOWN : EXIT_VALID;
 }

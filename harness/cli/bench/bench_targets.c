@@ -117,7 +117,7 @@ int bench_local(struct cli *c) {
 
 #define ROUNDS 3
 
-static uint64_t total_cpu_ns(void) {
+uint64_t total_cpu_ns(void) {
     return clock_ns(CLOCK_PROCESS_CPUTIME_ID) + ended_children_ns();
 }
 

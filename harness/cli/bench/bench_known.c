@@ -1,0 +1,146 @@
+/* The part of `harrow bench hunt` for real systems: one hunt for each, until it has found all of its known bugs. */
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+
+#include "harness/cli/bench/bench.h"
+#include "harness/cli/bench/known_bugs.h"
+
+#define SEEDS_DEFAULT 600u
+#define SEEDS_MAX 100000u
+
+struct progress { /* shared with the workers */
+    _Atomic uint64_t next;
+    _Atomic uint64_t missing; /* a bit for each bug that no run has shown */
+    struct seed_outcome {
+        uint64_t cpu_ns;
+        const struct known_bug *bug;
+    } seeds[SEEDS_MAX];
+};
+
+struct bug_hunt {
+    const struct known_system *system;
+    struct run_batch batch;
+    struct run_options options;
+    struct progress *progress;
+    json_t *others; /* the seeds that failed and are no known bug, by cause */
+};
+
+static uint64_t claim_seed(void *ctx) {
+    struct progress *p = ((struct bug_hunt *)ctx)->progress;
+    return atomic_load(&p->missing) ? atomic_fetch_add(&p->next, 1) : POOL_NO_INDEX;
+}
+
+static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    const struct bug_hunt *h = ctx;
+    struct seed_outcome *outcome = &h->progress->seeds[index];
+    struct run_options o = h->options;
+    struct observations seen = {0};
+    struct run_result result;
+    observations_attach(&seen, &o);
+    uint64_t before_ns = total_cpu_ns();
+    const struct history *history = worker_run(h->batch.store, &o, o.seed + index, interrupted, out, &result);
+    outcome->cpu_ns = total_cpu_ns() - before_ns;
+    if (history && pool_failed(out)) {
+        struct failed_run run = {result.cause, run_deciding_check(&result), history, &seen.logs};
+        outcome->bug = known_bug_of(h->system, &run);
+    }
+    if (outcome->bug) atomic_fetch_and(&h->progress->missing, ~(UINT64_C(1) << (outcome->bug - h->system->bugs)));
+    if (history) run_result_free(&result);
+    observations_free(&seen);
+}
+
+static void on_report(void *ctx, const struct pool_report *r) {
+    struct bug_hunt *h = ctx;
+    progress_line_text(&h->batch.line, "%lu seeds", h->batch.totals.done);
+    if (!pool_failed(r) || h->progress->seeds[r->index].bug) return;
+    json_t *cause = json_text(*r->cause ? r->cause : r->why);
+    const char *name = json_string_value(cause);
+    if (!json_object_get(h->others, name)) json_object_set_new(h->others, name, json_array());
+    json_array_append_new(json_object_get(h->others, name), json_integer((json_int_t)(h->options.seed + r->index)));
+    json_decref(cause);
+}
+
+/* Prints and returns the seeds and the processor time up to the first find, or those of the whole hunt. */
+static json_t *report_bug(FILE *out, const struct bug_hunt *h, const struct known_bug *bug) {
+    json_int_t finds = 0, seeds = 0;
+    double seconds = 0;
+    for (uint64_t i = 0; i < h->progress->next; i++) {
+        if (!finds) seconds += (double)h->progress->seeds[i].cpu_ns / 1e9;
+        seeds += !finds;
+        finds += h->progress->seeds[i].bug == bug;
+    }
+    fprintf(out, "  %-8s %-10s %9s %6lld %12.0f %6lld  %s\n", bug->name, bug->in_mind ? "yes" : "no",
+            finds ? "found" : "not found", seeds, seconds, finds, bug->address);
+    return json_pack("{s:s, s:s, s:b, s:b, s:I, s:f, s:I}", "id", bug->name, "address", bug->address, "in_mind",
+                     bug->in_mind, "found", finds > 0, "seeds", seeds, "cpu_seconds", seconds, "finds", finds);
+}
+
+static void report_hunt(FILE *out, const struct bug_hunt *h, json_t *row) {
+    json_t *bugs = json_array(), *seeds;
+    const char *cause;
+    fprintf(out, "  %-8s %-10s %9s %6s %12s %6s\n", "bug", "in mind", "", "seeds", "CPU seconds", "finds");
+    for (const struct known_bug *bug = h->system->bugs; bug->name; bug++)
+        json_array_append_new(bugs, report_bug(out, h, bug));
+    json_object_foreach(h->others, cause, seeds) {
+        fprintf(out, "  no known bug: %zu seed%s, such as %lld: %s\n", json_array_size(seeds),
+                plural(json_array_size(seeds)), json_integer_value(json_array_get(seeds, 0)), cause);
+    }
+    json_object_update_new(row,
+                           json_pack("{s:I, s:I, s:o, s:O}", "first_seed", (json_int_t)h->options.seed, "seeds_run",
+                                     (json_int_t)h->batch.totals.done, "bugs", bugs, "other_failures", h->others));
+    warnings_report(out, row);
+}
+
+static int hunt_system(const struct cli *c, const struct known_system *system, struct run_options o, json_t *row,
+                       struct error *e) {
+    struct seed_range range = c->given[OPTION_SEEDS] ? c->seeds : (struct seed_range){1, SEEDS_DEFAULT};
+    if (range.last - range.first >= SEEDS_MAX) return error_set(e, "this benchmark runs at most %u seeds", SEEDS_MAX);
+    o.seed = range.first;
+    if (scenario_check(&o, NULL, e) || prepare_process(&o, e)) return -1;
+    struct bug_hunt h = {system, cli_batch(c), o, shared_calloc(sizeof *h.progress), json_object()};
+    for (size_t i = 0; system->bugs[i].name; i++) h.progress->missing |= UINT64_C(1) << i;
+    struct pool pool = {.count = range.last - range.first + 1,
+                        .claim = claim_seed,
+                        .work = run_seed,
+                        .on_report = on_report,
+                        .ctx = &h};
+    int failed = batch_run(&h.batch, pool, e);
+    if (!failed) report_hunt(cli_out(c), &h, row);
+    json_decref(h.others);
+    munmap(h.progress, sizeof *h.progress);
+    return failed;
+}
+
+static bool has_version(const struct target *t, const char *version) {
+    char *command = xformat("PATH=$PATH:/usr/sbin '%s' --version 2>/dev/null", t->program), line[256] = "";
+    FILE *in = popen(command, "r");
+    free(command);
+    if (!in) return false;
+    const char *found = fgets(line, sizeof line, in) ? strstr(line, version) : NULL;
+    pclose(in);
+    return found && strchr(" \n", found[strlen(version)]);
+}
+
+int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct error *e) {
+    const char *chosen = c->given[OPTION_TARGET];
+    struct source source;
+    int failed = cli_source_load(&source, scenario, e);
+    if (failed) return -1;
+    for (const struct known_system *s = known_systems; s->target && !failed && !interrupt_count; s++) {
+        const struct target *t = target_of(s->target);
+        if (chosen && strcmp(target_of(chosen)->name, t->name) != 0) continue;
+        struct run_options o = cli_source_options(&source, c);
+        o.target = chosen && strcmp(chosen, t->name) != 0 ? chosen : s->target;
+        bool skipped = !has_version(t, s->version);
+        json_t *row = json_pack("{s:s, s:s, s:b}", "target", o.target, "version", s->version, "skipped", skipped);
+        json_array_append_new(rows, row);
+        fprintf(cli_out(c), "%s %s%s\n", o.target, s->version,
+                skipped ? ": skipped, this version is not installed" : "");
+        fflush(cli_out(c));
+        if (!skipped) failed = hunt_system(c, s, o, row, e);
+    }
+    scenario_source_free(&source);
+    if (!json_array_size(rows) && chosen) return error_set(e, "the benchmark has no known bugs of %s", chosen);
+    return failed;
+}
