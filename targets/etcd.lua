@@ -72,6 +72,17 @@ end
 return {
   doc = "etcd (package etcd-server), accessed through its JSON gateway",
   install = { package = "etcd-server", command = "etcd" },
+  coverage = { -- consensus, storage and the services; from 3.5 on, the packages have other prefixes
+    include = {
+      "go.etcd.io/bbolt",
+      "go.etcd.io/?(etcd/)raft?(/v3)?(/confchange|/quorum|/tracker)",
+      "go.etcd.io/etcd/?(server/v3/?(storage/))@(mvcc|?(mvcc/)backend|lease|wal)",
+      "go.etcd.io/etcd/?(server/v3/)etcdserver?(/apply|/txn)",
+      "go.etcd.io/etcd/?(server/v3/)etcdserver/api/@(membership|rafthttp|snap|v3compactor|v3election|v3lock|v3rpc)",
+      "go.etcd.io/etcd/client?(/)v3/concurrency",
+      "go.etcd.io/etcd/pkg/?(v3/)@(idutil|schedule|wait)",
+    },
+  },
   sdk_in_command = true,
   ports = { client = 2379, peer = 2380 },
   settings = {

@@ -55,6 +55,7 @@ return 1]]
 return {
   doc = "Redis or Valkey with Sentinel (package redis-sentinel): a server and a sentinel on each node",
   install = { package = "redis-server redis-sentinel", command = "redis-sentinel" },
+  coverage = require "lib.redis_coverage",
   settings = { down_after_ms = 1000, min_replicas = 0, appendfsync = { "always", "everysec", "no" } },
   promises = { reads = "stale" },
 

@@ -145,6 +145,7 @@ end
 return {
   doc = "Redis 7 (package redis-server): one primary (node 1) and replicas, without failover",
   install = { package = "redis-server", command = "redis-server" },
+  coverage = require "lib.redis_coverage",
   lacks = { "failover" },
   ports = { client = port },
   settings = { reads = { "primary", "any" }, appendfsync = { "everysec", "always", "no" } },

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "harness/search/hunt/hunt.h"
 #include "nemesis/filesystem/filesystem.h"
+#include "reports/coverage.h"
 
 /* Writes the trace of the stored failure into its folder. If it does not repeat, prints where two runs differ. */
 static void write_failure_trace(const struct cli *c, struct run_options o, const char *run, bool repeatable) {
@@ -120,7 +121,7 @@ static void print_causes(FILE *out, json_t *hunt) {
     }
 }
 
-static void print_coverage(FILE *out, json_t *hunt) {
+static void print_moments(FILE *out, json_t *hunt) {
     json_t *all = json_object_get(hunt, "moments"), *runs;
     const char *moment;
     size_t never = 0;
@@ -128,7 +129,8 @@ static void print_coverage(FILE *out, json_t *hunt) {
         if (json_integer_value(runs) == 0)
             fprintf(out, "%s  %s\n", never++ ? "" : "never happened, so not tested:\n", moment);
     }
-    if (!never && json_object_size(all)) fprintf(out, "every marked moment happened (%zu)\n", json_object_size(all));
+    if (!never && json_object_size(all))
+        fprintf(out, "moments  %zu marked and seen; they say nothing about other code\n", json_object_size(all));
 }
 
 static void print_unknown_seeds(FILE *out, json_t *hunt) {
@@ -168,7 +170,10 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
     warnings_report(out, hunt);
     if (json_true_at(hunt, "interrupted")) fprintf(out, "interrupted\n");
     if (failed) print_causes(out, hunt);
-    if (!c->quiet && (!failed || c->given[OPTION_KEEP_GOING])) print_coverage(out, hunt);
+    if (!c->quiet && (!failed || c->given[OPTION_KEEP_GOING])) print_moments(out, hunt);
+    const json_t *coverage = json_object_get(hunt, "coverage");
+    if (!c->quiet && json_is_object(coverage))
+        report_coverage_text(out, coverage, !failed || c->given[OPTION_KEEP_GOING]);
     print_unknown_seeds(out, hunt);
     if (!failed) print_verdict(out, hunt);
     fflush(out); /* show the summary now: repeating and shrinking may take long, or fail */
@@ -202,6 +207,7 @@ static int finish_hunt(const struct cli *c, struct hunt *h) {
     h->contradicts_record = merges && repeat_first_seed(c, h);
     json_t *shrunk = NULL, *hunt = hunt_json(h, &status);
     const struct pool_report *f = h->failures;
+    json_object_set_new(hunt, "coverage", hunt_code_result(h, !c->given[OPTION_NO_REPORT]));
     print_hunt(c, hunt);
     if (c->given[OPTION_JUNIT] && write_junit(c->given[OPTION_JUNIT], hunt, &e))
         status = cli_write_failed(status, c, &e);
@@ -291,6 +297,7 @@ static int hunt_seeds(struct cli *c) {
     struct hunt h = {.batch = cli_batch(c),
                      .keep_going = c->given[OPTION_KEEP_GOING],
                      .with_coverage = true,
+                     .with_code_coverage = !c->given[OPTION_NO_COVERAGE],
                      .tolerates_unknown = c->arguments_count == 0};
     const char *write_path = c->given[OPTION_WRITE];
     if (!c->given[OPTION_SEEDS] && !c->given[OPTION_FOR])

@@ -244,6 +244,7 @@ static bool add_pages(struct thread *t) {
 }
 
 struct image { /* an ELF file, which may be damaged */
+    int fd;    /* borrowed */
     struct bytes file;
     const Elf64_Ehdr *header;
     const Elf64_Phdr *segments;
@@ -284,7 +285,7 @@ static bool image_open(struct image *image, int fd) {
         return false;
     const Elf64_Ehdr *h = load_file(fd, (size_t)st.st_size);
     if (h == MAP_FAILED) return false;
-    *image = (struct image){bytes_of(h, (size_t)st.st_size), h};
+    *image = (struct image){fd, bytes_of(h, (size_t)st.st_size), h};
     struct bytes segments = image_part(image, h->e_phoff, h->e_phnum * sizeof(Elf64_Phdr), sizeof(uint64_t));
     struct bytes sections = image_part(image, h->e_shoff, h->e_shnum * sizeof(Elf64_Shdr), sizeof(uint64_t));
     image->segments = (const void *)segments.data;
@@ -348,7 +349,9 @@ static bool replace(struct thread *t, struct mapping m, uint64_t offset, const u
     return !offset || offset - m.offset >= m.size || patch_jump(t, m.at + offset - m.offset, by);
 }
 
-static bool patch_mapping(struct thread *t, const struct image *image, struct mapping m) {
+/* The breakpoints come first, so that none ends up in the middle of a jump. */
+static bool patch_mapping(struct thread *t, const struct image *image, struct mapping m, bool is_library) {
+    breakpoints_set(t, image->fd, is_library, (struct watched_mapping){m.at, m.offset, m.size});
     t->program->has_leak_sanitizer |= find_function(image, LEAK_SANITIZER_SYMBOL) != 0;
     return replace(t, m, find_function(image, RANDOM_DEVICE_SYMBOL), guest_random) &&
            (!is_go(image) || replace(t, m, find_go_ticks(image, m), guest_ticks));
@@ -360,17 +363,18 @@ static bool patch_executable(struct thread *t) { /* also sets is_go */
     snprintf(path, sizeof path, "/proc/%d/exe", t->tid);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     bool opened = image_open(&image, fd), patched = true;
-    if (fd >= 0) close(fd);
     t->program->is_go = opened && is_go(&image);
     t->program->has_leak_sanitizer = false;
+    if (!opened && fd >= 0) close(fd);
     if (!opened) return true;
     uint64_t base = process_auxv(t->tid, AT_ENTRY) - image.header->e_entry;
     for (size_t i = 0; i < image.segments_count; i++) {
         const Elf64_Phdr *s = &image.segments[i];
         if (s->p_type == PT_LOAD && s->p_flags & PF_X)
-            patched &= patch_mapping(t, &image, (struct mapping){base + s->p_vaddr, s->p_offset, s->p_filesz});
+            patched &= patch_mapping(t, &image, (struct mapping){base + s->p_vaddr, s->p_offset, s->p_filesz}, false);
     }
     image_close(&image);
+    close(fd);
     return patched;
 }
 
@@ -381,7 +385,7 @@ void handle_mmap(struct thread *t) {
     struct mapping m = {0, t->args[5], t->args[1]};
     if (m.offset < image.file.size && m.size > image.file.size - m.offset) m.size = image.file.size - m.offset;
     m.at = (uint64_t)syscall_execute(t);
-    if (syscall_result(t) > 0 && !patch_mapping(t, &image, m))
+    if (syscall_result(t) > 0 && !patch_mapping(t, &image, m, true))
         report_finding(t, FINDING_NOT_REPEATABLE, "harrow cannot replace the random numbers of a library");
     image_close(&image);
 }

@@ -68,7 +68,7 @@ static struct arithmetic decode_arithmetic(const uint8_t *op, const uint8_t *mod
 struct instruction instruction_next(const struct thread *t, const struct registers *r) {
     static const uint8_t prefixes[] = {0xf0, 0xf2, 0xf3, 0x2e, 0x36, 0x3e, 0x26, 0x64, 0x65, 0x66, 0x67};
     uint8_t code[INSTRUCTION_BYTES_MAX] = {0};
-    memory_read(t, r->rip, code, sizeof code); /* at the end of a mapping, it reads what there is */
+    code_read(t, r->rip, code, sizeof code); /* at the end of a mapping, it reads what there is */
     size_t count = 0;
     while (count < PREFIXES_MAX && memchr(prefixes, code[count], sizeof prefixes)) count++;
     unsigned rex = (code[count] & 0xf0) == 0x40 ? code[count] : 0;

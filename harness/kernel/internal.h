@@ -15,6 +15,7 @@
  *   java.c          lets the compiler threads of Java finish
  *   symbols.c       names the function at an address
  *   preempt.c       the preemption fault
+ *   breakpoints.c   notes which basic blocks run, for the coverage of a hunt
  *   instructions.c  decodes instructions for spin.c and preempt.c
  *
  * Each other file handles the family of system calls that it is named after; network.h lists those of the network.
@@ -116,6 +117,7 @@ struct thread {
     int unhandled;       /* a status from waitpid that arrived during a handler, or 0 */
     bool has_new_signal; /* a signal may have been sent to it since its wait was last checked */
     bool may_have_signal;
+    bool is_stepped;             /* it was last resumed for one instruction of its own code */
     uint64_t avoided_processors; /* the complement of its affinity */
 
     /* The current system call. */
@@ -169,6 +171,11 @@ struct thread {
     uint32_t short_sleeps; /* of the monitor, since a goroutine last blocked */
 };
 
+struct watched_mapping { /* a part of a file in a program's memory, with breakpoints */
+    uint64_t at, offset, size;
+    struct watched_code *code;
+};
+
 struct program { /* one traced process */
     struct kernel *k;
     pid_t pid, root_pid; /* root_pid is the process that the caller started: this one or an ancestor */
@@ -196,6 +203,8 @@ struct program { /* one traced process */
     bool watches_close;
     bool stopped;              /* by SIGSTOP or a similar signal */
     uint64_t signalfd_signals; /* all signals that its signalfds may report */
+    struct watched_mapping *watched;
+    size_t watched_count;
 
     pid_t parent_pid; /* the program that created it, or 0 */
     uint64_t processor_ns, children_processor_ns;
@@ -399,6 +408,12 @@ void preempt_shuffle(struct kernel *k); /* may move another thread to the front 
 void atomics_on_turn(struct thread *t); /* call it before a ready thread runs */
 bool atomics_on_trap(struct thread *t); /* returns false if the SIGTRAP is meant for the program */
 void atomics_free(struct host_state *h);
+
+/* breakpoints.c */
+void breakpoints_set(struct thread *t, int fd, bool is_library, struct watched_mapping m); /* sets m.code itself */
+void breakpoints_inherit(struct program *child, const struct program *parent);
+bool breakpoints_on_trap(struct thread *t); /* returns true if the SIGTRAP was ours; the thread then runs again */
+bool code_read(const struct thread *t, uint64_t at, void *to, size_t size); /* like memory_read, but hides them */
 
 /* exec.c */
 extern const bool arch_supported;

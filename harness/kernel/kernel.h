@@ -21,6 +21,7 @@
 #define KERNEL_PROCESSORS_MAX 64u
 #define KERNEL_WALL_START_NS (UINT64_C(1767225600) * NS_PER_S) /* the wall clock at time 0: 2026-01-01 */
 
+struct code_coverage;
 struct confinement;
 struct kernel;
 struct sockaddr_un;
@@ -65,7 +66,8 @@ struct kernel_options {
     uint64_t compute_limit_ns;          /* the processor time after which a standstill ends the run; 0 selects 30 s */
     /* Counts the user's interrupts; may be NULL. The kernel halts two seconds after the first, or at the second. */
     const volatile sig_atomic_t *interrupts;
-    struct capture *capture; /* gets all packets; may be NULL */
+    struct capture *capture;        /* gets all packets; may be NULL */
+    struct code_coverage *coverage; /* learns which code the programs of the nodes run; may be NULL */
 };
 
 /* Creates a simulated kernel. Returns NULL and sets e if this machine cannot run one. */

@@ -162,7 +162,7 @@ static uint64_t guess_site(const struct thread *t, struct image *image) {
     uint8_t code[2 * GUESS_BYTES_MIN << (GUESS_SIZES - 1)];
     size_t size = (size_t)2 * GUESS_BYTES_MIN << draw(t, GUESS_SIZES);
     uint64_t from = pick_site(t, image)->at - size / 2, chosen = 0, candidates = 0;
-    if (!memory_read(t, from, code, size)) return 0;
+    if (!code_read(t, from, code, size)) return 0;
     for (size_t i = 1; i + 4 <= size; i++)
         if (looks_atomic(code + i) && !is_site(image, from + i) && draw(t, ++candidates) == 0) chosen = from + i;
     return chosen;

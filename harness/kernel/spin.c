@@ -50,7 +50,7 @@ static uint64_t hash_words(uint64_t hash, const void *words, size_t size) {
 
 static bool read_operand(const struct thread *t, uint64_t at, uint64_t words[OPERAND_WORDS]) {
     memset(words, 0, OPERAND_WORDS * sizeof *words);
-    return at >= PAGE_BYTES && memory_read(t, at, words, OPERAND_WORDS * sizeof *words);
+    return at >= PAGE_BYTES && code_read(t, at, words, OPERAND_WORDS * sizeof *words);
 }
 
 static uint64_t hash_inputs(struct arithmetic a, const uint64_t *operand) {
@@ -91,6 +91,7 @@ static bool note_state(struct walk *w) {
 static bool single_step(struct thread *t) {
     uint64_t at;
     int status;
+    t->is_stepped = true;
     do status = thread_ptrace(t, PTRACE_SINGLESTEP, 0, 0) ? thread_await(t, false) : STATUS_EXITING;
     while (status == STATUS_INTERRUPTED);
     if (status == W_STOPCODE(SIGTRAP) && trap_cause(t, &at) == TRAP_TRACE) return true;

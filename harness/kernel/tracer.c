@@ -201,6 +201,7 @@ static struct program *fork_program(const struct program *parent, pid_t pid) {
     p->signalfd_signals = parent->signalfd_signals;
     p->parent_pid = parent->pid;
     memcpy(p->name, parent->name, sizeof p->name);
+    breakpoints_inherit(p, parent);
     return p;
 }
 
@@ -234,6 +235,7 @@ static void on_exec(struct thread *t) {
     timers_remove(p, true);
     go_forget_epoll(p);
     t->inner_tid = 0;
+    p->watched_count = 0;
     if (!thread_patch_after_exec(t) && !t->unhandled) /* unless it was killed meanwhile */
         report_finding(t, FINDING_WRONG_ANSWER, "its clock cannot be replaced");
     if (!p->is_go) program_watch_io(t);
@@ -326,7 +328,8 @@ void thread_run(struct thread *t) {
         if (!status) {
             h->runs++;
             if (signal_number) t->preemption.steps = 0; /* a step into a handler is not reported like others */
-            thread_ptrace(t, t->preemption.steps ? PTRACE_SINGLESTEP : PTRACE_CONT, 0, (uintptr_t)signal_number);
+            t->is_stepped = t->preemption.steps;
+            thread_ptrace(t, t->is_stepped ? PTRACE_SINGLESTEP : PTRACE_CONT, 0, (uintptr_t)signal_number);
             status = thread_await(t, true);
         }
         signal_number = on_stop(t, status);

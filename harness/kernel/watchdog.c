@@ -223,16 +223,23 @@ static void interrupt_if_suspect(struct thread *t) {
     if (s->look) thread_ptrace(t, PTRACE_INTERRUPT, 0, 0);
 }
 
-int thread_await(struct thread *t, bool in_own_code) {
-    struct watchdog *w = t->k->watchdog;
+static int await_status(struct thread *t, bool in_own_code) {
     int status = STATUS_EXITING;
-    w->is_awaiting = w->has_awaited = true;
-    if (!w->is_armed) set_timer(w, w->fast_ticks_left ? FAST_TICK_NS : TICK_NS);
-    if (w->has_ticked) handle_tick(t);
+    if (t->k->watchdog->has_ticked) handle_tick(t);
     while (waitpid(t->tid, &status, __WALL) < 0 && errno == EINTR) {
         handle_tick(t);
         if (in_own_code) interrupt_if_suspect(t);
     }
+    return status;
+}
+
+int thread_await(struct thread *t, bool in_own_code) {
+    struct watchdog *w = t->k->watchdog;
+    int status;
+    w->is_awaiting = w->has_awaited = true;
+    if (!w->is_armed) set_timer(w, w->fast_ticks_left ? FAST_TICK_NS : TICK_NS);
+    do status = await_status(t, in_own_code);
+    while (status == W_STOPCODE(SIGTRAP) && breakpoints_on_trap(t));
     w->is_awaiting = false;
     if (w->interrupts_calls) set_handler(w, false);
     if (in_own_code && status != STATUS_INTERRUPTED) {

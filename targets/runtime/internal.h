@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/lua_schema.h"
+#include "targets/own_code.h"
 #include "targets/runtime/target_file.h"
 
 #include <lauxlib.h>
@@ -38,6 +39,7 @@ struct third_party_target {
     struct third_party_setting *settings; /* sorted by name */
     size_t settings_count;
     struct log_patterns logs;
+    struct own_code own_code;
     struct node_kind {
         const char *name, *after; /* `after` names the kind that starts first, or is NULL */
         uint32_t nodes;           /* 0: all that the other kinds leave */

@@ -145,6 +145,16 @@ static const struct schema_field install_fields[] = {
     {NULL},
 };
 
+#define PATTERNS(member) SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct own_code, member), .item = &word_item
+
+static const struct schema_field coverage_fields[] = {
+    {"programs", PATTERNS(programs)},
+    {"libraries", PATTERNS(libraries)},
+    {"include", PATTERNS(include)},
+    {"exclude", PATTERNS(exclude)},
+    {NULL},
+};
+
 /* third_party_has knows each of these that is a function or true. */
 static const struct schema_field target_fields[] = {
     {"doc", SCHEMA_STRING, AT(doc), .required = true},
@@ -173,6 +183,7 @@ static const struct schema_field target_fields[] = {
     {"stays_down", SCHEMA_BOOLEAN},
     {"may_exit", SCHEMA_BOOLEAN},
     {"logs", SCHEMA_TABLE, AT(logs), .read = logs_read},
+    {"coverage", SCHEMA_TABLE, AT(own_code), .fields = coverage_fields},
     {"sdk_in_command", SCHEMA_BOOLEAN},
     {"exact_terms", SCHEMA_BOOLEAN, .or_function = true},
     {"digest", SCHEMA_FUNCTION},
@@ -345,6 +356,10 @@ bool third_party_supports(const struct third_party_target *t, const char *featur
 
 bool third_party_may_assert(const struct third_party_target *t) {
     return !third_party_has(t, "sdk_in_command") || !t->command || program_may_contain(t->command, "ANTITHESIS_");
+}
+
+const struct own_code *third_party_own_code(const struct third_party_target *t) {
+    return &t->own_code;
 }
 
 const char *third_party_program(const struct third_party_target *t) {

@@ -17,7 +17,7 @@ harness   base history checkers nemesis targets reports
 tests     base history checkers nemesis targets reports harness
 '
 # The folders of harness/. Each may include only those after it.
-harness_folders='cli search replay run script worlds kernel'
+harness_folders='cli search replay run script worlds kernel coverage'
 protocol_libc='assert.h stdbool.h stddef.h stdint.h string.h'
 # Offered by base/ but not to protocols: whatever allocates.
 protocol_forbidden='x?(malloc|calloc|realloc)|free|xstrdup|xformat|arena_[a-z]+|buffer_[a-z]+|map64_put|heap_push'

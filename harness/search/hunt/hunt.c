@@ -4,12 +4,13 @@
 
 #include <stdlib.h>
 
+#include "harness/coverage/coverage.h"
+
 #define FAILURES_MAX 1000u /* further failures are only counted */
 
 static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     struct hunt *h = ctx;
-    const struct history *history =
-        worker_run(h->batch.store, &h->options, h->batch.seeds.first + index, interrupted, out, NULL);
+    const struct history *history = hunt_code_run(h, h->batch.seeds.first + index, interrupted, out);
     if (!history || !h->with_coverage) return;
     json_t *log = h->batch.shard ? h->batch.shard->detail = json_array() : NULL;
     coverage_add(h->coverage, history, out->workload, out->verdict, log);
@@ -106,7 +107,7 @@ int hunt_run(struct hunt *h, struct error *e) {
     h->reasons = json_object();
     h->findings = json_array();
     h->coverage = coverage_new(&h->options);
-    int failed = batch_run(&h->batch, p, e);
+    int failed = hunt_code_open(h, e) ? -1 : batch_run(&h->batch, p, e);
     h->reasons = sort_groups(h->reasons);
     return failed;
 }
@@ -185,6 +186,7 @@ void hunt_free(struct hunt *h) {
     json_decref(h->reasons);
     json_decref(h->findings);
     coverage_free(h->coverage);
+    code_coverage_free(h->code);
 }
 
 /* The simple ones come last, since a node often still serves the exercises that it began with. A node for g-counter may

@@ -8,7 +8,8 @@ struct hunt {
     struct run_batch batch; /* its seeds are those to run */
     struct run_options options;
     bool keep_going, with_coverage;
-    bool tolerates_unknown; /* up to half of the runs may be unknown */
+    bool with_code_coverage; /* unless the target is a bundled protocol */
+    bool tolerates_unknown;  /* up to half of the runs may be unknown */
 
     /* hunt_run sets the remaining members. */
     struct pool_report *failures; /* sorted by seed; at most 1,000 */
@@ -17,8 +18,9 @@ struct hunt {
     json_t *causes, *reasons; /* failed runs by cause, unknown runs by reason; each is {lowest seed, why, count} */
     json_t *findings;         /* as findings_collect sets it */
     struct coverage *coverage;
-    uint64_t first_hash;     /* the trace hash of the first seed; 0 if that run did not finish */
-    bool contradicts_record; /* set by a merge: here, the first seed gives another trace than its shard recorded */
+    struct code_coverage *code; /* NULL if it is not measured */
+    uint64_t first_hash;        /* the trace hash of the first seed; 0 if that run did not finish */
+    bool contradicts_record;    /* set by a merge: here, the first seed gives another trace than its shard recorded */
 };
 int hunt_run(struct hunt *h, struct error *e);
 /* Returns the result, and sets *status to the exit status. The unprinted part has first_seed, ops_ok, replays (a
@@ -28,6 +30,13 @@ void hunt_free(struct hunt *h);
 
 /* Returns the name of a workload that the target, a node program, serves; or NULL. */
 const char *hunt_find_workload(const struct run_options *o, struct error *e);
+
+int hunt_code_open(struct hunt *h, struct error *e); /* sets h->code */
+/* Like worker_run, but also notes the code that the run reaches. */
+const struct history *hunt_code_run(const struct hunt *h, uint64_t seed, const volatile sig_atomic_t *interrupted,
+                                    struct pool_report *out);
+/* Saves the code coverage in the store, and returns it with shorter lists; or JSON null if it was not measured. */
+json_t *hunt_code_result(const struct hunt *h, bool with_page);
 
 /* Holds the coverage counters, in memory that is shared with processes that are forked later. */
 struct coverage;

@@ -1,0 +1,212 @@
+/* Makes the listing of an ELF file: splits its own functions into basic blocks, and finds the source lines of each. */
+#include "harness/coverage/internal.h"
+
+#include <capstone/capstone.h>
+#include <stdlib.h>
+
+#define INT3 0xcc
+
+struct step {                 /* an instruction */
+    uint64_t address, target; /* `target` is that of a direct jump or call, or 0 */
+    enum { STEP_PLAIN, STEP_PADDING, STEP_CALL, STEP_BRANCH, STEP_LEAVE } kind;
+    bool begins_block;
+};
+
+struct splitter {
+    struct elf_program program;
+    csh disassembler;
+    cs_insn *instruction;
+    struct step *steps; /* of the current function */
+    size_t count, capacity;
+    struct map64 own_folders; /* hashes of the folders in which an own function begins */
+};
+
+struct bytes section_bytes(Elf_Scn *section) {
+    const Elf_Data *data = elf_rawdata(section, NULL);
+    return data && data->d_buf ? bytes_of(data->d_buf, data->d_size) : bytes_of("", 0);
+}
+
+static const char *section_name(Elf *elf, Elf_Scn *section) {
+    GElf_Shdr header;
+    size_t names;
+    bool is_known = gelf_getshdr(section, &header) && elf_getshdrstrndx(elf, &names) == 0;
+    const char *name = is_known ? elf_strptr(elf, names, header.sh_name) : NULL;
+    return name ? name : "";
+}
+
+Elf_Scn *section_named(Elf *elf, const char *name) {
+    Elf_Scn *section = elf_nextscn(elf, NULL);
+    while (section && strcmp(section_name(elf, section), name) != 0) section = elf_nextscn(elf, section);
+    return section;
+}
+
+void program_add_function(struct elf_program *p, struct elf_function f) {
+    ARRAY_ROOM(p->functions, p->functions_count, p->functions_capacity);
+    p->functions[p->functions_count++] = f;
+}
+
+void program_add_row(struct elf_program *p, struct line_row row) {
+    ARRAY_ROOM(p->rows, p->rows_count, p->rows_capacity);
+    p->rows[p->rows_count++] = row;
+}
+
+/* Returns the first row with a file at the address, or else the row that the address lies in. */
+static size_t first_row(const struct elf_program *p, uint64_t address) {
+    BISECT(size_t, i, 0, p->rows_count, p->rows[i].address < address);
+    while (i < p->rows_count && p->rows[i].address == address && !p->rows[i].source.file) i++;
+    return i && (i == p->rows_count || p->rows[i].address > address) ? i - 1 : i;
+}
+
+struct source_line program_line_at(const struct elf_program *p, uint64_t address) {
+    size_t i = first_row(p, address);
+    return i < p->rows_count && p->rows[i].address <= address ? p->rows[i].source : (struct source_line){0};
+}
+
+/* Returns no bytes unless the function lies in a section of code. Sets *offset to its place in the file. */
+static struct bytes function_code(Elf *elf, const struct elf_function *f, uint64_t *offset) {
+    for (Elf_Scn *section = NULL; (section = elf_nextscn(elf, section));) {
+        GElf_Shdr h;
+        if (!gelf_getshdr(section, &h) || !(h.sh_flags & SHF_EXECINSTR) || f->start - h.sh_addr >= h.sh_size) continue;
+        struct bytes all = section_bytes(section);
+        if (f->end < f->start || f->end - h.sh_addr > all.size || strstr(section_name(elf, section), "plt")) break;
+        *offset = h.sh_offset + f->start - h.sh_addr;
+        return bytes_of(all.data + (f->start - h.sh_addr), f->end - f->start);
+    }
+    return bytes_of("", 0);
+}
+
+static struct step describe_step(const struct splitter *s) {
+    const cs_insn *i = s->instruction;
+    const cs_x86 *x86 = &i->detail->x86;
+    struct step step = {i->address};
+    if (i->id == X86_INS_NOP || i->id == X86_INS_INT3) step.kind = STEP_PADDING;
+    if (cs_insn_group(s->disassembler, i, CS_GRP_JUMP)) step.kind = STEP_BRANCH;
+    if (i->id == X86_INS_CALL) step.kind = STEP_CALL;
+    if (step.kind >= STEP_CALL && x86->op_count && x86->operands[0].type == X86_OP_IMM)
+        step.target = (uint64_t)x86->operands[0].imm;
+    if (i->id == X86_INS_JMP || i->id == X86_INS_RET || i->id == X86_INS_UD2) step.kind = STEP_LEAVE;
+    return step;
+}
+
+/* A block begins at the target of a jump, and after a jump or return. The latter finds the cases of a switch. Returns
+ * false if the bytes may not all be instructions: a breakpoint anywhere else would change the program. */
+static bool decode(struct splitter *s, const struct elf_function *f, struct bytes code) {
+    uint64_t address = f->start;
+    bool is_after_jump = false;
+    for (s->count = 0; code.size;) {
+        if (!cs_disasm_iter(s->disassembler, &code.data, &code.size, &address, s->instruction)) return false;
+        struct step step = describe_step(s);
+        step.begins_block = !s->count || (is_after_jump && step.kind != STEP_PADDING);
+        if (step.kind != STEP_PADDING) is_after_jump = step.kind >= STEP_BRANCH;
+        ARRAY_ROOM(s->steps, s->count, s->capacity);
+        s->steps[s->count++] = step;
+    }
+    for (const struct step *jump = s->steps; jump < s->steps + s->count; jump++) {
+        if (jump->kind < STEP_BRANCH || jump->target < f->start || jump->target >= f->end) continue;
+        BISECT(size_t, i, 0, s->count, s->steps[i].address < jump->target);
+        if (i == s->count || s->steps[i].address != jump->target) return false;
+        s->steps[i].begins_block = true;
+    }
+    return true;
+}
+
+/* Returns whether the first call in the steps is one that the compiler has added. */
+static bool is_check(const struct elf_program *p, const struct step *step, const struct step *end) {
+    while (step < end && step->kind != STEP_CALL) step++;
+    if (step == end) return false;
+    BISECT(size_t, i, 0, p->functions_count, p->functions[i].start < step->target);
+    return i < p->functions_count && p->functions[i].start == step->target && p->functions[i].is_check;
+}
+
+static uint64_t hash_folder(const struct listing *l, uint32_t file) {
+    const char *path = listing_text(l, file);
+    return hash_bytes(bytes_of(path, (size_t)(basename(path) - path)), 0);
+}
+
+/* Leaves out the lines that were inlined from the code of others. Returns how many it has added. */
+static uint16_t add_lines(const struct splitter *s, uint64_t start, uint64_t end) {
+    const struct elf_program *p = &s->program;
+    struct source_line last = {0};
+    uint16_t count = 0;
+    for (size_t i = first_row(p, start); i < p->rows_count && p->rows[i].address < end && count < UINT16_MAX; i++) {
+        struct source_line line = p->rows[i].source;
+        if (!line.line || (line.line == last.line && line.file == last.file)) continue;
+        if (!map64_get(&s->own_folders, hash_folder(p->listing, line.file))) continue;
+        buffer_append(&p->listing->lines, &line, sizeof line);
+        last = line;
+        count++;
+    }
+    return count;
+}
+
+static void add_blocks(struct splitter *s, const struct elf_function *f) {
+    struct listing *l = s->program.listing;
+    uint64_t offset = 0;
+    struct bytes code = function_code(s->program.elf, f, &offset);
+    if (!code.size || code.data[0] == INT3) return;
+    if (!decode(s, f, code)) {
+        l->header.undecoded++;
+        s->steps[0] = (struct step){f->start, .begins_block = true};
+        s->count = 1;
+    }
+    for (const struct step *first = s->steps, *next, *end = s->steps + s->count; first < end; first = next) {
+        for (next = first + 1; next < end && !next->begins_block;) next++;
+        uint64_t at = first->address - f->start;
+        if (code.data[at] == INT3 || (at && is_check(&s->program, first, next))) continue;
+        struct block b = {offset + at, (uint32_t)COUNT_IN(function, l->functions),
+                          add_lines(s, first->address, next < end ? next->address : f->end), code.data[at]};
+        buffer_append(&l->blocks, &b, sizeof b);
+    }
+    struct source_line source = program_line_at(&s->program, f->start);
+    struct function added = {listing_add_text(l, f->name), 0, source.file, source.line};
+    if (f->package) added.package = listing_add_text(l, f->package);
+    buffer_append(&l->functions, &added, sizeof added);
+}
+
+static void add_own_functions(struct splitter *s, const struct own_code *own) {
+    const struct elf_program *p = &s->program;
+    bool *is_own = xcalloc(p->functions_count, sizeof *is_own);
+    for (size_t i = 0; i < p->functions_count; i++) {
+        uint32_t file = program_line_at(p, p->functions[i].start).file;
+        is_own[i] = is_own_function(own, &p->functions[i], listing_text(p->listing, file));
+        if (is_own[i] && file) map64_put(&s->own_folders, hash_folder(p->listing, file), NULL);
+    }
+    ARRAY_ROOM(s->steps, s->count, s->capacity);
+    for (size_t i = 0; i < p->functions_count; i++)
+        if (is_own[i]) add_blocks(s, &p->functions[i]);
+    free(is_own);
+}
+
+/* Returns why there are no blocks, or "". */
+static const char *split_program(struct splitter *s, const struct own_code *own) {
+    struct elf_program *p = &s->program;
+    GElf_Ehdr header;
+    if (!gelf_getehdr(p->elf, &header) || header.e_machine != EM_X86_64) return "it is not a program for x86-64";
+    bool is_go = is_go_program(p->elf);
+    (is_go ? go_program_read : native_program_read)(p);
+    if (!p->functions_count) return is_go ? "harrow reads the tables of Go 1.18 and later" : "it lists no functions";
+    if (cs_open(CS_ARCH_X86, CS_MODE_64, &s->disassembler) != CS_ERR_OK) return "Capstone cannot decode x86-64";
+    cs_option(s->disassembler, CS_OPT_DETAIL, CS_OPT_ON);
+    if (!(s->instruction = cs_malloc(s->disassembler))) out_of_memory(sizeof *s->instruction);
+    add_own_functions(s, own);
+    cs_free(s->instruction, 1);
+    cs_close(&s->disassembler);
+    return p->listing->blocks.size ? ""
+                                   : "none of its functions is the system's own; see `coverage` in the target file";
+}
+
+void listing_make(struct listing *l, int fd, const char *path, const struct own_code *own) {
+    elf_version(EV_CURRENT);
+    struct splitter s = {{elf_begin(fd, ELF_C_READ, NULL), path, l}};
+    listing_add_text(l, "");
+    l->header.why = listing_add_text(l, split_program(&s, own));
+    for (size_t i = 0; i < s.program.functions_count; i++) {
+        free(s.program.functions[i].name);
+        free(s.program.functions[i].package);
+    }
+    free(s.program.functions);
+    free(s.program.rows);
+    free(s.steps);
+    map64_free(&s.own_folders);
+    elf_end(s.program.elf);
+}

@@ -1,0 +1,142 @@
+/* Collects the coverage of one run in a worker, and adds it to the journal. */
+#include "harness/coverage/internal.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define EXAMPLE_BYTES_MAX 200 /* of a kind of log line */
+
+void code_coverage_begin_run(struct code_coverage *c, uint64_t seed) {
+    journal_lock(c);
+    journal_unlock(c);
+    c->seed = seed;
+    c->run_log_kinds = json_object();
+    c->run_remarks = json_object();
+}
+
+static void add_remark(struct code_coverage *c, enum remark remark, const char *program) {
+    json_t *name = json_text(program);
+    char *key = xformat("%d %s", remark, json_string_value(name));
+    json_object_set_new(c->run_remarks, key, name);
+    free(key);
+}
+
+void code_coverage_add_log_line(void *coverage, const struct log_line *line) {
+    struct code_coverage *c = coverage;
+    char key[17], example[EXAMPLE_BYTES_MAX];
+    if (line->node == NODE_NONE || strcmp(line->program, LOG_OF_HARROW) == 0) return;
+    snprintf(key, sizeof key, "%016lx", log_pattern(line));
+    if (json_object_get(c->run_log_kinds, key)) return;
+    snprintf(example, sizeof example, "%s", line->text);
+    if (json_object_size(c->run_log_kinds) < LOG_KINDS_MAX)
+        json_object_set_new(c->run_log_kinds, key, json_text(example));
+    else
+        add_remark(c, REMARK_TOO_MANY_KINDS, "");
+}
+
+static uint64_t hash_file(int fd) {
+    uint8_t part[1 << 14];
+    uint64_t hash = 0;
+    ssize_t got;
+    for (off_t at = 0; (got = pread(fd, part, sizeof part, at)) > 0; at += got)
+        hash = hash_bytes(bytes_of(part, (size_t)got), hash);
+    return hash;
+}
+
+static struct covered_program *program_with_hash(const struct code_coverage *c, uint64_t file_hash) {
+    struct covered_program *p = c->programs;
+    while (p && p->listing.header.file_hash != file_hash) p = p->next;
+    return p;
+}
+
+/* The first worker makes the listing, and the others wait for it. Returns NULL if the journal cannot be written. */
+static struct covered_program *load_program(struct code_coverage *c, int fd, const char *path) {
+    struct listing l = {.header.file_hash = hash_file(fd)};
+    struct buffer stored = {0};
+    journal_lock(c);
+    if (!program_with_hash(c, l.header.file_hash)) {
+        listing_make(&l, fd, path, c->own);
+        listing_store(&l, &stored);
+        journal_append(c, RECORD_LISTING, bytes_of(stored.data, stored.size));
+    }
+    journal_unlock(c);
+    buffer_free(&stored);
+    listing_free(&l);
+    return program_with_hash(c, l.header.file_hash);
+}
+
+static bool is_same_file(const struct stat *a, const struct stat *b) {
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino && a->st_size == b->st_size &&
+           a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
+}
+
+static void begin_watching(const struct code_coverage *c, struct covered_program *p, const char *name) {
+    size_t count = COUNT_IN(block, p->listing.blocks);
+    p->name_in_run = xstrdup(name);
+    p->watched = (struct watched_code){ITEMS_OF(block, p->listing.blocks), count, xmalloc(count + 1)};
+    for (size_t i = 0; i < count; i++) p->watched.states[i] = p->first_seeds[i] < c->seed ? BLOCK_KNOWN : BLOCK_WATCHED;
+}
+
+struct watched_code *code_coverage_watch(struct code_coverage *c, const struct code_file *file, bool *is_new) {
+    char link[32], path[PATH_MAX] = "";
+    struct stat status;
+    snprintf(link, sizeof link, "/proc/self/fd/%d", file->fd);
+    if (readlink(link, path, sizeof path - 1) < 0 || fstat(file->fd, &status)) return NULL;
+    enum file_kind kind = classify_file(c, file, path);
+    /* Linux shortens the name of a process, but it is the better name of a program that was run through a link. */
+    bool is_link = file->role != CODE_OF_LIBRARY && strncmp(basename(path), file->process, strlen(file->process)) != 0;
+    const char *name = is_link && kind == FILE_OWN ? file->process : basename(path);
+    if (kind == FILE_INTERPRETER) add_remark(c, REMARK_INTERPRETER, name);
+    if (kind == FILE_OTHER_PROGRAM) add_remark(c, REMARK_LEFT_OUT, name);
+    if (kind != FILE_OWN) return NULL;
+    struct covered_program *p = c->programs;
+    while (p && !is_same_file(&p->file, &status)) p = p->next;
+    *is_new = !p;
+    if (!p && !(p = load_program(c, file->fd, path))) {
+        add_remark(c, REMARK_FAILED, name);
+        return NULL;
+    }
+    p->file = status;
+    if (!p->watched.states) begin_watching(c, p, name);
+    return &p->watched;
+}
+
+static json_t *end_watching(struct code_coverage *c, struct covered_program *p) {
+    json_t *reached = json_array();
+    for (size_t i = 0; i < p->watched.count; i++)
+        if (p->watched.states[i] == BLOCK_REACHED) json_array_append_new(reached, json_integer((json_int_t)i));
+    if (p->watched.failed) add_remark(c, REMARK_FAILED, p->name_in_run);
+    json_t *used =
+        json_pack("{s:I, s:o, s:o}", "id", (json_int_t)p->id, "name", json_text(p->name_in_run), "reached", reached);
+    free(p->name_in_run);
+    free(p->watched.states);
+    p->watched.states = NULL;
+    return used;
+}
+
+static json_t *without_known(json_t *of_run, const json_t *all, uint64_t seed) {
+    const char *key;
+    json_t *text;
+    void *next;
+    json_object_foreach_safe(of_run, next, key, text) {
+        const json_t *known = json_object_get(all, key);
+        if (known && (uint64_t)json_integer_at(known, "seed") < seed) json_object_del(of_run, key);
+    }
+    return of_run;
+}
+
+void code_coverage_end_run(struct code_coverage *c, bool counts) {
+    json_t *programs = json_array();
+    for (struct covered_program *p = c->programs; p; p = p->next)
+        if (p->watched.states) json_array_append_new(programs, end_watching(c, p));
+    json_t *run = json_pack("{s:I, s:o, s:o, s:o}", "seed", (json_int_t)c->seed, "programs", programs, "log_kinds",
+                            without_known(c->run_log_kinds, c->log_kinds, c->seed), "remarks",
+                            without_known(c->run_remarks, c->remarks, c->seed));
+    char *text = json_dumps(run, JSON_COMPACT);
+    journal_lock(c);
+    if (counts) journal_append(c, RECORD_RUN, bytes_str(text));
+    journal_unlock(c);
+    free(text);
+    json_decref(run);
+}

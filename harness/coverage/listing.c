@@ -1,0 +1,57 @@
+/* The texts of a listing, and its stored form: the header, then each array with its size. */
+#include "harness/coverage/internal.h"
+
+uint32_t listing_add_text(struct listing *l, const char *text) {
+    bool is_new;
+    uint64_t *offset = map64_put(&l->known_texts, hash_bytes(bytes_str(text), 0), &is_new);
+    if (is_new) {
+        *offset = l->texts.size;
+        buffer_append(&l->texts, text, strlen(text) + 1);
+    }
+    return (uint32_t)*offset;
+}
+
+void listing_store(const struct listing *l, struct buffer *out) {
+    const struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts};
+    buffer_append(out, &l->header, sizeof l->header);
+    for (size_t i = 0; i < sizeof arrays / sizeof *arrays; i++) {
+        buffer_append(out, &(uint32_t){(uint32_t)arrays[i]->size}, sizeof(uint32_t));
+        buffer_append(out, arrays[i]->data, arrays[i]->size);
+    }
+}
+
+static bool is_consistent(const struct listing *l) {
+    size_t lines = 0, texts = l->texts.size;
+    bool fits = l->header.why < texts && !l->texts.data[texts - 1];
+    for (size_t i = 0; i < COUNT_IN(block, l->blocks); i++) {
+        fits &= ITEMS_OF(block, l->blocks)[i].function < COUNT_IN(function, l->functions);
+        lines += ITEMS_OF(block, l->blocks)[i].lines;
+    }
+    for (size_t i = 0; i < COUNT_IN(function, l->functions); i++) {
+        const struct function *f = &ITEMS_OF(function, l->functions)[i];
+        fits &= f->name < texts && f->package < texts && f->file < texts;
+    }
+    for (size_t i = 0; i < COUNT_IN(source_line, l->lines); i++)
+        fits &= ITEMS_OF(source_line, l->lines)[i].file < texts;
+    return fits && lines == COUNT_IN(source_line, l->lines);
+}
+
+bool listing_load(struct listing *l, struct bytes stored) {
+    struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts};
+    struct reader r = {stored.data, stored.size};
+    const uint8_t *header = reader_take(&r, sizeof l->header);
+    if (header) memcpy(&l->header, header, sizeof l->header);
+    for (size_t i = 0; i < sizeof arrays / sizeof *arrays; i++) {
+        struct bytes array = read_bytes(&r);
+        buffer_append(arrays[i], array.data, array.size);
+    }
+    return !r.failed && is_consistent(l);
+}
+
+void listing_free(struct listing *l) {
+    buffer_free(&l->blocks);
+    buffer_free(&l->functions);
+    buffer_free(&l->lines);
+    buffer_free(&l->texts);
+    map64_free(&l->known_texts);
+}

@@ -1,0 +1,93 @@
+/* Connects a hunt with harness/coverage: opens its journal, lets it watch the runs, and saves the result. */
+#include "harness/search/hunt/hunt.h"
+
+#include <stdlib.h>
+
+#include "base/file.h"
+#include "harness/coverage/coverage.h"
+#include "reports/coverage.h"
+#include "reports/reports.h"
+
+#define LISTED_MAX 50u /* items of each list in the hunt's own result; the saved JSON has all */
+
+int hunt_code_open(struct hunt *h, struct error *e) {
+    const struct target *t = target_of(h->options.target);
+    const struct shard *s = h->batch.shard;
+    if (!h->with_code_coverage || t->runs_in_process) return 0;
+    char *path = shard_is_part(s) ? xformat("%s/" COVERAGE_JOURNAL, s->folder) : NULL;
+    h->code = code_coverage_open(t->file ? third_party_own_code(t->file) : NULL, t->program, path, e);
+    free(path);
+    for (size_t i = 0; h->code && s && i < s->merged_count; i++) {
+        path = xformat("%.*s" COVERAGE_JOURNAL, (int)(basename(s->merged[i]) - s->merged[i]), s->merged[i]);
+        code_coverage_merge(h->code, path);
+        free(path);
+    }
+    return h->code ? 0 : -1;
+}
+
+const struct history *hunt_code_run(const struct hunt *h, uint64_t seed, const volatile sig_atomic_t *interrupted,
+                                    struct pool_report *out) {
+    struct run_options o = h->options;
+    if (h->code) {
+        o.observers.log_ctx = h->code;
+        o.observers.on_log_line = code_coverage_add_log_line;
+        code_coverage_begin_run(h->code, seed);
+    }
+    const struct history *history = worker_run(h->batch.store, &o, seed, interrupted, out, NULL);
+    if (h->code) code_coverage_end_run(h->code, !out->interrupted);
+    return history;
+}
+
+/* Other workers may have finished seeds above the failure that ended the hunt. Those do not count. */
+static json_t *summarize(const struct hunt *h, struct buffer *lcov) {
+    const struct run_batch *b = &h->batch;
+    if (h->keep_going || !h->failures) return code_coverage_summary(h->code, b->seeds.last, b->totals.done, lcov);
+    uint64_t runs = 0;
+    for (uint64_t index = 0; index <= h->failures->index; index++) runs += shard_owns(b->shard, index);
+    return code_coverage_summary(h->code, b->seeds.first + h->failures->index, runs, lcov);
+}
+
+static void shorten(json_t *list) {
+    while (json_array_size(list) > LISTED_MAX) json_array_remove(list, json_array_size(list) - 1);
+}
+
+/* Sets the member `kind` of the summary to the path of that file, or to null if it is not wanted. */
+static const char *name_file(json_t *summary, const char *kind, bool is_wanted, char *path) {
+    json_object_set_new(summary, kind, is_wanted ? json_text(path) : json_null());
+    if (!is_wanted) remove(path); /* it would be taken for a result of this hunt */
+    folder_make_parents(path);
+    return is_wanted ? path : NULL;
+}
+
+static int save(const struct hunt *h, json_t *summary, const struct buffer *lcov, bool with_page, struct error *e) {
+    const char *target = basename(target_of(h->options.target)->name);
+    const char *stem = text_printf("%s/coverage/%s", h->batch.store, target);
+    char *json = xformat("%s.json", stem), *info = xformat("%s.info", stem), *page = xformat("%s.html", stem);
+    char *text = json_dumps(summary, JSON_COMPACT);
+    int failed =
+        file_replace(name_file(summary, "json", true, json), &(struct buffer){(uint8_t *)text, strlen(text)}, e) ||
+        (name_file(summary, "lcov", lcov->size, info) && file_replace(info, lcov, e)) ||
+        (name_file(summary, "page", with_page, page) && report_coverage_page(page, target, summary, e));
+    free(text);
+    free(json);
+    free(info);
+    free(page);
+    return failed;
+}
+
+json_t *hunt_code_result(const struct hunt *h, bool with_page) {
+    static const char *const files[] = {"json", "lcov", "page"}, *const lists[] = {"packages", "files", "functions"};
+    struct buffer lcov = {0};
+    struct error e;
+    if (!h->code) return json_null();
+    json_t *summary = summarize(h, &lcov), *notes = json_object_get(summary, "notes");
+    if (h->batch.real_time) json_array_append_new(notes, json_string("harrow counts blocks only in simulated time"));
+    if (save(h, summary, &lcov, with_page, &e)) {
+        json_array_append_new(notes, json_text(e.text));
+        for (size_t i = 0; i < sizeof files / sizeof *files; i++) json_object_set_new(summary, files[i], json_null());
+    }
+    buffer_free(&lcov);
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) shorten(json_object_get(summary, lists[i]));
+    shorten(json_object_get(json_object_get(summary, "log_lines"), "examples"));
+    return summary;
+}
