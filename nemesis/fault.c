@@ -83,6 +83,7 @@ const char *fault_capability(uint32_t needs) {
         "restores into a new cluster (these need one machine, and a bundled protocol with a leader or `restore`)"};
     if (__builtin_ctz(needs) == FAULT_PREEMPT)
         return "preempt faults (these need a third-party system in simulated time)";
+    if (__builtin_ctz(needs) == FAULT_UPKEEP) return "upkeep (this needs a target file with the field `upkeep`)";
     return names[__builtin_ctz(needs)];
 }
 

@@ -167,6 +167,7 @@ struct node_names node_names_of(uint32_t mask);
  *   DISK         calls                        those that it disturbed
  *   PREEMPT      calls and breakpoints        those at which a thread was held
  *   MEMBERS      1                            1 if the members changed
+ *   UPKEEP       tasks                        those that have not failed
  */
 struct fault_evidence {
     uint64_t affected, offered;

@@ -23,7 +23,7 @@ end
 
 -- For example: loss of "vote" 2
 local function name_of(spec)
-  local name = spec.kind
+  local name = spec.task and tostring(spec.task) or spec.kind
   for _, field in ipairs { "delay", "reorder", "duplicate", "late", "loss", "hold", "cut", "stall" } do
     if spec[field] then name = field end
   end

@@ -5,8 +5,8 @@
 --
 -- terms=exact checks that no term has two leaders. It needs one more request for each status, so seeds give other runs.
 --
--- pre_vote keeps etcd's default unless it is set: off up to etcd 3.4, and on from 3.5. Setting it changes etcd's
--- environment, and so the trace hash in simulated time, even if the value is etcd's default.
+-- The settings in `variables` keep etcd's default unless they are set. Setting one changes etcd's environment, and so
+-- the trace hash in simulated time, even if the value is etcd's default.
 --
 -- bin is the server's program, by default the etcd in PATH. A restore needs etcdctl, or its successor etcdutl.
 
@@ -14,6 +14,29 @@ local common = require "lib.common"
 local gateway = require "lib.etcd_gateway"
 local operations = require "lib.operations"
 local call, unanswered, url = gateway.call, gateway.unanswered, common.url
+
+-- The variables that each setting sets. A version of etcd that lacks an option ignores its variable.
+local variables = {
+  pre_vote = { "PRE_VOTE" }, -- off up to etcd 3.4, and on from 3.5
+  tick_advance = { "INITIAL_ELECTION_TICK_ADVANCE" },
+  batch_limit = { "BACKEND_BATCH_LIMIT" },
+  batch_interval = { "BACKEND_BATCH_INTERVAL" },
+  freelist = { "EXPERIMENTAL_BACKEND_BBOLT_FREELIST_TYPE", "BACKEND_BBOLT_FREELIST_TYPE" },
+  compaction_batch = { "EXPERIMENTAL_COMPACTION_BATCH_LIMIT" },
+  catchup_entries = { "EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES" }, -- etcd 3.4 always keeps 5,000
+  lease_checkpoints = { "EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT", "EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT_PERSIST" },
+  initial_check = { "EXPERIMENTAL_INITIAL_CORRUPT_CHECK" },
+  check_interval = { "EXPERIMENTAL_CORRUPT_CHECK_TIME" },
+  files_kept = { "MAX_SNAPSHOTS", "MAX_WALS" },
+}
+
+local function environment(settings)
+  local env = { ETCD_LOGGER = "zap", ETCD_LOG_OUTPUTS = "stderr" }
+  for setting, names in pairs(variables) do
+    for _, name in ipairs(settings[setting] ~= "default" and names or {}) do env["ETCD_" .. name] = settings[setting] end
+  end
+  return env
+end
 
 -- The election timeout and the heartbeat in ms, and for each the reason if it is not the scenario's.
 local function timeouts(cluster)
@@ -89,12 +112,23 @@ return {
     reads = { "linearizable", "serializable" },
     heartbeat = "default",
     election = "default",
-    snapshot_count = 100000,
-    pre_vote = { "default", "false", "true" },
+    snapshot_count = { 100000, vary = { 5, 20, 100 } },
+    pre_vote = { "default", "false", "true", vary = { "false", "true" } },
+    tick_advance = { "default", vary = { "false" } },
+    batch_limit = { "default", vary = { 1, 5 } },
+    batch_interval = { "default", vary = { "10ms", "2s" } },
+    freelist = { "default", vary = { "array", "map" } },
+    compaction_batch = { "default", vary = { 1, 10 } },
+    catchup_entries = { "default", vary = { 1, 20 } },
+    lease_checkpoints = { "default", vary = { "true" } },
+    initial_check = { "default", vary = { "true" } },
+    check_interval = { "default", vary = { "1s", "5s" } },
+    files_kept = { "default", vary = { 2 } },
     terms = { "applied", "exact" },
     bin = "default",
     etcdctl = "etcdctl",
   },
+  upkeep = require "lib.etcd_upkeep",
   promises = function(settings) return { reads = settings.reads == "serializable" and "stale" or "linearizable" } end,
   takes_timeouts = function(cluster) return select(3, timeouts(cluster)) end,
   timeouts = function(cluster)
@@ -109,9 +143,6 @@ return {
     for _, other in ipairs(node.joins and cluster.members or cluster.nodes) do
       if not (node.joins and other == node) then members[#members + 1] = other.name .. "=" .. url(other, 2380) end
     end
-    -- Options that some versions lack are set in the environment, where etcd ignores unknown names.
-    local env = { ETCD_LOGGER = "zap", ETCD_LOG_OUTPUTS = "stderr" }
-    if cluster.settings.pre_vote ~= "default" then env.ETCD_PRE_VOTE = cluster.settings.pre_vote end
     local election, heartbeat = timeouts(cluster)
     local argv = {
       cluster.settings.bin == "default" and "etcd" or cluster.settings.bin,
@@ -124,7 +155,7 @@ return {
       "--election-timeout", election,
       "--snapshot-count", cluster.settings.snapshot_count,
     }
-    return { argv = argv, env = env }
+    return { argv = argv, env = environment(cluster.settings) }
   end,
 
   -- Makes a member of a new cluster from the database file of another one. After a crash, it can run again.

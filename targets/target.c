@@ -386,6 +386,33 @@ int target_timeouts(const struct target *t, uint64_t election_timeout_ns, uint64
     return t->file ? third_party_timeouts(t->file, t->spec, election_timeout_ns, heartbeat_ns, seconds, e) : 0;
 }
 
+static bool spec_sets(const struct target *t, const char *name) {
+    for (const char *at = t->spec + strlen(t->name); *at; at += 1 + strcspn(at + 1, ":"))
+        if (is_named(at + 1, name)) return true;
+    return false;
+}
+
+static void visit_protocol_setting(const struct protocol_setting *s, target_setting_visitor *visit, void *ctx) {
+    const char *values[PROTOCOL_VALUES_MAX];
+    size_t count = 0;
+    for (size_t v = 1; v < PROTOCOL_VALUES_MAX && s->values[v].name; v++) values[count++] = s->values[v].name;
+    if (count) visit(ctx, s->name, values, count);
+}
+
+void target_each_varied_setting(const struct target *t, target_setting_visitor *visit, void *ctx) {
+    for (size_t i = 0; t->protocol && i < PROTOCOL_SETTINGS_MAX && t->protocol->settings[i].name; i++)
+        if (!spec_sets(t, t->protocol->settings[i].name)) visit_protocol_setting(&t->protocol->settings[i], visit, ctx);
+    size_t count = 0;
+    const struct third_party_setting *all = t->file ? third_party_settings_all(t->file, &count) : NULL;
+    for (size_t i = 0; i < count; i++)
+        if (all[i].varied_count && !spec_sets(t, all[i].name))
+            visit(ctx, all[i].name, (const char *const *)all[i].varied, all[i].varied_count);
+}
+
+const char *target_task(const struct target *t, size_t i) {
+    return t->file ? third_party_task(t->file, i) : NULL;
+}
+
 bool target_has_operation(const struct target *t, const char *name) {
     if (t->driver == DRIVER_NODE_PROGRAM) return program_has_operation(name);
     return t->file && third_party_has_operation(t->file, name);
@@ -401,6 +428,7 @@ bool target_supports(const struct target *t, const char *feature) {
     if (strcmp(feature, "transfer") == 0) return t->transfers;
     if (strcmp(feature, "restore") == 0) return t->restores;
     if (strcmp(feature, "membership") == 0) return t->changes_members;
+    if (strcmp(feature, "upkeep") == 0) return target_task(t, 0) != NULL;
     if (strcmp(feature, "forgets") == 0) return t->forgets;
     if (strcmp(feature, "session_reads") == 0) return t->promises.session_order;
     if (strcmp(feature, "maelstrom") == 0) return t->maelstrom_workloads;

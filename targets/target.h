@@ -110,6 +110,11 @@ int target_need_file(const struct target *t, struct error *e);
 int target_timeouts(const struct target *t, uint64_t election_timeout_ns, uint64_t heartbeat_ns, bool given,
                     double seconds[2], struct error *e);
 
+/* Calls `visit` with each setting that a hunt may draw and that the spec does not fix. `values` lacks the default. */
+typedef void target_setting_visitor(void *ctx, const char *name, const char *const *values, size_t count);
+void target_each_varied_setting(const struct target *t, target_setting_visitor *visit, void *ctx);
+const char *target_task(const struct target *t, size_t i); /* of its upkeep, by name; NULL after the last */
+
 bool target_has_operation(const struct target *t, const char *name); /* of its file; see also known_store */
 bool target_names_leader(const struct target *t);                    /* false if its file cannot tell who leads */
 bool target_supports(const struct target *t, const char *feature);   /* as supports() in a scenario */

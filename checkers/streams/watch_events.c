@@ -152,10 +152,18 @@ static void read_event(const struct watch *x, const struct event *e) {
     }
 }
 
+/* The history does not say up to which revision the upkeep `compact` compacts. */
+static bool upkeep_has_compacted(const struct history *h, uint32_t op) {
+    for (const struct fault_record *f = h->faults; f && f < h->faults + h->faults_count; f++)
+        if (f->start_ns <= h->complete_ns[op] && strncmp(history_text(h, f->name), "compact", strlen("compact")) == 0)
+            return true;
+    return false;
+}
+
 /* Was a compaction of the wanted revision attempted before the end of the watch? */
 static bool may_be_compacted(const struct watches *w, uint32_t op, int64_t wanted) {
     BISECT(uint32_t, at, 0, w->compactions_count, w->compactions[at].invoked < w->returned[op]);
-    return at > 0 && w->compactions[at - 1].most >= wanted;
+    return (at > 0 && w->compactions[at - 1].most >= wanted) || upkeep_has_compacted(w->h, op);
 }
 
 /* An operation that compacts: without any, a store may compact by itself. */

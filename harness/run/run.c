@@ -126,8 +126,8 @@ static int check_node_program(const struct runner *r, struct error *e) {
     return why ? error_set(e, "%s is a node program: %s", r->target->name, why) : 0;
 }
 
-static int choose_target(struct runner *r, struct error *e) {
-    r->target = target_get(target_for_mutant(r->options->target, r->options->mutant), e);
+static int choose_target(struct runner *r, const char *spec, struct error *e) {
+    r->target = target_get(spec, e);
     const char *model = r->target ? r->target->promises.transactions : NULL;
     if (!model || !*model || consistency_known(model)) return model ? 0 : -1;
     return error_set(e, "%s: promises: there is no consistency model '%s'; `harrow models` lists them", r->target->spec,
@@ -181,15 +181,32 @@ static int check_workload(const struct runner *r, struct error *e) {
                      r->options->scenario_name, r->options->target);
 }
 
-static bool supports_feature(const void *options, const char *feature) {
-    const struct run_options *o = options;
-    const struct target *target = target_of(target_for_mutant(o->target, o->mutant));
-    bool on_simulated_kernel = !target->runs_in_process && !world_is_real_time(o->world);
-    return strcmp(feature, "preempt") == 0 ? on_simulated_kernel : target_supports(target, feature);
+struct asked_target { /* what a scenario asks about while it loads */
+    const struct run_options *options;
+    const struct target **target; /* with the settings that the scenario has named so far */
+};
+
+static bool supports_feature(const void *asked, const char *feature) {
+    const struct asked_target *a = asked;
+    bool on_simulated_kernel = !(*a->target)->runs_in_process && !world_is_real_time(a->options->world);
+    return strcmp(feature, "preempt") == 0 ? on_simulated_kernel : target_supports(*a->target, feature);
 }
 
-static bool outline_nodes(const void *options, uint32_t size, struct third_party_outline *out) {
-    return target_outline(target_of(((const struct run_options *)options)->target), size, out);
+static bool outline_nodes(const void *asked, uint32_t size, struct third_party_outline *out) {
+    return target_outline(*((const struct asked_target *)asked)->target, size, out);
+}
+
+/* The last value of a setting counts, so those of the command line come after those of the scenario. */
+static const struct target *use_settings(const void *asked, const char *settings, struct error *e) {
+    const struct asked_target *a = asked;
+    const char *given = a->options->target;
+    int name_size = (int)third_party_name_size(given);
+    char *spec = xformat("%.*s%s%s", name_size, given, settings, given + name_size);
+    const char *whole = target_for_mutant(spec, a->options->mutant);
+    const struct target *t = *settings ? target_get(whole, e) : target_of(whole);
+    free(spec);
+    if (t) *a->target = t;
+    return t;
 }
 
 _Static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of any target");
@@ -197,12 +214,15 @@ _Static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of 
 struct script *run_load_script(const struct run_options *o, struct error *e) {
     const char *moments[MOMENTS_MAX];
     size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
+    const struct target *target = target_of(target_for_mutant(o->target, o->mutant));
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,
                                 .supports = supports_feature,
                                 .outline = outline_nodes,
-                                .target = o,
+                                .use_settings = use_settings,
+                                .target = &(struct asked_target){o, &target},
+                                .given_target = target,
                                 .moments = moments,
                                 .moments_count = moments_count};
     return script_load(o->scenario_name, o->scenario_text, &so, e);
@@ -210,10 +230,12 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
 
 static int prepare_run(struct runner *r, struct error *e) {
     const struct run_options *o = r->options;
-    if (choose_target(r, e) || choose_world(r, e)) return -1;
+    if (choose_target(r, target_for_mutant(o->target, o->mutant), e) || choose_world(r, e)) return -1;
     r->script = run_load_script(o, e);
     if (!r->script) return -1;
     r->scenario = script_scenario(r->script);
+    if (r->scenario->target != r->target && (choose_target(r, r->scenario->target->spec, e) || choose_world(r, e)))
+        return -1;
     if (check_membership(r, e) || (r->target->routed && check_node_program(r, e))) return -1;
     if (certain_needs(r) & FAULT_NEW_CLUSTER && o->hosts.names)
         return error_set(

@@ -28,6 +28,7 @@ static const struct module modules[] = {
 static const struct module modules_on_demand[] = {
     {"nemesis/timeline.lua", {"timeline"}},
     {"nemesis/churn.lua", {"churn"}},
+    {"nemesis/upkeep.lua", {"upkeep"}},
     {"nemesis/operators.lua", {"operator", "restored"}},
     {"harness/script/generators/generator.lua", {"gen", "generator"}},
     {"harness/script/workloads/maelstrom_scenarios.lua", {"maelstrom"}},
@@ -217,6 +218,7 @@ static void open_globals(lua_State *L) {
     workloads_open(L);
     checks_open(L);
     luaL_setfuncs(L, params_globals, 0);
+    luaL_setfuncs(L, target_settings_globals, 0);
     luaL_setfuncs(L, nemesis_globals, 0);
     modules_open(L);
 }

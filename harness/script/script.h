@@ -11,6 +11,7 @@
 
 struct membership;
 struct script;
+struct target;
 struct third_party_outline;
 
 struct script_set { /* --set K=V */
@@ -29,8 +30,12 @@ struct script_options {
     /* Describes each of `size` nodes, or returns false if the target cannot have that many. If this pointer is NULL,
      * the nodes have no kinds and no named programs. */
     bool (*outline)(const void *target, uint32_t size, struct third_party_outline *out);
+    /* Returns the target with these settings (":NAME=VALUE:NAME=VALUE"), or NULL with e set. From then on, the two
+     * functions above describe that target. If this pointer is NULL, the target accepts any settings. */
+    const struct target *(*use_settings)(const void *target, const char *settings, struct error *e);
     const void *target;
-    const char *const *moments; /* the names of the target's moments; an element may be NULL */
+    const struct target *given_target; /* as the command line names it; may be NULL */
+    const char *const *moments;        /* the names of the target's moments; an element may be NULL */
     size_t moments_count;
 };
 
@@ -85,16 +90,25 @@ struct expectation { /* a case in which the scenario is known to fail; omitted f
     const char *mutant, *target, *check;
 };
 
+#define TARGET_SETTINGS_MAX 32
+struct target_settings { /* the field `settings`, sorted by name */
+    bool given;
+    uint32_t count;
+    struct script_set items[TARGET_SETTINGS_MAX];
+};
+
 struct scenario { /* the plain data of a scenario; the script owns it */
     const char *name, *doc;
-    const char *operation;     /* the field `needs`: an operation that only some target files have; or NULL */
-    uint64_t time_ns;          /* length of the main phase */
-    uint64_t settle_ns;        /* longest wait between healing and the final reads; default 10 s */
-    uint32_t min_ops;          /* with fewer ok operations, the verdict is unknown; default 500 */
-    struct world_config world; /* target, mutant, seed, invariants are filled in by the run */
-    uint32_t leader_nodes;     /* mask of the nodes on which the leader should be; 0 means any node */
-    uint32_t needs;            /* mask of the fault kinds (and FAULT_LINK_FILTERS) that the script may use */
-    uint32_t certain_needs;    /* those that refuse a run at its start; the others do so when the fault starts */
+    const char *operation;       /* the field `needs`: an operation that only some target files have; or NULL */
+    uint64_t time_ns;            /* length of the main phase */
+    uint64_t settle_ns;          /* longest wait between healing and the final reads; default 10 s */
+    uint32_t min_ops;            /* with fewer ok operations, the verdict is unknown; default 500 */
+    struct world_config world;   /* target, mutant, seed, invariants are filled in by the run */
+    const struct target *target; /* with the settings below; NULL without script_options.use_settings */
+    struct target_settings target_settings;
+    uint32_t leader_nodes;  /* mask of the nodes on which the leader should be; 0 means any node */
+    uint32_t needs;         /* mask of the fault kinds (and FAULT_LINK_FILTERS) that the script may use */
+    uint32_t certain_needs; /* those that refuse a run at its start; the others do so when the fault starts */
     struct scenario_check *checks;
     size_t checks_count;
     struct expectation *expectations;

@@ -40,6 +40,7 @@ struct plan {
     uint64_t seed, time_ns;
     uint64_t end_ns; /* the time at which the last run of this plan ended */
     struct world_config world;
+    struct target_settings settings;
     bool has_timeline, has_ops; /* if false, the original run's nemeses or workload are used unchanged */
     bool renumbered;            /* the values of the operations are 1, 2, 3, ... */
     struct journal_event *events;

@@ -48,9 +48,10 @@ struct third_party_target {
     size_t kinds_count;
     struct definition {
         const char *name;
-        int line;            /* where the function begins, or 0 if that is unknown */
-    } * fields, *operations; /* both end with a zeroed item; `fields` has only those that are functions or true */
-    size_t operations_count;
+        int line; /* where the function begins, or 0 if that is unknown */
+    } * fields, *operations,
+        *upkeep; /* all end with a zeroed item; `fields` has only those that are functions or true */
+    size_t operations_count, upkeep_count;
 };
 
 struct route { /* a third_party_route in the making; third_party_abandon reads it while the call runs */

@@ -1,4 +1,4 @@
-/* Executes one operation or change of the members in the Lua state of its slot: connects to the node, calls the
+/* Executes one operation, change of the members or task of upkeep in the Lua state of its slot: connects to the node, calls the
  * function of the target file, and converts its arguments, its outcome and its errors. */
 #include "targets/runtime/internal.h"
 
@@ -264,6 +264,19 @@ static int change_members(lua_State *L) {
     return 0;
 }
 
+static int run_upkeep(lua_State *L) {
+    struct work *w = lua_touserdata(L, 1);
+    state_push_file(L);
+    lua_getfield(L, -1, "upkeep");
+    lua_getfield(L, -1, w->call.f);
+    state_push_cluster(L);
+    state_push_node(L, w->call.node);
+    lua_call(L, 2, 1);
+    w->status = outcome_take(L, -1, w->call.f);
+    if (w->status != THIRD_PARTY_OK) work_fail(w, w->status, lua_tostring(L, -1));
+    return 0;
+}
+
 static int close_connections(lua_State *L) {
     lua_settop(L, 0);
     luaL_getsubtable(L, LUA_REGISTRYINDEX, "harrow.connections");
@@ -286,13 +299,19 @@ void connections_drop(struct state *s) {
     state_close_dropped(s->L);
 }
 
+static int line_of_function(const struct third_party_target *t, const struct third_party_call *call) {
+    if (call->is_upkeep) return definition_line(t->upkeep, call->f);
+    if (call->change.given) return definition_line(t->fields, call->f);
+    int line = definition_line(t->operations, call->f);
+    return line ? line : definition_line(t->fields, "client");
+}
+
 /* Fails the call with the Lua error e. If the error is a bug in the target file, labels it so and adds its position. */
 static void set_lua_error(const struct state *s, struct work *w, enum third_party_status status,
                           const struct error *e) {
     const struct third_party_target *t = s->target;
     bool has_position = strncmp(e->text, t->file_name, strlen(t->file_name)) == 0 || strncmp(e->text, "...", 3) == 0;
-    int line = definition_line(w->call.change.given ? t->fields : t->operations, w->call.f);
-    if (!line && !w->call.change.given) line = definition_line(t->fields, "client");
+    int line = line_of_function(t, &w->call);
     char *text = has_position ? xformat(TARGET_FILE_ERROR "%s", e->text)
                  : line       ? xformat(TARGET_FILE_ERROR "%s:%d: %s", t->file_name, line, e->text)
                               : xformat(TARGET_FILE_ERROR "%s: %s", t->file_name, e->text);
@@ -317,6 +336,10 @@ bool operation_run(struct slot *sl, struct work *w) {
     if (w->call.change.given) {
         if (state_protect(&sl->state, change_members, w, &e)) set_lua_error(&sl->state, w, THIRD_PARTY_INFO, &e);
         return true;
+    }
+    if (w->call.is_upkeep) {
+        if (state_protect(&sl->state, run_upkeep, w, &e)) set_lua_error(&sl->state, w, THIRD_PARTY_FAIL, &e);
+        return false; /* which closes the connections that the task has opened */
     }
     if (!third_party_has_operation(p->target, w->call.f)) {
         work_fail(w, THIRD_PARTY_FAIL, "the target has no such operation");

@@ -175,6 +175,7 @@ static const struct schema_field target_fields[] = {
     {"close", SCHEMA_FUNCTION},
     {"operations", SCHEMA_MAP, ITEMS(operations), .item = &operation_item, .required = true},
     {"settings", SCHEMA_MAP, ITEMS(settings), .item = &setting_item},
+    {"upkeep", SCHEMA_MAP, ITEMS(upkeep), .item = &operation_item},
     {"failover", SCHEMA_SECONDS, AT(failover_ns), .low = 0.001, .high = 86400},
     {"compute_limit", SCHEMA_SECONDS, AT(compute_limit_ns), .low = 0.001, .high = 86400},
     {"takes_timeouts", SCHEMA_BOOLEAN, .or_function = true},
@@ -258,6 +259,8 @@ static int read_target(lua_State *L) {
     check_member_fields(&r, t);
     if (third_party_has(t, "leader") && third_party_has(t, "leaders"))
         schema_fail(&r, "leaders", "a target has either 'leader' or 'leaders', not both");
+    for (size_t i = 0; i < t->upkeep_count; i++)
+        if (!is_short_name(t->upkeep[i].name)) schema_fail(&r, "upkeep", "upkeep: a name has " SHORT_NAME_RULE);
     if (!t->operations_count)
         schema_fail(&r, "operations", "'operations' is empty; it needs at least one operation, such as read");
     return 0;
@@ -343,6 +346,10 @@ bool third_party_has_operation(const struct third_party_target *t, const char *f
 
 const char *third_party_operation(const struct third_party_target *t, size_t i) {
     return i < t->operations_count ? t->operations[i].name : NULL;
+}
+
+const char *third_party_task(const struct third_party_target *t, size_t i) {
+    return i < t->upkeep_count ? t->upkeep[i].name : NULL;
 }
 
 bool third_party_supports(const struct third_party_target *t, const char *feature) {

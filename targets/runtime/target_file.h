@@ -78,6 +78,7 @@ bool third_party_has(const struct third_party_target *t, const char *field);
 bool third_party_has_operation(const struct third_party_target *t, const char *f);
 bool third_party_supports(const struct third_party_target *t, const char *feature); /* as supports() in a scenario */
 const char *third_party_operation(const struct third_party_target *t, size_t i);    /* by name; NULL after the last */
+const char *third_party_task(const struct third_party_target *t, size_t i);         /* the same for its `upkeep` */
 /* Returns text number i that the file passed to sometimes(), or NULL after the last. *count is how often it held. */
 const char *third_party_moment(const struct third_party_target *t, size_t i, uint64_t *count);
 
@@ -87,7 +88,10 @@ struct third_party_setting {
     char *name;
     char **values; /* the first is the default; a setting with only one value accepts any text */
     size_t values_count;
+    char **varied; /* the values that a hunt draws, from the field `vary` */
+    size_t varied_count;
 };
+bool third_party_is_setting_name(const char *text, size_t size);
 const struct third_party_setting *third_party_settings_all(const struct third_party_target *t, size_t *count);
 size_t third_party_name_size(const char *spec); /* returns the length of `spec` without its settings */
 /* Returns the settings for third_party_cluster: the values in `spec`, or else the defaults. Returns NULL and sets e for
@@ -231,6 +235,7 @@ struct third_party_call {
     uint64_t timeout_ns;                 /* the limit for the whole call */
     char traceparent[TRACEPARENT_BYTES]; /* the header of its HTTP requests, or "" */
     bool starts_program; /* in place of an operation: start the client program, and wait until it is ready */
+    bool is_upkeep;      /* `f` is a task of the file's `upkeep` */
     struct third_party_change {
         bool given; /* `f` is add_member, promote_member or remove_member, and `key` is the member's id */
         uint8_t member;

@@ -7,10 +7,36 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static bool is_setting_name(const char *text, size_t size) {
+bool third_party_is_setting_name(const char *text, size_t size) {
     size_t letters = 0;
     while (letters < size && (isalnum((unsigned char)text[letters]) || text[letters] == '_')) letters++;
     return size > 0 && letters == size && !isdigit((unsigned char)*text);
+}
+
+static bool accepts(const struct third_party_setting *s, const char *value) {
+    for (size_t i = 0; i < s->values_count; i++)
+        if (strcmp(s->values[i], value) == 0) return true;
+    return s->values_count == 1;
+}
+
+/* Reads the field `vary` of the table on top of the stack, and pushes a copy of that table without this field. */
+static void take_varied_values(const struct schema_reader *r, struct third_party_setting *s) {
+    static const struct schema_field varied = {.type = SCHEMA_LIST,
+                                               SCHEMA_COUNTED_ITEMS(struct third_party_setting, varied),
+                                               .item = &word_item,
+                                               .low = 1,
+                                               .high = INFINITY};
+    lua_State *L = r->L;
+    int given = lua_gettop(L);
+    if (lua_getfield(L, given, "vary") != LUA_TNIL) schema_read_value(r, &varied, s);
+    lua_settop(L, given);
+    lua_newtable(L);
+    for (lua_pushnil(L); lua_next(L, given); lua_rawset(L, given + 1)) {
+        lua_pushvalue(L, -2);
+        lua_insert(L, -2);
+    }
+    lua_pushnil(L);
+    lua_setfield(L, -2, "vary");
 }
 
 void setting_read(const struct schema_reader *r, void *setting) {
@@ -20,20 +46,26 @@ void setting_read(const struct schema_reader *r, void *setting) {
                                                .low = 1,
                                                .high = INFINITY,
                                                .tolerant = true};
-    const char *name = ((struct third_party_setting *)setting)->name;
-    if (!is_setting_name(name, strlen(name)))
+    struct third_party_setting *s = setting;
+    const char *name = s->name;
+    if (!third_party_is_setting_name(name, strlen(name)))
         schema_fail(r, r->field, "the name of a setting can only contain letters, digits and _");
     if (lua_isstring(r->L, -1)) {
         lua_newtable(r->L);
         lua_pushvalue(r->L, -2);
         lua_rawseti(r->L, -2, 1);
-    } else if (!lua_istable(r->L, -1)) {
+    } else if (lua_istable(r->L, -1)) {
+        take_varied_values(r, s);
+    } else {
         schema_fail(
             r, name,
             "setting '%s' must be a string (its default) or a list of strings (the first is the default), not a %s",
             name, luaL_typename(r->L, -1));
     }
     schema_read_value(r, &values, setting);
+    for (size_t i = 0; i < s->varied_count; i++)
+        if (!accepts(s, s->varied[i]) || strchr(s->varied[i], ':'))
+            schema_fail(r, name, "setting '%s' cannot be \"%s\", which its `vary` lists", name, s->varied[i]);
 }
 
 /* Whether `typed` is `name` with one letter added, dropped or changed, or with two neighbours swapped. Words that begin
@@ -82,7 +114,7 @@ const struct third_party_setting *third_party_settings_all(const struct third_pa
 /* Returns whether NAME= follows the colon. Any other colon is part of the target's path. */
 static bool begins_setting(const char *colon) {
     const char *equals = strchr(colon, '=');
-    return equals && is_setting_name(colon + 1, (size_t)(equals - colon - 1));
+    return equals && third_party_is_setting_name(colon + 1, (size_t)(equals - colon - 1));
 }
 
 size_t third_party_name_size(const char *spec) {
@@ -112,9 +144,7 @@ static int unknown_setting_error(const struct third_party_target *t, const char 
 
 static int check_setting_value(const struct third_party_target *t, const struct third_party_setting *s,
                                const char *value, struct error *e) {
-    for (size_t i = 0; i < s->values_count; i++)
-        if (strcmp(s->values[i], value) == 0) return 0;
-    if (s->values_count == 1) return 0;
+    if (accepts(s, value)) return 0;
     struct buffer values = {0};
     for (size_t i = 0; i < s->values_count; i++) buffer_printf(&values, "%s%s", i ? ", " : "", s->values[i]);
     error_set(e, "%s of %s cannot be \"%s\"; it is one of %s", s->name, t->name, value, (const char *)values.data);

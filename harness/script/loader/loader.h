@@ -7,10 +7,12 @@
 /* The globals that scenarios get. The functions add theirs to the table on top. */
 void workloads_open(lua_State *L);
 void checks_open(lua_State *L);
-extern const luaL_Reg params_globals[];
+extern const luaL_Reg params_globals[], target_settings_globals[];
 
 void scenario_read(lua_State *L); /* reads the returned table, which is on top, into s->scenario */
 void workload_read(struct fields *scenario);
+void target_settings_read(struct fields *scenario);
+void target_settings_forget(lua_State *L); /* undoes use_settings() */
 void checks_read(struct fields *scenario);
 void world_settings_read(struct fields *scenario, struct world_config *w); /* also fills scenario.settings */
 /* Checks the options after the name of an existing check, and returns a lasting copy with the check's main name. */

@@ -216,6 +216,7 @@ static int run_drawn_text(lua_State *L) {
     s->text = bytes_of(s->scenario.drawn, size);
     prng_seed(&s->load.prng, s->seed, STREAM_LOAD); /* reseeded, so the text behaves as if loaded from a file */
     prng_seed(&s->load.between_prng, s->seed, STREAM_BETWEEN);
+    target_settings_forget(L);
     modules_compile(L, s->text);
     lua_call(L, 0, 1);
     return 1;

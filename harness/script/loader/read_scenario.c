@@ -132,6 +132,7 @@ void scenario_read(lua_State *L) {
     f.in_scenario = true;
     fields_string(&f, "doc", &out->doc);
     fields_string(&f, "needs", &out->operation);
+    target_settings_read(&f);
     read_nodes(&f, &out->world);
     fields_seconds(&f, "time", 0.1, TIME_MAX_S, &out->time_ns);
     fields_seconds(&f, "settle", 0.1, TIME_MAX_S, &out->settle_ns);

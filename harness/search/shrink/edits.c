@@ -149,6 +149,14 @@ static bool remove_events(struct plan *p, uint32_t n) {
     return remove_part(p->events, &p->events_count, sizeof *p->events, n);
 }
 
+static uint32_t count_setting_parts(const struct plan *p) {
+    return count_list_parts(p->settings.count);
+}
+
+static bool remove_target_settings(struct plan *p, uint32_t n) {
+    return remove_part(p->settings.items, &p->settings.count, sizeof *p->settings.items, n);
+}
+
 static uint32_t count_op_parts(const struct plan *p) {
     return count_list_parts(p->ops_count);
 }
@@ -242,11 +250,19 @@ static bool merge_events(struct plan *p, uint32_t n) {
     return true;
 }
 
-const struct edit edits_that_remove[] = {
-    {eight_changes, shorten_run},       {eight_changes, use_stable_random},    {eight_changes, remove_regions},
-    {count_event_parts, remove_events}, {eight_changes, remove_op_class},      {count_op_parts, remove_ops},
-    {count_spare_edits, remove_spares}, {count_spare_edits, found_with_spare}, {count_founder_pairs, remove_founders},
-    {count_spans, cut_time_span},       {count_event_pairs, merge_events},     {NULL, NULL}};
+const struct edit edits_that_remove[] = {{eight_changes, shorten_run},
+                                         {eight_changes, use_stable_random},
+                                         {eight_changes, remove_regions},
+                                         {count_event_parts, remove_events},
+                                         {count_setting_parts, remove_target_settings},
+                                         {eight_changes, remove_op_class},
+                                         {count_op_parts, remove_ops},
+                                         {count_spare_edits, remove_spares},
+                                         {count_spare_edits, found_with_spare},
+                                         {count_founder_pairs, remove_founders},
+                                         {count_spans, cut_time_span},
+                                         {count_event_pairs, merge_events},
+                                         {NULL, NULL}};
 
 static uint32_t count_reset_steps(const struct plan *p) {
     return plan_is_standalone(p) && !p->origin->liveness ? SETTINGS_COUNT : 0;

@@ -80,6 +80,7 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
     out->time_ns = o->time_ns ? o->time_ns : origin->scenario->time_ns;
     out->end_ns = result.main_ns;
     out->world = origin->scenario->world;
+    out->settings = origin->scenario->target_settings;
     for (uint32_t i = 0; i < out->events_count; i++)
         if (out->events[i].spec.kind == FAULT_MEMBERS)
             out->events[i].lasts_ns = UINT64_MAX; /* a change ends by itself */

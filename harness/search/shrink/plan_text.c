@@ -225,6 +225,16 @@ static void put_settings(struct buffer *out, const char *table, const struct wor
     buffer_free(&fields);
 }
 
+/* Writes each name in brackets, since it may be a keyword of Lua. */
+static void put_target_settings(struct buffer *out, const struct target_settings *settings) {
+    buffer_printf(out, "  settings = {");
+    for (uint32_t i = 0; i < settings->count; i++) {
+        put_string(out, i ? ", [" : " [", bytes_str(settings->items[i].key));
+        put_string(out, "] = ", bytes_str(settings->items[i].value));
+    }
+    buffer_printf(out, "%s},\n", settings->count ? " " : "");
+}
+
 bool plan_is_standalone(const struct plan *p) {
     const struct scenario *k = p->origin->scenario;
     const struct scenario_check *c = failed_scenario_check(p->origin);
@@ -309,6 +319,7 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     }
     buffer_printf(out, "%s min_ops = 1%s,\n", standalone ? "," : CHANGES_BEGIN "\n ",
                   p->world.stable ? ", stable = true" : "");
+    if (p->settings.count || (p->settings.given && !standalone)) put_target_settings(out, &p->settings);
     if (standalone) {
         put_settings(out, "cluster", &p->world);
         put_settings(out, "client", &p->world);

@@ -100,6 +100,8 @@ static char *unmet_need(const struct test *t, const struct scenario *scenario) {
     if (scenario->needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return xstrdup("all nodes on one machine");
     if ((scenario->needs >> FAULT_MEMBERS & 1 || scenario->world.spares) && !target->changes_members)
         return xstrdup("a target whose members can change");
+    if (scenario->needs >> FAULT_UPKEEP & 1 && !target_task(target, 0))
+        return xstrdup(fault_capability(1u << FAULT_UPKEEP));
     bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
     return scenario->needs >> FAULT_PREEMPT & 1 && !can_preempt ? xstrdup(fault_capability(1u << FAULT_PREEMPT)) : NULL;
 }

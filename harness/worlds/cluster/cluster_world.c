@@ -124,7 +124,9 @@ static uint32_t fault_begin(struct world *w, const struct fault_spec *spec, stru
     inside_read_before_fault(c);
     uint32_t fault = faults_begin(&c->faults, spec, e);
     if (spec->kind == FAULT_POWER) inside_skip(c, spec->nodes);
-    return fault;
+    if (!fault || spec->kind != FAULT_UPKEEP || c->driver->start_upkeep(c, spec, e) == 0) return fault;
+    faults_end(&c->faults, fault);
+    return 0;
 }
 
 static struct fault_evidence fault_end(struct world *w, uint32_t fault) {
@@ -231,8 +233,10 @@ int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e)
 static int start_cluster(struct cluster *c, struct error *e) {
     struct host *h = c->host;
     c->world.real_time = h->real_time;
-    c->world.capabilities = c->faults.capabilities =
-        h->capabilities | FAULT_SETTINGS | (c->target->restores && h->files->copy_backup ? FAULT_NEW_CLUSTER : 0);
+    c->world.capabilities = (h->capabilities & ~(1u << FAULT_UPKEEP)) | FAULT_SETTINGS;
+    if (c->target->restores && h->files->copy_backup) c->world.capabilities |= FAULT_NEW_CLUSTER;
+    if (target_task(c->target, 0)) c->world.capabilities |= 1u << FAULT_UPKEEP;
+    c->faults.capabilities = c->world.capabilities;
     configure_disks(c);
     if (log_times_open(c, e) || inside_open(c, e) || c->driver->open(c, e) || supervisor_start_all(c, e)) {
         h->ops->check_machine(h);

@@ -115,6 +115,7 @@ static bool apply_condition(void *cluster, uint8_t node, enum fault_kind kind, c
     struct cluster *c = cluster;
     const struct node *n = &c->node[node];
     struct node_condition condition = *given;
+    if (kind == FAULT_UPKEEP) return false; /* a task is no condition of a node */
     for (uint32_t i = 1; n->programs >> i; i++)
         if (faults_on_program(&c->faults, node, n->program[i].name).paused) condition.paused_programs |= 1u << i;
     bool observed = c->host->ops->apply(c->host, node, kind, &condition);
@@ -129,7 +130,9 @@ static int check_program(void *cluster, const char *name, struct error *e) {
 }
 
 static struct fault_evidence count_evidence(void *cluster, uint8_t node, const struct fault_spec *spec, bool at_end) {
-    struct host *h = ((struct cluster *)cluster)->host;
+    const struct cluster *c = cluster;
+    struct host *h = c->host;
+    if (spec->kind == FAULT_UPKEEP) return c->driver->count_upkeep(c, node, at_end);
     return spec->kind == FAULT_PAUSE ? (struct fault_evidence){0, at_end} : h->ops->count(h, node, spec, at_end);
 }
 

@@ -57,6 +57,10 @@ struct driver { /* how the cluster talks to the nodes of a target */
     int (*open_host)(struct cluster *c, host_maker *make_host, struct error *e);
     /* Checks that the node has the programs for its next start. May be NULL. */
     int (*check_programs)(struct cluster *c, uint8_t node, struct error *e);
+    /* Starts the task of an UPKEEP fault on its nodes, and counts a node's tasks as fault_ops.count does. Only for a
+     * target that has such tasks. */
+    int (*start_upkeep)(struct cluster *c, const struct fault_spec *spec, struct error *e);
+    struct fault_evidence (*count_upkeep)(const struct cluster *c, uint8_t node, bool at_end);
     bool restores_by_command; /* a node's first process after a restore turns the backup into its data */
     /* For clients.c: starts a call, which ends with cluster_clients_on_done unless it is abandoned. A driver that ends
      * each call in time by itself needs neither `abandon` nor cluster_clients_on_timer. */

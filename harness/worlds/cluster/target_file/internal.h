@@ -2,16 +2,29 @@
  *   nodes.c           the driver: starts the nodes, reads their state, and passes on the clients' calls
  *   change_members.c  changes the members
  *   prepare.c         runs the commands of `prepare`, and caches their results
- * The pool of calls has a slot for each client, and after them one for each node's changes. */
+ *   upkeep.c          runs the tasks of `upkeep`
+ * The pool of calls has a slot for each client, then one for each node's changes, and then those of the tasks. */
 #pragma once
 
 #include "harness/worlds/cluster/internal.h"
+
+#define TASKS_MAX 16u /* that run at the same time */
+
+struct upkeep {
+    uint32_t first_slot; /* of the pool */
+    struct task {
+        const char *name; /* NULL if the slot is free */
+        uint8_t node;
+    } tasks[TASKS_MAX];
+    struct fault_evidence counts[NODES_MAX]; /* `affected` lacks the tasks that still run */
+};
 
 struct target_file_nodes {
     struct third_party_target *file; /* loaded anew for each run, because it holds that run's counters */
     char **settings;
     struct third_party_pool *pool;
     struct target_file_members *members; /* NULL if the file cannot change them */
+    struct upkeep upkeep;
 };
 
 static inline struct target_file_nodes *nodes_of(const struct cluster *c) {
@@ -25,6 +38,12 @@ void target_file_members_free(struct target_file_members *m);
 void target_file_members_on_done(struct cluster *c, uint8_t via, enum third_party_status status, const char *reason,
                                  enum error_kind kind);
 void target_file_members_on_timer(struct cluster *c); /* handles the TIMER_CLIENT after that of the last client */
+
+/* upkeep.c */
+int upkeep_start(struct cluster *c, const struct fault_spec *spec, struct error *e);
+struct fault_evidence upkeep_count(const struct cluster *c, uint8_t node, bool at_end);
+void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status status, const char *reason,
+                    enum error_kind kind);
 
 /* prepare.c */
 int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error *e);

@@ -39,7 +39,8 @@ static int open_nodes(struct cluster *c, struct error *e) {
         f->members = target_file_members_new();
         c->world.membership = &cluster_membership_ops;
     }
-    uint32_t slots = c->config.clients + (f->members ? c->config.nodes : 0);
+    f->upkeep.first_slot = c->config.clients + (f->members ? c->config.nodes : 0);
+    uint32_t slots = f->upkeep.first_slot + (target_task(t, 0) ? TASKS_MAX : 0);
     if (!(f->pool = third_party_pool_new(f->file, &h->layout, slots, e))) return -1;
     cluster_clients_open(c);
     if (h->ops->watch_calls && h->ops->watch_calls(h, third_party_pool_fd(f->pool), e)) return -1;
@@ -153,6 +154,8 @@ static void on_call_done(void *cluster, uint32_t slot, uint64_t token, enum thir
     struct cluster *c = cluster;
     if (slot < c->config.clients)
         cluster_clients_on_done(c, slot, token, status, result, reason, kind, route);
+    else if (slot >= nodes_of(c)->upkeep.first_slot)
+        upkeep_on_done(c, slot, status, reason, kind);
     else
         target_file_members_on_done(c, (uint8_t)(slot - c->config.clients), status, reason, kind);
 }
@@ -181,6 +184,8 @@ const struct driver target_file_driver = {.open_host = open_host,
                                           .leader = current_leader,
                                           .transfer = transfer_leadership,
                                           .digest = read_digest,
+                                          .start_upkeep = upkeep_start,
+                                          .count_upkeep = upkeep_count,
                                           .start_clients = cluster_clients_start,
                                           .submit = cluster_clients_submit,
                                           .call = submit_call,

@@ -1,0 +1,117 @@
+/* The target's own settings in a scenario: the field `settings`, and the functions with which a drawn scenario learns
+ * which settings and which upkeep the target offers. */
+#include "harness/script/loader/loader.h"
+
+#include <stdlib.h>
+
+#include "targets/target.h"
+
+static int compare_names(const void *a, const void *b) {
+    return strcmp(((const struct script_set *)a)->key, ((const struct script_set *)b)->key);
+}
+
+/* Pops a table of settings. `f` is for errors. */
+static void pop_settings(const struct fields *f, struct target_settings *out) {
+    lua_State *L = f->L;
+    *out = (struct target_settings){.given = true};
+    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
+        if (lua_type(L, -2) != LUA_TSTRING || !(lua_isstring(L, -1) || lua_isboolean(L, -1)))
+            fields_fail(f, "settings", "settings: expected names with values, as in { snapshot_count = 20 }");
+        const char *name = lua_tostring(L, -2), *value = luaL_tolstring(L, -1, NULL);
+        if (!third_party_is_setting_name(name, strlen(name)) || strchr(value, ':'))
+            fields_fail(f, "settings", "settings: %s=%s: a name has only letters, digits and _, and a value no colon",
+                        name, value);
+        if (out->count == TARGET_SETTINGS_MAX)
+            fields_fail(f, "settings", "settings: a scenario can name at most %d", TARGET_SETTINGS_MAX);
+        out->items[out->count++] =
+            (struct script_set){script_keep(script_of(L), name), script_keep(script_of(L), value)};
+    }
+    lua_pop(L, 1);
+    qsort(out->items, out->count, sizeof *out->items, compare_names);
+}
+
+/* Sets scenario.target. Returns -1 and sets e if the target refuses a setting. */
+static int choose_target(struct script *s, const struct target_settings *settings, struct error *e) {
+    const struct script_options *o = s->load.options;
+    if (!o->use_settings) return 0;
+    struct buffer text = {0};
+    for (uint32_t i = 0; i < settings->count; i++)
+        buffer_printf(&text, ":%s=%s", settings->items[i].key, settings->items[i].value);
+    s->scenario.target = o->use_settings(o->target, text.size ? (const char *)text.data : "", e);
+    buffer_free(&text);
+    return s->scenario.target ? 0 : -1;
+}
+
+static void take_settings(const struct fields *f, struct target_settings *out) {
+    struct error e;
+    pop_settings(f, out);
+    if (choose_target(script_of(f->L), out, &e)) fields_fail(f, "settings", "settings: %s", e.text);
+}
+
+void target_settings_forget(lua_State *L) {
+    choose_target(script_of(L), &(struct target_settings){0}, &(struct error){""});
+}
+
+void target_settings_read(struct fields *scenario) {
+    if (fields_table(scenario, "settings"))
+        take_settings(scenario, &script_of(scenario->L)->scenario.target_settings);
+    else
+        target_settings_forget(scenario->L);
+}
+
+static void need_loading(lua_State *L, const char *function) {
+    if (script_of(L)->loaded) script_fail(L, "%s: can only be called while the scenario is being loaded", function);
+}
+
+/* use_settings(settings): from now on, supports() and nodes_of() describe the target with these settings. */
+static int use_settings(lua_State *L) {
+    need_loading(L, "use_settings");
+    luaL_checktype(L, 1, LUA_TTABLE);
+    lua_settop(L, 1);
+    struct fields f = fields_of(L, 1, "use_settings");
+    take_settings(&f, &(struct target_settings){0});
+    return 0;
+}
+
+/* Returns the target as the command line names it, or NULL if that is unknown. */
+static const struct target *given_target(lua_State *L, const char *function) {
+    need_loading(L, function);
+    const struct script_options *o = script_of(L)->load.options;
+    return o->given_target;
+}
+
+static void append_string(lua_State *L, const char *text) {
+    lua_pushstring(L, text);
+    lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+}
+
+static void append_setting(void *state, const char *name, const char *const *values, size_t count) {
+    lua_State *L = state;
+    lua_newtable(L);
+    set_string(L, "name", name);
+    lua_newtable(L);
+    for (size_t i = 0; i < count; i++) append_string(L, values[i]);
+    lua_setfield(L, -2, "values");
+    lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+}
+
+/* varied_settings(): returns { name =, values = } for each setting that a hunt may draw. */
+static int list_varied_settings(lua_State *L) {
+    const struct target *t = given_target(L, "varied_settings");
+    lua_newtable(L);
+    if (t) target_each_varied_setting(t, append_setting, L);
+    return 1;
+}
+
+/* upkeep_tasks(): returns the names that upkeep() accepts. */
+static int list_upkeep_tasks(lua_State *L) {
+    const struct target *t = given_target(L, "upkeep_tasks");
+    lua_newtable(L);
+    for (size_t i = 0; t && target_task(t, i); i++) append_string(L, target_task(t, i));
+    return 1;
+}
+
+const luaL_Reg target_settings_globals[] = {{"use_settings", use_settings},
+                                            {"varied_settings", list_varied_settings},
+                                            {"upkeep_tasks", list_upkeep_tasks},
+                                            {NULL, NULL}};

@@ -1,0 +1,76 @@
+#!/usr/bin/env bash
+# The settings that a scenario gives its target, and the tasks of a target file's `upkeep`: running, listing, shrinking.
+# Tier: check
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+
+scenario() { # FIELDS [CODE BEFORE THEM]
+    echo "${2:-} return { nodes = 3, time = 1, settle = 1, min_ops = 1,
+        workload = register { clients = 1, keys = 1, rate = 20 }, $1 }" >s.lua
+}
+offers='local names = {}
+    for _, s in ipairs(varied_settings()) do names[#names + 1] = s.name .. "=" .. table.concat(s.values, "/") end
+    error("offers [" .. table.concat(names, " ") .. "] [" .. table.concat(upkeep_tasks(), " ") .. "]")'
+
+scenario 'settings = { disk = "none" }, nemesis = function(c) c:during(process.kill("all"), 0.2) end'
+run run s.lua --target vr --seed 1 --no-report
+expect_says "a scenario can give a protocol its settings" "$out" 'vr:disk=none'
+run run s.lua --target vr:disk=log --seed 1 --no-report
+expect_status "the command line wins" 0
+expect_refused "a setting that the target lacks is refused" 's.lua:2: .*raft has no setting disk' run s.lua
+scenario '' 'use_settings { disk = "none" } assert(not supports "forgets", "it forgets")'
+expect_refused "use_settings changes what supports() says" 'it forgets' run s.lua --target vr
+scenario '' "$offers"
+expect_refused "the settings of a protocol can be drawn" 'offers \[disk=none\] \[\]' run s.lua --target vr
+expect_refused "but not one that a planted bug needs" 'offers \[\]' run s.lua --mutant vr/no-crash-vector
+
+can "upkeep" 'programs' || finish
+
+# With small=1, a read returns a value that nobody wrote.
+cat >store.lua <<'END'
+local value
+local function read(cluster) return ok(cluster.settings.small == "1" and -7 or value) end
+return {
+  doc = "upkeep",
+  settings = { small = { 0, vary = { 1, 2 } }, other = { "a", "b", vary = { "b" } }, plain = 1 },
+  node = function() return { argv = { "sleep", "1000" } } end,
+  ready = function() return true end,
+  open = function(cluster) return cluster end,
+  upkeep = {
+    tidy = function(_, node) print("tidied " .. node.name) return ok(nil) end,
+    refused = function() return fail("not today") end,
+    mistaken = function(_, node) return ok(node.no.such) end,
+  },
+  operations = with_update(function(_, _, change)
+    local new, outcome = change(value)
+    if not outcome then value = new end
+    return outcome or ok(new)
+  end, { read = read, write = function(_, _, new) value = new return ok(new) end }),
+}
+END
+expect_refused "a target file lists what may be drawn" 'offers \[other=b small=1/2\] \[mistaken refused tidy\]' \
+    run s.lua --target ./store.lua
+expect_refused "without what the command line fixes" 'offers \[other=b\]' run s.lua --target ./store.lua:small=0
+sed 's/vary = { "b" }/vary = { "c" }/' store.lua >wrong.lua
+expect_refused "vary lists only possible values" "wrong.lua:5: .*'other' cannot be \"c\"" run calm --target ./wrong.lua
+
+perform() { # FAULT [FIELDS]
+    scenario "nemesis = every { fault = $1, min = 0.1, max = 0.1, duration = 0.2, times = 1 }, ${2:-}"
+    run run s.lua --target ./store.lua --seed 1 --no-report
+}
+perform 'all_of(upkeep("tidy", 2), upkeep("tidy", 3))'
+expect_status "tasks count as faults" 0
+expect_says "each runs on its node" "${err//$'\n'/ }" 'tidied n2 .*tidied n3'
+perform 'upkeep("refused")'
+expect_says "a task that fails has no effect" "$out" 'faults +unknown.*not today'
+perform 'upkeep("mistaken")'
+expect_says "a bug in a task is reported" "$out$err" 'store.lua:12: attempt to index'
+perform 'upkeep("tidey")'
+expect_says "an unknown task is refused" "$err" "no task 'tidey'; its upkeep is mistaken, refused, tidy"
+expect_refused "and so is upkeep on a protocol" 'needs upkeep' run s.lua
+
+perform 'upkeep("tidy")' 'settings = { small = 1, other = "b" }'
+run hunt s.lua --target ./store.lua --seeds 1..1 -j 1 --write small.lua --no-report
+expect_says "shrinking keeps only the setting that is needed" "$(cat small.lua)" 'settings = \{ \["small"\] = "1" \},'
+expect_says "and drops the upkeep" "$(cat small.lua)" 'nemesis = \{\},'
+finish
