@@ -115,7 +115,7 @@ static const struct claim {
     [CLAIM_MEDIAN] = {MEASURE_CALM_LATENCY, "median latency", "the lowest median latency", "a higher median latency"},
     [CLAIM_WRITES] = {MEASURES, "median latency of writes", "the lowest median latency of writes", "slower writes"},
     [CLAIM_READS] = {MEASURES, "median latency of reads", "the lowest median latency of reads", "slower reads"},
-    [CLAIM_P99] = {MEASURES, "p99", "the lowest p99", "a higher p99"},
+    [CLAIM_P99] = {MEASURES, "p99", "the lowest p99", "a higher p99 of all operations"},
     [CLAIM_FAILOVER] = {MEASURE_FAILOVER_MEDIAN, "failover", "the shortest failover", "a longer failover"},
     {MEASURE_AVAILABILITY, "availability", "the highest availability", "a lower availability"},
     {MEASURE_THROUGHPUT, "throughput", "the highest throughput", "a lower throughput"},
@@ -168,14 +168,15 @@ const char *compare_medians(const struct comparison *c, const struct compare_row
     return strcmp(from, to) ? text_printf("%s to %s%s", from, to, unit) : text_printf("%s%s", from, unit);
 }
 
-/* The median of all clients can hide that some gain nothing. */
-static void print_regions(const struct comparison *c, const struct ranking *r, struct buffer *out) {
+/* The median of all clients can hide that some gain nothing over the next best targets. A target that is far
+ * behind may favour one region by chance, so it does not count. */
+static void print_regions(const struct comparison *c, const struct ranking *r, uint32_t next_best, struct buffer *out) {
     const struct measured *m = c->targets[r->first].runs[0].measured;
     for (const struct latency *l = m->latencies; l < m->latencies + m->latencies_count; l++) {
         if (*l->operation || !*l->region) continue;
         struct compare_row row = compare_key_figure(0);
         memcpy(row.region, l->region, sizeof row.region);
-        struct ranking others = compare_rank(c, &row, r->worse);
+        struct ranking others = compare_rank(c, &row, next_best);
         if (!others.measured) continue;
         double own = compare_spread(&row, &c->targets[r->first]).median;
         if (compare_spread(&row, &c->targets[others.first]).median - own > NEGLIGIBLE * own) continue;
@@ -308,7 +309,7 @@ void compare_print_claim(const struct comparison *c, const struct compare_row *r
         print_cause(c, row, next.first, r->first, out);
         if (worst) print_cause(c, row, compare_rank(c, row, worst).first, r->first, out);
     }
-    if (median && band_of(row) != BAND_READ_P50) print_regions(c, r, out);
+    if (median && band_of(row) != BAND_READ_P50) print_regions(c, r, next.best, out);
     if (row->measure == MEASURE_THROUGHPUT) print_unsaturated(c, r->worse, out);
     if (row->measure == MEASURE_FAILOVER_MEDIAN) {
         print_elections(c, row, r->worse, out);
@@ -339,10 +340,11 @@ static void print_price(struct answer *a, uint32_t winners) {
             continue; /* the failover says the same */
         bool known = has_sentence(a, k) || a->priced[k] & winners;
         a->priced[k] |= winners;
+        const char *price =
+            text_printf("%s%s", claims[k].price, k == CLAIM_P99 && a->conditions.faults ? " under these faults" : "");
         prices[count++] =
-            known ? claims[k].price
-                  : text_printf("%s (%s, against %s for %s)", claims[k].price,
-                                compare_medians(a->c, &a->rows[k], winners),
+            known ? price
+                  : text_printf("%s (%s, against %s for %s)", price, compare_medians(a->c, &a->rows[k], winners),
                                 compare_medians(a->c, &a->rows[k], 1u << r->first), a->c->targets[r->first].name);
     }
     if (count) buffer_printf(a->out, " The price is %s.", compare_list(prices, count));

@@ -48,9 +48,13 @@ static const struct tradeoff_question questions[] = {
           {"five regions and one key, median", "latency_p50", "geo-5", {{"read_share", "0"}, {"conflict", "1"}}}}},
     {"Failover", "How long does service stop when the most important node dies?",
      "The leader's process is killed every few seconds; without a leader, a random node's is. Failover is the time "
-     "until some write is answered again. The election timeout is 0.3 s for all.",
+     "until some write is answered again. The election timeout is 0.3 s for all. For the outage, all clients write one "
+     "key. epaxos then stops only if the dead node has left a command unfinished, so its runs differ widely.",
      .evidence = {{"failover", "failover_median", "leader-kill", {{"time", "30"}}},
-                  {"longest outage with one key", "longest_outage", "leader-kill", {{"time", "30"}, {"keys", "1"}}}}},
+                  {"longest outage of writes to one key",
+                   "longest_outage",
+                   "leader-kill",
+                   {{"time", "30"}, {"keys", "1"}, {"read_share", "0"}}}}},
     {"A slow replica", "Do writing clients notice one slow node?",
      "One of five nodes has a slow processor, then a slow disk, then slow links, for 6 s each. A chain's leader is its "
      "head. Without a leader, a random node is slow in both cases; a fifth of the clients keep using it, and they set "
@@ -60,8 +64,9 @@ static const struct tradeoff_question questions[] = {
           {"slow follower, p99", "latency_p99", "slow-replica", {STEADY_WRITES, {"who", "follower"}}, .warmup_s = 3},
           {"slow leader, p99", "latency_p99", "slow-replica", {STEADY_WRITES, {"who", "leader"}}, .warmup_s = 3}}},
     {"Messages for each operation", "How much do the nodes say to each other?",
-     "Five nodes, one client and rare heartbeats, so that each message serves one operation. Reads use no lease; with "
-     "one they need no message. At full load, the figure shows only the size of the batches.",
+     "Five nodes, one client and rare heartbeats, so that each message serves one operation. Reads use no lease; those "
+     "of raft, multipaxos, vr and chain could, and would then need no message. At full load, the figure shows only the "
+     "size of the batches.",
      .evidence = {{"messages for a write", "messages_per_op", "saturation", {ONE_CLIENT}},
                   {"messages for a read", "messages_per_op", "saturation", {ONE_CLIENT, {"read_share", "1"}}},
                   {"messages for a write at full load",

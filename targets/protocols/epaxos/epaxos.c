@@ -320,7 +320,8 @@ const struct protocol epaxos_protocol = {
     .doc = "Egalitarian Paxos (Moraru et al. 2013) with the recovery of Ryabinin et al. 2025; fixed membership",
     .invariants = &epaxos_invariants,
     .mutants = epaxos_mutants,
-    .remark = "syncs twice in a row for a read or a write, so that its replicas can restart",
+    .remark = "syncs twice in a row for a read or a write, so that its replicas can restart, and is never thrifty: it "
+              "asks all replicas",
     .ballots = true,
     .counters = counters,
     .leaderless = true,

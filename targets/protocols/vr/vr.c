@@ -218,6 +218,7 @@ const struct protocol vr_protocol = {
     .name = "vr",
     .doc = "Viewstamped Replication (Liskov and Cowling 2012) with view changes, state transfer, recovery",
     .invariants = &vr_invariants,
+    .remark = "syncs a log before it acknowledges a write, unless it has the setting disk=none",
     .mutants = vr_mutants,
     .counters = counters,
     .orders_all = true,

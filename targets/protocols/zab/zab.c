@@ -231,6 +231,8 @@ const struct protocol zab_protocol = {
     .name = "zab",
     .doc = "Zab (Junqueira, Reed and Serafini 2011) with ZooKeeper's election; followers serve reads",
     .invariants = &zab_invariants,
+    .remark = "has a quorum confirm each read unless it has reads=local; a follower then needs two round trips, or one "
+              "with 3 nodes",
     .mutants = zab_mutants,
     .counters = counters,
     .reads_known = 1u << READ_LOG | 1u << READ_INDEX | 1u << READ_LOCAL,
