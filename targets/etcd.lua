@@ -5,6 +5,9 @@
 --
 -- terms=exact checks that no term has two leaders. It needs one more request for each status, so seeds give other runs.
 --
+-- With watches=progress, a client asks for a notification of progress when it opens a watch. With watches=shared, each
+-- watch shares its stream with 300 watches of a key that never changes.
+--
 -- The settings in `variables` keep etcd's default unless they are set. Setting one changes etcd's environment, and so
 -- the trace hash in simulated time, even if the value is etcd's default.
 --
@@ -125,6 +128,7 @@ return {
     check_interval = { "default", vary = { "1s", "5s" } },
     files_kept = { "default", vary = { 2 } },
     terms = { "applied", "exact" },
+    watches = { "single", "progress", "shared" },
     bin = "default",
     etcdctl = "etcdctl",
   },
@@ -256,8 +260,9 @@ return {
   may_exit_joining = true, -- if no member answers, or one has another list of members
 
   open = function(cluster, node)
-    local address = url(node, 2379)
-    return { url = address, http = http.connect(address), serializable = cluster.settings.reads == "serializable" }
+    local address, watches = url(node, 2379), cluster.settings.watches
+    local serializable = cluster.settings.reads == "serializable"
+    return { url = address, http = http.connect(address), serializable = serializable, watches = watches }
   end,
 
   close = function(connection)

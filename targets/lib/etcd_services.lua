@@ -9,11 +9,30 @@ end
 local WATCH_S, MORE_S = 0.5, 0.005
 local CHANGES_MAX = 1000 -- per answer; the last message from etcd may exceed it
 
-local function watch_stream(connection, beginning, first)
+local IDLE_WATCHES, IDLE_KEY = 300, base64.encode("\0idle") -- more than the 128 answers that etcd queues for a stream
+
+-- The requests that open a stream. The first watch gets the id 0, which answers leave out.
+local function watch_requests(connection, beginning, first)
   local request = gateway.range_request(beginning)
   request.start_revision = math.max(first, 1) -- 0 would start at the current revision
+  local text = json.encode { create_request = request }
+  if connection.watches == "progress" then return text .. '{"progress_request":{}}' end
+  if connection.watches ~= "shared" then return text end
+  local idle = json.encode { create_request = { key = IDLE_KEY, start_revision = request.start_revision } }
+  return text .. idle:rep(IDLE_WATCHES)
+end
+
+-- Like stream:receive, but skips the answers to the idle watches.
+local function receive(stream, seconds)
+  while true do
+    local line, code = stream:receive(seconds)
+    if not line or not line:find('"watch_id":%s*"%d') then return line, code end
+  end
+end
+
+local function watch_stream(connection, beginning, first)
   local stream = http.connect(connection.url)
-  local status, reason = stream:stream(gateway.prefix .. "/watch", json.encode({ create_request = request }))
+  local status, reason = stream:stream(gateway.prefix .. "/watch", watch_requests(connection, beginning, first))
   if not status then
     stream:close()
     return nil, reason
@@ -37,7 +56,7 @@ local function watch(connection, beginning, first)
   while #changes < CHANGES_MAX do
     -- Wait for the changes up to the revision at the start of the watch; after that, take only what has arrived.
     local behind = not wanted or upto < wanted
-    local line, code = open.stream:receive(behind and WATCH_S or MORE_S)
+    local line, code = receive(open.stream, behind and WATCH_S or MORE_S)
     local result = line and (json.decode(line) or {}).result
     if not result or result.compact_revision then
       if code ~= "timeout" then gateway.end_watch(connection) end
@@ -48,11 +67,15 @@ local function watch(connection, beginning, first)
     end
     open.begun = true
     wanted = wanted or math.max(first, math.tointeger(result.header.revision))
+    if not (result.created or result.canceled or result.events) then -- progress: all changes so far have been sent
+      upto = math.max(upto, math.tointeger(result.header.revision))
+    end
     for _, event in ipairs(result.events or {}) do
       local found = event.kv
       upto = math.tointeger(found.mod_revision)
       changes[#changes + 1] = { n = 3, upto, base64.decode(found.key), found.value and gateway.decode(found.value) }
     end
+    if result.events and upto < first then break end -- these came unasked; waiting for more could end in a timeout
   end
   open.next = upto + 1
   return { upto, changes }
