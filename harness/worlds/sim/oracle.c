@@ -8,9 +8,10 @@ struct oracle {
     struct observer observer;
     const struct invariants *invariants; /* the protocol's invariants, or NULL */
     bool orders_all;
-    bool changed;      /* the present step had an effect other than a message */
-    bool elected;      /* the present step made the node a leader */
-    uint64_t snapshot; /* the index of a snapshot that the present step took; 0: none */
+    bool changed; /* the present step had an effect other than a message */
+    bool elected; /* the present step made the node a leader */
+    /* The index of a snapshot that the present step took, or 0, and that of the last one checked. */
+    uint64_t snapshot, snapshot_checked;
     uint64_t *hash_at; /* state hash per applied index; 0: not seen */
     size_t hash_capacity, hash_used;
     uint64_t answered, answered_checked; /* the highest index answered to a client, and the highest one checked */
@@ -48,7 +49,7 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, ui
     if (o->hash_at) memset(o->hash_at, 0, o->hash_used * sizeof *o->hash_at);
     o->hash_used = 0;
     map64_clear(&o->sessions);
-    o->answered = o->answered_checked = o->snapshot = 0;
+    o->answered = o->answered_checked = o->snapshot = o->snapshot_checked = 0;
     o->elected = false;
     o->observer.broken[0] = o->observer.text[0] = 0;
     if (o->invariants) o->invariants->reset(&o->observer);
@@ -104,11 +105,14 @@ static void check_state_hash(struct oracle *o, uint8_t node, uint64_t applied, c
             node + 1u, U(applied));
 }
 
-/* The step may have applied more after the snapshot. Then only an earlier replica's hash can tell its state. */
+/* Restoring is costly, so only a snapshot that is ahead of all checked ones is checked. If the step has applied more
+ * since, the state at its index is known only from another replica. */
 static void check_snapshot(struct oracle *o, uint8_t node, uint64_t applied, const struct replica *r) {
     uint64_t index = o->snapshot, expected = o->orders_all && index < o->hash_used ? o->hash_at[index] : 0;
     if (index == applied) expected = replica_state_hash(r) | 1;
-    if (expected && expected != (replica_snapshot_hash(r) | 1))
+    if (!expected) return;
+    o->snapshot_checked = index;
+    if (expected != (replica_snapshot_hash(r) | 1))
         invariant_broken(&o->observer, "snapshots hold their state",
                          "n%u took a snapshot at index %llu that does not restore the state at that index", node + 1u,
                          U(index));
@@ -140,7 +144,7 @@ NEVER_INLINE static void check_change(struct oracle *o, uint8_t node, const stru
                          "n%u applied %llu entries, but only %llu are committed", node + 1u, U(p->applied_index),
                          U(p->commit_index));
     if (o->orders_all && p->applied_index != n->applied) check_state_hash(o, node, p->applied_index, r);
-    if (o->snapshot && replica_running(r)) check_snapshot(o, node, p->applied_index, r);
+    if (o->snapshot > o->snapshot_checked && replica_running(r)) check_snapshot(o, node, p->applied_index, r);
     o->snapshot = 0;
     n->term = p->term;
     n->last = p->last_index;

@@ -1,0 +1,291 @@
+/* A message is rejected until what it promises is on its sender's disk, and accepted from then on. The tests play the
+ * replicas, and show the observer what they do. planted.sh shows the other checks of causes with planted bugs. */
+/* Tier: check */
+#include "targets/protocols/chain/chain.h"
+#include "targets/protocols/epaxos/epaxos.h"
+#include "targets/protocols/invariants.h"
+#include "targets/protocols/multipaxos/multipaxos.h"
+#include "targets/protocols/paxos/paxos.h"
+#include "targets/protocols/raft/raft.h"
+#include "targets/protocols/slots.h"
+#include "targets/protocols/vr/vr.h"
+#include "targets/protocols/zab/zab.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { N1, N2, N3, NODES };
+
+static struct observer o;
+static uint64_t written;
+static uint8_t wire[256];
+
+static int end(void **state) {
+    if (o.state) o.protocol->invariants->destroy(o.state);
+    return 0;
+}
+
+static void begin(const struct protocol *p) {
+    end(NULL);
+    o = (struct observer){p, p->invariants->create(), .nodes = NODES, .founders = 07};
+    p->invariants->reset(&o);
+}
+
+static void show(uint8_t node, struct effect e) {
+    e.written = ++written;
+    o.protocol->invariants->effect(&o, node, &e);
+}
+
+static void sync_disk(uint8_t node) {
+    o.protocol->invariants->durable(&o, node, written);
+}
+
+static struct bytes text(const char *s) {
+    return bytes_of(s, strlen(s));
+}
+
+/* n1 sends n2 the message in `wire`. */
+static void send_wire(size_t size) {
+    show(N1, (struct effect){EFFECT_SEND, wire[0], .to = N2, .bytes = bytes_of(wire, size)});
+}
+
+#define ENCODE(function, type, ...) function(&(struct type){__VA_ARGS__}, wire, sizeof wire)
+#define RAFT(...) ENCODE(raft_message_encode, raft_message, __VA_ARGS__)
+#define CHAIN(...) ENCODE(chain_message_encode, chain_message, __VA_ARGS__)
+#define VR(...) ENCODE(vr_message_encode, vr_message, __VA_ARGS__)
+#define ZAB(...) ENCODE(zab_message_encode, zab_message, __VA_ARGS__)
+#define PAXOS(...) ENCODE(paxos_encode, paxos_message, __VA_ARGS__)
+#define MULTIPAXOS(...) ENCODE(multipaxos_encode, multipaxos_message, __VA_ARGS__)
+#define EPAXOS(...) epaxos_message_encode(&(struct epaxos_message){__VA_ARGS__}, NODES, wire, sizeof wire)
+
+#define BREAKS(invariant, statement)                                                                                   \
+    do {                                                                                                               \
+        assert_string_equal(o.broken, "");                                                                             \
+        statement;                                                                                                     \
+        assert_string_equal(o.broken, invariant);                                                                      \
+        o.broken[0] = 0;                                                                                               \
+    } while (0)
+
+/* Sends the message before and after a sync of n1's disk. */
+#define NEEDS_SYNC(invariant, message)                                                                                 \
+    do {                                                                                                               \
+        BREAKS(invariant, send_wire(message));                                                                         \
+        sync_disk(N1);                                                                                                 \
+        BREAKS("", send_wire(message));                                                                                \
+    } while (0)
+
+static void vote(uint8_t node, uint64_t term, uint8_t candidate) {
+    show(node, (struct effect){EFFECT_META, .term = term, .to = candidate});
+}
+
+static void append(uint8_t node, uint64_t index, uint64_t term) {
+    show(node, (struct effect){EFFECT_APPEND, .index = index, .term = term});
+}
+
+/* In term 2, n1 has an entry of term 1 on its disk, and is replacing it. */
+static void begin_replacing(const struct protocol *p) {
+    begin(p);
+    append(N1, 1, 1);
+    vote(N1, 2, NODE_NONE);
+    sync_disk(N1);
+    show(N1, (struct effect){EFFECT_TRUNCATE, .index = 1});
+    append(N1, 1, 2);
+}
+
+static void an_acknowledgement_needs_the_same_entries_on_the_disk(void **state) {
+    begin_replacing(&raft_protocol);
+    NEEDS_SYNC("durable before acknowledged", RAFT(RAFT_APPEND_REPLY, .success = true, .term = 2, .index = 1));
+    begin_replacing(&chain_protocol);
+    NEEDS_SYNC("durable before acknowledged", CHAIN(CHAIN_SNAPSHOT_REPLY, .success = true, .epoch = 2, .index = 1));
+}
+
+static void an_acknowledgement_may_wait_until_a_later_leader_has_replaced_its_entries(void **state) {
+    begin_replacing(&raft_protocol);
+    sync_disk(N1);
+    vote(N1, 3, NODE_NONE);
+    show(N1, (struct effect){EFFECT_TRUNCATE, .index = 1});
+    BREAKS("", send_wire(RAFT(RAFT_APPEND_REPLY, .success = true, .term = 2, .index = 1)));
+}
+
+static void a_vote_or_a_refusal_needs_its_term(void **state) {
+    begin(&raft_protocol);
+    vote(N1, 1, N1);
+    NEEDS_SYNC("durable before voting", RAFT(RAFT_VOTE_REQUEST, .term = 1));
+    vote(N1, 2, NODE_NONE);
+    NEEDS_SYNC("durable before acknowledged", RAFT(RAFT_APPEND_REPLY, .term = 2));
+    begin(&chain_protocol);
+    vote(N1, 1, NODE_NONE);
+    sync_disk(N1);
+    vote(N1, 1, N2);
+    NEEDS_SYNC("durable before voting", CHAIN(CHAIN_VOTE_REPLY, .success = true, .epoch = 1));
+}
+
+static void a_view_change_needs_the_reported_log(void **state) {
+    begin(&vr_protocol);
+    show(N1, (struct effect){EFFECT_META, .bytes = bytes_of(&(struct vr_meta){.view = 2}, sizeof(struct vr_meta))});
+    sync_disk(N1);
+    append(N1, 1, 1);
+    NEEDS_SYNC("durable before told", VR(VR_DO_VIEW_CHANGE, .view = 2, .stamp = {1, 1}));
+}
+
+static void write_epochs(uint64_t accepted, uint8_t promised_to) {
+    struct writer w = {.data = wire, .capacity = sizeof wire};
+    write_u64(&w, accepted);
+    write_u64(&w, 0);
+    write_u8(&w, promised_to);
+    show(N1, (struct effect){EFFECT_META, .bytes = bytes_of(wire, w.size)});
+}
+
+static void discovery_needs_the_epoch_and_the_reported_history(void **state) {
+    begin(&zab_protocol);
+    write_epochs(1, N1);
+    NEEDS_SYNC("durable before promised", ZAB(ZAB_NEWEPOCH, .epoch = 1));
+    append(N1, 1, 1);
+    NEEDS_SYNC("durable before promised", ZAB(ZAB_ACKEPOCH, .epoch = 1, .history.last = {1, 1}));
+}
+
+static void a_leader_counts_only_its_own_entries_on_a_disk(void **state) {
+    begin_replacing(&raft_protocol);
+    append(N2, 1, 2);
+    BREAKS("matched means held", o.protocol->invariants->matched(&o, N2, 2, N1, 1));
+    sync_disk(N1);
+    BREAKS("", o.protocol->invariants->matched(&o, N2, 2, N1, 1));
+}
+
+static void restart(struct bytes meta, const struct entry *entries, size_t count) {
+    o.protocol->invariants->crash(&o, N1);
+    o.protocol->invariants->boot(&o, N1, &(struct durable){meta, .entries = entries, .entries_count = count});
+}
+
+/* Restarts n1 of begin_replacing with one entry of this term, or with 0 none. */
+static void restart_replacing(bool synced, uint64_t term) {
+    static const uint8_t meta[] = {2, [8] = NODE_NONE};
+    begin_replacing(&raft_protocol);
+    if (synced) sync_disk(N1);
+    restart(bytes_of(meta, sizeof meta), &(struct entry){1, term}, term > 0);
+}
+
+static void a_restart_finds_the_durable_log_or_a_later_one(void **state) {
+    for (uint64_t term = 0; term <= 2; term++) {
+        BREAKS("", restart_replacing(false, term));
+        BREAKS(term == 2 ? "" : "recovery", restart_replacing(true, term));
+    }
+    BREAKS("recovery", restart_replacing(false, 3));
+}
+
+/* The value is one byte. In Basic Paxos, that is a proposer's number without any commands. */
+static struct entry slot_record(uint8_t type, uint64_t slot, uint64_t ballot, uint8_t value) {
+    struct writer w = {.data = wire, .capacity = sizeof wire};
+    write_u64(&w, slot);
+    write_u8(&w, type);
+    write_u8(&w, ENTRY_COMMAND);
+    write_u8(&w, value);
+    return (struct entry){1, ballot, ENTRY_RECORD, bytes_of(wire, w.size)};
+}
+
+static void write_slot(uint8_t type, uint64_t slot, uint64_t ballot) {
+    struct entry e = slot_record(type, slot, ballot, 1);
+    show(N1, (struct effect){EFFECT_APPEND, .entry_kind = e.kind, .term = e.term, .bytes = e.payload});
+}
+
+static void paxos_needs_its_ballot_and_the_reported_value(void **state) {
+    begin(&paxos_protocol);
+    write_slot(RECORD_PROMISED, 1, 16);
+    NEEDS_SYNC("durable before promised", PAXOS(PAXOS_PREPARE, .slot = 1, .ballot = 16));
+    write_slot(RECORD_ACCEPTED, 1, 16);
+    write_slot(RECORD_PROMISED, 1, 33);
+    sync_disk(N1);
+    BREAKS("", send_wire(
+                   PAXOS(PAXOS_PROMISE, .success = true, .slot = 1, .ballot = 33, .accepted = 16, .data = text("\1"))));
+    BREAKS("durable before accepted", send_wire(PAXOS(PAXOS_PROMISE, .success = true, .slot = 1, .ballot = 33,
+                                                      .accepted = 16, .data = text("\2"))));
+    struct entry other = slot_record(RECORD_ACCEPTED, 1, 16, 2);
+    restart(bytes_of(NULL, 0), &other, 1);
+    assert_non_null(strstr(o.text, "another value"));
+}
+
+static void multipaxos_needs_its_ballot_and_every_slot_of_a_prefix(void **state) {
+    begin(&multipaxos_protocol);
+    vote(N1, 16, NODE_NONE);
+    NEEDS_SYNC("durable before promised", MULTIPAXOS(MULTIPAXOS_PREPARE, .ballot = 16, .slot = 1));
+    write_slot(RECORD_ACCEPTED, 2, 16);
+    sync_disk(N1);
+    write_slot(RECORD_ACCEPTED, 1, 16);
+    NEEDS_SYNC("durable before accepted",
+               MULTIPAXOS(MULTIPAXOS_ACCEPTED, .success = true, .ballot = 16, .slot = 3, .index = 2));
+    write_slot(RECORD_ACCEPTED, 3, 16);
+    uint8_t page[64];
+    struct writer w = {.data = page, .capacity = sizeof page};
+    multipaxos_entry_write(&w, MULTIPAXOS_PROMISE, &(struct multipaxos_entry){3, 16, ENTRY_COMMAND, text("\1")});
+    NEEDS_SYNC("durable before accepted", MULTIPAXOS(MULTIPAXOS_PROMISE, .success = true, .ballot = 16, .slot = 3,
+                                                     .entries = 1, .data = bytes_of(page, w.size)));
+}
+
+static const struct epaxos_id first = {N1, 1};
+
+/* A record of n1's first instance, as a no-op. */
+static struct bytes instance_record(uint8_t status, uint32_t ballot) {
+    struct epaxos_record r = {first, status, ENTRY_NOOP, .promised = ballot};
+    if (status == EPAXOS_ACCEPTED) r.accepted = ballot;
+    return bytes_of(wire, epaxos_record_encode(&r, NODES, wire, sizeof wire));
+}
+
+static void write_instance(uint8_t node, uint8_t status, uint32_t ballot) {
+    show(node, (struct effect){EFFECT_APPEND, .bytes = instance_record(status, ballot)});
+}
+
+static void epaxos_needs_the_state_of_the_instance(void **state) {
+    begin(&epaxos_protocol);
+    write_instance(N1, EPAXOS_NONE, 16);
+    NEEDS_SYNC("durable before promised", EPAXOS(EPAXOS_PREPARE, .id = first, .ballot = 16));
+    write_instance(N1, EPAXOS_ACCEPTED, 16);
+    NEEDS_SYNC("durable before promised", EPAXOS(EPAXOS_ACCEPT_REPLY, .id = first, .ballot = 16));
+    BREAKS("durable before promised",
+           send_wire(EPAXOS(EPAXOS_PREPARE_REPLY, .id = first, .ballot = 16, .accepted = 16, .status = EPAXOS_ACCEPTED,
+                            .entry_kind = ENTRY_NOOP, .at.seq = 7)));
+    BREAKS("recovery", restart(bytes_of(NULL, 0), &(struct entry){.payload = instance_record(EPAXOS_NONE, 16)}, 1));
+}
+
+static void epaxos_proposes_only_a_little_ahead_of_the_disk(void **state) {
+    begin(&epaxos_protocol);
+    write_instance(N1, EPAXOS_NONE, 0);
+    NEEDS_SYNC("durable before announced",
+               EPAXOS(EPAXOS_PREACCEPT, .id = {N1, EPAXOS_UNSYNCED_MAX + 1}, .data = text("\1")));
+}
+
+static void accept_on(uint32_t nodes) {
+    begin(&epaxos_protocol);
+    EACH_PLACE(node, nodes) {
+        write_instance((uint8_t)node, EPAXOS_ACCEPTED, 0);
+        sync_disk((uint8_t)node);
+    }
+}
+
+static void a_slow_commit_needs_a_majority_and_a_report_needs_the_commit(void **state) {
+    accept_on(01);
+    BREAKS("committed means recoverable", write_instance(N1, EPAXOS_COMMITTED, 0));
+    accept_on(03);
+    write_instance(N1, EPAXOS_COMMITTED, 0);
+    show(N1, (struct effect){EFFECT_APPLY, .instance = epaxos_name(first)});
+    NEEDS_SYNC("durable before promised", EPAXOS(EPAXOS_STATE, .vector = {1}));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_acknowledgement_needs_the_same_entries_on_the_disk),
+        cmocka_unit_test(an_acknowledgement_may_wait_until_a_later_leader_has_replaced_its_entries),
+        cmocka_unit_test(a_vote_or_a_refusal_needs_its_term),
+        cmocka_unit_test(a_view_change_needs_the_reported_log),
+        cmocka_unit_test(discovery_needs_the_epoch_and_the_reported_history),
+        cmocka_unit_test(a_leader_counts_only_its_own_entries_on_a_disk),
+        cmocka_unit_test(a_restart_finds_the_durable_log_or_a_later_one),
+        cmocka_unit_test(paxos_needs_its_ballot_and_the_reported_value),
+        cmocka_unit_test(multipaxos_needs_its_ballot_and_every_slot_of_a_prefix),
+        cmocka_unit_test(epaxos_needs_the_state_of_the_instance),
+        cmocka_unit_test(epaxos_proposes_only_a_little_ahead_of_the_disk),
+        cmocka_unit_test(a_slow_commit_needs_a_majority_and_a_report_needs_the_commit),
+    };
+    return cmocka_run_group_tests(tests, NULL, end);
+}
