@@ -18,7 +18,7 @@ struct splitter {
     cs_insn *instruction;
     struct step *steps; /* of the current function */
     size_t count, capacity;
-    struct map64 own_folders; /* hashes of the folders in which an own function begins */
+    struct map64 own_folders; /* hashes of the folders with the system's own sources */
 };
 
 struct bytes section_bytes(Elf_Scn *section) {
@@ -123,6 +123,18 @@ static uint64_t hash_folder(const struct listing *l, uint32_t file) {
     return hash_bytes(bytes_of(path, (size_t)(basename(path) - path)), 0);
 }
 
+static bool is_own_line(const struct splitter *s, struct source_line line) {
+    return line.line && map64_get(&s->own_folders, hash_folder(s->program.listing, line.file));
+}
+
+/* Returns the line 0 if the function has none of the system's own. */
+static struct source_line first_own_line(const struct splitter *s, const struct elf_function *f) {
+    const struct elf_program *p = &s->program;
+    for (size_t i = first_row(p, f->start); i < p->rows_count && p->rows[i].address < f->end; i++)
+        if (is_own_line(s, p->rows[i].source)) return p->rows[i].source;
+    return (struct source_line){0};
+}
+
 /* Leaves out the lines that were inlined from the code of others. Returns how many it has added. */
 static uint16_t add_lines(const struct splitter *s, uint64_t start, uint64_t end) {
     const struct elf_program *p = &s->program;
@@ -130,8 +142,7 @@ static uint16_t add_lines(const struct splitter *s, uint64_t start, uint64_t end
     uint16_t count = 0;
     for (size_t i = first_row(p, start); i < p->rows_count && p->rows[i].address < end && count < UINT16_MAX; i++) {
         struct source_line line = p->rows[i].source;
-        if (!line.line || (line.line == last.line && line.file == last.file)) continue;
-        if (!map64_get(&s->own_folders, hash_folder(p->listing, line.file))) continue;
+        if ((line.line == last.line && line.file == last.file) || !is_own_line(s, line)) continue;
         buffer_append(&p->listing->lines, &line, sizeof line);
         last = line;
         count++;
@@ -139,7 +150,8 @@ static uint16_t add_lines(const struct splitter *s, uint64_t start, uint64_t end
     return count;
 }
 
-static void add_blocks(struct splitter *s, const struct elf_function *f) {
+/* Of a function that is not the system's own, only the blocks with inlined lines of the system count. */
+static void add_blocks(struct splitter *s, const struct elf_function *f, bool is_own) {
     struct listing *l = s->program.listing;
     uint64_t offset = 0;
     struct bytes code = function_code(s->program.elf, f, &offset);
@@ -155,26 +167,50 @@ static void add_blocks(struct splitter *s, const struct elf_function *f) {
         if (code.data[at] == INT3 || (at && is_check(&s->program, first, next))) continue;
         struct block b = {offset + at, (uint32_t)COUNT_IN(function, l->functions),
                           add_lines(s, first->address, next < end ? next->address : f->end), code.data[at]};
-        buffer_append(&l->blocks, &b, sizeof b);
+        if (is_own || b.lines) buffer_append(&l->blocks, &b, sizeof b);
     }
-    struct source_line source = program_line_at(&s->program, f->start);
+    struct source_line source = first_own_line(s, f);
     struct function added = {listing_add_text(l, f->name), 0, source.file, source.line};
-    if (f->package) added.package = listing_add_text(l, f->package);
+    if (is_own && f->package) added.package = listing_add_text(l, f->package);
     buffer_append(&l->functions, &added, sizeof added);
 }
 
-static void add_own_functions(struct splitter *s, const struct own_code *own) {
+static uint32_t entry_file(const struct elf_program *p, const struct elf_function *f) {
+    return program_line_at(p, f->start).file;
+}
+
+static bool is_own(const struct elf_program *p, const struct own_code *own, const struct elf_function *f) {
+    return is_own_function(own, f, listing_text(p->listing, entry_file(p, f)));
+}
+
+/* A function may begin with inlined code. So a package of Go takes the folder in which most of its functions begin. */
+static void find_own_folders(struct splitter *s, const struct own_code *own, bool is_go) {
     const struct elf_program *p = &s->program;
-    bool *is_own = xcalloc(p->functions_count, sizeof *is_own);
-    for (size_t i = 0; i < p->functions_count; i++) {
-        uint32_t file = program_line_at(p, p->functions[i].start).file;
-        is_own[i] = is_own_function(own, &p->functions[i], listing_text(p->listing, file));
-        if (is_own[i] && file) map64_put(&s->own_folders, hash_folder(p->listing, file), NULL);
+    struct map64 votes = {0}, most_votes = {0};
+    for (int is_counted = !is_go; is_counted <= 1; is_counted++) {
+        for (const struct elf_function *f = p->functions; f < p->functions + p->functions_count; f++) {
+            uint32_t file = entry_file(p, f);
+            if (!file || !is_own(p, own, f) || is_runtime_file(listing_text(p->listing, file))) continue;
+            uint64_t folder = hash_folder(p->listing, file), package = is_go ? hash_bytes(bytes_str(f->package), 0) : 0;
+            uint64_t *count = map64_put(&votes, hash_mix(package, folder), NULL);
+            uint64_t *most = map64_put(&most_votes, package, NULL);
+            if (!is_counted && ++*count > *most) *most = *count;
+            if (is_counted && *count == *most) map64_put(&s->own_folders, folder, NULL);
+        }
     }
+    map64_free(&votes);
+    map64_free(&most_votes);
+}
+
+/* Rust and C++ inline much of a program into the generic functions of their libraries. */
+static void add_functions(struct splitter *s, const struct own_code *own) {
+    const struct elf_program *p = &s->program;
     ARRAY_ROOM(s->steps, s->count, s->capacity);
-    for (size_t i = 0; i < p->functions_count; i++)
-        if (is_own[i]) add_blocks(s, &p->functions[i]);
-    free(is_own);
+    for (const struct elf_function *f = p->functions; f < p->functions + p->functions_count; f++) {
+        bool is_own_code = is_own(p, own, f);
+        if (is_own_code || (f->is_runtime && !f->is_generated && first_own_line(s, f).line))
+            add_blocks(s, f, is_own_code);
+    }
 }
 
 /* Returns why there are no blocks, or "". */
@@ -188,7 +224,8 @@ static const char *split_program(struct splitter *s, const struct own_code *own)
     if (cs_open(CS_ARCH_X86, CS_MODE_64, &s->disassembler) != CS_ERR_OK) return "Capstone cannot decode x86-64";
     cs_option(s->disassembler, CS_OPT_DETAIL, CS_OPT_ON);
     if (!(s->instruction = cs_malloc(s->disassembler))) out_of_memory(sizeof *s->instruction);
-    add_own_functions(s, own);
+    find_own_folders(s, own, is_go);
+    add_functions(s, own);
     cs_free(s->instruction, 1);
     cs_close(&s->disassembler);
     return p->listing->blocks.size ? ""

@@ -86,6 +86,7 @@ void native_program_read(struct elf_program *p);
 /* names.c */
 void name_go_function(struct elf_function *f, const char *symbol, const char *file);
 void name_native_function(struct elf_function *f, const char *symbol, const char *file);
+bool is_runtime_file(const char *path);
 bool is_own_function(const struct own_code *own, const struct elf_function *f, const char *file);
 enum file_kind { FILE_OWN, FILE_INTERPRETER, FILE_OTHER_PROGRAM, FILE_IGNORED };
 enum file_kind classify_file(const struct code_coverage *c, const struct code_file *file, const char *path);

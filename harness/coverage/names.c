@@ -20,7 +20,8 @@
 #define RUNTIME_SYMBOLS                                                                                                \
     "@(_start|_init|_fini|_dl_relocate_static_pie|__libc_csu_*|_Z?(Z)?(N)?(K)@(S[tabsiod]|9__gnu_cxx|10__cxxabiv1)*|"  \
     "__cxa_*|_Unwind_*|__rust_*|__rdl_*|__rg_*|rust_@(panic|begin_unwind|eh_personality|oom)*)"
-#define RUNTIME_FILES "@(/usr/include/*|/usr/lib/gcc/*|*/include/c++/*|/rustc/*|/rust/deps/*|/usr/src/rustc-*)"
+#define RUNTIME_FILES                                                                                                  \
+    "@(/usr/include/*|/usr/lib/gcc/*|*/include/c++/*|/rustc/*|/rust/deps/*|*/rustc-*/@(library|vendor)/*|*/rustlib/*)"
 #define INTERPRETERS                                                                                                   \
     "@(java|beam?(.*)|python*([0-9.])|pypy*([0-9.])|ruby*([0-9.])|node?(js)|deno|bun|dotnet|php*([0-9.])|perl*([0-9.]" \
     ")|lua*([0-9.])|luajit*)"
@@ -93,6 +94,10 @@ static char *mangled_crate(const char *symbol) {
     return size > 0 ? xformat("%.*s", (int)size, name + (*name == '_')) : NULL;
 }
 
+bool is_runtime_file(const char *path) {
+    return matches(RUNTIME_FILES, path);
+}
+
 /* The package is the crate in Rust, and otherwise the folder of the source, or else the namespace. */
 void name_native_function(struct elf_function *f, const char *symbol, const char *file) {
     char *whole = xstrdup(symbol);
@@ -107,8 +112,10 @@ void name_native_function(struct elf_function *f, const char *symbol, const char
         f->package = is_escaped ? first_scope(f->name) : mangled_crate(symbol);
     else
         f->package = strchr(file, '/') ? xformat("%.*s", (int)(basename(file) - file - 1), file) : first_scope(f->name);
-    f->is_runtime = matches(RUNTIME_SYMBOLS, symbol) || matches(RUNTIME_FILES, file) ||
-                    (is_rust && (!f->package || matches(RUST_LIBRARY, f->package)));
+    if (is_rust)
+        f->is_runtime = !f->package || matches(RUST_LIBRARY, f->package);
+    else
+        f->is_runtime = matches(RUNTIME_SYMBOLS, symbol) || is_runtime_file(file);
     f->is_check = is_rust && strcmp(f->name, "core::panicking::panic_bounds_check") == 0;
     free(whole);
 }

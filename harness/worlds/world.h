@@ -109,6 +109,7 @@ struct world_observers {                                 /* who watches a run; e
     void *log_ctx;
     struct late_packet_listener on_late_packet;
     struct stops *stops;
+    struct code_coverage *coverage; /* learns which code real programs run in simulated time */
     /* Counts the user's interrupts. One ends the main phase; two end the run without a report. */
     const volatile sig_atomic_t *interrupts;
 };

@@ -29,7 +29,7 @@ const struct history *hunt_code_run(const struct hunt *h, uint64_t seed, const v
                                     struct pool_report *out) {
     struct run_options o = h->options;
     if (h->code) {
-        o.observers.log_ctx = h->code;
+        o.observers.coverage = o.observers.log_ctx = h->code;
         o.observers.on_log_line = code_coverage_add_log_line;
         code_coverage_begin_run(h->code, seed);
     }
@@ -60,7 +60,8 @@ static const char *name_file(json_t *summary, const char *kind, bool is_wanted, 
 }
 
 static int save(const struct hunt *h, json_t *summary, const struct buffer *lcov, bool with_page, struct error *e) {
-    const char *target = basename(target_of(h->options.target)->name);
+    const struct target *t = target_of(h->options.target);
+    const char *target = t->file ? third_party_name(t->file) : basename(t->name);
     const char *stem = text_printf("%s/coverage/%s", h->batch.store, target);
     char *json = xformat("%s.json", stem), *info = xformat("%s.info", stem), *page = xformat("%s.html", stem);
     char *text = json_dumps(summary, JSON_COMPACT);

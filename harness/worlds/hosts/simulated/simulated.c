@@ -6,7 +6,6 @@
 #include <sys/sendfile.h>
 #include <unistd.h>
 
-#include "harness/coverage/coverage.h"
 #include "harness/worlds/hosts/simulated/simulated_internal.h"
 #include "nemesis/capture.h"
 
@@ -295,9 +294,9 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .processors = c->processors,
                                .compute_limit_ns = user->target->compute_limit_ns,
                                .interrupts = observers->interrupts,
+                               .coverage = observers->coverage,
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};
-    if (observers->on_log_line == code_coverage_add_log_line) o.coverage = observers->log_ctx;
     bool failed = c->output.pcap && !(o.capture = s->capture = world_capture_new(c, e));
     if (!failed && nodes_make(s, e) == 0 && (s->kernel = kernel_new(&o, e)) && nodes_show_programs(s, e) == 0) return h;
     free_host(h);

@@ -1,0 +1,111 @@
+#!/usr/bin/env bash
+# A hunt measures which code of a C program ran, as gcov does, whatever the order of its workers and shards.
+# Tier: check
+# shellcheck source=tests/program.bash
+servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+
+can "coverage in simulated time" 'local|programs' || finish
+
+target() { # name, the field coverage, the node's shell command
+    cat >"$1.lua" <<END
+return { doc = "a test", coverage = { $2 },
+  node = function(cluster) return { argv = { "sh", "-c", (("$3; sleep 1000"):gsub("HERE", cluster.here)) } } end,
+  ready = function() return true end, open = function() return {} end,
+  operations = { add = function(_, _, amount) return ok(amount) end, read = function() return fail("no") end } }
+END
+}
+
+hunt() { # target, options...
+    run hunt short.lua --target "./$1.lua" -k --no-shrink "${@:2}"
+}
+
+functions_that_ran() { sed -n 's/^FNDA:1,//p' "$1" | sort | xargs; }
+saved() { jq -c "$2" "store/coverage/$1.json"; }
+
+expect_same() { # what, one text, the other
+    if [ -n "$2" ] && [ "$2" = "$3" ]; then ok "$1"; else not_ok "$1" "$2"$'\n'"$3"; fi
+}
+
+check_against_gcov() {
+    gcc --coverage -O0 -pthread -c "$servers/work.c" "$servers/library.c"
+    gcc --coverage -pthread -o counted work.o library.o
+    ./counted >/dev/null
+    gcov --json-format --stdout work.o library.o >gcov.json
+    target plain 'libraries = { "libwork.so" }' HERE/work
+    hunt plain --seeds 1
+    expect_same "the functions that ran are those of gcov, also in a library, a child and after an exec" \
+        "$(functions_that_ran store/coverage/plain.info)" \
+        "$(jq -r '.files[].functions[] | select(.execution_count > 0).name' gcov.json | sort | xargs)"
+    expect_says "LCOV has a line that did not run" "$(xargs <store/coverage/plain.info)" \
+        "SF:$servers/work.c .* DA:$(grep -n 'does not run' "$servers/work.c" | cut -d: -f1),0 "
+    expect_says "the hunt names the largest function that no run reached" "${out//$'\n'/}" \
+        'work: reached [0-9]+ of .*functions with the most code that no run reached: +[0-9]+ of [0-9]+ lines  choose'
+    expect_says "so does the page" "$(cat store/coverage/plain.html)" '<td>choose</td>'
+    expect_says "a thread that blocks all signals still blocks SIGTRAP" "$(saved plain .log_lines)" 'SIGTRAP is blocked'
+}
+
+check_own_code() {
+    target chosen 'include = { "in_*" }, exclude = { "in_thread" }, libraries = { "libnone.so" }' 'uname; HERE/work'
+    hunt chosen --seeds 1
+    expect_same "the target file chooses the code" "$(saved chosen '[.functions[].name]')" '["in_child"]'
+    expect_says "the result names what it leaves out, and a library that is missing" "${out//$'\n'/}" \
+        "named libnone.so.*not counted as the system's own: uname"
+    target wrong 'include = "in_*"' HERE/work
+    expect_refused "a pattern must be in a list" 'include' hunt short.lua --target ./wrong.lua --seeds 1
+}
+
+check_stripped_programs() {
+    objcopy --only-keep-debug work work.debug
+    objcopy --strip-all --add-gnu-debuglink=work.debug work stripped
+    target stripped '' HERE/stripped
+    hunt stripped --seeds 1
+    expect_same "a separate debug file gives names and lines" "$(functions_that_ran store/coverage/stripped.info)" \
+        "after_exec in_child in_thread main"
+    rm work.debug
+    hunt stripped --seeds 1
+    expect_says "without it, blocks are still counted, and the old LCOV is gone" \
+        "$(ls store/coverage/stripped.*) ${out//$'\n'/}" 'stripped.json .*reached [1-9][0-9]+ of .*has no source lines'
+}
+
+check_order_and_shards() {
+    target random '' 'HERE/work random'
+    hunt random --seeds 1..8 -j 1 --out one
+    expect_says "later seeds add blocks" "$(jq '.growth.curve | length' one/coverage/random.json)" '^[3-6]$'
+    hunt random --seeds 1..8 -j 3 --out three
+    hunt random --seeds 1..8 --shard 2/2 --out shards
+    hunt random --seeds 1..8 --shard 1/2 --out shards
+    local journal whole
+    journal=$(find shards -name coverage.journal | sort | head -1)
+    whole=$(cat one/coverage/random.{json,info})
+    expect_same "the result does not depend on the workers" "$whole" "$(cat three/coverage/random.{json,info})"
+    sed -i '$d' "${journal%/*}/shard.jsonl" && sed -i '$d' "${journal%/*}/shard.jsonl"
+    truncate -s -5 "$journal"
+    hunt random --seeds 1..8 --shard 1/2 --out shards
+    expect_says "a shard that was killed in its last run resumes" "$err" 'resumed  3 runs'
+    run merge shards --out merged
+    expect_same "shards merge to the same result" "$whole" "$(cat merged/coverage/random.{json,info})"
+    rm "$journal"
+    run merge shards --out partial
+    expect_says "a shard without a journal merges, with a note" "$out" 'the coverage of 4 of the 8 runs is not known'
+}
+
+check_scripts() {
+    target script '' 'echo started 1; echo started 2; perl -le print+q/stopped/'
+    hunt script --seeds 1
+    expect_says "kinds of log lines stand in for a script" "${out//$'\n'/}" \
+        'kinds of log lines stand in .*: 2 kinds.*cannot see the code that perl'
+    hunt script --seeds 1 --no-coverage --json --out without
+    expect_same "--no-coverage measures nothing" "$(jq .coverage <<<"$out") $(find . -path './without/coverage')" "null "
+}
+
+echo 'return { nodes = 1, time = 0.5, settle = 1, min_ops = 1,
+  workload = counter { clients = 1, rate = 10, mix = { read = 0, add = 1 } } }' >short.lua
+gcc -g -O0 -shared -fPIC -o libwork.so "$servers/library.c"
+gcc -g -O0 -pthread -fPIE -pie -o work "$servers/work.c" -L. -lwork -Wl,-rpath,"$PWD"
+check_against_gcov
+check_own_code
+check_stripped_programs
+check_order_and_shards
+check_scripts
+finish
