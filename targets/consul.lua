@@ -162,7 +162,7 @@ return {
   doc = "Consul: keys, transactions, sessions and locks, accessed through its HTTP API",
   install = { command = "consul" },
   ports = { client = 8500, peer = 8300, gossip = 8301 },
-  lacks = { "range" },
+  lacks = { "range", "lock" },
   settings = { reads = { "consistent", "default", "stale" }, node_id = { "fixed", "file" } },
   promises = function(settings) return { reads = settings.reads == "consistent" and "linearizable" or "stale" } end,
 

@@ -146,7 +146,7 @@ return {
   doc = "Redis 7 (package redis-server): one primary (node 1) and replicas, without failover",
   install = { package = "redis-server", command = "redis-server" },
   coverage = require "lib.redis_coverage",
-  lacks = { "failover" },
+  lacks = { "range", "grant", "failover" },
   ports = { client = port },
   settings = { reads = { "primary", "any" }, appendfsync = { "everysec", "always", "no" } },
   promises = function(settings) return { reads = settings.reads == "any" and "stale" or "linearizable" } end,

@@ -424,6 +424,11 @@ bool target_names_leader(const struct target *t) {
            third_party_has(t->file, "status");
 }
 
+static bool is_ordered_feature(const char *feature) {
+    return !strcmp(feature, "order") || !strcmp(feature, "range") || !strcmp(feature, "revision") ||
+           !strcmp(feature, "grant");
+}
+
 bool target_supports(const struct target *t, const char *feature) {
     if (strcmp(feature, "transfer") == 0) return t->transfers;
     if (strcmp(feature, "restore") == 0) return t->restores;
@@ -437,6 +442,7 @@ bool target_supports(const struct target *t, const char *feature) {
     if (t->file) return third_party_supports(t->file, feature);
     if (strcmp(feature, "slow_minority") == 0) return !t->protocol || !t->protocol->waits_for_all;
     if (strcmp(feature, "follower_reads") == 0) return t->protocol && t->protocol->reads_elsewhere;
-    if (strcmp(feature, "order") == 0) return !t->partial_order;
+    if (is_ordered_feature(feature)) return !t->partial_order;
+    if (strcmp(feature, "lock") == 0) return false; /* the store has no lock service */
     return strncmp(feature, "survives_", strlen("survives_")) != 0;
 }

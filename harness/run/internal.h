@@ -11,6 +11,7 @@ enum halt {
     HALT_NONE,
     HALT_DONE,        /* the generator is exhausted and all clients are idle */
     HALT_VIOLATION,   /* an invariant failed */
+    HALT_CERTAIN,     /* the history is invalid, and further waiting could not change that */
     HALT_INTERRUPTED, /* the user interrupted the run twice */
     HALT_STANDSTILL,  /* simulated time no longer advances, or a host is lost */
     HALT_SCRIPT,      /* the scenario raised an error; runner.failure holds the message */
@@ -35,6 +36,7 @@ struct recovery { /* how the cluster recovered after the faults */
     size_t problem_summary_size; /* how many bytes of `problem` are copied to run_result.cause */
     char undecided[400];         /* why the probes could not decide, or "" */
     bool probe_failed;           /* a probe failed; loop.probe holds its last attempt */
+    bool history_checked;        /* end_wait_if_invalid has run the checks */
     uint32_t probed;             /* how many kinds of request were served again */
     uint32_t digests;            /* how many nodes had the same digest */
     bool some_nodes;             /* some kinds of request were not tried through every node */
@@ -238,6 +240,9 @@ uint64_t members_limit_ns(const struct runner *r); /* how long the members may m
 /* Whether the node had been removed at that time, or its removal was under way. */
 bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_ns);
 void recovery_await(struct runner *r);
+/* For the waits after the final reads, when the history and the trace hash are final. If the wait since from_ns is long,
+ * and a check that is listed before `recovers` has failed, halts the run. Needs the option skips_useless_waits. */
+void end_wait_if_invalid(struct runner *r, uint64_t from_ns);
 void digests_compare(struct runner *r); /* waits for equal digests, and records the outcome in r->recovery */
 /* The first function sets v->problem. The second appends details that run_result.cause omits. Both return false. */
 bool recovery_set_problem(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -209,6 +209,7 @@ static bool retry_until_served(struct prober *p, struct world_op op, const char 
     for (uint32_t tries = 1;; tries++) {
         if (lease) op = one_step_txn(r->history, "grant", *lease = fresh_name(p), VALUE_OF_INT(LEASE_MS));
         if (try_request(r, op, node, any_node)) return true;
+        end_wait_if_invalid(r, from_ns);
         if (runner_stopped(r)) return false;
         if (now_ns(r) - from_ns >= v->allowed_ns && tries >= (any_node ? r->scenario->world.nodes : 2)) break;
         if (any_node) node = next_live_node(r, node);

@@ -321,6 +321,9 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     for (size_t i = 0; i < w->caveats.warnings_count; i++) run_result_warn(out, w->caveats.warnings[i]);
     if (w->no_fuse && !w->real_time)
         run_result_warn(out, "FUSE is missing, so the nodes had plain disks; with FUSE, this seed may run differently");
+    if (r->halt == HALT_CERTAIN)
+        run_result_warn(out, "the history was invalid, so the hunt did not wait until the nodes serve and agree again; "
+                             "`harrow run` waits");
     out->batch_warnings = json_array_size(out->warnings);
     warn_of_leak(out);
     warn_of_worthless_latencies(r, out);

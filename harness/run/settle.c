@@ -14,6 +14,7 @@
 #define DRAIN_MAX_NS (120 * NS_PER_S)
 /* A node makes steady progress if its backlog has shrunk in the last of this many parts of the time to recover. */
 #define PROGRESS_PARTS 4u
+#define LONG_WAIT_NS (2 * NS_PER_S)      /* most waits are shorter, so most runs are checked only once */
 #define RESTART_WITHIN_NS (2 * NS_PER_S) /* a node that exited is restarted within this time */
 
 bool recovery_set_problem(struct recovery *v, const char *format, ...) {
@@ -294,6 +295,15 @@ bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_n
     return removing;
 }
 
+void end_wait_if_invalid(struct runner *r, uint64_t from_ns) {
+    struct recovery *v = &r->recovery;
+    if (!r->options->skips_useless_waits || v->history_checked || now_ns(r) - from_ns < LONG_WAIT_NS) return;
+    v->history_checked = true;
+    if (runner_stopped(r) || !history_is_invalid(r)) return;
+    r->halt = HALT_CERTAIN;
+    snprintf(v->undecided, sizeof v->undecided, "the run ended early, because it is invalid anyway");
+}
+
 static const char *kind_of(const struct runner *r, uint8_t node) {
     return r->world->ops->node_status(r->world, node).kind;
 }
@@ -336,6 +346,7 @@ void digests_compare(struct runner *r) {
     uint64_t from_ns = now_ns(r);
     while (!digests_agree(r, v) && !runner_stopped(r)) {
         if (!recovery_timed_out(r, from_ns)) {
+            end_wait_if_invalid(r, from_ns);
             loop_run(r, NULL, now_ns(r) + SETTLE_POLL_NS, false);
             continue;
         }

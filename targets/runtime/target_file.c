@@ -103,7 +103,7 @@ int definition_line(const struct definition *all, const char *name) {
     return find_definition(all, name)->line;
 }
 
-static const char *const optional_features[] = {"compare", "range", "grant", "failover"};
+static const char *const optional_features[] = {"compare", "range", "revision", "grant", "lock", "failover"};
 
 /* Returns the feature's bit for `lacks`, or 0 if a file cannot list it there. */
 static uint32_t feature_bit(const char *name) {
@@ -116,7 +116,8 @@ static void read_lacks(const struct schema_reader *r, void *mask) {
     for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 2)) {
         const char *name = luaL_tolstring(r->L, -1, NULL);
         if (!feature_bit(name))
-            schema_fail(r, r->field, "'lacks' can list compare, range, grant and failover, but not '%s'", name);
+            schema_fail(r, r->field,
+                        "'lacks' can list compare, range, revision, grant, lock and failover, but not '%s'", name);
         *(uint32_t *)mask |= feature_bit(name);
     }
 }
@@ -355,6 +356,8 @@ const char *third_party_task(const struct third_party_target *t, size_t i) {
 bool third_party_supports(const struct third_party_target *t, const char *feature) {
     if (t->lacks & feature_bit(feature)) return false;
     if (strcmp(feature, "failover") == 0) return true;
+    if (strcmp(feature, "revision") == 0 && t->lacks & feature_bit("range")) return false; /* watches read ranges */
+    if (strcmp(feature, "lock") == 0 && t->lacks & feature_bit("grant")) return false;     /* a lock needs a lease */
     if (strcmp(feature, "learners") == 0 && third_party_has(t, "promote_member")) return true;
     if (strcmp(feature, "order") == 0) return third_party_has_operation(t, "txn");
     if (feature_bit(feature) && third_party_has_operation(t, "txn")) return true;

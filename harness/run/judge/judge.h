@@ -72,6 +72,8 @@ struct check_result terms_check(const struct runner *r);
 /* Runs the check. A violation that the system under test did not cause gets the verdict unknown. */
 struct check_result scenario_check_judge(const struct runner *r, const struct scenario_check *k,
                                          const struct lateness *late);
+/* Whether a check of safety has failed that nothing can excuse, and that no later failure of a node would precede. */
+bool history_is_invalid(const struct runner *r);
 uint32_t scenario_check_traits(const struct scenario_check *k);
 bool is_timed_check(const struct scenario_check *k); /* whether a slow machine can make the check fail */
 struct service_record service_record_of(const struct runner *r);

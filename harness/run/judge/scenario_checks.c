@@ -331,3 +331,18 @@ uint32_t scenario_check_traits(const struct scenario_check *k) {
     bool timed_checker = k->kind == CHECK_NAMED && checker_find(k->model)->depends_on_time;
     return timed_checker || k->kind == CHECK_LUA ? of_time : 0; /* a check in Lua may depend on time */
 }
+
+bool history_is_invalid(const struct runner *r) {
+    json_t *findings = findings_json(r->history);
+    bool invalid = false, trusted = !findings_first(findings, FINDING_WRONG_ANSWER);
+    json_decref(findings);
+    for (size_t i = 0; trusted && !invalid && i < r->scenario->checks_count; i++) {
+        const struct scenario_check *k = &r->scenario->checks[i];
+        if (is_timed_check(k)) break;
+        if (scenario_check_traits(k) || k->kind == CHECK_MODEL) continue; /* Lua code may notice a second call */
+        struct check_result result = scenario_check_judge(r, k, &(struct lateness){0});
+        invalid = result.verdict == VERDICT_INVALID;
+        check_result_free(&result);
+    }
+    return invalid;
+}

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# The causes by which hunts group failures: different bugs get different ones, in words.
+# The causes by which hunts group failures: different bugs get different ones, in words. And the waits that
+# a hunt skips once a run has failed.
 #
 # Tier: check
 # shellcheck source=tests/program.bash
@@ -45,4 +46,21 @@ END
 }
 expect_crash '"12:00:01 member 8e9e05c5 has no snapshot (index 17)"' "exits: a node crashed: member has no snapshot index"
 expect_crash '"panic: commit 7 is out of range", "goroutine 1 [running]:"' "exits: a node crashed: panic commit is out of range"
+
+# The digests never agree, and reads return READS.
+echo 'return { nodes = 2, time = 1, settle = 70, min_ops = 1, workload = register { rate = 9, mix = { read = 1 } } }' >s.lua
+hunt_store() { # READS
+    cat >store.lua <<END
+return { doc = "a test", ready = function() return true end, open = function() return {} end,
+  node = function() return { argv = { "sleep", "1000" } } end, digest = function(_, node) return node.id end,
+  operations = { read = function() return ok($1) end } }
+END
+    run hunt s.lua --target ./store.lua --seeds 1..1 --no-shrink --no-report
+}
+hunt_store 7
+expect_says "a hunt does not wait in a run that is invalid anyway" "$out" '^note .*the hunt did not wait'
+expect_says "the run that it stores has waited" "$out" 'recovers +invalid +the states of n1 and n2 differ'
+expect_none "and has the same trace" "$(grep 'two runs' <<<"$out" || true)"
+hunt_store nil
+expect_says "it waits if the history is valid" "$out" '^  seed 1: recovers: the states of n1 and n2 differ'
 finish
