@@ -240,13 +240,13 @@ void counterexample_name(const struct counterexample *ce, const struct partition
 static void name_anomaly(const struct partition *p, const struct call *last, bool stale, struct check_result *out) {
     const char *function = history_function_name(p->h, p->h->f[last->op]);
     const char *did = stale ? "returned an old value" : "returned a value that no order allows";
-    if (p->sets_only && last->guard != GUARD_ANY && first_set(p, last->guard) > last->returned) {
+    if (p->h->f[last->op] != OP_READ) {
+        did = "acted on a wrong value";
+    } else if (p->sets_only && last->guard != GUARD_ANY && first_set(p, last->guard) > last->returned) {
         uint32_t setter = missed_setter(p, last);
         did = setter == NONE                    ? "saw a value that nobody wrote"
               : p->h->status[setter] == OP_FAIL ? "saw the value of a failed write"
                                                 : "saw a value before it was written";
-    } else if (p->h->f[last->op] != OP_READ) {
-        did = "acted on a wrong value";
     }
     result_anomaly(out, "%s %s %s", article_for(function), function, did);
 }
