@@ -18,7 +18,8 @@
 static const struct tradeoff_question questions[] = {
     {"Load on the leader", "How many writes can the cluster take, and how much falls on one node?",
      "Five nodes, and 512 clients that never pause. Each writes a key of its own, or all write the same one. With "
-     "fewer clients, batches are smaller and the ranking can change. A node's messages include those of clients. "
+     "fewer clients, batches are smaller and the ranking can change. A node's messages include those of clients; "
+     "harrow's chain has both at its head, where the paper's tail answers. "
      "Ordering dependencies costs nothing in the model.",
      .evidence = {{"writes at full load", "throughput", "saturation", {FULL_LOAD("512")}},
                   {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD("512"), {"conflict", "1"}}},
@@ -41,7 +42,8 @@ static const struct tradeoff_question questions[] = {
                    .unranked = true}}},
     {"Wide-area latency", "How long does a write take when nodes and clients are on three continents?",
      "Five regions with round trips of 21 to 278 ms, each with a node and three clients. 2 % of the writes are on one "
-     "common key, or all are. A leader that can hand over is moved to Virginia (va).",
+     "common key, or all are. A leader that can hand over is moved to Virginia (va). A chain is not ordered by "
+     "distance, so its figures vary with the seed.",
      .evidence =
          {{"five regions, median", "latency_p50", "geo-5", {{"read_share", "0"}}},
           {"five regions, p99", "latency_p99", "geo-5", {{"read_share", "0"}}},
@@ -49,7 +51,9 @@ static const struct tradeoff_question questions[] = {
     {"Failover", "How long does service stop when the most important node dies?",
      "The leader's process is killed every few seconds; without a leader, a random node's is. Failover is the time "
      "until some write is answered again. The election timeout is 0.3 s for all. For the outage, all clients write one "
-     "key. epaxos then stops only if the dead node has left a command unfinished, so its runs differ widely.",
+     "key. epaxos then stops only if the dead node has left a command unfinished, which harrow recovers after one or "
+     "two election timeouts. Its paxos waits only for three of its own phases. So the gap between these two comes from "
+     "timers.",
      .evidence = {{"failover", "failover_median", "leader-kill", {{"time", "30"}}},
                   {"longest outage of writes to one key",
                    "longest_outage",

@@ -205,7 +205,8 @@ const struct protocol chain_protocol = {
     .mutants = chain_mutants,
     .reads_elsewhere = true,
     .leader_title = "the head",
-    .remark = "syncs before each hop, and has a majority confirm the tail unless it holds a lease",
+    .remark = "answers writes from the head, syncs before each hop, and has a majority confirm the tail unless it "
+              "holds a lease",
     .waits_for_all = true,
     .reads_known = 1u << READ_LOG | 1u << READ_INDEX | 1u << READ_LEASE | 1u << READ_LOCAL,
     .end_turn = chain_end_turn,
