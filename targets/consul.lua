@@ -158,18 +158,22 @@ end
 local formed -- the founders have all been voters
 local listed, version -- the last list of servers, and the index of a write that followed it
 
+local options = { raft_snapshot_threshold = { 20 }, raft_snapshot_interval = { "1s" }, raft_trailing_logs = { 10 } }
+
 return {
   doc = "Consul: keys, transactions, sessions and locks, accessed through its HTTP API",
   install = { command = "consul" },
   ports = { client = 8500, peer = 8300, gossip = 8301 },
   lacks = { "range", "lock" },
-  settings = { reads = { "consistent", "default", "stale" }, node_id = { "fixed", "file" } },
+  settings = common.with_options({ reads = { "consistent", "default", "stale" }, node_id = { "fixed", "file" } },
+    options),
+  upkeep = { backup = function(_, node) return common.http_outcome(connect(node):get("/v1/snapshot?stale")) end },
   promises = function(settings) return { reads = settings.reads == "consistent" and "linearizable" or "stale" } end,
 
   node = function(cluster, node)
     local others = common.other_addresses(node.joins and cluster.members or cluster.nodes, node)
     local id = ("%08d-0000-0000-0000-%012d"):format(node.incarnation, node.id)
-    local config = json.encode {
+    local config = {
       server = true, node_name = node.name, data_dir = "data",
       bootstrap_expect = not node.joins and cluster.size or nil,
       node_id = cluster.settings.node_id == "fixed" and id or nil,
@@ -181,7 +185,9 @@ return {
       ports = { dns = -1, serf_wan = -1 }, performance = { raft_multiplier = 1 }, session_ttl_min = "1s",
       limits = { http_max_conns_per_client = 10000 }, -- all clients share one address
     }
-    return { argv = { "consul", "agent", "-config-file=consul.json" }, files = { ["consul.json"] = config } }
+    for option, value in common.options_set(cluster.settings, options) do config[option] = value end
+    local files = { ["consul.json"] = json.encode(config) }
+    return { argv = { "consul", "agent", "-config-file=consul.json" }, files = files }
   end,
 
   -- All founders must become voters, or the first fault would meet a smaller cluster than the scenario means.

@@ -36,7 +36,9 @@ local variables = {
 local function environment(settings)
   local env = { ETCD_LOGGER = "zap", ETCD_LOG_OUTPUTS = "stderr" }
   for setting, names in pairs(variables) do
-    for _, name in ipairs(settings[setting] ~= "default" and names or {}) do env["ETCD_" .. name] = settings[setting] end
+    if settings[setting] ~= "default" then
+      for _, name in ipairs(names) do env["ETCD_" .. name] = settings[setting] end
+    end
   end
   return env
 end

@@ -50,7 +50,7 @@ return {
   doc = "hashicorp/raft with BoltDB, in the small service raft-kv of harrow's examples",
   install = { command = "raft-kv" },
   ports = { client = 8080, peer = 7000 },
-  settings = { reads = { "barrier", "local" }, snapshots = 8192 },
+  settings = { reads = { "barrier", "local" }, snapshots = { 8192, vary = { 5, 50 } } },
   promises = function(settings) return { reads = settings.reads == "local" and "stale" or "linearizable" } end,
   failover = 5, -- several rounds of an election
   takes_timeouts = true, -- the library sends ten heartbeats in each election timeout

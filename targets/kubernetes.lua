@@ -2,6 +2,7 @@
 -- annotation: unlike with a config map, the answer to its deletion has a resource version.
 
 local common = require "lib.common"
+local etcd_upkeep = require "lib.etcd_upkeep"
 local operations = require "lib.operations"
 local url = common.url
 
@@ -72,10 +73,27 @@ local function watch(connection, _, from)
   return ok { upto, changes }
 end
 
+local etcd_options = { ["snapshot-count"] = { 20 } }
+local api_options = { ["etcd-compaction-interval"] = { "5s" }, ["storage-media-type"] = { "application/json" } }
+
+local function with_flags(argv, settings, options)
+  for option, value in common.options_set(settings, options) do argv[#argv + 1] = "--" .. option .. "=" .. value end
+  return argv
+end
+
+-- Returns a task of etcd that takes a member of etcd in place of an API server.
+local function on_etcd(task)
+  return function(cluster, node) return task(cluster, cluster.kinds.etcd[(node.id - 1) % #cluster.kinds.etcd + 1]) end
+end
+
 return {
   doc = "Kubernetes' API server on etcd: updates by resource version, lists and watches",
   install = { command = "kube-apiserver" },
-  settings = { reads = { "latest", "cache" }, version = "1.32" }, -- docs/targets.md says why not a later version
+  settings = common.with_options({
+    reads = { "latest", "cache" },
+    version = "1.32", -- docs/targets.md says why not a later version
+  }, etcd_options, api_options),
+  upkeep = { defragment = on_etcd(etcd_upkeep.defragment), backup = on_etcd(etcd_upkeep.backup) },
   promises = function(settings) return { reads = settings.reads == "cache" and "stale" or "linearizable" } end,
   may_exit = true, -- an API server gives up if it starts without etcd, and expects to be started again
   kinds = { { name = "etcd", serves = false }, { name = "api", nodes = 2, after = "etcd" } },
@@ -86,15 +104,17 @@ return {
       members[i], stores[i] = etcd.name .. "=" .. url(etcd, 2380), url(etcd, 2379)
     end
     if node.kind == "etcd" then
-      return { argv = { "etcd", "--name=" .. node.name, "--initial-cluster=" .. table.concat(members, ","),
+      return { argv = with_flags({ "etcd", "--name=" .. node.name, "--initial-cluster=" .. table.concat(members, ","),
         "--listen-client-urls=" .. url(node, 2379), "--advertise-client-urls=" .. url(node, 2379),
-        "--listen-peer-urls=" .. url(node, 2380), "--initial-advertise-peer-urls=" .. url(node, 2380) } }
+        "--listen-peer-urls=" .. url(node, 2380), "--initial-advertise-peer-urls=" .. url(node, 2380),
+      }, cluster.settings, etcd_options) }
     end
-    return { argv = { "kube-apiserver", "--etcd-servers=" .. table.concat(stores, ","), "--client-ca-file=ca.pem",
+    local argv = { "kube-apiserver", "--etcd-servers=" .. table.concat(stores, ","), "--client-ca-file=ca.pem",
       "--bind-address=" .. node.address, "--tls-cert-file=node.pem", "--tls-private-key-file=node.key",
       "--service-account-key-file=node.pem", "--service-account-signing-key-file=node.key",
-      "--service-account-issuer=harrow", "--emulated-version=" .. cluster.settings.version,
-    }, files = { ["ca.pem"] = tls.ca, ["node.pem"] = tls.certificate, ["node.key"] = tls.key } }
+      "--service-account-issuer=harrow", "--emulated-version=" .. cluster.settings.version }
+    return { argv = with_flags(argv, cluster.settings, api_options),
+      files = { ["ca.pem"] = tls.ca, ["node.pem"] = tls.certificate, ["node.key"] = tls.key } }
   end,
 
   ready = function(cluster, node)

@@ -1,6 +1,8 @@
 -- MariaDB through mysqlclient and libmariadb: one node alone, or several as a Galera cluster in which each node takes
 -- writes. Each operation is a transaction on one table of keys and JSON texts, with a round trip for each step.
 
+local common = require "lib.common"
+
 local python = "/usr/bin/python3" -- Debian's, which finds Debian's mysqlclient
 
 local client = [[
@@ -90,13 +92,31 @@ local function galera_state(cluster, node)
   }
 end
 
+local varied = {
+  ["innodb-adaptive-hash-index"] = { "ON" }, ["innodb-flush-method"] = { "fsync" },
+  ["innodb-max-dirty-pages-pct"] = { 1 }, ["innodb-purge-batch-size"] = { 1 }, ["wsrep-slave-threads"] = { 4 },
+}
+
+local function run_sql(node, statement)
+  return process.run { "mariadb", "--no-defaults", "-h", node.address, "-uharrow", "-e", statement }
+end
+
+local function task(statement)
+  return function(_, node) return common.program_outcome(run_sql(node, statement)) end
+end
+
 return {
   doc = "MariaDB (package mariadb-server) through mysqlclient: alone, or with Galera on several nodes",
   install = { package = "mariadb-server galera-4 rsync python3-mysqldb", command = "mariadb-install-db" },
-  settings = {
+  settings = common.with_options({
     isolation = { "repeatable-read", "serializable", "read-committed" },
     flush = { "1", "0", "2" }, -- innodb_flush_log_at_trx_commit
     reads = { "synced", "local" }, -- whether a node of Galera first catches up with the cluster
+  }, varied),
+  upkeep = {
+    analyze = task "analyze table harrow.kv",
+    rewrite_table = task "optimize table harrow.kv",
+    flush_tables = task "flush tables",
   },
   promises = function(s)
     return { reads = s.reads == "local" and "stale" or "linearizable", transactions = s.isolation }
@@ -115,6 +135,7 @@ return {
     local s, addresses = cluster.settings, {}
     local options = { "bind-address=" .. node.address, "socket=/tmp/socket", "innodb-lock-wait-timeout=2",
       "log-warnings=1", "transaction-isolation=" .. s.isolation, "innodb-flush-log-at-trx-commit=" .. s.flush }
+    for option, value in common.options_set(s, varied) do options[#options + 1] = option .. "=" .. value end
     if cluster.size == 1 then return { argv = command("/usr/sbin/mariadbd", node, options) } end
     for i, other in ipairs(cluster.nodes) do addresses[i] = other.address end
     for _, option in ipairs {
@@ -130,8 +151,7 @@ return {
     local listens, word = tcp.connect(node.address, 3306) -- much cheaper than a program
     if not listens then return false, word end
     listens:close()
-    local status, _, why = process.run { "mariadb", "--no-defaults", "-h", node.address, "-uharrow", "-e",
-      "select 1 from harrow.kv limit 1" }
+    local status, _, why = run_sql(node, "select 1 from harrow.kv limit 1")
     return status == 0, why
   end,
 

@@ -138,15 +138,31 @@ local function update(connection, key, change)
   end
 end
 
+local function bucket_settings(cluster)
+  local compression = cluster.settings.compression
+  return json.encode {
+    name = stream, subjects = { subjects .. ">" }, num_replicas = cluster.size,
+    max_msgs_per_subject = math.tointeger(cluster.settings.history),
+    compression = compression ~= "none" and compression or nil,
+    storage = "file", retention = "limits", discard = "new", allow_direct = true, allow_rollup_hdrs = true,
+  }
+end
+
+-- Returns a task of upkeep that sends a request about the stream. content(cluster) returns its text.
+local function stream_task(action, content)
+  return function(cluster, node)
+    local connection, word = connect(node)
+    if not connection then return fail(word) end
+    local answer, reason = call(connection, "$JS.API.STREAM." .. action .. "." .. stream, content(cluster))
+    return answer and ok(nil) or fail(reason)
+  end
+end
+
 -- Creates the bucket. This also succeeds if it exists with the same settings.
 local function make_bucket(cluster, node)
   local connection = connect(node)
   if not connection then return false end
-  local settings = {
-    name = stream, subjects = { subjects .. ">" }, num_replicas = cluster.size, max_msgs_per_subject = 1,
-    storage = "file", retention = "limits", discard = "new", allow_direct = true, allow_rollup_hdrs = true,
-  }
-  local answer = call(connection, "$JS.API.STREAM.CREATE." .. stream, json.encode(settings))
+  local answer = call(connection, "$JS.API.STREAM.CREATE." .. stream, bucket_settings(cluster))
   connection.socket:close()
   return answer ~= nil
 end
@@ -164,16 +180,25 @@ return {
     expect = { "key", "stream" },
     terms = { "none", "exact" },
     replicas = { "unchecked", "compared" },
+    history = { 1, vary = { 2, 64 } }, -- the values that the bucket keeps of each key
+    cipher = { "none", "chachapoly", "aes", vary = { "chachapoly", "aes" } }, -- for the files
+    compression = { "none", "s2", vary = { "s2" } }, -- NATS 2.9 ignores it
+  },
+  upkeep = {
+    step_down = stream_task("LEADER.STEPDOWN", function() return "" end),
+    update_stream = stream_task("UPDATE", bucket_settings),
   },
   exact_terms = function(settings) return settings.terms == "exact" end,
   promises = { reads = "stale" }, -- a leader that has been deposed still answers reads
 
   node = function(cluster, node)
+    local cipher = cluster.settings.cipher
     local lines = {
       "server_name: " .. node.name,
       "listen: " .. node.address .. ":" .. client_port,
       "http: " .. node.address .. ":" .. monitor_port,
-      "jetstream { store_dir: data, max_mem: 64M, max_file: 1G }",
+      "jetstream { store_dir: data, max_mem: 64M, max_file: 1G"
+        .. (cipher ~= "none" and ", key: harrow, cipher: " .. cipher or "") .. " }",
     }
     if cluster.size > 1 then
       local routes = {}

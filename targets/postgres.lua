@@ -1,6 +1,8 @@
 -- PostgreSQL through psycopg2 and libpq. Node 1 is the primary, the others are streaming standbys; nobody is promoted.
 -- Each operation is a transaction on one table of keys and JSON values, with a round trip for each step.
 
+local common = require "lib.common"
+
 local python = "/usr/bin/python3" -- Debian's, which finds Debian's psycopg2
 
 local client = [[
@@ -58,15 +60,41 @@ local with_input = "import subprocess, sys; subprocess.run(sys.argv[2:], input=s
 
 local models = { ["repeatable-read"] = "snapshot-isolation" } -- the other levels have the names of their models
 
+local options = {
+  autovacuum_naptime = { "1s" }, bgwriter_delay = { "10ms" }, enable_seqscan = { "off" },
+  hot_standby_feedback = { "on" }, max_pred_locks_per_page = { 0 }, wal_buffers = { "32kB" },
+  wal_compression = { "on" }, wal_level = { "logical" }, wal_log_hints = { "on" }, wal_sync_method = { "fsync" },
+}
+
+-- Returns a task of upkeep that runs the statements on the primary, whichever node it is given.
+local function on_primary(...)
+  local statements = table.concat({ ... }, ";\n")
+  return function(cluster)
+    local psql = { cluster.settings.bin .. "/psql", "-X", "-vON_ERROR_STOP=1", "-Uharrow", "-dpostgres", "-h",
+      cluster.nodes[1].address }
+    return common.program_outcome(process.run(psql, { stdin = statements }))
+  end
+end
+
+-- Without a slot, a checkpoint would remove the log that a standby still needs.
+local keep_log = "select pg_create_physical_replication_slot('keep', true) "
+  .. "where not exists (table pg_replication_slots)"
+
 return {
   doc = "PostgreSQL (package postgresql) through psycopg2: a primary (node 1) and standbys, without failover",
   install = { package = "postgresql python3-psycopg2", command = "pg_isready" },
-  settings = {
+  settings = common.with_options({
     bin = "/usr/lib/postgresql/15/bin",
     isolation = { "serializable", "repeatable-read", "read-committed" },
     fsync = { "on", "off" },
     standbys = { "asynchronous", "synchronous" },
     reads = { "primary", "any" },
+  }, options),
+  upkeep = {
+    checkpoint = on_primary(keep_log, "select pg_switch_wal()", "checkpoint"),
+    vacuum = on_primary("vacuum (freeze, analyze) kv"),
+    rewrite_table = on_primary("vacuum full kv"),
+    reindex = on_primary("reindex table kv"),
   },
   promises = function(s)
     return { reads = s.reads == "any" and "stale" or "linearizable", transactions = models[s.isolation] or s.isolation }
@@ -97,6 +125,7 @@ return {
     if s.standbys == "synchronous" and cluster.size > 1 then -- a commit waits until a majority of the nodes has it
       argv[#argv + 1] = ("--synchronous_standby_names=any %d (*)"):format(cluster.size // 2)
     end
+    for option, value in common.options_set(s, options) do argv[#argv + 1] = "--" .. option .. "=" .. value end
     return { argv = argv, files = { ["hba.conf"] = "host all all all trust\nhost replication all all trust\n" } }
   end,
 

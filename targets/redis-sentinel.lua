@@ -4,6 +4,7 @@
 
 local common = require "lib.common"
 local failure_of = require "lib.redis_failure"
+local upkeep = require "lib.redis_upkeep"
 
 local port, sentinel_port, group = 6379, 26379, "harrow"
 
@@ -56,7 +57,9 @@ return {
   doc = "Redis or Valkey with Sentinel (package redis-sentinel): a server and a sentinel on each node",
   install = { package = "redis-server redis-sentinel", command = "redis-sentinel" },
   coverage = require "lib.redis_coverage",
-  settings = { down_after_ms = 1000, min_replicas = 0, appendfsync = { "always", "everysec", "no" } },
+  settings = common.with_options(
+    { down_after_ms = 1000, min_replicas = 0, appendfsync = { "always", "everysec", "no" } }, upkeep.options),
+  upkeep = upkeep.tasks,
   promises = { reads = "stale" },
 
   node = function(cluster, node)
@@ -65,6 +68,9 @@ return {
     local server = { "port " .. port, "appendonly yes", "appendfsync " .. settings.appendfsync, 'save ""',
       "repl-diskless-sync-delay 0", "min-replicas-to-write " .. settings.min_replicas, "min-replicas-max-lag 2",
       node.id > 1 and ("replicaof %s %d"):format(first, port) or nil }
+    for option, value in common.options_set(settings, upkeep.options) do
+      server[#server + 1] = option .. " " .. value
+    end
     local sentinel = { "port " .. sentinel_port,
       ("sentinel monitor %s %s %d %d"):format(group, first, port, cluster.size // 2 + 1),
       ("sentinel down-after-milliseconds %s %s"):format(group, settings.down_after_ms),

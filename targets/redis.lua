@@ -4,6 +4,7 @@
 
 local common = require "lib.common"
 local failure_of = require "lib.redis_failure"
+local upkeep = require "lib.redis_upkeep"
 
 local port = 6379
 
@@ -148,7 +149,9 @@ return {
   coverage = require "lib.redis_coverage",
   lacks = { "range", "grant", "failover" },
   ports = { client = port },
-  settings = { reads = { "primary", "any" }, appendfsync = { "everysec", "always", "no" } },
+  settings = common.with_options({ reads = { "primary", "any" }, appendfsync = { "everysec", "always", "no" } },
+    upkeep.options),
+  upkeep = upkeep.tasks,
   promises = function(settings) return { reads = settings.reads == "any" and "stale" or "linearizable" } end,
 
   node = function(cluster, node)
@@ -159,6 +162,9 @@ return {
     }
     if node.id > 1 then
       for _, word in ipairs { "--replicaof", cluster.nodes[1].address, port } do argv[#argv + 1] = word end
+    end
+    for option, value in common.options_set(cluster.settings, upkeep.options) do
+      table.move({ "--" .. option, value }, 1, 2, #argv + 1, argv)
     end
     return { argv = argv }
   end,

@@ -70,11 +70,13 @@ local function alive(socket)
   return ids
 end
 
+local options = { snapshot_path = { "snapshot" } }
+
 return {
   doc = "Serf (package serf): membership by gossip, accessed through its RPC port",
   install = { package = "serf", command = "serf" },
   ports = { client = rpc_port, gossip = 7946 },
-  settings = { profile = { "lan", "local", "wan" }, reconnect = "1s" },
+  settings = common.with_options({ profile = { "lan", "local", "wan" }, reconnect = "1s" }, options),
 
   node = function(cluster, node)
     local config = {
@@ -82,6 +84,7 @@ return {
       retry_join = common.other_addresses(cluster.nodes, node), retry_interval = "1s",
       profile = cluster.settings.profile, reconnect_interval = cluster.settings.reconnect,
     }
+    for option, value in common.options_set(cluster.settings, options) do config[option] = value end
     return { argv = { "serf", "agent", "-config-file=serf.json" }, files = { ["serf.json"] = json.encode(config) } }
   end,
 

@@ -85,11 +85,22 @@ local function put(connection, key, value, version)
   return (status or sent) and info(reason) or fail(reason)
 end
 
+local raft_options = { snapshot_threshold = { 20 }, snapshot_interval = { "1s" }, trailing_logs = { 10 } }
+
+local function task(method, api_path)
+  return function(cluster, node) return common.http_outcome(call(open(cluster, node), method, api_path)) end
+end
+
 return {
   doc = "Vault with integrated Raft storage: the key-value engine, accessed through its HTTP API",
   install = { command = "vault" },
   ports = { client = 8200, peer = 8201 },
-  settings = { unseal = { "once", "repeat" } },
+  settings = common.with_options({ unseal = { "once", "repeat" } }, raft_options),
+  upkeep = {
+    backup = task("GET", "sys/storage/raft/snapshot"),
+    rotate_key = task("POST", "sys/rotate"),
+    step_down = task("POST", "sys/step-down"),
+  },
   logs = { moments = { -- Go's panics are failures by default
     ["it becomes the leader of Raft"] = "entering leader state",
     ["it becomes the active node"] = "acquired lock, enabling active operation",
@@ -97,7 +108,7 @@ return {
   } },
 
   node = function(cluster, node)
-    local config = json.encode {
+    local config = {
       disable_mlock = true, api_addr = common.url(node, 8200), cluster_addr = "https://" .. node.address .. ":8201",
       listener = { tcp = { address = node.address .. ":8200", tls_disable = true } },
       storage = { raft = {
@@ -106,7 +117,10 @@ return {
         retry_join = node.id > 1 and json.encode { { leader_api_addr = common.url(cluster.nodes[1], 8200) } } or nil,
       } },
     }
-    return { argv = { "vault", "server", "-config=vault.json" }, files = { ["vault.json"] = config } }
+    for option, value in common.options_set(cluster.settings, raft_options) do
+      config.storage.raft[option] = tostring(value)
+    end
+    return { argv = { "vault", "server", "-config=vault.json" }, files = { ["vault.json"] = json.encode(config) } }
   end,
 
   setup = setup,

@@ -117,11 +117,16 @@ local function update(connection, key, change)
   end
 end
 
+local options = {
+  snapCount = { 10, 100 }, forceSnapshotSync = { "true" }, ["snapshot.compression.method"] = { "gz" },
+  txnLogSizeLimitInKb = { 4 }, maxBatchSize = { 1 }, flushDelay = { 5 }, ["learner.asyncSending"] = { "true" },
+}
+
 return {
   doc = "ZooKeeper 3.8 (package zookeeper), accessed through its own protocol",
   install = { package = "zookeeper", command = "/usr/share/zookeeper/bin/zkServer.sh" },
   ports = { client = client_port, peer = peer_port, election = election_port },
-  settings = { reads = { "sync", "quorum", "local" }, tick = 500 },
+  settings = common.with_options({ reads = { "sync", "quorum", "local" }, tick = 500 }, options),
   failover = 20, -- followers wait five ticks for a silent leader; this allows ticks of up to 2 s
   promises = function(settings) return { reads = settings.reads == "quorum" and "linearizable" or "stale" } end,
 
@@ -131,6 +136,9 @@ return {
       "tickTime=" .. cluster.settings.tick, "initLimit=10", "syncLimit=5", "maxSessionTimeout=60000",
       "maxClientCnxns=0", "admin.enableServer=false", "",
     }
+    for option, value in common.options_set(cluster.settings, options) do
+      table.insert(lines, #lines, option .. "=" .. value)
+    end
     local hosts = {} -- Java asks for the name of each address, and there is no DNS
     for i, other in ipairs(cluster.nodes) do
       hosts[i] = other.address .. " " .. other.name .. "\n"

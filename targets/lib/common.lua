@@ -1,4 +1,4 @@
--- What many target files need: the addresses of nodes, connections that are kept, and names for keys.
+-- What many target files need: addresses of nodes, connections that are kept, names for keys, and servers' options.
 local common = {}
 
 function common.url(node, port)
@@ -33,6 +33,44 @@ end
 -- Replaces each byte that matches the pattern by its number in this format. The default is that of URLs.
 function common.escape(key, pattern, format)
   return (key:gsub(pattern, function(character) return (format or "%%%02X"):format(character:byte()) end))
+end
+
+local function setting_for(option)
+  return (option:gsub("%W", "_"))
+end
+
+-- Each further argument maps options of a server to the values that a hunt may draw. This adds a setting for each
+-- option to `settings`, and returns that. The setting has the option's name, with _ for each - and dot.
+function common.with_options(settings, ...)
+  for _, options in ipairs { ... } do
+    for option, values in pairs(options) do settings[setting_for(option)] = { "default", vary = values } end
+  end
+  return settings
+end
+
+-- Returns an iterator over the options that are set, sorted by name, with their values. Whole numbers are numbers.
+function common.options_set(settings, options)
+  local names = {}
+  for option in pairs(options) do
+    if settings[setting_for(option)] ~= "default" then names[#names + 1] = option end
+  end
+  table.sort(names)
+  return function()
+    local option = table.remove(names, 1)
+    local value = option and settings[setting_for(option)]
+    return option, math.tointeger(value) or value
+  end
+end
+
+-- Returns the outcome of a task of upkeep from the results of its HTTP request.
+function common.http_outcome(status, body)
+  if status and status < 300 then return ok(nil) end
+  return fail(status and "status " .. status or body)
+end
+
+-- The same from the results of process.run.
+function common.program_outcome(status, output, errors)
+  return status == 0 and ok(nil) or fail(status and errors or output)
 end
 
 return common

@@ -32,7 +32,9 @@ upkeep.defragment = task(function(ask) ask("/maintenance/defragment") end)
 upkeep.inspect = task(function(ask)
   ask("/maintenance/hash")
   ask("/maintenance/alarm", { action = "GET" })
-  for _, lease in ipairs(ask("/lease/leases").leases or {}) do ask("/lease/timetolive", { ID = lease.ID, keys = true }) end
+  for _, lease in ipairs(ask("/lease/leases").leases or {}) do
+    ask("/lease/timetolive", { ID = lease.ID, keys = true })
+  end
 end)
 
 -- Gives the member the address that it has already, which is a change of the configuration nevertheless.

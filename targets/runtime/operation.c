@@ -1,5 +1,5 @@
-/* Executes one operation, change of the members or task of upkeep in the Lua state of its slot: connects to the node, calls the
- * function of the target file, and converts its arguments, its outcome and its errors. */
+/* Executes one operation, change of the members or task of upkeep in the Lua state of its slot: connects to the node,
+ * calls the function of the target file, and converts its arguments, its outcome and its errors. */
 #include "targets/runtime/internal.h"
 
 #include <stdio.h>
