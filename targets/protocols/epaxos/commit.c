@@ -23,8 +23,8 @@ static void refuse(struct epaxos *e, uint8_t to, uint8_t kind, const struct inst
     epaxos_send(e, to, &m, i->written, fx);
 }
 
-/* The write that a PreAccept waits for: that of the oldest instance led here among the last EPAXOS_UNSYNCED_MAX before it, or
- * else its own. So a restart knows which numbers may be in use. */
+/* The write that a PreAccept waits for: that of the oldest instance led here among the last EPAXOS_UNSYNCED_MAX before
+ * it, or else its own. So a restart knows which numbers may be in use. */
 static uint64_t preaccept_barrier(const struct epaxos *e, const struct instance *i) {
     for (uint32_t k = i->id.number > EPAXOS_UNSYNCED_MAX ? i->id.number - EPAXOS_UNSYNCED_MAX : 1; k < i->id.number;
          k++) {

@@ -57,6 +57,7 @@ struct epaxos_observed {
     struct writes writes[NODES_MAX];
     struct row rows[NODES_MAX];
     uint32_t disk_led[NODES_MAX]; /* the last of its own instances on each replica's disk */
+    uint64_t last_sent;           /* the hash of the last message that passed its checks, and of its sender */
     struct map64 key_of;          /* hash -> number of the key, plus one */
     struct key_seen *seen;
     size_t seen_count, seen_capacity;
@@ -100,7 +101,7 @@ static void reset(struct observer *o) {
         p->rows[i].count = p->disk_led[i] = 0;
     }
     map64_clear(&p->key_of);
-    p->seen_count = p->keys_count = p->user_count = 0;
+    p->seen_count = p->keys_count = p->user_count = p->last_sent = 0;
 }
 
 static const struct verdict *known_of(const struct epaxos_observed *p, struct epaxos_id id) {
@@ -399,7 +400,7 @@ static void check_frontier(struct observer *o, uint8_t node, const uint32_t *fro
 }
 
 /* "Persist before you answer": what a message says must be durable before it is sent. */
-static void on_send(struct observer *o, uint8_t node, struct bytes message) {
+static void check_message(struct observer *o, uint8_t node, struct bytes message) {
     const struct epaxos_observed *p = observed(o);
     struct epaxos_message m;
     if (!epaxos_message_decode(message, (uint8_t)o->nodes, &m)) return;
@@ -414,7 +415,14 @@ static void on_send(struct observer *o, uint8_t node, struct bytes message) {
                          "n%u proposed its instance %u, but its disk ends at instance %u", node + 1u, m.id.number,
                          p->disk_led[node]);
     struct reader r = {.data = m.data.data, .size = m.data.size};
-    for (uint32_t k = 0; m.kind == EPAXOS_BATCH && k < m.count; k++) on_send(o, node, read_bytes(&r));
+    for (uint32_t k = 0; m.kind == EPAXOS_BATCH && k < m.count; k++) check_message(o, node, read_bytes(&r));
+}
+
+/* Checks only the first copy of a broadcast. */
+static void on_send(struct observer *o, uint8_t node, struct bytes message) {
+    uint64_t hash = hash_bytes(message, node);
+    if (hash != observed(o)->last_sent) check_message(o, node, message);
+    if (!o->broken[0]) observed(o)->last_sent = hash;
 }
 
 static void effect(struct observer *o, uint8_t node, const struct effect *e) {

@@ -2,11 +2,13 @@
 #include "targets/protocols/multipaxos/multipaxos.h"
 #include "targets/protocols/slots_invariants.h"
 
+/* A duplicate PREPARE may find a value of its own ballot. That promises nothing, because phase 1 is over. */
 static void on_page(struct observer *o, uint8_t node, const struct multipaxos_message *m) {
     struct reader r = {.data = m->data.data, .size = m->data.size};
     struct multipaxos_entry e;
     for (uint32_t i = 0; i < m->entries && multipaxos_entry_next(&r, m->kind, &e); i++)
-        slots_check_report(o, node, &(struct slot_record){e.slot, e.ballot, RECORD_ACCEPTED, e.kind, e.value});
+        if (e.ballot != m->ballot)
+            slots_check_report(o, node, &(struct slot_record){e.slot, e.ballot, RECORD_ACCEPTED, e.kind, e.value});
 }
 
 /* A canvass promises nothing, and a refusal may name the receiver's ballot. */

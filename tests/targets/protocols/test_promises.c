@@ -215,12 +215,27 @@ static void multipaxos_needs_its_ballot_and_every_slot_of_a_prefix(void **state)
     write_slot(RECORD_ACCEPTED, 1, 16);
     NEEDS_SYNC("durable before accepted",
                MULTIPAXOS(MULTIPAXOS_ACCEPTED, .success = true, .ballot = 16, .slot = 3, .index = 2));
-    write_slot(RECORD_ACCEPTED, 3, 16);
+}
+
+/* A promise of this ballot that reports slot 1 as accepted at ballot 16. */
+static size_t promise_with_value(uint64_t ballot) {
     uint8_t page[64];
     struct writer w = {.data = page, .capacity = sizeof page};
-    multipaxos_entry_write(&w, MULTIPAXOS_PROMISE, &(struct multipaxos_entry){3, 16, ENTRY_COMMAND, text("\1")});
-    NEEDS_SYNC("durable before accepted", MULTIPAXOS(MULTIPAXOS_PROMISE, .success = true, .ballot = 16, .slot = 3,
-                                                     .entries = 1, .data = bytes_of(page, w.size)));
+    multipaxos_entry_write(&w, MULTIPAXOS_PROMISE, &(struct multipaxos_entry){1, 16, ENTRY_COMMAND, text("\1")});
+    return MULTIPAXOS(MULTIPAXOS_PROMISE, .success = true, .ballot = ballot, .slot = 1, .entries = 1,
+                      .data = bytes_of(page, w.size));
+}
+
+static void a_promise_needs_the_values_of_earlier_ballots(void **state) {
+    begin(&multipaxos_protocol);
+    vote(N1, 16, NODE_NONE);
+    sync_disk(N1);
+    write_slot(RECORD_ACCEPTED, 1, 16);
+    BREAKS("", send_wire(promise_with_value(16))); /* the answer to a duplicate */
+    begin(&multipaxos_protocol);
+    vote(N1, 33, NODE_NONE);
+    sync_disk(N1);
+    BREAKS("durable before accepted", send_wire(promise_with_value(33)));
 }
 
 static const struct epaxos_id first = {N1, 1};
@@ -283,6 +298,7 @@ int main(void) {
         cmocka_unit_test(a_restart_finds_the_durable_log_or_a_later_one),
         cmocka_unit_test(paxos_needs_its_ballot_and_the_reported_value),
         cmocka_unit_test(multipaxos_needs_its_ballot_and_every_slot_of_a_prefix),
+        cmocka_unit_test(a_promise_needs_the_values_of_earlier_ballots),
         cmocka_unit_test(epaxos_needs_the_state_of_the_instance),
         cmocka_unit_test(epaxos_proposes_only_a_little_ahead_of_the_disk),
         cmocka_unit_test(a_slow_commit_needs_a_majority_and_a_report_needs_the_commit),
