@@ -125,7 +125,7 @@ enum anomaly {
 #define CYCLE_KINDS (CYCLES_END - CYCLES_FIRST)
 
 void anomaly_print(uint32_t anomaly, struct buffer *out);
-/* `seen` has a bit for each anomaly. The name omits "-process" and "-realtime", since one bug shows with and without. */
+/* `seen` has a bit for each anomaly. The name omits "-process" and "-realtime": one bug shows with and without. */
 void anomaly_name_worst(uint32_t seen, struct check_result *out);
 /* Returns the index, as in consistency_name, of a model that is defined by dependencies, or NONE. "sequential" gives
  * "strong-session-serializable". */

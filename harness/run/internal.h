@@ -240,8 +240,8 @@ uint64_t members_limit_ns(const struct runner *r); /* how long the members may m
 /* Whether the node had been removed at that time, or its removal was under way. */
 bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_ns);
 void recovery_await(struct runner *r);
-/* For the waits after the final reads, when the history and the trace hash are final. If the wait since from_ns is long,
- * and a check that is listed before `recovers` has failed, halts the run. Needs the option skips_useless_waits. */
+/* For the waits after the final reads, when the history and the trace hash are final. With skips_useless_waits, halts
+ * the run if the wait since from_ns is long, and a check that is listed before `recovers` has failed. */
 void end_wait_if_invalid(struct runner *r, uint64_t from_ns);
 void digests_compare(struct runner *r); /* waits for equal digests, and records the outcome in r->recovery */
 /* The first function sets v->problem. The second appends details that run_result.cause omits. Both return false. */
