@@ -16,7 +16,7 @@
 #define GO_CHECKS "runtime.@(morestack|gcWriteBarrier|wb|panic@(Index|Slice|Bounds|dottype|divide|shift))*"
 #define RUST_LIBRARY                                                                                                   \
     "@(std|core|alloc|std_detect|panic_unwind|panic_abort|compiler_builtins|hashbrown|addr2line|gimli|object|"         \
-    "miniz_oxide|adler|adler2|memchr|rustc_demangle|__rustc)"
+    "miniz_oxide|adler|adler2|libc|memchr|rustc_demangle|__rustc)"
 #define RUNTIME_SYMBOLS                                                                                                \
     "@(_start|_init|_fini|_dl_relocate_static_pie|__libc_csu_*|_Z?(Z)?(N)?(K)@(S[tabsiod]|9__gnu_cxx|10__cxxabiv1)*|"  \
     "__cxa_*|_Unwind_*|__rust_*|__rdl_*|__rg_*|rust_@(panic|begin_unwind|eh_personality|oom)*)"

@@ -92,6 +92,18 @@ static void remove_breakpoint(const struct thread *t, uint64_t at, uint8_t origi
     thread_ptrace(t, PTRACE_POKETEXT, start, (uintptr_t)word);
 }
 
+/* Each process has its own breakpoints. One that follows another through the code would stop at all of them again. */
+static void remove_reached_in_page(const struct thread *t, const struct watched_mapping *m, uint64_t at) {
+    uint8_t page[PAGE_BYTES];
+    const struct watched_code *code = m->code;
+    uint64_t start = at - at % PAGE_BYTES, offset = m->offset + start - m->at;
+    if (!memory_read(t, start, page, sizeof page)) return;
+    for (size_t i = first_block_from(code, offset); i < code->count && code->blocks[i].offset - offset < PAGE_BYTES;
+         i++)
+        if (code->states[i] == BLOCK_REACHED && page[code->blocks[i].offset - offset] == INT3)
+            remove_breakpoint(t, start + code->blocks[i].offset - offset, (uint8_t)code->blocks[i].first_byte);
+}
+
 bool breakpoints_on_trap(struct thread *t) {
     const struct program *p = t->program;
     struct registers r;
@@ -102,8 +114,9 @@ bool breakpoints_on_trap(struct thread *t) {
         uint64_t offset = m->offset + r.rip - m->at;
         size_t i = r.rip - m->at < m->size ? first_block_from(m->code, offset) : m->code->count;
         if (i == m->code->count || m->code->blocks[i].offset != offset) continue;
-        m->code->states[i] = BLOCK_REACHED;
         remove_breakpoint(t, r.rip, (uint8_t)m->code->blocks[i].first_byte);
+        if (m->code->states[i] == BLOCK_REACHED) remove_reached_in_page(t, m, r.rip);
+        m->code->states[i] = BLOCK_REACHED;
         if (t->preemption.enabled) r.eflags |= RESUME_FLAG; /* a debug register has had its turn before the trap */
         registers_set(t, &r);
         if (!t->is_stepped) restore_signal_mask(t);

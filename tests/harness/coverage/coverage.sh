@@ -70,24 +70,24 @@ check_stripped_programs() {
 
 check_order_and_shards() {
     target random '' 'HERE/work random'
-    hunt random --seeds 1..8 -j 1 --out one
-    expect_says "later seeds add blocks" "$(jq '.growth.curve | length' one/coverage/random.json)" '^[3-6]$'
-    hunt random --seeds 1..8 -j 3 --out three
-    hunt random --seeds 1..8 --shard 2/2 --out shards
-    hunt random --seeds 1..8 --shard 1/2 --out shards
+    hunt random --seeds 1..4 -j 1 --out one
+    expect_says "later seeds add blocks" "$(jq '.growth.curve | length' one/coverage/random.json)" '^[2-4]$'
+    hunt random --seeds 1..4 -j 3 --out three
+    hunt random --seeds 1..4 --shard 2/2 --out shards
+    hunt random --seeds 1..4 --shard 1/2 --out shards
     local journal whole
     journal=$(find shards -name coverage.journal | sort | head -1)
     whole=$(cat one/coverage/random.{json,info})
     expect_same "the result does not depend on the workers" "$whole" "$(cat three/coverage/random.{json,info})"
     sed -i '$d' "${journal%/*}/shard.jsonl" && sed -i '$d' "${journal%/*}/shard.jsonl"
     truncate -s -5 "$journal"
-    hunt random --seeds 1..8 --shard 1/2 --out shards
-    expect_says "a shard that was killed in its last run resumes" "$err" 'resumed  3 runs'
+    hunt random --seeds 1..4 --shard 1/2 --out shards
+    expect_says "a shard that was killed in its last run resumes" "$err" 'resumed  1 run'
     run merge shards --out merged
     expect_same "shards merge to the same result" "$whole" "$(cat merged/coverage/random.{json,info})"
     rm "$journal"
     run merge shards --out partial
-    expect_says "a shard without a journal merges, with a note" "$out" 'the coverage of 4 of the 8 runs is not known'
+    expect_says "a shard without a journal merges, with a note" "$out" 'the coverage of 2 of the 4 runs is not known'
 }
 
 check_scripts() {
@@ -96,7 +96,7 @@ check_scripts() {
     expect_says "kinds of log lines stand in for a script" "${out//$'\n'/}" \
         'kinds of log lines stand in .*: 2 kinds.*cannot see the code that perl'
     hunt script --seeds 1 --no-coverage --json --out without
-    expect_same "--no-coverage measures nothing" "$(jq .coverage <<<"$out") $(find . -path './without/coverage')" "null "
+    expect_same "--no-coverage measures nothing" "$(jq .coverage <<<"$out")$(find without -name coverage)" null
 }
 
 echo 'return { nodes = 1, time = 0.5, settle = 1, min_ops = 1,

@@ -36,7 +36,7 @@ check_server cas-c execute 'main |serve |execute '
 if rustc --version >/dev/null 2>&1; then
     rustc -g -O -o cas-rust "$servers/cas.rs"
     check_server cas-rust cas::Register::compare_and_set 'cas::|main '
-    expect_says "cas-rust: a method that no client asks for did not run" "$functions" '^cas::Register::clear did not run'
+    expect_says "cas-rust: an unused method did not run" "$functions" '^cas::Register::clear did not run'
 else
     skip "coverage of Rust: rustc is not installed"
 fi
