@@ -157,26 +157,48 @@ static bool has_raced(const struct history *h, uint32_t update) {
     return false;
 }
 
+static bool list_has(const struct history *h, struct value list, struct value wanted) {
+    for (uint32_t i = 0; i < list.size; i++)
+        if (history_value_equal(h, element(h, list, i), wanted)) return true;
+    return false;
+}
+
+/* Returns when the first offender's change was known to be lost: an append is lost at the first read that lacks it. */
+static uint64_t lost_by_ns(const struct failed_run *run) {
+    const struct history *h = run->history;
+    uint32_t change = run->check->ops[0];
+    for (uint32_t op = change; h->f[change] == OP_APPEND && op < h->count; op++) {
+        bool later_read = h->f[op] == OP_READ && h->status[op] == OP_OK && h->invoke_ns[op] > h->complete_ns[change];
+        if (later_read && h->key[op] == h->key[change] && !list_has(h, h->result[op], h->argument[change]))
+            return h->complete_ns[op];
+    }
+    return h->complete_ns[last_offender(run)];
+}
+
 static bool updates_raced_without_fault(const struct failed_run *run) {
     const struct history *h = run->history;
     bool raced = false;
     EACH_OFFENDER(op, run) raced = raced || (h->f[*op] != OP_READ && has_raced(h, *op));
-    for (const struct fault_record *f = h->faults; raced && f && f < h->faults + h->faults_count; f++)
-        raced = f->start_ns > h->complete_ns[last_offender(run)] || f->end_ns < h->invoke_ns[run->check->ops[0]];
+    for (uint32_t i = 0; raced && i < h->faults_count; i++)
+        raced = h->faults[i].start_ns > lost_by_ns(run) || h->faults[i].end_ns < h->invoke_ns[run->check->ops[0]];
     return raced;
 }
 
 static bool lost_power_between(const struct history *h, uint64_t from_ns, uint64_t to_ns) {
-    for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
+    for (uint32_t i = 0; i < h->samples_count; i++) {
+        const struct sample *s = &h->samples[i];
         if (s->kind == SAMPLE_LOSS && s->time_ns >= from_ns && s->time_ns <= to_ns) return true;
+    }
     return false;
 }
 
-static bool power_loss_took_write(const struct failed_run *run) {
+/* A power loss took the whole stream, or a change that no race can have overwritten. */
+static bool power_loss_took_data(const struct failed_run *run) {
     const struct history *h = run->history;
-    uint32_t read = last_offender(run);
-    return read != NO_OP && !has_raced(h, run->check->ops[0]) &&
-           lost_power_between(h, h->complete_ns[run->check->ops[0]], h->complete_ns[read]);
+    if (run->check->ops_count && !has_raced(h, run->check->ops[0]))
+        return lost_power_between(h, h->complete_ns[run->check->ops[0]], lost_by_ns(run));
+    return !run->check->ops_count && history_find_string(h, "stream not found") != NO_STRING &&
+           lost_power_between(h, 0, UINT64_MAX);
 }
 
 static bool power_loss_damaged_log(const struct failed_run *run) {
