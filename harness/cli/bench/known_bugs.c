@@ -114,6 +114,20 @@ static bool compaction_of_removal_resumed(const struct failed_run *run) {
     return false;
 }
 
+/* Both replace the file of the database. The node panics later. */
+static bool defragmented_in_snapshot(const struct failed_run *run) {
+    bool applying[UINT8_MAX + 1] = {false};
+    for (size_t i = 0; i < run->logs->count; i++) {
+        const struct log_line *line = &run->logs->lines[i];
+        if (strstr(line->text, "\"applying snapshot\"")) applying[line->node] = true;
+        if (strstr(line->text, "\"applied snapshot\"") || strstr(line->text, "starting an etcd server"))
+            applying[line->node] = false;
+        bool overlaps = applying[line->node] && strstr(line->text, "\"defragmented\"");
+        if (overlaps && was_logged(run, "panic", line->node, line->time_ns, UINT64_MAX)) return true;
+    }
+    return false;
+}
+
 static bool write_read_compacted_revision(const struct failed_run *run) {
     const struct history *h = run->history;
     EACH_OP(op, h) {
