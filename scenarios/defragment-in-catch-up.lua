@@ -6,7 +6,7 @@ for _, task in ipairs(upkeep_tasks()) do defragments = defragments or task == "d
 return {
   doc = "A node defragments its database while it receives a snapshot, and must be able to restart afterwards.",
   nodes = 3,
-  time = 20,
+  time = 25,
   min_ops = 100,
   cluster = { snapshot_entries = 20 },
   workload = register { keys = 4, clients = 6, rate = 30 },
@@ -19,9 +19,12 @@ return {
     sleep(4)
     local stall = cluster:start(disk.stall(behind, { by = 0.2 }))
     cluster:heal()
-    for _ = 1, 15 do
-      if defragments then cluster:during(upkeep("defragment", behind), 0.4) else sleep(0.4) end
+    local function last_index() return cluster:status(behind[1]).last_index or 0 end
+    local before = last_index()
+    while defragments and last_index() <= before do -- once more after the snapshot would repair the file
+      cluster:during(upkeep("defragment", behind), 0.6)
     end
+    sleep(2)
     cluster:stop(stall)
     sleep(2)
     cluster:during(process.kill(behind), 0.1)

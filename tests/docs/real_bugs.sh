@@ -19,8 +19,13 @@ declare -A symptoms=(
     ['#15247']='leases: .*after the lease was renewed'
     ['#15271']='watch: resumable: .*but asked for revision'
     ['#20418']='linearizable: .*read by process'
+    ['#15220']='watch: (bookmarkable|reliable): '
+    ['#17529']='watch: reliable: .*but not'
+    ['#17780']='watch: (unique|real-time): '
+    ['#20221']='watch: resumable: .*but asked for revision'
+    ['#20271']='exited by itself|panic'
     ['#4320']='linearizable: '
-    ['#7564']='was acknowledged, but is missing'
+    ['#7564']='was acknowledged, but is missing|stream not found'
     ['NATS 2.15.1']='append: .*(twice|failed but there)'
     ['#7567']='recovers: the states of .* differ'
     ['#5177']='recovers: .*exited by itself'
@@ -44,6 +49,18 @@ installed_version() { # of a system; those without a package are asked
     if [ -n "${packages[$1]:-}" ]; then dpkg-query -W -f '${Version}' "${packages[$1]}"; else "${1,,}" version; fi
 }
 
+# The benchmark must count the seed that has just failed for this bug, and so for no other.
+check_recognition() { # REPORT WORDS_OF_THE_HUNT...
+    local seed what="the benchmark recognizes $1"
+    seed=$(sed -n 's/^  seed \([0-9]*\).*/\1/p' "$temporary/out.txt" | head -n 1)
+    "$harrow" bench "${@:2:$#-2}" "$seed..$seed" >"$temporary/bench.txt" 2>&1 || true
+    if grep -E "^  $1 +(yes|no) +found" "$temporary/bench.txt"; then
+        ok "$what"
+    else
+        not_ok "$what" "$(cat "$temporary/bench.txt")"
+    fi
+}
+
 check_row() { # a row of the table
     # shellcheck disable=SC2016 # the backquotes are Markdown
     local pattern='^\| ([A-Za-z]+) ([0-9.]+), ([^[|]*\[([^]]+)\])?[^|]*\| `harrow (hunt [^`]*)`' status=0 words
@@ -62,6 +79,9 @@ check_row() { # a row of the table
     "$harrow" "${words[@]}" --no-shrink --no-report --out "$temporary/store" >"$temporary/out.txt" 2>&1 || status=$?
     if [ "$status" -eq 1 ] && grep -E "^  seed [0-9][^:]*: .*($symptom)" "$temporary/out.txt"; then
         ok "$what"
+        if grep -q "BUG([A-Z]*, ${report#\#}," harness/cli/bench/known_bugs.def; then
+            check_recognition "$report" "${words[@]}"
+        fi
     else
         not_ok "$what" "status $status: $(head -n 20 "$temporary/out.txt")"
     fi

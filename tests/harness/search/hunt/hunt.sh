@@ -182,4 +182,13 @@ run explain last
 expect_says "Paxos is explained in its own words" "$(tr -d '\n' <out.txt)" 'promises round=1 of n.* in round 1,'
 run bench hunt raft/forget-vote --seeds 1..2 --for 2000
 expect_says "bench hunt counts its repetitions" "$out" '^raft/forget-vote +2 of +2 '
+run bench hunt --target chain --seeds 1..1 --for 0.01 --no-shrink --json
+expect_none "bench hunt --target selects one protocol's bugs" "$(grep -v '^chain/\|^medians\|^all ' err.txt || true)"
+expect_said "and has a row for each" 0 '^chain/' '"mutants"'
+mkdir other-version
+printf '#!/bin/sh\necho etcd Version: 3.4.230\n' >other-version/etcd
+chmod +x other-version/etcd
+PATH=$PWD/other-version:$PATH run bench hunt --target etcd
+expect_said "bench hunt says that it skips another version of a system" 0 '^etcd 3.4.23: skipped'
+expect_refused "a system without known bugs" 'no known bugs of serf' bench hunt --target serf
 finish
