@@ -178,6 +178,16 @@ local function any_node(cluster)
   return cluster:random_node()
 end
 
+local function there(cluster)
+  return cluster.there or core.fail("\"there\" means the node on which a moment happened, but no moment was " ..
+    "awaited; add when = MOMENT or on = WHO, or call cluster:await")
+end
+
+local function peers_of_there(cluster)
+  local others = core.without(cluster.nodes, there(cluster))
+  return #others > 0 and others or cluster.nodes
+end
+
 local selectors = {
   random = function(cluster) return { cluster:random_node() } end,
   leader = function(cluster) return { cluster:await_leader(5) or any_node(cluster) } end,
@@ -191,10 +201,10 @@ local selectors = {
   majority = function(cluster) return subset(voters(cluster), cluster.majority) end,
   some = function(cluster) return subset(cluster.nodes) end,
   all = function(cluster) return cluster.nodes end,
-  there = function(cluster)
-    return { cluster.there or core.fail("\"there\" means the node on which a moment happened, but no moment was " ..
-      "awaited; add when = MOMENT or call cluster:await") }
-  end,
+  there = function(cluster) return { there(cluster) } end,
+  others = peers_of_there,
+  peer = function(cluster) return { choose(peers_of_there(cluster)) } end,
+  peers = function(cluster) return subset(peers_of_there(cluster)) end,
 }
 
 -- Catches `fault = partition.halves` without parentheses: the function then gets the cluster as its first argument.
@@ -214,7 +224,7 @@ local function check_who(who)
     local number = who:match("^n?(%d+)$")
     if number then core.fail("nodes are numbers; write " .. number .. ", not '" .. who .. "'") end
     local known = { "leader", "follower", "followers", "leaders", "random", "minority", "majority", "some", "all",
-      "there" }
+      "there", "others", "peer", "peers" }
     core.fail("unknown selection of nodes '" .. who .. "'; use a number, a list, or one of: "
       .. table.concat(known, ", ") .. did_you_mean(who, known))
   end

@@ -1,26 +1,44 @@
--- Schedules of faults: every{} repeats one fault, swarm{} runs a random subset of many concurrently, and all_of()
--- combines several into one. every and swarm return a function that a scenario uses as its nemesis.
+-- Schedules of faults: every{} repeats one fault, swarm{} runs a random subset of many concurrently, and all_of() and
+-- staggered() combine several into one. every and swarm return a function that a scenario uses as its nemesis.
 local core = ...
 local lib = core.import("nemesis/cluster.lua")
 
--- Several faults as one: started in order, ended in reverse order.
-local function all_of(...)
-  local faults = { ... }
+-- Several faults as one: started in order, and ended in reverse order. With a `step`, it waits for that long between
+-- them, and ends them in a random order.
+local function combine(what, step, faults)
   local names = {}
   for i, fault in ipairs(faults) do names[i] = lib.check_fault(fault).name or "fault" end
-  if #faults == 0 then core.fail("all_of: at least one fault is needed") end
+  if #faults == 0 then core.fail(what .. ": at least one fault is needed") end
+  local function wait() return step and sleep(lib.draw(what .. ": step", step)) end
   return {
     name = table.concat(names, " + "),
     colour = faults[1].colour,
     start = function(cluster)
       local handles = {}
-      for i, fault in ipairs(faults) do handles[i] = cluster:start(fault) end
+      for i, fault in ipairs(faults) do
+        if i > 1 then wait() end
+        handles[i] = cluster:start(fault)
+      end
       return handles
     end,
     stop = function(cluster, handles)
-      for i = #handles, 1, -1 do cluster:stop(handles[i]) end
+      if step then handles = shuffle(handles) end
+      for i = #handles, 1, -1 do
+        cluster:stop(handles[i])
+        if i > 1 then wait() end
+      end
     end,
   }
+end
+
+local function all_of(...) return combine("all_of", nil, { ... }) end
+
+local function staggered(step, ...)
+  if type(step) ~= "number" and type(type(step) == "table" and step[1]) ~= "number" then
+    core.fail("staggered: the seconds between the faults come first, as in staggered(0.5, a, b)")
+  end
+  lib.check_range("staggered: step", step)
+  return combine("staggered", step, { ... })
 end
 
 -- Returns `fault`, or calls it if it is a function(cluster), which may return nil to skip this round.
@@ -34,6 +52,7 @@ end
 --   min = 2, max = 8: seconds to wait before each; or mean = seconds, exponentially distributed
 --   duration = { 2, 6 }: seconds that it lasts; a number or { low, high }
 --   when: a moment of the target, which the fault awaits after each wait
+--   on: selects the node that "there" means in this round; with `when`, the nodes on which the moment counts
 --   times: the number of rounds; by default, until the run ends
 --   after, before: the first wait begins at the time `after`; no fault starts later than `before`
 local function every(options)
@@ -43,7 +62,7 @@ local function every(options)
   end
   options = lib.options_of("every", given, {
     fault = lib.none, min = 2, max = 8, mean = lib.none, duration = { 2, 6 }, times = math.huge, when = lib.none,
-    after = lib.none, before = math.huge },
+    on = lib.none, after = lib.none, before = math.huge },
     'every { fault = process.kill("leader"), min = 3, max = 3 }')
   lib.check_range("every: duration", options.duration)
   for _, key in ipairs { "min", "max", "mean", "times", "after", "before" } do
@@ -51,6 +70,7 @@ local function every(options)
       core.fail("every: " .. key .. ": expected a number, not a " .. type(options[key]))
     end
   end
+  lib.check_who(options.on)
   if options.when then core.need(nil, nil, true) end
   if not options.fault then core.fail("every: the fault is missing; write every { fault = partition.halves() }") end
   if type(options.fault) ~= "function" or lib.churns[options.fault] then lib.check_fault(options.fault) end
@@ -63,7 +83,11 @@ local function every(options)
     if options.after then sleep(math.max(0, options.after - now())) end
     while count < options.times do
       sleep(options.mean and exponential(options.mean) or uniform(options.min, options.max))
-      if options.when then cluster:await(options.when) end
+      if options.when then
+        cluster:await(options.when, options.on)
+      elseif options.on then
+        cluster.there = choose(cluster:pick(options.on))
+      end
       if now() > options.before then return end
       local fault = next_fault(options.fault, cluster)
       if fault then cluster:during(fault, lib.draw("every: duration", options.duration)) end
@@ -115,4 +139,5 @@ local function swarm(options)
   end
 end
 
-return { every = lib.strict("every", every), swarm = lib.strict("swarm", swarm), all_of = all_of }
+return { every = lib.strict("every", every), swarm = lib.strict("swarm", swarm), all_of = all_of,
+  staggered = staggered }

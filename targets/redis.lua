@@ -147,7 +147,7 @@ return {
   doc = "Redis 7 (package redis-server): one primary (node 1) and replicas, without failover",
   install = { package = "redis-server", command = "redis-server" },
   coverage = require "lib.redis_coverage",
-  lacks = { "range", "grant", "failover" },
+  lacks = { "revision", "grant", "failover" },
   ports = { client = port },
   settings = common.with_options({ reads = { "primary", "any" }, appendfsync = { "everysec", "always", "no" } },
     upkeep.options),

@@ -215,6 +215,8 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
     const char *moments[MOMENTS_MAX];
     size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
     const struct target *target = target_of(target_for_mutant(o->target, o->mutant));
+    const struct protocol *protocol = world_is_real_time(o->world) ? NULL : target->protocol;
+    const char *const *messages = protocol ? protocol->message_names : NULL;
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,
@@ -224,7 +226,9 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
                                 .target = &(struct asked_target){o, &target},
                                 .given_target = target,
                                 .moments = moments,
-                                .moments_count = moments_count};
+                                .moments_count = moments_count,
+                                .messages = messages,
+                                .messages_count = messages ? MESSAGE_KINDS_MAX : 0};
     return script_load(o->scenario_name, o->scenario_text, &so, e);
 }
 

@@ -17,7 +17,7 @@ struct module {
     const char *file, *globals[5];
 };
 static const struct module modules[] = {
-    {"nemesis/schedule.lua", {"every", "swarm", "all_of"}},
+    {"nemesis/schedule.lua", {"every", "swarm", "all_of", "staggered"}},
     {"nemesis/partition.lua", {"partition"}},
     {"nemesis/network.lua", {"network"}},
     {"nemesis/process.lua", {"process"}},

@@ -37,6 +37,8 @@ struct script_options {
     const struct target *given_target; /* as the command line names it; may be NULL */
     const char *const *moments;        /* the names of the target's moments; an element may be NULL */
     size_t moments_count;
+    const char *const *messages; /* likewise, those of the messages at which a fault can be aimed */
+    size_t messages_count;
 };
 
 enum service_kind {

@@ -103,6 +103,7 @@ struct world_config {
     uint32_t message_bytes;       /* the largest message between nodes; limits the batch of an append */
     bool message_bytes_given;     /* the scenario sets it; otherwise a node process allows larger messages */
     uint32_t log_entries;         /* capacity of a simulated node's log, a power of two; 0: the maximum */
+    uint32_t segment_bytes;       /* a simulated node begins a new file of its log beyond this size; 0: 8 MiB */
     enum topology topology;
 
     /* Their links, disks and processors. */

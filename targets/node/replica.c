@@ -410,7 +410,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->receiving.size = 0;
     r->free_reads_count = r->reads_used = 0;
     struct wal_recovered rec;
-    if (wal_open(env->disk, (struct wal_options){0}, &r->wal, &rec, e) != WAL_OK) {
+    if (wal_open(env->disk, (struct wal_options){env->segment_bytes}, &r->wal, &rec, e) != WAL_OK) {
         r->wal = NULL;
         return -1;
     }

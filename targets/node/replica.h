@@ -26,6 +26,7 @@ struct replica_env {
     const uint64_t *timeout_random;
     void (*before_step)(void *ctx, const void *state, const struct event *ev); /* only for a debugger */
     struct effect_set unobserved; /* effects that are not passed to `observe` */
+    uint32_t segment_bytes;       /* as in struct wal_options */
 };
 
 #define REPLICA_TIMERS (PROTOCOL_TIMERS_MAX + 1) /* one more for the leases */

@@ -302,6 +302,8 @@ struct protocol_counter {
 
 struct invariants;
 
+#define MESSAGE_KINDS_MAX 32
+
 struct protocol {
     const char *name, *doc;
     const struct invariants *invariants;     /* what an outside observer can check (invariants.h); may be NULL */
@@ -339,6 +341,8 @@ struct protocol {
     const char *remark;       /* for comparisons: how it differs from its paper in a way that figures show, or NULL */
     bool lacks_transfer;      /* it has a leader, but ignores EVENT_TRANSFER */
     bool lacks_restore;       /* it has a leader, but cannot form a new cluster from copies of one replica's disk */
+    /* MESSAGE_KINDS_MAX names, or NULLs, with which `describe` begins. Hunts aim faults at them. May be NULL. */
+    const char *const *message_names;
 };
 
 /* Former names, which users' protocols may still use. */

@@ -205,6 +205,14 @@ static int draw_between(lua_State *L) {
     return 1;
 }
 
+/* in_turn(list): returns the element whose turn it is. Seed 1 takes the first, seed 2 the second, and so on. */
+static int take_in_turn(lua_State *L) {
+    uint64_t count = lua_istable(L, 1) ? lua_rawlen(L, 1) : 0;
+    if (!count) script_fail(L, "in_turn: expected a list with at least one element");
+    lua_rawgeti(L, 1, (lua_Integer)((script_of(L)->seed + count - 1) % count + 1));
+    return 1;
+}
+
 /* drawn(text): runs the text as a scenario, and returns its table. */
 static int run_drawn_text(lua_State *L) {
     struct script *s = script_of(L);
@@ -252,6 +260,10 @@ char *script_drawn_text(const struct script *s, struct bytes text) {
     return next < s->load.betweens_count ? NULL : (char *)out.data;
 }
 
-const luaL_Reg params_globals[] = {{"param", declare_param},     {"supports", target_supports},
-                                   {"nodes_of", describe_nodes}, {"between", draw_between},
-                                   {"drawn", run_drawn_text},    {NULL, NULL}};
+const luaL_Reg params_globals[] = {{"param", declare_param},
+                                   {"supports", target_supports},
+                                   {"nodes_of", describe_nodes},
+                                   {"between", draw_between},
+                                   {"in_turn", take_in_turn},
+                                   {"drawn", run_drawn_text},
+                                   {NULL, NULL}};

@@ -74,6 +74,7 @@ static int new_workload(lua_State *L) {
     read_key_distribution(&f, &c);
     read_conflict_share(&f, &c);
     if (kind == WORKLOAD_REGISTER) fields_count(&f, "values", 0, 1000000, &c.values);
+    if (kind == WORKLOAD_REGISTER) fields_count(&f, "value_bytes", 0, 1 << 20, &c.value_bytes);
     if (kind == WORKLOAD_TRANSACTIONS) {
         bool lists = true;
         c.steps = 4;

@@ -251,14 +251,13 @@ static int compare_strings(const void *a, const void *b) {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* moments(): returns the names of the target's moments, sorted because their original order depends on the linker. */
-static int list_moments(lua_State *L) {
-    struct script *s = script_of(L);
-    if (s->loaded) script_fail(L, "moments: can only be called while the scenario is being loaded");
-    const char **texts = lua_newuserdatauv(L, s->load.options->moments_count * sizeof *texts, 0);
+/* Pushes the names that are not NULL. They are sorted, because the order of moments depends on the linker. */
+static int push_names(lua_State *L, const char *function, const char *const *names, size_t size) {
+    if (script_of(L)->loaded) script_fail(L, "%s: can only be called while the scenario is being loaded", function);
+    const char **texts = lua_newuserdatauv(L, size * sizeof *texts, 0);
     size_t count = 0;
-    for (size_t i = 0; i < s->load.options->moments_count; i++)
-        if (s->load.options->moments[i]) texts[count++] = s->load.options->moments[i];
+    for (size_t i = 0; i < size; i++)
+        if (names[i]) texts[count++] = names[i];
     qsort(texts, count, sizeof *texts, compare_strings);
     lua_createtable(L, (int)count, 0);
     for (size_t i = 0; i < count; i++) {
@@ -266,6 +265,16 @@ static int list_moments(lua_State *L) {
         lua_rawseti(L, -2, (lua_Integer)i + 1);
     }
     return 1;
+}
+
+static int list_moments(lua_State *L) {
+    const struct script_options *o = script_of(L)->load.options;
+    return push_names(L, "moments", o->moments, o->moments_count);
+}
+
+static int list_messages(lua_State *L) {
+    const struct script_options *o = script_of(L)->load.options;
+    return push_names(L, "message_names", o->messages, o->messages_count);
 }
 
 static int finish_await(lua_State *L, int status, lua_KContext context) {
@@ -337,10 +346,7 @@ static int core_jitter(lua_State *L) {
 const luaL_Reg nemesis_core[] = {
     {"await", core_await}, {"need", core_need}, {"expect", core_expect}, {"jitter", core_jitter}, {NULL, NULL}};
 
-const luaL_Reg nemesis_globals[] = {{"sleep", nemesis_sleep},
-                                    {"now", nemesis_now},
-                                    {"spawn", nemesis_spawn},
-                                    {"expect", start_expectation},
-                                    {"sometimes", record_moment},
-                                    {"moments", list_moments},
-                                    {NULL, NULL}};
+const luaL_Reg nemesis_globals[] = {{"sleep", nemesis_sleep},         {"now", nemesis_now},
+                                    {"spawn", nemesis_spawn},         {"expect", start_expectation},
+                                    {"sometimes", record_moment},     {"moments", list_moments},
+                                    {"message_names", list_messages}, {NULL, NULL}};

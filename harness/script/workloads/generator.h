@@ -99,6 +99,7 @@ struct workload_config {
     uint32_t conflict_ppm;
     uint32_t weights[OP_CUSTOM]; /* the mix, by op_function; all zero: the kind's default */
     uint32_t values;             /* register: 0 for unique values, else values are drawn from 0 to values - 1 */
+    uint32_t value_bytes;        /* register: 0 for numbers, else texts of up to this size */
     uint32_t steps;              /* transactions: the maximum number of steps */
     uint32_t appends_per_key;    /* transactions: appends until a key is replaced; 0: replace all every 100 writes */
     bool registers;              /* transactions write registers instead of appending to lists */

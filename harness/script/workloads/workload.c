@@ -151,9 +151,22 @@ static uint16_t draw_function(struct workload *w) {
     return f;
 }
 
-static struct value draw_value(struct workload *w) {
-    if (w->config.values) return VALUE_OF_INT((int64_t)prng_below(&w->values, w->config.values));
-    return VALUE_OF_INT(++w->next_value);
+/* Returns the number, padded with dots. Each doubling of the size is equally likely, so most values are small. */
+static struct value padded_value(struct workload *w, struct history *h, int64_t number) {
+    uint32_t most = w->config.value_bytes, doublings = 32 - (uint32_t)__builtin_clz(most);
+    most >>= prng_below(&w->values, doublings);
+    size_t size = prng_between(&w->values, most / 2, most);
+    struct buffer text = {0};
+    buffer_printf(&text, "v%jd", (intmax_t)number);
+    while (text.size < size) buffer_append(&text, ".", 1);
+    struct value value = {.kind = VALUE_STRING, .string = history_intern_bytes(h, bytes_of(text.data, text.size))};
+    buffer_free(&text);
+    return value;
+}
+
+static struct value draw_value(struct workload *w, struct history *h) {
+    int64_t number = w->config.values ? (int64_t)prng_below(&w->values, w->config.values) : ++w->next_value;
+    return w->config.value_bytes ? padded_value(w, h, number) : VALUE_OF_INT(number);
 }
 
 /* Draws the operation's argument, and records the value that the key would hold after it, if known. */
@@ -165,7 +178,7 @@ static void draw_argument(struct workload *w, struct history *h, struct gen_op *
         bool amount = o->effect & EFFECT_ON_NUMBER;
         op->argument = VALUE_OF_INT(amount ? (int64_t)prng_between(&w->values, 1, 5) : ++w->next_value);
     } else if (o->argument != ARGUMENT_NONE) {
-        op->argument = client->written = draw_value(w);
+        op->argument = client->written = draw_value(w, h);
         if (o->argument == ARGUMENT_PAIR && recent.kind != VALUE_NIL)
             op->argument = history_pair(h, recent, client->written);
         else
@@ -251,7 +264,8 @@ static int workload_update(struct generator *g, const struct gen_context *c, con
     if (ev->status == OP_FAIL && adds_element(client->f) && client->key_id == w->key_ids[client->key])
         w->writes[client->key]--;
     if (ev->status != OP_OK) return 0;
-    if (client->f == OP_READ && ev->value.kind == VALUE_INT) w->recent[client->key] = ev->value;
+    uint32_t written_kind = w->config.value_bytes ? VALUE_STRING : VALUE_INT;
+    if (client->f == OP_READ && ev->value.kind == written_kind) w->recent[client->key] = ev->value;
     if (client->written.kind != VALUE_NIL) w->recent[client->key] = client->written;
     return 0;
 }

@@ -6,6 +6,17 @@ local function pick(...) return choose { ... } end
 -- Whether the scenario can set the nodes' timeouts. Runs of other targets also cost a thousand times as much.
 local tunable = supports "cluster"
 if not tunable and supports "maelstrom" then return drawn(maelstrom.draw()) end
+
+-- The target's own settings. Those of a bundled protocol may rule out the faults or workloads that --set asks for.
+local any_fault = param("faults", "any") == "any"
+local varied, settings = param("settings", true) and varied_settings() or {}, {}
+if tunable and not (any_fault and param("workload", "any") == "any" and param("procedure", "any") == "any") then
+  varied = {}
+end
+local share = tunable and 0.25 or pick(0.2, 0.5, 0.8)
+for _, setting in ipairs(varied) do settings[setting.name] = chance(share) and choose(setting.values) or nil end
+use_settings(settings)
+
 local timeout = param("election_timeout", tunable and pick(0.15, 0.3, 0.3, 0.5) or 1)
 local function fitting_size() -- the kinds of a target may need another number of nodes than 3
   for size = 3, 15 do
@@ -27,37 +38,58 @@ for _, moment in ipairs(moments()) do
 end
 
 -- In a template, <a|b> becomes a or b, 2T becomes twice the election timeout, and $name becomes one of `words`.
+local function one_of(list)
+  local quoted = {}
+  for i, name in ipairs(list) do quoted[i] = '"' .. name:gsub("(%d)T", "%1\\084") .. '"' end -- not a time, such as 2T
+  return "<" .. table.concat(quoted, "|") .. ">"
+end
 local words = {
   one = '<"leader"|"leader"|"follower"|"random">',
   some = '<"leader"|"leader"|"follower"|"random"|"random"|"some"|"minority"|"majority"|"all">',
   clientside = 'clients = "only"<|, from = "all"|, from = "leader"|, to = "all"|, nodes = "leader">',
   links = '<|||, nodes = "leader"|, nodes = "random"|, to = "leader"|, from = "leader">',
+  pair = '<"leader", "follower"|"leader", "followers"|"follower", "leader"|"followers", "leader">',
+  message = one_of(message_names()),
 }
+-- With these words instead, any fault hits the node "there" or some of its links.
+local focused = setmetatable({
+  one = '"there"',
+  some = '"there"',
+  clientside = 'clients = "only", <nodes|from|to> = "there"',
+  links = '<, nodes = "there"|, from = "there"|, to = "there"|, from = "there", to = "peers"'
+    .. '|, from = "peers", to = "there"|, from = "peer", to = "there">',
+  pair = '<"there", "peers"|"there", "peer"|"peers", "there"|"peer", "there">',
+}, { __index = words })
+local nearby = setmetatable({ one = '<"peer"|"leader">', some = '<"peer"|"peers"|"others"|"leader">' },
+  { __index = words })
 local function alternative(list)
   local found = {}
   for word in list:gmatch("[^|]*") do found[#found + 1] = word end
   return choose(found)
 end
-local function fill(template)
-  return (template:gsub("<([^>]*)>", alternative):gsub("%$(%a+)", words):gsub("<([^>]*)>", alternative)
+local function fill(template, with)
+  return (template:gsub("<([^>]*)>", alternative):gsub("%$(%a+)", with or words):gsub("<([^>]*)>", alternative)
     :gsub("([%d.]+)T", function(times) return ("%.4g"):format(times * timeout) end))
 end
 
 -- Rows are { name, weight, template, ... }; `needs` and `step` are for supports(). Returns the rows that --set names,
--- or all rows. Each is repeated as often as its weight says.
+-- or all rows. Each is repeated as often as its weight says, but only after all others have had their turn.
 local function offered(rows, parameter)
   local wanted, names, out = param(parameter, "any"), {}, {}
   local list = "," .. wanted .. ","
   for _, row in ipairs(rows) do
     if row[2] > 0 and (not row.needs or supports(row.needs)) and (not row.step or supports(row.step)) then
       names[#names + 1], names[row[1]] = row[1], true
-      if wanted == "any" or list:find("," .. row[1] .. ",", 1, true) then
-        for i = #out + 1, #out + row[2] do out[i] = row end
-      end
+      if wanted == "any" or list:find("," .. row[1] .. ",", 1, true) then out[#out + 1] = row end
     end
   end
+  local turns = {}
+  for _, row in ipairs(out) do -- this also visits the rows that it appends
+    turns[row] = (turns[row] or 0) + 1
+    if turns[row] < row[2] then out[#out + 1] = row end
+  end
   for name in wanted:gmatch("[^,]*") do
-    if not (names[name] or wanted == "any" or parameter == "faults" and wanted == "none") then
+    if not (names[name] or wanted == "any" or wanted == "none" and (parameter == "faults" or parameter == "procedure")) then
       error(("--set %s=%s: this target and cluster have %s"):format(parameter, name, table.concat(names, ", ")), 0)
     end
   end
@@ -71,10 +103,9 @@ local crash = power and "disk.power_loss" or "process.kill"
 
 -- Returns the rows for faults that hit one of several programs of a node, or only nodes of one of several kinds.
 local function rows_for_parts()
-  local function quoted(name) return '"' .. name:gsub("(%d)T", "%1\\084") .. '"' end -- not a time, such as 2T
   local programs, holders, kinds = {}, {}, {}
   for id, node in ipairs(nodes_of(nodes) or {}) do
-    if node.kind and quoted(node.kind) ~= kinds[#kinds] then kinds[#kinds + 1] = quoted(node.kind) end
+    if node.kind and node.kind ~= kinds[#kinds] then kinds[#kinds + 1] = node.kind end
     for _, name in ipairs(#node.programs > 1 and node.programs or {}) do
       if not holders[name] then programs[#programs + 1], holders[name] = name, {} end
       table.insert(holders[name], id)
@@ -85,11 +116,16 @@ local function rows_for_parts()
   for _, name in ipairs(programs) do
     local ids = holders[name]
     local who = #ids == nodes and "$some" or ("<%s|{ %s }>"):format(table.concat(ids, "|"), table.concat(ids, ", "))
-    table.insert(of_program, ("%s(%s, { program = %s })"):format(stop, who, quoted(name)))
+    table.insert(of_program, ("%s(%s, { program = %s })"):format(stop, who, one_of { name }))
   end
-  local who = ('{ kind = <%s><|, count = "all"> }'):format(table.concat(kinds, "|"))
+  local who = ('{ kind = %s<|, count = "all"> }'):format(one_of(kinds))
   return of_program, { "kind", #kinds > 1 and 6 or 0, stop .. "(" .. who .. ")", stop .. "(" .. who .. ")",
     crash .. "(" .. who .. ")", "partition.one(" .. who .. ")" }
+end
+
+-- Returns a template in which a network fault hits up to three kinds of messages; most kinds are rarely sent.
+local function on_messages(fault)
+  return "all_of(" .. ("network." .. fault .. ", message = $message$links }"):rep(3, ",\n        ") .. ")"
 end
 
 local linked = nodes >= 3 and 1 or 0
@@ -100,16 +136,24 @@ local at_moment = { "moment", #all_moments > 0 and 6 * linked or 0, 'process.res
 local changing = { "members", 1, needs = "membership" }
 local faults = offered({
   { "kill", 4, "process.kill($some)", "process.restart($some, { down = <0.01|0.1> })" },
+  { "stop", 1, "process.terminate($some, { grace = <0.01|10> })", "process.start_failure($some, { times = <1|2> })" },
   { "power", power and 2 or 0, "disk.power_loss($some, { keep = <0|0.3|0.9>, tear = <0|0.3> })" },
   { "destroy", forgets and 0 or linked,
     supports "failover" and "process.destroy($one)" or 'process.destroy("follower")' },
   { "cut", 6 * linked, "partition.one($one)", "partition.isolate($one<|, { clients = true }>)",
     "partition.<halves|bridge|ring>()",
-    'partition.majority_minority { leader = "minority" }', 'partition.one_way("leader", "<follower|followers>")',
-    'partition.one_way("<follower|followers>", "leader")' },
+    'partition.majority_minority { leader = "minority" }', "partition.one_way($pair)", "partition.one_way($pair)" },
+  { "absence", (tunable and 1 or 6) * linked, focus = true, -- a node misses what happens to the others
+    'staggered({ 1T, 4T }, partition.one("there"), process.restart(<"others"|"others"|"peers">, { down = 0.01 }))' },
   { "loss", 3 * linked, "network.loss { p = <0.1|0.3|0.5>$links }" },
   { "disorder", 2 * linked, "network.duplicate { p = <0.2|0.5>$links }",
     "network.reorder { p = <0.1|0.3>, jitter = <0.1|0.3|1>T$links }", needs = "disorder" },
+  { "wire", linked, "network.corrupt { p = <0.02|0.2>$links }",
+    'network.corrupt { p = 0.2, checksums = "broken"$links }', "network.reset { nodes = $some }",
+    "network.rate { bytes_per_s = <20000|100000>$links }" },
+  { "message", #message_names() > 0 and 4 * linked or 0, on_messages "loss { p = <0.5|1|1>",
+    on_messages "late { p = <0.5|1>, by = { 1T, <3|10>T }",
+    on_messages "late { p = 1, nth = <1|2|3>, by = { 1T, 10T }", on_messages "duplicate { p = 1" },
   { "late", avoid and 0 or 4 * linked, "network.late { p = <0.05|0.2|0.5>, by = { 1T, <3|10>T }$links }" },
   { "delay", avoid and 0 or 3 * linked, 'network.delay { to = "leader", by = { 0.4T, 0.95T }, jitter = 0 }',
     "network.delay { by = <0.2|1|5>T, jitter = 0$links }" },
@@ -121,9 +165,15 @@ local faults = offered({
   { "clients", 3, "network.loss { p = <0.2|0.5|1>, $clientside }",
     "network.late { p = <0.2|0.5>, by = { 1T, <5|25>T }, $clientside }",
     tunable and "network.delay { by = <1|3>T, jitter = 0, $clientside }" or 'network.reset { clients = "only" }' },
-  { "clock", 1, "clock.<drift|drift|skew>($some)" },
-  { "preempt", 6, 'process.preempt(<"all"|"all"|"leader">, { up_to = <0.001|0.003|0.02> })', needs = "preempt" },
+  { "clock", 1, "clock.drift($some)", "clock.<skew|jump|strobe>($some)" },
+  { "preempt", 6, 'process.preempt(<"all"|"all"|"leader">, { up_to = <0.001|0.003|0.02><|||, calls_only = true> })',
+    needs = "preempt" },
   { "stall", (avoid or forgets) and 0 or tunable and 1 or 5, "disk.stall($one, { by = <0.2|1|8|8>T })" },
+  -- A node may stop at an error of its disk. One that then forgets its state would be a crash too many.
+  { "disk", power and not (avoid or forgets) and 2 or 0, "disk.error($some, { sync = <0.02|0.3>, write = <0|0|0.1> })",
+    "disk.full($some, { bytes = <1|20000> })", "disk.slow($some, { by = <0.01|0.1>T })" },
+  { "unreadable", power and not (avoid or forgets) and 1 or 0, focus = true,
+    'all_of(disk.read_error("there", { read = <0.1|0.5> }), process.restart("there", { down = 0.01 }))' },
   { "transfer", (leased and 5 or 2) * linked, "function(cluster) cluster:transfer(cluster:random_node()) end",
     needs = "transfer" },
   { "cascade", (leased and 3 or tunable and 1 or 0) * linked, [[function(cluster)
@@ -147,13 +197,12 @@ local function rows_where(condition)
 end
 
 -- Changes of the members come on top of the other faults.
-local any_fault = param("faults", "any") == "any"
 local members_wanted = param("members", not any_fault and #rows_where(function(row) return row == changing end) > 0)
 if members_wanted and not supports "membership" then
   error("--set members=true: this target's membership is fixed", 0)
 end
 faults = rows_where(function(row) return row ~= changing end)
-if nodes == 1 then words.one, words.some = "1", "1" end
+if nodes == 1 then words.one, words.some, nearby.one, nearby.some = "1", "1", "1", "1" end
 
 -- Most runs are small, because many cheap runs find most bugs. Only long and heavy ones fill logs, queues and tables.
 local size = choose(offered({
@@ -165,7 +214,7 @@ local small = size == "small"
 
 local plain = tunable and 8 or 2 -- simple workloads are cheap, and find most protocol bugs
 local workloads = {
-  { "register", 5 * plain, "register { $load, keys = $keys, mix = { $mix } }" },
+  { "register", 5 * plain, "register { $load, keys = $keys, mix = { $mix }$values }" },
   { "append", plain, "append { $load, keys = $keys }", needs = "append" },
   { "counter", 1, "counter { $load }", needs = "add" },
   { "set", 1, "set { $load, keys = $keys }", needs = "set-add" },
@@ -176,29 +225,47 @@ local workloads = {
   { "write_skew", 1, "write_skew { $load }", needs = "compare" },
   { "log", 1, "log { $load }", needs = "txn" },
   { "queue", 1, "queue { $load }", needs = "order", step = "range" },
-  { "jobs", 1, "jobs { $clients, rate = 5, visible_after = <0.5|2> }", needs = "order", step = "range" },
+  { "jobs", 1, "jobs { $clients, rate = 5, visible_after = <0.5|2> }", needs = "range", step = "grant" },
   { "lock", 1, "lock { $clients, keys = $keys, ttl = <1|5>, hold = <0.1|1> }", needs = "order", step = "grant" },
   { "lock_service", tunable and 0 or 1, "lock { $clients, keys = 1, hold = 1.2, service = true }",
-    needs = "order", step = "grant" },
+    needs = "lock" },
   { "election", 1, "election { $clients, ttl = <1|2>, reign = <0.2|1> }", needs = "order", step = "grant" },
-  { "leases", 3, "leases { $clients, ttl = <2|3>T, renewals = <3|40>, pause = 0.5 }", needs = "order", step = "range" },
-  { "watch", 2, "watch { $load, watchers = $watchers, compact = <0|0.05|0.2> }", needs = "order", step = "range" },
+  { "leases", 3, "leases { $clients, ttl = <2|3>T, renewals = <3|40>, pause = 0.5 }", needs = "range", step = "grant" },
+  { "watch", 2, "watch { $load, watchers = $watchers, compact = <0|0.05|0.2> }", needs = "revision" },
   { "registry", 1, "registry { $clients, watchers = $watchers, services = <2|8>, ttl = <0.5|2> }",
-    needs = "order", step = "range" },
-  { "history", 1, "history { $load, compact = <0.05|0.2> }", needs = "order", step = "range" },
-  { "revisions", 2, "revisions { $load, keys = <2|4>, compact = <0|0.05> }", needs = "order", step = "range" },
+    needs = "revision", step = "grant" },
+  { "history", 1, "history { $load, compact = <0.05|0.2> }", needs = "revision" },
+  { "revisions", 2, "revisions { $load, keys = <2|4>, compact = <0|0.05> }", needs = "revision" },
 }
 if sequential then -- harrow decides sequential consistency only for these
   local decided = { register = true, append = true, transactions = true }
   for _, row in ipairs(workloads) do row[2] = decided[row[1]] and row[2] or 0 end
 end
-local workload = choose(offered(workloads, "workload"))
+local workload = in_turn(offered(workloads, "workload"))
+
+-- An operator's procedure runs beside the faults. A restore loses writes by design, and needs its own check.
+local changes = supports "membership" and nodes >= 3 and nodes <= 12 and 1 or 0
+local procedures = offered({
+  { "restart", linked, "operator.restart { down = <0.1|2>T, pause = <0.1|2>T, $start }" },
+  { "upgrade", not tunable and #varied > 0 and linked or 0, "operator.upgrade { to = $setting, down = 0.1T, $start }" },
+  { "replace", changes, "operator.replace { who = $one, notice = <0|4>T, $start }", spares = 2 },
+  { "reconcile", changes, ("operator.reconcile { size = { %d, %d }, crash = <0|0.4>, pause = 1T, $start }")
+    :format(nodes + 2, nodes), spares = 3 },
+  { "evacuate", changes, "operator.evacuate { limit = 0.5T, notice = 3T, $start }", spares = 3 },
+  { "restore", power and any_fault and linked or 0, "operator.restore { age = <1|6>T, down = 1T, $start }",
+    needs = "restore" },
+}, "procedure")
+local procedure = #procedures > 0 and (param("procedure", "any") ~= "any"
+  or small and any_fault and not members_wanted and workload[1] == "register" and chance(0.1)) and choose(procedures)
+local operation = procedure and procedure[1]
+if operation == "restore" then workload = { "set", 1, 'set { $load, keys = 2, mix = { ["set-add"] = 1 } }' } end
 
 -- A test of liveness: a minority stays faulty to the end, and the others must keep serving.
 local simple = workload[1] == "register" or workload[1] == "append"
 local can_test_quorum = tunable and simple and nodes >= 3
 local quorum = param("quorum",
-  can_test_quorum and size ~= "heavy" and any_fault and not members_wanted and chance(0.12))
+  can_test_quorum and size ~= "heavy" and any_fault and not members_wanted and not procedure and chance(0.14))
+if procedure and (quorum or members_wanted) then error("--set procedure needs quorum=false and members=false", 0) end
 if quorum and members_wanted then error("--set quorum=true needs fixed members; use --set members=false", 0) end
 if quorum and not can_test_quorum then
   error("--set quorum=true needs a bundled protocol, --set nodes=3 or more, and --set workload=register,append", 0)
@@ -223,13 +290,14 @@ end
 -- The system first gets time to serve, or the faults might leave nothing to check. A few runs disturb its start, too.
 local calm = chance(0.05) and 0 or 3 * timeout + (simple and 0.5 or 2)
 local limit = 40 * timeout -- for a quorum to serve again
+if procedure then time = time + 4 * nodes * timeout + (tunable and 0 or 15) end
 time = param("time", quorum and math.ceil(calm + (small and 20 * timeout or time) + 2 * limit) or time + calm // 1)
 if quorum and time <= calm + 2 * limit then -- too short for the test to fail
   quorum = param("quorum", false)
   if quorum then error(("--set quorum=true needs a time of more than %g seconds"):format(calm + 2 * limit), 0) end
 end
 calm = math.min(calm, time / 4)
-local faults_end = quorum and time - 2 * limit
+local faults_end = quorum and time - 2 * limit or procedure and time / 2
 
 clients, rate = param("clients", clients), param("rate", small and rate or math.min(rate, math.ceil(20000 / time)))
 words.clients, words.watchers = "clients = " .. clients, clients // 2
@@ -238,7 +306,9 @@ words.keys = param("keys", keys)
 local reads = (quorum or not small) and pick(1, 1, 3) or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
 local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
 if rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
-words.mix = ("read = %d, write = 3%s"):format(reads, cas)
+words.mix = ("read = %d, write = 3%s%s"):format(reads, cas, supports "delete" and chance(0.15) and ", delete = 1" or "")
+local value_bytes = param("value_bytes", chance(0.15) and (tunable and pick(300, 2000, 20000) or 60000) or 0)
+words.values = value_bytes > 0 and ", value_bytes = " .. value_bytes or ""
 
 local nemesis = {}
 local function add_nemesis(fault, when, after, schedule)
@@ -247,20 +317,30 @@ local function add_nemesis(fault, when, after, schedule)
 end
 
 -- These faults change only messages and syncs that happen. They have no effect where another fault has silenced the
--- node, so they are not combined with such a fault, begin earlier, and last longer.
+-- node, so they begin earlier than other faults, and last longer.
 local mild = { loss = true, disorder = true, late = true, delay = true, lag = true, clients = true, stall = true,
-  preempt = true }
-local function is_plain(row) return row[1] ~= "moment" and not row[3]:find("^function") end
-local function can_combine(row, other)
-  local alike = mild[row[1]] == mild[other[1]] or row[1] == "late" and other[1] == "cut"
-  return alike and row ~= other and is_plain(row) and is_plain(other)
+  preempt = true, wire = true, message = true, disk = true, clock = true }
+
+-- Returns several faults as one, which mostly hit the node "there": at once, or one after the other.
+local function compose(row, others)
+  local parts, at_once = { fill(template_of(row), focused) }, chance(0.5)
+  for _ = 1, pick(1, 1, 2) do
+    local other = choose(others)
+    local part = fill(template_of(other), chance(0.7) and focused or nearby)
+    table.insert(parts, mild[other[1]] and 1 or #parts + 1, part)
+    at_once = at_once and mild[other[1]] == mild[row[1]]
+  end
+  return (at_once and "all_of(" or "staggered({ 0.3T, <1|3>T }, ") .. table.concat(parts, ",\n        ") .. ")"
 end
 
 -- A destroyed node and the faulty minority could be a majority.
 -- So could a node that has forgotten its state.
-local lasting = { destroy = true, kill = forgets, power = forgets, moment = forgets, cascade = forgets }
-if quorum then faults = rows_where(function(row) return not lasting[row[1]] end) end
-local starters = rows_where(function(row) return row[1] ~= "moment" end)
+local lasting = { destroy = true, kill = forgets, stop = forgets, power = forgets, moment = forgets,
+  cascade = forgets, absence = forgets }
+if quorum or procedure then faults = rows_where(function(row) return not lasting[row[1]] end) end
+local waiting = { moment = true, message = true } -- what they wait for may never come
+local starters = rows_where(function(row) return not waiting[row[1]] end)
+local function is_plain(row) return not waiting[row[1]] and row[1] ~= "destroy" and not row[3]:find("^function") end
 if #starters > 0 and chance(0.15) then
   local only = choose(starters)
   faults, starters = { only }, { only }
@@ -270,45 +350,89 @@ local function schedule_of(row)
   local pauses = { "min = 0.2T, max = 1T", "min = 1T, max = 4T", "min = 3T, max = 10T", "min = 10T, max = 30T" }
   local durations = { "0.2T, 1T", "1T, 4T", "2T, 8T", "5T, 20T" }
   local rest = size == "long" and random(2, 4) or random(1, (mild[row[1]] or size == "heavy") and 2 or 3)
-  return ("%s%s, duration = { %s }"):format(quorum and ("before = %.4g, "):format(faults_end) or "", pauses[rest],
+  return ("%s%s, duration = { %s }"):format(faults_end and ("before = %.4g, "):format(faults_end) or "", pauses[rest],
     durations[random(mild[row[1]] and 2 or 1, 4)])
 end
 
-local rows, has_mild, has_starter = {}, false, false -- a moment may never come, so one fault must not need one
-local count = #faults == 0 and 0 or quorum and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
+local rows, has_mild, has_starter = {}, false, false
+local count = (#faults == 0 or operation == "restore") and 0 or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 for i = 1, count do
   rows[i] = choose(i == count and not has_starter and #starters > 0 and starters or faults)
-  has_mild, has_starter = has_mild or mild[rows[i][1]], has_starter or rows[i][1] ~= "moment"
+  has_mild, has_starter = has_mild or mild[rows[i][1]], has_starter or not waiting[rows[i][1]]
 end
-for _, row in ipairs(rows) do
-  local fault, second = template_of(row), choose(faults)
-  if chance(0.4) and can_combine(row, second) then
-    fault = "all_of(" .. fault .. ", " .. template_of(second) .. ")"
+local plain_faults = rows_where(is_plain)
+for i, row in ipairs(rows) do
+  local fault, when = template_of(row), row == at_moment
+  local composed = is_plain(row) and chance(0.35)
+  if composed then fault, when = compose(row, plain_faults), i < count and #all_moments > 0 and chance(0.3) end
+  local aim = when and ("when = %s, "):format(one_of(all_moments)) or (composed or row.focus) and "on = $one, " or ""
+  add_nemesis(fault, aim, calm + (has_mild and not mild[row[1]] and math.min(3 * timeout, time / 8) or 0),
+    schedule_of(row))
+end
+
+-- Upkeep comes on top of the faults, so that they interrupt it.
+local tasks = {}
+for _, task in ipairs(param("upkeep", true) and upkeep_tasks() or {}) do
+  if not (avoid and task == "compact") then tasks[#tasks + 1] = task end
+end
+for _ = 1, #tasks > 0 and pick(0, 1, 2, 3) or 0 do
+  local task, aim = ("upkeep(%s, $some)"):format(one_of(tasks)), ""
+  if #plain_faults > 0 and chance(0.25) then
+    task = fill(("staggered({ 0, 0.05 }, %s, %s)"):format(task, template_of(choose(plain_faults))), focused)
+    aim = "on = $one, "
   end
-  add_nemesis(fault, row[1] == "moment" and ('when = %q, '):format(choose(all_moments)) or "",
-    calm + (has_mild and not mild[row[1]] and math.min(3 * timeout, time / 8) or 0), schedule_of(row))
+  add_nemesis(task, aim, calm, "<min = 0.5, max = 2|min = 2, max = 6>, duration = 0.5")
 end
 
 local tries, checks = pick(2, 4, 20), ""
 if quorum then
+  local function add_lasting(fault, aim)
+    add_nemesis(fault, aim or "", math.max(calm, faults_end - 6 * timeout), "min = 1T, max = 6T, duration = 86400")
+  end
   words.few = '<"leader"|"leader"|"follower"|"minority">'
-  add_nemesis(pick("process.<kill|pause>($few)", "partition.isolate($few)", "partition.isolate($few)",
-    'partition.one_way(<"followers", "leader"|"leader", "followers"|"all", "follower">)',
-    '<network.loss { p = 0.5|network.late { p = 0.5, by = { 1T, 10T }>, nodes = "follower" }'),
-    "", math.max(calm, faults_end - 6 * timeout), "min = 1T, max = 6T, duration = 86400")
+  if chance(0.5) then
+    add_lasting(pick("process.<kill|pause>($few)", "partition.isolate($few)", "partition.bridge()",
+      'partition.one_way(<"followers", "leader"|"leader", "followers"|"all", "follower">)',
+      '<network.loss { p = 0.5|network.late { p = 0.5, by = { 1T, 10T }>, nodes = "follower" }'))
+  else -- some nodes lose some of their links, in either direction
+    for _ = 1, random((nodes - 1) // 2) do
+      add_lasting(fill("<partition.one_way($pair)|all_of(partition.one_way($pair), partition.one_way($pair))>", focused),
+        "on = $one, ")
+    end
+  end
   checks = ("  checks = { linearizable(), majority_serves { within = %g }, catches_up { within = %g } },\n")
     :format(limit, limit)
   tries = 2
 end
 
+if procedure then
+  local brief = rows_where(function(row) return is_plain(row) and not row.focus and not mild[row[1]] end)
+  words.start = fill(("after = %.4g"):format(calm + timeout) .. (#brief > 0 and chance(0.7)
+    and ",\n      during = " .. template_of(choose(brief)) .. ", duration = { 1T, 6T }" or ""))
+  local changed = operation == "upgrade" and choose(varied)
+  words.setting = changed and one_of { changed.name .. "=" .. choose(changed.values) }
+  nemesis[#nemesis + 1] = "    " .. fill(template_of(procedure)) .. ",\n"
+  if operation == "restore" then checks = "  checks = { restored() },\n" end
+end
+
 local latency = param("latency", math.min(pick(0.0002, 0.0005, 0.002, 0.01, 0.03), timeout / 20))
 local network = ("latency = %g, jitter = %g"):format(latency, latency / 2)
-if param("regions", chance(0.1)) then
+if param("regions", chance(0.1)) or operation == "evacuate" then
   local placement = {}
   for i = 1, nodes do placement[i] = '"<east|west>"' end
+  placement[1], placement[nodes] = '"east"', '"west"'
+  if operation == "evacuate" then
+    for i = 2, nodes - 1 do placement[i] = '"east"' end
+    add_nemesis(("network.delay { nodes = %d, by = 0.6T }"):format(nodes), "", calm, "max = 1T, duration = 86400")
+  elseif any_fault and not faults_end and nodes > 1 and chance(0.3) then
+    add_nemesis("partition.region()", "", calm, schedule_of { "cut" })
+  end
   network = fill('regions = { names = { "east", "west" }, rtt = { { 0.001, 0.1T }, { 0.1T, 0.001 } },\n'
     .. "    placement = { " .. table.concat(placement, ", ") .. " } }")
 end
+
+local bandwidth = param("bandwidth", small and not faults_end and chance(0.05) and 1000000 or 0)
+if bandwidth > 0 then network = network .. ", bandwidth = " .. bandwidth end
 
 local op_timeout = param("timeout", timeout * (tunable and pick(4, 10, 20) or 8))
 local client = ("timeout = %g, pinned = %s"):format(op_timeout, sided and '"side"' or pinned)
@@ -319,27 +443,39 @@ if tunable then
   client = ("%s, try_timeout = %g"):format(client, param("try_timeout", math.min(op_timeout, timeout * tries)))
   cluster = ([[ stable = true,
   cluster = { election_timeout = %g, heartbeat = %.3g, reads = %q, snapshot_entries = %s, message_bytes = %s,
-    log_entries = %s, sync = %s },]]):format(timeout, param("heartbeat", timeout / pick(3, 3, 5)),
+    log_entries = %s, segment_bytes = %s, sync = %s, costs = %q,
+    clock_drift_ppm = %s%s },]]):format(timeout, param("heartbeat", timeout / pick(3, 3, 5)),
     read_mode, param("snapshot_entries", snapshot_entries),
-    param("message_bytes", pick(512, 2048, 16384)), log_entries,
-    pick("{ 0.0002, 0.002 }", "{ 0.0002, 0.002 }", "{ 0.002, 0.01 }"))
+    param("message_bytes", pick(512, 2048, 16384)), log_entries, param("segment_bytes", pick(512, 8192, 8 << 20)),
+    pick("{ 0.0002, 0.002 }", "{ 0.0002, 0.002 }", "{ 0.002, 0.01 }"),
+    param("costs", chance(0.15) and "measured" or "none"), param("clock_drift_ppm", pick(50000, 50000, 200000)),
+    any_fault and supports "transfer" and not faults_end and chance(0.04) and ", leader = " .. random(nodes) or "")
 else
-  local settings, text = {}, table.concat(nemesis)
+  local fields, text = {}, table.concat(nemesis)
   if text:find("disk.power_loss", 1, true) then
     -- Linux may write files back at any time, and does so after 30 seconds. That needs a longer run.
     local writeback = pick(false, 3, 3, 30)
     if writeback == 30 then time = time + 20 end
-    settings[1] = ("writeback = %s, folder_sync = %s"):format(writeback, not avoid and chance(0.3))
+    fields[1] = ("writeback = %s, folder_sync = %s"):format(writeback, not avoid and chance(0.3))
   end
   if supports "preempt" then -- Go has races only with several processors, but they make a run slower
     local processors = text:find("process.preempt", 1, true) and pick(2, 4, 4) or pick(1, 1, 1, 2)
-    settings[#settings + 1] = "processors = " .. param("processors", processors)
+    fields[#fields + 1] = "processors = " .. param("processors", processors)
   end
-  if #settings > 0 then cluster = ("\n  cluster = { %s },"):format(table.concat(settings, ", ")) end
+  if #fields > 0 then cluster = ("\n  cluster = { %s },"):format(table.concat(fields, ", ")) end
+end
+if next(settings) then
+  cluster = cluster .. "\n  settings = {\n"
+  for _, setting in ipairs(varied) do
+    local value = settings[setting.name]
+    if value then cluster = cluster .. ("    %s = %q,\n"):format(setting.name, value) end
+  end
+  cluster = cluster .. "  },"
 end
 
-local workload_text, spares = fill(template_of(workload)), 0
-if param("members", members_wanted or any_fault and supports "membership" and not quorum and chance(0.15)) then
+local workload_text = fill(template_of(workload))
+local spares = procedure and procedure.spares or 0
+if param("members", members_wanted or any_fault and supports "membership" and not faults_end and chance(0.17)) then
   spares = math.min(tunable and pick(2, 3, 4) or 2, 15 - nodes)
   local fewest = math.min(nodes, tunable and pick(1, 2, 3, 3) or 3)
   local most = math.max(nodes, nodes + spares - random(0, 1))

@@ -268,6 +268,7 @@ void node_boot(struct sim_node *n) {
     }
     struct replica_env env = {.ctx = n,
                               .disk = &n->disk.base,
+                              .segment_bytes = n->sim->config.segment_bytes,
                               .send = env_send,
                               .timer = env_timer,
                               .respond = env_respond,

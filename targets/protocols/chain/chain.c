@@ -211,5 +211,6 @@ const struct protocol chain_protocol = {
     .reads_known = 1u << READ_LOG | 1u << READ_INDEX | 1u << READ_LEASE | 1u << READ_LOCAL,
     .end_turn = chain_end_turn,
     .describe = chain_message_describe,
+    .message_names = chain_message_names,
     LOG_PROTOCOL_FUNCTIONS,
 };

@@ -163,4 +163,5 @@ void chain_on_confirmed(struct chain_node *r, uint8_t from, const struct chain_m
 static inline struct batch chain_batch(const struct chain_message *m) {
     return (struct batch){m->index, m->log_epoch, m->entries, m->data};
 }
+extern const char *const chain_message_names[MESSAGE_KINDS_MAX];
 size_t chain_message_describe(struct bytes message, char *out, size_t capacity);

@@ -55,16 +55,17 @@ bool chain_message_decode(struct bytes b, struct chain_message *m) {
     return m->kind != CHAIN_UPDATE || batch_is_valid(&batch, m->epoch);
 }
 
-size_t chain_message_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {
+const char *const chain_message_names[MESSAGE_KINDS_MAX] = {
 #define MESSAGE MESSAGE_NAME
 #include "targets/protocols/chain/messages.def"
-    };
+};
+
+size_t chain_message_describe(struct bytes message, char *out, size_t capacity) {
     struct chain_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!chain_message_decode(message, &m)) return text_end(&t, "undecodable");
     text_add(&t, m.pre_vote ? "pre-" : "");
-    text_add(&t, names[m.kind]);
+    text_add(&t, chain_message_names[m.kind]);
     text_number(&t, " epoch=", m.epoch);
     if (m.kind == CHAIN_VOTE_REQUEST || m.kind == CHAIN_HEARTBEAT)
         for (uint8_t at = 0; at < m.order.length; at++) text_number(&t, at ? ",n" : " chain=n", m.order.node[at] + 1u);

@@ -329,5 +329,6 @@ const struct protocol epaxos_protocol = {
     .scratch_needed = scratch_needed,
     .end_turn = end_turn,
     .describe = epaxos_message_describe,
+    .message_names = epaxos_message_names,
     PROTOCOL_FUNCTIONS,
 };

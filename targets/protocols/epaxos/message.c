@@ -64,16 +64,17 @@ static uint8_t nodes_of(struct bytes message) {
     return 0;
 }
 
-size_t epaxos_message_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {
+const char *const epaxos_message_names[MESSAGE_KINDS_MAX] = {
 #define MESSAGE MESSAGE_NAME
 #include "targets/protocols/epaxos/messages.def"
-    };
+};
+
+size_t epaxos_message_describe(struct bytes message, char *out, size_t capacity) {
     struct epaxos_message m;
     struct text t = {.out = out, .capacity = capacity};
     uint8_t nodes = nodes_of(message);
     if (nodes == 0 || !epaxos_message_decode(message, nodes, &m)) return text_end(&t, "undecodable");
-    text_add(&t, names[m.kind]);
+    text_add(&t, epaxos_message_names[m.kind]);
     if (m.id.number) {
         text_number(&t, " ", m.id.replica + 1u);
         text_number(&t, ".", m.id.number);

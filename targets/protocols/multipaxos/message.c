@@ -90,16 +90,17 @@ static void describe_configurations(const struct multipaxos_message *m, struct t
     }
 }
 
-size_t multipaxos_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {
+const char *const multipaxos_message_names[MESSAGE_KINDS_MAX] = {
 #define MESSAGE MESSAGE_NAME
 #include "targets/protocols/multipaxos/messages.def"
-    };
+};
+
+size_t multipaxos_describe(struct bytes message, char *out, size_t capacity) {
     struct multipaxos_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!multipaxos_decode(message, &m)) return text_end(&t, "undecodable");
     text_add(&t, m.canvass ? "canvass-" : "");
-    text_add(&t, names[m.kind]);
+    text_add(&t, multipaxos_message_names[m.kind]);
     text_ballot(&t, m.ballot);
     if (m.slot) text_number(&t, " slot=", m.slot);
     if (m.entries) text_number(&t, " entries=", m.entries);

@@ -298,5 +298,6 @@ const struct protocol multipaxos_protocol = {
     .members = mp_members,
     .change = mp_change,
     .describe = multipaxos_describe,
+    .message_names = multipaxos_message_names,
     PROTOCOL_FUNCTIONS,
 };

@@ -149,4 +149,5 @@ void mp_change(void *state, uint64_t now_ns, uint64_t token, const struct member
 const struct members *mp_members(const void *state, uint64_t *index, bool *committed);
 
 /* message.c */
+extern const char *const multipaxos_message_names[MESSAGE_KINDS_MAX];
 size_t multipaxos_describe(struct bytes message, char *out, size_t capacity);

@@ -68,15 +68,16 @@ bool paxos_decode(struct bytes b, struct paxos_message *m) {
     }
 }
 
-size_t paxos_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {
+const char *const paxos_message_names[MESSAGE_KINDS_MAX] = {
 #define MESSAGE MESSAGE_NAME
 #include "targets/protocols/paxos/messages.def"
-    };
+};
+
+size_t paxos_describe(struct bytes message, char *out, size_t capacity) {
     struct paxos_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!paxos_decode(message, &m)) return text_end(&t, "undecodable");
-    text_add(&t, names[m.kind]);
+    text_add(&t, paxos_message_names[m.kind]);
     text_number(&t, " slot=", m.slot);
     if (m.ballot && m.kind != PAXOS_SNAPSHOT) text_ballot(&t, m.ballot);
     if (m.accepted) text_number(&t, " accepted=", m.accepted);

@@ -178,5 +178,6 @@ const struct protocol paxos_protocol = {
     .scratch_needed = effects_scratch_for_messages,
     .end_turn = end_turn,
     .describe = paxos_describe,
+    .message_names = paxos_message_names,
     PROTOCOL_FUNCTIONS,
 };

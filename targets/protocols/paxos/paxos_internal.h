@@ -145,6 +145,7 @@ void px_on_snapshot(struct paxos *p, uint8_t from, const struct paxos_message *m
 void px_on_installed(struct paxos *p, uint64_t index, struct effects *fx);
 
 /* message.c */
+extern const char *const paxos_message_names[MESSAGE_KINDS_MAX];
 size_t paxos_describe(struct bytes message, char *out, size_t capacity);
 
 /* reads.c */

@@ -45,16 +45,17 @@ static void describe_configurations(struct text *t, struct bytes entries) {
     }
 }
 
-size_t raft_message_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {
+const char *const raft_message_names[MESSAGE_KINDS_MAX] = {
 #define MESSAGE MESSAGE_NAME
 #include "targets/protocols/raft/messages.def"
-    };
+};
+
+size_t raft_message_describe(struct bytes message, char *out, size_t capacity) {
     struct raft_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!raft_message_decode(message, &m)) return text_end(&t, "undecodable");
     text_add(&t, m.pre_vote ? "pre-" : "");
-    text_add(&t, names[m.kind]);
+    text_add(&t, raft_message_names[m.kind]);
     text_number(&t, " term=", m.term);
     if (m.kind != RAFT_VOTE_REPLY && m.kind != RAFT_TIMEOUT_NOW) text_number(&t, " index=", m.index);
     if (m.log_term) text_number(&t, " log_term=", m.log_term);

@@ -202,5 +202,6 @@ const struct protocol raft_protocol = {
     .members = members,
     .change = change,
     .describe = raft_message_describe,
+    .message_names = raft_message_names,
     LOG_PROTOCOL_FUNCTIONS,
 };

@@ -117,4 +117,5 @@ void membership_advance(struct raft *r, struct effects *fx); /* a leader calls i
 static inline struct batch raft_batch(const struct raft_message *m) { /* of an APPEND_REQUEST */
     return (struct batch){m->index, m->log_term, m->entries, m->data};
 }
+extern const char *const raft_message_names[MESSAGE_KINDS_MAX];
 size_t raft_message_describe(struct bytes message, char *out, size_t capacity);

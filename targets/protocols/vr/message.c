@@ -41,15 +41,16 @@ bool vr_message_decode(struct bytes b, struct vr_message *m) {
     return batch_is_valid(&m->batch, m->view);
 }
 
-size_t vr_message_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {
+const char *const vr_message_names[MESSAGE_KINDS_MAX] = {
 #define MESSAGE MESSAGE_NAME
 #include "targets/protocols/vr/messages.def"
-    };
+};
+
+size_t vr_message_describe(struct bytes message, char *out, size_t capacity) {
     struct vr_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!vr_message_decode(message, &m)) return text_end(&t, "undecodable");
-    text_add(&t, names[m.kind]);
+    text_add(&t, vr_message_names[m.kind]);
     text_number(&t, " view=", m.view);
     if (has_batch(m.kind)) {
         text_number(&t, " op=", m.batch.prev_index + m.batch.count);

@@ -227,6 +227,7 @@ const struct protocol vr_protocol = {
     .end_turn = vr_normal_end_turn,
     .matched = matched,
     .describe = vr_message_describe,
+    .message_names = vr_message_names,
     .settings = {[VR_SETTING_DISK] = {"disk",
                                       "Whether the log and the view are on disk, or recovered from the other replicas.",
                                       {[VR_DISK_LOG] = {"log"}, [VR_DISK_NONE] = {"none", .forgets = true}}}},

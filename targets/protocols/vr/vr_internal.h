@@ -129,4 +129,5 @@ void vr_recovery_on_response(struct vr *v, uint8_t from, const struct vr_message
 void vr_recovery_continue(struct vr *v, struct effects *fx); /* a recovering replica calls it after each step */
 
 /* message.c */
+extern const char *const vr_message_names[MESSAGE_KINDS_MAX];
 size_t vr_message_describe(struct bytes message, char *out, size_t capacity);

@@ -63,15 +63,16 @@ static void describe_fields(struct text *t, const struct zab_message *m) {
     if (m->round) text_number(t, m->kind >= ZAB_SYNC ? " request=" : " round=", m->round);
 }
 
-size_t zab_message_describe(struct bytes message, char *out, size_t capacity) {
-    static const char *const names[] = {
+const char *const zab_message_names[MESSAGE_KINDS_MAX] = {
 #define MESSAGE MESSAGE_NAME
 #include "targets/protocols/zab/messages.def"
-    };
+};
+
+size_t zab_message_describe(struct bytes message, char *out, size_t capacity) {
     struct zab_message m;
     struct text t = {.out = out, .capacity = capacity};
     if (!zab_message_decode(message, &m)) return text_end(&t, "undecodable");
-    text_add(&t, names[m.kind]);
+    text_add(&t, zab_message_names[m.kind]);
     text_number(&t, " epoch=", m.epoch);
     describe_fields(&t, &m);
     return text_end(&t, m.gap ? " gap" : m.stands ? " stands" : m.promised ? " promised" : m.last ? " last" : "");

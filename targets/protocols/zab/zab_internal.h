@@ -151,4 +151,5 @@ void zab_reads_on_synced(struct zab *z, const struct zab_message *m, struct effe
 void zab_reads_on_tick(struct zab *z, struct effects *fx); /* of a follower */
 
 /* message.c */
+extern const char *const zab_message_names[MESSAGE_KINDS_MAX];
 size_t zab_message_describe(struct bytes message, char *out, size_t capacity);

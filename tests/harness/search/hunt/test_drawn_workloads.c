@@ -78,8 +78,7 @@ static void expect_all_runnable(const char *path, const char *target) {
     char *names = strstr(e.text, before_names), *rest;
     assert_non_null(names);
     for (char *name = strtok_r(names + strlen(before_names), ", ", &rest); name; name = strtok_r(NULL, ", ", &rest))
-        if (strcmp(target, "consul") != 0 || strcmp(name, "lock_service") != 0) /* the draw does not ask for "lock" */
-            expect_runnable(path, target, name);
+        expect_runnable(path, target, name);
 }
 
 static void shipped_targets_can_run_what_they_are_offered(void **state) {
