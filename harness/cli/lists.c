@@ -38,6 +38,23 @@ int command_scenarios(struct cli *c) {
     return EXIT_VALID;
 }
 
+/* Prints the settings as --target takes them, in lines that begin below the target's description. */
+static void print_settings(const json_t *settings) {
+    enum { INDENT = 15, WRAP_COLUMN = 80 };
+    size_t i, n;
+    int column = 0;
+    json_t *setting, *value;
+    json_array_foreach(settings, i, setting) {
+        column += printf("%*s:%s=", column ? 0 : INDENT, "", json_string_at(setting, "name"));
+        json_array_foreach(json_object_get(setting, "values"), n, value) {
+            column += printf("%s%s", n ? "|" : "", json_string_value(value));
+        }
+        if (column < WRAP_COLUMN && i + 1 < json_array_size(settings)) continue;
+        putchar('\n');
+        column = 0;
+    }
+}
+
 /* Appends a target to `array` and, without --json, prints it. Takes ownership of `settings`. */
 static void list_target(struct cli *c, const char *name, const char *doc, const char *missing, json_t *settings,
                         json_t *array) {
@@ -46,15 +63,9 @@ static void list_target(struct cli *c, const char *name, const char *doc, const 
                                            "settings", settings));
     if (c->json) return;
     printf("%-14s %s%s%s%s\n", name, doc, missing ? " (" : "", missing ? missing : "", missing ? ")" : "");
-    size_t i, n;
-    json_t *setting, *value;
-    json_array_foreach(settings, i, setting) {
-        printf("%s:%s=", i ? "" : "               ", json_string_at(setting, "name"));
-        json_array_foreach(json_object_get(setting, "values"), n, value) {
-            printf("%s%s", n ? "|" : "", json_string_value(value));
-        }
-    }
-    if (json_array_size(settings)) putchar('\n');
+    size_t i;
+    json_t *setting;
+    print_settings(settings);
     json_array_foreach(settings, i, setting) {
         const char *text = json_string_at(setting, "doc");
         if (text) printf("%15s%s: %s\n", "", json_string_at(setting, "name"), text);

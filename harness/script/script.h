@@ -105,7 +105,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     uint64_t time_ns;            /* length of the main phase */
     uint64_t settle_ns;          /* longest wait between healing and the final reads; default 10 s */
     uint32_t min_ops;            /* with fewer ok operations, the verdict is unknown; default 500 */
-    struct world_config world;   /* target, mutant, seed, invariants are filled in by the run */
+    struct world_config world;   /* mutant, seed and invariants are filled in by the run */
     const struct target *target; /* with the settings below; NULL without script_options.use_settings */
     struct target_settings target_settings;
     uint32_t leader_nodes;  /* mask of the nodes on which the leader should be; 0 means any node */

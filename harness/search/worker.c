@@ -255,7 +255,7 @@ void worker_measure(const char *rundb_path, const struct run_options *options, c
     const struct history *h = worker_run(rundb_path, &o, o.seed, interrupted, out, &result);
     if (!h) return;
     get_figures(&result, h, !o.warmup_ns, m);
-    get_settings(&result, target_of(o.target), world_is_real_time(o.world), m);
+    get_settings(&result, target_of(result.world.target), world_is_real_time(o.world), m);
     m->schedule_hash = hash_schedule(h, result.main_ns);
     out->measured = true;
     for (size_t i = 0; i < KEY_FIGURES; i++) {

@@ -219,6 +219,23 @@ static void test_revisions_agree_with_real_time(void **state) {
            {0, 1, "watch", "", "5", "[5,[[5,\"b\",2]]]"}, {2, 3, "put", "b", "2", NULL});
 }
 
+static void test_upkeep_may_compact_any_revision(void **state) {
+    const struct line lines[] = {{2, 3, "compact", NULL, "3", "null"}, {4, 5, "watch", "", "4", "[\"compacted\",4]"}};
+    const struct {
+        const char *name;
+        uint64_t start_ns;
+        bool excuses;
+    } tasks[] = {{"compact", 4, true}, {"compact", NS_PER_S * 60, false}, {"backup", 4, false}};
+    for (size_t i = 0; i < sizeof tasks / sizeof *tasks; i++) {
+        struct history *h = written(lines, 2);
+        history_fault_start(h, tasks[i].start_ns, tasks[i].name, "n1", "#000000");
+        struct check_result r = run(check_watch, h, NULL);
+        assert_int_equal(r.verdict != VERDICT_INVALID, tasks[i].excuses);
+        check_result_free(&r);
+        history_free(h);
+    }
+}
+
 static void test_only_what_was_compacted_is_refused(void **state) {
     EXPECT(check_watch, VERDICT_VALID, "", 0, PUT_A1, {2, 3, "compact", NULL, "4", NULL},
            {4, 5, "watch", "", "4", "[\"compacted\",4]"}, {6, 7, "watch", "", "5", "[5,[[5,\"a\",1]]]"});
@@ -397,6 +414,7 @@ int main(void) {
         cmocka_unit_test(test_a_watch_returns_only_what_was_written),
         cmocka_unit_test(test_revisions_agree_with_real_time),
         cmocka_unit_test(test_only_what_was_compacted_is_refused),
+        cmocka_unit_test(test_upkeep_may_compact_any_revision),
         cmocka_unit_test(test_a_list_has_the_keys_that_watches_report),
         cmocka_unit_test(test_a_list_is_not_judged_where_watches_have_gaps),
         cmocka_unit_test(test_a_list_shows_that_watches_miss_the_end_of_a_lease),

@@ -39,7 +39,9 @@ static int choose_target(struct script *s, const struct target_settings *setting
         buffer_printf(&text, ":%s=%s", settings->items[i].key, settings->items[i].value);
     s->scenario.target = o->use_settings(o->target, text.size ? (const char *)text.data : "", e);
     buffer_free(&text);
-    return s->scenario.target ? 0 : -1;
+    if (!s->scenario.target) return -1;
+    s->scenario.world.target = s->scenario.target->spec;
+    return 0;
 }
 
 static void take_settings(const struct fields *f, struct target_settings *out) {

@@ -24,7 +24,29 @@ expect_churn() { # TARGET
         --set nodes=3 --time 25 --set rate=30 --set min_ops=50
 }
 
+# With every setting that may vary, the system starts, does each task of its upkeep, and survives a restart.
+expect_upkeep() { # TARGET [OPTIONS...]
+    cat >upkeep.lua <<'END'
+local settings, tasks = {}, upkeep_tasks()
+for _, setting in ipairs(varied_settings()) do settings[setting.name] = setting.values[1] end
+local function nemesis(cluster)
+  for _, task in ipairs(tasks) do cluster:during(upkeep(task, "leader"), 1) end
+  cluster:during(process.kill(3), 1)
+end
+return {
+  nodes = 3, time = 4 + #tasks, settle = 30, min_ops = 1, settings = settings, nemesis = nemesis,
+  workload = register { clients = 1, rate = 25 },
+}
+END
+    expect_answer "its settings and upkeep do no harm" 0 'every kind took effect' upkeep.lua "$@"
+}
+
+check_nats() { expect_upkeep nats; }
+check_postgres() { expect_upkeep postgres; }
+check_redis() { expect_upkeep redis; }
+
 check_etcd() {
+    expect_upkeep etcd
     expect_repeats replace-node etcd --set rate=30
     expect_churn etcd
 }
@@ -67,6 +89,7 @@ END
 }
 
 check_redis-sentinel() {
+    expect_upkeep redis-sentinel
     cat >sentinel.lua <<'END'
 return {
   nodes = 3, time = 4, min_ops = 50, workload = register { rate = 50 },
@@ -99,7 +122,7 @@ build_raft_service() {
     HARROW_DOCTOR=$temporary/doctor-with-raft-kv.txt # the earlier report does not know the service
 }
 
-[ $# -gt 0 ] || set -- consul etcd hashicorp-raft kubernetes redis-sentinel serf vault
+[ $# -gt 0 ] || set -- consul etcd hashicorp-raft kubernetes nats postgres redis redis-sentinel serf vault
 for target in "$@"; do
     [ "$target" != hashicorp-raft ] || build_raft_service
     ! can "$target" "local|programs|$target" || "check_$target"
