@@ -5,6 +5,7 @@ unused_args = false -- a callback names all that it gets
 
 local scenario = {
   "chance", "choose", "drawn", "expect", "exponential", "moments", "now", "param", "random", "shuffle", "sleep",
+  "upkeep_tasks",
   "nodes_of", "spawn", "subset", "supports", "uniform",
   "append", "counter", "register", "set", "transactions",
   "available", "check", "latency", "linearizable", "recovers",

@@ -79,7 +79,7 @@ static int hunt_mutant(const struct cli *c, struct run_options o, struct seed_ra
 
 static bool is_selected(const struct cli *c, const struct mutant *m) {
     if (c->arguments_count > 1 || !c->given[OPTION_TARGET]) return cli_names_mutant(c, 1, m);
-    return protocol_of_mutant(m->id) == target_of(c->given[OPTION_TARGET])->protocol;
+    return strcmp(protocol_of_mutant(m->id)->name, target_of(c->given[OPTION_TARGET])->name) == 0;
 }
 
 /* Adds the key "mutants" and the medians to `result`. Returns an exit status. */
@@ -111,7 +111,7 @@ int bench_hunt(struct cli *c) {
     struct error e = {{0}};
     const struct target *t = c->given[OPTION_TARGET] ? target_get(c->given[OPTION_TARGET], &e) : NULL;
     if (c->given[OPTION_TARGET] && !t) return cli_fail(EXIT_USAGE, c, &e);
-    bool planted = !t || t->protocol, real = t ? !t->protocol : c->arguments_count == 1;
+    bool planted = !t || t->runs_in_process, real = t ? !planted : c->arguments_count == 1;
     if (!planted && c->arguments_count > 2) return cli_usage(c, "the hunt of a real system takes at most one scenario");
     json_t *result = json_object(), *systems = json_array();
     int status = planted ? bench_planted_bugs(c, result) : EXIT_VALID;
