@@ -35,6 +35,7 @@ struct inode {
     struct change *changes;
     size_t changes_count, changes_capacity;
     uint64_t changes_settled; /* the number of changes before changes[0], since the file was created */
+    bool used;                /* as of the last mark_used_inodes() */
 };
 
 struct dir_entry {
@@ -72,20 +73,15 @@ struct sim_disk_state {
     uint32_t generation; /* incremented at each crash, which invalidates older handles */
 };
 
-static bool directory_has_inode(const struct directory *d, uint32_t inode) {
-    size_t at = 0;
-    while (at < d->count && d->entries[at].inode != inode) at++;
-    return at < d->count;
-}
-
-/* Returns whether a name, a name change, a handle or a sync refers to the inode. */
-static bool inode_is_used(const struct sim_disk_state *s, uint32_t inode) {
-    if (directory_has_inode(&s->visible, inode) || directory_has_inode(&s->durable, inode)) return true;
-    bool used = false;
-    for (size_t i = 0; i < s->name_changes_count; i++) used |= s->name_changes[i].inode == inode;
-    for (size_t i = 0; i < s->handles_count; i++) used |= s->handles[i] == inode + 1;
-    for (size_t i = 0; i < s->syncs_count; i++) used |= s->syncs[i].inode == inode;
-    return used;
+/* Marks each inode that a name, a name change, a handle or a sync refers to. */
+static void mark_used_inodes(struct sim_disk_state *s) {
+    for (size_t i = 0; i < s->inodes_count; i++) s->inodes[i].used = false;
+    for (size_t i = 0; i < s->visible.count; i++) s->inodes[s->visible.entries[i].inode].used = true;
+    for (size_t i = 0; i < s->durable.count; i++) s->inodes[s->durable.entries[i].inode].used = true;
+    for (size_t i = 0; i < s->name_changes_count; i++) s->inodes[s->name_changes[i].inode].used = true;
+    for (size_t i = 0; i < s->syncs_count; i++) s->inodes[s->syncs[i].inode].used = true;
+    for (size_t i = 0; i < s->handles_count; i++)
+        if (s->handles[i]) s->inodes[s->handles[i] - 1].used = true;
 }
 
 static void inode_clear(struct inode *inode) {
@@ -96,7 +92,8 @@ static void inode_clear(struct inode *inode) {
 
 static uint32_t inode_new(struct sim_disk_state *s) {
     uint32_t at = 0;
-    while (at < s->inodes_count && inode_is_used(s, at)) at++;
+    mark_used_inodes(s);
+    while (at < s->inodes_count && s->inodes[at].used) at++;
     if (at == s->inodes_count) {
         ARRAY_ROOM(s->inodes, s->inodes_count, s->inodes_capacity);
         s->inodes[s->inodes_count++] = (struct inode){0};
@@ -153,7 +150,13 @@ static void changes_drop(struct inode *inode, size_t count) {
 /* Returns the index of the name, or the index at which to insert it. */
 static size_t directory_find(const struct directory *d, const char *name, bool *found) {
     size_t at = 0;
-    while (at < d->count && strcmp(d->entries[at].name, name) < 0) at++;
+    for (size_t end = d->count; at < end;) {
+        size_t middle = at + (end - at) / 2;
+        if (strcmp(d->entries[middle].name, name) < 0)
+            at = middle + 1;
+        else
+            end = middle;
+    }
     *found = at < d->count && strcmp(d->entries[at].name, name) == 0;
     return at;
 }
@@ -294,11 +297,12 @@ static int disk_read(struct disk *disk, uint32_t file, uint64_t offset, void *da
 
 /* Returns 0 if the file may grow to `size`, or a negative errno value. */
 static int check_space(struct sim_disk *d, const struct inode *inode, uint64_t size) {
-    const struct sim_disk_state *s = d->state;
+    struct sim_disk_state *s = d->state;
     if (size > SIM_FILE_BYTES_MAX) return -EFBIG;
     if (size <= inode->visible.size || d->condition.capacity_bytes == 0) return 0;
     uint64_t used = size - inode->visible.size;
-    for (uint32_t i = 0; i < s->inodes_count; i++) used += inode_is_used(s, i) ? s->inodes[i].visible.size : 0;
+    mark_used_inodes(s);
+    for (uint32_t i = 0; i < s->inodes_count; i++) used += s->inodes[i].used ? s->inodes[i].visible.size : 0;
     return used > d->condition.capacity_bytes ? -ENOSPC : 0;
 }
 
@@ -497,9 +501,10 @@ void sim_disk_power_loss(struct sim_disk *d, struct disk_crash fate) {
     struct sim_disk_state *s = d->state;
     sim_disk_process_crash(d);
     keep_or_drop_name_changes(d, fate);
+    mark_used_inodes(s);
     for (uint32_t i = 0; i < s->inodes_count; i++) {
         struct inode *inode = &s->inodes[i];
-        if (!inode_is_used(s, i)) continue;
+        if (!inode->used) continue;
         keep_or_drop_changes(d, inode, fate);
         inode->visible.size = 0;
         buffer_append(&inode->visible, inode->durable.data, inode->durable.size);
@@ -514,8 +519,9 @@ void sim_disk_power_loss(struct sim_disk *d, struct disk_crash fate) {
 
 uint64_t sim_disk_unsynced(const struct sim_disk *d) {
     uint64_t count = d->state->name_changes_count;
+    mark_used_inodes(d->state);
     for (uint32_t i = 0; i < d->state->inodes_count; i++)
-        if (inode_is_used(d->state, i)) count += d->state->inodes[i].changes_count;
+        if (d->state->inodes[i].used) count += d->state->inodes[i].changes_count;
     return count;
 }
 
