@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -359,6 +360,22 @@ static void failed_writes_write_nothing(void **state) {
     sim_disk_free(&b.disk);
 }
 
+/* A log of small segments leaves thousands of removed files on the disk. Cubic time would take minutes here. */
+static void many_removed_files_cost_little_time(void **state) {
+    struct bench b;
+    struct disk *d = setup(&b, 1);
+    clock_t began = clock();
+    for (int i = 0; i < 5000; i++) {
+        char name[DISK_NAME_MAX + 1];
+        snprintf(name, sizeof name, "%04d", i);
+        make_file(d, name, "x");
+        assert_int_equal(d->ops->remove(d, name), 0);
+        assert_true(clock() - began < 10 * CLOCKS_PER_SEC);
+    }
+    assert_int_equal(sim_disk_unsynced(&b.disk), 5000);
+    sim_disk_free(&b.disk);
+}
+
 static void a_lying_sync_makes_nothing_durable(void **state) {
     struct bench b;
     struct disk *d = setup(&b, 1);
@@ -580,6 +597,7 @@ int main(void) {
         cmocka_unit_test(an_open_file_outlives_its_name),
         cmocka_unit_test(a_failed_sync_may_have_lost_what_the_cache_still_shows),
         cmocka_unit_test(failed_writes_write_nothing),
+        cmocka_unit_test(many_removed_files_cost_little_time),
         cmocka_unit_test(a_lying_sync_makes_nothing_durable),
         cmocka_unit_test(an_honest_sync_makes_up_for_a_lie),
         cmocka_unit_test(as_many_syncs_lie_as_asked_for),
