@@ -245,6 +245,8 @@ local workload = in_turn(offered(workloads, "workload"))
 
 -- An operator's procedure runs beside the faults. A restore loses writes by design, and needs its own check.
 local changes = supports "membership" and nodes >= 3 and nodes <= 12 and 1 or 0
+local asked_procedure = param("procedure", "any")
+local may_restore = power and any_fault and workload[1] == "register" and param("workload", "any") == "any"
 local procedures = offered({
   { "restart", linked, "operator.restart { down = <0.1|2>T, pause = <0.1|2>T, $start }" },
   { "upgrade", not tunable and #varied > 0 and linked or 0, "operator.upgrade { to = $setting, down = 0.1T, $start }" },
@@ -252,11 +254,11 @@ local procedures = offered({
   { "reconcile", changes, ("operator.reconcile { size = { %d, %d }, crash = <0|0.4>, pause = 1T, $start }")
     :format(nodes + 2, nodes), spares = 3 },
   { "evacuate", changes, "operator.evacuate { limit = 0.5T, notice = 3T, $start }", spares = 3 },
-  { "restore", power and any_fault and linked or 0, "operator.restore { age = <1|6>T, down = 1T, $start }",
-    needs = "restore" },
+  { "restore", (may_restore or asked_procedure ~= "any") and linked or 0,
+    "operator.restore { age = <1|6>T, down = 1T, $start }", needs = "restore" },
 }, "procedure")
-local procedure = #procedures > 0 and (param("procedure", "any") ~= "any"
-  or small and any_fault and not members_wanted and workload[1] == "register" and chance(0.1)) and choose(procedures)
+local procedure = #procedures > 0 and (asked_procedure ~= "any"
+  or small and any_fault and not members_wanted and chance(0.07)) and choose(procedures)
 local operation = procedure and procedure[1]
 if operation == "restore" then workload = { "set", 1, 'set { $load, keys = 2, mix = { ["set-add"] = 1 } }' } end
 
@@ -396,8 +398,8 @@ if quorum then
       '<network.loss { p = 0.5|network.late { p = 0.5, by = { 1T, 10T }>, nodes = "follower" }'))
   else -- some nodes lose some of their links, in either direction
     for _ = 1, random((nodes - 1) // 2) do
-      add_lasting(fill("<partition.one_way($pair)|all_of(partition.one_way($pair), partition.one_way($pair))>", focused),
-        "on = $one, ")
+      local cuts = "<partition.one_way($pair)|all_of(partition.one_way($pair), partition.one_way($pair))>"
+      add_lasting(fill(cuts, focused), "on = $one, ")
     end
   end
   checks = ("  checks = { linearizable(), majority_serves { within = %g }, catches_up { within = %g } },\n")
