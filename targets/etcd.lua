@@ -130,7 +130,7 @@ return {
     check_interval = { "default", vary = { "1s", "5s" } },
     files_kept = { "default", vary = { 2 } },
     terms = { "applied", "exact" },
-    watches = { "single", "progress", "shared" },
+    watches = { "single", "progress", "shared", vary = { "progress", "shared" } },
     bin = "default",
     etcdctl = "etcdctl",
   },

@@ -8,12 +8,12 @@ local tunable = supports "cluster"
 if not tunable and supports "maelstrom" then return drawn(maelstrom.draw()) end
 
 -- The target's own settings. Those of a bundled protocol may rule out the faults or workloads that --set asks for.
-local any_fault = param("faults", "any") == "any"
-local varied, settings = param("settings", true) and varied_settings() or {}, {}
+local any_fault, avoid = param("faults", "any") == "any", param("known_bugs", "find") == "avoid"
+local varied, settings = param("settings", not avoid) and varied_settings() or {}, {}
 if tunable and not (any_fault and param("workload", "any") == "any" and param("procedure", "any") == "any") then
   varied = {}
 end
-local share = tunable and 0.25 or pick(0.2, 0.5, 0.8)
+local share = tunable and 0.25 or pick(0.3, 0.6, 0.9)
 for _, setting in ipairs(varied) do settings[setting.name] = chance(share) and choose(setting.values) or nil end
 use_settings(settings)
 
@@ -97,7 +97,6 @@ local function offered(rows, parameter)
 end
 local function template_of(row) return row[random(3, #row)] end
 
-local avoid = param("known_bugs", "find") == "avoid"
 local power = param("power", true) -- real processes need FUSE for it
 local crash = power and "disk.power_loss" or "process.kill"
 
@@ -212,9 +211,10 @@ local size = choose(offered({
 }, "size"))[1]
 local small = size == "small"
 
-local plain = tunable and 8 or 2 -- simple workloads are cheap, and find most protocol bugs
+-- Simple workloads are cheap, and find most bugs of a protocol. A product has far more code for leases and watches.
+local plain, rich = tunable and 8 or 1, tunable and 1 or 2
 local workloads = {
-  { "register", 5 * plain, "register { $load, keys = $keys, mix = { $mix }$values }" },
+  { "register", tunable and 40 or 8, "register { $load, keys = $keys, mix = { $mix }$values }" },
   { "append", plain, "append { $load, keys = $keys }", needs = "append" },
   { "counter", 1, "counter { $load }", needs = "add" },
   { "set", 1, "set { $load, keys = $keys }", needs = "set-add" },
@@ -230,8 +230,8 @@ local workloads = {
   { "lock_service", tunable and 0 or 1, "lock { $clients, keys = 1, hold = 1.2, service = true }",
     needs = "lock" },
   { "election", 1, "election { $clients, ttl = <1|2>, reign = <0.2|1> }", needs = "order", step = "grant" },
-  { "leases", 3, "leases { $clients, ttl = <2|3>T, renewals = <3|40>, pause = 0.5 }", needs = "range", step = "grant" },
-  { "watch", 2, "watch { $load, watchers = $watchers, compact = <0|0.05|0.2> }", needs = "revision" },
+  { "leases", 2 * rich, "leases { $clients, ttl = <2|3>T, renewals = <3|40>, pause = 0.5 }", needs = "range", step = "grant" },
+  { "watch", 3 * rich, "watch { $load, watchers = $watchers, compact = <0|0.05|0.2> }", needs = "revision" },
   { "registry", 1, "registry { $clients, watchers = $watchers, services = <2|8>, ttl = <0.5|2> }",
     needs = "revision", step = "grant" },
   { "history", 1, "history { $load, compact = <0.05|0.2> }", needs = "revision" },
@@ -373,10 +373,7 @@ for i, row in ipairs(rows) do
 end
 
 -- Upkeep comes on top of the faults, so that they interrupt it.
-local tasks = {}
-for _, task in ipairs(param("upkeep", true) and upkeep_tasks() or {}) do
-  if not (avoid and task == "compact") then tasks[#tasks + 1] = task end
-end
+local tasks = param("upkeep", not avoid) and upkeep_tasks() or {}
 for _ = 1, #tasks > 0 and pick(0, 1, 2, 3) or 0 do
   local task, aim = ("upkeep(%s, $some)"):format(one_of(tasks)), ""
   if #plain_faults > 0 and chance(0.25) then
