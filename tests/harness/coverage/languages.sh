@@ -19,7 +19,7 @@ check_same_runs() { # name, options of the hunt...
     run hunt "${@:2}" -k --no-shrink -j 1 --shard 1/1 --out "with-$1"
     with=$(jq 'select(.trace_hash).trace_hash | tostring' "with-$1"/*/shard.jsonl | xargs)
     expect_says "$1: the trace hashes are the same with and without coverage" "$with" "^${without:-none}\$"
-    functions=$(jq -r '.functions[] | "\(.name) \(if .reached > 0 then "ran" else "did not run" end)"' \
+    functions=$(jq -r '.functions[] | "\(.name) \(if .reached > 0 then "ran" else "did not run" end) in \(.file)"' \
         "with-$1"/*/coverage/*.json)
 }
 
@@ -35,7 +35,7 @@ check_server cas-c execute 'main |serve |execute '
 
 if rustc --version >/dev/null 2>&1; then
     rustc -g -O -o cas-rust "$servers/cas.rs"
-    check_server cas-rust cas::Register::compare_and_set 'cas::|main '
+    check_server cas-rust cas::Register::compare_and_set 'main |.* in .*/cas\.rs$' # also where it is inlined
     expect_says "cas-rust: an unused method did not run" "$functions" '^cas::Register::clear did not run'
 else
     skip "coverage of Rust: rustc is not installed"
