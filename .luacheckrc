@@ -4,10 +4,9 @@ max_line_length = false -- tests/project/style.sh checks that
 unused_args = false -- a callback names all that it gets
 
 local scenario = {
-  "in_turn", "message_names",
   "chance", "choose", "drawn", "expect", "exponential", "moments", "now", "param", "random", "shuffle", "sleep",
-  "upkeep_tasks",
-  "nodes_of", "spawn", "subset", "supports", "uniform",
+  "in_turn", "message_names", "nodes_of", "spawn", "subset", "supports", "uniform", "upkeep_tasks", "use_settings",
+  "varied_settings",
   "append", "counter", "register", "set", "transactions",
   "available", "check", "latency", "linearizable", "recovers",
 }

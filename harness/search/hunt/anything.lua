@@ -137,6 +137,8 @@ local faults = offered({
   { "kill", 4, "process.kill($some)", "process.restart($some, { down = <0.01|0.1> })" },
   { "stop", 1, "process.terminate($some, { grace = <0.01|10> })", "process.start_failure($some, { times = <1|2> })" },
   { "power", power and 2 or 0, "disk.power_loss($some, { keep = <0|0.3|0.9>, tear = <0|0.3> })" },
+  { "torn", power and not (avoid or forgets) and (tunable and 1 or 4) or 0, focus = true, -- power fails during a sync
+    'staggered({ 0.1T, 0.5T }, disk.stall("there", { by = 1T }), disk.power_loss("there", { keep = 0, tear = 1 }))' },
   { "destroy", forgets and 0 or linked,
     supports "failover" and "process.destroy($one)" or 'process.destroy("follower")' },
   { "cut", 6 * linked, "partition.one($one)", "partition.isolate($one<|, { clients = true }>)",
@@ -167,7 +169,8 @@ local faults = offered({
   { "clock", 1, "clock.drift($some)", "clock.<skew|jump|strobe>($some)" },
   { "preempt", 6, 'process.preempt(<"all"|"all"|"leader">, { up_to = <0.001|0.003|0.02><|||, calls_only = true> })',
     needs = "preempt" },
-  { "stall", (avoid or forgets) and 0 or tunable and 1 or 5, "disk.stall($one, { by = <0.2|1|8|8>T })" },
+  { "stall", (avoid or forgets) and 0 or tunable and 1 or 5, "disk.stall($one, { by = <0.2|1|8|8>T })",
+    'disk.stall("leader", { by = 8T })' },
   -- A node may stop at an error of its disk. One that then forgets its state would be a crash too many.
   { "disk", power and not (avoid or forgets) and 2 or 0, "disk.error($some, { sync = <0.02|0.3>, write = <0|0|0.1> })",
     "disk.full($some, { bytes = <1|20000> })", "disk.slow($some, { by = <0.01|0.1>T })" },
@@ -213,6 +216,8 @@ local small = size == "small"
 
 -- Simple workloads are cheap, and find most bugs of a protocol. A product has far more code for leases and watches.
 local plain, rich = tunable and 8 or 1, tunable and 1 or 2
+-- A workload `fears` the faults that endanger its promise: leases rely on time, and watches on a log without gaps.
+local stopped_time, gaps = { stall = true, pause = true, clock = true }, { absence = true }
 local workloads = {
   { "register", tunable and 40 or 8, "register { $load, keys = $keys, mix = { $mix }$values }" },
   { "append", plain, "append { $load, keys = $keys }", needs = "append" },
@@ -230,10 +235,12 @@ local workloads = {
   { "lock_service", tunable and 0 or 1, "lock { $clients, keys = 1, hold = 1.2, service = true }",
     needs = "lock" },
   { "election", 1, "election { $clients, ttl = <1|2>, reign = <0.2|1> }", needs = "order", step = "grant" },
-  { "leases", 2 * rich, "leases { $clients, ttl = <2|3>T, renewals = <3|40>, pause = 0.5 }", needs = "range", step = "grant" },
-  { "watch", 3 * rich, "watch { $load, watchers = $watchers, compact = <0|0.05|0.2> }", needs = "revision" },
+  { "leases", 2 * rich, "leases { $crowd, ttl = <2|3>T, renewals = <3|40|40>, pause = 0.5 }",
+    needs = "range", step = "grant", fears = stopped_time },
+  { "watch", 3 * rich, "watch { $load, watchers = $watchers, compact = <0|0|0.05|0.2> }", needs = "revision",
+    fears = gaps },
   { "registry", 1, "registry { $clients, watchers = $watchers, services = <2|8>, ttl = <0.5|2> }",
-    needs = "revision", step = "grant" },
+    needs = "revision", step = "grant", fears = gaps },
   { "history", 1, "history { $load, compact = <0.05|0.2> }", needs = "revision" },
   { "revisions", 2, "revisions { $load, keys = <2|4>, compact = <0|0.05> }", needs = "revision" },
 }
@@ -303,6 +310,7 @@ local faults_end = quorum and time - 2 * limit or procedure and time / 2
 
 clients, rate = param("clients", clients), param("rate", small and rate or math.min(rate, math.ceil(20000 / time)))
 words.clients, words.watchers = "clients = " .. clients, clients // 2
+words.crowd = "clients = " .. param("clients", small and not supports "client" and 4 * clients or clients)
 words.load = words.clients .. ", rate = " .. rate
 words.keys = param("keys", keys)
 local reads = (quorum or not small) and pick(1, 1, 3) or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
@@ -358,8 +366,10 @@ end
 
 local rows, has_mild, has_starter = {}, false, false
 local count = (#faults == 0 or operation == "restore") and 0 or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
+local feared = rows_where(function(row) return workload.fears and workload.fears[row[1]] end)
 for i = 1, count do
-  rows[i] = choose(i == count and not has_starter and #starters > 0 and starters or faults)
+  rows[i] = choose(i == 1 and #feared > 0 and chance(0.5) and feared
+    or i == count and not has_starter and #starters > 0 and starters or faults)
   has_mild, has_starter = has_mild or mild[rows[i][1]], has_starter or not waiting[rows[i][1]]
 end
 local plain_faults = rows_where(is_plain)
@@ -374,7 +384,7 @@ end
 
 -- Upkeep comes on top of the faults, so that they interrupt it.
 local tasks = param("upkeep", not avoid) and upkeep_tasks() or {}
-for _ = 1, #tasks > 0 and pick(0, 1, 2, 3) or 0 do
+for _ = 1, #tasks > 0 and pick(0, 1, 1, 3) or 0 do
   local task, aim = ("upkeep(%s, $some)"):format(one_of(tasks)), ""
   if #plain_faults > 0 and chance(0.25) then
     task = fill(("staggered({ 0, 0.05 }, %s, %s)"):format(task, template_of(choose(plain_faults))), focused)
@@ -399,8 +409,8 @@ if quorum then
       add_lasting(fill(cuts, focused), "on = $one, ")
     end
   end
-  checks = ("  checks = { linearizable(), majority_serves { within = %g }, catches_up { within = %g } },\n")
-    :format(limit, limit)
+  checks = ("  checks = { %smajority_serves { within = %g }, catches_up { within = %g } },\n")
+    :format(sequential and "" or "linearizable(), ", limit, limit)
   tries = 2
 end
 
