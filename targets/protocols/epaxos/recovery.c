@@ -168,6 +168,12 @@ static uint64_t rounds_to_skip(const struct instance *i) {
     return i->attempts >= 2 && ballot_round(i->refused_by) > ballot_round(i->promised) + 2 ? 32 : 0;
 }
 
+static void send_prepare(struct epaxos *e, struct instance *i, struct effects *fx) {
+    struct epaxos_message m = {.kind = EPAXOS_PREPARE, .id = i->id, .ballot = i->p.ballot};
+    epaxos_set_due(e, i);
+    epaxos_send_masked(e, (uint16_t)(epaxos_others(e) & ~i->p.replies), &m, i->written, fx);
+}
+
 static void start(struct epaxos *e, struct instance *i, struct effects *fx) {
     uint32_t highest = i->promised > i->refused_by ? i->promised : i->refused_by;
     uint32_t ballot = (uint32_t)ballot_of(ballot_round(highest) + 1 + rounds_to_skip(i), e->c.self);
@@ -180,18 +186,19 @@ static void start(struct epaxos *e, struct instance *i, struct effects *fx) {
                   &i->at);
     sometimes(fx, true, "the recovery of an instance began");
     sometimes(fx, highest > 0, "an instance was recovered a second time");
-    epaxos_set_due(e, i);
-    struct epaxos_message m = {.kind = EPAXOS_PREPARE, .id = i->id, .ballot = ballot};
-    epaxos_send_masked(e, epaxos_others(e), &m, i->written, fx);
+    send_prepare(e, i, fx);
     prepare_progress(e, i, fx);
 }
 
+/* An unanswered Prepare keeps its ballot. Otherwise a replica that hears no majority would outbid the others forever. */
 void recovery_on_due(struct epaxos *e, struct instance *i, struct effects *fx) {
-    if (i->p.phase == PHASE_PREPARE && mask_count(i->p.replies) >= epaxos_majority(e)) {
+    if (i->p.phase != PHASE_PREPARE) {
+        start(e, i, fx);
+    } else if (mask_count(i->p.replies) < epaxos_majority(e)) {
+        send_prepare(e, i, fx);
+    } else {
         epaxos_set_due(e, i);
         prepare_decide(e, i, fx);
-    } else {
-        start(e, i, fx);
     }
 }
 
