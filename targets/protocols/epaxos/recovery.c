@@ -139,7 +139,8 @@ static void prepare_decide(struct epaxos *e, struct instance *i, struct effects 
 }
 
 /* After several attempts, a recovery waits for all replicas: the leader's answer settles more than any other. But a
- * replica that keeps preparing would outbid it each time it waits, so then it waits only in every other attempt. */
+ * replica of an earlier release that keeps preparing would outbid it each time it waits, so then it waits only in
+ * every other attempt. */
 static void prepare_progress(struct epaxos *e, struct instance *i, struct effects *fx) {
     uint32_t replies = mask_count(i->p.replies);
     bool hurried = i->postponed == POSTPONED_MAX && i->attempts % 2;
@@ -162,8 +163,8 @@ static void merge_prepare(struct proposal *p, uint8_t from, uint8_t status, uint
     p->at = *at;
 }
 
-/* A replica that reaches only a minority raises its ballot every half timeout: by up to 16 rounds while another one
- * backs off. Whoever has been outrun like that skips twice as many. */
+/* In earlier releases, a replica that reaches only a minority raises its ballot every half timeout: by up to 16
+ * rounds while another one backs off. Whoever has been outrun like that skips twice as many. */
 static uint64_t rounds_to_skip(const struct instance *i) {
     return i->attempts >= 2 && ballot_round(i->refused_by) > ballot_round(i->promised) + 2 ? 32 : 0;
 }
@@ -190,7 +191,7 @@ static void start(struct epaxos *e, struct instance *i, struct effects *fx) {
     prepare_progress(e, i, fx);
 }
 
-/* An unanswered Prepare keeps its ballot. Otherwise a replica that hears no majority would outbid the others forever. */
+/* An unanswered Prepare keeps its ballot, or a replica that hears no majority would outbid the others forever. */
 void recovery_on_due(struct epaxos *e, struct instance *i, struct effects *fx) {
     if (i->p.phase != PHASE_PREPARE) {
         start(e, i, fx);
@@ -219,7 +220,7 @@ void recovery_on_prepare(struct epaxos *e, uint8_t from, const struct epaxos_mes
     reply.at = i->at;
     reply.data = epaxos_command(e, i);
     if (m->ballot > i->promised) {
-        /* A replica that can send but not receive prepares for ever. It must not keep the others from recovering. */
+        /* In earlier releases, a replica that cannot receive keeps raising its ballot. It must not block the others. */
         bool postpones = i->p.phase != PHASE_IDLE || i->postponed < POSTPONED_MAX;
         if (i->postponed < POSTPONED_MAX) i->postponed++;
         i->promised = m->ballot;

@@ -139,6 +139,19 @@ static void one_ballot_for_promises_and_votes_loses_what_was_committed(void **st
     assert_false(recovery_after_a_recovery_keeps_the_value(mutant_find("epaxos/one-ballot")->rules));
 }
 
+/* The answers to both copies of the Prepare count together. */
+static void an_unanswered_prepare_is_sent_again_with_its_ballot(void **state) {
+    struct step_cluster *c = dialogue(5, NULL);
+    step_propose(c, A, 1, "of A");
+    reaches(c, A, B, EPAXOS_PREACCEPT, FIRST_OF_A, 1);
+    loses_patience(c, B);
+    asks(c, B, 1u << C, EPAXOS_PREPARE, FIRST_OF_A);
+    loses_patience(c, B);
+    assert_int_equal(find(c, B, C, EPAXOS_PREPARE, FIRST_OF_A), SIZE_MAX);
+    assert_int_equal(recovers(c, B, 1u << A | 1u << D, FIRST_OF_A).accepted, ballot_of(1, B));
+    step_free(c);
+}
+
 /* A commits at once with B and C and is gone with C. E leads a command that interferes, of which A had not heard. B's
  * recovery finds that out and waits; E's command is committed after A's, as B told it; then E's recovery finds the
  * attributes that A committed. */
@@ -565,6 +578,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_second_recovery_keeps_what_was_committed),
         cmocka_unit_test(one_ballot_for_promises_and_votes_loses_what_was_committed),
+        cmocka_unit_test(an_unanswered_prepare_is_sent_again_with_its_ballot),
         cmocka_unit_test(a_fast_commit_is_found_beside_what_interferes),
         cmocka_unit_test(a_command_that_conflicts_with_a_commit_is_given_up),
         cmocka_unit_test(without_try_preaccept_it_is_committed_out_of_order),
