@@ -1,14 +1,13 @@
 -- epaxos/conflicts-not-reported fails invariants: interfering commands wait.
--- harrow: --target epaxos --seed 9855
+-- harrow: --target epaxos --seed 7780
 return {
-  nodes = 5, clients = 5, time = 3.2, settle = 36, min_ops = 1, stable = true,
-  cluster = { election_timeout = 0.15 },
-  workload = register { keys = 1 },
+  nodes = 5, clients = 2, time = 2.1, settle = 36, min_ops = 1, stable = true,
+  client = { timeout = 3, try_timeout = 0.6 },
+  workload = log { clients = 8, rate = 30 },
   operations = {
-    { at = 0.3, client = 5, f = "read", key = "k0" },
-    { at = 1.5, client = 1, f = "write", key = "k0", value = 1 },
+    { at = 0.8, client = 2, f = "send", value = { { "send", "log1", 121 } } },
   },
   nemesis = timeline {
-    { "link", at = 0.3, cut = true, between = { { 1, 3, 4 }, { 2, 5 } } },
+    { "link", at = 0.6, cut = true, between = { { 1, 4, 5 }, { 2, 3 } } },
   },
 }
