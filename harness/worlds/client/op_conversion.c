@@ -6,10 +6,11 @@
 
 #include "harness/worlds/client/client.h"
 
-enum { SCRATCH_MAX = 4096 };
+enum { SCRATCH_MAX = 2 * KV_VALUE_BYTES_MAX };     /* a cas has two values */
 static _Thread_local uint8_t scratch[SCRATCH_MAX]; /* bytes that one command refers to until it is encoded */
 
-static bool encode_value(const struct history *h, struct value v, size_t *used, struct kv_value *out) {
+static bool encode_value(const struct history *h, struct value v, size_t *used, struct kv_value *out,
+                         const char **why) {
     if (v.kind == VALUE_NIL) {
         *out = (struct kv_value){.kind = KV_ABSENT};
         return true;
@@ -25,7 +26,10 @@ static bool encode_value(const struct history *h, struct value v, size_t *used, 
     } else if (v.kind != VALUE_INT) {
         return false;
     }
-    if (size + 1 > SCRATCH_MAX - *used) return false;
+    if (size + 1 > KV_VALUE_BYTES_MAX || size + 1 > SCRATCH_MAX - *used) {
+        *why = "too large";
+        return false;
+    }
     uint8_t *at = scratch + *used;
     at[0] = (uint8_t)tag;
     memcpy(at + 1, data, size);
@@ -43,11 +47,11 @@ static bool convert_op(const struct history *h, uint16_t f, uint32_t key, struct
     if (*why) return false;
     *why = "the store supports only whole numbers and strings";
     switch ((enum argument_kind)known_operations[f].argument) {
-    case ARGUMENT_VALUE: return encode_value(h, argument, used, &out->value);
+    case ARGUMENT_VALUE: return encode_value(h, argument, used, &out->value, why);
     case ARGUMENT_PAIR:
-        return encode_value(h, h->pool[argument.first], used, &out->expected) &&
+        return encode_value(h, h->pool[argument.first], used, &out->expected, why) &&
                h->pool[argument.first + 1].kind != VALUE_NIL &&
-               encode_value(h, h->pool[argument.first + 1], used, &out->value);
+               encode_value(h, h->pool[argument.first + 1], used, &out->value, why);
     case ARGUMENT_INTEGER: out->value = (struct kv_value){.kind = KV_COUNTER, .counter = argument.integer}; break;
     case ARGUMENT_NONE:
     case ARGUMENT_OPERATIONS: break;
@@ -91,7 +95,7 @@ static bool convert_comparison(const struct history *h, struct value argument, s
     *why = "values have no order; compare them with = or !=";
     if (how == KV_COMPARED(KV_OF_VALUE, KV_LESS) || how == KV_COMPARED(KV_OF_VALUE, KV_GREATER)) return false;
     *why = "the store supports only whole numbers and strings";
-    if (how >> 2 == KV_OF_VALUE) return encode_value(h, with, used, &out->expected);
+    if (how >> 2 == KV_OF_VALUE) return encode_value(h, with, used, &out->expected, why);
     *why = "it needs a whole number to compare with";
     out->expected = (struct kv_value){.kind = KV_COUNTER, .counter = with.integer};
     return with.kind == VALUE_INT;
