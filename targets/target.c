@@ -320,6 +320,10 @@ size_t target_all_moments(const struct target *t, bool in_process, const char *n
     return MOMENTS_MAX;
 }
 
+const char *const *target_message_names(const struct target *t) {
+    return t->protocol ? t->protocol->message_names : NULL;
+}
+
 bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out) {
     return !t->file || third_party_outline(t->file, t->spec, size, out);
 }

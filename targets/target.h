@@ -96,6 +96,9 @@ size_t target_moments(const struct target *t, const char **names);
 /* The same, but with the moments of the target's own code if it runs in process. Unused names are NULL. */
 size_t target_all_moments(const struct target *t, bool in_process, const char *names[MOMENTS_MAX]);
 
+/* Returns the message_names of its protocol, or NULL. */
+const char *const *target_message_names(const struct target *t);
+
 /* See third_party_outline. It leaves `out` unchanged if the target has no kinds of nodes and no named programs. */
 bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out);
 /* Calls `visit` with each program that the target's commands run, by its name or path, and with the absolute path of

@@ -215,8 +215,7 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
     const char *moments[MOMENTS_MAX];
     size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
     const struct target *target = target_of(target_for_mutant(o->target, o->mutant));
-    const struct protocol *protocol = world_is_real_time(o->world) ? NULL : target->protocol;
-    const char *const *messages = protocol ? protocol->message_names : NULL;
+    const char *const *messages = world_is_real_time(o->world) ? NULL : target_message_names(target);
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,

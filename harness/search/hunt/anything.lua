@@ -74,7 +74,7 @@ end
 
 -- Rows are { name, weight, template, ... }; `needs` and `step` are for supports(). Returns the rows that --set names,
 -- or all rows. Each is repeated as often as its weight says, but only after all others have had their turn.
-local function offered(rows, parameter)
+local function offered(rows, parameter, optional)
   local wanted, names, out = param(parameter, "any"), {}, {}
   local list = "," .. wanted .. ","
   for _, row in ipairs(rows) do
@@ -89,7 +89,7 @@ local function offered(rows, parameter)
     if turns[row] < row[2] then out[#out + 1] = row end
   end
   for name in wanted:gmatch("[^,]*") do
-    if not (names[name] or wanted == "any" or wanted == "none" and (parameter == "faults" or parameter == "procedure")) then
+    if not (names[name] or wanted == "any" or optional and wanted == "none") then
       error(("--set %s=%s: this target and cluster have %s"):format(parameter, name, table.concat(names, ", ")), 0)
     end
   end
@@ -191,7 +191,7 @@ local faults = offered({
   { "restore", power and linked or 0, "disk.restore(1)", needs = "survives_restore" },
   changing,
   rows_for_parts(),
-}, "faults")
+}, "faults", true)
 local function rows_where(condition)
   local rows = {}
   for _, row in ipairs(faults) do rows[#rows + 1] = condition(row) and row or nil end
@@ -263,7 +263,7 @@ local procedures = offered({
   { "evacuate", changes, "operator.evacuate { limit = 0.5T, notice = 3T, $start }", spares = 3 },
   { "restore", (may_restore or asked_procedure ~= "any") and linked or 0,
     "operator.restore { age = <1|6>T, down = 1T, $start }", needs = "restore" },
-}, "procedure")
+}, "procedure", true)
 local procedure = #procedures > 0 and (asked_procedure ~= "any"
   or small and any_fault and not members_wanted and chance(0.07)) and choose(procedures)
 local operation = procedure and procedure[1]

@@ -410,7 +410,8 @@ static void errors_in_a_nemesis_name_the_line_and_leave_no_fault(void **state) {
         {"function(c) c:kill(1)\nc:kill('boss') end", "test.lua:2: unknown selection of nodes 'boss'; use a number..."},
         {"function(c)\nc:kill('leeder') end",
          "test.lua:2: unknown selection of nodes 'leeder'; use a number, a list, or one of: leader, follower, "
-         "followers, leaders, random, minority, majority, some, all, there, others, peer, peers; did you mean 'leader'?"},
+         "followers, leaders, random, minority, majority, some, all, there, others, peer, peers; did you mean "
+         "'leader'?"},
         {"function(c)\nc:isolate('all') end",
          "test.lua:2: isolate: all nodes were selected; at least one must remain outside"},
         {"function(c)\nc:partition { { 1, 2 }, { 2 } } end", "test.lua:2: partition: n2 is in two groups"},

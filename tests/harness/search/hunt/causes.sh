@@ -17,7 +17,8 @@ expect_cause store/lease-never-ends "leases: a lease never ended"
 expect_cause raft/one-node-refuses-writes "recovers: no write succeeds through a node"
 
 cat >stale.lua <<'END'
-return { nodes = 3, time = 3, cluster = { reads = "local" }, workload = register { keys = 1, mix = { read = 3, write = 1 } },
+return { nodes = 3, time = 3, cluster = { reads = "local" },
+  workload = register { keys = 1, mix = { read = 3, write = 1 } },
   nemesis = every { min = 0.5, max = 0.5, duration = 1, fault = network.delay { by = 0.05 } } }
 END
 run hunt stale.lua --seeds 1..5 -k --no-shrink --no-invariants --no-report --json
@@ -34,7 +35,8 @@ touch crashed
 printf '%s\n' "pid $$ started" "$@"
 exit 1
 END
-echo 'return { nodes = 1, time = 2, min_ops = 1, checks = {}, workload = register { rate = 5, mix = { read = 1 } } }' >s.lua
+echo 'return { nodes = 1, time = 2, min_ops = 1, checks = {},
+  workload = register { rate = 5, mix = { read = 1 } } }' >s.lua
 expect_crash() { # LINES CAUSE
     cat >store.lua <<END
 return { doc = "a test", ready = function() return true end, open = function() return {} end,
@@ -44,11 +46,14 @@ END
     run run s.lua --target ./store.lua --seed 1 --no-report --json
     expect "$2" [ "$(field cause <out.txt)" = "$2" ]
 }
-expect_crash '"12:00:01 member 8e9e05c5 has no snapshot (index 17)"' "exits: a node crashed: member has no snapshot index"
-expect_crash '"panic: commit 7 is out of range", "goroutine 1 [running]:"' "exits: a node crashed: panic commit is out of range"
+expect_crash '"12:00:01 member 8e9e05c5 has no snapshot (index 17)"' \
+    "exits: a node crashed: member has no snapshot index"
+expect_crash '"panic: commit 7 is out of range", "goroutine 1 [running]:"' \
+    "exits: a node crashed: panic commit is out of range"
 
 # The digests never agree, and reads return READS.
-echo 'return { nodes = 2, time = 1, settle = 70, min_ops = 1, workload = register { rate = 9, mix = { read = 1 } } }' >s.lua
+echo 'return { nodes = 2, time = 1, settle = 70, min_ops = 1,
+  workload = register { rate = 9, mix = { read = 1 } } }' >s.lua
 hunt_store() { # READS
     cat >store.lua <<END
 return { doc = "a test", ready = function() return true end, open = function() return {} end,

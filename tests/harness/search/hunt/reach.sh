@@ -38,7 +38,8 @@ never_drawn() {
     done
 }
 
-sed 's/^  doc = .*/&\n  survives_damage = true, survives_restore = true,/' "$tree/targets/redis-sentinel.lua" >sturdy.lua
+sed 's/^  doc = .*/&\n  survives_damage = true, survives_restore = true,/' \
+    "$tree/targets/redis-sentinel.lua" >sturdy.lua
 cp -r "$tree/targets/lib" .
 printf '#!/bin/sh\n' >node.sh && chmod +x node.sh
 {
