@@ -157,6 +157,8 @@ struct kv_rules {                     /* the store's planted bugs; all false in 
     bool expire_locally, expire_renewed, expire_at_failover, leave_a_key, attach_to_nothing, renew_nothing,
         forget_leases_in_snapshot;
     bool skip_after_compaction, forget_changes_in_snapshot, hide_expiry, compact_too_much;
+    bool ignore_sync_errors, trust_page_cache, refuse_torn_tail; /* bugs of the write-ahead log */
+    bool keep_keys_at_restore;
     bool past_is_present, past_misses_deletion, apply_refused;
     bool version_stands_still, changed_stands_still, forget_created_in_snapshot;
     bool less_or_equal, skip_else, limit_keeps_last, keep_first_lease, refuse_grants, never_expire;

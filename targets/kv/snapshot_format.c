@@ -220,10 +220,28 @@ static const char *take_snapshot(struct kv *kv, struct codec *c) {
     return r->offset == r->size ? NULL : "bytes behind the end";
 }
 
+/* A planted bug: adds the keys that the snapshot lacks, and frees their table. */
+static void keep_old_keys(struct kv_table *t, struct kv_table *old) {
+    for (uint32_t i = 0; i < old->entries_count; i++) {
+        struct kv_entry *from = &old->entries[i];
+        struct bytes key = bytes_of(from->key.data, from->key.size);
+        if (!from->in_table || kv_table_find(t, key, from->key_hash) != KV_NONE) continue;
+        uint32_t at = kv_table_insert(t, key, from->key_hash);
+        struct kv_content unused = t->entries[at].content;
+        t->entries[at].content = from->content;
+        from->content = unused;
+        t->hash += kv_entry_hash(&t->entries[at]);
+    }
+    kv_table_free(old);
+}
+
 int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e) {
+    struct kv_table old = kv->table;
+    if (kv->rules.keep_keys_at_restore) kv->table = (struct kv_table){0};
     kv_clear(kv);
     struct codec c = codec_reader(snapshot);
     const char *wrong = take_snapshot(kv, &c);
+    if (kv->rules.keep_keys_at_restore) keep_old_keys(&kv->table, &old);
     if (!wrong && kv->rules.revision_falls) kv->revision -= kv->revision / 8;
     if (!wrong) return 0;
     kv_clear(kv);

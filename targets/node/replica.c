@@ -410,7 +410,11 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->receiving.size = 0;
     r->free_reads_count = r->reads_used = 0;
     struct wal_recovered rec;
-    if (wal_open(env->disk, (struct wal_options){env->segment_bytes}, &r->wal, &rec, e) != WAL_OK) {
+    const struct kv_rules *rules = kv_rules_of(r);
+    struct wal_options options = {
+        .segment_bytes_max = env->segment_bytes,
+        .bugs = {rules->ignore_sync_errors, rules->trust_page_cache, rules->refuse_torn_tail}};
+    if (wal_open(env->disk, options, &r->wal, &rec, e) != WAL_OK) {
         r->wal = NULL;
         return -1;
     }

@@ -99,6 +99,7 @@ enum wal_syncing { WAL_SYNCING_NOTHING, WAL_SYNCING_BATCH, WAL_SYNCING_SNAPSHOT 
 struct wal {
     struct disk *disk;
     uint64_t segment_bytes_max;
+    struct wal_bugs bugs;
 
     struct wal_segment *segments; /* ascending without gaps; the last one is written to */
     size_t segments_count, segments_capacity;

@@ -321,6 +321,7 @@ static enum wal_status repair_newest(struct recovery *r, struct wal *w) {
         error = ops->truncate(r->disk, w->file, r->good_end);
         if (error) return io_error(r, "truncate", name, error);
     }
+    if (w->bugs.trusts_page_cache && r->good_end == newest->size) return WAL_OK;
     if (r->good_end > 0) {
         error = ops->write(r->disk, w->file, r->last_batch_at, newest->data + r->last_batch_at,
                            (size_t)(r->good_end - r->last_batch_at));
@@ -355,6 +356,9 @@ static enum wal_status recover(struct recovery *r, struct wal *w) {
         choose_segments(r);
         status = read_segments(r);
         for (size_t i = 0; !status && i < r->segments_count; i++) status = replay_segment(r, &r->segments[i]);
+        if (!status && r->out->torn_bytes && w->bugs.refuses_torn_tail)
+            status =
+                corrupt(r, WAL_SEGMENT_PREFIX, r->segments[r->segments_count - 1].number, r->good_end, "bad batch");
         if (!status) status = finish_entries(r);
         if (!status) status = load_snapshot(r);
         if (!status) status = repair(r, w);
@@ -374,6 +378,7 @@ enum wal_status wal_open(struct disk *disk, struct wal_options options, struct w
     *out = (struct wal_recovered){0};
     struct wal *w = xcalloc(1, sizeof *w);
     w->disk = disk;
+    w->bugs = options.bugs;
     w->segment_bytes_max = options.segment_bytes_max ? options.segment_bytes_max : WAL_SEGMENT_BYTES_DEFAULT;
     buffer_reserve(&w->out, 4 * WAL_FRONT_BYTES);
     w->out.size = WAL_FRONT_BYTES;

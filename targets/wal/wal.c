@@ -236,7 +236,7 @@ int wal_on_sync(struct wal *w, uint64_t cookie, int status) {
     enum wal_syncing what = w->syncing;
     w->syncing = WAL_SYNCING_NOTHING;
     if (what == WAL_SYNCING_BATCH) {
-        if (status) return fail_segment(w, "sync", status);
+        if (status && !w->bugs.ignores_sync_errors) return fail_segment(w, "sync", status);
         w->durable = w->batch_written;
         if (remove_obsolete(w)) return -1;
     } else {

@@ -23,8 +23,13 @@
 
 struct wal;
 
+struct wal_bugs { /* planted bugs; all false in correct code */
+    bool ignores_sync_errors, trusts_page_cache, refuses_torn_tail;
+};
+
 struct wal_options {
     uint32_t segment_bytes_max; /* a new segment starts beyond this; 0 means 8 MiB */
+    struct wal_bugs bugs;
 };
 
 struct wal_recovered {

@@ -75,6 +75,7 @@ struct chain_rules {
     bool (*has_history)(uint64_t committed_epoch, uint64_t epoch);
     /* Does the tail need a lease or a majority's confirmation for a query? */
     bool (*confirms_epoch)(void);
+    bool ignores_old_lease; /* a planted bug; see rules.c */
 };
 extern const struct chain_rules chain_rules_correct;
 

@@ -43,6 +43,8 @@ const struct mutant chain_mutants[] = {
      .client_visible = true, .rules = BROKEN(.answers_queries = is_in_chain)},
     {"chain/removed-tail-serves", "C2", "majority-split", "the tail answers queries without confirming its epoch",
      PAPER, .client_visible = true, .rules = BROKEN(.confirms_epoch = never)},
+    {"chain/old-lease-ignored", "C10", "anything", "a new chain commits while the lease of the former tail is running",
+     "cf. hashicorp/raft#108", .client_visible = true, .rules = BROKEN(.ignores_old_lease = true)},
     {"chain/head-answers-updates", "C4", "leader-kill", "the head answers an update before it has reached the tail",
      PAPER, .client_visible = true, .rules = BROKEN(.commits = is_head_or_tail)},
     {"chain/tail-without-history", "C5", "power-loss", "a new tail answers queries before it has copied the history",

@@ -126,6 +126,7 @@ struct epaxos_rules {
     bool (*may_execute)(uint32_t number, uint32_t committed);
     /* Is a before b in a strongly connected component? (SOSP'13 4.3.2) */
     bool (*executes_before)(uint64_t seq_a, struct epaxos_id a, uint64_t seq_b, struct epaxos_id b);
+    bool records_no_promise;                      /* a planted bug; see rules.c */
     bool ignores_conflicts, trusts_own_preaccept; /* planted bugs; see rules.c */
 };
 extern const struct epaxos_rules epaxos_rules_correct;

@@ -67,6 +67,7 @@ struct multipaxos_rules {
     /* Is a lease still good now? */
     bool (*lease_holds)(uint64_t now_ns, uint64_t until_ns);
     bool counts_old_promises, counts_old_accepts; /* planted bugs; see rules.c */
+    bool insists_on_snapshot;
     bool ignores_incarnations, keeps_ballot, ignores_snapshot_members;
 };
 extern const struct multipaxos_rules multipaxos_rules_correct;

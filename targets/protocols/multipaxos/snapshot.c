@@ -92,6 +92,7 @@ void mp_on_snapshot(struct multipaxos *p, uint8_t from, const struct multipaxos_
         answer_snapshot(p, from, m->index <= p->held_durable ? m->index : p->slots.snapshot_index, true, m->offset, fx);
         return;
     }
+    if (p->rules->insists_on_snapshot && p->receiver.offset && p->receiver.index != m->index) return;
     switch (chunk_judge(&p->receiver, m->index, m->answered, m->offset, m->data.size)) {
     case CHUNK_WANTED: take_chunk(p, from, m, fx); break;
     case CHUNK_NOT_NEXT: answer_snapshot(p, from, m->index, false, m->offset, fx); break;

@@ -146,6 +146,7 @@ void election_on_reply(struct raft *r, uint8_t from, const struct raft_message *
 void transfer_on_request(struct raft *r, uint8_t to, struct effects *fx) {
     if (r->role == ROLE_LEADER && !r->retiring && leadership_transfer(&r->lead, &r->c, to, r->now))
         transfer_progress(r, fx);
+    if (r->rules->transfers_for_ever && !r->retiring) r->lead.transfer_deadline_ns = UINT64_MAX;
 }
 
 void transfer_progress(struct raft *r, struct effects *fx) {

@@ -13,12 +13,22 @@ void raft_set_role(struct raft *r, uint8_t role, struct effects *fx) {
     effect_role(role, r->term, fx);
 }
 
+/* A planted bug: the next leader may still commit these entries. */
+static void refuse_pending_writes(struct raft *r, struct effects *fx) {
+    for (uint64_t i = r->log.applied + 1; i <= r->log.last; i++) {
+        struct log_item *item = log_item(&r->log, i);
+        if (item->token) effect_respond(item->token, STATUS_NOT_LEADER, NODE_NONE, fx);
+        item->token = 0;
+    }
+}
+
 void raft_become_follower(struct raft *r, uint64_t term, uint8_t leader, struct effects *fx) {
     bool changed = term != r->term || r->role != ROLE_FOLLOWER;
     if (r->role == ROLE_LEADER) {
         effect_timer(TIMER_HEARTBEAT, UINT64_MAX, fx);
         sometimes(fx, r->lead.reads.count, "a read waited while its leader was deposed");
         leadership_end(&r->lead, fx);
+        if (r->rules->refuses_pending_writes) refuse_pending_writes(r, fx);
     }
     bool later = term > r->term;
     uint8_t vote = later || r->role != ROLE_FOLLOWER ? r->rules->vote_after(r->vote, later) : r->vote;

@@ -76,6 +76,8 @@ struct raft_rules {
     bool (*may_campaign)(bool votes, bool learns, bool loss_is_uncommitted);
     /* Does a replica with this configuration answer a candidate? It always does (thesis 4.1) */
     bool (*answers_candidate)(const struct members *m, uint8_t self, uint8_t candidate);
+    /* Bugs in giving up leadership and entries. */
+    bool transfers_for_ever, keeps_durable_index, refuses_pending_writes;
     /* Bugs in finding the configuration, and in counting its members. */
     bool configures_on_apply, forgets_configuration, keeps_stale_configuration, snapshots_latest_configuration,
         joint_is_union, ignores_incarnations;

@@ -188,8 +188,10 @@ void follower_on_append(struct raft *r, uint8_t from, const struct raft_message 
         return;
     }
     uint64_t cut = r->rules->truncate_from(batch_conflict(&batch, &r->log), m->index, r->log.base_index, r->log.last);
+    uint64_t durable = r->log.durable_index;
     if (cut && !truncate_log(r, cut, fx)) return;
     uint64_t matched = append_new(r, &batch, fx);
+    if (r->rules->keeps_durable_index) r->log.durable_index = durable < r->log.last ? durable : r->log.last;
     uint64_t commit = r->rules->follower_commit(m->commit, matched, r->log.last);
     if (commit > r->log.commit) {
         r->log.commit = commit;

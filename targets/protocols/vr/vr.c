@@ -66,6 +66,7 @@ static void on_message(struct vr *v, uint8_t from, struct bytes bytes, struct ef
     if (!v->rules->is_current(m.vector.starts[from], v->vector.starts[from])) return;
     if (m.view > v->highest_view) v->highest_view = m.view;
     bool for_recovery = m.kind == VR_RECOVERY_RESPONSE || m.kind == VR_NEW_STATE || m.kind == VR_CHECKPOINT;
+    if (v->rules->changes_view_while_recovering) for_recovery |= m.kind == VR_START_VIEW_CHANGE && m.view > v->view;
     if (v->status == VR_RECOVERING && !for_recovery) return; /* it takes part in nothing else (4.3) */
     switch ((enum vr_message_kind)m.kind) {
     case VR_PREPARE:

@@ -77,6 +77,7 @@ struct vr_rules {
     /* Does a message count, given the start of its sender that it is from, and the latest start that is known?
      * (Michael et al.: crash-consistent quorums) */
     bool (*is_current)(uint32_t sent_in, uint32_t known);
+    bool changes_view_while_recovering; /* a planted bug; see rules.c */
 };
 extern const struct vr_rules vr_rules_correct;
 

@@ -60,7 +60,7 @@ void zab_reads_on_request(struct zab *z, uint64_t token, uint64_t seen_index, st
 void zab_reads_on_sync(struct zab *z, uint8_t from, uint64_t sync, struct effects *fx) {
     struct learner *l = &z->learners[from];
     if (z->phase != PHASE_BROADCAST || (l->sync_round && l->sync == sync)) return;
-    if (zab_quorum(z) <= 2) {
+    if (zab_quorum(z) <= 2 || z->rules->syncs_without_quorum) {
         zab_send(z, from, &(struct zab_message){.kind = ZAB_SYNCED, .round = sync, .commit = z->log.commit}, 0, fx);
         return;
     }

@@ -29,6 +29,8 @@ const struct mutant zab_mutants[] = {
     {"zab/diff-with-hole", "Z4", "recovery-race",
      "as leader, leaves out of a DIFF the transactions that it once received in a DIFF", "ZOOKEEPER-4925",
      .client_visible = true, .rules = BROKEN(.forgets_synchronized_entries = true)},
+    {"zab/sync-without-quorum", "Z10", "anything", "answers a follower's sync without confirming that it still leads",
+     "ZOOKEEPER-1675", .client_visible = true, .rules = BROKEN(.syncs_without_quorum = true)},
     {"zab/local-read-behind", "Z5", "packet-storm", "serves a local read although the client has seen a later state",
      "made up, to test the order of sessions", .client_visible = true, .rules = BROKEN(.ignores_seen_index = true),
      .settings = "reads=local"},

@@ -66,6 +66,7 @@ struct zab_rules {
      * history in one atomic step (f.2.1); on a disk, the history must come first. */
     bool (*may_enter_epoch)(uint64_t last, uint64_t initial_last);
     bool forgets_synchronized_entries; /* a bug: they are missing from the log in memory when the replica leads */
+    bool syncs_without_quorum;         /* a bug: the leader answers the sync of a follower at once */
     bool ignores_seen_index;           /* a bug: a local read does not wait for what its client has seen */
 };
 extern const struct zab_rules zab_rules_correct;
