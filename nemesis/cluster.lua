@@ -180,12 +180,13 @@ end
 
 local function there(cluster)
   return cluster.there or core.fail("\"there\" means the node on which a moment happened, but no moment was " ..
-    "awaited; add when = MOMENT or on = WHO, or call cluster:await")
+    "awaited; add when = MOMENT or on = WHO, or call cluster:await. \"others\", \"peer\" and \"peers\" need it, too")
 end
 
 local function peers_of_there(cluster)
   local others = core.without(cluster.nodes, there(cluster))
-  return #others > 0 and others or cluster.nodes
+  if #others == 0 and not changing then core.fail("a cluster of one node has no peers") end
+  return #others > 0 and others or cluster.nodes -- it has shrunk, which is no mistake of the scenario
 end
 
 local selectors = {

@@ -34,10 +34,11 @@ end
 local function all_of(...) return combine("all_of", nil, { ... }) end
 
 local function staggered(step, ...)
-  if type(step) ~= "number" and type(type(step) == "table" and step[1]) ~= "number" then
-    core.fail("staggered: the seconds between the faults come first, as in staggered(0.5, a, b)")
+  local low, high = table.unpack(type(step) == "table" and step or { step, step })
+  if type(low) ~= "number" or type(high) ~= "number" or low < 0 or high < low then
+    core.fail("staggered: the seconds between the faults come first: a number from 0, or { low, high }")
   end
-  lib.check_range("staggered: step", step)
+  for i = 1, select("#", ...) do lib.check_fault((select(i, ...))) end
   return combine("staggered", step, { ... })
 end
 

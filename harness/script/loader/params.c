@@ -69,6 +69,14 @@ static int declare_param(lua_State *L) {
     return 1;
 }
 
+/* given(name): returns the text that --set has for a parameter, or nil. */
+static int given_text(lua_State *L) {
+    struct script *s = script_of(L);
+    if (s->loaded) script_fail(L, "given: can only be called while the scenario is being loaded");
+    lua_pushstring(L, take_set_option(s, luaL_checkstring(L, 1)));
+    return 1;
+}
+
 /* supports(what): returns whether the target supports an operation or "order", so that a scenario can adapt. */
 static int target_supports(lua_State *L) {
     struct script *s = script_of(L);
@@ -260,10 +268,6 @@ char *script_drawn_text(const struct script *s, struct bytes text) {
     return next < s->load.betweens_count ? NULL : (char *)out.data;
 }
 
-const luaL_Reg params_globals[] = {{"param", declare_param},
-                                   {"supports", target_supports},
-                                   {"nodes_of", describe_nodes},
-                                   {"between", draw_between},
-                                   {"in_turn", take_in_turn},
-                                   {"drawn", run_drawn_text},
-                                   {NULL, NULL}};
+const luaL_Reg params_globals[] = {
+    {"param", declare_param},  {"supports", target_supports}, {"nodes_of", describe_nodes}, {"between", draw_between},
+    {"in_turn", take_in_turn}, {"given", given_text},         {"drawn", run_drawn_text},    {NULL, NULL}};

@@ -2,6 +2,7 @@
 -- often and how long. Each run uses few of them (swarm testing: Groce et al., ISSTA 2012). The result is the text of an
 -- ordinary scenario, which `harrow draw` prints. --set can fix each parameter.
 local function pick(...) return choose { ... } end
+local function at_least(name, times, value) return math.max(value, times * (tonumber(given(name)) or 0)) end
 
 -- Whether the scenario can set the nodes' timeouts. Runs of other targets also cost a thousand times as much.
 local tunable = supports "cluster"
@@ -17,7 +18,7 @@ local share = tunable and 0.25 or pick(0.3, 0.6, 0.9)
 for _, setting in ipairs(varied) do settings[setting.name] = chance(share) and choose(setting.values) or nil end
 use_settings(settings)
 
-local timeout = param("election_timeout", tunable and pick(0.15, 0.3, 0.3, 0.5) or 1)
+local timeout = param("election_timeout", tunable and at_least("heartbeat", 3, pick(0.15, 0.3, 0.3, 0.5)) or 1)
 local function fitting_size() -- the kinds of a target may need another number of nodes than 3
   for size = 3, 15 do
     if nodes_of(size) then return size end
@@ -90,7 +91,8 @@ local function offered(rows, parameter, optional)
   end
   for name in wanted:gmatch("[^,]*") do
     if not (names[name] or wanted == "any" or optional and wanted == "none") then
-      error(("--set %s=%s: this target and cluster have %s"):format(parameter, name, table.concat(names, ", ")), 0)
+      error(("--set %s=%s: this target and cluster have %s"):format(parameter, name,
+        #names > 0 and table.concat(names, ", ") or "none"), 0)
     end
   end
   return out
@@ -160,7 +162,8 @@ local faults = offered({
     "network.delay { by = <0.2|1|5>T, jitter = 0$links }" },
   { "lag", avoid and 0 or (tunable and 2 or 8) * linked,
     'all_of(network.lag { to = "leader", by = <1.4|3.5>T, step = 0.7T }, '
-      .. '<partition.one_way("leader", "followers")|network.delay { from = "leader", by = 9T }>)' },
+      .. '<partition.one_way("leader", "followers")|network.delay { from = "leader", by = 9T }'
+      .. (nodes >= 5 and '|partition.majority_minority { leader = "minority" }>)' or ">)") },
   { "clog", avoid and 0 or 2 * linked, "network.clog { nodes = $some, step = { 0.1T, 2T } }" },
   { "pause", avoid and 0 or 2, "process.pause($some)", 'process.pause("leader")', "process.slow($some)" },
   { "clients", 3, "network.loss { p = <0.2|0.5|1>, $clientside }",
@@ -200,6 +203,9 @@ end
 
 -- Changes of the members come on top of the other faults.
 local members_wanted = param("members", not any_fault and #rows_where(function(row) return row == changing end) > 0)
+if param("faults", "any") == "members" and not members_wanted then
+  error("--set faults=members and --set members=false leave no fault", 0)
+end
 if members_wanted and not supports "membership" then
   error("--set members=true: this target's membership is fixed", 0)
 end
@@ -230,7 +236,7 @@ local workloads = {
   { "write_skew", 1, "write_skew { $load }", needs = "compare" },
   { "log", 1, "log { $load }", needs = "txn" },
   { "queue", 1, "queue { $load }", needs = "order", step = "range" },
-  { "jobs", 1, "jobs { $clients, rate = 5, visible_after = <0.5|2> }", needs = "range", step = "grant" },
+  { "jobs", 1, "jobs { $clients, rate = $jobs, visible_after = <0.5|2> }", needs = "range", step = "grant" },
   { "lock", 1, "lock { $clients, keys = $keys, ttl = <1|5>, hold = <0.1|1> }", needs = "order", step = "grant" },
   { "lock_service", tunable and 0 or 1, "lock { $clients, keys = 1, hold = 1.2, service = true }",
     needs = "lock" },
@@ -244,14 +250,15 @@ local workloads = {
   { "history", 1, "history { $load, compact = <0.05|0.2> }", needs = "revision" },
   { "revisions", 2, "revisions { $load, keys = <2|4>, compact = <0|0.05> }", needs = "revision" },
 }
-if sequential then -- harrow decides sequential consistency only for these
-  local decided = { register = true, append = true, transactions = true }
-  for _, row in ipairs(workloads) do row[2] = decided[row[1]] and row[2] or 0 end
+local function keep_workloads(names)
+  for _, row in ipairs(workloads) do row[2] = names:find(" " .. row[1] .. " ") and row[2] or 0 end
 end
+if sequential then keep_workloads " register append transactions " end -- harrow decides their sequential consistency
+if tonumber(given "rate") == 0 then keep_workloads " register append counter set transactions " end -- a closed loop
 local workload = in_turn(offered(workloads, "workload"))
 
 -- An operator's procedure runs beside the faults. A restore loses writes by design, and needs its own check.
-local changes = supports "membership" and nodes >= 3 and nodes <= 12 and 1 or 0
+local changes = supports "membership" and given "members" ~= "false" and nodes >= 3 and nodes <= 12 and 1 or 0
 local asked_procedure = param("procedure", "any")
 local may_restore = power and any_fault and workload[1] == "register" and param("workload", "any") == "any"
 local procedures = offered({
@@ -260,12 +267,13 @@ local procedures = offered({
   { "replace", changes, "operator.replace { who = $one, notice = <0|4>T, $start }", spares = 2 },
   { "reconcile", changes, ("operator.reconcile { size = { %d, %d }, crash = <0|0.4>, pause = 1T, $start }")
     :format(nodes + 2, nodes), spares = 3 },
-  { "evacuate", changes, "operator.evacuate { limit = 0.5T, notice = 3T, $start }", spares = 3 },
+  { "evacuate", (given "regions" == "false" or given "latency") and 0 or changes,
+    "operator.evacuate { limit = 0.5T, notice = 3T, $start }", spares = 3 },
   { "restore", (may_restore or asked_procedure ~= "any") and linked or 0,
     "operator.restore { age = <1|6>T, down = 1T, $start }", needs = "restore" },
 }, "procedure", true)
 local procedure = #procedures > 0 and (asked_procedure ~= "any"
-  or small and any_fault and not members_wanted and chance(0.07)) and choose(procedures)
+  or small and any_fault and not members_wanted and given "quorum" ~= "true" and chance(0.07)) and choose(procedures)
 local operation = procedure and procedure[1]
 if operation == "restore" then workload = { "set", 1, 'set { $load, keys = 2, mix = { ["set-add"] = 1 } }' } end
 
@@ -282,8 +290,10 @@ end
 
 -- Many clients that are pinned to their nodes, so that some still ask a deposed leader. Not with client programs,
 -- since each is a process.
-local pinned = param("pinned", simple and not quorum and chance(tunable and not leased and 0.3 or 0.7))
-local sided = tunable and simple and not pinned and param("sided", chance(0.3))
+local pinned = param("pinned",
+  simple and not quorum and given "sided" ~= "true" and chance(tunable and not leased and 0.3 or 0.7))
+local sided = param("sided", tunable and simple and not pinned and chance(0.3))
+if pinned and sided then error("--set pinned=true and --set sided=true exclude each other", 0) end
 local crowded = pinned and (tunable and supports "transfer" or not (tunable or supports "client"))
 local clients, rate, keys, time
 if size == "heavy" then
@@ -312,13 +322,13 @@ clients, rate = param("clients", clients), param("rate", small and rate or math.
 words.clients, words.watchers = "clients = " .. clients, clients // 2
 words.crowd = "clients = " .. param("clients", small and not supports "client" and 4 * clients or clients)
 words.load = words.clients .. ", rate = " .. rate
-words.keys = param("keys", keys)
+words.keys, words.jobs = param("keys", keys), param("rate", 5)
 local reads = (quorum or not small) and pick(1, 1, 3) or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
 local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
 if rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
 words.mix = ("read = %d, write = 3%s%s"):format(reads, cas, supports "delete" and chance(0.15) and ", delete = 1" or "")
 local value_bytes = param("value_bytes", chance(0.15) and (tunable and pick(300, 2000, 20000) or 60000) or 0)
-words.values = value_bytes > 0 and ", value_bytes = " .. value_bytes or ""
+words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""
 
 local nemesis = {}
 local function add_nemesis(fault, when, after, schedule)
@@ -426,7 +436,7 @@ end
 
 local latency = param("latency", math.min(pick(0.0002, 0.0005, 0.002, 0.01, 0.03), timeout / 20))
 local network = ("latency = %g, jitter = %g"):format(latency, latency / 2)
-if param("regions", chance(0.1)) or operation == "evacuate" then
+if param("regions", operation == "evacuate" or not given "latency" and chance(0.1)) then
   local placement = {}
   for i = 1, nodes do placement[i] = '"<east|west>"' end
   placement[1], placement[nodes] = '"east"', '"west"'
@@ -436,14 +446,15 @@ if param("regions", chance(0.1)) or operation == "evacuate" then
   elseif any_fault and not faults_end and nodes > 1 and chance(0.3) then
     add_nemesis("partition.region()", "", calm, schedule_of { "cut" })
   end
-  network = fill('regions = { names = { "east", "west" }, rtt = { { 0.001, 0.1T }, { 0.1T, 0.001 } },\n'
+  words.near = given "latency" and 2 * latency or 0.001
+  network = fill('regions = { names = { "east", "west" }, rtt = { { $near, 0.1T }, { 0.1T, $near } },\n'
     .. "    placement = { " .. table.concat(placement, ", ") .. " } }")
 end
 
 local bandwidth = param("bandwidth", small and not faults_end and chance(0.05) and 1000000 or 0)
 if bandwidth > 0 then network = network .. ", bandwidth = " .. bandwidth end
 
-local op_timeout = param("timeout", timeout * (tunable and pick(4, 10, 20) or 8))
+local op_timeout = param("timeout", at_least("try_timeout", 1, timeout * (tunable and pick(4, 10, 20) or 8)))
 local client = ("timeout = %g, pinned = %s"):format(op_timeout, sided and '"side"' or pinned)
 local cluster = ""
 if tunable then
@@ -477,7 +488,7 @@ if next(settings) then
   cluster = cluster .. "\n  settings = {\n"
   for _, setting in ipairs(varied) do
     local value = settings[setting.name]
-    if value then cluster = cluster .. ("    %s = %q,\n"):format(setting.name, value) end
+    if value then cluster = cluster .. ("    [%q] = %q,\n"):format(setting.name, value) end
   end
   cluster = cluster .. "  },"
 end

@@ -10,7 +10,7 @@
 declare -A written_as=(
     [cut]='partition\.' [hold]='network\.clog' [loss]='network\.loss' [duplicate]='network\.duplicate'
     [reorder]='network\.reorder' [late]='network\.late' [late_by]='network\.late \{[^}]* by =' [delay]='network\.delay'
-    [corrupt]='network\.corrupt \{ p = [0-9.]+ \}' [damage]='checksums = "broken"' [reset]='network\.reset'
+    [corrupt]='network\.corrupt \{ p = 0\.02' [damage]='checksums = "broken"' [reset]='network\.reset'
     [rate]='network\.rate' [failed_starts]='process\.start_failure' [forever]='process\.destroy'
     [settings]='operator\.upgrade' [percent]='process\.slow' [offset]='clock\.skew' [drift_ppm]='clock\.drift'
     [sync_error]='disk\.error' [write_error]='write = 0\.' [stall]='disk\.stall' [capacity]='disk\.full'
@@ -62,7 +62,7 @@ expect "a lasting partial partition is drawn" grep -Eq 'one_way\("(there", "peer
 
 cat >offers.lua <<'END'
 local names = {}
-for i, setting in ipairs(varied_settings()) do names[i] = setting.name .. ' = "' end
+for i, setting in ipairs(varied_settings()) do names[i] = setting.name .. '"] = "' end
 for _, task in ipairs(upkeep_tasks()) do names[#names + 1] = 'upkeep("' .. task end
 return drawn("--[[\n" .. table.concat(names, "\n") .. "\n]] return { workload = register {} }")
 END
@@ -72,6 +72,13 @@ for target in vr zab etcd; do
     expect_none "every setting and task that $target offers is drawn" \
         "$(while read -r text; do grep -qF "$text" drawn.lua || echo "$text"; done <offered.txt)"
 done
+
+for sets in 'quorum=true workload=register,append' sided=true try_timeout=0.7 heartbeat=0.2 rate=0 members=false \
+    latency=0.003; do
+    read -ra options <<<"--set ${sets// / --set }"
+    expect_none "the rest of each draw fits --set $sets" "$(draw_seeds 30 "${options[@]}" 2>&1 >fitted.lua)"
+done
+expect "the latency of --set is in each draw" [ "$(grep -c 'latency = 0.003' fitted.lua)" -eq 30 ]
 
 workloads=$(draw_seeds 20 --target etcd | sed -nE 's/^  workload = ([a-z_]+) .*/\1/p')
 expect "the first 20 seeds of etcd take its 19 kinds of workload" [ "$(sort -u <<<"$workloads" | wc -l)" -eq 19 ]
