@@ -115,6 +115,7 @@ end
 -- on, the selector "there" means it.
 function Cluster:await(moment, who)
   self.there = core.await { moment = moment, nodes = who and self:pick(who) or everyone(self) }
+  self.some_peers = nil
   return self.there
 end
 
@@ -205,7 +206,10 @@ local selectors = {
   there = function(cluster) return { there(cluster) } end,
   others = peers_of_there,
   peer = function(cluster) return { choose(peers_of_there(cluster)) } end,
-  peers = function(cluster) return subset(peers_of_there(cluster)) end,
+  peers = function(cluster) -- the same for all faults, until "there" is chosen again
+    cluster.some_peers = cluster.some_peers or subset(peers_of_there(cluster))
+    return cluster.some_peers
+  end,
 }
 
 -- Catches `fault = partition.halves` without parentheses: the function then gets the cluster as its first argument.

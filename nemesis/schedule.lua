@@ -87,7 +87,7 @@ local function every(options)
       if options.when then
         cluster:await(options.when, options.on)
       elseif options.on then
-        cluster.there = choose(cluster:pick(options.on))
+        cluster.there, cluster.some_peers = choose(cluster:pick(options.on)), nil
       end
       if now() > options.before then return end
       local fault = next_fault(options.fault, cluster)

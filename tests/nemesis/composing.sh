@@ -21,6 +21,9 @@ expect_status "on selects the node there, and the others are all but that one" 0
 run_nemesis 'on = 3, times = 20, duration = 0.1, min = 0.1, max = 0.1, fault = process.pause("peers")' \
     '(function() for i = 1, 20 do if f[i].detail:find("n3") then return false end end return true end)()'
 expect_status "the peers never include it" 0
+run_nemesis 'on = 3, times = 2, fault = all_of(process.kill("peers"), process.kill("peers"))' \
+    'f[1].detail == f[2].detail and f[3].detail == f[4].detail and f[1].detail ~= f[3].detail'
+expect_status "the peers stay the same for a round" 0
 run_nemesis 'fault = staggered(0.5, process.pause(1), process.kill(2))' \
     'near(f[2].started - f[1].started, 0.5) and near(math.abs(f[2].ended - f[1].ended), 0.5)'
 expect_status "staggered faults begin and end a step apart" 0

@@ -162,8 +162,10 @@ local faults = offered({
     "network.delay { by = <0.2|1|5>T, jitter = 0$links }" },
   { "lag", avoid and 0 or (tunable and 2 or 8) * linked,
     'all_of(network.lag { to = "leader", by = <1.4|3.5>T, step = 0.7T }, '
-      .. '<partition.one_way("leader", "followers")|network.delay { from = "leader", by = 9T }'
-      .. (nodes >= 5 and '|partition.majority_minority { leader = "minority" }>)' or ">)") },
+      .. '<partition.one_way("leader", "followers")|network.delay { from = "leader", by = 9T }>)' },
+  { "distant", avoid and 0 or 2 * linked, focus = true, -- a node keeps some peers, and hears the others late
+    'all_of(network.lag { from = "peers", to = "there", by = <1.4|3.5>T, step = 0.5T }, '
+      .. 'partition.one_way("there", "peers"))' },
   { "clog", avoid and 0 or 2 * linked, "network.clog { nodes = $some, step = { 0.1T, 2T } }" },
   { "pause", avoid and 0 or 2, "process.pause($some)", 'process.pause("leader")', "process.slow($some)" },
   { "clients", 3, "network.loss { p = <0.2|0.5|1>, $clientside }",
