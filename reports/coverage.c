@@ -58,6 +58,7 @@ static json_t *sentences(const json_t *coverage) {
 
 void report_coverage_text(FILE *out, const json_t *coverage, bool with_parts) {
     json_t *lines = sentences(coverage);
+    bool has_several = json_array_size(json_object_get(coverage, "programs")) > 1;
     for (size_t i = 0; i < json_array_size(lines); i++)
         fprintf(out, "%-9s%s\n", i ? "" : "coverage", json_string_value(json_array_get(lines, i)));
     json_decref(lines);
@@ -65,8 +66,9 @@ void report_coverage_text(FILE *out, const json_t *coverage, bool with_parts) {
         const json_t *parts = json_object_get(coverage, lists[list]);
         for (size_t i = 0; i < TEXT_ROWS_MAX && unreached(json_array_get(parts, i)); i++) {
             if (!i) fprintf(out, "%s with the most code that no run reached:\n", lists[list]);
-            fprintf(out, "%22s  %s\n", unreached_text(json_array_get(parts, i)),
-                    json_text_at(json_array_get(parts, i), "name"));
+            const json_t *part = json_array_get(parts, i);
+            fprintf(out, "%22s  %s%s\n", unreached_text(part), json_text_at(part, "name"),
+                    has_several ? text_printf(" (%s)", json_text_at(part, "program")) : "");
         }
     }
     if (json_string_at(coverage, "page")) fprintf(out, "page     %s\n", json_string_at(coverage, "page"));

@@ -98,8 +98,8 @@ static bool repeat_first_seed(const struct cli *c, const struct hunt *h) {
     bool differs = run_once(&h->options, &result, &e) == 0 && result.trace_hash != h->first_hash && !interrupt_count;
     if (differs) {
         fprintf(cli_out(c),
-                "warning: two runs with seed %lu differ, so failures of this target may not be reproducible\n",
-                h->options.seed);
+                "warning: two runs with seed %lu differ, so failures of this target may not be reproducible%s\n",
+                h->options.seed, h->code ? "; if it notices breakpoints, use --no-coverage" : "");
         repeat_to_find_difference(cli_out(c), &h->options, NULL);
     }
     run_result_free(&result);
@@ -223,6 +223,10 @@ static int finish_hunt(const struct cli *c, struct hunt *h) {
     } else if (!merges) {
         repeat_first_seed(c, h);
     }
+    enum verdict verdict = cli_parse_verdict(json_text_at(hunt, "verdict"));
+    if (f && stored.verdict != verdict) /* the failure did not come again, or a higher seed is worse */
+        fprintf(cli_out(c), "\nverdict  %s: %lu seed%s failed in the hunt, although the run above is %s\n",
+                cli_verdict_text(verdict, cli_out(c)), h->failed, plural(h->failed), verdict_name(stored.verdict));
     cli_log_result(c, h->options.scenario_name, &h->options,
                    json_pack("{s:o, s:f, s:s, s:I, s:o, s:s*}", "why", json_text(f ? f->why : why_unknown(hunt)),
                              "wall_seconds", h->batch.wall_seconds, "verdict", json_text_at(hunt, "verdict"), "seeds",

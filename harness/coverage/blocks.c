@@ -8,7 +8,10 @@
 
 struct step {                 /* an instruction */
     uint64_t address, target; /* `target` is that of a direct jump or call, or 0 */
+    uint64_t table;           /* an address that it uses, where a jump table may be, or 0 */
     enum { STEP_PLAIN, STEP_PADDING, STEP_CALL, STEP_BRANCH, STEP_LEAVE } kind;
+    bool has_offsets; /* the table would have offsets from its own start, not addresses */
+    bool is_proven;   /* control flow leads here, so it is not data */
     bool begins_block;
 };
 
@@ -62,15 +65,16 @@ struct source_line program_line_at(const struct elf_program *p, uint64_t address
     return i < p->rows_count && p->rows[i].address <= address ? p->rows[i].source : (struct source_line){0};
 }
 
-/* Returns no bytes unless the function lies in a section of code. Sets *offset to its place in the file. */
-static struct bytes function_code(Elf *elf, const struct elf_function *f, uint64_t *offset) {
+/* Returns the rest of the section of code, or of data, that has the address. Sets *offset to its place in the file. */
+static struct bytes bytes_from(Elf *elf, uint64_t address, bool is_code, uint64_t *offset) {
     for (Elf_Scn *section = NULL; (section = elf_nextscn(elf, section));) {
         GElf_Shdr h;
-        if (!gelf_getshdr(section, &h) || !(h.sh_flags & SHF_EXECINSTR) || f->start - h.sh_addr >= h.sh_size) continue;
+        if (!gelf_getshdr(section, &h) || !h.sh_addr || address - h.sh_addr >= h.sh_size) continue;
+        if (!(h.sh_flags & SHF_EXECINSTR) == is_code || strstr(section_name(elf, section), "plt")) continue;
         struct bytes all = section_bytes(section);
-        if (f->end < f->start || f->end - h.sh_addr > all.size || strstr(section_name(elf, section), "plt")) break;
-        *offset = h.sh_offset + f->start - h.sh_addr;
-        return bytes_of(all.data + (f->start - h.sh_addr), f->end - f->start);
+        size_t skipped = address - h.sh_addr;
+        *offset = h.sh_offset + skipped;
+        if (skipped < all.size) return bytes_of(all.data + skipped, all.size - skipped);
     }
     return bytes_of("", 0);
 }
@@ -84,29 +88,74 @@ static struct step describe_step(const struct splitter *s) {
     if (i->id == X86_INS_CALL) step.kind = STEP_CALL;
     if (step.kind >= STEP_CALL && x86->op_count && x86->operands[0].type == X86_OP_IMM)
         step.target = (uint64_t)x86->operands[0].imm;
-    if (i->id == X86_INS_JMP || i->id == X86_INS_RET || i->id == X86_INS_UD2) step.kind = STEP_LEAVE;
+    if (i->id == X86_INS_JMP || i->id == X86_INS_RET || i->id == X86_INS_UD2 || i->id == X86_INS_HLT)
+        step.kind = STEP_LEAVE;
+    const cs_x86_op *source = &x86->operands[x86->op_count ? x86->op_count - 1 : 0];
+    step.has_offsets = i->id == X86_INS_LEA && source->mem.base == X86_REG_RIP;
+    if (step.has_offsets || (source->type == X86_OP_MEM && !source->mem.base && source->mem.scale == 8))
+        step.table = (uint64_t)source->mem.disp + (step.has_offsets ? i->address + i->size : 0);
     return step;
 }
 
-/* A block begins at the target of a jump, and after a jump or return. The latter finds the cases of a switch. Returns
- * false if the bytes may not all be instructions: a breakpoint anywhere else would change the program. */
+static struct step *step_at(const struct splitter *s, uint64_t address) {
+    BISECT(size_t, i, 0, s->count, s->steps[i].address < address);
+    return i < s->count && s->steps[i].address == address ? &s->steps[i] : NULL;
+}
+
+/* A table ends at the first entry that is not an instruction of the function. */
+static void follow_table(const struct splitter *s, const struct step *user) {
+    struct bytes table = bytes_from(s->program.elf, user->table, false, &(uint64_t){0});
+    for (struct reader r = {table.data, table.size};;) {
+        uint64_t entry = user->has_offsets ? user->table + (uint64_t)(int32_t)read_u32(&r) : read_u64(&r);
+        struct step *step = step_at(s, entry);
+        if (r.failed || !step) return;
+        step->begins_block = true;
+    }
+}
+
+static bool begins_line(const struct elf_program *p, uint64_t address) {
+    size_t i = first_row(p, address);
+    return i < p->rows_count && p->rows[i].address == address && p->rows[i].source.file;
+}
+
+/* A block begins at the target of a jump, and after a jump or return. Bytes that nothing leads to may be data, which a
+ * breakpoint would change. Returns false if a jump shows that the instructions were decoded wrongly. */
+static bool follow_control_flow(const struct splitter *s, const struct elf_function *f) {
+    for (bool has_grown = true; has_grown;) { /* a jump may lead back to a step that was passed over */
+        bool is_led_to = false, is_after_jump = false;
+        has_grown = false;
+        for (struct step *step = s->steps; step < s->steps + s->count; step++) {
+            is_led_to = is_led_to || step->begins_block || begins_line(&s->program, step->address);
+            if (is_led_to && !step->is_proven) {
+                step->is_proven = has_grown = true;
+                step->begins_block |= is_after_jump && step->kind != STEP_PADDING;
+                if (step->table) follow_table(s, step);
+                bool stays = step->kind >= STEP_BRANCH && step->target >= f->start && step->target < f->end;
+                if (stays && !step_at(s, step->target)) return false;
+                if (stays) step_at(s, step->target)->begins_block = true;
+            }
+            if (step->kind != STEP_PADDING) is_after_jump = step->kind >= STEP_BRANCH;
+            is_led_to &= step->kind != STEP_LEAVE;
+        }
+    }
+    return true;
+}
+
+/* Returns false if blocks may be missing. A function that cannot be decoded is one block. */
 static bool decode(struct splitter *s, const struct elf_function *f, struct bytes code) {
     uint64_t address = f->start;
-    bool is_after_jump = false;
-    for (s->count = 0; code.size;) {
-        if (!cs_disasm_iter(s->disassembler, &code.data, &code.size, &address, s->instruction)) return false;
-        struct step step = describe_step(s);
-        step.begins_block = !s->count || (is_after_jump && step.kind != STEP_PADDING);
-        if (step.kind != STEP_PADDING) is_after_jump = step.kind >= STEP_BRANCH;
+    for (s->count = 0; cs_disasm_iter(s->disassembler, &code.data, &code.size, &address, s->instruction);) {
         ARRAY_ROOM(s->steps, s->count, s->capacity);
-        s->steps[s->count++] = step;
+        s->steps[s->count++] = describe_step(s);
     }
-    for (const struct step *jump = s->steps; jump < s->steps + s->count; jump++) {
-        if (jump->kind < STEP_BRANCH || jump->target < f->start || jump->target >= f->end) continue;
-        BISECT(size_t, i, 0, s->count, s->steps[i].address < jump->target);
-        if (i == s->count || s->steps[i].address != jump->target) return false;
-        s->steps[i].begins_block = true;
+    s->steps[0].begins_block = true;
+    if (code.size || !follow_control_flow(s, f)) {
+        s->steps[0] = (struct step){f->start, .begins_block = true};
+        s->count = 1;
+        return false;
     }
+    for (size_t i = 0; i < s->count; i++)
+        if (!s->steps[i].is_proven && s->steps[i].kind != STEP_PADDING) return false;
     return true;
 }
 
@@ -154,13 +203,9 @@ static uint16_t add_lines(const struct splitter *s, uint64_t start, uint64_t end
 static void add_blocks(struct splitter *s, const struct elf_function *f, bool is_own) {
     struct listing *l = s->program.listing;
     uint64_t offset = 0;
-    struct bytes code = function_code(s->program.elf, f, &offset);
-    if (!code.size || code.data[0] == INT3) return;
-    if (!decode(s, f, code)) {
-        l->header.undecoded++;
-        s->steps[0] = (struct step){f->start, .begins_block = true};
-        s->count = 1;
-    }
+    struct bytes code = bytes_from(s->program.elf, f->start, true, &offset);
+    if (f->end <= f->start || f->end - f->start > code.size || code.data[0] == INT3) return;
+    l->header.incomplete += !decode(s, f, bytes_of(code.data, f->end - f->start));
     for (const struct step *first = s->steps, *next, *end = s->steps + s->count; first < end; first = next) {
         for (next = first + 1; next < end && !next->begins_block;) next++;
         uint64_t at = first->address - f->start;
@@ -221,6 +266,7 @@ static const char *split_program(struct splitter *s, const struct own_code *own)
     bool is_go = is_go_program(p->elf);
     (is_go ? go_program_read : native_program_read)(p);
     if (!p->functions_count) return is_go ? "harrow reads the tables of Go 1.18 and later" : "it lists no functions";
+    note_used_patterns(own, p);
     if (cs_open(CS_ARCH_X86, CS_MODE_64, &s->disassembler) != CS_ERR_OK) return "Capstone cannot decode x86-64";
     cs_option(s->disassembler, CS_OPT_DETAIL, CS_OPT_ON);
     if (!(s->instruction = cs_malloc(s->disassembler))) out_of_memory(sizeof *s->instruction);

@@ -22,6 +22,16 @@ static void add_remark(struct code_coverage *c, enum remark remark, const char *
     free(key);
 }
 
+bool code_coverage_has_breakpoints(const struct code_coverage *c) {
+    const struct covered_program *p = c->programs;
+    while (p && !(p->watched.states && p->watched.count)) p = p->next;
+    return p;
+}
+
+void code_coverage_note_difference(struct code_coverage *c, const char *verdict) {
+    add_remark(c, REMARK_RUN_DIFFERS, verdict);
+}
+
 void code_coverage_add_log_line(void *coverage, const struct log_line *line) {
     struct code_coverage *c = coverage;
     char key[17], example[EXAMPLE_BYTES_MAX];

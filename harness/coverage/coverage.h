@@ -27,6 +27,9 @@ void code_coverage_free(struct code_coverage *c);
 /* A worker brackets each run with these. A run that does not count, such as an interrupted one, leaves nothing. */
 void code_coverage_begin_run(struct code_coverage *c, uint64_t seed);
 void code_coverage_end_run(struct code_coverage *c, bool counts);
+bool code_coverage_has_breakpoints(const struct code_coverage *c); /* in the current run */
+/* Notes that the current run, which has this verdict, is another one without breakpoints. */
+void code_coverage_note_difference(struct code_coverage *c, const char *verdict);
 void code_coverage_add_log_line(void *coverage, const struct log_line *line); /* fits observers.on_log_line */
 
 struct code_file { /* an ELF file that a process of a node has mapped */

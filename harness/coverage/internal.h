@@ -32,10 +32,11 @@ struct source_line {
 struct listing { /* the system's own code in one ELF file */
     struct listing_header {
         uint64_t file_hash;
-        uint32_t why;       /* a text: why it has no blocks */
-        uint32_t undecoded; /* functions that count as one block, because their instructions could not be decoded */
+        uint32_t why;        /* a text: why it has no blocks */
+        uint32_t incomplete; /* functions with bytes that harrow cannot prove to be instructions */
     } header;
     struct buffer blocks, functions, lines, texts; /* arrays; `lines` has those of each block in turn */
+    struct buffer used_patterns;                   /* a bool for each pattern of `include`, then of `exclude` */
     struct map64 known_texts;                      /* while it is built */
 };
 #define ITEMS_OF(type, buffer) ((struct type *)(void *)(buffer).data)
@@ -47,7 +48,7 @@ static inline const char *listing_text(const struct listing *l, uint32_t text) {
     return (const char *)l->texts.data + text;
 }
 void listing_store(const struct listing *l, struct buffer *out);
-bool listing_load(struct listing *l, struct bytes stored); /* returns false if it is damaged */
+void listing_load(struct listing *l, struct bytes stored); /* from a record whose checksum is right */
 void listing_free(struct listing *l);
 
 struct elf_program { /* what the tables of an ELF file say about its code */
@@ -88,11 +89,12 @@ void name_go_function(struct elf_function *f, const char *symbol, const char *fi
 void name_native_function(struct elf_function *f, const char *symbol, const char *file);
 bool is_runtime_file(const char *path);
 bool is_own_function(const struct own_code *own, const struct elf_function *f, const char *file);
+void note_used_patterns(const struct own_code *own, const struct elf_program *p); /* in its listing */
 enum file_kind { FILE_OWN, FILE_INTERPRETER, FILE_OTHER_PROGRAM, FILE_IGNORED };
 enum file_kind classify_file(const struct code_coverage *c, const struct code_file *file, const char *path);
 
 /* What a run says about a program. Its key in the journal is this number and the program's name. */
-enum remark { REMARK_INTERPRETER, REMARK_LEFT_OUT, REMARK_FAILED, REMARK_TOO_MANY_KINDS, REMARKS };
+enum remark { REMARK_INTERPRETER, REMARK_LEFT_OUT, REMARK_FAILED, REMARK_TOO_MANY_KINDS, REMARK_RUN_DIFFERS };
 
 struct covered_program {
     struct covered_program *next;
@@ -115,8 +117,8 @@ struct code_coverage {
     off_t journal_read; /* the end of the last record that this process has read */
 
     /* What the journal says. */
-    struct covered_program *programs;
-    uint64_t *seeds; /* of the runs; may repeat */
+    struct covered_program *programs; /* sorted by id */
+    uint64_t *seeds;                  /* of the runs; may repeat */
     size_t seeds_count, seeds_capacity;
     json_t *log_kinds, *remarks; /* objects; each value is {seed, text}, of the lowest seed that has it */
 
@@ -132,5 +134,5 @@ void journal_unlock(const struct code_coverage *c);
 void journal_append(struct code_coverage *c, enum record_kind kind, struct bytes content); /* needs the lock */
 
 /* parts.c */
-/* Returns the counts of a program, appends its parts to the summary's three lists, and appends its LCOV. */
-json_t *count_parts(const struct covered_program *p, uint64_t last_seed, json_t *summary, struct buffer *lcov);
+/* Sets the summary's totals, appends to its four lists of parts, and appends the LCOV. */
+void count_parts(const struct covered_program *programs, uint64_t last_seed, json_t *summary, struct buffer *lcov);

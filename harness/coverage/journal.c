@@ -25,15 +25,15 @@ static struct covered_program *find_program(const struct code_coverage *c, uint6
 }
 
 static void read_listing(struct code_coverage *c, struct bytes content, uint64_t id) {
-    struct listing listing = {0};
-    if (find_program(c, id) || !listing_load(&listing, content)) {
-        listing_free(&listing);
-        return;
-    }
+    struct covered_program **at = &c->programs;
+    while (*at && (*at)->id < id) at = &(*at)->next;
+    if (*at && (*at)->id == id) return;
     struct covered_program *p = xmalloc(sizeof *p);
-    size_t size = COUNT_IN(block, listing.blocks) * sizeof *p->first_seeds;
-    *p = (struct covered_program){c->programs, id, listing, memset(xmalloc(size + 1), 0xff, size), NO_SEED};
-    c->programs = p;
+    *p = (struct covered_program){*at, id, .first_seed = NO_SEED};
+    listing_load(&p->listing, content);
+    size_t size = COUNT_IN(block, p->listing.blocks) * sizeof *p->first_seeds;
+    p->first_seeds = memset(xmalloc(size + 1), 0xff, size);
+    *at = p;
 }
 
 static void read_reached_blocks(struct code_coverage *c, const json_t *used, uint64_t seed) {

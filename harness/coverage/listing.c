@@ -12,7 +12,7 @@ uint32_t listing_add_text(struct listing *l, const char *text) {
 }
 
 void listing_store(const struct listing *l, struct buffer *out) {
-    const struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts};
+    const struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts, &l->used_patterns};
     buffer_append(out, &l->header, sizeof l->header);
     for (size_t i = 0; i < sizeof arrays / sizeof *arrays; i++) {
         buffer_append(out, &(uint32_t){(uint32_t)arrays[i]->size}, sizeof(uint32_t));
@@ -20,24 +20,8 @@ void listing_store(const struct listing *l, struct buffer *out) {
     }
 }
 
-static bool is_consistent(const struct listing *l) {
-    size_t lines = 0, texts = l->texts.size;
-    bool fits = l->header.why < texts && !l->texts.data[texts - 1];
-    for (size_t i = 0; i < COUNT_IN(block, l->blocks); i++) {
-        fits &= ITEMS_OF(block, l->blocks)[i].function < COUNT_IN(function, l->functions);
-        lines += ITEMS_OF(block, l->blocks)[i].lines;
-    }
-    for (size_t i = 0; i < COUNT_IN(function, l->functions); i++) {
-        const struct function *f = &ITEMS_OF(function, l->functions)[i];
-        fits &= f->name < texts && f->package < texts && f->file < texts;
-    }
-    for (size_t i = 0; i < COUNT_IN(source_line, l->lines); i++)
-        fits &= ITEMS_OF(source_line, l->lines)[i].file < texts;
-    return fits && lines == COUNT_IN(source_line, l->lines);
-}
-
-bool listing_load(struct listing *l, struct bytes stored) {
-    struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts};
+void listing_load(struct listing *l, struct bytes stored) {
+    struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts, &l->used_patterns};
     struct reader r = {stored.data, stored.size};
     const uint8_t *header = reader_take(&r, sizeof l->header);
     if (header) memcpy(&l->header, header, sizeof l->header);
@@ -45,7 +29,6 @@ bool listing_load(struct listing *l, struct bytes stored) {
         struct bytes array = read_bytes(&r);
         buffer_append(arrays[i], array.data, array.size);
     }
-    return !r.failed && is_consistent(l);
 }
 
 void listing_free(struct listing *l) {
@@ -53,5 +36,6 @@ void listing_free(struct listing *l) {
     buffer_free(&l->functions);
     buffer_free(&l->lines);
     buffer_free(&l->texts);
+    buffer_free(&l->used_patterns);
     map64_free(&l->known_texts);
 }

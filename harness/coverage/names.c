@@ -28,6 +28,7 @@
 #define LAUNCHERS                                                                                                      \
     "@(sh|dash|bash|zsh|busybox|env|nice|nohup|setsid|setpriv|stdbuf|taskset|timeout|sleep|erlexec|erl_child_setup|"   \
     "epmd|inet_gethost|jspawnhelper)"
+#define LOADERS "ld@(-linux*|-musl*|-[0-9]*|.so)"
 #define SYSTEM_FOLDERS "?(/usr)/?(s)bin/*"
 
 static bool matches(const char *pattern, const char *text) {
@@ -122,7 +123,17 @@ void name_native_function(struct elf_function *f, const char *symbol, const char
 
 static bool function_matches(char *const *patterns, size_t count, const struct elf_function *f, const char *file) {
     return matches_any(patterns, count, f->package) || matches_any(patterns, count, file) ||
-           matches_any(patterns, count, f->name);
+           matches_any(patterns, count, basename(file)) || matches_any(patterns, count, f->name);
+}
+
+void note_used_patterns(const struct own_code *own, const struct elf_program *p) {
+    for (size_t i = 0; i < own->include_count + own->exclude_count; i++) {
+        char *const *pattern = i < own->include_count ? &own->include[i] : &own->exclude[i - own->include_count];
+        bool is_used = false;
+        for (const struct elf_function *f = p->functions; !is_used && f < p->functions + p->functions_count; f++)
+            is_used = function_matches(pattern, 1, f, listing_text(p->listing, program_line_at(p, f->start).file));
+        buffer_append(&p->listing->used_patterns, &is_used, sizeof is_used);
+    }
 }
 
 bool is_own_function(const struct own_code *own, const struct elf_function *f, const char *file) {
@@ -134,11 +145,12 @@ bool is_own_function(const struct own_code *own, const struct elf_function *f, c
 enum file_kind classify_file(const struct code_coverage *c, const struct code_file *file, const char *path) {
     const struct own_code *own = c->own;
     const char *name = basename(path), *command = c->command ? basename(c->command) : "";
-    if (file->role == CODE_OF_LIBRARY)
+    bool is_run_by_loader = matches(LOADERS, file->process) && !matches("*.so?(.*)", name);
+    if (file->role == CODE_OF_LIBRARY && !is_run_by_loader)
         return matches_any(own->libraries, own->libraries_count, name) ? FILE_OWN : FILE_IGNORED;
     if (matches_any(own->programs, own->programs_count, name)) return FILE_OWN;
     if (matches(INTERPRETERS, name)) return FILE_INTERPRETER;
-    if (matches(LAUNCHERS, name)) return FILE_IGNORED;
+    if (matches(LAUNCHERS, name) || matches(LOADERS, name)) return FILE_IGNORED;
     if (own->programs_count)
         return matches_any(own->programs, own->programs_count, file->process) ? FILE_OWN : FILE_OTHER_PROGRAM;
     bool is_tool = file->role == CODE_OF_CHILD && matches(SYSTEM_FOLDERS, path);

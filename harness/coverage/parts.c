@@ -1,22 +1,25 @@
-/* Counts the blocks and source lines of a program by package, file and function, and writes them as LCOV.
+/* Counts the blocks and source lines by program, package, file and function, and writes them as LCOV.
  *
- * A line is reached if any block with it was, so a function that ran only where it was inlined has reached lines. */
+ * A line is reached if any block with it was: also where its function is inlined, or in another program. */
 #include "harness/coverage/internal.h"
 
 #include <stdlib.h>
 
-enum level { OF_PROGRAM, OF_PACKAGE, OF_FILE, OF_FUNCTION, LEVELS };
+enum level { OF_ALL, OF_PROGRAM, OF_PACKAGE, OF_FILE, OF_FUNCTION, LEVELS };
 
 struct part {
     enum level level;
-    struct function first; /* its function with the lowest line */
+    struct function first;                 /* its function with the lowest line */
+    const struct covered_program *program; /* the first that has it */
     json_int_t blocks, reached, lines, lines_reached;
     struct buffer lcov_functions; /* of a file */
     unsigned functions, functions_reached;
 };
 
 struct counter {
-    const struct listing *listing;
+    const struct covered_program *program; /* that is being counted */
+    struct listing names;                  /* has the texts of all programs, so that they share their parts */
+    struct buffer line_keys;
     struct part *parts;
     size_t count, capacity;
     struct map64 indices;       /* of the parts, by their level and names */
@@ -28,14 +31,19 @@ static uint64_t line_key(struct source_line l) {
     return (uint64_t)l.file << 32 | l.line;
 }
 
-/* The pieces and instances of a function have the same name and file, so they are one part. */
+static uint32_t shared_text(struct counter *c, uint32_t text) {
+    return listing_add_text(&c->names, listing_text(&c->program->listing, text));
+}
+
+/* The pieces and copies of a function have the same name and file, so they are one part. */
 static struct part *part_of(struct counter *c, enum level level, struct function f) {
-    const uint64_t names[LEVELS] = {0, f.package, f.file, (uint64_t)f.name << 32 | f.file};
+    const uint64_t id = c->program ? c->program->id : 0;
+    const uint64_t names[LEVELS] = {0, id, f.package, f.file, ((uint64_t)f.name << 32) ^ (f.file ? f.file : id)};
     bool is_new;
     uint64_t *index = map64_put(&c->indices, hash_mix(hash_u64(level), names[level]), &is_new);
     if (is_new) {
         ARRAY_ROOM(c->parts, c->count, c->capacity);
-        c->parts[ *index = c->count++] = (struct part){level, f};
+        c->parts[ *index = c->count++] = (struct part){level, f, c->program};
     }
     struct part *part = &c->parts[*index];
     if (f.line < part->first.line) part->first = f;
@@ -46,7 +54,7 @@ static struct part *part_of(struct counter *c, enum level level, struct function
 static void count_line(struct counter *c, struct function f, struct source_line line) {
     bool is_inlined = line.file != f.file, is_new;
     f.file = line.file;
-    for (enum level level = OF_PROGRAM; level < LEVELS; level++) {
+    for (enum level level = OF_ALL; level < LEVELS; level++) {
         if (is_inlined && (level == OF_PACKAGE || level == OF_FUNCTION)) continue;
         struct part *part = part_of(c, level, f);
         map64_put(&c->counted, hash_mix(hash_u64((uint64_t)(part - c->parts)), line_key(line)), &is_new);
@@ -55,21 +63,31 @@ static void count_line(struct counter *c, struct function f, struct source_line 
     }
 }
 
-static void count_blocks(struct counter *c, const struct covered_program *p, uint64_t last_seed) {
-    const struct block *blocks = ITEMS_OF(block, p->listing.blocks);
-    const struct source_line *lines = ITEMS_OF(source_line, p->listing.lines);
-    size_t count = COUNT_IN(block, p->listing.blocks);
-    for (size_t i = 0, first = 0; i < count; first += blocks[i++].lines)
-        for (size_t j = 0; j < blocks[i].lines && p->first_seeds[i] <= last_seed; j++)
-            map64_put(&c->reached_lines, line_key(lines[first + j]), NULL);
-    for (size_t i = 0, first = 0; i < count; first += blocks[i++].lines) {
-        struct function f = ITEMS_OF(function, p->listing.functions)[blocks[i].function];
-        for (enum level level = OF_PROGRAM; level < LEVELS; level++) {
+/* Must be called for all programs before any is counted. */
+static void note_lines(struct counter *c, uint64_t last_seed) {
+    const struct listing *l = &c->program->listing;
+    const struct source_line *line = ITEMS_OF(source_line, l->lines);
+    for (size_t i = 0; i < COUNT_IN(block, l->blocks); i++)
+        for (size_t j = 0; j < ITEMS_OF(block, l->blocks)[i].lines; j++, line++) {
+            uint64_t key = line_key((struct source_line){shared_text(c, line->file), line->line});
+            buffer_append(&c->line_keys, &key, sizeof key);
+            if (c->program->first_seeds[i] <= last_seed) map64_put(&c->reached_lines, key, NULL);
+        }
+}
+
+static void count_blocks(struct counter *c, uint64_t last_seed) {
+    const struct listing *l = &c->program->listing;
+    const struct source_line *line = ITEMS_OF(source_line, l->lines);
+    for (size_t i = 0; i < COUNT_IN(block, l->blocks); i++) {
+        struct block b = ITEMS_OF(block, l->blocks)[i];
+        struct function f = ITEMS_OF(function, l->functions)[b.function];
+        f = (struct function){shared_text(c, f.name), shared_text(c, f.package), shared_text(c, f.file), f.line};
+        for (enum level level = OF_ALL; level < LEVELS; level++) {
             struct part *part = part_of(c, level, f);
             part->blocks++;
-            part->reached += p->first_seeds[i] <= last_seed;
+            part->reached += c->program->first_seeds[i] <= last_seed;
         }
-        for (size_t j = 0; j < blocks[i].lines; j++) count_line(c, f, lines[first + j]);
+        for (; b.lines--; line++) count_line(c, f, (struct source_line){shared_text(c, line->file), line->line});
     }
 }
 
@@ -79,7 +97,7 @@ static void add_lcov_functions(struct counter *c) {
         if (f->level != OF_FUNCTION || !f->first.line) continue;
         bool has_run = f->reached || (f->lines && f->lines_reached == f->lines);
         struct part *file = part_of(c, OF_FILE, f->first);
-        const char *name = listing_text(c->listing, f->first.name);
+        const char *name = listing_text(&c->names, f->first.name);
         buffer_printf(&file->lcov_functions, "FN:%u,%s\nFNDA:%d,%s\n", f->first.line, name, has_run, name);
         file->functions++;
         file->functions_reached += has_run;
@@ -87,15 +105,15 @@ static void add_lcov_functions(struct counter *c) {
 }
 
 static void write_lcov(struct counter *c, struct buffer *out) {
-    size_t count = COUNT_IN(source_line, c->listing->lines);
-    uint64_t *keys = xcalloc(count + 1, sizeof *keys);
-    for (size_t i = 0; i < count; i++) keys[i] = line_key(ITEMS_OF(source_line, c->listing->lines)[i]);
+    size_t count = c->line_keys.size / sizeof(uint64_t);
+    buffer_append(&c->line_keys, &(uint64_t){0}, sizeof(uint64_t)); /* differs from the last key */
+    uint64_t *keys = (uint64_t *)(void *)c->line_keys.data;
     qsort(keys, count, sizeof *keys, order_u64);
     add_lcov_functions(c);
     for (size_t i = 0; i < count;) {
         uint32_t name = (uint32_t)(keys[i] >> 32);
         const struct part *file = part_of(c, OF_FILE, (struct function){.file = name, .line = UINT32_MAX});
-        buffer_printf(out, "TN:\nSF:%s\n", listing_text(c->listing, name));
+        buffer_printf(out, "TN:\nSF:%s\n", listing_text(&c->names, name));
         buffer_append(out, file->lcov_functions.data, file->lcov_functions.size);
         buffer_printf(out, "FNF:%u\nFNH:%u\n", file->functions, file->functions_reached);
         for (; i < count && keys[i] >> 32 == name; i++)
@@ -103,40 +121,41 @@ static void write_lcov(struct counter *c, struct buffer *out) {
                 buffer_printf(out, "DA:%u,%d\n", (uint32_t)keys[i], map64_get(&c->reached_lines, keys[i]) != NULL);
         buffer_printf(out, "LF:%lld\nLH:%lld\nend_of_record\n", file->lines, file->lines_reached);
     }
-    free(keys);
 }
 
-static json_t *part_json(const struct part *part, const char *name) {
-    return json_pack("{s:o, s:I, s:I, s:I, s:I}", "name", json_text(name), "blocks", part->blocks, "reached",
-                     part->reached, "lines", part->lines, "lines_reached", part->lines_reached);
-}
-
-static void list_part(const struct covered_program *p, const struct part *part, json_t *summary) {
-    static const char *const lists[LEVELS] = {NULL, "packages", "files", "functions"};
-    const uint32_t names[LEVELS] = {0, part->first.package, part->first.file, part->first.name};
-    if (!names[part->level]) return;
-    json_t *item = part_json(part, listing_text(&p->listing, names[part->level]));
-    json_object_set_new(item, "program", json_text(p->name));
+static void list_part(const struct counter *c, const struct part *part, json_t *summary) {
+    static const char *const lists[LEVELS] = {NULL, "programs", "packages", "files", "functions"};
+    const uint32_t texts[LEVELS] = {0, 0, part->first.package, part->first.file, part->first.name};
+    const char *name = part->level == OF_PROGRAM ? part->program->name : listing_text(&c->names, texts[part->level]);
+    if (part->level != OF_ALL && !*name) return;
+    json_t *item = part->level == OF_ALL ? summary : json_pack("{s:o}", "name", json_text(name));
+    json_object_update_new(item, json_pack("{s:I, s:I, s:I, s:I}", "blocks", part->blocks, "reached", part->reached,
+                                           "lines", part->lines, "lines_reached", part->lines_reached));
+    if (part->level > OF_PROGRAM) json_object_set_new(item, "program", json_text(part->program->name));
     if (part->level == OF_FUNCTION && part->first.line) {
-        json_object_set_new(item, "file", json_text(listing_text(&p->listing, part->first.file)));
+        json_object_set_new(item, "file", json_text(listing_text(&c->names, part->first.file)));
         json_object_set_new(item, "line", json_integer(part->first.line));
     }
-    json_array_append_new(json_object_get(summary, lists[part->level]), item);
+    if (item != summary) json_array_append_new(json_object_get(summary, lists[part->level]), item);
 }
 
-json_t *count_parts(const struct covered_program *p, uint64_t last_seed, json_t *summary, struct buffer *lcov) {
-    struct counter c = {&p->listing};
-    part_of(&c, OF_PROGRAM, (struct function){0});
-    count_blocks(&c, p, last_seed);
+void count_parts(const struct covered_program *programs, uint64_t last_seed, json_t *summary, struct buffer *lcov) {
+    struct counter c = {0};
+    listing_add_text(&c.names, "");
+    part_of(&c, OF_ALL, (struct function){0});
+    for (c.program = programs; c.program; c.program = c.program->next)
+        if (c.program->first_seed <= last_seed) note_lines(&c, last_seed);
+    for (c.program = programs; c.program; c.program = c.program->next)
+        if (c.program->first_seed <= last_seed) count_blocks(&c, last_seed);
     write_lcov(&c, lcov);
-    json_t *whole = part_json(&c.parts[0], p->name);
     for (size_t i = 0; i < c.count; i++) {
-        list_part(p, &c.parts[i], summary);
+        list_part(&c, &c.parts[i], summary);
         buffer_free(&c.parts[i].lcov_functions);
     }
     free(c.parts);
+    listing_free(&c.names);
+    buffer_free(&c.line_keys);
     map64_free(&c.indices);
     map64_free(&c.reached_lines);
     map64_free(&c.counted);
-    return whole;
 }

@@ -64,37 +64,20 @@ static void count_runs(struct summary *s, uint64_t expected) {
         add_note(s, "the coverage of %lu of the %lu runs is not known", expected - s->runs, expected);
 }
 
-static void add_program(struct summary *s, const struct covered_program *p, struct buffer *lcov) {
-    static const char *const sums[] = {"blocks", "reached", "lines", "lines_reached"};
+static void add_program(struct summary *s, const struct covered_program *p) {
     const struct listing_header *header = &p->listing.header;
     if (header->why) {
         add_note(s, "%s has no blocks: %s", p->name, listing_text(&p->listing, header->why));
         s->needs_log_lines = true;
         return;
     }
-    json_t *counts = count_parts(p, s->last_seed, s->json, lcov);
-    for (size_t i = 0; i < sizeof sums / sizeof *sums; i++)
-        json_object_set_new(s->json, sums[i],
-                            json_integer(json_integer_at(s->json, sums[i]) + json_integer_at(counts, sums[i])));
-    json_array_append_new(json_object_get(s->json, "programs"), counts);
     for (size_t i = 0; i < COUNT_IN(block, p->listing.blocks); i++)
         ++*map64_put(&s->new_blocks, p->first_seeds[i], NULL);
     if (!p->listing.lines.size)
         add_note(s, "%s has no source lines, so LCOV lacks it; install its debug files, or build it with -g", p->name);
-    if (header->undecoded)
-        add_note(s, "harrow cannot decode %u function%s of %s, and counts each as one block", header->undecoded,
-                 plural(header->undecoded), p->name);
-}
-
-/* Takes the programs in the order of their ids. */
-static void add_programs(struct summary *s, struct buffer *lcov) {
-    for (const struct covered_program *last = NULL, *next;; last = next) {
-        next = NULL;
-        for (const struct covered_program *p = s->coverage->programs; p; p = p->next)
-            if ((!last || p->id > last->id) && (!next || p->id < next->id)) next = p;
-        if (!next) return;
-        if (next->first_seed <= s->last_seed) add_program(s, next, lcov);
-    }
+    if (header->incomplete)
+        add_note(s, "%u function%s of %s may lack blocks: harrow cannot prove that all bytes are instructions",
+                 header->incomplete, plural(header->incomplete), p->name);
 }
 
 static void add_remarks(struct summary *s) {
@@ -102,24 +85,42 @@ static void add_remarks(struct summary *s) {
     const json_t *remark;
     json_object_foreach(s->coverage->remarks, key, remark) {
         const char *name = json_text_at(remark, "text");
-        if ((uint64_t)json_integer_at(remark, "seed") > s->last_seed) continue;
+        uint64_t seed = (uint64_t)json_integer_at(remark, "seed");
+        if (seed > s->last_seed) continue;
         long kind = strtol(key, NULL, 10);
         if (kind == REMARK_LEFT_OUT) json_array_append_new(json_object_get(s->json, "left_out"), json_string(name));
         if (kind == REMARK_INTERPRETER) add_note(s, "breakpoints cannot see the code that %s runs", name);
         if (kind == REMARK_FAILED) add_note(s, "harrow could not set the breakpoints of %s in some runs", name);
         if (kind == REMARK_TOO_MANY_KINDS) add_note(s, "only %u kinds of log lines count in each run", LOG_KINDS_MAX);
+        if (kind == REMARK_RUN_DIFFERS)
+            add_note(s,
+                     "seed %lu was %s with breakpoints and ran differently without them, so that run counts; the "
+                     "system notices breakpoints or is not deterministic: use --no-coverage",
+                     seed, name);
         s->needs_log_lines |= kind == REMARK_INTERPRETER || kind == REMARK_FAILED;
     }
 }
 
 /* A pattern that matches nothing is probably a mistake. */
-static void check_patterns(const struct summary *s, char *const *patterns, size_t count) {
+static void check_libraries(const struct summary *s, char *const *patterns, size_t count) {
     const json_t *programs = json_object_get(s->json, "programs");
     for (size_t i = 0; i < count; i++) {
         bool is_used = false;
         for (size_t j = 0; j < json_array_size(programs); j++)
             is_used |= fnmatch(patterns[i], json_text_at(json_array_get(programs, j), "name"), FNM_EXTMATCH) == 0;
         if (!is_used) add_note(s, "no run has loaded a library with blocks that is named %s", patterns[i]);
+    }
+}
+
+static void check_patterns(const struct summary *s, const struct own_code *own) {
+    for (size_t i = 0; i < own->include_count + own->exclude_count && json_integer_at(s->json, "blocks"); i++) {
+        bool is_used = false;
+        for (const struct covered_program *p = s->coverage->programs; p; p = p->next)
+            is_used |=
+                p->first_seed <= s->last_seed && i < p->listing.used_patterns.size && p->listing.used_patterns.data[i];
+        if (!is_used)
+            add_note(s, "no package, source file or function matches %s",
+                     i < own->include_count ? own->include[i] : own->exclude[i - own->include_count]);
     }
 }
 
@@ -157,15 +158,17 @@ static json_t *log_lines_json(struct summary *s) {
 json_t *code_coverage_summary(struct code_coverage *c, uint64_t last_seed, uint64_t runs, struct buffer *lcov) {
     static const char *const lists[] = {"programs", "packages", "files", "functions"};
     struct summary s = {c, last_seed};
-    s.json = json_pack("{s:i, s:i, s:i, s:i, s:i, s:[], s:[]}", "runs", 0, "blocks", 0, "reached", 0, "lines", 0,
-                       "lines_reached", 0, "notes", "left_out");
+    s.json = json_pack("{s:[], s:[]}", "notes", "left_out");
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) json_object_set_new(s.json, lists[i], json_array());
     journal_lock(c);
     journal_unlock(c);
     count_runs(&s, runs);
-    add_programs(&s, lcov);
+    count_parts(c->programs, last_seed, s.json, lcov);
+    for (const struct covered_program *p = c->programs; p; p = p->next)
+        if (p->first_seed <= last_seed) add_program(&s, p);
     add_remarks(&s);
-    check_patterns(&s, c->own->libraries, c->own->libraries_count);
+    check_libraries(&s, c->own->libraries, c->own->libraries_count);
+    check_patterns(&s, c->own);
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         sort_array(json_object_get(s.json, lists[i]), order_parts);
     sort_array(json_object_get(s.json, "notes"), order_texts);

@@ -73,15 +73,45 @@ void breakpoints_inherit(struct program *child, const struct program *parent) {
     size_t size = parent->watched_count * sizeof *parent->watched;
     if (size) child->watched = memcpy(xmalloc(size), parent->watched, size);
     child->watched_count = parent->watched_count;
+    child->trap = parent->trap;
+}
+
+/* Linux executes the call. We also stop at it so that time passes in a loop that makes no other. */
+void handle_sigaction(struct thread *t) {
+    struct trap_handling *trap = &t->program->trap;
+    if ((int)t->args[0] != SIGTRAP || !t->args[1] || !memory_read(t, t->args[1], &trap->action, sizeof trap->action))
+        return;
+    trap->call_address = t->call_address;
+}
+
+/* If SIGTRAP is blocked or ignored, a trap resets its action. Returns true if a handler was lost, and so the signal was
+ * blocked. Go blocks it only in its runtime. */
+static bool restore_action(struct thread *t, const struct registers *now) {
+    const struct trap_handling *trap = &t->program->trap;
+    if (!trap->action.handler || trap->action.flags & SA_RESETHAND || t->program->is_go) return false;
+    char text[PAGE_BYTES];
+    unsigned long ignored = 0, caught = 0;
+    proc_read(t->tid, "status", text, sizeof text);
+    const char *at = strstr(text, "\nSigIgn:");
+    if (!at || sscanf(at, " SigIgn: %lx SigCgt: %lx", &ignored, &caught) != 2 ||
+        (ignored | caught) & SIGNAL_BIT(SIGTRAP))
+        return false;
+    struct thread before = *t;
+    t->registers = *now, t->call_address = trap->call_address, t->at_entry = false;
+    memory_write(t, SCRATCH_PAGE, &trap->action, sizeof trap->action);
+    syscall_execute_as(t, CALL_rt_sigaction, (uint64_t[6]){SIGTRAP, SCRATCH_PAGE, 0, sizeof trap->action.mask});
+    t->registers = before.registers, t->call_address = before.call_address, t->answered = before.answered;
+    return trap->action.handler != SIG_IGN;
 }
 
 /* A trap unblocks SIGTRAP, and the old mask is lost. A thread that blocks the signals on both sides blocks all. */
-static void restore_signal_mask(const struct thread *t) {
+static void restore_signal_mask(const struct thread *t, bool was_blocked) {
     const uint64_t neighbours = SIGNAL_BIT(SIGILL) | SIGNAL_BIT(SIGABRT);
     uint64_t mask = 0;
     thread_ptrace(t, PTRACE_GETSIGMASK, sizeof mask, (uintptr_t)&mask);
     mask |= SIGNAL_BIT(SIGTRAP);
-    if ((mask & neighbours) == neighbours) thread_ptrace(t, PTRACE_SETSIGMASK, sizeof mask, (uintptr_t)&mask);
+    if (was_blocked || (mask & neighbours) == neighbours)
+        thread_ptrace(t, PTRACE_SETSIGMASK, sizeof mask, (uintptr_t)&mask);
 }
 
 /* The aligned word cannot reach into another page. */
@@ -118,8 +148,8 @@ bool breakpoints_on_trap(struct thread *t) {
         if (m->code->states[i] == BLOCK_REACHED) remove_reached_in_page(t, m, r.rip);
         m->code->states[i] = BLOCK_REACHED;
         if (t->preemption.enabled) r.eflags |= RESUME_FLAG; /* a debug register has had its turn before the trap */
+        if (!t->is_stepped) restore_signal_mask(t, restore_action(t, &r));
         registers_set(t, &r);
-        if (!t->is_stepped) restore_signal_mask(t);
         thread_ptrace(t, t->is_stepped ? PTRACE_SINGLESTEP : PTRACE_CONT, 0, 0);
         return true;
     }

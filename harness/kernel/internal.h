@@ -205,6 +205,13 @@ struct program { /* one traced process */
     uint64_t signalfd_signals; /* all signals that its signalfds may report */
     struct watched_mapping *watched;
     size_t watched_count;
+    struct trap_handling { /* as the program has set it for SIGTRAP */
+        struct {
+            void (*handler)(int);
+            uint64_t flags, restorer, mask;
+        } action;
+        uint64_t call_address;
+    } trap;
 
     pid_t parent_pid; /* the program that created it, or 0 */
     uint64_t processor_ns, children_processor_ns;

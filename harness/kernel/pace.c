@@ -108,10 +108,6 @@ bool pace_before_call(struct thread *t) {
     return hold_until(t, WAIT_POLLING, deadline_after(t, skipped_ns));
 }
 
-/* Linux executes the call. We stop at it only so that time passes in a loop that makes no other. */
-void handle_sigaction(struct thread *t) {
-}
-
 void handle_yield(struct thread *t) {
     pace_note_fruitless(t);
     syscall_return(t, 0);

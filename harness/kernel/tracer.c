@@ -236,6 +236,7 @@ static void on_exec(struct thread *t) {
     go_forget_epoll(p);
     t->inner_tid = 0;
     p->watched_count = 0;
+    p->trap = (struct trap_handling){0};
     if (!thread_patch_after_exec(t) && !t->unhandled) /* unless it was killed meanwhile */
         report_finding(t, FINDING_WRONG_ANSWER, "its clock cannot be replaced");
     if (!p->is_go) program_watch_io(t);

@@ -236,11 +236,12 @@ static int await_status(struct thread *t, bool in_own_code) {
 int thread_await(struct thread *t, bool in_own_code) {
     struct watchdog *w = t->k->watchdog;
     int status;
+    bool is_nested = w->is_awaiting; /* the handling of a breakpoint may execute a call */
     w->is_awaiting = w->has_awaited = true;
     if (!w->is_armed) set_timer(w, w->fast_ticks_left ? FAST_TICK_NS : TICK_NS);
     do status = await_status(t, in_own_code);
     while (status == W_STOPCODE(SIGTRAP) && breakpoints_on_trap(t));
-    w->is_awaiting = false;
+    w->is_awaiting = is_nested;
     if (w->interrupts_calls) set_handler(w, false);
     if (in_own_code && status != STATUS_INTERRUPTED) {
         w->stretch = (struct stretch){0};

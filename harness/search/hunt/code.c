@@ -25,16 +25,24 @@ int hunt_code_open(struct hunt *h, struct error *e) {
     return h->code ? 0 : -1;
 }
 
+/* A program can notice breakpoints, so only a run without them may fail a seed or leave it undecided. */
 const struct history *hunt_code_run(const struct hunt *h, uint64_t seed, const volatile sig_atomic_t *interrupted,
                                     struct pool_report *out) {
+    if (!h->code) return worker_run(h->batch.store, &h->options, seed, interrupted, out, NULL);
     struct run_options o = h->options;
-    if (h->code) {
-        o.observers.coverage = o.observers.log_ctx = h->code;
-        o.observers.on_log_line = code_coverage_add_log_line;
-        code_coverage_begin_run(h->code, seed);
+    struct pool_report watched = *out;
+    o.observers.coverage = o.observers.log_ctx = h->code;
+    o.observers.on_log_line = code_coverage_add_log_line;
+    code_coverage_begin_run(h->code, seed);
+    const struct history *history = worker_run(h->batch.store, &o, seed, interrupted, &watched, NULL);
+    if (watched.verdict == VERDICT_VALID || watched.interrupted || !code_coverage_has_breakpoints(h->code)) {
+        *out = watched;
+    } else {
+        history = worker_run(h->batch.store, &h->options, seed, interrupted, out, NULL);
+        if (out->trace_hash != watched.trace_hash || out->verdict != watched.verdict)
+            code_coverage_note_difference(h->code, verdict_name(watched.verdict));
     }
-    const struct history *history = worker_run(h->batch.store, &o, seed, interrupted, out, NULL);
-    if (h->code) code_coverage_end_run(h->code, !out->interrupted);
+    code_coverage_end_run(h->code, !out->interrupted);
     return history;
 }
 

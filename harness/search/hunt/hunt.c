@@ -153,10 +153,9 @@ json_t *hunt_json(const struct hunt *h, int *status) {
     const struct run_batch *b = &h->batch;
     json_t *untested = coverage_untested(h->coverage), *failures = failures_json(h);
     const char *why = why_unknown(h, untested);
-    enum verdict verdict = h->failed || *why ? VERDICT_UNKNOWN : VERDICT_VALID, worst = verdict;
-    if (h->failed) verdict = verdict_merge(verdict, h->failures[0].verdict);
-    for (size_t i = 0; i < h->failures_count; i++) worst = verdict_merge(worst, h->failures[i].verdict);
-    *status = batch_status(b, worst);
+    enum verdict verdict = h->failed || *why ? VERDICT_UNKNOWN : VERDICT_VALID;
+    for (size_t i = 0; i < h->failures_count; i++) verdict = verdict_merge(verdict, h->failures[i].verdict);
+    *status = batch_status(b, verdict);
     json_t *first_seed = json_object_get(json_array_get(failures, 0), "seed");
     json_t *root = json_object();
     json_object_set_new(root, "scenario", result_text(h->options.scenario_name));

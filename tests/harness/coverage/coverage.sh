@@ -68,6 +68,52 @@ check_stripped_programs() {
         "$(ls store/coverage/stripped.*) ${out//$'\n'/}" 'stripped.json .*reached [1-9][0-9]+ of .*has no source lines'
 }
 
+check_several_programs() {
+    gcc -g -O0 -pthread -o joined "$servers/work.c" "$servers/library.c"
+    target both 'libraries = { "libwork.so" }, exclude = { "work.c", "none.c" }' \
+        'HERE/joined; /lib64/ld-linux-x86-64.so.2 HERE/work'
+    hunt both --seeds 1
+    expect_same "a source file in two programs counts once; a pattern may omit the folder" \
+        "$(saved both '[.files[].name, .functions[].name]')" "[\"$servers/library.c\",\"library_unused\",\"library_used\"]"
+    expect_says "a row names its program" "$out" 'library_unused \((joined|libwork.so)\)'
+    expect_same "a pattern without a match gets a note" "$(saved both '[.notes[] | select(test("matches"))]')" \
+        '["no package, source file or function matches none.c"]'
+    target loaded '' '/lib64/ld-linux-x86-64.so.2 HERE/work'
+    hunt loaded --seeds 1
+    expect_same "a program that the loader starts counts in its place" "$(saved loaded '[.programs[].name]')" '["work"]'
+}
+
+# Without lines, only the jump table leads to the cases. Its form depends on the kind of program.
+check_jump_tables() {
+    local kind
+    for kind in pie no-pie; do
+        gcc -O0 "-f$kind" "-$kind" -pthread -o cases "$servers/work.c" "$servers/library.c"
+        target cases 'include = { "choose" }' HERE/cases
+        hunt cases --seeds 1
+        expect_same "$kind: each case of a switch is a block" "$(saved cases .blocks)" 9
+    done
+}
+
+check_verdicts() {
+    local mode
+    gcc -g -O0 -o notices "$servers/notices.c"
+    echo 'return { nodes = 1, time = 0.5, settle = 1, min_ops = 1,
+      workload = register { clients = 1, rate = 10, mix = { read = 1 } } }' >reads.lua
+    for mode in constant traps checksum bug; do
+        target "$mode" '' "exec HERE/notices $mode"
+        sed -i 's/fail("no")/ok(nil)/' "$mode.lua"
+    done
+    for mode in constant traps; do
+        run hunt reads.lua --target "./$mode.lua" --seeds 1
+        expect_same "$mode: breakpoints do not disturb the program" "$status $(grep -c no-coverage <<<"$out")" "0 0"
+    done
+    run hunt reads.lua --target ./checksum.lua --seeds 1
+    expect_said "a seed that fails only with breakpoints is valid, with a note" 0 \
+        'seed 1 was [a-z]+ with breakpoints.*--no-coverage' '^verdict  valid'
+    run hunt reads.lua --target ./bug.lua --seeds 1 --no-shrink --no-report
+    expect_same "a real crash still counts" "$status $(grep -c no-coverage <<<"$out")" "1 0"
+}
+
 check_order_and_shards() {
     target random '' 'HERE/work random'
     hunt random --seeds 1..4 -j 1 --out one
@@ -106,6 +152,9 @@ gcc -g -O0 -pthread -fPIE -pie -o work "$servers/work.c" -L. -lwork -Wl,-rpath,"
 check_against_gcov
 check_own_code
 check_stripped_programs
+check_several_programs
+check_jump_tables
+check_verdicts
 check_order_and_shards
 check_scripts
 finish
