@@ -10,8 +10,7 @@
 static const char *const lists[] = {"packages", "files", "functions"};
 
 static json_int_t unreached(const json_t *part) {
-    return json_integer_at(part, "lines") ? json_integer_at(part, "lines") - json_integer_at(part, "lines_reached")
-                                          : json_integer_at(part, "blocks") - json_integer_at(part, "reached");
+    return json_integer_at(part, "unreached");
 }
 
 static const char *unreached_text(const json_t *part) {

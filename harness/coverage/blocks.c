@@ -199,8 +199,11 @@ static uint16_t add_lines(const struct splitter *s, uint64_t start, uint64_t end
     return count;
 }
 
-/* Of a function that is not the system's own, only the blocks with inlined lines of the system count. */
-static void add_blocks(struct splitter *s, const struct elf_function *f, bool is_own) {
+/* Rust and C++ inline much of a program into the generic functions of their libraries. Of those, only the blocks with
+ * lines of the system count. */
+static void add_blocks(struct splitter *s, const struct elf_function *f) {
+    struct source_line source = first_own_line(s, f);
+    if (!f->is_own && (!f->is_runtime || f->is_generated || !source.line)) return;
     struct listing *l = s->program.listing;
     uint64_t offset = 0;
     struct bytes code = bytes_from(s->program.elf, f->start, true, &offset);
@@ -212,31 +215,22 @@ static void add_blocks(struct splitter *s, const struct elf_function *f, bool is
         if (code.data[at] == INT3 || (at && is_check(&s->program, first, next))) continue;
         struct block b = {offset + at, (uint32_t)COUNT_IN(function, l->functions),
                           add_lines(s, first->address, next < end ? next->address : f->end), code.data[at]};
-        if (is_own || b.lines) buffer_append(&l->blocks, &b, sizeof b);
+        if (f->is_own || b.lines) buffer_append(&l->blocks, &b, sizeof b);
     }
-    struct source_line source = first_own_line(s, f);
     struct function added = {listing_add_text(l, f->name), 0, source.file, source.line};
-    if (is_own && f->package) added.package = listing_add_text(l, f->package);
+    if (f->is_own && f->package) added.package = listing_add_text(l, f->package);
     buffer_append(&l->functions, &added, sizeof added);
 }
 
-static uint32_t entry_file(const struct elf_program *p, const struct elf_function *f) {
-    return program_line_at(p, f->start).file;
-}
-
-static bool is_own(const struct elf_program *p, const struct own_code *own, const struct elf_function *f) {
-    return is_own_function(own, f, listing_text(p->listing, entry_file(p, f)));
-}
-
 /* A function may begin with inlined code. So a package of Go takes the folder in which most of its functions begin. */
-static void find_own_folders(struct splitter *s, const struct own_code *own, bool is_go) {
+static void find_own_folders(struct splitter *s, bool is_go) {
     const struct elf_program *p = &s->program;
     struct map64 votes = {0}, most_votes = {0};
     for (int is_counted = !is_go; is_counted <= 1; is_counted++) {
         for (const struct elf_function *f = p->functions; f < p->functions + p->functions_count; f++) {
-            uint32_t file = entry_file(p, f);
-            if (!file || !is_own(p, own, f) || is_runtime_file(listing_text(p->listing, file))) continue;
-            uint64_t folder = hash_folder(p->listing, file), package = is_go ? hash_bytes(bytes_str(f->package), 0) : 0;
+            if (!f->file || !f->is_own || is_runtime_file(listing_text(p->listing, f->file))) continue;
+            uint64_t folder = hash_folder(p->listing, f->file);
+            uint64_t package = is_go ? hash_bytes(bytes_str(f->package), 0) : 0;
             uint64_t *count = map64_put(&votes, hash_mix(package, folder), NULL);
             uint64_t *most = map64_put(&most_votes, package, NULL);
             if (!is_counted && ++*count > *most) *most = *count;
@@ -247,17 +241,6 @@ static void find_own_folders(struct splitter *s, const struct own_code *own, boo
     map64_free(&most_votes);
 }
 
-/* Rust and C++ inline much of a program into the generic functions of their libraries. */
-static void add_functions(struct splitter *s, const struct own_code *own) {
-    const struct elf_program *p = &s->program;
-    ARRAY_ROOM(s->steps, s->count, s->capacity);
-    for (const struct elf_function *f = p->functions; f < p->functions + p->functions_count; f++) {
-        bool is_own_code = is_own(p, own, f);
-        if (is_own_code || (f->is_runtime && !f->is_generated && first_own_line(s, f).line))
-            add_blocks(s, f, is_own_code);
-    }
-}
-
 /* Returns why there are no blocks, or "". */
 static const char *split_program(struct splitter *s, const struct own_code *own) {
     struct elf_program *p = &s->program;
@@ -266,12 +249,16 @@ static const char *split_program(struct splitter *s, const struct own_code *own)
     bool is_go = is_go_program(p->elf);
     (is_go ? go_program_read : native_program_read)(p);
     if (!p->functions_count) return is_go ? "harrow reads the tables of Go 1.18 and later" : "it lists no functions";
-    note_used_patterns(own, p);
+    for (struct elf_function *f = p->functions; f < p->functions + p->functions_count; f++) {
+        f->file = program_line_at(p, f->start).file;
+        f->is_own = is_own_function(p->listing, own, f);
+    }
     if (cs_open(CS_ARCH_X86, CS_MODE_64, &s->disassembler) != CS_ERR_OK) return "Capstone cannot decode x86-64";
     cs_option(s->disassembler, CS_OPT_DETAIL, CS_OPT_ON);
     if (!(s->instruction = cs_malloc(s->disassembler))) out_of_memory(sizeof *s->instruction);
-    find_own_folders(s, own, is_go);
-    add_functions(s, own);
+    find_own_folders(s, is_go);
+    ARRAY_ROOM(s->steps, s->count, s->capacity);
+    for (size_t i = 0; i < p->functions_count; i++) add_blocks(s, &p->functions[i]);
     cs_free(s->instruction, 1);
     cs_close(&s->disassembler);
     return p->listing->blocks.size ? ""

@@ -5,21 +5,24 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define LOG_KINDS_MAX 2000u        /* of one run; a program may log text that looks different each time */
+#define DIFFERENCE_KEY "0 differs" /* of a note, and the same for all seeds */
+#define NOT_SET "harrow could not set the breakpoints of %s in some runs"
 #define EXAMPLE_BYTES_MAX 200 /* of a kind of log line */
 
 void code_coverage_begin_run(struct code_coverage *c, uint64_t seed) {
     journal_lock(c);
     journal_unlock(c);
     c->seed = seed;
-    c->run_log_kinds = json_object();
     c->run_remarks = json_object();
 }
 
-static void add_remark(struct code_coverage *c, enum remark remark, const char *program) {
-    json_t *name = json_text(program);
-    char *key = xformat("%d %s", remark, json_string_value(name));
-    json_object_set_new(c->run_remarks, key, name);
-    free(key);
+/* Frees `text`. */
+static void add_remark(struct code_coverage *c, enum remark remark, char *text) {
+    char key[32];
+    snprintf(key, sizeof key, "%d %lx", remark, hash_bytes(bytes_str(text), 0));
+    json_object_set_new(c->run_remarks, key, json_text(text));
+    free(text);
 }
 
 bool code_coverage_has_breakpoints(const struct code_coverage *c) {
@@ -29,20 +32,24 @@ bool code_coverage_has_breakpoints(const struct code_coverage *c) {
 }
 
 void code_coverage_note_difference(struct code_coverage *c, const char *verdict) {
-    add_remark(c, REMARK_RUN_DIFFERS, verdict);
+    json_object_set_new(
+        c->run_remarks, DIFFERENCE_KEY,
+        json_sprintf("seed %lu was %s with breakpoints and ran differently without them, so that run counts; "
+                     "the system notices breakpoints or is not deterministic: use --no-coverage",
+                     c->seed, verdict));
 }
 
 void code_coverage_add_log_line(void *coverage, const struct log_line *line) {
     struct code_coverage *c = coverage;
-    char key[17], example[EXAMPLE_BYTES_MAX];
+    char key[32], example[EXAMPLE_BYTES_MAX];
     if (line->node == NODE_NONE || strcmp(line->program, LOG_OF_HARROW) == 0) return;
-    snprintf(key, sizeof key, "%016lx", log_pattern(line));
-    if (json_object_get(c->run_log_kinds, key)) return;
+    snprintf(key, sizeof key, "%d %lx", REMARK_LOG_LINE, log_pattern(line));
+    if (json_object_get(c->run_remarks, key)) return;
     snprintf(example, sizeof example, "%s", line->text);
-    if (json_object_size(c->run_log_kinds) < LOG_KINDS_MAX)
-        json_object_set_new(c->run_log_kinds, key, json_text(example));
+    if (json_object_size(c->run_remarks) < LOG_KINDS_MAX)
+        json_object_set_new(c->run_remarks, key, json_text(example));
     else
-        add_remark(c, REMARK_TOO_MANY_KINDS, "");
+        add_remark(c, REMARK_NOTE, xformat("only %u kinds of log lines count in each run", LOG_KINDS_MAX));
 }
 
 static uint64_t hash_file(int fd) {
@@ -97,14 +104,15 @@ struct watched_code *code_coverage_watch(struct code_coverage *c, const struct c
     /* Linux shortens the name of a process, but it is the better name of a program that was run through a link. */
     bool is_link = file->role != CODE_OF_LIBRARY && strncmp(basename(path), file->process, strlen(file->process)) != 0;
     const char *name = is_link && kind == FILE_OWN ? file->process : basename(path);
-    if (kind == FILE_INTERPRETER) add_remark(c, REMARK_INTERPRETER, name);
-    if (kind == FILE_OTHER_PROGRAM) add_remark(c, REMARK_LEFT_OUT, name);
+    if (kind == FILE_INTERPRETER)
+        add_remark(c, REMARK_NO_BLOCKS, xformat("breakpoints cannot see the code that %s runs", name));
+    if (kind == FILE_OTHER_PROGRAM) add_remark(c, REMARK_LEFT_OUT, xstrdup(name));
     if (kind != FILE_OWN) return NULL;
     struct covered_program *p = c->programs;
     while (p && !is_same_file(&p->file, &status)) p = p->next;
     *is_new = !p;
     if (!p && !(p = load_program(c, file->fd, path))) {
-        add_remark(c, REMARK_FAILED, name);
+        add_remark(c, REMARK_NO_BLOCKS, xformat(NOT_SET, name));
         return NULL;
     }
     p->file = status;
@@ -116,7 +124,7 @@ static json_t *end_watching(struct code_coverage *c, struct covered_program *p) 
     json_t *reached = json_array();
     for (size_t i = 0; i < p->watched.count; i++)
         if (p->watched.states[i] == BLOCK_REACHED) json_array_append_new(reached, json_integer((json_int_t)i));
-    if (p->watched.failed) add_remark(c, REMARK_FAILED, p->name_in_run);
+    if (p->watched.failed) add_remark(c, REMARK_NO_BLOCKS, xformat(NOT_SET, p->name_in_run));
     json_t *used =
         json_pack("{s:I, s:o, s:o}", "id", (json_int_t)p->id, "name", json_text(p->name_in_run), "reached", reached);
     free(p->name_in_run);
@@ -125,24 +133,17 @@ static json_t *end_watching(struct code_coverage *c, struct covered_program *p) 
     return used;
 }
 
-static json_t *without_known(json_t *of_run, const json_t *all, uint64_t seed) {
-    const char *key;
-    json_t *text;
-    void *next;
-    json_object_foreach_safe(of_run, next, key, text) {
-        const json_t *known = json_object_get(all, key);
-        if (known && (uint64_t)json_integer_at(known, "seed") < seed) json_object_del(of_run, key);
-    }
-    return of_run;
-}
-
 void code_coverage_end_run(struct code_coverage *c, bool counts) {
     json_t *programs = json_array();
     for (struct covered_program *p = c->programs; p; p = p->next)
         if (p->watched.states) json_array_append_new(programs, end_watching(c, p));
-    json_t *run = json_pack("{s:I, s:o, s:o, s:o}", "seed", (json_int_t)c->seed, "programs", programs, "log_kinds",
-                            without_known(c->run_log_kinds, c->log_kinds, c->seed), "remarks",
-                            without_known(c->run_remarks, c->remarks, c->seed));
+    const char *key;
+    const json_t *known;
+    json_object_foreach(c->remarks, key, known) {
+        if ((uint64_t)json_integer_at(known, "seed") < c->seed) json_object_del(c->run_remarks, key);
+    }
+    json_t *run =
+        json_pack("{s:I, s:o, s:o}", "seed", (json_int_t)c->seed, "programs", programs, "remarks", c->run_remarks);
     char *text = json_dumps(run, JSON_COMPACT);
     journal_lock(c);
     if (counts) journal_append(c, RECORD_RUN, bytes_str(text));

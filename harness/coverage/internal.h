@@ -19,7 +19,6 @@
 #include "harness/coverage/coverage.h"
 
 #define NO_SEED UINT64_MAX
-#define LOG_KINDS_MAX 2000u /* of one run; a program may log text that looks different each time */
 
 /* In these two, a text is an offset in the listing's `texts`. The offset 0 is the empty text. */
 struct function {
@@ -36,7 +35,6 @@ struct listing { /* the system's own code in one ELF file */
         uint32_t incomplete; /* functions with bytes that harrow cannot prove to be instructions */
     } header;
     struct buffer blocks, functions, lines, texts; /* arrays; `lines` has those of each block in turn */
-    struct buffer used_patterns;                   /* a bool for each pattern of `include`, then of `exclude` */
     struct map64 known_texts;                      /* while it is built */
 };
 #define ITEMS_OF(type, buffer) ((struct type *)(void *)(buffer).data)
@@ -47,6 +45,7 @@ uint32_t listing_add_text(struct listing *l, const char *text);
 static inline const char *listing_text(const struct listing *l, uint32_t text) {
     return (const char *)l->texts.data + text;
 }
+bool listing_has_text(const struct listing *l, const char *text);
 void listing_store(const struct listing *l, struct buffer *out);
 void listing_load(struct listing *l, struct bytes stored); /* from a record whose checksum is right */
 void listing_free(struct listing *l);
@@ -58,10 +57,12 @@ struct elf_program { /* what the tables of an ELF file say about its code */
     struct elf_function {
         uint64_t start, end;
         char *name, *package; /* owned; `package` may be NULL */
-        bool is_runtime;      /* of the language's runtime or standard library */
-        bool is_generated;    /* by the compiler, without a source */
-        bool is_check; /* the compiler adds its calls, to grow the stack, for the collector, or to check bounds */
-    } * functions;     /* sorted by address */
+        uint32_t file;        /* a text: the source of its first instruction */
+        bool is_own;
+        bool is_runtime;   /* of the language's runtime or standard library */
+        bool is_generated; /* by the compiler, without a source */
+        bool is_check;     /* the compiler adds its calls, to grow the stack, for the collector, or to check bounds */
+    } * functions;         /* sorted by address */
     size_t functions_count, functions_capacity;
     struct line_row {
         uint64_t address; /* the row lasts until the next one */
@@ -88,13 +89,12 @@ void native_program_read(struct elf_program *p);
 void name_go_function(struct elf_function *f, const char *symbol, const char *file);
 void name_native_function(struct elf_function *f, const char *symbol, const char *file);
 bool is_runtime_file(const char *path);
-bool is_own_function(const struct own_code *own, const struct elf_function *f, const char *file);
-void note_used_patterns(const struct own_code *own, const struct elf_program *p); /* in its listing */
+bool is_own_function(struct listing *l, const struct own_code *own, const struct elf_function *f);
 enum file_kind { FILE_OWN, FILE_INTERPRETER, FILE_OTHER_PROGRAM, FILE_IGNORED };
 enum file_kind classify_file(const struct code_coverage *c, const struct code_file *file, const char *path);
 
-/* What a run says about a program. Its key in the journal is this number and the program's name. */
-enum remark { REMARK_INTERPRETER, REMARK_LEFT_OUT, REMARK_FAILED, REMARK_TOO_MANY_KINDS, REMARK_RUN_DIFFERS };
+/* What a run says besides its blocks. The key of a remark in the journal begins with its kind. */
+enum remark { REMARK_NOTE, REMARK_NO_BLOCKS /* also a note */, REMARK_LEFT_OUT, REMARK_LOG_LINE };
 
 struct covered_program {
     struct covered_program *next;
@@ -120,11 +120,11 @@ struct code_coverage {
     struct covered_program *programs; /* sorted by id */
     uint64_t *seeds;                  /* of the runs; may repeat */
     size_t seeds_count, seeds_capacity;
-    json_t *log_kinds, *remarks; /* objects; each value is {seed, text}, of the lowest seed that has it */
+    json_t *remarks; /* an object; each value is {seed, text}, of the lowest seed that has it */
 
     /* The current run. */
     uint64_t seed;
-    json_t *run_log_kinds, *run_remarks; /* objects of texts */
+    json_t *run_remarks; /* an object of texts */
 };
 
 /* journal.c */

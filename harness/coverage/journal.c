@@ -1,7 +1,7 @@
 /*
  * The journal of a hunt's coverage: a file of records, each with a checksum. A record is a listing, or a run as JSON:
  *
- *   {"seed":7, "programs":[{"id":-123, "name":"etcd", "reached":[0,5]}], "log_kinds":{KEY:TEXT}, "remarks":{KEY:TEXT}}
+ *   {"seed":7, "programs":[{"id":-123, "name":"etcd", "reached":[0,5]}], "remarks":{KEY:TEXT}}
  *
  * Each process reads the records into its own memory. A worker may be killed at any time: its lock then ends, and the
  * next record replaces one that it has cut.
@@ -18,12 +18,6 @@ struct record_header {
     uint64_t kind, size, hash;
 };
 
-static struct covered_program *find_program(const struct code_coverage *c, uint64_t id) {
-    struct covered_program *p = c->programs;
-    while (p && p->id != id) p = p->next;
-    return p;
-}
-
 static void read_listing(struct code_coverage *c, struct bytes content, uint64_t id) {
     struct covered_program **at = &c->programs;
     while (*at && (*at)->id < id) at = &(*at)->next;
@@ -37,7 +31,8 @@ static void read_listing(struct code_coverage *c, struct bytes content, uint64_t
 }
 
 static void read_reached_blocks(struct code_coverage *c, const json_t *used, uint64_t seed) {
-    struct covered_program *p = find_program(c, (uint64_t)json_integer_at(used, "id"));
+    struct covered_program *p = c->programs;
+    while (p && p->id != (uint64_t)json_integer_at(used, "id")) p = p->next;
     const json_t *reached = json_object_get(used, "reached");
     if (!p) return;
     if (seed < p->first_seed) {
@@ -51,16 +46,6 @@ static void read_reached_blocks(struct code_coverage *c, const json_t *used, uin
     }
 }
 
-static void keep_lowest(json_t *all, json_t *of_run, json_int_t seed) {
-    const char *key;
-    json_t *text;
-    json_object_foreach(of_run, key, text) {
-        const json_t *known = json_object_get(all, key);
-        if (!known || seed < json_integer_at(known, "seed"))
-            json_object_set_new(all, key, json_pack("{s:I, s:O}", "seed", seed, "text", text));
-    }
-}
-
 static void read_run(struct code_coverage *c, struct bytes content) {
     json_t *run = json_loadb((const char *)content.data, content.size, 0, NULL);
     const json_t *programs = json_object_get(run, "programs");
@@ -70,8 +55,13 @@ static void read_run(struct code_coverage *c, struct bytes content) {
     c->seeds[c->seeds_count++] = (uint64_t)seed;
     for (size_t i = 0; i < json_array_size(programs); i++)
         read_reached_blocks(c, json_array_get(programs, i), (uint64_t)seed);
-    keep_lowest(c->log_kinds, json_object_get(run, "log_kinds"), seed);
-    keep_lowest(c->remarks, json_object_get(run, "remarks"), seed);
+    const char *key;
+    json_t *text;
+    json_object_foreach(json_object_get(run, "remarks"), key, text) {
+        const json_t *known = json_object_get(c->remarks, key);
+        if (!known || seed < json_integer_at(known, "seed"))
+            json_object_set_new(c->remarks, key, json_pack("{s:I, s:O}", "seed", seed, "text", text));
+    }
     json_decref(run);
 }
 
@@ -121,8 +111,7 @@ struct code_coverage *code_coverage_open(const struct own_code *own, const char 
         return NULL;
     }
     struct code_coverage *c = xmalloc(sizeof *c);
-    *c = (struct code_coverage){own ? own : &defaults, command, fd, .log_kinds = json_object(),
-                                .remarks = json_object()};
+    *c = (struct code_coverage){own ? own : &defaults, command, fd, .remarks = json_object()};
     return c;
 }
 
@@ -143,7 +132,6 @@ void code_coverage_free(struct code_coverage *c) {
     }
     close(c->journal);
     free(c->seeds);
-    json_decref(c->log_kinds);
     json_decref(c->remarks);
     free(c);
 }

@@ -11,8 +11,15 @@ uint32_t listing_add_text(struct listing *l, const char *text) {
     return (uint32_t)*offset;
 }
 
+bool listing_has_text(const struct listing *l, const char *text) {
+    uint32_t at = 0;
+    while (at < l->texts.size && strcmp(listing_text(l, at), text) != 0)
+        at += (uint32_t)strlen(listing_text(l, at)) + 1;
+    return at < l->texts.size;
+}
+
 void listing_store(const struct listing *l, struct buffer *out) {
-    const struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts, &l->used_patterns};
+    const struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts};
     buffer_append(out, &l->header, sizeof l->header);
     for (size_t i = 0; i < sizeof arrays / sizeof *arrays; i++) {
         buffer_append(out, &(uint32_t){(uint32_t)arrays[i]->size}, sizeof(uint32_t));
@@ -21,7 +28,7 @@ void listing_store(const struct listing *l, struct buffer *out) {
 }
 
 void listing_load(struct listing *l, struct bytes stored) {
-    struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts, &l->used_patterns};
+    struct buffer *arrays[] = {&l->blocks, &l->functions, &l->lines, &l->texts};
     struct reader r = {stored.data, stored.size};
     const uint8_t *header = reader_take(&r, sizeof l->header);
     if (header) memcpy(&l->header, header, sizeof l->header);
@@ -36,6 +43,5 @@ void listing_free(struct listing *l) {
     buffer_free(&l->functions);
     buffer_free(&l->lines);
     buffer_free(&l->texts);
-    buffer_free(&l->used_patterns);
     map64_free(&l->known_texts);
 }

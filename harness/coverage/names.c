@@ -10,7 +10,7 @@
 
 /* These are patterns for fnmatch with FNM_EXTMATCH. */
 #define GO_LIBRARY                                                                                                     \
-    "?(archive|bufio|bytes|cmp|compress|container|context|crypto|database|debug|embed|encoding|errors|expvar|flag|"    \
+    "@(archive|bufio|bytes|cmp|compress|container|context|crypto|database|debug|embed|encoding|errors|expvar|flag|"    \
     "fmt|go|hash|html|image|index|internal|io|iter|log|maps|math|mime|net|os|path|plugin|reflect|regexp|runtime|"      \
     "slices|sort|strconv|strings|sync|syscall|testing|text|time|unicode|unique|vendor|weak)?(/*)"
 #define GO_CHECKS "runtime.@(morestack|gcWriteBarrier|wb|panic@(Index|Slice|Bounds|dottype|divide|shift))*"
@@ -32,11 +32,11 @@
 #define SYSTEM_FOLDERS "?(/usr)/?(s)bin/*"
 
 static bool matches(const char *pattern, const char *text) {
-    return fnmatch(pattern, text, FNM_EXTMATCH) == 0;
+    return text && *text && fnmatch(pattern, text, FNM_EXTMATCH) == 0;
 }
 
 static bool matches_any(char *const *patterns, size_t count, const char *text) {
-    for (size_t i = 0; i < count && text && *text; i++)
+    for (size_t i = 0; i < count; i++)
         if (matches(patterns[i], text)) return true;
     return false;
 }
@@ -46,7 +46,7 @@ void name_go_function(struct elf_function *f, const char *symbol, const char *fi
     const char *slash = memrchr(symbol, '/', strcspn(symbol, "[(")), *dot = strchr(slash ? slash : symbol, '.');
     f->name = xstrdup(symbol);
     f->package = xformat("%.*s", dot ? (int)(dot - symbol) : 0, symbol);
-    f->is_runtime = matches(GO_LIBRARY, f->package);
+    f->is_runtime = !*f->package || matches(GO_LIBRARY, f->package);
     f->is_generated = !*file || *file == '<';
     f->is_check = f->is_runtime && matches(GO_CHECKS, symbol);
 }
@@ -121,24 +121,23 @@ void name_native_function(struct elf_function *f, const char *symbol, const char
     free(whole);
 }
 
-static bool function_matches(char *const *patterns, size_t count, const struct elf_function *f, const char *file) {
-    return matches_any(patterns, count, f->package) || matches_any(patterns, count, file) ||
-           matches_any(patterns, count, basename(file)) || matches_any(patterns, count, f->name);
-}
-
-void note_used_patterns(const struct own_code *own, const struct elf_program *p) {
-    for (size_t i = 0; i < own->include_count + own->exclude_count; i++) {
-        char *const *pattern = i < own->include_count ? &own->include[i] : &own->exclude[i - own->include_count];
-        bool is_used = false;
-        for (const struct elf_function *f = p->functions; !is_used && f < p->functions + p->functions_count; f++)
-            is_used = function_matches(pattern, 1, f, listing_text(p->listing, program_line_at(p, f->start).file));
-        buffer_append(&p->listing->used_patterns, &is_used, sizeof is_used);
+/* Adds each pattern that matches to the listing's texts, where the summary looks for it. */
+static bool function_matches(struct listing *l, char *const *patterns, size_t count, const struct elf_function *f) {
+    bool found = false;
+    for (char *const *pattern = patterns; pattern < patterns + count; pattern++) {
+        const char *file = listing_text(l, f->file);
+        if (!matches(*pattern, f->package) && !matches(*pattern, file) && !matches(*pattern, basename(file)) &&
+            !matches(*pattern, f->name))
+            continue;
+        listing_add_text(l, *pattern);
+        found = true;
     }
+    return found;
 }
 
-bool is_own_function(const struct own_code *own, const struct elf_function *f, const char *file) {
-    if (f->is_generated || function_matches(own->exclude, own->exclude_count, f, file)) return false;
-    return own->include_count ? function_matches(own->include, own->include_count, f, file) : !f->is_runtime;
+bool is_own_function(struct listing *l, const struct own_code *own, const struct elf_function *f) {
+    bool is_included = own->include_count ? function_matches(l, own->include, own->include_count, f) : !f->is_runtime;
+    return !function_matches(l, own->exclude, own->exclude_count, f) && is_included && !f->is_generated;
 }
 
 /* `process` differs from the file's name if a symbolic link or a script was executed. */

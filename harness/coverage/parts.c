@@ -129,8 +129,10 @@ static void list_part(const struct counter *c, const struct part *part, json_t *
     const char *name = part->level == OF_PROGRAM ? part->program->name : listing_text(&c->names, texts[part->level]);
     if (part->level != OF_ALL && !*name) return;
     json_t *item = part->level == OF_ALL ? summary : json_pack("{s:o}", "name", json_text(name));
-    json_object_update_new(item, json_pack("{s:I, s:I, s:I, s:I}", "blocks", part->blocks, "reached", part->reached,
-                                           "lines", part->lines, "lines_reached", part->lines_reached));
+    json_int_t unreached = part->lines ? part->lines - part->lines_reached : part->blocks - part->reached;
+    json_object_update_new(item, json_pack("{s:I, s:I, s:I, s:I, s:I}", "blocks", part->blocks, "reached",
+                                           part->reached, "lines", part->lines, "lines_reached", part->lines_reached,
+                                           "unreached", unreached));
     if (part->level > OF_PROGRAM) json_object_set_new(item, "program", json_text(part->program->name));
     if (part->level == OF_FUNCTION && part->first.line) {
         json_object_set_new(item, "file", json_text(listing_text(&c->names, part->first.file)));

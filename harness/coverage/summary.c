@@ -16,35 +16,26 @@ struct summary {
     bool needs_log_lines;
 };
 
-static void sort_array(json_t *array, int (*order)(const void *, const void *)) {
+static const char *sort_text(const json_t *item) {
+    return json_is_string(item) ? json_string_value(item)
+                                : json_text_at(item, json_object_get(item, "seed") ? "text" : "name");
+}
+
+/* Parts are sorted by what is unreached, kinds of log lines by their first seed, and then all by their text. */
+static int order_items(const void *a, const void *b) {
+    const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
+    json_int_t later = json_integer_at(y, "unreached") - json_integer_at(x, "unreached");
+    if (!later) later = json_integer_at(x, "seed") - json_integer_at(y, "seed");
+    return later ? (later > 0 ? 1 : -1) : strcmp(sort_text(x), sort_text(y));
+}
+
+static void sort_array(json_t *array) {
     size_t count = json_array_size(array);
     json_t **items = xcalloc(count + 1, sizeof *items);
     for (size_t i = 0; i < count; i++) items[i] = json_incref(json_array_get(array, i));
-    qsort(items, count, sizeof *items, order);
+    qsort(items, count, sizeof *items, order_items);
     for (size_t i = 0; i < count; i++) json_array_set_new(array, i, items[i]);
     free(items);
-}
-
-static int order_texts(const void *a, const void *b) {
-    return strcmp(json_string_value(*(json_t *const *)a), json_string_value(*(json_t *const *)b));
-}
-
-static json_int_t unreached_size(const json_t *part) {
-    json_int_t lines = json_integer_at(part, "lines");
-    return lines ? lines - json_integer_at(part, "lines_reached")
-                 : json_integer_at(part, "blocks") - json_integer_at(part, "reached");
-}
-
-static int order_parts(const void *a, const void *b) {
-    const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
-    json_int_t larger = unreached_size(y) - unreached_size(x);
-    return larger ? (larger > 0 ? 1 : -1) : strcmp(json_text_at(x, "name"), json_text_at(y, "name"));
-}
-
-static int order_kinds(const void *a, const void *b) {
-    const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
-    json_int_t later = json_integer_at(x, "seed") - json_integer_at(y, "seed");
-    return later ? (later > 0 ? 1 : -1) : strcmp(json_text_at(x, "text"), json_text_at(y, "text"));
 }
 
 static PRINTF_LIKE(2, 3) void add_note(const struct summary *s, const char *format, ...) {
@@ -80,47 +71,40 @@ static void add_program(struct summary *s, const struct covered_program *p) {
                  header->incomplete, plural(header->incomplete), p->name);
 }
 
-static void add_remarks(struct summary *s) {
+/* Returns the kinds of log lines. */
+static json_t *add_remarks(struct summary *s) {
     const char *key;
-    const json_t *remark;
+    json_t *remark, *log_kinds = json_array();
     json_object_foreach(s->coverage->remarks, key, remark) {
-        const char *name = json_text_at(remark, "text");
         uint64_t seed = (uint64_t)json_integer_at(remark, "seed");
         if (seed > s->last_seed) continue;
         long kind = strtol(key, NULL, 10);
-        if (kind == REMARK_LEFT_OUT) json_array_append_new(json_object_get(s->json, "left_out"), json_string(name));
-        if (kind == REMARK_INTERPRETER) add_note(s, "breakpoints cannot see the code that %s runs", name);
-        if (kind == REMARK_FAILED) add_note(s, "harrow could not set the breakpoints of %s in some runs", name);
-        if (kind == REMARK_TOO_MANY_KINDS) add_note(s, "only %u kinds of log lines count in each run", LOG_KINDS_MAX);
-        if (kind == REMARK_RUN_DIFFERS)
-            add_note(s,
-                     "seed %lu was %s with breakpoints and ran differently without them, so that run counts; the "
-                     "system notices breakpoints or is not deterministic: use --no-coverage",
-                     seed, name);
-        s->needs_log_lines |= kind == REMARK_INTERPRETER || kind == REMARK_FAILED;
+        s->needs_log_lines |= kind == REMARK_NO_BLOCKS;
+        if (kind == REMARK_LOG_LINE) {
+            ++*map64_put(&s->new_kinds, seed, NULL);
+            json_array_append(log_kinds, remark);
+        } else {
+            json_array_append(json_object_get(s->json, kind == REMARK_LEFT_OUT ? "left_out" : "notes"),
+                              json_object_get(remark, "text"));
+        }
     }
+    sort_array(log_kinds);
+    return log_kinds;
 }
 
-/* A pattern that matches nothing is probably a mistake. */
-static void check_libraries(const struct summary *s, char *const *patterns, size_t count) {
-    const json_t *programs = json_object_get(s->json, "programs");
-    for (size_t i = 0; i < count; i++) {
-        bool is_used = false;
-        for (size_t j = 0; j < json_array_size(programs); j++)
-            is_used |= fnmatch(patterns[i], json_text_at(json_array_get(programs, j), "name"), FNM_EXTMATCH) == 0;
-        if (!is_used) add_note(s, "no run has loaded a library with blocks that is named %s", patterns[i]);
-    }
-}
-
-static void check_patterns(const struct summary *s, const struct own_code *own) {
-    for (size_t i = 0; i < own->include_count + own->exclude_count && json_integer_at(s->json, "blocks"); i++) {
+/* A pattern that matches nothing is probably a mistake. Without source lines, those for files cannot match. */
+static void check_patterns(const struct summary *s, char *const *patterns, size_t count, bool of_libraries) {
+    for (size_t i = 0; i < count && (of_libraries || json_integer_at(s->json, "lines")); i++) {
         bool is_used = false;
         for (const struct covered_program *p = s->coverage->programs; p; p = p->next)
-            is_used |=
-                p->first_seed <= s->last_seed && i < p->listing.used_patterns.size && p->listing.used_patterns.data[i];
+            if (p->first_seed <= s->last_seed)
+                is_used |= of_libraries ? fnmatch(patterns[i], p->name, FNM_EXTMATCH) == 0
+                                        : listing_has_text(&p->listing, patterns[i]);
         if (!is_used)
-            add_note(s, "no package, source file or function matches %s",
-                     i < own->include_count ? own->include[i] : own->exclude[i - own->include_count]);
+            add_note(s, "%s %s",
+                     of_libraries ? "no run has loaded a library that is named"
+                                  : "no package, source file or function matches",
+                     patterns[i]);
     }
 }
 
@@ -140,25 +124,15 @@ static json_t *growth_json(const struct summary *s, const struct map64 *new_by_s
                      "curve", curve);
 }
 
-static json_t *log_lines_json(struct summary *s) {
-    const char *key;
-    json_t *kind, *kinds = json_array();
-    json_object_foreach(s->coverage->log_kinds, key, kind) {
-        uint64_t seed = (uint64_t)json_integer_at(kind, "seed");
-        if (seed > s->last_seed) continue;
-        ++*map64_put(&s->new_kinds, seed, NULL);
-        json_array_append(kinds, kind);
-    }
-    sort_array(kinds, order_kinds);
+static json_t *log_lines_json(const struct summary *s, json_t *kinds) {
     return json_pack("{s:b, s:I, s:o, s:o}", "stand_in", s->needs_log_lines || !json_integer_at(s->json, "blocks"),
                      "kinds", (json_int_t)json_array_size(kinds), "growth", growth_json(s, &s->new_kinds), "examples",
                      kinds);
 }
 
 json_t *code_coverage_summary(struct code_coverage *c, uint64_t last_seed, uint64_t runs, struct buffer *lcov) {
-    static const char *const lists[] = {"programs", "packages", "files", "functions"};
-    struct summary s = {c, last_seed};
-    s.json = json_pack("{s:[], s:[]}", "notes", "left_out");
+    static const char *const lists[] = {"notes", "left_out", "programs", "packages", "files", "functions"};
+    struct summary s = {c, last_seed, .json = json_object()};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) json_object_set_new(s.json, lists[i], json_array());
     journal_lock(c);
     journal_unlock(c);
@@ -166,15 +140,13 @@ json_t *code_coverage_summary(struct code_coverage *c, uint64_t last_seed, uint6
     count_parts(c->programs, last_seed, s.json, lcov);
     for (const struct covered_program *p = c->programs; p; p = p->next)
         if (p->first_seed <= last_seed) add_program(&s, p);
-    add_remarks(&s);
-    check_libraries(&s, c->own->libraries, c->own->libraries_count);
-    check_patterns(&s, c->own);
-    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
-        sort_array(json_object_get(s.json, lists[i]), order_parts);
-    sort_array(json_object_get(s.json, "notes"), order_texts);
-    sort_array(json_object_get(s.json, "left_out"), order_texts);
+    json_t *log_kinds = add_remarks(&s);
+    check_patterns(&s, c->own->libraries, c->own->libraries_count, true);
+    check_patterns(&s, c->own->include, c->own->include_count, false);
+    check_patterns(&s, c->own->exclude, c->own->exclude_count, false);
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) sort_array(json_object_get(s.json, lists[i]));
     json_object_set_new(s.json, "growth", growth_json(&s, &s.new_blocks));
-    json_object_set_new(s.json, "log_lines", log_lines_json(&s));
+    json_object_set_new(s.json, "log_lines", log_lines_json(&s, log_kinds));
     map64_free(&s.new_blocks);
     map64_free(&s.new_kinds);
     return s.json;

@@ -1,7 +1,7 @@
 /*
  * Breakpoints that fire once, at the basic blocks that a hunt has not reached yet. A hit is handled while the kernel
  * waits for the thread, which then continues as it was last resumed. So no other part of the kernel sees it, and a run
- * is the same with and without breakpoints.
+ * is the same with and without breakpoints, unless the program reads its own code.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -79,9 +79,8 @@ void breakpoints_inherit(struct program *child, const struct program *parent) {
 /* Linux executes the call. We also stop at it so that time passes in a loop that makes no other. */
 void handle_sigaction(struct thread *t) {
     struct trap_handling *trap = &t->program->trap;
-    if ((int)t->args[0] != SIGTRAP || !t->args[1] || !memory_read(t, t->args[1], &trap->action, sizeof trap->action))
-        return;
-    trap->call_address = t->call_address;
+    if ((int)t->args[0] == SIGTRAP && t->args[1] && memory_read(t, t->args[1], &trap->action, sizeof trap->action))
+        trap->call_address = t->call_address;
 }
 
 /* If SIGTRAP is blocked or ignored, a trap resets its action. Returns true if a handler was lost, and so the signal was
