@@ -9,13 +9,10 @@
 
 static const char *const lists[] = {"packages", "files", "functions"};
 
-static json_int_t unreached(const json_t *part) {
-    return json_integer_at(part, "unreached");
-}
-
 static const char *unreached_text(const json_t *part) {
     json_int_t lines = json_integer_at(part, "lines"), all = lines ? lines : json_integer_at(part, "blocks");
-    return text_printf("%lld of %lld %s%s", unreached(part), all, lines ? "line" : "block", plural((uint64_t)all));
+    return text_printf("%lld of %lld %s%s", json_integer_at(part, "unreached"), all, lines ? "line" : "block",
+                       plural((uint64_t)all));
 }
 
 static const char *growth_text(const json_t *measure) {
@@ -63,7 +60,7 @@ void report_coverage_text(FILE *out, const json_t *coverage, bool with_parts) {
     json_decref(lines);
     for (size_t list = 0; with_parts && list < sizeof lists / sizeof *lists; list++) {
         const json_t *parts = json_object_get(coverage, lists[list]);
-        for (size_t i = 0; i < TEXT_ROWS_MAX && unreached(json_array_get(parts, i)); i++) {
+        for (size_t i = 0; i < TEXT_ROWS_MAX && json_integer_at(json_array_get(parts, i), "unreached"); i++) {
             if (!i) fprintf(out, "%s with the most code that no run reached:\n", lists[list]);
             const json_t *part = json_array_get(parts, i);
             fprintf(out, "%22s  %s%s\n", unreached_text(part), json_text_at(part, "name"),
@@ -83,7 +80,7 @@ static void open_table(struct buffer *page, const char *title, const char *heads
 
 static void print_parts(struct buffer *page, const char *list, const json_t *parts) {
     size_t count = 0;
-    while (unreached(json_array_get(parts, count))) count++;
+    while (json_integer_at(json_array_get(parts, count), "unreached")) count++;
     if (!count) return;
     open_table(page, text_printf("The %s with code that no run reached", list),
                "<th>name</th><th>program</th><th>not reached</th>", count);

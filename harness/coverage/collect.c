@@ -52,15 +52,6 @@ void code_coverage_add_log_line(void *coverage, const struct log_line *line) {
         add_remark(c, REMARK_NOTE, xformat("only %u kinds of log lines count in each run", LOG_KINDS_MAX));
 }
 
-static uint64_t hash_file(int fd) {
-    uint8_t part[1 << 14];
-    uint64_t hash = 0;
-    ssize_t got;
-    for (off_t at = 0; (got = pread(fd, part, sizeof part, at)) > 0; at += got)
-        hash = hash_bytes(bytes_of(part, (size_t)got), hash);
-    return hash;
-}
-
 static struct covered_program *program_with_hash(const struct code_coverage *c, uint64_t file_hash) {
     struct covered_program *p = c->programs;
     while (p && p->listing.header.file_hash != file_hash) p = p->next;
@@ -69,8 +60,11 @@ static struct covered_program *program_with_hash(const struct code_coverage *c, 
 
 /* The first worker makes the listing, and the others wait for it. Returns NULL if the journal cannot be written. */
 static struct covered_program *load_program(struct code_coverage *c, int fd, const char *path) {
-    struct listing l = {.header.file_hash = hash_file(fd)};
+    struct listing l = {0};
     struct buffer stored = {0};
+    uint8_t part[1 << 14];
+    for (ssize_t at = 0, got; (got = pread(fd, part, sizeof part, at)) > 0; at += got)
+        l.header.file_hash = hash_bytes(bytes_of(part, (size_t)got), l.header.file_hash);
     journal_lock(c);
     if (!program_with_hash(c, l.header.file_hash)) {
         listing_make(&l, fd, path, c->own);

@@ -10,18 +10,10 @@
 
 #define DEBUG_FOLDER "/usr/lib/debug"
 
-struct spans {
-    struct span {
-        uint64_t start, end;
-        const char *symbol; /* NULL if it comes from .eh_frame */
-    } * items;
-    size_t count, capacity;
+struct span {
+    uint64_t start, end;
+    const char *symbol; /* NULL if it comes from .eh_frame */
 };
-
-static void add_span(struct spans *all, struct span s) {
-    ARRAY_ROOM(all->items, all->count, all->capacity);
-    all->items[all->count++] = s;
-}
 
 static struct bytes build_id(Elf *elf) {
     const void *id = NULL;
@@ -64,7 +56,7 @@ static bool has_relative_addresses(const Dwarf_CIE *cie) {
            cie->augmentation_data[cie->augmentation_data_size - 1] == (DW_EH_PE_pcrel | DW_EH_PE_sdata4);
 }
 
-static void read_frames(Elf *elf, struct spans *all) {
+static void read_frames(Elf *elf, struct buffer *spans) {
     GElf_Shdr header;
     Dwarf_CFI_Entry entry, common;
     Elf_Scn *section = section_named(elf, ".eh_frame");
@@ -78,19 +70,20 @@ static void read_frames(Elf *elf, struct spans *all) {
         struct reader r = {entry.fde.start, (size_t)(entry.fde.end - entry.fde.start)};
         uint64_t place = header.sh_addr + (uint64_t)(entry.fde.start - (const uint8_t *)data->d_buf);
         uint64_t start = place + (uint64_t)(int32_t)read_u32(&r);
-        add_span(all, (struct span){start, start + read_u32(&r)});
+        buffer_append(spans, &(struct span){start, start + read_u32(&r)}, sizeof(struct span));
     }
 }
 
-static void read_symbols(Elf *elf, const char *table, struct spans *all) {
+static void read_symbols(Elf *elf, const char *table, struct buffer *spans) {
     GElf_Shdr header;
     GElf_Sym s;
     Elf_Scn *section = section_named(elf, table);
     Elf_Data *data = gelf_getshdr(section, &header) && header.sh_type != SHT_NOBITS ? elf_getdata(section, NULL) : NULL;
-    for (int i = 0; gelf_getsym(data, i, &s); i++)
+    for (int i = 0; gelf_getsym(data, i, &s); i++) {
+        struct span span = {s.st_value, s.st_value + s.st_size, elf_strptr(elf, header.sh_link, s.st_name)};
         if (GELF_ST_TYPE(s.st_info) == STT_FUNC && s.st_shndx != SHN_UNDEF && s.st_size)
-            add_span(all,
-                     (struct span){s.st_value, s.st_value + s.st_size, elf_strptr(elf, header.sh_link, s.st_name)});
+            buffer_append(spans, &span, sizeof span);
+    }
 }
 
 static uint32_t add_source_file(struct listing *l, Dwarf_Die *unit, const char *name) {
@@ -147,11 +140,11 @@ static int order_spans(const void *a, const void *b) {
 }
 
 /* A function without a symbol is named after the symbol before it, which is usually from the same source file. */
-static void add_functions(struct elf_program *p, const struct spans *all) {
+static void add_functions(struct elf_program *p, const struct buffer *spans) {
     struct span named = {.symbol = ""};
     uint64_t end = 0;
-    for (size_t i = 0; i < all->count; i++) {
-        const struct span *s = &all->items[i];
+    for (size_t i = 0; i < COUNT_IN(span, *spans); i++) {
+        const struct span *s = &ITEMS_OF(span, *spans)[i];
         if (s->start < end) continue;
         if (s->symbol) named = *s;
         struct elf_function f = {s->start, end = s->end};
@@ -177,17 +170,17 @@ static void mark_static_runtime(struct elf_program *p) {
 }
 
 void native_program_read(struct elf_program *p) {
-    struct spans all = {0};
+    struct buffer all = {0};
     int fd;
     Elf *debug = section_named(p->elf, ".debug_line") ? NULL : find_debug_file(p, &fd);
     read_lines(p, debug ? debug : p->elf);
     read_frames(p->elf, &all);
     read_symbols(p->elf, ".dynsym", &all);
     read_symbols(debug ? debug : p->elf, ".symtab", &all);
-    if (all.items) qsort(all.items, all.count, sizeof *all.items, order_spans);
+    if (all.size) qsort(all.data, COUNT_IN(span, all), sizeof(struct span), order_spans);
     add_functions(p, &all);
     mark_static_runtime(p);
-    free(all.items);
+    buffer_free(&all);
     elf_end(debug);
     if (debug) close(fd);
 }

@@ -74,7 +74,8 @@ check_several_programs() {
         'HERE/joined; /lib64/ld-linux-x86-64.so.2 HERE/work'
     hunt both --seeds 1
     expect_same "a source file in two programs counts once; a pattern may omit the folder" \
-        "$(saved both '[.files[].name, .functions[].name]')" "[\"$servers/library.c\",\"library_unused\",\"library_used\"]"
+        "$(saved both '[.files[].name, .functions[].name]')" \
+        "[\"$servers/library.c\",\"library_unused\",\"library_used\"]"
     expect_says "a row names its program" "$out" 'library_unused \((joined|libwork.so)\)'
     expect_same "a pattern without a match gets a note" "$(saved both '[.notes[] | select(test("matches"))]')" \
         '["no package, source file or function matches none.c"]'

@@ -93,7 +93,7 @@ check_other_commands() {
     echo 0 >starts
     call hunt short.lua --target ./leaky.lua:leak=once --seeds 1 --no-report
     expect_said "also if the failure does not come again" 1 'not reproducible' '^first difference'
-    expect_says "its last verdict is that of its exit status" "$(grep '^verdict' <<<"$out" | tail -1)" '^verdict  invalid'
+    expect_says "its last verdict fits its exit status" "$(grep '^verdict' <<<"$out" | tail -1)" '^verdict  invalid'
     echo 0 >starts
     call run short.lua --target ./leaky.lua:leak=once --seed 1 --no-report
     call shrink last
