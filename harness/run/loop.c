@@ -168,8 +168,8 @@ static bool issue_op(struct runner *r) {
                   r->options->scenario_name, g.client, g.client < r->loop.clients ? "is busy" : "does not exist");
         return halt_loop(r, HALT_BROKEN);
     }
-    if (g.composite && target_implements(r, g.f)) g.composite = false;
-    if (loop_check_function(r, g.composite ? OP_TXN : g.f, &r->failure)) return halt_loop(r, HALT_SCRIPT);
+    if (g.recipe && target_implements(r, g.f)) g.recipe = NULL;
+    if (loop_check_function(r, g.recipe ? OP_TXN : g.f, &r->failure)) return halt_loop(r, HALT_SCRIPT);
     uint64_t intended_ns = latency_start_ns(r, &g, c.now_ns);
     uint16_t recorded = g.f < OP_CUSTOM ? known_operations[g.f].recorded : g.f;
     uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->loop.process[g.client], NODE_NONE, recorded,
@@ -180,12 +180,12 @@ static bool issue_op(struct runner *r) {
     r->seen.error_kinds[op] = ERROR_OTHER;
     r->loop.busy[g.client] = 1;
     r->loop.clients_free--;
-    if (!g.composite) {
+    if (!g.recipe) {
         submit_op(r, g.client, op, g.f, g.key, g.argument);
         stop_at_operation(r, op, false);
         return notify_generator(r, op, g.client, false);
     }
-    r->loop.client[g.client].recipe = r->loop.generator;
+    r->loop.client[g.client].recipe = g.recipe;
     stop_at_operation(r, op, false);
     return notify_generator(r, op, g.client, false) && recipe_step(r, g.client, op, NULL);
 }

@@ -14,7 +14,7 @@
 #define LEASE_MS 60000
 #define PROBE_VALUE_BASE 2000000000 /* above the workloads' numbers, and fits into 32 bits */
 
-struct read_retries { /* a generator that repeats the failed final reads */
+struct read_retries { /* a generator that repeats the failed final reads, with their recipes */
     struct generator base;
     uint32_t *ops, count, next;
     const struct runner *runner;
@@ -44,7 +44,8 @@ static int retry_take(struct generator *g, const struct gen_context *c, struct g
     op->key = c->history->key[old];
     op->argument = c->history->argument[old];
     op->intended_ns = c->now_ns;
-    return 0;
+    struct generator *reads = a->runner->scenario->final_reads;
+    return reads->ops->adopt ? reads->ops->adopt(reads, c, op, e) : 0;
 }
 
 static const struct generator_ops retry_ops = {.peek = retry_peek, .take = retry_take};

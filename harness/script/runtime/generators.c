@@ -76,7 +76,7 @@ static int peek_protected(lua_State *L) {
     return 0;
 }
 
-static void read_operation(lua_State *L, int at, struct history *h, struct gen_op *op) {
+static void read_operation(lua_State *L, int at, struct lua_generator *g, struct history *h, struct gen_op *op) {
     lua_getfield(L, at, "f");
     op->f = history_function(h, lua_tostring(L, -1));
     if (op->f == FUNCTION_NONE) script_fail(L, "the generator uses too many different operations");
@@ -97,7 +97,7 @@ static void read_operation(lua_State *L, int at, struct history *h, struct gen_o
     lua_getfield(L, at, "time");
     op->intended_ns = (uint64_t)lua_tointeger(L, -1);
     lua_getfield(L, at, "composite");
-    op->composite = lua_toboolean(L, -1);
+    op->recipe = lua_toboolean(L, -1) ? &g->base : NULL;
     lua_pop(L, 6);
 }
 
@@ -107,7 +107,26 @@ static int take_protected(lua_State *L) {
     push_driver(L, call->g, "take");
     lua_pushinteger(L, (lua_Integer)call->context->now_ns);
     lua_call(L, 1, 1);
-    read_operation(L, lua_gettop(L), call->context->history, call->op);
+    read_operation(L, lua_gettop(L), call->g, call->context->history, call->op);
+    return 0;
+}
+
+/* Calls driver.adopt(operation, process), which sets the operation's field `composite`. */
+static int adopt_protected(lua_State *L) {
+    struct generator_call *call = lua_touserdata(L, 1);
+    const struct history *h = call->context->history;
+    struct gen_op *op = call->op;
+    lua_newtable(L);
+    set_string(L, "f", history_function_name(h, op->f));
+    set_text(L, "key", h, op->key);
+    set_value(L, "value", h, op->argument);
+    set_integer(L, "client", (lua_Integer)op->client + 1);
+    push_driver(L, call->g, "adopt");
+    lua_pushvalue(L, 2);
+    lua_pushinteger(L, call->context->process[op->client]);
+    lua_call(L, 2, 0);
+    lua_getfield(L, 2, "composite");
+    op->recipe = lua_toboolean(L, -1) ? &call->g->base : NULL;
     return 0;
 }
 
@@ -193,6 +212,11 @@ static int driver_take(struct generator *g, const struct gen_context *c, struct 
     return call_driver(g, c, &call, take_protected, e);
 }
 
+static int driver_adopt(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e) {
+    struct generator_call call = {.op = op};
+    return call_driver(g, c, &call, adopt_protected, e);
+}
+
 static int driver_update(struct generator *g, const struct gen_context *c, const struct gen_event *ev,
                          struct error *e) {
     struct generator_call call = {.event = ev};
@@ -207,7 +231,7 @@ static int driver_step(struct generator *g, const struct gen_context *c, uint32_
 
 void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream stream) {
     static const struct generator_ops ops = {
-        .peek = driver_peek, .take = driver_take, .update = driver_update, .step = driver_step};
+        .peek = driver_peek, .take = driver_take, .update = driver_update, .step = driver_step, .adopt = driver_adopt};
     struct script *s = script_of(L);
     int value = lua_gettop(L) - 1;
     *g = (struct lua_generator){.base = {&ops}, .script = s};
@@ -364,7 +388,7 @@ static int list_take_protected(lua_State *L) {
         lua_pushinteger(L, l->context->process[l->ops[l->next].client]);
         lua_call(L, 2, 0);
     }
-    read_operation(L, 3, l->context->history, l->out);
+    read_operation(L, 3, &l->script->workload.main, l->context->history, l->out);
     l->out->client = l->ops[l->next].client;
     l->out->intended_ns = l->ops[l->next].at_ns;
     return 0;
@@ -376,12 +400,6 @@ static int list_take(struct generator *g, const struct gen_context *c, struct ge
     l->context = c;
     l->out = op;
     return script_protect(l->script, &l->script->load.prng, list_take_protected, l, e);
-}
-
-static int list_step(struct generator *g, const struct gen_context *c, uint32_t client, const struct gen_answer *answer,
-                     struct gen_step *next, struct error *e) {
-    struct generator *workload = &((struct operation_list *)g)->script->workload.main.base;
-    return workload->ops->step(workload, c, client, answer, next, e);
 }
 
 static struct listed_op read_listed_op(struct fields *scenario, uint32_t number) {
@@ -405,7 +423,7 @@ static struct listed_op read_listed_op(struct fields *scenario, uint32_t number)
 }
 
 void operations_read(struct fields *scenario) {
-    static const struct generator_ops ops = {.peek = list_peek, .take = list_take, .step = list_step};
+    static const struct generator_ops ops = {.peek = list_peek, .take = list_take};
     lua_State *L = scenario->L;
     struct script *s = script_of(L);
     if (!fields_table(scenario, "operations")) return;

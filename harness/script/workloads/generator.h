@@ -22,8 +22,8 @@ struct gen_op {
     uint16_t f;
     uint32_t key;
     struct value argument;
-    uint64_t intended_ns; /* in an open loop, when the operation was due, even if no client was free then */
-    bool composite;       /* a recipe (see below) executes the operation in several steps */
+    uint64_t intended_ns;     /* in an open loop, when the operation was due, even if no client was free then */
+    struct generator *recipe; /* if not NULL, its `step` executes the operation in several steps (see below) */
 };
 /* A recipe implements an operation that the target does not have, such as acquiring a lock, as a sequence of
  * transactions. The history contains only the operation. */
@@ -65,6 +65,8 @@ struct generator_ops {
      * NULL for the first step. This pointer is NULL if the generator has no composite operations. */
     int (*step)(struct generator *g, const struct gen_context *c, uint32_t client, const struct gen_answer *answer,
                 struct gen_step *next, struct error *e);
+    /* Accepts an operation that the caller made, and sets op->recipe if it has one for it. May be NULL. */
+    int (*adopt)(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e);
     /* Returns the mask of the op_functions that `g` can generate. This pointer is NULL if the mask is not known. */
     uint32_t (*functions)(const struct generator *g);
 };

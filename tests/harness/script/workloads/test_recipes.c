@@ -189,6 +189,24 @@ static void memory_lasts_as_long_as_the_process(void **state) {
     fake_set_up_with(NULL);
 }
 
+/* A plain read would return nil, which a check of leases cannot use. */
+static void a_final_read_is_repeated_with_its_recipe(void **state) {
+    r = runner_new();
+    must_run("local tries = 0\n"
+             "local function read(store, op)\n"
+             "  tries = tries + 1\n"
+             "  store:txn { { 'read', op.key } }\n"
+             "  if tries < 3 then store:fail('not yet') end\n"
+             "  return op.key .. tries\n"
+             "end\n"
+             "return { time = 1, checks = {}, workload = generator { recipes = { read = read },\n"
+             "  final = gen.once { f = 'read', key = 'k' }, gen.once { f = 'write', key = 'j', value = 1 } } }");
+    assert_int_equal(r->history->count, 4);
+    assert_string_equal(outcome_of(2), "fail not yet");
+    assert_string_equal(outcome_of(3), "ok \"k3\"");
+    runner_free(r);
+}
+
 static void memory_is_there_in_the_final_phase(void **state) {
     r = runner_new_with_maker(&fakes);
     const char *text =
@@ -314,6 +332,7 @@ int main(void) {
         cmocka_unit_test(the_history_has_the_operation_from_its_invocation_to_its_end),
         cmocka_unit_test(an_operation_continues_after_the_main_phase),
         cmocka_unit_test(memory_lasts_as_long_as_the_process),
+        cmocka_unit_test(a_final_read_is_repeated_with_its_recipe),
         cmocka_unit_test(memory_is_there_in_the_final_phase),
         cmocka_unit_test(a_generator_learns_what_the_recipe_returned),
         cmocka_unit_test(a_mistake_in_a_recipe_ends_the_run_and_names_its_line),
