@@ -90,6 +90,7 @@ struct third_party_setting {
     size_t values_count;
     char **varied; /* the values that a hunt draws, from the field `vary` */
     size_t varied_count;
+    bool is_boolean; /* the default is, so the file gets true and false as booleans */
 };
 bool third_party_is_setting_name(const char *text, size_t size);
 const struct third_party_setting *third_party_settings_all(const struct third_party_target *t, size_t *count);

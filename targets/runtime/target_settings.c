@@ -19,50 +19,36 @@ static bool accepts(const struct third_party_setting *s, const char *value) {
     return s->values_count == 1;
 }
 
-/* Reads the field `vary` of the table on top of the stack, and pushes a copy of that table without this field. */
-static void take_varied_values(const struct schema_reader *r, struct third_party_setting *s) {
-    static const struct schema_field varied = {.type = SCHEMA_LIST,
-                                               SCHEMA_COUNTED_ITEMS(struct third_party_setting, varied),
-                                               .item = &word_item,
-                                               .low = 1,
-                                               .high = INFINITY};
-    lua_State *L = r->L;
-    int given = lua_gettop(L);
-    if (lua_getfield(L, given, "vary") != LUA_TNIL) schema_read_value(r, &varied, s);
-    lua_settop(L, given);
-    lua_newtable(L);
-    for (lua_pushnil(L); lua_next(L, given); lua_rawset(L, given + 1)) {
-        lua_pushvalue(L, -2);
-        lua_insert(L, -2);
-    }
-    lua_pushnil(L);
-    lua_setfield(L, -2, "vary");
+static void read_value(const struct schema_reader *r, void *value) {
+    if (lua_isboolean(r->L, -1)) luaL_tolstring(r->L, -1, NULL);
+    schema_read_value(r, &word_item, value);
 }
 
+#define VALUES(member) SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct third_party_setting, member), .low = 1, .high = INFINITY
+
 void setting_read(const struct schema_reader *r, void *setting) {
-    static const struct schema_field values = {.type = SCHEMA_LIST,
-                                               SCHEMA_COUNTED_ITEMS(struct third_party_setting, values),
-                                               .item = &word_item,
-                                               .low = 1,
-                                               .high = INFINITY,
-                                               .tolerant = true};
+    static const struct schema_field item = {.type = SCHEMA_ANY, .read = read_value};
+    static const struct schema_field fields[] = {{"vary", VALUES(varied), .item = &item}, {NULL}};
+    static const struct schema_field values = {NULL, VALUES(values), .item = &item, .fields = fields, .tolerant = true};
+    static char *booleans[] = {"true", "false", "true"};
     struct third_party_setting *s = setting;
     const char *name = s->name;
     if (!third_party_is_setting_name(name, strlen(name)))
         schema_fail(r, r->field, "the name of a setting can only contain letters, digits and _");
-    if (lua_isstring(r->L, -1)) {
+    if (lua_isstring(r->L, -1) || lua_isboolean(r->L, -1)) {
         lua_newtable(r->L);
         lua_pushvalue(r->L, -2);
         lua_rawseti(r->L, -2, 1);
-    } else if (lua_istable(r->L, -1)) {
-        take_varied_values(r, s);
-    } else {
-        schema_fail(
-            r, name,
-            "setting '%s' must be a string (its default) or a list of strings (the first is the default), not a %s",
-            name, luaL_typename(r->L, -1));
     }
+    if (!lua_istable(r->L, -1))
+        schema_fail(r, name, "setting '%s' must be its default, or a list of values with the default first, not a %s",
+                    name, luaL_typename(r->L, -1));
     schema_read_value(r, &values, setting);
+    s->is_boolean = lua_rawgeti(r->L, -1, 1) == LUA_TBOOLEAN;
+    if (s->is_boolean && s->values_count == 1) {
+        s->values = booleans + !lua_toboolean(r->L, -1);
+        s->values_count = 2;
+    }
     for (size_t i = 0; i < s->varied_count; i++)
         if (!accepts(s, s->varied[i]) || strchr(s->varied[i], ':'))
             schema_fail(r, name, "setting '%s' cannot be \"%s\", which its `vary` lists", name, s->varied[i]);
@@ -94,10 +80,23 @@ static int warn_of_misspelt_setting(lua_State *L) {
     return 0;
 }
 
+static const struct third_party_setting *find_setting(const struct third_party_target *t, const char *name,
+                                                      size_t size) {
+    for (size_t i = 0; i < t->settings_count; i++) {
+        const struct third_party_setting *s = &t->settings[i];
+        if (strlen(s->name) == size && memcmp(s->name, name, size) == 0) return s;
+    }
+    return NULL;
+}
+
 void settings_push(lua_State *L, const char *const *settings) {
     lua_newtable(L);
     for (const char *const *at = settings; at && at[0] && at[1]; at += 2) {
-        lua_pushstring(L, at[1]);
+        const struct third_party_setting *s = find_setting(state_of(L)->target, at[0], strlen(at[0]));
+        if (s && s->is_boolean && (strcmp(at[1], "true") == 0 || strcmp(at[1], "false") == 0))
+            lua_pushboolean(L, *at[1] == 't');
+        else
+            lua_pushstring(L, at[1]);
         lua_setfield(L, -2, at[0]);
     }
     lua_newtable(L);
@@ -121,15 +120,6 @@ size_t third_party_name_size(const char *spec) {
     const char *colon = strchr(spec, ':');
     while (colon && !begins_setting(colon)) colon = strchr(colon + 1, ':');
     return colon ? (size_t)(colon - spec) : strlen(spec);
-}
-
-static const struct third_party_setting *find_setting(const struct third_party_target *t, const char *name,
-                                                      size_t size) {
-    for (size_t i = 0; i < t->settings_count; i++) {
-        const struct third_party_setting *s = &t->settings[i];
-        if (strlen(s->name) == size && memcmp(s->name, name, size) == 0) return s;
-    }
-    return NULL;
 }
 
 static int unknown_setting_error(const struct third_party_target *t, const char *name, size_t size, struct error *e) {

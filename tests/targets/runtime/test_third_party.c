@@ -49,7 +49,7 @@ static void mistakes_in_a_file_name_the_line(void **state) {
         {"\nwhile true do end", "x/t.lua:2: the time limit was exceeded; is this an endless loop?"},
         {"return { doc = 'd', settings = { a = {} }, " REST "}", "x/t.lua:1: settings.a must not be empty"},
         {"return { doc = 'd', settings = { a = print }, " REST "}",
-         "x/t.lua:1: setting 'a' must be a string (its default)"},
+         "x/t.lua:1: setting 'a' must be its default, or a list"},
         {"return { doc = 'd', settings = { ['a:b'] = 1 }, " REST "}",
          "x/t.lua:1: the name of a setting can only contain letters"},
         {"return { doc = string.rep('x', 1 << 30), " REST "}",
