@@ -49,12 +49,12 @@ installed_version() { # of a system; those without a package are asked
     if [ -n "${packages[$1]:-}" ]; then dpkg-query -W -f '${Version}' "${packages[$1]}"; else "${1,,}" version; fi
 }
 
-# The benchmark must count the seed that has just failed for this bug, and so for no other.
+# The benchmark must count the seed that has just failed for this bug, and so for no other. Its row comes first.
 check_recognition() { # REPORT WORDS_OF_THE_HUNT...
     local seed what="the benchmark recognizes $1"
     seed=$(sed -n 's/^  seed \([0-9]*\).*/\1/p' "$temporary/out.txt" | head -n 1)
     "$harrow" bench "${@:2:$#-2}" "$seed..$seed" >"$temporary/bench.txt" 2>&1 || true
-    if grep -E "^  $1 +(yes|no) +found" "$temporary/bench.txt"; then
+    if grep -m 1 '^  #' "$temporary/bench.txt" | grep -E "^  $1 +(yes|no) +found"; then
         ok "$what"
     else
         not_ok "$what" "$(cat "$temporary/bench.txt")"

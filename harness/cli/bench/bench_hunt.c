@@ -38,18 +38,19 @@ static json_t *add_medians(const struct cli *c, json_t *summary, const json_t *o
     return summary;
 }
 
-/* Returns 1 if the bug was found, 0 if not, or -1 on an error. */
+/* Adds a repetition. Returns an exit status. */
 static int find_and_shrink_bug(const struct cli *c, struct run_options o, json_t *repetitions, struct error *e) {
     struct found f;
     struct shrunk small;
-    if (cli_find_failure(c, &o, cli_number(c, OPTION_FOR, 300 * NS_PER_S), &f, e)) return -1;
+    if (cli_find_failure(c, &o, cli_number(c, OPTION_FOR, 300 * NS_PER_S), &f, e))
+        return f.first.refused ? EXIT_USAGE : EXIT_INTERNAL;
     json_t *r = json_pack("{s:b, s:I, s:I, s:f, s:o}", "found", f.caught, "first_seed", (json_int_t)o.seed, "seeds",
                           (json_int_t)(f.caught ? f.first.index + 1 : f.seeds_run), "seconds", f.wall_seconds, "by",
                           json_text_or_null(f.by));
     json_array_append_new(repetitions, r);
-    if (!f.caught || c->given[OPTION_NO_SHRINK]) return f.caught;
+    if (!f.caught || c->given[OPTION_NO_SHRINK]) return EXIT_VALID;
     o.seed += f.first.index;
-    if (shrink(&o, &(struct shrink_options){.jobs = cli_jobs(c)}, &small, e)) return -1;
+    if (shrink(&o, &(struct shrink_options){.jobs = cli_jobs(c)}, &small, e)) return EXIT_INTERNAL;
     json_object_set_new(r, "faults", json_integer((json_int_t)small.faults));
     json_object_set_new(r, "operations", json_integer((json_int_t)small.ops));
     json_object_set_new(r, "shrink_seconds", json_real(small.wall_seconds));
@@ -58,23 +59,30 @@ static int find_and_shrink_bug(const struct cli *c, struct run_options o, json_t
     json_object_set_new(r, "undecided", json_text_or_null(small.undecided));
     json_object_set_new(r, "scenario", json_text((char *)small.text.data));
     buffer_free(&small.text);
-    return 1;
+    return EXIT_VALID;
 }
 
 static int hunt_mutant(const struct cli *c, struct run_options o, struct seed_range range, json_t *rows,
                        struct error *e) {
     json_t *repetitions = json_array();
-    int found = 0, last = 0;
-    for (uint64_t n = range.first; n <= range.last && last >= 0 && !interrupt_count; n++) {
+    int found = 0, status = EXIT_VALID;
+    for (uint64_t n = range.first; n <= range.last && !status && !interrupt_count; n++) {
         o.seed = n * SEED_SPACING;
-        last = find_and_shrink_bug(c, o, repetitions, e);
-        found += last > 0;
+        status = find_and_shrink_bug(c, o, repetitions, e);
+        found += json_true_at(json_array_get(repetitions, n - range.first), "found");
     }
+    if (status == EXIT_USAGE) {
+        json_decref(repetitions);
+        return status;
+    }
+    if (json_array_size(rows) == 0)
+        fprintf(cli_out(c), "%-34s %8s %10s %10s %10s %10s %10s\n", "medians", "found", "seeds", "seconds", "faults",
+                "operations", "shrunk in");
     fprintf(cli_out(c), "%-34s %2d of %2zu", o.mutant, found, json_array_size(repetitions));
     json_array_append_new(
         rows, add_medians(c, json_pack("{s:s, s:i, s:o}", "id", o.mutant, "found", found, "repetitions", repetitions),
                           repetitions));
-    return last < 0 ? -1 : 0;
+    return status;
 }
 
 static bool is_selected(const struct cli *c, const struct mutant *m) {
@@ -92,19 +100,18 @@ static int bench_planted_bugs(struct cli *c, json_t *result) {
                          REPETITIONS_MAX);
     if (cli_check_mutants(c, 1, &e) || cli_source_load(&source, "anything", &e)) return cli_fail(EXIT_USAGE, c, &e);
     json_t *rows = json_array();
-    int failed = 0;
-    fprintf(cli_out(c), "%-34s %8s %10s %10s %10s %10s %10s\n", "medians", "found", "seeds", "seconds", "faults",
-            "operations", "shrunk in");
-    for (size_t i = 0; mutant_at(i) && !failed && !interrupt_count; i++) {
+    int status = EXIT_VALID;
+    for (size_t i = 0; mutant_at(i) && !status && !interrupt_count; i++) {
         c->given[OPTION_MUTANT] = mutant_at(i)->id;
-        if (is_selected(c, mutant_at(i))) failed = hunt_mutant(c, cli_source_options(&source, c), range, rows, &e);
+        if (is_selected(c, mutant_at(i))) status = hunt_mutant(c, cli_source_options(&source, c), range, rows, &e);
     }
     c->given[OPTION_MUTANT] = NULL;
-    fprintf(cli_out(c), "%-43s", "all");
     json_object_set_new(result, "mutants", rows);
-    add_medians(c, result, rows);
     scenario_source_free(&source);
-    return failed ? cli_fail(EXIT_INTERNAL, c, &e) : EXIT_VALID;
+    if (status) return cli_fail(status, c, &e);
+    fprintf(cli_out(c), "%-43s", "all");
+    add_medians(c, result, rows);
+    return EXIT_VALID;
 }
 
 int bench_hunt(struct cli *c) {

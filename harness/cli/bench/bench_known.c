@@ -15,6 +15,7 @@ struct progress { /* shared with the workers */
     struct seed_outcome {
         uint64_t cpu_ns;
         const struct known_bug *bug;
+        bool reported;
     } seeds[SEEDS_MAX];
 };
 
@@ -23,7 +24,11 @@ struct bug_hunt {
     struct run_batch batch;
     struct run_options options;
     struct progress *progress;
-    json_t *others; /* the seeds that failed and are no known bug, by cause */
+    json_t *others;     /* the seeds that failed and are no known bug, by cause */
+    json_t *bugs;       /* the rows that have been printed, by the bug's name */
+    uint64_t counted;   /* the first index that is not counted yet */
+    uint64_t seeds;     /* how many of those before it have run, */
+    double cpu_seconds; /* and for how long */
 };
 
 static uint64_t claim_seed(void *ctx) {
@@ -50,9 +55,38 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     observations_free(&seen);
 }
 
+/* Prints the row of a bug with the totals so far, unless it has one. Returns the row. */
+static json_t *bug_row(struct bug_hunt *h, const struct known_bug *bug, bool found) {
+    if (json_object_get(h->bugs, bug->name)) return json_object_get(h->bugs, bug->name);
+    progress_line_clear(&h->batch.line);
+    fprintf(h->batch.out, "  %-8s %-10s %9s %6lu %12.0f  %s\n", bug->name, bug->in_mind ? "yes" : "no",
+            found ? "found" : "not found", h->seeds, h->cpu_seconds, bug->address);
+    fflush(h->batch.out);
+    json_t *row = json_pack("{s:s, s:s, s:b, s:b, s:I, s:f, s:i}", "id", bug->name, "address", bug->address, "in_mind",
+                            bug->in_mind, "found", found, "seeds", (json_int_t)h->seeds, "cpu_seconds", h->cpu_seconds,
+                            "finds", 0);
+    json_object_set_new(h->bugs, bug->name, row);
+    return row;
+}
+
+/* Counts the seeds in their order, so that a row does not depend on which worker is faster. */
+static void count_seeds(struct bug_hunt *h) {
+    for (; h->counted < SEEDS_MAX && (h->batch.ended || h->progress->seeds[h->counted].reported); h->counted++) {
+        const struct seed_outcome *outcome = &h->progress->seeds[h->counted];
+        h->seeds += outcome->reported;
+        h->cpu_seconds += (double)outcome->cpu_ns / 1e9;
+        json_t *row = outcome->bug ? bug_row(h, outcome->bug, true) : NULL;
+        if (row) json_object_set_new(row, "finds", json_integer(json_integer_at(row, "finds") + 1));
+    }
+}
+
 static void on_report(void *ctx, const struct pool_report *r) {
     struct bug_hunt *h = ctx;
-    progress_line_text(&h->batch.line, "%lu seeds", h->batch.totals.done);
+    const struct run_batch *b = &h->batch;
+    h->progress->seeds[r->index].reported = true;
+    count_seeds(h);
+    progress_line_text(&b->line, "%lu seeds, %zu found, at most %.0f s left", b->totals.done, json_object_size(h->bugs),
+                       batch_seconds_left(b, b->seeds.last - b->seeds.first + 1));
     if (!pool_failed(r) || h->progress->seeds[r->index].bug) return;
     json_t *cause = json_text(*r->cause ? r->cause : r->why);
     const char *name = json_string_value(cause);
@@ -61,27 +95,12 @@ static void on_report(void *ctx, const struct pool_report *r) {
     json_decref(cause);
 }
 
-/* Prints and returns the seeds and the processor time up to the first find, or those of the whole hunt. */
-static json_t *report_bug(FILE *out, const struct bug_hunt *h, const struct known_bug *bug) {
-    json_int_t finds = 0, seeds = 0;
-    double seconds = 0;
-    for (uint64_t i = 0; i < h->progress->next; i++) {
-        if (!finds) seconds += (double)h->progress->seeds[i].cpu_ns / 1e9;
-        seeds += !finds;
-        finds += h->progress->seeds[i].bug == bug;
-    }
-    fprintf(out, "  %-8s %-10s %9s %6lld %12.0f %6lld  %s\n", bug->name, bug->in_mind ? "yes" : "no",
-            finds ? "found" : "not found", seeds, seconds, finds, bug->address);
-    return json_pack("{s:s, s:s, s:b, s:b, s:I, s:f, s:I}", "id", bug->name, "address", bug->address, "in_mind",
-                     bug->in_mind, "found", finds > 0, "seeds", seeds, "cpu_seconds", seconds, "finds", finds);
-}
-
-static void report_hunt(FILE *out, const struct bug_hunt *h, json_t *row) {
+static void report_hunt(FILE *out, struct bug_hunt *h, json_t *row) {
     json_t *bugs = json_array(), *seeds;
     const char *cause;
-    fprintf(out, "  %-8s %-10s %9s %6s %12s %6s\n", "bug", "in mind", "", "seeds", "CPU seconds", "finds");
+    count_seeds(h);
     for (const struct known_bug *bug = h->system->bugs; bug->name; bug++)
-        json_array_append_new(bugs, report_bug(out, h, bug));
+        json_array_append(bugs, bug_row(h, bug, false));
     json_object_foreach(h->others, cause, seeds) {
         fprintf(out, "  no known bug: %zu seed%s, such as %lld: %s\n", json_array_size(seeds),
                 plural(json_array_size(seeds)), json_integer_value(json_array_get(seeds, 0)), cause);
@@ -98,7 +117,10 @@ static int hunt_system(const struct cli *c, const struct known_system *system, s
     if (range.last - range.first >= SEEDS_MAX) return error_set(e, "this benchmark runs at most %u seeds", SEEDS_MAX);
     o.seed = range.first;
     if (scenario_check(&o, NULL, e) || prepare_process(&o, e)) return -1;
-    struct bug_hunt h = {system, cli_batch(c), o, shared_calloc(sizeof *h.progress), json_object()};
+    struct bug_hunt h = {system, cli_batch(c), o, shared_calloc(sizeof *h.progress), json_object(), json_object()};
+    h.batch.seeds = range;
+    fprintf(h.batch.out, "  %-8s %-10s %9s %6s %12s\n", "bug", "in mind", "", "seeds", "CPU seconds");
+    fflush(h.batch.out);
     for (size_t i = 0; system->bugs[i].name; i++) h.progress->missing |= UINT64_C(1) << i;
     struct pool pool = {.count = range.last - range.first + 1,
                         .claim = claim_seed,
@@ -108,6 +130,7 @@ static int hunt_system(const struct cli *c, const struct known_system *system, s
     int failed = batch_run(&h.batch, pool, e);
     if (!failed) report_hunt(cli_out(c), &h, row);
     json_decref(h.others);
+    json_decref(h.bugs);
     munmap(h.progress, sizeof *h.progress);
     return failed;
 }
@@ -137,7 +160,6 @@ int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct e
         json_array_append_new(rows, row);
         fprintf(cli_out(c), "%s %s%s\n", o.target, s->version,
                 skipped ? ": skipped, this version is not installed" : "");
-        fflush(cli_out(c));
         if (!skipped) failed = hunt_system(c, s, o, row, e);
     }
     scenario_source_free(&source);

@@ -185,6 +185,10 @@ expect_says "bench hunt counts its repetitions" "$out" '^raft/forget-vote +2 of 
 run bench hunt --target chain --seeds 1..1 --for 0.01 --no-shrink --json
 expect_none "bench hunt --target selects one protocol's bugs" "$(grep -v '^chain/\|^medians\|^all ' err.txt || true)"
 expect_said "and has a row for each" 0 '^chain/' '"mutants"'
+for mistake in --target=vr --set=nosuch=1; do
+    expect_refused "bench hunt refuses $mistake" 'no mutant|no such parameter' bench hunt raft/forget-vote "$mistake"
+    expect_none "and prints no table" "$out"
+done
 mkdir other-version
 printf '#!/bin/sh\necho etcd Version: 3.4.230\n' >other-version/etcd
 chmod +x other-version/etcd
