@@ -27,6 +27,7 @@ struct recovery { /* how the cluster recovered after the faults */
     bool tried, recovered;
     bool dead;          /* recovery failed because a node exited by itself and stays down */
     uint8_t dead_node;  /* that node */
+    uint32_t dead_text; /* the id of the last message about it, which `problem` cites */
     bool diverged;      /* two nodes applied the same entries and have different states; waiting does not help */
     bool catching_up;   /* the problem is that nodes are behind, and each of them is still making progress */
     uint64_t healed_ns; /* when every fault had ended */

@@ -35,11 +35,11 @@ bool recovery_add_detail(struct recovery *v, const char *format, ...) {
     return false;
 }
 
-/* Returns the last logged message about a node, such as how it exited, or "". */
-static const char *last_message(const struct history *h, uint32_t node) {
+/* Returns the id of the last logged message about a node, such as how it exited, or NO_STRING. */
+static uint32_t last_message(const struct history *h, uint32_t node) {
     for (size_t i = h->samples_count; i-- > 0;)
-        if (h->samples[i].kind == SAMPLE_LOG && h->samples[i].node == node) return history_text(h, h->samples[i].text);
-    return "";
+        if (h->samples[i].kind == SAMPLE_LOG && h->samples[i].node == node) return h->samples[i].text;
+    return NO_STRING;
 }
 
 /* Returns the node's latest start or exit before sample *before, and moves *before to it. Returns NULL if none. */
@@ -72,7 +72,8 @@ static bool is_dead(const struct history *h, uint32_t node, uint64_t healed_ns, 
 }
 
 static bool report_node_down(struct recovery *v, const struct history *h, uint32_t node) {
-    const char *why = last_message(h, node);
+    v->dead_text = last_message(h, node);
+    const char *why = history_text(h, v->dead_text);
     size_t summary_size = node_message_summary_size(why);
     recovery_set_problem(v, "n%u is down%s%.*s", node + 1, *why ? ": " : "", (int)summary_size, why);
     return recovery_add_detail(v, "%s", why + summary_size);

@@ -56,7 +56,7 @@ struct node_exit { /* a node's process ended although harrow did not stop it */
     enum { EXIT_OF_NODE, EXIT_ASSERTION /* of a bundled node */, EXIT_KILLED /* by another process */ } kind;
     bool starting;       /* the process ended before it began to serve requests */
     uint32_t text;       /* the id of an interned text: how the process ended, and the end of its log */
-    char last_line[144]; /* of its log, apart from the frames of a stack trace; may be "" */
+    char last_line[144]; /* of its log, apart from stack frames, or the signal's name; "" if `text` says why */
 };
 
 struct node_failure { /* what a third-party node wrote to its log or its file of assertions */

@@ -33,6 +33,7 @@ static void name_log_line(struct check_result *out, const char *event, const cha
     struct buffer kind = {0};
     log_kind(line, &kind);
     result_anomaly(out, "%s: %s", event, kind.size ? (char *)kind.data : "no message");
+    mark_if_cut(out->anomaly, sizeof out->anomaly);
     buffer_free(&kind);
 }
 
@@ -55,8 +56,11 @@ static struct check_result describe_no_recovery(const struct runner *r, double t
     const struct recovery *v = &r->recovery;
     struct check_result out =
         check_result_new("recovers", VERDICT_INVALID, "%s (%.1f s after %s)", v->problem, took_s, since);
-    for (size_t i = 0; v->dead && i < r->seen.exits_count; i++)
-        if (r->seen.exits[i].node == v->dead_node) name_crash(r, &r->seen.exits[i], "a node stays down", &out);
+    if (!v->dead) return out;
+    /* Only a process has a last line. A simulated replica that cannot start has no exit, just this message. */
+    name_log_line(&out, "a node stays down", history_text(r->history, v->dead_text));
+    for (const struct node_exit *x = r->seen.exits; x < r->seen.exits + r->seen.exits_count; x++)
+        if (x->node == v->dead_node && *x->last_line) name_crash(r, x, "a node stays down", &out);
     return out;
 }
 
@@ -185,14 +189,14 @@ static void describe_unanswered(const struct runner *r, struct buffer *text) {
         if (tried[f] == 0 || answered[f]) continue;
         struct failures why;
         failures_find(h, f, &why);
-        buffer_printf(text, "%sthe system answered none of %u %s operation%s: %s (%u)", text->size ? "; " : "",
-                      tried[f], history_function_name(h, f), plural(tried[f]), why.items[0].reason, why.items[0].count);
+        buffer_printf(text, "%sno %s operation succeeded in %u attempt%s: %s (%u)", text->size ? "; " : "",
+                      history_function_name(h, f), tried[f], plural(tried[f]), why.items[0].reason, why.items[0].count);
         failures_free(&why);
     }
     for (size_t i = 0; i < q->kinds_count && answered[OP_TXN]; i++) {
         const struct request_kind *k = &q->kinds[i];
         if (!k->served && k->step != NO_STRING && k->first_txn != UINT32_MAX)
-            buffer_printf(text, "%sthe system answered no transaction with the step %s: %s", text->size ? "; " : "",
+            buffer_printf(text, "%sno transaction with the step %s succeeded: %s", text->size ? "; " : "",
                           history_text(h, k->step), history_text(h, h->error[k->first_txn]));
     }
     for (const struct request_kind *k = q->kinds; k < q->kinds + q->kinds_count && !text->size; k++)
@@ -217,7 +221,7 @@ struct check_result load_check(const struct runner *r, const struct lateness *la
     free(out.detail);
     out.detail = (char *)unanswered.data;
     out.verdict = VERDICT_UNKNOWN;
-    out.reason = r->history->count ? "one kind of operation was never answered" : "there were no operations";
+    out.reason = r->history->count ? "one kind of operation never succeeded" : "there were no operations";
     return out;
 }
 

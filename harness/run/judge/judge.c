@@ -104,6 +104,13 @@ const struct check_result *run_deciding_check(const struct run_result *r) {
     return decides;
 }
 
+void mark_if_cut(char *text, size_t size) {
+    static const char mark[] = " ...";
+    if (strlen(text) < size - 1) return;
+    char *end = memrchr(text, ' ', size - sizeof mark);
+    strcpy(end ? end : text + size - sizeof mark, mark);
+}
+
 /* Appends text to out->cause with "a node" for each node and N for each number, which differ between similar runs. */
 static void cause_append(struct run_result *out, const char *text, size_t size) {
     for (const char *at = text; at < text + size;) {
@@ -178,6 +185,7 @@ void judge_run(struct runner *r, struct run_result *out) {
         set_verdict_from(out, decides);
         out->only_speed = only_speed_failed(&c);
         set_cause(r, &c.items[decides - out->checks], out);
+        mark_if_cut(out->cause, sizeof out->cause);
     } else {
         out->verdict = VERDICT_VALID;
         out->why = summarize_valid_run(out, &c);

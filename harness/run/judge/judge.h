@@ -14,6 +14,7 @@
 
 void judge_run(struct runner *r, struct run_result *out);
 void judge_add_unknown(struct run_result *out, const char *name, const char *detail); /* also updates the verdict */
+void mark_if_cut(char *text, size_t size); /* ends a text that fills its buffer with a whole word and "..." */
 
 struct lateness {
     uint64_t *start_ns; /* the sorted start times of the windows (LATE_WINDOW_NS long) in which harrow was late */

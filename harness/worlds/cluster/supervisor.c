@@ -225,6 +225,10 @@ static void report_exit(struct cluster *c, uint8_t node, uint8_t program, int st
     if (c->target->transparent && WIFEXITED(status) && WEXITSTATUS(status) == NODE_ASSERTION) x.kind = EXIT_ASSERTION;
     format_last_lines(c->host->node[node].log[program].path, c->node[node].program[program].log_start, 1, x.last_line,
                       sizeof x.last_line);
+    /* A program says why it exits or aborts. Any other signal is unrelated to what it logged last. */
+    if (WIFSIGNALED(status) && (WTERMSIG(status) != SIGABRT || !*x.last_line))
+        snprintf(x.last_line, sizeof x.last_line, "%s", strsignal(WTERMSIG(status)));
+    if (!*x.last_line) strcpy(x.last_line, "no message");
     machine_on_exit(&c->machine, node, status);
     c->host->ops->check_machine(c->host);
     world_exit(&c->world, x, c->node[node].ended);

@@ -25,7 +25,7 @@ static void an_operation_that_never_succeeded_leaves_the_run_unknown(void **stat
     bench_run(&b, &g, &reads);
     assert_int_equal(b.result.ops_ok, 3);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
-    assert_string_equal(b.result.why, "load: the system answered none of 40 write operations: connect (40)");
+    assert_string_equal(b.result.why, "load: no write operation succeeded in 40 attempts: connect (40)");
     bench_free(&b);
 }
 
@@ -120,6 +120,8 @@ static void a_dead_node_is_invalid_however_late_harrow_was(void **state) {
     b.fake->answer = writes_are_refused;
     b.fake->nodes[0].up = false; /* it has no majority */
     b.fake->nodes[1].up = false;
+    /* The cause must not name this earlier exit. */
+    exits_record(b.r, &(struct node_exit){.node = 1, .text = history_intern(b.r->history, "a write failed")});
     uint32_t text = history_intern(b.r->history, "died of signal 11");
     history_sample(b.r->history, (struct sample){.kind = SAMPLE_LOG, .node = 1, .text = text});
     history_sample(b.r->history, (struct sample){.kind = SAMPLE_NODE_DOWN, .node = 1, .text = NO_STRING});
@@ -128,7 +130,7 @@ static void a_dead_node_is_invalid_however_late_harrow_was(void **state) {
     assert_int_equal(check_named(&b, "available")->verdict, VERDICT_INVALID);
     assert_int_equal(b.result.verdict, VERDICT_INVALID);
     assert_contains(b.result.why, "recovers: n2 is down: died of signal 11");
-    assert_string_equal(b.result.cause, "recovers: nN is down: died of signal N");
+    assert_string_equal(b.result.cause, "recovers: a node stays down: died of signal");
     bench_free(&b);
 }
 
@@ -239,7 +241,7 @@ static void successful_reads_do_not_hide_transactions_that_never_wrote(void **st
     add_transaction(b.r, "cas", OP_FAIL, "mismatch", ERROR_MISMATCH);
     bench_run(&b, &g, NULL);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
-    assert_string_equal(b.result.why, "load: the system answered no transaction with the step append: READONLY");
+    assert_string_equal(b.result.why, "load: no transaction with the step append succeeded: READONLY");
     bench_free(&b);
 }
 
@@ -270,7 +272,7 @@ static void reads_that_never_worked_say_nothing_about_recovery(void **state) {
     b.fake->answer = nothing_is_allowed;
     bench_run(&b, &g, &reads);
     assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_VALID);
-    assert_string_equal(b.result.why, "load: the system answered none of 14 read operations: NOAUTH (14)");
+    assert_string_equal(b.result.why, "load: no read operation succeeded in 14 attempts: NOAUTH (14)");
     bench_free(&b);
 }
 

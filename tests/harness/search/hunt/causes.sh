@@ -32,6 +32,8 @@ cat >node.sh <<'END'
 [ -e crashed ] && exec sleep 100
 sleep 0.3
 touch crashed
+[ "$1" = SEGV ] && echo listening && kill -SEGV $$
+[ "$1" = silent ] && exit 1
 printf '%s\n' "pid $$ started" "$@"
 exit 1
 END
@@ -50,6 +52,9 @@ expect_crash '"12:00:01 member 8e9e05c5 has no snapshot (index 17)"' \
     "exits: a node crashed: member has no snapshot index"
 expect_crash '"panic: commit 7 is out of range", "goroutine 1 [running]:"' \
     "exits: a node crashed: panic commit is out of range"
+expect_crash '"SEGV"' "exits: a node crashed: Segmentation fault"
+expect_crash '"silent"' "exits: a node crashed: no message"
+expect_crash '("seventeen "):rep(13)' "exits: a node crashed: $(printf 'seventeen %.0s' {1..8})..."
 
 # The digests never agree, and reads return READS.
 echo 'return { nodes = 2, time = 1, settle = 70, min_ops = 1,
