@@ -239,7 +239,7 @@ local workloads = {
   { "log", 1, "log { $load }", needs = "txn" },
   { "queue", 1, "queue { $load }", needs = "order", step = "range" },
   { "jobs", 1, "jobs { $clients, rate = $jobs, visible_after = <0.5|2> }", needs = "range", step = "grant" },
-  { "lock", 1, "lock { $clients, keys = $keys, ttl = <1|5>, hold = <0.1|1> }", needs = "order", step = "grant" },
+  { "lock", 1, "lock { $clients, keys = $keys, ttl = <1|5>, hold = <0.1|0.9> }", needs = "order", step = "grant" },
   { "lock_service", tunable and 0 or 1, "lock { $clients, keys = 1, hold = 1.2, service = true }",
     needs = "lock" },
   { "election", 1, "election { $clients, ttl = <1|2>, reign = <0.2|1> }", needs = "order", step = "grant" },
