@@ -273,14 +273,14 @@ local function evacuate(cluster, name, left, options)
 end
 
 function operator.evacuate(given)
-  local options = options_of("operator.evacuate", given, { limit = 0.2, notice = 3 })
+  local options = options_of("operator.evacuate", given, { limit = 0.2, notice = 3, times = math.huge })
   if options.limit == 0 then core.fail("operator.evacuate: limit must be above 0") end
   return function(cluster)
     if core.fixed() then core.fail("operator.evacuate: this target has a fixed membership") end
     if #cluster.regions < 2 then core.fail("operator.evacuate: the scenario needs at least two regions") end
     sleep(math.max(0, options.after - now()))
     local since, left = {}, {}
-    while true do
+    while #left < options.times do
       local slow = slow_regions(cluster, options.limit)
       for _, name in ipairs(cluster.regions) do
         since[name] = slow[name] and (since[name] or now()) or nil

@@ -260,6 +260,7 @@ if tonumber(given "rate") == 0 then keep_workloads " register append counter set
 local workload = in_turn(offered(workloads, "workload"))
 
 -- An operator's procedure runs beside the faults. A restore loses writes by design, and needs its own check.
+-- Those that run `alone` have only their own fault: others could make every region look slow, or spoil the backup.
 local changes = supports "membership" and given "members" ~= "false" and nodes >= 3 and nodes <= 12 and 1 or 0
 local asked_procedure = param("procedure", "any")
 local may_restore = power and any_fault and workload[1] == "register" and param("workload", "any") == "any"
@@ -270,9 +271,9 @@ local procedures = offered({
   { "reconcile", changes, ("operator.reconcile { size = { %d, %d }, crash = <0|0.4>, pause = 1T, $start }")
     :format(nodes + 2, nodes), spares = 3 },
   { "evacuate", (given "regions" == "false" or given "latency") and 0 or changes,
-    "operator.evacuate { limit = 0.5T, notice = 3T, $start }", spares = 3 },
+    "operator.evacuate { limit = 0.5T, notice = 3T, times = 1, $start }", spares = 3, alone = true },
   { "restore", (may_restore or asked_procedure ~= "any") and linked or 0,
-    "operator.restore { age = <1|6>T, down = 1T, $start }", needs = "restore" },
+    "operator.restore { age = <1|6>T, down = 1T, $start }", needs = "restore", alone = true },
 }, "procedure", true)
 local procedure = #procedures > 0 and (asked_procedure ~= "any"
   or small and any_fault and not members_wanted and given "quorum" ~= "true" and chance(0.07)) and choose(procedures)
@@ -377,7 +378,7 @@ local function schedule_of(row)
 end
 
 local rows, has_mild, has_starter = {}, false, false
-local count = (#faults == 0 or operation == "restore") and 0 or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
+local count = (#faults == 0 or procedure and procedure.alone) and 0 or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 local feared = rows_where(function(row) return workload.fears and workload.fears[row[1]] end)
 for i = 1, count do
   rows[i] = choose(i == 1 and #feared > 0 and chance(0.5) and feared
