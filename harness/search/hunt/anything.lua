@@ -25,7 +25,12 @@ local function fitting_size() -- the kinds of a target may need another number o
   end
   return nodes_of(2) and 2 or 1
 end
-local nodes = param("nodes", tunable and pick(3, 3, 3, 3, 5, 5, 5, 4, 7) or fitting_size())
+local function drawn_size() -- two seeds in 53 have one or two nodes, which rule out most faults
+  local size, sizes = pick(3, 3, 3, 3, 5, 5, 5, 4, 7), {}
+  for i = 1, 53 do sizes[i] = i > 51 and i - 51 or size end
+  return any_fault and not (given "quorum" or given "procedure" or given "members") and in_turn(sizes) or size
+end
+local nodes = param("nodes", tunable and drawn_size() or fitting_size())
 local sequential, forgets = supports "session_reads", supports "forgets"
 local read_mode = tunable and param("reads", sequential and "local" or pick("index", "index", "lease", "lease", "log"))
 -- A bad lease shows only if a deposed leader gets a read at the right time, so such runs have more of both.
@@ -180,7 +185,7 @@ local faults = offered({
   { "disk", power and not (avoid or forgets) and 2 or 0, "disk.error($some, { sync = <0.02|0.3>, write = <0|0|0.1> })",
     "disk.full($some, { bytes = <1|20000> })", "disk.slow($some, { by = <0.01|0.1>T })" },
   { "unreadable", power and not (avoid or forgets) and 1 or 0, focus = true,
-    'all_of(disk.read_error("there", { read = <0.1|0.5> }), process.restart("there", { down = 0.01 }))' },
+    'all_of(disk.read_error("there", { read = <0.3|0.7> }), process.restart("there", { down = 0.01 }))' },
   { "transfer", (leased and 5 or 2) * linked, "function(cluster) cluster:transfer(cluster:random_node()) end",
     needs = "transfer" },
   { "cascade", (leased and 3 or tunable and 1 or 0) * linked, [[function(cluster)
