@@ -44,9 +44,12 @@ for _, moment in ipairs(moments()) do
 end
 
 -- In a template, <a|b> becomes a or b, 2T becomes twice the election timeout, and $name becomes one of `words`.
-local function one_of(list)
+local function escaped(character) return ("\\%03d"):format(character:byte()) end
+local function one_of(list) -- a template for one of these strings, whatever characters they have
   local quoted = {}
-  for i, name in ipairs(list) do quoted[i] = '"' .. name:gsub("(%d)T", "%1\\084") .. '"' end -- not a time, such as 2T
+  for i, name in ipairs(list) do
+    quoted[i] = '"' .. name:gsub('[%c"\\<|>$]', escaped):gsub("([%d.])T", "%1\\084") .. '"'
+  end
   return "<" .. table.concat(quoted, "|") .. ">"
 end
 local words = {
@@ -517,7 +520,7 @@ if param("members", members_wanted or any_fault and supports "membership" and no
     .. "concurrent = <1|1|2|3>,\n      $kinds$sizes, $how },\n"):format(calm / 2, tunable and "<4|15>T" or 20))
   local function add_if_allowed(name, share, fault, when, pause)
     if #rows_where(function(row) return row[1] == name end) == 0 or not chance(share) then return end
-    add_nemesis(fault, when and ("when = %q, "):format(when) or "", calm, pause)
+    add_nemesis(fault, when and ("when = %s, "):format(one_of { when }) or "", calm, pause)
   end
   for _ = 1, #change_moments > 0 and 2 or 0 do
     add_if_allowed("moment", 0.4, template_of(at_moment), choose(change_moments), schedule_of(at_moment))
