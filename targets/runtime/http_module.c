@@ -138,13 +138,16 @@ static curl_socket_t open_simulated_socket(void *ctx, curlsocktype purpose, stru
     return h->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 }
 
-/* Waits in simulated time until the socket is readable. If its send buffer is full, also wakes when it is writable. */
+/* Waits in simulated time until the socket is readable. If its send buffer is full, also wakes when it is writable.
+ * libcurl may then leave input unread until it has sent the rest; that input must not wake it, or time would stop. */
 static void wait_simulated(struct http *h) {
-    struct pollfd writable = {.fd = h->fd, .events = POLLOUT};
+    struct pollfd ready = {.fd = h->fd, .events = POLLIN | POLLOUT};
     long timeout_ms = -1;
     curl_multi_timeout(h->multi, &timeout_ms);
     if (timeout_ms == 0) return;
-    short events = POLLIN | (poll(&writable, 1, 0) == 0 ? POLLOUT : 0);
+    poll(&ready, 1, 0);
+    short events = POLLIN;
+    if (!(ready.revents & (POLLOUT | POLLHUP | POLLERR))) events = ready.revents & POLLIN ? POLLOUT : POLLIN | POLLOUT;
     state_wait(h->state, h->fd, events, h->deadline_ns);
 }
 

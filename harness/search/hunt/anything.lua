@@ -14,8 +14,8 @@ local varied, settings = param("settings", not avoid) and varied_settings() or {
 if tunable and not (any_fault and param("workload", "any") == "any" and param("procedure", "any") == "any") then
   varied = {}
 end
-local share = tunable and 0.25 or pick(0.3, 0.6, 0.9)
-for _, setting in ipairs(varied) do settings[setting.name] = chance(share) and choose(setting.values) or nil end
+local varied_share = tunable and 0.25 or pick(0.3, 0.6, 0.9)
+for _, setting in ipairs(varied) do settings[setting.name] = chance(varied_share) and choose(setting.values) or nil end
 use_settings(settings)
 
 local timeout = param("election_timeout", tunable and at_least("heartbeat", 3, pick(0.15, 0.3, 0.3, 0.5)) or 1)
@@ -386,7 +386,8 @@ local function schedule_of(row)
 end
 
 local rows, has_mild, has_starter = {}, false, false
-local count = (#faults == 0 or procedure and procedure.alone) and 0 or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
+local count = (#faults == 0 or procedure and procedure.alone) and 0
+  or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 local feared = rows_where(function(row) return workload.fears and workload.fears[row[1]] end)
 for i = 1, count do
   rows[i] = choose(i == 1 and #feared > 0 and chance(0.5) and feared

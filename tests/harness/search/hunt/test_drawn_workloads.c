@@ -16,7 +16,8 @@
 
 /* Returns false and sets e if the target is not offered the workload. */
 static bool draw(const char *target, const char *workload, struct buffer *out, struct error *e) {
-    const struct script_set sets[] = {{"workload", workload}, {"faults", "none"}, {"time", "3"}};
+    const struct script_set sets[] = {
+        {"upkeep", "false"}, {"settings", "false"}, {"workload", workload}, {"faults", "none"}, {"time", "3"}};
     char *text = file_read_text(ANYTHING);
     struct run_options o = {.scenario_name = ANYTHING,
                             .scenario_text = bytes_str(text),

@@ -1,4 +1,4 @@
--- raft/replaced-entries-durable fails invariants: committed means recoverable.
+-- raft/replaced-entries-durable fails invariants: durable before acknowledged.
 -- harrow: --target raft --seed 30
 return {
   nodes = 3, time = 4, min_ops = 1, stable = true,
