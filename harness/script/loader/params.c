@@ -215,8 +215,8 @@ static int draw_between(lua_State *L) {
 
 /* in_turn(list): returns the element whose turn it is. Seed 1 takes the first, seed 2 the second, and so on. */
 static int take_in_turn(lua_State *L) {
-    uint64_t count = lua_istable(L, 1) ? lua_rawlen(L, 1) : 0;
-    if (!count) script_fail(L, "in_turn: expected a list with at least one element");
+    if (!lua_istable(L, 1) || !lua_rawlen(L, 1)) script_fail(L, "in_turn: expected a list with at least one element");
+    uint64_t count = lua_rawlen(L, 1);
     lua_rawgeti(L, 1, (lua_Integer)((script_of(L)->seed + count - 1) % count + 1));
     return 1;
 }
