@@ -34,7 +34,7 @@ cluster.clock_drift_ppm|500000|hash argv - -|--clock-drift-ppm 500000|cluster.re
 cluster.snapshot_entries|7|hash argv - -|--snapshot-entries 7
 cluster.message_bytes|512|hash argv - -|--message-bytes 512|clients, rate = 200, 0
 cluster.log_entries|256|hash - - -
-cluster.segment_bytes|256|hash - - -
+cluster.segment_bytes|256|hash - - -|nemesis = every { fault = disk.full(1, { bytes = 300 }), max = 0.1 }
 cluster.costs|"measured"|hash - - -
 cluster.message_cost|0.0001|hash above above above
 cluster.byte_cost|0.000001|hash above above above
@@ -52,12 +52,12 @@ network.jitter|0.4|seen seen seen seen|writes are slow|clients = 60
 network.bandwidth|10000|seen seen seen seen|writes are slow|clients, rate, time = 20, 0, 4
 network.regions|{ names = { "a" }, placement = { 1, 1, 1 }, rtt = { { 0.1 } } }|seen seen seen seen|writes are slow'
 # The other fields of a scenario say what to do or to check. They are the same in every world.
-others='doc needs clients workload operations nemesis checks expect cluster client network'
+others='doc needs clients workload operations nemesis checks expect cluster client network settings'
 
 scenario() { # Lua statements that change the fields
     cat <<END
 local nodes, time, settle, min_ops, stable, clients, rate = 3, 1.5, 1, 1, nil, 6, 200
-local spares
+local spares, nemesis
 local cluster, client, network = {}, {}, {}
 $1
 local function facts(history)
@@ -72,7 +72,7 @@ local function facts(history)
 end
 return { nodes = nodes, time = time, settle = settle, min_ops = min_ops, stable = stable, cluster = cluster,
   spares = spares, client = client, network = network, workload = register { keys = 1, clients = clients, rate = rate },
-  checks = { check("facts", facts) } }
+  nemesis = nemesis, checks = { check("facts", facts) } }
 END
 }
 
