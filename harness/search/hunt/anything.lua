@@ -58,15 +58,13 @@ local words = {
   clientside = 'clients = "only"<|, from = "all"|, from = "leader"|, to = "all"|, nodes = "leader">',
   links = '<|||, nodes = "leader"|, nodes = "random"|, to = "leader"|, from = "leader">',
   pair = '<"leader", "follower"|"leader", "followers"|"follower", "leader"|"followers", "leader">',
-  message = one_of(message_names()),
 }
 -- With these words instead, any fault hits the node "there" or some of its links.
 local focused = setmetatable({
   one = '"there"',
   some = '"there"',
-  clientside = 'clients = "only", <nodes|from|to> = "there"',
   links = '<, nodes = "there"|, from = "there"|, to = "there"|, from = "there", to = "peers"'
-    .. '|, from = "peers", to = "there"|, from = "peer", to = "there">',
+    .. '|, from = "peers", to = "there">',
   pair = '<"there", "peers"|"there", "peer"|"peers", "there"|"peer", "there">',
 }, { __index = words })
 local nearby = setmetatable({ one = '<"peer"|"leader">', some = '<"peer"|"peers"|"others"|"leader">' },
@@ -134,7 +132,11 @@ end
 
 -- Returns a template in which a network fault hits up to three kinds of messages; most kinds are rarely sent.
 local function on_messages(fault)
-  return "all_of(" .. ("network." .. fault .. ", message = $message$links }"):rep(3, ",\n        ") .. ")"
+  local parts = {}
+  for i, name in ipairs(shuffle(message_names())) do
+    parts[i] = i <= 3 and ("network.%s, message = %s%s }"):format(fault, one_of { name }, i > 1 and "$links" or "") or nil
+  end
+  return "all_of(" .. table.concat(parts, ",\n        ") .. ")"
 end
 
 local linked = nodes >= 3 and 1 or 0
@@ -165,7 +167,7 @@ local faults = offered({
   { "message", #message_names() > 0 and 4 * linked or 0, on_messages "loss { p = <0.5|1|1>",
     on_messages "late { p = <0.5|1>, by = { 1T, <3|10>T }",
     on_messages "late { p = 1, nth = <1|2|3>, by = { 1T, 10T }", on_messages "duplicate { p = 1" },
-  { "late", avoid and 0 or 4 * linked, "network.late { p = <0.05|0.2|0.5>, by = { 1T, <3|10>T }$links }" },
+  { "late", avoid and 0 or 4 * linked, "network.late { p = <0.1|0.2|0.5>, by = { 1T, <3|10>T }$links }" },
   { "delay", avoid and 0 or 3 * linked, 'network.delay { to = "leader", by = { 0.4T, 0.95T }, jitter = 0 }',
     "network.delay { by = <0.2|1|5>T, jitter = 0$links }" },
   { "lag", avoid and 0 or (tunable and 2 or 8) * linked,
@@ -185,8 +187,8 @@ local faults = offered({
   { "stall", (avoid or forgets) and 0 or tunable and 1 or 5, "disk.stall($one, { by = <0.2|1|8|8>T })",
     'disk.stall("leader", { by = 8T })' },
   -- A node may stop at an error of its disk. One that then forgets its state would be a crash too many.
-  { "disk", power and not (avoid or forgets) and 2 or 0, "disk.error($some, { sync = <0.02|0.3>, write = <0|0|0.1> })",
-    "disk.full($some, { bytes = <1|20000> })", "disk.slow($some, { by = <0.01|0.1>T })" },
+  { "disk", power and not (avoid or forgets) and 2 or 0, "disk.error($some, { sync = <0.1|0.5>, write = <0|0|0.1> })",
+    "disk.full($some, { bytes = <1|2000> })", "disk.slow($some, { by = <0.01|0.1>T })" },
   { "unreadable", power and not (avoid or forgets) and 1 or 0, focus = true,
     'all_of(disk.read_error("there", { read = <0.3|0.7> }), process.restart("there", { down = 0.01 }))' },
   { "transfer", (leased and 5 or 2) * linked, "function(cluster) cluster:transfer(cluster:random_node()) end",
@@ -305,6 +307,7 @@ local pinned = param("pinned",
   simple and not quorum and given "sided" ~= "true" and chance(tunable and not leased and 0.3 or 0.7))
 local sided = param("sided", tunable and simple and not pinned and chance(0.3))
 if pinned and sided then error("--set pinned=true and --set sided=true exclude each other", 0) end
+if pinned then focused.clientside = 'clients = "only", <nodes|from|to> = "there"' end -- others avoid followers
 local crowded = pinned and (tunable and supports "transfer" or not (tunable or supports "client"))
 local clients, rate, keys, time
 if size == "heavy" then
@@ -318,7 +321,7 @@ else
 end
 
 -- The system first gets time to serve, or the faults might leave nothing to check. A few runs disturb its start, too.
-local calm = chance(0.05) and 0 or 3 * timeout + (simple and 0.5 or 2)
+local calm = chance(0.03) and 0 or 3 * timeout + (simple and 0.5 or 2)
 local limit = 40 * timeout -- for a quorum to serve again
 if procedure then time = time + 4 * nodes * timeout + (tunable and 0 or 15) end
 time = param("time", quorum and math.ceil(calm + (small and 20 * timeout or time) + 2 * limit) or time + calm // 1)
@@ -328,18 +331,6 @@ if quorum and time <= calm + 2 * limit then -- too short for the test to fail
 end
 calm = math.min(calm, time / 4)
 local faults_end = quorum and time - 2 * limit or procedure and time / 2
-
-clients, rate = param("clients", clients), param("rate", small and rate or math.min(rate, math.ceil(20000 / time)))
-words.clients, words.watchers = "clients = " .. clients, clients // 2
-words.crowd = "clients = " .. param("clients", small and not supports "client" and 4 * clients or clients)
-words.load = words.clients .. ", rate = " .. rate
-words.keys, words.jobs = param("keys", keys), param("rate", 5)
-local reads = (quorum or not small) and pick(1, 1, 3) or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
-local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
-if rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
-words.mix = ("read = %d, write = 3%s%s"):format(reads, cas, supports "delete" and chance(0.15) and ", delete = 1" or "")
-local value_bytes = param("value_bytes", chance(0.15) and (tunable and pick(300, 2000, 20000) or 60000) or 0)
-words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""
 
 local nemesis = {}
 local function add_nemesis(fault, when, after, schedule)
@@ -352,16 +343,27 @@ end
 local mild = { loss = true, disorder = true, late = true, delay = true, lag = true, clients = true, stall = true,
   preempt = true, wire = true, message = true, disk = true, clock = true }
 
--- Returns several faults as one, which mostly hit the node "there": at once, or one after the other.
+-- A crash ends what other faults can do to its node, and a cut or a pause hides the mild faults.
+local crashing = { kill = true, stop = true, power = true, damage = true, restore = true, program = true, kind = true }
+local function severity(row) return mild[row[1]] and 1 or crashing[row[1]] and 3 or 2 end
+
+-- Returns several faults as one, which mostly hit the node "there": at once, or the less severe ones first. Of two
+-- severe faults of one degree, the second hits other nodes, where it can still have an effect. Also returns
+-- whether the first fault is mild.
 local function compose(row, others)
-  local parts, at_once = { fill(template_of(row), focused) }, chance(0.5)
-  for _ = 1, pick(1, 1, 2) do
-    local other = choose(others)
-    local part = fill(template_of(other), chance(0.7) and focused or nearby)
-    table.insert(parts, mild[other[1]] and 1 or #parts + 1, part)
-    at_once = at_once and mild[other[1]] == mild[row[1]]
+  local chosen, parts, degrees = { row, choose(others), chance(0.33) and choose(others) or nil }, {}, {}
+  for degree = 1, 3 do
+    local before = #parts
+    for _, part in ipairs(chosen) do
+      if severity(part) == degree then
+        local aimed = (degree == 1 or #parts == before) and (part == row or chance(0.7))
+        parts[#parts + 1] = fill(template_of(part), aimed and focused or nearby)
+      end
+    end
+    degrees[#degrees + 1] = #parts > before and degree or nil
   end
-  return (at_once and "all_of(" or "staggered({ 0.3T, <1|3>T }, ") .. table.concat(parts, ",\n        ") .. ")"
+  local opening = #degrees == 1 and chance(0.5) and "all_of(" or "staggered({ 1T, <2|4>T }, "
+  return opening .. table.concat(parts, ",\n        ") .. ")", degrees[1] == 1
 end
 
 -- A destroyed node and the faulty minority could be a majority.
@@ -371,37 +373,45 @@ local lasting = { destroy = true, kill = forgets, stop = forgets, power = forget
 if quorum or procedure then faults = rows_where(function(row) return not lasting[row[1]] end) end
 local waiting = { moment = true, message = true } -- what they wait for may never come
 local starters = rows_where(function(row) return not waiting[row[1]] end)
-local function is_plain(row) return not waiting[row[1]] and row[1] ~= "destroy" and not row[3]:find("^function") end
+local function is_plain(row)
+  return not (waiting[row[1]] or row.focus or row[1] == "destroy" or row[3]:find("^function"))
+end
 if #starters > 0 and chance(0.15) then
   local only = choose(starters)
   faults, starters = { only }, { only }
 end
 
-local function schedule_of(row)
+local function schedule_of(is_mild)
   local pauses = { "min = 0.2T, max = 1T", "min = 1T, max = 4T", "min = 3T, max = 10T", "min = 10T, max = 30T" }
   local durations = { "0.2T, 1T", "1T, 4T", "2T, 8T", "5T, 20T" }
-  local rest = size == "long" and random(2, 4) or random(1, (mild[row[1]] or size == "heavy") and 2 or 3)
+  local rest = size == "long" and random(2, 4) or random(1, (is_mild or size == "heavy") and 2 or 3)
   return ("%s%s, duration = { %s }"):format(faults_end and ("before = %.4g, "):format(faults_end) or "", pauses[rest],
-    durations[random(mild[row[1]] and 2 or 1, 4)])
+    durations[random(is_mild and 2 or 1, rest == 1 and 3 or 4)])
 end
 
-local rows, has_mild, has_starter = {}, false, false
+local rows, has_starter = {}, false
 local count = (#faults == 0 or procedure and procedure.alone) and 0
   or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 local feared = rows_where(function(row) return workload.fears and workload.fears[row[1]] end)
 for i = 1, count do
   rows[i] = choose(i == 1 and #feared > 0 and chance(0.5) and feared
     or i == count and not has_starter and #starters > 0 and starters or faults)
-  has_mild, has_starter = has_mild or mild[rows[i][1]], has_starter or not waiting[rows[i][1]]
+  has_starter = has_starter or not waiting[rows[i][1]]
 end
 local plain_faults = rows_where(is_plain)
+local severe_faults = rows_where(function(row) return is_plain(row) and not mild[row[1]] end)
 for i, row in ipairs(rows) do
   local fault, when = template_of(row), row == at_moment
-  local composed = is_plain(row) and chance(0.35)
-  if composed then fault, when = compose(row, plain_faults), i < count and #all_moments > 0 and chance(0.3) end
+  -- Most kinds of messages are sent only after another fault.
+  local provoked = row[1] == "message" and #severe_faults > 0
+  local composed, begins_mildly = provoked and chance(0.8) or is_plain(row) and chance(0.4), mild[row[1]]
+  if composed then
+    fault, begins_mildly = compose(row, provoked and severe_faults or plain_faults)
+    when = i < count and #all_moments > 0 and chance(0.3)
+  end
   local aim = when and ("when = %s, "):format(one_of(all_moments)) or (composed or row.focus) and "on = $one, " or ""
-  add_nemesis(fault, aim, calm + (has_mild and not mild[row[1]] and math.min(3 * timeout, time / 8) or 0),
-    schedule_of(row))
+  add_nemesis(fault, aim, calm + (begins_mildly and 0 or math.min(3 * timeout, time / 8)),
+    schedule_of(begins_mildly))
 end
 
 -- Upkeep comes on top of the faults, so that they interrupt it.
@@ -431,15 +441,14 @@ if quorum then
       add_lasting(fill(cuts, focused), "on = $one, ")
     end
   end
-  checks = ("  checks = { %smajority_serves { within = %g }, catches_up { within = %g } },\n")
-    :format(sequential and "" or "linearizable(), ", limit, limit)
+  checks = ("  checks = { linearizable(), majority_serves { within = %g }, catches_up { within = %g } },\n")
+    :format(limit, limit)
   tries = 2
 end
 
 if procedure then
-  local brief = rows_where(function(row) return is_plain(row) and not row.focus and not mild[row[1]] end)
-  words.start = fill(("after = %.4g"):format(calm + timeout) .. (#brief > 0 and chance(0.7)
-    and ",\n      during = " .. template_of(choose(brief)) .. ", duration = { 1T, 6T }" or ""))
+  words.start = fill(("after = %.4g"):format(calm + timeout) .. (#severe_faults > 0 and chance(0.7)
+    and ",\n      during = " .. template_of(choose(severe_faults)) .. ", duration = { 1T, 6T }" or ""))
   local changed = operation == "upgrade" and choose(varied)
   words.setting = changed and one_of { changed.name .. "=" .. choose(changed.values) }
   nemesis[#nemesis + 1] = "    " .. fill(template_of(procedure)) .. ",\n"
@@ -456,7 +465,7 @@ if param("regions", operation == "evacuate" or not given "latency" and chance(0.
     for i = 2, nodes - 1 do placement[i] = '"east"' end
     add_nemesis(("network.delay { nodes = %d, by = 0.6T }"):format(nodes), "", calm, "max = 1T, duration = 86400")
   elseif any_fault and not faults_end and nodes > 1 and chance(0.3) then
-    add_nemesis("partition.region()", "", calm, schedule_of { "cut" })
+    add_nemesis("partition.region()", "", calm, schedule_of(false))
   end
   words.near = given "latency" and 2 * latency or 0.001
   network = fill('regions = { names = { "east", "west" }, rtt = { { $near, 0.1T }, { 0.1T, $near } },\n'
@@ -505,7 +514,6 @@ if next(settings) then
   cluster = cluster .. "  },"
 end
 
-local workload_text = fill(template_of(workload))
 local spares = procedure and procedure.spares or 0
 if param("members", members_wanted or any_fault and supports "membership" and not faults_end and chance(0.17)) then
   spares = math.min(tunable and pick(2, 3, 4) or 2, 15 - nodes)
@@ -524,7 +532,7 @@ if param("members", members_wanted or any_fault and supports "membership" and no
     add_nemesis(fault, when and ("when = %s, "):format(one_of { when }) or "", calm, pause)
   end
   for _ = 1, #change_moments > 0 and 2 or 0 do
-    add_if_allowed("moment", 0.4, template_of(at_moment), choose(change_moments), schedule_of(at_moment))
+    add_if_allowed("moment", 0.4, template_of(at_moment), choose(change_moments), schedule_of(false))
   end
   -- A leader is asked although it is cut off. That could leave too few voters for a node to be destroyed.
   if not table.concat(nemesis):find("process.destroy", 1, true) then
@@ -539,6 +547,22 @@ if param("members", members_wanted or any_fault and supports "membership" and no
   end
 end
 
+-- A fault of the disk needs writes to hit. A pinned client gets most requests refused, unless its node leads.
+local on_disk = table.concat(nemesis):find("disk%.[sef]")
+if tunable and (on_disk or pinned) then rate = math.max(rate, pinned and 100 or 60) end
+clients, rate = param("clients", clients), param("rate", small and rate or math.min(rate, math.ceil(20000 / time)))
+words.clients, words.watchers = "clients = " .. clients, clients // 2
+words.crowd = "clients = " .. param("clients", small and not supports "client" and 4 * clients or clients)
+words.load = words.clients .. ", rate = " .. rate
+words.keys, words.jobs = param("keys", keys), param("rate", 5)
+local reads = (quorum or on_disk or not small) and pick(1, 1, 3) or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
+if rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
+local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
+local delete = supports "delete" and reads < 9 and chance(0.25) and ", delete = 2" or ""
+words.mix = ("read = %d, write = 3%s%s"):format(reads, cas, delete)
+local value_bytes = param("value_bytes", chance(0.15) and (tunable and pick(300, 2000, 20000) or 60000) or 0)
+words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""
+
 return drawn(([[
 return {
   nodes = %s,%s time = %g, settle = %d, min_ops = 1,%s
@@ -549,4 +573,4 @@ return {
 %s  },
 %s}
 ]]):format(nodes, spares > 0 and " spares = " .. spares .. "," or "", time, math.ceil(30 + 40 * timeout), cluster,
-  client, network, workload_text, table.concat(nemesis), checks))
+  client, network, fill(template_of(workload)), table.concat(nemesis), checks))
