@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "history/import_internal.h"
+#include "history/lists.h"
 
 struct call { /* an operation; they are added to the history when all are known and sorted */
     uint64_t begin_ns, end_ns;
@@ -49,10 +50,6 @@ static struct value text(struct report *r, struct value object, const char *name
 
 static bool has_text(struct report *r, struct value object, const char *name) {
     return history_text_bytes(r->h, text(r, object, name).string).size;
-}
-
-static struct value element(const struct report *r, struct value list, uint32_t i) {
-    return i < list.size ? r->in->pool[list.first + i] : VALUE_OF_NIL;
 }
 
 /* A report has only the hash of a long value. */
@@ -102,7 +99,7 @@ static void add_range(struct report *r, struct call c, struct value request, str
     c.argument = pop_list(r);
     struct value rows = field(r, response, "KVs");
     for (uint32_t i = 0; i < rows.size; i++) {
-        struct value row = element(r, rows, i), changed = VALUE_OF_INT(number(r, row, "ModRevision"));
+        struct value row = list_element(r->in, rows, i), changed = VALUE_OF_INT(number(r, row, "ModRevision"));
         push(r, (const struct value[]){text(r, row, "Key"), stored_value(r, row), changed}, 3);
     }
     struct value result[] = {VALUE_OF_INT(current), pop_list(r), VALUE_OF_INT(number(r, response, "Count"))};
@@ -116,9 +113,9 @@ static void add_range(struct report *r, struct call c, struct value request, str
 /* Adds the writes of one branch as one operation. Returns whether there are any. */
 static bool add_writes(struct report *r, struct call c, struct value steps, struct value results) {
     for (uint32_t i = 0; i < steps.size; i++) {
-        struct value step = element(r, steps, i), put = field(r, step, "Put");
+        struct value step = list_element(r->in, steps, i), put = field(r, step, "Put");
         struct value pair[] = {VALUE_OF_NIL, VALUE_OF_NIL, VALUE_OF_INT(number(r, put, "LeaseID"))};
-        bool deleted = c.status != OP_OK || number(r, element(r, results, i), "Deleted");
+        bool deleted = c.status != OP_OK || number(r, list_element(r->in, results, i), "Deleted");
         if (is(r, step, "Type", "put-operation")) {
             pair[0] = text(r, put, "Key");
             pair[1] = stored_value(r, put);
@@ -159,14 +156,16 @@ static void add_transaction(struct report *r, struct call c, struct value reques
     bool writes = add_writes(r, c, steps, results);
     uint32_t first_write = steps.size, last_write = 0;
     for (uint32_t i = 0; writes && i < steps.size; i++) {
-        if (is(r, element(r, steps, i), "Type", "range-operation")) continue;
+        if (is(r, list_element(r->in, steps, i), "Type", "range-operation")) continue;
         if (first_write > i) first_write = i;
         last_write = i;
     }
     for (uint32_t i = 0; i < steps.size; i++) { /* a range between two writes sees no revision of the store */
-        if (!is(r, element(r, steps, i), "Type", "range-operation") || (first_write < i && i < last_write)) continue;
+        if (!is(r, list_element(r->in, steps, i), "Type", "range-operation") || (first_write < i && i < last_write))
+            continue;
         int64_t at = writes && i < first_write && revision > 1 ? revision - 1 : 0;
-        add_range(r, c, field(r, element(r, steps, i), "Range"), element(r, results, i), at, revision);
+        add_range(r, c, field(r, list_element(r->in, steps, i), "Range"), list_element(r->in, results, i), at,
+                  revision);
     }
 }
 
@@ -198,7 +197,7 @@ static const char *add_operation(struct report *r, struct value operation) {
 static int64_t push_events(struct report *r, struct value events) {
     int64_t last = 0;
     for (uint32_t i = 0; i < events.size; i++) {
-        struct value event = element(r, events, i), previous = field(r, event, "PrevValue");
+        struct value event = list_element(r->in, events, i), previous = field(r, event, "PrevValue");
         int64_t revision = number(r, event, "Revision");
         struct value parts[] = {VALUE_OF_INT(revision),
                                 text(r, event, "Key"),
@@ -223,7 +222,7 @@ static const char *add_watch(struct report *r, struct value watch) {
     push_field(r, "continues", truth(r, true));
     struct value continues = pop_list(r);
     for (uint32_t i = 0; i < responses.size; i++) {
-        struct value response = element(r, responses, i), events = field(r, response, "Events");
+        struct value response = list_element(r->in, responses, i), events = field(r, response, "Events");
         bool progress = is(r, response, "IsProgressNotify", "true");
         if (!progress && events.size == 0) continue;
         int64_t last = push_events(r, events), time_ns = number(r, response, "Time");

@@ -149,14 +149,7 @@ static void changes_drop(struct inode *inode, size_t count) {
 
 /* Returns the index of the name, or the index at which to insert it. */
 static size_t directory_find(const struct directory *d, const char *name, bool *found) {
-    size_t at = 0;
-    for (size_t end = d->count; at < end;) {
-        size_t middle = at + (end - at) / 2;
-        if (strcmp(d->entries[middle].name, name) < 0)
-            at = middle + 1;
-        else
-            end = middle;
-    }
+    BISECT(size_t, at, 0, d->count, strcmp(d->entries[at].name, name) < 0);
     *found = at < d->count && strcmp(d->entries[at].name, name) == 0;
     return at;
 }

@@ -16,7 +16,11 @@ local function combine(what, step, faults)
     start = function(cluster)
       local handles = {}
       for i, fault in ipairs(faults) do
-        if i > 1 then wait() end
+        if i > 1 and step then
+          core.parts_waiting(#faults - i + 1) -- the result counts them if the faults end during the wait
+          wait()
+          core.parts_waiting(-(#faults - i + 1))
+        end
         handles[i] = cluster:start(fault)
       end
       return handles

@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+#include "checkers/anomalies.h"
+
 enum anomaly_kind { /* the worst first: the first of the worst kind is what the one-line detail tells */
                     APPEND_LOST,
                     APPEND_TWICE,
@@ -20,14 +22,14 @@ enum anomaly_kind { /* the worst first: the first of the worst kind is what the 
                     ANOMALY_KINDS,
 };
 static const struct rule_text kinds[ANOMALY_KINDS] = {
-    [APPEND_LOST] = {"lost", "an acknowledged append was lost"},
+    [APPEND_LOST] = {"lost", ACKNOWLEDGED_APPEND_LOST},
     [APPEND_TWICE] = {"duplicate", "an append was applied twice"},
     [APPEND_FAILED] = {"failed but there", "a failed append was applied"},
     [APPEND_NEVER] = {"never appended", "a read returned an element that nobody appended"},
     [READ_NOT_A_LIST] = {"not a list", "a read did not return a list"},
     [READ_DIVERGES] = {"diverging", "two reads returned different orders"},
     [APPEND_DISORDER] = {"out of order", "appends were applied out of order"},
-    [READ_STALE] = {"stale", "a read returned an old value"},
+    [READ_STALE] = {"stale", "a read " RETURNED_OLD_VALUE},
     [READ_FUTURE] = {"from the future", "a read returned an element before it was appended"},
 };
 

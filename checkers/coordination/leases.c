@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "checkers/anomalies.h"
 #include "checkers/key_check.h"
 #include "checkers/lease_limits.h"
 
@@ -98,7 +99,7 @@ static uint32_t lease_find_grant(struct key_check *k, const uint32_t *ops, uint3
 #define RENEWAL_DELAY_MAX_NS (5 * NS_PER_S) /* a renewal of unknown outcome may take effect this long after its end */
 
 enum lease_violation { LEASE_PARTIAL = 1, LEASE_EARLY = 2, LEASE_REVIVED = 4, LEASE_ENDLESS = 8 };
-static const char *const anomalies[] = {"a read saw only some keys of a lease", "a lease ended too early",
+static const char *const anomalies[] = {"a read saw only some keys of a lease", LEASE_ENDED_EARLY,
                                         "a lease came back after its end", "a lease never ended"};
 
 struct leases {
@@ -357,7 +358,7 @@ static void report_lost_lease(struct key_check *k, const struct holder *s, uint3
     const uint32_t ops[] = {s->grant, s->renewed, s->last_request, end};
     for (size_t i = 0; i < sizeof ops / sizeof *ops; i++) finding_op(f, ops[i]);
     f->violations = 1;
-    f->anomaly = "a lease expired although its holder kept renewing it";
+    f->anomaly = RENEWED_LEASE_EXPIRED;
     buffer_printf(
         &f->line,
         "%s: the lease had expired by %s, although its holder kept asking to renew it; it was last %s at %s for %s",

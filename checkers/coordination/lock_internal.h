@@ -1,11 +1,11 @@
 /* Declarations shared by the lock checks: the ordered operations of one lock, and their owners. */
 #pragma once
 
+#include "checkers/anomalies.h"
 #include "checkers/coordination/coordination.h"
 #include "checkers/elements.h"
 #include "checkers/key_check.h"
 
-#define ACQUIRED_WHILE_HELD "a client got a lock that was held"
 #define RELEASED_UNHELD "a client released a lock that it did not hold"
 
 enum lock_role { LOCK_ACQUIRE = 1, LOCK_RELEASE, LOCK_USE };

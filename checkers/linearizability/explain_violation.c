@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#include "checkers/anomalies.h"
+
 /* What the last call observed, as a clause: `read by process 7 returned 4`. */
 static void print_observation(const struct history *h, uint32_t op, struct buffer *out) {
     struct value argument = h->argument[op];
@@ -239,13 +241,13 @@ void counterexample_name(const struct counterexample *ce, const struct partition
 /* `stale` says that the last call saw a value that had been replaced. */
 static void name_anomaly(const struct partition *p, const struct call *last, bool stale, struct check_result *out) {
     const char *function = history_function_name(p->h, p->h->f[last->op]);
-    const char *did = stale ? "returned an old value" : "returned a value that no order allows";
+    const char *did = stale ? RETURNED_OLD_VALUE : "returned a value that no order allows";
     if (p->h->f[last->op] != OP_READ) {
-        did = "acted on a wrong value";
+        did = ACTED_ON_WRONG_VALUE;
     } else if (p->sets_only && last->guard != GUARD_ANY && first_set(p, last->guard) > last->returned) {
         uint32_t setter = missed_setter(p, last);
         did = setter == NONE                    ? "saw a value that nobody wrote"
-              : p->h->status[setter] == OP_FAIL ? "saw the value of a failed write"
+              : p->h->status[setter] == OP_FAIL ? SAW_FAILED_WRITE
                                                 : "saw a value before it was written";
     }
     result_anomaly(out, "%s %s %s", article_for(function), function, did);

@@ -2,6 +2,7 @@
  * last write up to that revision. A write of unknown outcome can have any revision. */
 #include <inttypes.h>
 
+#include "checkers/anomalies.h"
 #include "checkers/streams/internal.h"
 #include "checkers/streams/streams.h"
 
@@ -55,7 +56,7 @@ static void judge_read(struct key_check *k, const struct writes *w, uint32_t op)
     if (room && other != NONE && rank_of(h, other) == found.integer) return;
     struct buffer *line = &k->finding.line;
     k->finding.violations = 1;
-    k->finding.anomaly = "a read of an old revision returned a wrong value";
+    k->finding.anomaly = OLD_REVISION_MISREAD;
     finding_op(&k->finding, op);
     finding_op(&k->finding, last);
     buffer_printf(line, "%s: operation %u read %s at revision %" PRId64 ", but ", show_key(h, h->key[op]).text, op,

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "checkers/anomalies.h"
 #include "checkers/streams/streams.h"
 
 enum row_field { ROW_KEY, ROW_VALUE, ROW_CHANGED, ROW_CREATED, ROW_VERSION, ROW_FIELDS };
@@ -113,11 +114,11 @@ enum revisions_rule { BRANCH, EFFECT, UNIQUE, REAL_TIME, CONSISTENT, RANGE, PAST
 static const struct rule_text rules[] = {
     [BRANCH] = {"branch", "an update took the wrong branch"},
     [EFFECT] = {"effect", "an update had a wrong effect"},
-    [UNIQUE] = {"unique", "two updates made the same revision"},
-    [REAL_TIME] = {"real-time", "an operation returned an old revision"},
+    [UNIQUE] = {"unique", REVISION_MADE_TWICE},
+    [REAL_TIME] = {"real-time", OLD_REVISION_RETURNED},
     [CONSISTENT] = {"consistent", "keys changed without an update"},
     [RANGE] = {"range", "a list returned wrong keys or values"},
-    [PAST] = {"past", "a read of an old revision returned a wrong value"},
+    [PAST] = {"past", OLD_REVISION_MISREAD},
 };
 
 struct state { /* all keys at a revision, as an update saw them */

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "checkers/anomalies.h"
 #include "checkers/streams/streams.h"
 
 const struct model_option watch_keys_option = {
@@ -19,12 +20,12 @@ const struct model_option watch_streams_option = {
 static const struct rule_text rules[] = {
     [RULE_FILTERABLE] = {"filterable", "a watch or a list returned a key that it did not ask for"},
     [RULE_ORDERED] = {"ordered", "a watch or a list returned its results out of order"},
-    [RULE_UNIQUE] = {"unique", "a change or a revision appeared twice"},
+    [RULE_UNIQUE] = {"unique", CHANGE_APPEARED_TWICE},
     [RULE_ATOMIC] = {"atomic", "a watch split the changes of one revision"},
     [RULE_RELIABLE] = {"reliable", "a watch returned a change that no operation made"},
-    [RULE_RESUMABLE] = {"resumable", "a watch returned a change from before its start"},
-    [RULE_BOOKMARKABLE] = {"bookmarkable", "a watch contradicted the progress that it had reported"},
-    [RULE_REAL_TIME] = {"real-time", "revisions contradict the order of the operations"},
+    [RULE_RESUMABLE] = {"resumable", WATCH_RETURNED_EARLY_CHANGE},
+    [RULE_BOOKMARKABLE] = {"bookmarkable", WATCH_CONTRADICTED_PROGRESS},
+    [RULE_REAL_TIME] = {"real-time", REVISIONS_OUT_OF_ORDER},
     [RULE_COMPACTED] = {"compacted", "a watch was refused without a compaction"},
     [RULE_CONSISTENT] = {"consistent", "a read contradicts the changes"},
     [RULE_EARLY] = {"early", "a key expired too early"},
@@ -102,6 +103,8 @@ static void conclude_valid(struct watches *w) {
     result_left_out(w->out, w->lists_open, "lists", unseen);
     result_left_out(w->out, w->gets_open, "gets", unseen);
     result_left_out(w->out, w->details_open, "states before a change", unseen);
+    result_left_out(w->out, w->refusals_open, "refusals of a watch",
+                    "upkeep or the store itself may have compacted the revision");
     if (w->events_count == 0 && w->recorded && agree + gets > 0) /* a run must test its watches, but a file need not */
         result_judged(w->out, agree + gets, "reads");
     else

@@ -9,6 +9,8 @@
 
 #include <inttypes.h>
 
+#include "checkers/anomalies.h"
+
 static struct bytes text_of(const struct watches *w, uint32_t key, char digits[24]) {
     return key_text(w->h, w->keys.keys[key], digits);
 }
@@ -244,7 +246,7 @@ static void report_missing(struct watches *w, uint32_t op, const struct answer *
                       op, a->from, a->upto, change.text);
     if (r->op != NONE) buffer_printf(&why, ", which operation %u made", r->op);
     watches_violate(w, partly ? RULE_ATOMIC : RULE_RELIABLE, (const uint32_t[]){op, r->op, witness_of(w, r)}, 3, &why);
-    result_anomaly(w->out, "a watch missed a %s", missing->value.kind == VALUE_NIL ? "deletion" : "write");
+    result_anomaly(w->out, "%s", missing->value.kind == VALUE_NIL ? WATCH_MISSED_DELETION : WATCH_MISSED_WRITE);
 }
 
 static void find_missing(struct counting *c, const struct range *range) {

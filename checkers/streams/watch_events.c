@@ -163,7 +163,7 @@ static bool upkeep_has_compacted(const struct history *h, uint32_t op) {
 /* Was a compaction of the wanted revision attempted before the end of the watch? */
 static bool may_be_compacted(const struct watches *w, uint32_t op, int64_t wanted) {
     BISECT(uint32_t, at, 0, w->compactions_count, w->compactions[at].invoked < w->returned[op]);
-    return (at > 0 && w->compactions[at - 1].most >= wanted) || upkeep_has_compacted(w->h, op);
+    return at > 0 && w->compactions[at - 1].most >= wanted;
 }
 
 /* An operation that compacts: without any, a store may compact by itself. */
@@ -181,7 +181,11 @@ static void judge_refusal(const struct watch *x) {
         buffer_printf(&why,
                       "operation %u was refused, although only revisions up to %" PRId64 " were gone, and not %" PRId64,
                       x->op, a->compacted, a->from);
-    } else if (x->w->compacts && !may_be_compacted(x->w, x->op, a->from)) {
+    } else if (may_be_compacted(x->w, x->op, a->from)) {
+        return;
+    } else if (!x->w->compacts || upkeep_has_compacted(x->w->h, x->op)) {
+        x->w->refusals_open++;
+    } else {
         compaction = any_compaction(x->w);
         buffer_printf(&why, "operation %u was refused, but no compaction of revision %" PRId64 " had been attempted",
                       x->op, a->from);

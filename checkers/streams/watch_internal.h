@@ -123,6 +123,7 @@ struct watches {
     int64_t first_possible; /* revision */
     uint32_t old_count;     /* the first revisions, which are older than the history */
     uint32_t gets_count, gets_open, details_count, details_open;
+    uint32_t refusals_open; /* of watches, which a compaction outside of the history may explain */
     uint32_t revisions_count, revisions_capacity, changes_count, changes_capacity, candidates_count,
         candidates_capacity;
     uint32_t contents_count, contents_capacity, compactions_count, compactions_capacity, lists_count, lists_capacity;

@@ -300,7 +300,7 @@ static int hunt_seeds(struct cli *c) {
     /* Without a scenario, tolerate unknown runs: a random scenario may test nothing, as when a fault has no effect. */
     struct hunt h = {.batch = cli_batch(c),
                      .keep_going = c->given[OPTION_KEEP_GOING],
-                     .with_coverage = true,
+                     .with_moments = true,
                      .with_code_coverage = !c->given[OPTION_NO_COVERAGE],
                      .tolerates_unknown = c->arguments_count == 0};
     const char *write_path = c->given[OPTION_WRITE];

@@ -4,8 +4,6 @@
 #include <capstone/capstone.h>
 #include <stdlib.h>
 
-#define INT3 0xcc
-
 struct step {                 /* an instruction */
     uint64_t address, target; /* `target` is that of a direct jump or call, or 0 */
     uint64_t table;           /* an address that it uses, where a jump table may be, or 0 */

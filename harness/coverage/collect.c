@@ -32,11 +32,10 @@ bool code_coverage_has_breakpoints(const struct code_coverage *c) {
 }
 
 void code_coverage_note_difference(struct code_coverage *c, const char *verdict) {
-    json_object_set_new(
-        c->run_remarks, DIFFERENCE_KEY,
-        json_sprintf("seed %lu was %s with breakpoints and ran differently without them, so that run counts; "
-                     "the system notices breakpoints or is not deterministic: use --no-coverage",
-                     c->seed, verdict));
+    json_object_set_new(c->run_remarks, DIFFERENCE_KEY,
+                        json_sprintf("seed %lu was %s with breakpoints and ran differently without them; "
+                                     "the system notices breakpoints or is not deterministic: use --no-coverage",
+                                     c->seed, verdict));
 }
 
 void code_coverage_add_log_line(void *coverage, const struct log_line *line) {

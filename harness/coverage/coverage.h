@@ -14,6 +14,7 @@
 #include "targets/own_code.h"
 
 #define COVERAGE_JOURNAL "coverage.journal" /* in the folder of a shard */
+#define INT3 0xcc                           /* the instruction that makes a breakpoint */
 
 struct code_coverage;
 

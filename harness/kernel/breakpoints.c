@@ -12,7 +12,6 @@
 #include "harness/coverage/coverage.h"
 #include "harness/kernel/internal.h"
 
-#define INT3 0xcc
 #define RESUME_FLAG 0x10000u /* in eflags: no debug register stops the next instruction */
 #define CHUNK_BYTES (16 * PAGE_BYTES)
 #define SIGNAL_BIT(number) (UINT64_C(1) << ((number)-1))

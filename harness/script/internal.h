@@ -93,6 +93,7 @@ struct script_nemeses {
     struct script_expectations expectations;
     json_t *warnings;       /* for script_warning */
     json_t *pending_events; /* a set: the names of the timeline events that have not begun yet */
+    int64_t parts_waiting;  /* how many parts of staggered faults wait for their turn */
 };
 
 struct script_prints {

@@ -184,6 +184,7 @@ const struct script_expectations *script_expectations(const struct script *s);
 void script_reseed(struct script *s, uint64_t seed);
 const char *script_missed_event(const struct script *s); /* names the first timeline event not yet begun, or NULL */
 const char *script_unfinished(const struct script *s);   /* names an operator's procedure that has not ended, or NULL */
+uint64_t script_parts_waiting(const struct script *s);   /* counts the parts of staggered faults that have not begun */
 const char *script_warning(const struct script *s, size_t index); /* about a mistake of a nemesis; NULL past the last */
 /* Returns the scenario's text with drawn() and between() replaced by their results, or NULL if it uses neither or calls
  * between() in a loop or in a required file. `text` is the content of its file. The caller frees the result. */

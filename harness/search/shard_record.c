@@ -39,6 +39,7 @@ static const struct member report_members[] = {
     {MEMBER(pool_report, refused, AS_FLAG)},
     {MEMBER(pool_report, crashed, AS_FLAG)},
     {MEMBER(pool_report, only_speed, AS_FLAG)},
+    {MEMBER(pool_report, only_untested, AS_FLAG)},
     {MEMBER(pool_report, measured, AS_FLAG)},
     {MEMBER(pool_report, workload, AS_TEXT)},
     {MEMBER(pool_report, check, AS_TEXT)},

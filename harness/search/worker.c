@@ -149,6 +149,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     const struct check_result *deciding = run_deciding_check(r);
     out->verdict = r->verdict;
     out->only_speed = r->only_speed;
+    out->only_untested = r->only_untested;
     out->ops_ok = r->ops_ok;
     out->ops = r->ops_ok + r->ops_fail + r->ops_info;
     snprintf(out->cause, sizeof out->cause, "%s", r->cause);

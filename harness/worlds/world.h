@@ -268,7 +268,7 @@ struct world_activity {          /* what the nodes have done; the run only reads
     } mistake;
 };
 
-#define WORLD_WARNINGS_MAX 16 /* more than there are calls of world_warn */
+#define WORLD_WARNINGS_MAX 24 /* more than there are calls of world_warn */
 struct world_caveats {        /* what limits the evidence of a run; the run only reads it */
     bool halted; /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or a node_mistake says why */
     /* In real time, harrow itself can fall behind. The world counts the windows of 0.1 s in which that happened, and

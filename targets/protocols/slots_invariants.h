@@ -16,12 +16,11 @@ void slots_observe_durable(struct observer *o, uint8_t node, uint64_t written);
 void slots_observe_step(struct observer *o, uint8_t node, const struct probe *p);
 uint64_t slots_observed_committed(const struct observer *o);
 void slots_observe_matched(struct observer *o, uint8_t leader, uint64_t ballot, uint8_t member, uint64_t slot);
-/* All members of `struct invariants` except `effect`, which each protocol defines. */
+/* All members of `struct invariants` except `effect`, which each protocol defines, and the optional `matched`. */
 #define SLOTS_INVARIANTS                                                                                               \
     .create = slots_observed_new, .destroy = slots_observed_free, .reset = slots_observe_reset,                        \
     .boot = slots_observe_boot, .crash = slots_observe_crash, .durable = slots_observe_durable,                        \
-    .step = slots_observe_step, .committed = slots_observed_committed, .enlist = slots_observe_enlist,                 \
-    .matched = slots_observe_matched
+    .step = slots_observe_step, .committed = slots_observed_committed, .enlist = slots_observe_enlist
 
 /* Handles every effect except SEND. Only the protocol can decode its messages, so it calls the checks below for
  * them. */

@@ -277,6 +277,11 @@ static int run_upkeep(lua_State *L) {
     return 0;
 }
 
+/* For a task that has raised an error. If its time was up or an answer is missing, it may still have happened. */
+static enum third_party_status status_of_failed_task(const struct state *s) {
+    return s->expired || (s->broken && !s->refused) ? THIRD_PARTY_INFO : THIRD_PARTY_FAIL;
+}
+
 static int close_connections(lua_State *L) {
     lua_settop(L, 0);
     luaL_getsubtable(L, LUA_REGISTRYINDEX, "harrow.connections");
@@ -338,7 +343,8 @@ bool operation_run(struct slot *sl, struct work *w) {
         return true;
     }
     if (w->call.is_upkeep) {
-        if (state_protect(&sl->state, run_upkeep, w, &e)) set_lua_error(&sl->state, w, THIRD_PARTY_FAIL, &e);
+        if (state_protect(&sl->state, run_upkeep, w, &e))
+            set_lua_error(&sl->state, w, status_of_failed_task(&sl->state), &e);
         return false; /* which closes the connections that the task has opened */
     }
     if (!third_party_has_operation(p->target, w->call.f)) {

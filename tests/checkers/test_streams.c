@@ -231,6 +231,7 @@ static void test_upkeep_may_compact_any_revision(void **state) {
         history_fault_start(h, tasks[i].start_ns, tasks[i].name, "n1", "#000000");
         struct check_result r = run(check_watch, h, NULL);
         assert_int_equal(r.verdict != VERDICT_INVALID, tasks[i].excuses);
+        assert_int_equal(strstr(r.detail, "left out: 1 refusal of a watch") != NULL, tasks[i].excuses);
         check_result_free(&r);
         history_free(h);
     }
@@ -239,8 +240,8 @@ static void test_upkeep_may_compact_any_revision(void **state) {
 static void test_only_what_was_compacted_is_refused(void **state) {
     EXPECT(check_watch, VERDICT_VALID, "", 0, PUT_A1, {2, 3, "compact", NULL, "4", NULL},
            {4, 5, "watch", "", "4", "[\"compacted\",4]"}, {6, 7, "watch", "", "5", "[5,[[5,\"a\",1]]]"});
-    EXPECT(check_watch, VERDICT_VALID, "", 0, PUT_A1, {4, 5, "watch", "", "4", "[\"compacted\",4]"},
-           {6, 7, "watch", "", "5", "[5,[[5,\"a\",1]]]"});
+    EXPECT(check_watch, VERDICT_VALID, "left out: 1 refusal of a watch", 0, PUT_A1,
+           {4, 5, "watch", "", "4", "[\"compacted\",4]"}, {6, 7, "watch", "", "5", "[5,[[5,\"a\",1]]]"});
     EXPECT(check_watch, VERDICT_INVALID, "compacted: operation 1 was refused, but no compaction of revision 4 had", 2,
            {2, 3, "compact", NULL, "3", "null"}, {4, 5, "watch", "", "4", "[\"compacted\",4]"});
     EXPECT(check_watch, VERDICT_INVALID, "compacted: operation 0 was refused, although only revisions up to 3 were", 1,

@@ -27,6 +27,9 @@ expect_status "the peers stay the same for a round" 0
 run_nemesis 'fault = staggered(0.5, process.pause(1), process.kill(2))' \
     'near(f[2].started - f[1].started, 0.5) and near(math.abs(f[2].ended - f[1].ended), 0.5)'
 expect_status "staggered faults begin and end a step apart" 0
+expect_none "and none is left out" "$(grep staggered <<<"$out" || true)"
+run_nemesis 'fault = staggered(4, process.pause(1), process.kill(2), process.kill(3), process.pause(4))' '#f == 2'
+expect_said "the parts that never began are counted" 0 'left out: 2 parts of a staggered fault'
 run_nemesis 'fault = staggered(process.pause(1), process.kill(2))' true
 expect_says "staggered without a step is refused" "$err" 's.lua:3: staggered: the seconds between the faults come first'
 run_nemesis 'fault = process.kill("peer")' true

@@ -26,6 +26,7 @@ struct bug_hunt {
     struct progress *progress;
     json_t *others;     /* the seeds that failed and are no known bug, by cause */
     json_t *bugs;       /* the rows that have been printed, by the bug's name */
+    uint64_t unknown;   /* how many seeds were neither valid nor failed */
     uint64_t counted;   /* the first index that is not counted yet */
     uint64_t seeds;     /* how many of those before it have run, */
     double cpu_seconds; /* and for how long */
@@ -47,7 +48,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     const struct history *history = worker_run(h->batch.store, &o, o.seed + index, interrupted, out, &result);
     outcome->cpu_ns = total_cpu_ns() - before_ns;
     if (history && pool_failed(out)) {
-        struct failed_run run = {result.cause, run_deciding_check(&result), history, &seen.logs};
+        struct failed_run run = {run_deciding_check(&result), history, &seen.logs};
         outcome->bug = known_bug_of(h->system, &run);
     }
     if (outcome->bug) atomic_fetch_and(&h->progress->missing, ~(UINT64_C(1) << (outcome->bug - h->system->bugs)));
@@ -87,6 +88,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     count_seeds(h);
     progress_line_text(&b->line, "%lu seeds, %zu found, at most %.0f s left", b->totals.done, json_object_size(h->bugs),
                        batch_seconds_left(b, b->seeds.last - b->seeds.first + 1));
+    h->unknown += !pool_failed(r) && r->verdict == VERDICT_UNKNOWN;
     if (!pool_failed(r) || h->progress->seeds[r->index].bug) return;
     json_t *cause = json_text(*r->cause ? r->cause : r->why);
     const char *name = json_string_value(cause);
@@ -105,6 +107,8 @@ static void report_hunt(FILE *out, struct bug_hunt *h, json_t *row) {
         fprintf(out, "  no known bug: %zu seed%s, such as %lld: %s\n", json_array_size(seeds),
                 plural(json_array_size(seeds)), json_integer_value(json_array_get(seeds, 0)), cause);
     }
+    fprintf(out, "  unknown: %lu of %lu seed%s\n", h->unknown, h->batch.totals.done, plural(h->batch.totals.done));
+    json_object_set_new(row, "seeds_unknown", json_integer((json_int_t)h->unknown));
     json_object_update_new(row,
                            json_pack("{s:I, s:I, s:o, s:O}", "first_seed", (json_int_t)h->options.seed, "seeds_run",
                                      (json_int_t)h->batch.totals.done, "bugs", bugs, "other_failures", h->others));
@@ -135,10 +139,18 @@ static int hunt_system(const struct cli *c, const struct known_system *system, s
     return failed;
 }
 
+static void note_first_program(void *program, const char *const *argv, const char *const *env) {
+    if (argv && !*(char **)program) *(char **)program = xstrdup(argv[0]);
+}
+
+/* Asks the program that a node would run, which a setting may have chosen. */
 static bool has_version(const struct target *t, const char *version) {
-    char *command = xformat("PATH=$PATH:/usr/sbin '%s' --version 2>/dev/null", t->program), line[256] = "";
-    FILE *in = popen(command, "r");
-    free(command);
+    char *program = NULL, line[256] = "";
+    third_party_each_command(t->file, t->spec, 1, note_first_program, &program);
+    setenv("HARROW_SERVER", program ? program : t->program, 1); /* so that the path needs no quoting */
+    FILE *in = popen("PATH=$PATH:/usr/sbin \"$HARROW_SERVER\" --version 2>/dev/null", "r");
+    unsetenv("HARROW_SERVER");
+    free(program);
     if (!in) return false;
     const char *found = fgets(line, sizeof line, in) ? strstr(line, version) : NULL;
     pclose(in);
@@ -154,7 +166,11 @@ int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct e
         const struct target *t = target_of(s->target);
         if (chosen && strcmp(target_of(chosen)->name, t->name) != 0) continue;
         struct run_options o = cli_source_options(&source, c);
-        o.target = chosen && strcmp(chosen, t->name) != 0 ? chosen : s->target;
+        char *spec = xformat("%s%s", s->target, chosen ? chosen + third_party_name_size(chosen) : "");
+        t = target_get(spec, e); /* the user's settings come last, so they win */
+        free(spec);
+        if ((failed = t ? 0 : -1)) break;
+        o.target = t->spec;
         bool skipped = !has_version(t, s->version);
         json_t *row = json_pack("{s:s, s:s, s:b}", "target", o.target, "version", s->version, "skipped", skipped);
         json_array_append_new(rows, row);
@@ -163,6 +179,7 @@ int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct e
         if (!skipped) failed = hunt_system(c, s, o, row, e);
     }
     scenario_source_free(&source);
-    if (!json_array_size(rows) && chosen) return error_set(e, "the benchmark has no known bugs of %s", chosen);
+    if (!failed && !json_array_size(rows) && chosen)
+        return error_set(e, "the benchmark has no known bugs of %s", chosen);
     return failed;
 }

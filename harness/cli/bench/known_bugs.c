@@ -1,6 +1,9 @@
 /* Recognizes a failed run as a known bug: by the operations that its check names, and by the servers' own logs. */
 #include "harness/cli/bench/known_bugs.h"
 
+#include "checkers/anomalies.h"
+#include "history/lists.h"
+
 #define NO_OP UINT32_MAX
 #define ETCD_COMPACTED "required revision has been compacted"
 #define ETCD_LEASE_MIN_NS (2 * NS_PER_S)
@@ -14,14 +17,10 @@ static bool is_call(const struct history *h, uint32_t op, const char *function) 
     return strcmp(history_function_name(h, h->f[op]), function) == 0;
 }
 
-static struct value element(const struct history *h, struct value list, uint32_t index) {
-    return list.kind == VALUE_LIST && index < list.size ? h->pool[list.first + index] : VALUE_OF_NIL;
-}
-
 /* Returns the revision of the first or last change that a watch returned, or 0 if it returned none. */
 static int64_t change_revision(const struct history *h, uint32_t watch, bool last) {
-    struct value changes = element(h, h->result[watch], 1);
-    return element(h, element(h, changes, last ? changes.size - 1 : 0), 0).integer;
+    struct value changes = list_element(h, h->result[watch], 1);
+    return list_element(h, list_element(h, changes, last ? changes.size - 1 : 0), 0).integer;
 }
 
 static uint32_t last_offender(const struct failed_run *run) {
@@ -52,7 +51,7 @@ static bool was_compacted(const struct history *h, int64_t low, int64_t high, ui
 static bool watch_claims_progress(const struct failed_run *run) {
     const struct history *h = run->history;
     EACH_OFFENDER(op, run) {
-        int64_t upto = element(h, h->result[*op], 0).integer;
+        int64_t upto = list_element(h, h->result[*op], 0).integer;
         if (is_call(h, *op, "watch") && upto >= h->argument[*op].integer && upto > change_revision(h, *op, true))
             return true;
     }
@@ -173,7 +172,7 @@ static bool has_raced(const struct history *h, uint32_t update) {
 
 static bool list_has(const struct history *h, struct value list, struct value wanted) {
     for (uint32_t i = 0; i < list.size; i++)
-        if (history_value_equal(h, element(h, list, i), wanted)) return true;
+        if (history_value_equal(h, list_element(h, list, i), wanted)) return true;
     return false;
 }
 
@@ -226,9 +225,14 @@ const struct known_system known_systems[] = {
 #include "harness/cli/bench/known_bugs.def"
     {0}};
 
+static bool has_cause(const struct check_result *check, const char *cause) {
+    size_t size = strlen(check->anomaly), wanted = strlen(cause);
+    return strcmp(check->name, cause) == 0 || (size >= wanted && strcmp(check->anomaly + size - wanted, cause) == 0);
+}
+
 const struct known_bug *known_bug_of(const struct known_system *system, const struct failed_run *run) {
     for (const struct known_bug *bug = system->bugs; bug->name; bug++)
         for (size_t i = 0; i < BUG_CAUSES_MAX && bug->causes[i]; i++)
-            if (strstr(run->cause, bug->causes[i]) && bug->evidence(run)) return bug;
+            if (has_cause(run->check, bug->causes[i]) && bug->evidence(run)) return bug;
     return NULL;
 }

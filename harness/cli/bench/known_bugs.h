@@ -6,7 +6,6 @@
 #define BUG_CAUSES_MAX 4
 
 struct failed_run {
-    const char *cause;
     const struct check_result *check; /* that decided the verdict */
     const struct history *history;
     const struct logs *logs;

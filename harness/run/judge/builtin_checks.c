@@ -221,7 +221,8 @@ struct check_result load_check(const struct runner *r, const struct lateness *la
     free(out.detail);
     out.detail = (char *)unanswered.data;
     out.verdict = VERDICT_UNKNOWN;
-    out.reason = r->history->count ? "one kind of operation never succeeded" : "there were no operations";
+    /* These words are keys of `unknown_reasons` in the JSON of a hunt. */
+    out.reason = r->history->count ? "one kind of operation was never answered" : "there were no operations";
     return out;
 }
 
@@ -331,6 +332,8 @@ struct check_result faults_check(const struct runner *r) {
     } else {
         check_effects(r, &out);
         if (out.verdict == VERDICT_UNKNOWN && r->seen.no_effect) detail_append(&out, "; %s", r->seen.no_effect);
+        result_left_out(&out, r->script ? script_parts_waiting(r->script) : 0, "parts of a staggered fault",
+                        "never begun, because the time for faults was over");
     }
     return out;
 }

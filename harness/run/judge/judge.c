@@ -64,9 +64,9 @@ static void run_checks(const struct runner *r, const struct lateness *late, stru
     checks_insert(c, exits.verdict == VERDICT_INVALID && !r->recovery.dead ? first_timed : c->count, exits,
                   TRAIT_EXCUSABLE | TRAIT_IN_SUMMARY);
     add_check(c, logs_check(r), TRAIT_EXCUSABLE);
-    add_check(c, load_check(r, late), TRAIT_LOAD);
+    add_check(c, load_check(r, late), TRAIT_LOAD | TRAIT_JUDGES_TEST);
     add_check(c, crashes_check(r), TRAIT_IN_SUMMARY);
-    add_check(c, faults_check(r), 0);
+    add_check(c, faults_check(r), TRAIT_JUDGES_TEST);
     if (r->world->real_time) add_check(c, lateness_check(r->world), 0);
     struct check_result settings = settings_check(r);
     checks_insert(c, settings.verdict == VERDICT_VALID ? c->count : 0, settings, TRAIT_IN_SUMMARY);
@@ -90,9 +90,13 @@ static void run_checks_after_mistake(const struct runner *r, const struct latene
     add_check(c, logs_check(r), TRAIT_EXCUSABLE);
 }
 
+static bool lacks_evidence(const struct check_result *c) {
+    return c->reason && strcmp(c->reason, NOTHING_CHECKED) == 0;
+}
+
 /* A lack of evidence comes last among the unknown verdicts, since another check may know its cause. */
 static int urgency(const struct check_result *c) {
-    return 2 * (int)c->verdict - (c->reason && strcmp(c->reason, NOTHING_CHECKED) == 0);
+    return 2 * (int)c->verdict - lacks_evidence(c);
 }
 
 const struct check_result *run_deciding_check(const struct run_result *r) {
@@ -166,6 +170,13 @@ static bool only_speed_failed(const struct check_list *list) {
     return true;
 }
 
+static bool only_untested(const struct check_list *list) {
+    for (const struct listed_check *c = list->items; c < list->items + list->count; c++)
+        if (c->result.verdict != VERDICT_VALID && !(c->traits & TRAIT_JUDGES_TEST) && !lacks_evidence(&c->result))
+            return false;
+    return true;
+}
+
 void judge_run(struct runner *r, struct run_result *out) {
     struct check_list c = {0};
     struct lateness late = find_late_windows(r);
@@ -184,6 +195,7 @@ void judge_run(struct runner *r, struct run_result *out) {
     if (decides) {
         set_verdict_from(out, decides);
         out->only_speed = only_speed_failed(&c);
+        out->only_untested = out->verdict == VERDICT_UNKNOWN && only_untested(&c);
         set_cause(r, &c.items[decides - out->checks], out);
         mark_if_cut(out->cause, sizeof out->cause);
     } else {
@@ -196,7 +208,7 @@ void judge_run(struct runner *r, struct run_result *out) {
 void judge_add_unknown(struct run_result *out, const char *name, const char *detail) {
     out->checks = xrealloc(out->checks, (out->checks_count + 1) * sizeof *out->checks);
     out->checks[out->checks_count++] = check_result_new(name, VERDICT_UNKNOWN, "%s", detail);
-    out->only_speed = false;
+    out->only_speed = out->only_untested = false;
     if (out->verdict == VERDICT_VALID) snprintf(out->cause, sizeof out->cause, "%s", name);
     set_verdict_from(out, run_deciding_check(out));
 }

@@ -39,6 +39,7 @@ enum check_trait {
     /* The check may be about progress or about totals, so it can fail only because the run was cut short. All other
      * checks are about safety: the rest of the run could not have undone their violation. */
     TRAIT_NEEDS_WHOLE_RUN = 128,
+    TRAIT_JUDGES_TEST = 256, /* the check is about whether the run has tested enough, not about the system */
 };
 struct check_list {
     struct listed_check {

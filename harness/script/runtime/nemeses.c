@@ -335,6 +335,16 @@ const char *script_unfinished(const struct script *s) {
     return first_pending(s->nemeses.pending_events, true);
 }
 
+/* parts_waiting(change): adds to the number of parts of staggered faults that have not begun. */
+static int core_parts_waiting(lua_State *L) {
+    script_of(L)->nemeses.parts_waiting += luaL_checkinteger(L, 1);
+    return 0;
+}
+
+uint64_t script_parts_waiting(const struct script *s) {
+    return (uint64_t)s->nemeses.parts_waiting;
+}
+
 /* jitter(): returns a random delay in seconds for an event of a timeline; 0 before script_reseed. */
 static int core_jitter(lua_State *L) {
     struct script *s = script_of(L);
@@ -343,8 +353,12 @@ static int core_jitter(lua_State *L) {
     return 1;
 }
 
-const luaL_Reg nemesis_core[] = {
-    {"await", core_await}, {"need", core_need}, {"expect", core_expect}, {"jitter", core_jitter}, {NULL, NULL}};
+const luaL_Reg nemesis_core[] = {{"await", core_await},
+                                 {"need", core_need},
+                                 {"expect", core_expect},
+                                 {"jitter", core_jitter},
+                                 {"parts_waiting", core_parts_waiting},
+                                 {NULL, NULL}};
 
 const luaL_Reg nemesis_globals[] = {{"sleep", nemesis_sleep},         {"now", nemesis_now},
                                     {"spawn", nemesis_spawn},         {"expect", start_expectation},

@@ -11,7 +11,7 @@
 static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     struct hunt *h = ctx;
     const struct history *history = hunt_code_run(h, h->batch.seeds.first + index, interrupted, out);
-    if (!history || !h->with_coverage) return;
+    if (!history || !h->with_moments) return;
     json_t *log = h->batch.shard ? h->batch.shard->detail = json_array() : NULL;
     coverage_add(h->coverage, history, out->workload, out->verdict, log);
 }

@@ -7,7 +7,7 @@
 struct hunt {
     struct run_batch batch; /* its seeds are those to run */
     struct run_options options;
-    bool keep_going, with_coverage;
+    bool keep_going, with_moments;
     bool with_code_coverage; /* unless the target is a bundled protocol */
     bool tolerates_unknown;  /* up to half of the runs may be unknown */
 

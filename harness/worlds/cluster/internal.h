@@ -60,7 +60,7 @@ struct driver { /* how the cluster talks to the nodes of a target */
     /* Starts the task of an UPKEEP fault on its nodes, and counts a node's tasks as fault_ops.count does. Only for a
      * target that has such tasks. */
     int (*start_upkeep)(struct cluster *c, const struct fault_spec *spec, struct error *e);
-    struct fault_evidence (*count_upkeep)(const struct cluster *c, uint8_t node, bool at_end);
+    struct fault_evidence (*count_upkeep)(const struct cluster *c, const char *name, uint8_t node, bool at_end);
     bool restores_by_command; /* a node's first process after a restore turns the backup into its data */
     /* For clients.c: starts a call, which ends with cluster_clients_on_done unless it is abandoned. A driver that ends
      * each call in time by itself needs neither `abandon` nor cluster_clients_on_timer. */

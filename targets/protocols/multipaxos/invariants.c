@@ -29,5 +29,5 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     (e->kind == EFFECT_SEND ? on_send : slots_observe_effect)(o, node, e);
 }
 
-const struct invariants multipaxos_invariants = {SLOTS_INVARIANTS, .effect = effect,
+const struct invariants multipaxos_invariants = {SLOTS_INVARIANTS, .effect = effect, .matched = slots_observe_matched,
                                                  .ignored.messages = 1u << MULTIPAXOS_ACCEPT};

@@ -109,8 +109,15 @@ check_verdicts() {
         expect_same "$mode: breakpoints do not disturb the program" "$status $(grep -c no-coverage <<<"$out")" "0 0"
     done
     run hunt reads.lua --target ./checksum.lua --seeds 1
-    expect_said "a seed that fails only with breakpoints is valid, with a note" 0 \
-        'seed 1 was [a-z]+ with breakpoints.*--no-coverage' '^verdict  valid'
+    expect_said "a seed that fails only with breakpoints is unknown, with a note" 2 \
+        'seed 1 was invalid with breakpoints.*--no-coverage' 'coverage: a run was invalid with breakpoints, and valid'
+    sed 's/read = function() return/& print("a read") or/' constant.lua >counted.lua
+    sed 's/min_ops = 1/min_ops = 1000/' reads.lua >few.lua
+    run hunt few.lua --target ./counted.lua --seeds 1 --no-coverage
+    local once
+    once=$(grep -c 'a read$' <<<"$err")
+    run hunt few.lua --target ./counted.lua --seeds 1
+    expect_same "a seed that has only tested too little runs once" "$status $(grep -c 'a read$' <<<"$err")" "2 $once"
     run hunt reads.lua --target ./bug.lua --seeds 1 --no-shrink --no-report
     expect_same "a real crash still counts" "$status $(grep -c no-coverage <<<"$out")" "1 0"
 }

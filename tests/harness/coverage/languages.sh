@@ -46,10 +46,14 @@ if command -v go >/dev/null; then
 else
     skip "coverage of Go: it is not installed"
 fi
-check_same_runs etcd --target etcd --seeds 1..2 --set time=10
-expect_says "etcd: its log was written" "$functions" 'wal\.\(\*WAL\)\.Save ran'
-expect_none "etcd: only its core counts" "$(grep -v '^go\.etcd\.io/' <<<"$functions" || true)"
-check_same_runs redis --target redis --seeds 1..2 --set time=10
-expect_says "redis: it replicated" "$functions" '^syncCommand ran'
-expect_none "redis: Lua does not count" "$(grep '^lua_' <<<"$functions" || true)"
+if can "coverage of etcd" etcd; then
+    check_same_runs etcd --target etcd --seeds 1..2 --set time=10
+    expect_says "etcd: its log was written" "$functions" 'wal\.\(\*WAL\)\.Save ran'
+    expect_none "etcd: only its core counts" "$(grep -v '^go\.etcd\.io/' <<<"$functions" || true)"
+fi
+if can "coverage of Redis" redis; then
+    check_same_runs redis --target redis --seeds 1..2 --set time=10
+    expect_says "redis: it replicated" "$functions" '^syncCommand ran'
+    expect_none "redis: Lua does not count" "$(grep '^lua_' <<<"$functions" || true)"
+fi
 finish

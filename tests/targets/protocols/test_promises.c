@@ -8,6 +8,7 @@
 #include "targets/protocols/paxos/paxos.h"
 #include "targets/protocols/raft/raft.h"
 #include "targets/protocols/slots.h"
+#include "targets/protocols/slots_invariants.h"
 #include "targets/protocols/vr/vr.h"
 #include "targets/protocols/zab/zab.h"
 
@@ -287,6 +288,13 @@ static void a_slow_commit_needs_a_majority_and_a_report_needs_the_commit(void **
     NEEDS_SYNC("durable before promised", EPAXOS(EPAXOS_STATE, .vector = {1}));
 }
 
+/* A user's protocol may report `matched` only for its metrics, and count entries that are not durable yet. */
+static void a_protocol_with_slots_chooses_the_check_of_matched(void **state) {
+    const struct invariants own = {SLOTS_INVARIANTS};
+    assert_null(own.matched);
+    assert_non_null(multipaxos_protocol.invariants->matched);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_acknowledgement_needs_the_same_entries_on_the_disk),
@@ -299,6 +307,7 @@ int main(void) {
         cmocka_unit_test(paxos_needs_its_ballot_and_the_reported_value),
         cmocka_unit_test(multipaxos_needs_its_ballot_and_every_slot_of_a_prefix),
         cmocka_unit_test(a_promise_needs_the_values_of_earlier_ballots),
+        cmocka_unit_test(a_protocol_with_slots_chooses_the_check_of_matched),
         cmocka_unit_test(epaxos_needs_the_state_of_the_instance),
         cmocka_unit_test(epaxos_proposes_only_a_little_ahead_of_the_disk),
         cmocka_unit_test(a_slow_commit_needs_a_majority_and_a_report_needs_the_commit),

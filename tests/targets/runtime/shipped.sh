@@ -27,7 +27,7 @@ expect_churn() { # TARGET
 # With every setting that may vary, the system starts, does each task of its upkeep, and survives a restart.
 expect_upkeep() { # TARGET [OPTIONS...]
     cat >upkeep.lua <<'END'
-local settings, tasks = {}, upkeep_tasks()
+local settings, tasks, gossip = {}, upkeep_tasks(), param("gossip", false)
 for _, setting in ipairs(varied_settings()) do settings[setting.name] = setting.values[1] end
 local function nemesis(cluster)
   for _, task in ipairs(tasks) do cluster:during(upkeep(task, "leader"), 1) end
@@ -35,15 +35,19 @@ local function nemesis(cluster)
 end
 return {
   nodes = 3, time = 4 + #tasks, settle = 30, min_ops = 1, settings = settings, nemesis = nemesis,
-  workload = register { clients = 1, rate = 25 },
+  workload = gossip and generator { clients = 1, gen.delay(0.25, gen.repeated { f = "members", key = "" }) }
+    or register { clients = 1, rate = 25 },
+  checks = gossip and {} or nil,
 }
 END
     expect_answer "its settings and upkeep do no harm" 0 'every kind took effect' upkeep.lua "$@"
 }
 
+check_mariadb() { expect_upkeep mariadb; }
 check_nats() { expect_upkeep nats; }
 check_postgres() { expect_upkeep postgres; }
 check_redis() { expect_upkeep redis; }
+check_zookeeper() { expect_upkeep zookeeper; }
 
 check_etcd() {
     expect_upkeep etcd
@@ -53,6 +57,7 @@ check_etcd() {
 
 check_consul() {
     local short=(--set nodes=3 --time 12)
+    expect_upkeep consul
     expect_repeats leader-kill consul "${short[@]}" --set rate=60
     expect_answer "a partition does no harm" 0 'append +valid' majority-split consul "${short[@]}" --set rate=60
     expect_answer "stale reads show" 1 'append +invalid.* stale' majority-split consul:reads=stale "${short[@]}"
@@ -67,6 +72,7 @@ check_consul() {
 
 check_hashicorp-raft() {
     local short=(--set nodes=3 --time 12 --set rate=60)
+    expect_upkeep hashicorp-raft
     expect_repeats leader-kill hashicorp-raft:snapshots=50 "${short[@]}"
     expect_answer "a leader that is cut off does no harm" 0 'linearizable +valid' leader-isolation hashicorp-raft \
         "${short[@]}" --time 15
@@ -83,6 +89,7 @@ return {
   nemesis = function(cluster) sleep(1) cluster:during(partition.one(3), 3) end,
 }
 END
+    expect_upkeep kubernetes
     expect_repeats cut.lua kubernetes
     expect_answer "a cache that is cut off is stale" 1 'linearizable +invalid' cut.lua kubernetes:reads=cache
     expect_answer "lists and watches agree" 0 'watch +valid.* lists agree' list-and-watch kubernetes
@@ -102,6 +109,7 @@ END
 }
 
 check_serf() {
+    expect_upkeep serf --set gossip=true
     expect_repeats membership serf
     expect_answer "a slow detector shows" 1 'views +invalid' membership serf:profile=wan
     expect_answer "keys have two owners for a while" 0 'up to [1-9][0-9]* of 100 keys had two owners' hash-ring serf
@@ -110,6 +118,7 @@ check_serf() {
 
 # tests/docs/real_bugs.sh has the same scenario with unseal=repeat.
 check_vault() {
+    expect_upkeep vault
     expect_answer "a deposed node stops being active" 0 'linearizable +valid' deposed-leader vault
     expect_repeats leader-kill vault --set nodes=3 --time 10 --set rate=30 --set min_ops=50
 }
@@ -122,7 +131,8 @@ build_raft_service() {
     HARROW_DOCTOR=$temporary/doctor-with-raft-kv.txt # the earlier report does not know the service
 }
 
-[ $# -gt 0 ] || set -- consul etcd hashicorp-raft kubernetes nats postgres redis redis-sentinel serf vault
+[ $# -gt 0 ] ||
+    set -- consul etcd hashicorp-raft kubernetes mariadb nats postgres redis redis-sentinel serf vault zookeeper
 for target in "$@"; do
     [ "$target" != hashicorp-raft ] || build_raft_service
     ! can "$target" "local|programs|$target" || "check_$target"

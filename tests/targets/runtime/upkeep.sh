@@ -71,6 +71,8 @@ expect_status "tasks count as faults" 0
 expect_says "each runs on its node" "${err//$'\n'/ }" 'tidied n2 .*tidied n3'
 perform 'upkeep("refused")'
 expect_says "a task that fails has no effect" "$out" 'faults +unknown.*not today'
+perform 'all_of(upkeep("refused", 2), upkeep("tidy", 2))'
+expect_says "even beside one that has an effect" "$out" 'faults +unknown.*effect: refused'
 perform 'upkeep("mistaken")'
 expect_says "a bug in a task is reported" "$out$err" 'store.lua:12: attempt to index'
 perform 'upkeep("tidey")'
@@ -81,4 +83,32 @@ perform 'upkeep("tidy")' 'settings = { small = 1, other = "b" }'
 run hunt s.lua --target ./store.lua --seeds 1..1 -j 1 --write small.lua --no-report
 expect_says "shrinking keeps only the setting that is needed" "$(cat small.lua)" 'settings = \{ \["small"\] = "1" \},'
 expect_says "and drops the upkeep" "$(cat small.lua)" 'nemesis = \{\},'
+
+# The node accepts connections and never answers.
+cat >silent.lua <<'END'
+local listen = "$s = IO::Socket::INET->new(Listen => 5, LocalPort => 7000); sleep 1000"
+local function ask(port)
+  return function(_, node)
+    local status, why = http.connect("http://" .. node.address .. ":" .. port):get("/")
+    return status and ok(nil) or error(why, 0)
+  end
+end
+return {
+  doc = "upkeep", ready = function() return true end, open = function() return {} end,
+  node = function() return { argv = { "perl", "-MIO::Socket::INET", "-e", listen } } end,
+  upkeep = { unanswered = ask(7000), unheard = ask(7001) },
+  operations = { read = function() return ok(nil) end },
+}
+END
+ask_silent_node() { # TASK, SECONDS OF THE FAULT, SECONDS OF THE RUN
+    echo "return { nodes = 1, time = $3, min_ops = 1, workload = register { rate = 5, mix = { read = 1 } },
+        nemesis = function(c) sleep(1) c:during(upkeep('$1', 1), $2) end }" >s.lua
+    run run s.lua --target ./silent.lua --seed 1 --no-report
+}
+ask_silent_node unanswered 0.5 3
+expect_said "a task that outlasts the run is reported" 0 'not seen to finish'
+ask_silent_node unanswered 22 25
+expect_said "a task that times out may have happened" 0 'not seen to finish' 'every kind took effect'
+ask_silent_node unheard 22 25
+expect_said "but not one that could not connect" 2 'without any measurable effect: unheard'
 finish

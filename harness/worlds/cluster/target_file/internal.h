@@ -15,8 +15,9 @@ struct upkeep {
     struct task {
         const char *name; /* NULL if the slot is free */
         uint8_t node;
+        bool counted; /* as an effect, because it still ran when its fault ended */
     } tasks[TASKS_MAX];
-    struct fault_evidence counts[NODES_MAX]; /* `affected` lacks the tasks that still run */
+    struct fault_evidence (*counts)[NODES_MAX]; /* by task of the file; `affected` lacks the tasks that still run */
 };
 
 struct target_file_nodes {
@@ -40,8 +41,10 @@ void target_file_members_on_done(struct cluster *c, uint8_t via, enum third_part
 void target_file_members_on_timer(struct cluster *c); /* handles the TIMER_CLIENT after that of the last client */
 
 /* upkeep.c */
+void upkeep_open(struct cluster *c, uint32_t first_slot);
+void upkeep_on_run_end(struct cluster *c);
 int upkeep_start(struct cluster *c, const struct fault_spec *spec, struct error *e);
-struct fault_evidence upkeep_count(const struct cluster *c, uint8_t node, bool at_end);
+struct fault_evidence upkeep_count(const struct cluster *c, const char *name, uint8_t node, bool at_end);
 void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status status, const char *reason,
                     enum error_kind kind);
 

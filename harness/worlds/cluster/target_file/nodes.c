@@ -39,7 +39,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
         f->members = target_file_members_new();
         c->world.membership = &cluster_membership_ops;
     }
-    f->upkeep.first_slot = c->config.clients + (f->members ? c->config.nodes : 0);
+    upkeep_open(c, c->config.clients + (f->members ? c->config.nodes : 0));
     uint32_t slots = f->upkeep.first_slot + (target_task(t, 0) ? TASKS_MAX : 0);
     if (!(f->pool = third_party_pool_new(f->file, &h->layout, slots, e))) return -1;
     cluster_clients_open(c);
@@ -55,6 +55,7 @@ static void close_nodes(struct cluster *c) {
     target_file_members_free(f->members);
     third_party_settings_free(f->settings);
     third_party_free(f->file);
+    free(f->upkeep.counts);
     free(f);
 }
 
@@ -164,11 +165,12 @@ static void on_calls(struct cluster *c) {
     third_party_drain(nodes_of(c)->pool, c, on_call_done);
 }
 
-static void record_moment_counts(struct cluster *c) {
+static void add_final_samples(struct cluster *c) {
     uint64_t count;
     const char *text;
     for (size_t i = 0; (text = third_party_moment(nodes_of(c)->file, i, &count)); i++)
         history_moment(c->world.caller.history, text, count);
+    upkeep_on_run_end(c);
 }
 
 static void read_digest(struct cluster *c, uint8_t node, struct node_digest *out) {
@@ -192,7 +194,7 @@ const struct driver target_file_driver = {.open_host = open_host,
                                           .abandon = abandon_call,
                                           .on_timer = on_timer,
                                           .on_calls = on_calls,
-                                          .add_final_samples = record_moment_counts,
+                                          .add_final_samples = add_final_samples,
                                           .members = &target_file_driver_members,
                                           .start_ns_max = 60 * NS_PER_S,
                                           .restores_by_command = true};

@@ -4,6 +4,21 @@
 
 #define TASK_TIMEOUT_NS (20 * NS_PER_S)
 
+void upkeep_open(struct cluster *c, uint32_t first_slot) {
+    struct upkeep *u = &nodes_of(c)->upkeep;
+    size_t count = 0;
+    while (target_task(c->target, count)) count++;
+    u->first_slot = first_slot;
+    u->counts = xcalloc(count + 1, sizeof *u->counts);
+}
+
+/* The row after the last task stays empty. It is that of a name which the file lacks. */
+static struct fault_evidence *counts_of(const struct cluster *c, const char *name, uint8_t node) {
+    size_t i = 0;
+    while (target_task(c->target, i) && strcmp(target_task(c->target, i), name) != 0) i++;
+    return &nodes_of(c)->upkeep.counts[i][node];
+}
+
 /* Returns the file's own copy of the name, or NULL with e set. */
 static const char *find_task(const struct target *t, const char *name, struct error *e) {
     struct buffer names = {0};
@@ -19,7 +34,7 @@ static void start_task(struct cluster *c, const char *name, uint8_t node) {
     struct upkeep *u = &nodes_of(c)->upkeep;
     uint32_t unused = 0;
     while (unused < TASKS_MAX && u->tasks[unused].name) unused++;
-    u->counts[node].offered++;
+    counts_of(c, name, node)->offered++;
     if (!c->node[node].runs || unused == TASKS_MAX) {
         world_no_effect(&c->world, node, name, c->node[node].runs ? "too many tasks are running" : "the node is down");
         return;
@@ -37,11 +52,29 @@ int upkeep_start(struct cluster *c, const struct fault_spec *spec, struct error 
     return 0;
 }
 
-struct fault_evidence upkeep_count(const struct cluster *c, uint8_t node, bool at_end) {
-    const struct upkeep *u = &nodes_of(c)->upkeep;
-    struct fault_evidence counts = u->counts[node];
-    for (uint32_t i = 0; i < TASKS_MAX && at_end; i++) counts.affected += u->tasks[i].name && u->tasks[i].node == node;
+struct fault_evidence upkeep_count(const struct cluster *c, const char *name, uint8_t node, bool at_end) {
+    struct upkeep *u = &nodes_of(c)->upkeep;
+    struct fault_evidence counts = *counts_of(c, name, node);
+    for (struct task *t = u->tasks; at_end && t < u->tasks + TASKS_MAX; t++) {
+        if (!t->name || t->node != node || strcmp(t->name, name) != 0) continue;
+        t->counted = true;
+        counts.affected++;
+    }
     return counts;
+}
+
+static void warn_of_unfinished_task(struct cluster *c) {
+    world_warn(&c->world, "a task of `upkeep` counts as a fault with an effect, but was not seen to finish; the run's "
+                          "log names it");
+}
+
+void upkeep_on_run_end(struct cluster *c) {
+    const struct upkeep *u = &nodes_of(c)->upkeep;
+    for (const struct task *t = u->tasks; t < u->tasks + TASKS_MAX; t++) {
+        if (!t->name) continue;
+        world_log(&c->world, t->node, "%s did not finish before the run ended", t->name);
+        warn_of_unfinished_task(c);
+    }
 }
 
 void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status status, const char *reason,
@@ -50,13 +83,14 @@ void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status st
     struct task task = u->tasks[slot - u->first_slot];
     bool failed = status == THIRD_PARTY_FAIL || status == THIRD_PARTY_REFUSED;
     u->tasks[slot - u->first_slot].name = NULL;
-    u->counts[task.node].affected += !failed;
+    counts_of(c, task.name, task.node)->affected += !failed;
     if (failed)
         world_no_effect(&c->world, task.node, task.name, reason);
     else if (status == THIRD_PARTY_OK)
         world_log(&c->world, task.node, "%s is done", task.name);
     else
         world_log(&c->world, task.node, "%s may not be done: %s", task.name, reason);
-    if (failed && kind == ERROR_TARGET_FILE)
+    if (status != THIRD_PARTY_OK && (task.counted || !failed)) warn_of_unfinished_task(c);
+    if (status != THIRD_PARTY_OK && kind == ERROR_TARGET_FILE)
         world_warn(&c->world, "a task of `upkeep` has hit a bug in the target file; the run's log has the error");
 }

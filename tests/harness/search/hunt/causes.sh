@@ -73,4 +73,9 @@ expect_says "the run that it stores has waited" "$out" 'recovers +invalid +the s
 expect_none "and has the same trace" "$(grep 'two runs' <<<"$out" || true)"
 hunt_store nil
 expect_says "it waits if the history is valid" "$out" '^  seed 1: recovers: the states of n1 and n2 differ'
+sed -i 's/read = 1/read = 1, write = 1/' s.lua
+sed -i 's/digest = .*//; s/operations = {/& write = function() return fail("no") end,/' store.lua
+run hunt s.lua --target ./store.lua --seeds 1..1 --no-report --json
+expect_says "the key of a released reason stays" "$(jq -r '.unknown_reasons | keys[]' out.txt)" \
+    '^load: one kind of operation was never answered$'
 finish

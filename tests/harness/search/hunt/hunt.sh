@@ -194,5 +194,15 @@ printf '#!/bin/sh\necho etcd Version: 3.4.230\n' >other-version/etcd
 chmod +x other-version/etcd
 PATH=$PWD/other-version:$PATH run bench hunt --target etcd
 expect_said "bench hunt says that it skips another version of a system" 0 '^etcd 3.4.23: skipped'
+run bench hunt --target "etcd:bin=$PWD/other-version/etcd"
+expect_said "also one that a setting names" 0 'etcd 3.4.23: skipped'
+if [[ $(redis-server --version 2>&1) != *'v=7.0.15 '* ]]; then
+    skip "bench hunt of Redis: version 7.0.15 is not installed"
+elif can "bench hunt of Redis" 'local|programs'; then
+    echo 'return { nodes = 1, time = 1, min_ops = 1000, workload = register { rate = 20 } }' >few.lua
+    run bench hunt few.lua --target redis:repl-diskless-sync=no --seeds 1..2
+    expect_says "bench hunt adds the user's settings to its own" "$out" '^redis:appendfsync=always:repl-diskless-sync=no '
+    expect_says "and counts the unknown seeds" "$out" 'unknown: 2 of 2 seeds'
+fi
 expect_refused "a system without known bugs" 'no known bugs of serf' bench hunt --target serf
 finish
