@@ -104,9 +104,9 @@ return {
     include = {
       "go.etcd.io/bbolt",
       "go.etcd.io/?(etcd/)raft?(/v3)?(/confchange|/quorum|/tracker)",
-      "go.etcd.io/etcd/?(server/v3/?(storage/))@(mvcc|?(mvcc/)backend|lease|wal)",
-      "go.etcd.io/etcd/?(server/v3/)etcdserver?(/apply|/txn)",
-      "go.etcd.io/etcd/?(server/v3/)etcdserver/api/@(membership|rafthttp|snap|v3compactor|v3election|v3lock|v3rpc)",
+      "go.etcd.io/etcd/?(server/?(v3/)?(storage/))@(mvcc|?(mvcc/)backend|lease|wal)",
+      "go.etcd.io/etcd/?(server/?(v3/))etcdserver?(/apply|/txn)",
+      "go.etcd.io/etcd/?(server/?(v3/))etcdserver/api/@(membership|rafthttp|snap|v3compactor|v3election|v3lock|v3rpc)",
       "go.etcd.io/etcd/client?(/)v3/concurrency",
       "go.etcd.io/etcd/pkg/?(v3/)@(idutil|schedule|wait)",
     },
