@@ -403,6 +403,14 @@ static struct check_result describe_failure(const struct runner *r, const char *
     return out;
 }
 
+static struct check_result describe_excused(const struct runner *r, const char *name, const struct node_failure *first,
+                                            const char *excuse, size_t count) {
+    struct check_result out = describe_failure(r, name, VERDICT_VALID, first);
+    detail_append(&out, ", which %s explains", excuse);
+    result_left_out(&out, count - 1, "failures after that", "also explained");
+    return out;
+}
+
 static const struct node_failure *first_of_kind(const struct world *w, enum failure_kind kind) {
     for (size_t i = 0; i < w->activity.failures_count; i++)
         if (w->activity.failures[i].kind == kind) return &w->activity.failures[i];
@@ -440,18 +448,29 @@ struct check_result logs_check(const struct runner *r) {
     }
     if (wrong) return describe_failure(r, "logs", VERDICT_UNKNOWN, wrong);
     if (!excused) return NOTHING_TO_REPORT;
-    struct check_result out = describe_failure(r, "logs", VERDICT_VALID, excused);
-    detail_append(&out, ", which %s explains", explain_line(r, excused));
-    result_left_out(&out, excused_count - 1, "failures after that", "also explained");
-    return out;
+    return describe_excused(r, "logs", excused, explain_line(r, excused), excused_count);
+}
+
+/* Some systems assert that their disk never fails. Such an assertion quotes the error, and is excused whenever an exit
+ * would be. Any other assertion is about the system's own state, which must survive a bad disk. */
+static const char *explain_assertion(const struct runner *r, const struct node_failure *f) {
+    const char *text = history_text(r->history, f->text);
+    if (!strcasestr(text, "input/output error") && !strcasestr(text, "no space left on device")) return NULL;
+    return injector_explain_exit(&r->injector, &(struct node_exit){.time_ns = f->time_ns, .node = f->node});
 }
 
 struct check_result assertions_check(const struct runner *r) {
-    const struct node_failure *broken = first_of_kind(r->world, FAILURE_ASSERTION);
-    const struct node_failure *wrong = first_of_kind(r->world, FAILURE_WRONG_ASSERTION);
+    const struct node_failure *excused = NULL, *wrong = first_of_kind(r->world, FAILURE_WRONG_ASSERTION);
+    size_t excused_count = 0;
     if (!r->options->invariants) return NOTHING_TO_REPORT;
-    if (broken) return describe_failure(r, "assertions", VERDICT_INVALID, broken);
+    for (size_t i = 0; i < r->world->activity.failures_count; i++) {
+        const struct node_failure *f = &r->world->activity.failures[i];
+        if (f->kind != FAILURE_ASSERTION) continue;
+        if (!explain_assertion(r, f)) return describe_failure(r, "assertions", VERDICT_INVALID, f);
+        if (excused_count++ == 0) excused = f;
+    }
     if (wrong) return describe_failure(r, "assertions", VERDICT_UNKNOWN, wrong);
+    if (excused) return describe_excused(r, "assertions", excused, explain_assertion(r, excused), excused_count);
     if (!r->world->activity.has_assertions) return NOTHING_TO_REPORT;
     return check_result_new("assertions", VERDICT_VALID, "the nodes evaluated assertions, and none was broken");
 }

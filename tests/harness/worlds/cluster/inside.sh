@@ -128,6 +128,22 @@ check_assertions() {
 }
 
 # shellcheck disable=SC2016 # the node's shell expands the variables
+check_assertions_about_the_disk() {
+    local sdk='"$ANTITHESIS_SDK_LOCAL_OUTPUT"' broken error quoting fault
+    broken=$(assertion always true true false 'indices grow')
+    fault=$(at 0.5 'disk.full(1)')
+    for error in 'write log: input/output error' 'No space left on device (os error 28)'; do
+        quoting=$(assertion reachability false true true 'cannot append' "{\"err\": \"$error\"}")
+        try "sleep 0.55; $quoting >$sdk" '' "$fault"
+        expect_run "a disk fault explains an assertion with \"$error\"" '[02]' 'assertions +valid .*disk full explains'
+    done
+    try "$quoting >$sdk" '' "$fault"
+    expect_run "but not one before the fault" 1 'why +assertions: "cannot append"'
+    try "sleep 0.55; { $quoting; $broken; } >$sdk" '' "$fault"
+    expect_run "nor an assertion about anything else" 1 'why +assertions: "indices grow"'
+}
+
+# shellcheck disable=SC2016 # the node's shell expands the variables
 check_no_output_is_lost() {
     local sdk='"$ANTITHESIS_SDK_LOCAL_OUTPUT"' broken
     broken=$(assertion always true true false 'indices grow')
@@ -220,6 +236,7 @@ world=sim
 check_failures
 check_moments
 check_assertions
+if can "assertions about the disk" fuse; then check_assertions_about_the_disk; fi
 check_no_output_is_lost
 check_terms
 check_digests
