@@ -11,7 +11,7 @@
 
 harrow=${HARROW:-$PWD/build/harrow}
 
-# How each bug shows in the reason of its seed, by its report; or by its system and version if it has no report.
+# How each bug shows in the reason of its seed, by the first link of its row, or else by its system and version.
 declare -A symptoms=(
     ['#18667']='only a failed write|at revision'
     ['#11456']='acquired the lock while'
@@ -27,7 +27,11 @@ declare -A symptoms=(
     ['#4320']='linearizable: '
     ['#7564']='was acknowledged, but is missing|stream not found'
     ['NATS 2.15.1']='append: .*(twice|failed but there)'
-    ['#7567']='recovers: the states of .* differ'
+    ['diverging replicas']='assertions: .*would lose commits'
+    ['torn key']='recovers: .*(message authentication failed|exited by itself with status 2)'
+    ['false corrupt alarm']='recovers: .*corrupt cluster'
+    ['unsynced member folder']='was acknowledged, but is missing'
+    ['unsynced epoch']='recovers: .*is older than the last zxid'
     ['#5177']='recovers: .*exited by itself'
     ['ZOOKEEPER-2310']='recovers: .*exited by itself'
     ['Vault 2.0.1']='linearizable: .*read by process'
