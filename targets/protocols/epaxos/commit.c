@@ -73,7 +73,7 @@ bool commit_lead(struct epaxos *e, uint64_t token, struct bytes command, struct 
     const struct row *row = &e->rows[e->c.self];
     if (row->high - row->stable >= e->row_size / 2) stability_update(e);
     struct epaxos_id id = {e->c.self, row->high + 1};
-    struct instance *i = may_lead(e, command.size) ? epaxos_open(e, id) : NULL;
+    struct instance *i = e->now >= e->unheard_until_ns && may_lead(e, command.size) ? epaxos_open(e, id) : NULL;
     if (!i || !epaxos_keep_command(e, i, command)) return false;
     epaxos_choose_attributes(e, i);
     i->status = EPAXOS_PREACCEPTED;
@@ -210,11 +210,13 @@ static void commit(struct epaxos *e, struct instance *i, uint8_t entry_kind, con
 }
 
 /* Proposes a command again after a recovery replaced it with a no-op. A leader that no majority hears must stop at some
- * point, or its commands pile up and delay all that interfere with them. */
+ * point, or its commands pile up and delay all that interfere with them. It then refuses new ones for a while, too, or
+ * the retries of clients that time out on that delay would keep it up. */
 static void lead_again(struct epaxos *e, struct instance *i, struct effects *fx) {
     uint64_t token = i->token;
     i->token = 0;
     uint8_t given_up = (uint8_t)(i->given_up + 1);
+    if (given_up == GIVEN_UP_MAX) e->unheard_until_ns = e->now + UNHEARD_TIMEOUTS * e->c.election_timeout_ns;
     if (given_up < GIVEN_UP_MAX && commit_lead(e, token, epaxos_command(e, i), fx))
         epaxos_get(e, (struct epaxos_id){e->c.self, e->rows[e->c.self].high})->given_up = given_up;
     else
@@ -233,6 +235,7 @@ void commit_decide(struct epaxos *e, struct instance *i, uint8_t entry_kind, con
                    bool fast, struct effects *fx) {
     struct epaxos_attributes value = *at;
     i->fast = fast;
+    e->unheard_until_ns = 0;
     sometimes(fx, fast, "only its leader knew of a fast commit");
     if (entry_kind == ENTRY_COMMAND) *(fast ? &e->fast_commits : &e->slow_commits) += 1;
     commit(e, i, entry_kind, &value, fx);

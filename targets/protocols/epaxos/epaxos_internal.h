@@ -28,6 +28,7 @@ enum {
     ATTEMPTS_MAX = 4,      /* doublings of a recovery's back-off */
     POSTPONED_MAX = 8,     /* Prepares of others that delay a recovery; see recovery_on_prepare */
     GIVEN_UP_MAX = 4,      /* instances that a leader tries for one request */
+    UNHEARD_TIMEOUTS = 8,  /* how long it then refuses requests, unless a majority answers it */
     PATIENT_ROUNDS = 6,    /* recovery rounds that wait for a replica that still has the instance */
     STATE_EVERY_TICKS = 10 /* between STATE messages of an idle replica */
 };
@@ -125,6 +126,8 @@ struct epaxos {
 
     uint32_t unsure; /* before its restart, this replica may have led instances up to here and lost their records */
     bool rejoining;  /* it has restarted, and not yet asked for what it missed */
+
+    uint64_t unheard_until_ns; /* until then it leads nothing; see lead_again */
 
     uint64_t log_first, log_last; /* of the redo log */
     uint64_t snapshot_index;
