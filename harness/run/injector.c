@@ -19,6 +19,8 @@ struct exit_cause {
     uint32_t during;   /* during the fault and for EXIT_GRACE_NS after it */
     uint32_t starting; /* while the node restarts at any later time, because its files may be damaged */
     uint32_t always;   /* at any later time, because the node may read bad data */
+
+    uint32_t failing; /* the nodes whose writes or syncs it makes fail */
 };
 
 static bool is_crash(const struct fault_spec *spec) {
@@ -73,6 +75,8 @@ static void add_exit_cause(struct injector *in, const struct fault_spec *spec, u
     if (spec->crash.flip || spec->crash.restore || spec->disk.read_rot_ppm || spec->disk.sync_lie_ppm)
         cause.always = spec->nodes;
     if (spec->corrupt_regardless) cause.always = UINT32_MAX;
+    if (spec->disk.write_error_ppm || spec->disk.sync_error_ppm || spec->disk.capacity_bytes)
+        cause.failing = spec->nodes;
     if (!(cause.during | cause.starting | cause.always)) return;
     ARRAY_ROOM(in->exit_causes, in->exit_causes_count, in->exit_causes_capacity);
     in->exit_causes[in->exit_causes_count++] = cause;
@@ -256,6 +260,14 @@ const char *injector_explain_exit(const struct injector *in, const struct node_e
         if (nodes >> x->node & 1) return history_text(in->base.history, f->name);
     }
     return NULL;
+}
+
+bool injector_has_failed_writes(const struct injector *in, uint32_t node, uint64_t since_ns) {
+    for (size_t i = 0; i < in->exit_causes_count; i++) {
+        const struct fault_record *f = &in->base.history->faults[in->exit_causes[i].record];
+        if (in->exit_causes[i].failing >> node & 1 && f->affected && f->end_ns > since_ns) return true;
+    }
+    return false;
 }
 
 void injector_free(struct injector *in) {

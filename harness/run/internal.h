@@ -28,6 +28,7 @@ struct recovery { /* how the cluster recovered after the faults */
     bool dead;          /* recovery failed because a node exited by itself and stays down */
     uint8_t dead_node;  /* that node */
     uint32_t dead_text; /* the id of the last message about it, which `problem` cites */
+    bool needs_restart; /* perhaps: a node is not ready, and its writes have failed since it started */
     bool diverged;      /* two nodes applied the same entries and have different states; waiting does not help */
     bool catching_up;   /* the problem is that nodes are behind, and each of them is still making progress */
     uint64_t healed_ns; /* when every fault had ended */
@@ -230,6 +231,7 @@ void injector_watch_transfer(struct injector *in);
 void injector_heal(struct injector *in); /* ends all active faults; may be called more than once */
 /* Returns the name of a fault that explains the exit of a node, or NULL. */
 const char *injector_explain_exit(const struct injector *in, const struct node_exit *x);
+bool injector_has_failed_writes(const struct injector *in, uint32_t node, uint64_t since_ns);
 void injector_free(struct injector *in);
 
 /* Runs all phases up to the probes. The outcome is in r->halt, r->recovery and the history. */

@@ -79,15 +79,22 @@ static bool report_node_down(struct recovery *v, const struct history *h, uint32
     return recovery_add_detail(v, "%s", why + summary_size);
 }
 
+/* Some systems stop serving after a failed write, where others exit. They then wait for an operator to restart them. */
+static bool may_need_restart(const struct runner *r, uint32_t node) {
+    const struct sample *start = previous_start_or_exit(r->history, node, &(size_t){r->history->samples_count});
+    return injector_has_failed_writes(&r->injector, node, start ? start->time_ns : 0);
+}
+
 /* Returns true if all nodes run. Otherwise sets v->problem, preferring a dead node, which may block the others. */
 static bool all_nodes_running(const struct runner *r, struct recovery *v, struct node_status status[NODES_MAX]) {
     uint32_t nodes = r->scenario->world.nodes;
-    v->dead = false;
+    v->dead = v->needs_restart = false;
     for (uint32_t i = 0; i < nodes; i++) {
         if (absent_nodes(r) >> i & 1) continue;
         status[i] = r->world->ops->node_status(r->world, (uint8_t)i);
         v->dead = !status[i].up && is_dead(r->history, i, v->healed_ns, now_ns(r));
         v->dead_node = (uint8_t)i;
+        v->needs_restart |= !status[i].up && status[i].opaque && !has_exited(r->history, i) && may_need_restart(r, i);
         if (v->dead) return report_node_down(v, r->history, i);
     }
     for (uint32_t i = 0; i < nodes; i++) {

@@ -90,6 +90,12 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
         out.reason = "a node was still catching up";
         return out;
     }
+    if (v->needs_restart && !v->dead) {
+        struct check_result out = describe_no_recovery(r, took_s, since);
+        downgrade_to_unknown(&out, "a node whose writes failed may be waiting for a restart; kill it after that fault");
+        out.reason = "a node may need a restart after failed writes";
+        return out;
+    }
     if (v->dead || took_ns - late_ns >= v->allowed_ns) return describe_no_recovery(r, took_s, since);
     return check_result_new(name, VERDICT_UNKNOWN, "%s (%.1f s after %s; %s for %.1f s of that time); %s", v->problem,
                             took_s, since, late->cause, seconds(late_ns), late->cure);

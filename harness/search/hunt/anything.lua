@@ -134,7 +134,8 @@ end
 local function on_messages(fault)
   local parts = {}
   for i, name in ipairs(shuffle(message_names())) do
-    parts[i] = i <= 3 and ("network.%s, message = %s%s }"):format(fault, one_of { name }, i > 1 and "$links" or "") or nil
+    if i > 3 then break end
+    parts[i] = ("network.%s, message = %s%s }"):format(fault, one_of { name }, i > 1 and "$links" or "")
   end
   return "all_of(" .. table.concat(parts, ",\n        ") .. ")"
 end

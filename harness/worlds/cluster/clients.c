@@ -162,8 +162,9 @@ static void end_operation(struct cluster_client *c, enum op_status status, struc
     c->token++;
     struct completion done = {c->op.op,       c->slot, status,         result,        c->reason, c->asked,
                               c->reason_kind, true,    c->route.first, c->route.last, c->guessed};
-    /* After a failure, a client that is not pinned moves to the next node. */
-    if (status != OP_OK && !cluster->config.clients_pinned) move_to_next_node(c);
+    /* After a failure, a client that is not pinned moves to the next node. So does a final read, whose node may be
+     * destroyed. */
+    if (status != OP_OK && (!cluster->config.clients_pinned || c->op.anywhere)) move_to_next_node(c);
     report_completion(cluster, &done);
     if (status != OP_OK && !c->busy) start_program(c);
 }

@@ -105,6 +105,26 @@ check_exits() { # world
         'why .*passed; 2 exits: n1 at 1.0 s \(may_exit\), n1 at 3.0 s \(may_exit\)'
 }
 
+check_restart_after_failed_writes() {
+    echo 'while echo a >>data/log && sync data/log; do sleep 0.1; done; exec sleep 1000' >node.sh
+    write_store ''
+    sed -i '/^  ready/s/true/os.clock() < 2/' store.lua
+    write_scenario 'settle = 1, nemesis = function(c) sleep(1) c:during(disk.error(1, { sync = 1 }), 0.5) end,'
+    go s.lua --target ./store.lua
+    expect_run "a node that stops serving after a failed sync may need a restart" 2 'why +recovers: .*for a restart'
+    write_scenario 'settle = 1, nemesis = function(c) sleep(1) c:during(disk.stall(1, { by = 0.2 }), 0.5) end,'
+    go s.lua --target ./store.lua
+    expect_run "but not after a slow one" 1 'why +recovers: n1 runs, but is not ready'
+}
+
+check_final_read_of_pinned_client() {
+    echo 'return { nodes = 3, time = 6, min_ops = 1, client = { pinned = true, timeout = 0.5 },
+        workload = register { clients = 3, keys = 3, rate = 20 },
+        nemesis = function(c) sleep(1) c:start(disk.power_loss(1)) sleep(0.5) c:start(process.destroy(1)) end }' >s.lua
+    go s.lua --target etcd
+    expect_says "the final read of a pinned client leaves a destroyed node" "$out" 'recovers +valid'
+}
+
 check_promises() {
     local wanted promises settings pattern what
     echo 'exec sleep 1000' >node.sh
@@ -195,6 +215,8 @@ can "third-party programs in simulated time" 'local|programs' || finish
 check_exits sim
 check_promises
 check_values
+if can "failed writes" fuse; then check_restart_after_failed_writes; fi
+if can "a destroyed node" 'fuse|etcd'; then check_final_read_of_pinned_client; fi
 if can "corrupted data" redis; then check_corruption; fi
 can "the local world" 'network|libpcap' || finish
 check_exits local
