@@ -94,6 +94,7 @@ static int describe_file(struct target *t, struct error *e) {
     t->stays_down = third_party_has(t->file, "stays_down");
     t->failover_ns = third_party_failover_ns(t->file);
     t->compute_limit_ns = third_party_compute_limit_ns(t->file);
+    t->start_limit_ns = third_party_start_limit_ns(t->file);
     return 0;
 }
 

@@ -31,6 +31,7 @@ struct target {
     bool stays_down;       /* and is not restarted */
     bool may_exit_joining; /* a new node may exit until the cluster has accepted it */
     uint64_t compute_limit_ns; /* the processor time for which simulated time may stand still; 0: the default */
+    uint64_t start_limit_ns;   /* the time in which its nodes must first be ready; 0: that of its driver */
 
     /* What harrow can see of them. */
     bool transparent; /* nodes report each change of their role and index, and check their own assertions */

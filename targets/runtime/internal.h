@@ -34,7 +34,7 @@ struct third_party_target {
     struct arena memory; /* owns the strings and lists that are read from the file */
     struct buffer text;
     uint64_t hash; /* of file_name and text */
-    uint64_t failover_ns, compute_limit_ns;
+    uint64_t failover_ns, compute_limit_ns, start_limit_ns;
     uint32_t lacks;                       /* mask of the features in this field */
     struct third_party_setting *settings; /* sorted by name */
     size_t settings_count;

@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #define DIGEST_TIMEOUT_NS (5 * NS_PER_S)
-#define STEP_TIMEOUT_NS (60 * NS_PER_S)
 
 struct query {
     uint32_t node;
@@ -202,7 +201,7 @@ static int call_started(lua_State *L) {
 
 static int run_step(struct state *s, const char *name, lua_CFunction body, struct step *step, struct error *e) {
     struct error why;
-    state_begin(s, state_now(s) + STEP_TIMEOUT_NS);
+    state_begin(s, state_now(s) + s->target->start_limit_ns);
     if (state_protect(s, body, step, &why) == 0) return 0;
     return error_set(e, "%s%s() %s: %s", s->mistake ? TARGET_FILE_ERROR : "", name,
                      step->done ? "returned a value that cannot be shared" : "fails", why.text);

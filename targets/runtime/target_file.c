@@ -9,6 +9,7 @@
 #include "base/lua_text.h"
 #include "base/program.h"
 
+#define DEFAULT_START_LIMIT_NS (60 * NS_PER_S)
 #define WARNINGS_MAX 64 /* a status() that passes on a whole answer could cause any number of them */
 
 const struct schema_field word_item = {.type = SCHEMA_TEXT, .size = sizeof(char *)};
@@ -179,6 +180,7 @@ static const struct schema_field target_fields[] = {
     {"upkeep", SCHEMA_MAP, ITEMS(upkeep), .item = &operation_item},
     {"failover", SCHEMA_SECONDS, AT(failover_ns), .low = 0.001, .high = 86400},
     {"compute_limit", SCHEMA_SECONDS, AT(compute_limit_ns), .low = 0.001, .high = 86400},
+    {"start_limit", SCHEMA_SECONDS, AT(start_limit_ns), .low = 0.001, .high = 86400},
     {"takes_timeouts", SCHEMA_BOOLEAN, .or_function = true},
     {"timeouts", SCHEMA_FUNCTION},
     {"checksums", SCHEMA_BOOLEAN},
@@ -290,6 +292,7 @@ struct third_party_target *third_party_load(const char *file_name, struct bytes 
     size_t size = strlen(t->name);
     if (size > 4 && strcmp(t->name + size - 4, ".lua") == 0) t->name[size - 4] = 0;
     t->logs = *third_party_log_patterns(NULL);
+    t->start_limit_ns = DEFAULT_START_LIMIT_NS;
     if (text.size) buffer_append(&t->text, text.data, text.size);
     lua_bundle_embedded("targets/", &t->text);
     buffer_append(&t->text, "", 1); /* not part of the text; even an empty one must have an address */
@@ -323,6 +326,10 @@ uint64_t third_party_failover_ns(const struct third_party_target *t) {
 
 uint64_t third_party_compute_limit_ns(const struct third_party_target *t) {
     return t->compute_limit_ns;
+}
+
+uint64_t third_party_start_limit_ns(const struct third_party_target *t) {
+    return t->start_limit_ns;
 }
 
 const char *third_party_name(const struct third_party_target *t) {

@@ -71,6 +71,7 @@ const char *third_party_program(const struct third_party_target *t); /* install.
 const char *third_party_doc(const struct third_party_target *t);
 uint64_t third_party_failover_ns(const struct third_party_target *t);      /* time to replace a leader; 0: no promise */
 uint64_t third_party_compute_limit_ns(const struct third_party_target *t); /* 0 if the file sets none */
+uint64_t third_party_start_limit_ns(const struct third_party_target *t);
 /* Returns NULL if the system is installed, or else a line that says how to install it (valid until the next call). */
 const char *third_party_missing(struct third_party_target *t);
 /* Returns whether this field of the target file, such as "leader" or "may_exit", is a function or true. */

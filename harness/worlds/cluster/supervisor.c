@@ -324,7 +324,8 @@ static int check_start_progress(struct cluster *c, uint8_t node, uint64_t waited
     if (is_interrupted(c) && waited_ns >= START_INTERRUPTED_NS_MAX)
         return error_set(e, "interrupted before n%u answered requests; see its log: %s", node + 1u,
                          c->host->node[node].log[0].path);
-    if (waited_ns < (report.mistake ? START_MISTAKE_NS_MAX : c->driver->start_ns_max)) return 0;
+    uint64_t limit_ns = c->target->start_limit_ns ? c->target->start_limit_ns : c->driver->start_ns_max;
+    if (waited_ns < limit_ns && !(report.mistake && waited_ns >= START_MISTAKE_NS_MAX)) return 0;
     return error_set(e, "n%u still does not answer requests after %.0f %s%s%.300s; see its log: %s", node + 1u,
                      (double)waited_ns / 1e9, c->host->real_time ? "s" : "simulated seconds",
                      *report.error.text ? ": " : "", report.error.text, c->host->node[node].log[0].path);

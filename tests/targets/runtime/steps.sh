@@ -236,5 +236,9 @@ never "and so is the program that is waited for" 'ready\(\) of the program first
        { name = "second", argv = { "sleep", "100" } } } } end'
 never "the last reason of ready is shown" 'does not return true: loading' \
     'ready = function() return false, "loading" end, status = function() error("no status") end'
+never "start_limit ends a start early" 'after 2 simulated seconds' 'start_limit = 2, ready = function() end'
+target slow.lua <<<'start_limit = 80, setup = function() os.sleep(70) end'
+run run once.lua --target ./slow.lua --no-report
+expect_status "and allows a step more than a minute" 0
 
 finish

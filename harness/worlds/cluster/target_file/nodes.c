@@ -196,5 +196,4 @@ const struct driver target_file_driver = {.open_host = open_host,
                                           .on_calls = on_calls,
                                           .add_final_samples = add_final_samples,
                                           .members = &target_file_driver_members,
-                                          .start_ns_max = 60 * NS_PER_S,
                                           .restores_by_command = true};
