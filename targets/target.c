@@ -152,13 +152,26 @@ static void add_word(char ***list, const char *word, size_t size) {
     (*list)[count + 1] = NULL;
 }
 
-static void add_arguments(struct target *t, const char *text) {
-    for (size_t size; (size = strcspn(text += strspn(text, " "), " ")); text += size) add_word(&t->argv, text, size);
+/* Adds the words of a setting to a list. A backslash makes a blank or a colon part of a word. */
+static void add_words(char ***list, const char *text, const char *separators) {
+    char *word = xstrdup(text);
+    while (*(text += strspn(text, separators))) {
+        size_t size = 0;
+        for (; !strchr(separators, *text); word[size++] = *text++)
+            text += *text == '\\' && (text[1] == ' ' || text[1] == ':');
+        add_word(list, word, size);
+    }
+    free(word);
+}
+
+static size_t setting_size(const char *setting) {
+    size_t size = third_party_name_size(setting);
+    return setting[size] && setting[size - 1] == '\\' ? size + 1 + setting_size(setting + size + 1) : size;
 }
 
 /* As in a target file, the last value of a setting counts. */
 static bool is_set_again(const char *setting, const char *rest) {
-    for (; *rest; rest += 1 + third_party_name_size(rest + 1))
+    for (; *rest; rest += 1 + setting_size(rest + 1))
         if (strncmp(rest + 1, setting, strcspn(setting, "=") + 1) == 0) return true;
     return false;
 }
@@ -170,7 +183,7 @@ static bool is_named(const char *setting, const char *name) {
 static int apply_program_setting(struct target *t, const char *setting, struct error *e) {
     const char *value = strchr(setting, '=');
     if (is_named(setting, "args")) {
-        add_arguments(t, value + 1);
+        add_words(&t->argv, value + 1, " ");
     } else if (is_named(setting, "compute_limit")) {
         char *end;
         unsigned long seconds = strtoul(value + 1, &end, 10);
@@ -187,7 +200,7 @@ static int apply_program_setting(struct target *t, const char *setting, struct e
             return error_set(e, "%s: expected the type of a message, such as append_entries", setting);
         strcpy(t->leader_sends, value + 1);
     } else {
-        add_word(&t->env, setting, strlen(setting));
+        add_words(&t->env, setting, "");
     }
     return 0;
 }
@@ -204,7 +217,7 @@ static int describe_node_program(struct target *t, struct error *e) {
     *strrchr(path, '/') = 0;
     t->folder = path;
     for (const char *at = t->spec + strlen(t->name); *at++;) {
-        char *setting = xformat("%.*s", (int)third_party_name_size(at), at);
+        char *setting = xformat("%.*s", (int)setting_size(at), at);
         at += strlen(setting);
         int failed = is_set_again(setting, at) ? 0 : apply_program_setting(t, setting, e);
         free(setting);

@@ -36,6 +36,27 @@ static int parse_distribution(const char *text, uint64_t *out) {
     return parse_choice(text, (const char *const[]){"constant", "uniform", "exponential"}, DISTRIBUTIONS, out);
 }
 
+static struct buffer variables; /* the settings that --env has added */
+
+/* Appends text to the value of a node program's setting. */
+static void append_escaped(struct buffer *spec, const char *text) {
+    for (; *text; text++) buffer_printf(spec, "%s%c", strchr(": ", *text) ? "\\" : "", *text);
+}
+
+/* Such a backslash would escape the separator that follows it. */
+static bool ends_in_backslash(const char *text) {
+    return *text && text[strlen(text) - 1] == '\\';
+}
+
+static int add_variable(const char *text, uint64_t *unused) {
+    size_t size = strcspn(text, "=");
+    const char *value = text[size] ? text + size + 1 : getenv(text);
+    if (!value || !third_party_is_setting_name(text, size) || ends_in_backslash(value)) return -1;
+    buffer_printf(&variables, ":%.*s=", (int)size, text);
+    append_escaped(&variables, value);
+    return 0;
+}
+
 const struct option_row maelstrom_options[] = {
 #define FLAG(name, becomes, workloads, ...) [FLAG_##name] = {__VA_ARGS__},
 #include "harness/cli/maelstrom.def"
@@ -100,8 +121,12 @@ static void add_target(const struct cli *c, struct words *w) {
     buffer_printf(&spec, "%s%s", strchr(c->given[FLAG_BIN], '/') ? "" : "./", c->given[FLAG_BIN]);
     if (c->given[FLAG_NODE_COUNT]) buffer_printf(&spec, ":first_id=0");
     if (c->number[FLAG_LATENCY]) buffer_printf(&spec, ":client_latency=0");
+    if (variables.size) buffer_printf(&spec, "%s", (const char *)variables.data);
+    if (!world_is_real_time(c->given[FLAG_WORLD]))
+        puts("note     the nodes inherit no environment variables; --env NAME passes one");
     for (size_t i = 1; i < c->arguments_count; i++) {
-        buffer_printf(&spec, "%s%s", i == 1 ? ":args=" : " ", c->arguments[i]);
+        buffer_printf(&spec, i == 1 ? ":args=" : " ");
+        append_escaped(&spec, c->arguments[i]);
         printf("note     \"%s\" is not a flag, so the program gets it as an argument\n", c->arguments[i]);
     }
     add(w, "--target", (char *)spec.data);
@@ -143,9 +168,9 @@ static int check_test(const struct cli *c, const char *workload) {
     if (strchr(bin, ':') || (suffix && strcmp(suffix, ".lua") == 0))
         return cli_usage(c, "the path of a node program cannot contain a colon or end in .lua; make a link to %s", bin);
     for (size_t i = 1; i < c->arguments_count; i++)
-        if (!*c->arguments[i] || strpbrk(c->arguments[i], ": \t\n"))
+        if (!*c->arguments[i] || ends_in_backslash(c->arguments[i]))
             return cli_usage(c,
-                             "an argument of the program cannot be empty or contain a blank or colon, as \"%s\" does; "
+                             "an argument of the program cannot be empty or end in a backslash, as \"%s\" does; "
                              "start the program from a script",
                              c->arguments[i]);
     return 0;

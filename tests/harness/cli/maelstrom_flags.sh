@@ -33,7 +33,8 @@ expect_refused "no program" 'needs --bin' maelstrom test -w echo
 expect_refused "an unknown workload" 'use one of: echo' maelstrom test --bin x -w leader-kill
 expect_refused "a misspelt flag" 'did you mean --time-limit' maelstrom test --bin x --time-limt 3
 expect_refused "a bad concurrency" 'concurrency cannot be' maelstrom test --bin x --concurrency 2m
-expect_refused "an argument with a blank" 'from a script' maelstrom test --bin x 'a b'
+expect_refused "an empty argument" 'from a script' maelstrom test --bin x ''
+expect_refused "a variable that is not set" 'env cannot be "NO_SUCH"' maelstrom test --bin x --env NO_SUCH
 expect_refused "another command" 'test and serve' maelstrom demo
 
 can "node programs" programs || finish
@@ -42,13 +43,16 @@ cp "$program" . # the nodes may not see the tree
 program=$PWD/node.py
 cat >node <<END
 #!/bin/sh
-echo "arguments: \$#, \$*" >&2
+echo "arguments: \$#, \$*; variables: \$FIRST, \$SECOND, \$THIRD" >&2
 exec python3 "$program"
 END
 chmod +x node
-run maelstrom test -w broadcast --bin node --node-count 2 --time-limit 1 --seed 1 --out two a b
+FIRST='x:y=1 z' THIRD=3 run maelstrom test -w broadcast --bin node --node-count 2 --time-limit 1 --seed 1 --out two \
+    --env FIRST --env SECOND=2 'a b' db://h:port=1 'c\:d'
+expect_says "a note says that variables are not inherited" "$out" 'inherit no environment variables; --env'
 expect_status "a bare name as --bin" 0
-expect "the program gets its arguments" grep -qx 'arguments: 2, a b' two/broadcast-*/n1/log
+expect "the program gets its arguments and variables" \
+    grep -qxF 'arguments: 3, a b db://h:port=1 c\:d; variables: x:y=1 z, 2, ' two/broadcast-*/n1/log
 run replay last --out two --trace trace
 expect "the last node has the id n0" grep -q 'n0 gets from c2' trace
 run maelstrom serve --out two
