@@ -106,9 +106,11 @@ int send_results(lua_State *L, const char *failure_code, size_t sent) {
 
 const char *state_receive(struct state *s, int fd, struct buffer *in, size_t most, uint64_t deadline_ns, bool *closed) {
     enum wait w = state_wait(s, fd, POLLIN, deadline_ns);
-    if (w != WAIT_READY) return wait_failure_code(w);
+    if (w == WAIT_CANCELLED) return wait_failure_code(w);
     buffer_reserve(in, most);
-    ssize_t count = recv(fd, in->data + in->size, most, 0);
+    /* In simulated time, a wait whose deadline has passed does not look at the socket. */
+    ssize_t count = recv(fd, in->data + in->size, most, MSG_DONTWAIT);
+    if (count < 0 && errno == EAGAIN && w == WAIT_TIMEOUT) return wait_failure_code(w);
     if (count > 0) in->size += (size_t)count;
     *closed = count == 0;
     return count > 0 || (count < 0 && (errno == EAGAIN || errno == EINTR)) ? NULL : "lost";

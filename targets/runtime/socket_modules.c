@@ -128,15 +128,16 @@ static const char *receive_more(struct state *s, struct tcp *t, uint64_t deadlin
 }
 
 /* receive(what [, timeout]) returns text, or else nil, a failure code and true. `what` is a count of bytes, "line"
- * (returned without its newline), or "all" (everything until the peer closes the connection). */
+ * (returned without its newline), "all" (everything until the peer closes the connection), or "any" (what has
+ * arrived, at least one byte). */
 static int tcp_receive(lua_State *L) {
     struct tcp *t = luaL_checkudata(L, 1, TCP_TYPE);
     const char *what = lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : "";
-    bool line = strcmp(what, "line") == 0, all = strcmp(what, "all") == 0;
-    int is_count = 0;
-    lua_Integer wanted = line || all ? 0 : lua_tointegerx(L, 2, &is_count);
-    luaL_argcheck(L, line || all || (is_count && wanted >= 0 && (size_t)wanted <= THIRD_PARTY_ANSWER_BYTES_MAX), 2,
-                  "\"line\", \"all\" or a count of bytes");
+    bool line = strcmp(what, "line") == 0, all = strcmp(what, "all") == 0, any = strcmp(what, "any") == 0;
+    int is_known = line || all || any;
+    lua_Integer wanted = is_known ? 1 : lua_tointegerx(L, 2, &is_known);
+    luaL_argcheck(L, is_known && wanted >= 0 && (size_t)wanted <= THIRD_PARTY_ANSWER_BYTES_MAX, 2,
+                  "\"line\", \"all\", \"any\" or a count of bytes");
     uint64_t deadline_ns = state_deadline(L, 3);
     state_contact(state_of(L), t->node);
     if (t->fd < 0) return state_failure(L, "lost", true);
@@ -147,7 +148,8 @@ static int tcp_receive(lua_State *L) {
         if (all && t->peer_closed) break;
         if (failure_code) return state_failure(L, failure_code, true);
     }
-    if (!line) taken = all ? t->in.size : (size_t)wanted;
+    while (any && !receive_more(state_of(L), t, 0)) continue; /* the next call meets a failure again */
+    if (!line) taken = all || any ? t->in.size : (size_t)wanted;
     size_t text_size = line ? taken - 1 : taken;
     if (line && text_size && t->in.data[text_size - 1] == '\r') text_size--;
     push_first(L, &t->in, text_size);

@@ -294,6 +294,18 @@ static void tcp_receives_until_the_other_side_closes(void **state) {
     server_end(&s);
 }
 
+static void tcp_receives_whatever_has_arrived(void **state) {
+    struct server s = {0};
+    server_start(&s, "ruok", "imok");
+    struct fixture f = target_start_open("tcp.connect('127.0.0.1', port)",
+                                         "read = function(c) local _, word = c:receive('any', 0) c:send('ruok')\n"
+                                         "  return ok(word .. ' ' .. c:receive('any')) end",
+                                         s.port);
+    assert_string_equal(pool_call(f.pool, "read", nothing, PATIENCE_NS).text, "timeout imok");
+    target_end(f);
+    server_end(&s);
+}
+
 /* Authors of target files often write ok(c:command(...)). */
 static void a_failed_call_is_not_the_value_nil(void **state) {
     struct server s = {0};
@@ -464,6 +476,7 @@ int main(void) {
         cmocka_unit_test(a_closed_connection_is_opened_anew),
         cmocka_unit_test(http_opens_a_closed_connection_by_itself),
         cmocka_unit_test(tcp_receives_until_the_other_side_closes),
+        cmocka_unit_test(tcp_receives_whatever_has_arrived),
         cmocka_unit_test(a_failed_call_is_not_the_value_nil),
         cmocka_unit_test(an_error_within_a_redis_reply_is_no_value),
         cmocka_unit_test(a_stream_is_received_line_by_line),

@@ -62,12 +62,16 @@ local function get(cluster, node)
   done, word = c:start_tls(credentials(cluster))
   if done then done, word = c:send("GET / HTTP/1.1\r\n\r\n") end
   while done and done ~= "" do done, word = c:receive("line") end
+  if done and cluster.settings.by == "any" then
+    os.sleep(0.1)
+    return c:receive("any")
+  end
   if done then return c:receive(SIZE) end
   return nil, word
 end
 return {
   doc = "a server with TLS",
-  settings = { by = { "http", "tcp" }, with = "all", version = "TLSv1_3" },
+  settings = { by = { "http", "tcp", "any" }, with = "all", version = "TLSv1_3" },
   node = function(cluster, node)
     local tls = cluster.tls
     return { argv = { "python3", cluster.here .. "/server.py", node.address, cluster.settings.version },
@@ -97,6 +101,8 @@ for by in http tcp; do
     try by=$by:with=other
     expect_says "$by: another authority is refused" "$(tr '\n' ' ' <out.txt)" ' 0 operations ok.*certificate'
 done
+try by=any --repeat 2
+expect_said "one call receives all records that have arrived" 0 ' ok, 0 failed, 0 unknown'
 mkdir a
 cp tls.lua server.py reads.lua a
 cd a
