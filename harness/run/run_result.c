@@ -22,6 +22,40 @@ json_t *lost_files_json(const struct history *h) {
     return array;
 }
 
+/* Returns whether the node exited or logged a failure in this time. If it has no end, a node also fails by not
+ * recovering. */
+static bool node_fails(const struct runner *r, uint8_t node, uint64_t from_ns, uint64_t until_ns) {
+    for (size_t i = 0; i < r->seen.exits_count; i++) {
+        const struct node_exit *x = &r->seen.exits[i];
+        if (x->node == node && x->time_ns >= from_ns && x->time_ns < until_ns) return true;
+    }
+    for (size_t i = 0; i < r->world->activity.failures_count; i++) {
+        const struct node_failure *f = &r->world->activity.failures[i];
+        if (f->node == node && f->time_ns >= from_ns && f->time_ns < until_ns) return true;
+    }
+    return until_ns == UINT64_MAX && r->recovery.tried && !r->recovery.recovered &&
+           !r->world->ops->node_status(r->world, node).up;
+}
+
+/* Moves a file to the front if its node failed before it lost files again. */
+static void order_lost_files(const struct runner *r, json_t *files) {
+    uint64_t loss_ns[NODES_MAX], until_ns[NODES_MAX];
+    for (size_t node = 0; node < NODES_MAX; node++) loss_ns[node] = until_ns[node] = UINT64_MAX;
+    size_t at = json_array_size(files);
+    for (size_t i = r->history->samples_count; at > 0 && i-- > 0;) {
+        const struct sample *s = &r->history->samples[i];
+        if (s->kind == SAMPLE_NODE_UP) until_ns[s->node] = loss_ns[s->node];
+        if (s->kind != SAMPLE_LOSS) continue;
+        loss_ns[s->node] = s->time_ns;
+        if (node_fails(r, s->node, s->time_ns, until_ns[s->node])) {
+            json_array_insert(files, 0, json_array_get(files, at - 1));
+            json_array_remove(files, at);
+        } else {
+            at--;
+        }
+    }
+}
+
 void result_summarize(const struct runner *r, struct run_result *out) {
     const struct history *h = r->history;
     for (uint32_t op = 0; op < h->count; op++) {
@@ -31,6 +65,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->ops_info = h->count - out->ops_ok - out->ops_fail;
     failures_find(h, FUNCTION_NONE, &out->failures);
     out->lost_files = lost_files_json(h);
+    order_lost_files(r, out->lost_files);
     out->findings = findings_json(h);
     out->changes = runner_membership(r) ? history_changes(h) : NULL;
     out->hosts = json_incref(r->world->caveats.hosts);

@@ -34,6 +34,15 @@ return { nodes = 1, time = 2, min_ops = 10, cluster = { sync = 0.02 },
   workload = register { keys = 16, clients = 10, rate = param("rate", 40), mix = { read = 1, write = 1 } },
   nemesis = every { min = 0.4, max = 0.6, duration = 0.05, fault = disk.power_loss(1, { keep = 0, tear = 0 }) } }
 END
+cat >twice.lua <<'END'
+return { nodes = 2, time = 1, settle = 1, min_ops = 0, workload = register { rate = 1, mix = { read = 1 } },
+  nemesis = function(cluster)
+    for _, node in ipairs { 1, 2, 1, 2 } do
+      sleep(0.1)
+      cluster:during(disk.power_loss(node, { keep = 0, tear = 0 }), 0.01)
+    end
+  end }
+END
 cat >stall.lua <<'END'
 return { nodes = 1, time = 1, min_ops = 1, workload = register { clients = 4, rate = 10, mix = { write = 1 } },
   nemesis = function(cluster) cluster:start(disk.stall(1, { by = 0.3 })) end, checks = { latency { p99 = 0.29 } } }
@@ -112,6 +121,21 @@ check_repeats() {
     expect "a seed loses the same data again" [ "$first" = "$(grep -E '"(file|what|trace_hash)"' <<<"$out") $log" ]
 }
 
+# Each node writes a file without a sync. After its second power loss, n2 fails in the given way.
+check_order() { # how it fails, script
+    cat >fragile.lua <<END
+return { doc = "a test", open = function() return true end, operations = { read = function() return ok(nil) end },
+  node = function(_, node) return { argv = { "sh", "-c", [[echo >>starts; sync; n=\$(wc -l <starts); echo x >\$0\$n
+    if [ \$0\$n = n23 ]; then $2; fi; exec sleep 100]], node.name } } end,
+  ready = function(cluster, node)
+    return process.run { "test", "-e", node.folder .. "/stuck" } ~= 0
+  end }
+END
+    run run twice.lua --target ./fragile.lua --seed 1 --json --no-report
+    expect_says "the lost file of a node that then $1 comes first" "$(jq -r '.lost_files[].file' out.txt | xargs)" \
+        '^n22 n11 n21 n12$'
+}
+
 [ -x /usr/bin/python3 ] || { skip "durability: python3 is not installed"; finish; }
 for world in sim local; do
     [ "$world" = sim ] && needs=programs || needs='syncs|network'
@@ -121,6 +145,8 @@ for world in sim local; do
     check_faults
     check_stores "${1:-}"
     [ "$world" = local ] || check_repeats
+    [ "$world" = local ] || check_order exits 'exit 1'
+    [ "$world" = local ] || check_order "is not ready" ': >stuck'
 done
 echo 'return { workload = register {}, cluster = { writeback = "soon" } }' >bad.lua
 expect_refused "writeback must be a time" 'writeback must be true, false, or from 0.1 to 3600 seconds' run bad.lua
