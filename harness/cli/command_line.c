@@ -318,6 +318,7 @@ struct run_request cli_request(const struct cli *c) {
         .output.record = c->given[OPTION_RECORD],
         .explain = explain_for_report,
         .observers.interrupts = &interrupt_count,
+        .observers.shows_slow_start = !c->quiet,
     };
     return r;
 }

@@ -131,6 +131,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     bool stored = o.report || world_is_real_time(o.world);
     o.output.skip_hash = !result && target_of(o.target)->runs_in_process && !stored;
     o.observers.interrupts = interrupted;
+    o.observers.shows_slow_start = false;
     if (!runner) runner = runner_new();
     if (!rundb && stored) rundb = rundb_open(rundb_path, false, &e); /* if this fails, the runner reports it */
     o.rundb = stored ? rundb : NULL;

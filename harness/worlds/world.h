@@ -112,6 +112,7 @@ struct world_observers {                                 /* who watches a run; e
     struct code_coverage *coverage; /* learns which code real programs run in simulated time */
     /* Counts the user's interrupts. One ends the main phase; two end the run without a report. */
     const volatile sig_atomic_t *interrupts;
+    bool shows_slow_start; /* says on standard error why the nodes are not ready yet */
 };
 
 struct world_caller { /* the caller of a world, and its callbacks */

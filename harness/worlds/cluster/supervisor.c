@@ -10,9 +10,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "targets/node/node.h"
 
-#define TAIL_BYTES 4096
+#define TAIL_BYTES 65536 /* enough for the reason before a long stack trace */
 #define TAIL_LINES 3
 #define LINE_BYTES_MAX 140
 #define LEAVING_NS (15 * NS_PER_S) /* a node may learn of its removal before the members' views show it */
@@ -20,16 +21,24 @@
 #define SHELL_NOT_FOUND 127 /* the exit status of a shell that cannot find a command */
 #define START_POLL_NS (10 * NS_PER_MS)
 #define START_MISTAKE_NS_MAX (10 * NS_PER_S)    /* the shorter wait if the target file has a mistake */
-#define START_INTERRUPTED_NS_MAX (3 * NS_PER_S) /* and after Ctrl-C or SIGTERM */
+#define START_INTERRUPTED_NS_MAX (3 * NS_PER_S) /* and after Ctrl-C or SIGTERM, in real time */
+#define START_SILENT_NS (3 * NS_PER_S) /* in real time; a slow start is shown then, and whenever its time has doubled */
 
 size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size) {
     int fd = open(log, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return 0;
     uint64_t end = (uint64_t)lseek(fd, 0, SEEK_END);
-    if (end - from > size) from = end - size;
+    bool is_cut = end - from > size;
+    if (is_cut) from = end - size;
     ssize_t got = end > from ? pread(fd, out, (size_t)(end - from), (off_t)from) : 0;
     close(fd);
-    return got > 0 ? (size_t)got : 0;
+    if (got <= 0) return 0;
+    if (!is_cut) return (size_t)got;
+    const char *newline = memchr(out, '\n', (size_t)got - 1);
+    size_t skipped = newline ? (size_t)(newline + 1 - out) : 0;
+    if (!newline) memset(out, '.', 3); /* the last line alone is too long */
+    memmove(out, out + skipped, (size_t)got - skipped);
+    return (size_t)got - skipped;
 }
 
 /* Joins the last lines of the log, shortened and oldest first; "" when there are none. Lines that begin with a blank
@@ -309,39 +318,68 @@ void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t
     }
 }
 
-/* In simulated time, the kernel's watchdog handles interrupts. */
-static bool is_interrupted(const struct cluster *c) {
-    return c->host->real_time && world_is_interrupted(&c->world);
+struct start_wait {
+    uint64_t began_ns, limit_ns;       /* in the host's time */
+    uint64_t real_began_ns, silent_ns; /* in real time */
+};
+
+/* Returns the end of a sentence about a node that is not up: the wait, the last reason, and the node's log. */
+static struct error describe_wait(const struct cluster *c, uint8_t node, uint64_t waited_ns) {
+    struct error text, why = c->driver->report(c, node).error;
+    error_set(&text, "after %.0f %s%s%.300s; see its log: %s", (double)waited_ns / 1e9,
+              c->host->real_time ? "s" : "simulated seconds", *why.text ? ": " : "", why.text,
+              c->host->node[node].log[0].path);
+    return text;
+}
+
+/* In real time, this is an error. A simulated run halts, as it does if the kernel's watchdog sees the interrupt. */
+static int interrupt_start(struct cluster *c, uint8_t node, uint64_t waited_ns, struct error *e) {
+    struct history *h = c->world.caller.history;
+    struct error text;
+    error_set(&text, "interrupted before n%u answered requests, %s", node + 1u, describe_wait(c, node, waited_ns).text);
+    if (c->host->real_time) return error_set(e, "%s", text.text);
+    world_warn(&c->world, history_text(h, history_intern(h, text.text)));
+    c->world.caveats.halted = true;
+    return 0;
 }
 
 /* Checks a node that is not up yet. Returns -1 and sets e if it has exited or has taken too long to start. */
-static int check_start_progress(struct cluster *c, uint8_t node, uint64_t waited_ns, struct error *e) {
-    struct node_report report = c->driver->report(c, node);
+static int check_start_progress(struct cluster *c, uint8_t node, struct start_wait *w, struct error *e) {
+    uint64_t waited_ns = host_now_ns(c) - w->began_ns, real_ns = monotonic_ns() - w->real_began_ns;
+    bool halted = c->world.caveats.halted;
     const char *advice = c->node[node].exited_with_0 ? ". If it is a daemon, make it stay in the foreground" : "";
-    if (c->node[node].ended[0])
+    if (c->node[node].ended[0] && !halted)
         return error_set(e, "the cluster did not start: n%u %.*s%s", node + 1u,
                          (int)(sizeof e->text - strlen(advice)) - 32, c->node[node].ended, advice);
-    if (is_interrupted(c) && waited_ns >= START_INTERRUPTED_NS_MAX)
-        return error_set(e, "interrupted before n%u answered requests; see its log: %s", node + 1u,
-                         c->host->node[node].log[0].path);
-    uint64_t limit_ns = c->target->start_limit_ns ? c->target->start_limit_ns : c->driver->start_ns_max;
-    if (waited_ns < limit_ns && !(report.mistake && waited_ns >= START_MISTAKE_NS_MAX)) return 0;
-    return error_set(e, "n%u still does not answer requests after %.0f %s%s%.300s; see its log: %s", node + 1u,
-                     (double)waited_ns / 1e9, c->host->real_time ? "s" : "simulated seconds",
-                     *report.error.text ? ": " : "", report.error.text, c->host->node[node].log[0].path);
+    if (world_is_interrupted(&c->world) && (halted || real_ns >= START_INTERRUPTED_NS_MAX))
+        return interrupt_start(c, node, waited_ns, e);
+    if (halted) return 0;
+    bool mistake = c->driver->report(c, node).mistake;
+    if (waited_ns >= w->limit_ns || (mistake && waited_ns >= START_MISTAKE_NS_MAX))
+        return error_set(e, "n%u still does not answer requests %s%s", node + 1u,
+                         describe_wait(c, node, waited_ns).text,
+                         c->target->start_limit_ns && !mistake ? ". If it is just slow, raise start_limit" : "");
+    if (!c->world.caller.observers.shows_slow_start || real_ns < w->silent_ns) return 0;
+    w->silent_ns = 2 * real_ns;
+    fprintf(stderr, "waiting  up to %g s; n%u is not ready %s\n", (double)w->limit_ns / 1e9, node + 1u,
+            describe_wait(c, node, waited_ns).text);
+    return 0;
 }
 
 int supervisor_start_all(struct cluster *c, struct error *e) {
-    uint64_t began_ns = host_now_ns(c);
+    uint64_t limit_ns = c->target->start_limit_ns ? c->target->start_limit_ns : c->driver->start_ns_max;
+    struct start_wait wait = {host_now_ns(c), limit_ns, monotonic_ns(), START_SILENT_NS};
     for (uint8_t node = 0; node < c->config.nodes; node++) c->node[node].programs = 1;
     for (uint8_t node = 0; node < founders_count(c); node++) start_at(c, node, 0, c->host->node[node].start_ns);
     for (;;) {
         uint8_t node = 0;
         while (node < founders_count(c) && c->world.ops->node_status(&c->world, node).up) node++;
         bool all_up = node == founders_count(c);
+        if (!all_up && check_start_progress(c, node, &wait, e)) return -1;
         if (c->world.caveats.halted) return 0;
-        if (all_up && (!c->driver->start_clients || is_interrupted(c) || c->driver->start_clients(c))) return 0;
-        if (!all_up && check_start_progress(c, node, host_now_ns(c) - began_ns, e)) return -1;
+        /* In simulated time, the kernel's watchdog handles an interrupt while the clients start. */
+        bool gives_up = c->host->real_time && world_is_interrupted(&c->world);
+        if (all_up && (!c->driver->start_clients || gives_up || c->driver->start_clients(c))) return 0;
         c->host->ops->run(c->host, host_now_ns(c) + START_POLL_NS, &c->world.stopping);
     }
 }
