@@ -84,15 +84,23 @@ int folder_make_parents(char *path) {
     return 0;
 }
 
+/* Skips the blocks that lie in a hole. File systems differ in where they have holes, so the checksum ignores zeros. */
 static int copy_contents(int in, int out, uint64_t *checksum) {
+    static uint8_t zeros[BLOCK_BYTES];
     uint8_t block[BLOCK_BYTES];
-    ssize_t size;
-    while ((size = read(in, block, sizeof block)) > 0) {
-        *checksum = hash_bytes(bytes_of(block, (size_t)size), *checksum);
+    off_t end = lseek(in, 0, SEEK_END);
+    if (end < 0 || (out >= 0 && ftruncate(out, end))) return -1;
+    *checksum = hash_mix(*checksum, (uint64_t)end);
+    for (off_t at = 0; (at = lseek(in, at, SEEK_DATA)) >= 0; at += BLOCK_BYTES) {
+        at -= at % BLOCK_BYTES;
+        ssize_t size = pread(in, block, sizeof block, at);
+        if (size <= 0) return (int)size;
+        if (memcmp(block, zeros, (size_t)size) != 0)
+            *checksum = hash_bytes(bytes_of(block, (size_t)size), hash_mix(*checksum, (uint64_t)at));
         errno = ENOSPC; /* the reason for a short write */
-        if (out >= 0 && write(out, block, (size_t)size) != size) return -1;
+        if (out >= 0 && pwrite(out, block, (size_t)size, at) != size) return -1;
     }
-    return (int)size;
+    return errno == ENXIO ? 0 : -1;
 }
 
 static int copy_file(const char *from, const char *to, uint64_t *checksum) {

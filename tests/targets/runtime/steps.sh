@@ -241,4 +241,23 @@ target slow.lua <<<'start_limit = 80, setup = function() os.sleep(70) end'
 run run once.lua --target ./slow.lua --no-report
 expect_status "and allows a step more than a minute" 0
 
+# The quoted end of the log is cut within the frames. Only the second text is longer than all that harrow reads.
+for frames in 500 5000; do
+    [ $frames = 500 ] && quoted='the end of n[12]/log: out of cheese$' || quoted='see n[12]/log$'
+    never "the quote of a log with $frames frames begins at a line" "$quoted" "node = function() return { argv = {
+        'sh', '-c', 'echo out of cheese; yes \" at_some_frame_of_the_stack\" | head -n $frames; exit 3' } } end"
+done
+
+target sparse.lua <<'END'
+prepare = function() return { commands = { { "sh", "-c",
+  "truncate -s 100M data/device; echo middle >>data/device; truncate -s 300M data/device" } } } end,
+node = function() return { argv = { "sh", "-c",
+  "echo $(stat -c %s data/device) $(dd if=data/device bs=1 skip=100M count=6 status=none); exec sleep 100" } } end,
+END
+XDG_CACHE_HOME=$PWD/holes run run once.lua --target ./sparse.lua --no-report --out sparse
+XDG_CACHE_HOME=$PWD/holes run replay last --out sparse # which keeps the disks
+expect "a sparse file keeps its size and its data" grep -qx '314572800 middle' sparse/*/n2/log
+expect "the nodes' disks are kept" [ "$(find holes sparse -name device | wc -l)" -ge 3 ]
+expect "and its holes, in the cache and on the disks" between "$(du -skc holes sparse | awk 'END {print $1}')" 1 3000
+
 finish
