@@ -71,8 +71,9 @@ static bool note_write(void *context, uint32_t op, struct access a) {
 
 struct first_value {
     struct writes *writes;
-    struct value value; /* NIL: not seen */
-    bool found_nothing; /* a read returned NIL */
+    bool found_nothing;   /* a read returned NIL */
+    struct map64 keys;    /* the ids of those in `by_key` */
+    struct buffer by_key; /* struct access: the result of held_at_first */
 };
 
 static bool note_read(void *context, uint32_t op, struct access a) {
@@ -80,27 +81,69 @@ static bool note_read(void *context, uint32_t op, struct access a) {
     if (a.write) return true;
     f->found_nothing = a.value.kind == VALUE_NIL;
     if (f->found_nothing) return false;
-    if (f->value.kind != VALUE_NIL) return true;
-    const uint64_t *begun_ns = map64_get(&f->writes->begun_ns, id_of(f->writes, a));
-    if (!begun_ns || *begun_ns > f->writes->h->complete_ns[op]) f->value = a.value;
+    uint64_t id = id_of(f->writes, a);
+    const uint64_t *begun_ns = map64_get(&f->writes->begun_ns, id);
+    bool fresh = false;
+    if (!begun_ns || *begun_ns > f->writes->h->complete_ns[op]) map64_put(&f->keys, id >> 32, &fresh);
+    if (fresh) buffer_append(&f->by_key, &a, sizeof a);
     return true;
 }
 
 #define ACCESS_BYTES 64u /* in the tables of `writes`, at most */
 
-/* Returns a value that was read before anybody began to write it. NIL if there is none, or if a read found nothing. */
-static struct value held_at_first(const struct history *h, struct budget *b) {
+/* Returns a struct access for each key from which a value was read before anybody began to write it. Returns none if a
+ * read found nothing. */
+static struct buffer held_at_first(const struct history *h, struct budget *b) {
     uint64_t bytes = ((uint64_t)h->count + h->pool_count) * ACCESS_BYTES;
-    if (!budget_claim(b, bytes)) return VALUE_OF_NIL;
+    if (!budget_claim(b, bytes)) return (struct buffer){0};
     struct writes writes = {.h = h};
-    struct first_value first = {.writes = &writes, .value = VALUE_OF_NIL};
+    struct first_value first = {.writes = &writes};
     values_clear(&writes.values);
     visit_accesses(h, note_write, &writes);
     visit_accesses(h, note_read, &first);
     values_free(&writes.values);
     map64_free(&writes.begun_ns);
     budget_release(b, bytes);
-    return first.found_nothing ? VALUE_OF_NIL : first.value;
+    map64_free(&first.keys);
+    if (first.found_nothing) first.by_key.size = 0;
+    return first.by_key;
+}
+
+static uint32_t write_step_name(const struct history *h) {
+    uint32_t name = history_find_string(h, "w");
+    return name != NO_STRING ? name : history_find_string(h, "write");
+}
+
+/* Returns a copy of h that begins with a write of each value. It has its own columns and pool, and shares the rest. */
+static struct history with_first_writes(const struct history *h, const struct access *first, uint32_t count,
+                                        bool transactions) {
+    struct history copy = *h;
+    uint32_t name = write_step_name(h), process = 0;
+    copy.count = copy.capacity = 0;
+    copy.columns = NULL;
+    copy.overridden = NULL;
+    copy.pool_capacity = h->pool_count + 4 * count;
+    copy.pool = xmalloc_large(copy.pool_capacity * sizeof *copy.pool);
+    if (h->pool_count) memcpy(copy.pool, h->pool, h->pool_count * sizeof *copy.pool);
+    history_reserve(&copy, h->count + count);
+    for (uint32_t op = 0; op < h->count; op++) {
+        history_copy_op(&copy, count + op, h, op);
+        copy.invoke_ns[count + op]++; /* after the writes */
+        if (h->complete_ns[op] < UINT64_MAX - 1) copy.complete_ns[count + op]++;
+        if (h->process[op] >= process) process = h->process[op] + 1;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct value v = first[i].value;
+        uint32_t key = transactions || first[i].key.kind == VALUE_NIL ? NO_STRING : first[i].key.string;
+        if (transactions) {
+            struct value micro = history_list(&copy, (struct value[]){string_of(name), first[i].key, v}, 3);
+            v = history_list(&copy, &micro, 1);
+        }
+        history_invoke(&copy, 0, 0, process + i, NODE_NONE, transactions ? OP_TXN : OP_WRITE, key, v);
+        history_complete(&copy, i, 0, OP_OK, transactions ? v : VALUE_OF_NIL, NO_STRING);
+    }
+    copy.count += h->count;
+    return copy;
 }
 
 static bool note_change(void *context, uint32_t op, struct access a) {
@@ -333,12 +376,8 @@ static bool try_rivals(struct choice *c) {
     return false;
 }
 
-/* Describes in `why` how the verdict changes if registers held a value before the first write. */
-static void try_initial_value(struct choice *c, struct buffer *why) {
-    bool transactions = strcmp(c->first->name, "rw-register") == 0 || strcmp(c->first->name, "multi-register") == 0;
-    if (!transactions && !c->first->takes_initial) return;
-    struct value initial = held_at_first(c->h, &c->budget);
-    if (initial.kind == VALUE_NIL) return;
+/* Describes in `why` how the verdict changes if all registers held this value before the first write. */
+static void try_initial_value(struct choice *c, struct value initial, bool transactions, struct buffer *why) {
     struct check_options left = budget_left_as_options(&c->budget, c->o);
     struct check_result r;
     struct buffer value = {0};
@@ -356,10 +395,34 @@ static void try_initial_value(struct choice *c, struct buffer *why) {
     check_result_free(&r);
 }
 
+/* The same, if each key began with a value of its own. */
+static void try_initial_values(struct choice *c, const struct access *first, uint32_t count, bool transactions,
+                               struct buffer *why) {
+    struct check_options left = budget_left_as_options(&c->budget, c->o);
+    struct history copy = with_first_writes(c->h, first, count, transactions);
+    struct check_result r;
+    left.verdict_only = true;
+    checker_check(transactions ? checker_find("multi-register") : c->first, &copy, &left, &r);
+    if (r.verdict != VERDICT_INVALID)
+        buffer_printf(why, "%s if each key began with a value of its own (begin the file with a write of each)",
+                      r.verdict == VERDICT_VALID ? "valid" : "not decided");
+    check_result_free(&r);
+    free(copy.columns);
+    free(copy.pool);
+}
+
 /* Tries the readings of an invalid history that are not a matter of the model. */
 static void try_other_readings(struct choice *c) {
     struct buffer why = {0};
-    try_initial_value(c, &why);
+    bool transactions = is_word_of("rw-register multi-register", c->first->name);
+    struct buffer held = transactions || c->first->takes_initial ? held_at_first(c->h, &c->budget) : (struct buffer){0};
+    const struct access *first = (const void *)held.data;
+    uint32_t count = (uint32_t)(held.size / sizeof *first);
+    if (count) try_initial_value(c, first[0].value, transactions, &why);
+    bool writes = !transactions || write_step_name(c->h) != NO_STRING;
+    if (!why.size && count > 1 && writes && !has_only_reads(c->h))
+        try_initial_values(c, first, count, transactions, &why);
+    buffer_free(&held);
     if (!why.size && has_only_reads(c->h))
         buffer_printf(&why, "valid if the operations that changed the values are missing from the file");
     if (!why.size && writes_insert(c->h))
@@ -368,6 +431,11 @@ static void try_other_readings(struct choice *c) {
                       "for a set)",
                       is_sequential_writes(c->h) ? "sequential-writes" : "causal-reverse");
     if (why.size) doubt(buffer_text(&why), c->first->name, c->out);
+    if (strcmp(c->first->name, "counter") == 0 && c->h->untimed && !has_final_reads(c->h))
+        result_caveat(c->out,
+                      "if reads may be stale, use --model %s on a file that marks the final reads, as Maelstrom's "
+                      "history.edn does and its history.txt does not",
+                      subtracts(c->h) ? "pn-counter" : "g-counter");
     buffer_free(&why);
 }
 

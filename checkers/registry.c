@@ -65,6 +65,12 @@ static bool is_plain_queue(const struct history *h) {
     return true;
 }
 
+static bool is_queue_without_acks(const struct history *h) {
+    for (uint32_t f = 0; f < h->custom_count; f++)
+        if (is_word_of("ack nack extend", history_text(h, h->custom[f]))) return false;
+    return is_plain_queue(h);
+}
+
 static bool is_list(const struct history *h) {
     return has_function(h, OP_APPEND);
 }
@@ -167,6 +173,7 @@ static const struct checker checkers[] = {
      .doc = "transfers between accounts: the total is constant, no balance is negative",
      .functions = "txn read transfer",
      .fits = is_bank_of_balances,
+     .options = {&total_option},
      .check = check_bank},
     {.name = "register", .doc = "one value, linearizable", .functions = "read write", .takes_initial = true},
     {.name = "cas-register",
@@ -258,8 +265,8 @@ static const struct checker checkers[] = {
      .check = check_fifo_at_least_once},
     {.name = "total-queue",
      .doc = "a queue: every enqueued element is dequeued (as in Jepsen)",
-     .functions = "enqueue dequeue drain",
-     .fits = is_plain_queue,
+     .functions = "enqueue dequeue drain ack nack extend",
+     .fits = is_queue_without_acks,
      .check = check_total_queue},
     {.name = "stack",
      .doc = "last in, first out, linearizable, near-linear",

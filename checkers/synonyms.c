@@ -5,6 +5,8 @@
 
 #include "history/adapt.h"
 
+#define DECREMENTS "decrement decr dec"
+
 /* A name in two rows is decided by the other operations: put with get is a write, and put with take an enqueue. */
 static const struct {
     const char *function, *names;
@@ -14,6 +16,7 @@ static const struct {
     {"cas", "compare-and-set compare-and-swap"},
     {"delete", "del remove"},
     {"remove", "del delete"},
+    {"add", "increment incr inc " DECREMENTS},
     {"txn", "transaction"},
     {"acquire", "lock try-lock try-acquire"},
     {"release", "unlock"},
@@ -42,12 +45,12 @@ static bool uses(const struct history *h, const bool *seen, const char *name) {
     return false;
 }
 
-/* A history with both get and read means two things by them. Only the ways to acquire a lock can be mixed. */
+/* A history with both get and read means two things by them. Only the ways to acquire or add can be mixed. */
 static bool find_rule(const struct history *h, const bool *seen, const struct checker *c, struct renaming *rule) {
     for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++) {
         const char *to = rule->to = synonyms[i].function;
         if (!is_among(synonyms[i].names, rule->from) && !(to && is_among(to, rule->from))) continue;
-        if (!to || (is_word_of(c->functions, to) && (!uses(h, seen, to) || strcmp(to, "acquire") == 0))) return true;
+        if (!to || (is_word_of(c->functions, to) && (!uses(h, seen, to) || is_word_of("acquire add", to)))) return true;
     }
     return false;
 }
@@ -63,6 +66,24 @@ static int find_rules(const struct history *h, const bool *seen, const struct ch
     return count;
 }
 
+/* Prepares the operations that a rule turns into adds: a missing amount is 1, and that of a decrement is negative. */
+static void set_amounts(struct history *h, const struct renaming *rule) {
+    if (!rule->to || strcmp(rule->to, "add") != 0 || is_among("add", rule->from)) return;
+    uint16_t f = history_function(h, rule->from);
+    bool down = is_among(DECREMENTS, rule->from);
+    for (uint32_t op = 0; op < h->count; op++) {
+        struct value *amount = &h->argument[op];
+        if (h->f[op] != f) continue;
+        if (history_value_equal(h, *amount, h->result[op])) h->result[op] = VALUE_OF_NIL;
+        if (amount->kind == VALUE_LIST && amount->size == 2) amount = &h->pool[amount->first + 1]; /* [key amount] */
+        int64_t n = 1;
+        if (amount->kind == VALUE_NIL) history_caveat(h, "%s without a value counts 1", rule->from);
+        if (amount->kind == VALUE_NIL || history_integer(h, *amount, &n))
+            *amount = VALUE_OF_INT(down && n > 0 ? -n : n);
+    }
+    if (down) history_caveat(h, "%s subtracts", rule->from);
+}
+
 int adopt_synonyms(struct history *h, const struct checker *c, struct error *e) {
     struct renaming rules[OP_CUSTOM + 256];
     bool seen[OP_CUSTOM + 256] = {false};
@@ -74,7 +95,9 @@ int adopt_synonyms(struct history *h, const struct checker *c, struct error *e) 
         if (count == 0 && (c || checker_understands(&checks[i], h))) return 0;
         if (count > 0 && !first) first = &checks[i];
     }
-    return first ? history_rename(h, rules, (size_t)find_rules(h, seen, first, rules), e) : 0;
+    size_t count = first ? (size_t)find_rules(h, seen, first, rules) : 0;
+    for (size_t i = 0; i < count; i++) set_amounts(h, &rules[i]);
+    return history_rename(h, rules, count, e);
 }
 
 static bool has_text(const struct history *h, struct value v) {
@@ -109,4 +132,22 @@ void adopt_numbers_as_text(struct history *h) {
         if (v && history_integer(h, *v, &number)) *v = VALUE_OF_INT(number);
     }
     history_caveat(h, "strings of digits were taken for numbers");
+}
+
+int adopt_empty_strings(struct history *h, const char *name, struct error *e) {
+    bool appends = false, deletes = false, reads = false, empty = false;
+    for (uint32_t op = 0; op < h->count; op++) {
+        bool read = h->f[op] == OP_READ;
+        struct value v = read ? h->result[op] : h->argument[op];
+        appends |= h->f[op] == OP_APPEND;
+        deletes |= h->f[op] == OP_DELETE;
+        if (h->f[op] == OP_DELETE || (read && h->status[op] != OP_OK)) continue;
+        if (v.kind != VALUE_STRING || (!read && h->f[op] != OP_WRITE && h->f[op] != OP_APPEND)) return 0;
+        reads |= read;
+        empty |= read && history_value_is(h, v, "");
+    }
+    if (!(appends && reads) && !(deletes && empty)) return 0;
+    if (empty) history_caveat(h, "\"\" was taken for a missing key");
+    if (appends) history_caveat(h, "append was taken to extend a string, which is shown as a list of its parts");
+    return split_appended_strings(h, name, e);
 }

@@ -9,3 +9,6 @@ int adopt_synonyms(struct history *h, const struct checker *c, struct error *e);
 /* Stores such as Redis return numbers as text. Converts them in histories of counters, and of registers to which only
  * numbers were written and from which only text was read. */
 void adopt_numbers_as_text(struct history *h);
+/* In many stores of strings, a missing key reads as "", and append extends a string. Converts such a history if it has
+ * appends or deletes, and all its reads returned strings. `name` is for the error. */
+int adopt_empty_strings(struct history *h, const char *name, struct error *e);

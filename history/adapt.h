@@ -10,6 +10,9 @@ typedef enum edit edit_function(void *context, struct history *h, uint32_t op);
  * fails, it sets e. After -1, h may only be cleared or freed. */
 int history_edit(struct history *h, edit_function *edit, void *context, struct error *e);
 
+/* Strings that grow by appends become lists of what was put and appended, and "" becomes nil (porcupine.c). */
+int split_appended_strings(struct history *h, const char *name, struct error *e);
+
 struct renaming {
     const char *from, *to; /* to NULL: drop these operations */
 };

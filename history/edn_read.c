@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "history/adapt.h"
+
 static bool is_number(struct bytes raw) {
     return raw.data && (*raw.data == '-' || (*raw.data >= '0' && *raw.data <= '9'));
 }
@@ -71,7 +73,8 @@ static bool read_key(struct events *ev, struct line *l) {
         int size = snprintf(l->key_digits, sizeof l->key_digits, "%lld", (long long)key.integer);
         l->event.key = bytes_of(l->key_digits, (size_t)size);
     }
-    return events_key_kind(ev, l->event.key, key.kind == VALUE_INT);
+    l->key_is_number = key.kind == VALUE_INT;
+    return events_key_kind(ev, l->event.key, l->key_is_number);
 }
 
 static void note(struct events *ev, const struct line *l) {
@@ -133,7 +136,7 @@ static bool is_nobodys(struct events *ev, const struct line *l) {
     if (numbered && !info) return false;
     if (!line_name(ev, l, FIELD_PROCESS, &process) || !line_name(ev, l, FIELD_F, &f)) return false; /* refused soon */
     if (process.data && bytes_equal(process, bytes_str("nemesis"))) return true;
-    if (!info || (process.data && !events_named_process(ev, process, &number))) return false;
+    if (!info || line_is_record(ev, l) || (process.data && !events_named_process(ev, process, &number))) return false;
     if (events_began(ev)) return !events_is_open(ev, number);
     return !numbered && f.data && !bytes_equal(f, bytes_str("txn"));
 }
@@ -159,7 +162,7 @@ static const char mark[] = ";; harrow:", mark_times[] = "exact times", mark_keys
 static uint32_t edn_field_of(struct edn_importer *in, uint32_t before, struct bytes name) {
     struct edn_expected *expected = &in->expected[before];
     if (bytes_equal(name, expected->name)) return expected->field;
-    uint32_t field = line_field_of(name);
+    uint32_t field = line_field_of(&in->events, name);
     if (field == FIELD_COUNT && !bytes_equal(name, line_field_names[FIELD_INDEX])) return EDN_FIELDS;
     *expected = (struct edn_expected){line_field_names[field], field};
     return field;

@@ -32,6 +32,9 @@ void events_free(struct events *ev) {
     map64_free(&ev->key_is_number);
     buffer_free(&ev->changed_values);
     buffer_free(&ev->added_names);
+    buffer_free(&ev->records);
+    map64_free(&ev->ignored);
+    buffer_free(&ev->ignored_names);
 }
 
 uint8_t events_node(struct bytes name) {

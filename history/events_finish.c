@@ -130,9 +130,14 @@ static bool is_unknown(const struct history *h, struct value v) {
     return unknown;
 }
 
-/* The [key value] of an operation, or nil. */
+/* [key old new] */
+static bool is_flat_cas(const struct history *h, uint32_t op, struct value v) {
+    return h->f[op] == OP_CAS && v.kind == VALUE_LIST && v.size == 3 && value_is_scalar(h->pool[v.first]);
+}
+
+/* The [key value] or [key old new] of an operation, or nil. */
 static struct value pair_of(const struct history *h, uint32_t op) {
-    if (is_pair(h, h->argument[op])) return h->argument[op];
+    if (is_pair(h, h->argument[op]) || is_flat_cas(h, op, h->argument[op])) return h->argument[op];
     bool only_in_result = h->argument[op].kind == VALUE_NIL && is_pair(h, h->result[op]);
     return only_in_result ? h->result[op] : VALUE_OF_NIL;
 }
@@ -171,7 +176,7 @@ static bool values_are_keyed(struct history *h) {
         if (pair.kind == VALUE_NIL || pair.first != h->argument[op].first) continue;
         struct value second = h->pool[pair.first + 1];
         if (h->f[op] == OP_READ && is_unknown(h, second)) certain = true;
-        if (h->f[op] == OP_CAS && second.kind == VALUE_LIST && second.size == 2) certain = true;
+        if (h->f[op] == OP_CAS && (pair.size == 3 || (second.kind == VALUE_LIST && second.size == 2))) certain = true;
         if (h->f[op] == OP_TXN && events_is_transaction(h, second)) certain = true;
         if (!certain && !likely && second.kind == VALUE_NIL) likely = takes_no_argument(h, h->f[op]);
     }
@@ -189,7 +194,8 @@ static bool take_key(struct events *ev, struct value key, uint32_t *out) {
     return true;
 }
 
-static struct value without_key(const struct history *h, struct value v, struct value key) {
+static struct value without_key(const struct history *h, uint32_t op, struct value v, struct value key) {
+    if (is_flat_cas(h, op, v)) return (struct value){.kind = VALUE_LIST, .size = 2, .first = v.first + 1};
     bool paired = is_pair(h, v) && history_value_equal(h, h->pool[v.first], key);
     return paired ? h->pool[v.first + 1] : v;
 }
@@ -202,8 +208,8 @@ static bool split_values(struct events *ev) {
         if (pair.kind == VALUE_NIL) continue;
         struct value key = h->pool[pair.first];
         if (!take_key(ev, key, &h->key[op])) return false;
-        h->argument[op] = without_key(h, h->argument[op], key);
-        h->result[op] = without_key(h, h->result[op], key);
+        h->argument[op] = without_key(h, op, h->argument[op], key);
+        h->result[op] = without_key(h, op, h->result[op], key);
         some_key = h->key[op];
     }
     for (uint32_t op = 0; op < h->count; op++) /* without an answer it agrees with every key */
@@ -263,6 +269,16 @@ static void settle_versions(struct history *h) {
     }
 }
 
+/* Some converters from EDN keep the colons: [":w", 4, 1]. */
+static void drop_colons(struct history *h, struct value steps) {
+    for (uint32_t i = 0; steps.kind == VALUE_LIST && i < steps.size; i++) {
+        struct value step = h->pool[steps.first + i];
+        if (step.kind != VALUE_LIST || step.size == 0 || h->pool[step.first].kind != VALUE_STRING) continue;
+        const char *name = history_text(h, h->pool[step.first].string);
+        if (*name == ':') h->pool[step.first].string = history_intern(h, name + strspn(name, ":"));
+    }
+}
+
 void events_number_processes(const struct events *ev, struct import_result *result) {
     if (!ev->added_processes) return;
     struct history *h = ev->h;
@@ -277,10 +293,19 @@ void events_number_processes(const struct events *ev, struct import_result *resu
 
 bool events_finish(struct events *ev, bool keyed) {
     struct history *h = ev->h;
+    if (ev->records.size && !records_import(ev)) return false;
+    if (ev->unseen_ended)
+        history_caveat(h, "the file has no invocations, so each operation may have begun at any time before its end");
+    line_name_ignored_fields(ev);
     if ((keyed || values_are_keyed(h)) && !split_values(ev)) return false;
     if (ev->changed_values.size)
         resolve_changed_values(h, (const uint32_t *)(const void *)ev->changed_values.data,
                                ev->changed_values.size / sizeof(uint32_t));
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (h->f[op] != OP_TXN) continue;
+        drop_colons(h, h->argument[op]);
+        drop_colons(h, h->result[op]);
+    }
     if (values_have_versions(h)) settle_versions(h);
     return true;
 }

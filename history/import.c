@@ -132,6 +132,13 @@ static int read_text(struct text *t, enum history_format format, struct history 
     if (text_start(t, e)) return -1;
     if (t->source && t->whole && text_is_blank(bytes_of(t->at, (size_t)(t->end - t->at))))
         return error_set(e, "%s is empty", t->name);
+    if (format == FORMAT_GUESS && is_from_etcd_report(beginning(t)) && !contains(beginning(t), "\"Type\":"))
+        return error_set(e,
+                         "%s: these are operations of porcupine, and only their own model knows what Input and Output "
+                         "mean. Convert them, with your names for the fields: jq -c '.[] | {process: .ClientId, type: "
+                         "\"ok\", f: .Input.Op, key: .Input.Key, value: .Input.Value, result: .Output.Value, start: "
+                         ".Call, end: .Return}'",
+                         t->name);
     if (format == FORMAT_ETCD_REPORT || (format == FORMAT_GUESS && is_from_etcd_report(beginning(t))))
         return error_set(e, "%s: a report of etcd's robustness tests is a folder; name the one that holds client-1",
                          t->name);

@@ -51,9 +51,6 @@ int jsonl_read(struct text *t, struct history *h, struct import_result *result, 
 int edn_read(struct text *t, struct history *h, struct import_result *result, struct error *e);
 int etcd_report_read(const char *folder, struct history *h, struct import_result *result, struct error *e);
 
-/* Strings that grow by appends become lists of what was put and appended (porcupine.c). */
-int split_appended_strings(struct history *h, const char *name, struct error *e);
-
 enum event_type { EVENT_INVOKE, EVENT_OK, EVENT_FAIL, EVENT_INFO };
 
 struct event { /* of a client; borrows its texts */
@@ -109,6 +106,11 @@ struct events {
     bool unseen_ended;            /* at least one of those was not info */
     uint8_t takes_argument[256];  /* by custom function: 0 not known yet, 1 yes, 2 no */
     struct buffer changed_values; /* uint32_t: operations that ended with another value than they were invoked with */
+    struct buffer records;        /* operations with a start and an end, until records_import */
+
+    uint32_t client_fields;      /* a bit for each enum field that an event of a client had */
+    struct map64 ignored;        /* hashes of the names of the fields that were ignored */
+    struct buffer ignored_names; /* the first of them, for the caveat */
 
     struct memo_slot texts[EVENTS_TEXT_SLOTS], functions[EVENTS_FUNCTION_SLOTS];
 
@@ -232,6 +234,8 @@ enum field {
     FIELD_ROLE,
     FIELD_TERM,
     FIELD_AFTER,
+    FIELD_START,
+    FIELD_END,
     FIELD_COUNT,
     FIELD_INDEX = FIELD_COUNT, /* of EDN */
 };
@@ -263,7 +267,16 @@ static inline void line_put(struct line *l, uint32_t field, struct bytes raw) {
 }
 
 extern const struct bytes line_field_names[FIELD_COUNT + 1];
-enum field line_field_of(struct bytes name); /* FIELD_COUNT: some other */
+/* Returns FIELD_COUNT for "index", and for a field that is ignored. */
+enum field line_field_of(struct events *ev, struct bytes name);
+void line_name_ignored_fields(struct events *ev); /* adds a caveat, after the last event */
+
+/* Whether the line is a whole operation (records.c). Beside invocations or a time, "start" means something else. */
+static inline bool line_is_record(const struct events *ev, const struct line *l) {
+    return line_has(l, FIELD_START) && !line_has(l, FIELD_TIME) && l->event.type != EVENT_INVOKE && !events_began(ev);
+}
+bool records_add(struct events *ev, const struct line *l);
+bool records_import(struct events *ev); /* needs at least one record */
 
 /* Points the scanner at a field, whose syntax is already checked. Returns false if it is absent or null. */
 bool line_at(struct events *ev, const struct line *l, uint32_t field);

@@ -12,7 +12,7 @@ static bool read_process(struct events *ev, struct line *l) {
     if (j->at < j->end && *j->at == '"') {
         struct bytes text;
         if (!json_string_token(j, &text)) return false;
-        l->nemesis = bytes_equal(text, bytes_str("nemesis"));
+        l->nemesis = bytes_equal(text, bytes_str("nemesis")) || bytes_equal(text, bytes_str(":nemesis"));
         return l->nemesis || events_named_process(ev, text, &l->event.process);
     }
     if (j->at < j->end && *j->at == 'n') {
@@ -98,7 +98,7 @@ static bool read_line(struct events *ev, struct line *l) {
         struct bytes name;
         if (!json_string_token(j, &name)) return false;
         if (!json_take(j, ':')) return json_expected(j, "':'");
-        enum field field = line_field_of(name);
+        enum field field = line_field_of(ev, name);
         uint32_t already = l->seen;
         if (read_field(ev, l, field)) continue;
         if (!j->ran_out && field < FIELD_COUNT && !(already >> field & 1)) {
@@ -227,8 +227,8 @@ static int import_lines(struct events *ev, struct text *t, struct import_result 
 int jsonl_read(struct text *t, struct history *h, struct import_result *result, struct error *e) {
     struct events *ev = xmalloc(sizeof *ev);
     /* Jepsen's events have an index, and are in that order, whatever their times. */
-    size_t size = (size_t)(t->end - t->at);
-    bool ordered = memmem(t->at, size < TEXT_LOOK_BYTES ? size : TEXT_LOOK_BYTES, "\"index\":", 8) != NULL;
+    size_t size = (size_t)(t->end - t->at), look = size < TEXT_LOOK_BYTES ? size : TEXT_LOOK_BYTES;
+    bool ordered = memmem(t->at, look, "\"index\":", 8) || memmem(t->at, look, "\":index\":", 9);
     events_start(ev, h, ordered ? EVENTS_ORDER : EVENTS_TIMES);
     int rc = import_lines(ev, t, result, e);
     if (rc == 0 && !events_finish(ev, false)) rc = error_set(e, "%s: %s", t->name, ev->json.why.text);

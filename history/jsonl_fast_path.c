@@ -259,7 +259,7 @@ static const uint8_t *read_known_shape(const struct fast_path *fast, struct even
 
 /* Skips to the value of the next field, or to the next line. `first` is the '{' or ',' that precedes the field's
  * name. */
-static const uint8_t *next_field(const uint8_t *at, uint8_t first, uint32_t *field) {
+static const uint8_t *next_field(struct events *ev, const uint8_t *at, uint8_t first, uint32_t *field) {
     struct bytes name;
     if (*at == '}' && first == ',') {
         at = skip_spaces(at + 1);
@@ -274,7 +274,7 @@ static const uint8_t *next_field(const uint8_t *at, uint8_t first, uint32_t *fie
     if (!at) return NULL;
     at = skip_spaces(at);
     if (*at != ':') return NULL;
-    *field = line_field_of(name);
+    *field = line_field_of(ev, name);
     return skip_spaces(at + 1);
 }
 
@@ -293,7 +293,7 @@ static const uint8_t *read_and_learn_shape(struct fast_path *fast, struct events
     for (uint8_t first = '{';; first = ',') {
         const uint8_t *start = at;
         uint32_t field, bit;
-        at = next_field(at, first, &field);
+        at = next_field(ev, at, first, &field);
         if (!at) return NULL;
         shape_add(part, start, (size_t)(at - start), field);
         if (field == JOINT_END) break;

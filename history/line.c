@@ -10,22 +10,58 @@ const struct bytes line_field_names[FIELD_COUNT + 1] = {
     [FIELD_FINAL] = NAMED("final"),     [FIELD_RESULT] = NAMED("result"), [FIELD_NAME] = NAMED("name"),
     [FIELD_FAULT] = NAMED("fault"),     [FIELD_COLOUR] = NAMED("colour"), [FIELD_AFFECTED] = NAMED("affected"),
     [FIELD_OFFERED] = NAMED("offered"), [FIELD_ROLE] = NAMED("role"),     [FIELD_TERM] = NAMED("term"),
-    [FIELD_AFTER] = NAMED("after"),     [FIELD_INDEX] = NAMED("index"),
+    [FIELD_AFTER] = NAMED("after"),     [FIELD_START] = NAMED("start"),   [FIELD_END] = NAMED("end"),
+    [FIELD_INDEX] = NAMED("index"),
 #undef NAMED
 };
 
-enum field line_field_of(struct bytes name) {
-    enum field i = 0;
-    while (i < FIELD_COUNT && !bytes_equal(name, line_field_names[i])) i++;
-    if (i < FIELD_COUNT) return i;
-    if (bytes_equal(name, bytes_str("final?"))) return FIELD_FINAL; /* Jepsen's name for it */
-    /* Jepsen's Kafka test marks only the assign with which its final phase begins. */
-    if (bytes_equal(name, bytes_str("seek-to-beginning?"))) return FIELD_FINAL;
-    for (i = 0; i < FIELD_COUNT; i++) /* programs in Go write "Process" */
-        if (name.size == line_field_names[i].size &&
-            strncasecmp((const char *)name.data, (const char *)line_field_names[i].data, name.size) == 0)
-            break;
-    return i;
+#define IGNORED_NAMES_MAX 12u
+#define IGNORED_NAME_BYTES_MAX 40u
+
+static void ignore_field(struct events *ev, struct bytes name) {
+    bool fresh = false;
+    if (ev->ignored.count <= IGNORED_NAMES_MAX) map64_put(&ev->ignored, hash_bytes(name, 0), &fresh);
+    if (!fresh) return;
+    if (ev->ignored.count > 1) buffer_printf(&ev->ignored_names, ", ");
+    if (name.size > IGNORED_NAME_BYTES_MAX) name.size = IGNORED_NAME_BYTES_MAX;
+    if (ev->ignored.count > IGNORED_NAMES_MAX)
+        buffer_printf(&ev->ignored_names, "and more");
+    else
+        json_print_string(name, &ev->ignored_names);
+}
+
+void line_name_ignored_fields(struct events *ev) {
+    for (uint32_t field = FIELD_NAME; field < FIELD_COUNT; field++)
+        if ((field != FIELD_AFTER || ev->records.size) && ev->client_fields >> field & 1)
+            ignore_field(ev, line_field_names[field]);
+    const struct buffer *names = &ev->ignored_names;
+    if (names->size) history_caveat(ev->h, "ignored fields: %.*s", (int)names->size, (const char *)names->data);
+}
+
+/* Programs in Go write "Process", and some converters from EDN ":process". */
+static bool is_spelling_of(struct bytes name, struct bytes usual) {
+    if (name.size && name.data[0] == ':') name = bytes_of(name.data + 1, name.size - 1);
+    return name.size == usual.size && strncasecmp((const char *)name.data, (const char *)usual.data, name.size) == 0;
+}
+
+enum field line_field_of(struct events *ev, struct bytes name) {
+    static const struct {
+        const char *name;
+        enum field field;
+    } others[] = {
+        {"final?", FIELD_FINAL},             /* Jepsen's name for it */
+        {"seek-to-beginning?", FIELD_FINAL}, /* Jepsen's Kafka test marks only the assign that begins its final phase */
+        {"start_time", FIELD_START},
+        {"startTime", FIELD_START},
+        {"end_time", FIELD_END},
+        {"endTime", FIELD_END},
+    };
+    for (enum field i = 0; i <= FIELD_INDEX; i++)
+        if (is_spelling_of(name, line_field_names[i])) return i;
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (is_spelling_of(name, bytes_str(others[i].name))) return others[i].field;
+    ignore_field(ev, name);
+    return FIELD_COUNT;
 }
 
 static bool has_raw(const struct line *l) {
@@ -129,6 +165,13 @@ static inline __attribute__((always_inline)) bool complete(struct events *ev, st
 }
 
 bool line_record(struct events *ev, struct line *l, uint32_t pool_count) {
+    if (line_is_record(ev, l)) {
+        ev->client_fields |= l->seen & ~(1u << FIELD_START | 1u << FIELD_END);
+        l->event.node = node_of(ev, l);
+        l->event.final_phase = is_final(l);
+        return records_add(ev, l);
+    }
+    ev->client_fields |= l->seen;
     return l->event.type == EVENT_INVOKE ? invoke(ev, l) : complete(ev, l, pool_count);
 }
 
@@ -190,7 +233,7 @@ static bool understand_missing(struct events *ev, struct line *l, uint32_t missi
         return json_fail(&ev->json, "\"%s\" is missing",
                          (const char *)line_field_names[__builtin_ctz(missing & ~(1u << FIELD_PROCESS))].data);
     if (!missing) return true;
-    l->nemesis = event->type == EVENT_INFO && ev->nameless == UINT32_MAX &&
+    l->nemesis = event->type == EVENT_INFO && ev->nameless == UINT32_MAX && !line_is_record(ev, l) &&
                  (events_began(ev) || !bytes_equal(event->f, bytes_str("txn")));
     return l->nemesis || events_nameless_process(ev, event->type, &event->process);
 }
@@ -199,7 +242,8 @@ bool line_import_json(struct events *ev, struct line *l, uint32_t pool_count) {
     const uint32_t needed = 1u << FIELD_PROCESS | 1u << FIELD_TYPE | 1u << FIELD_F;
     if ((l->seen & needed) != needed && !understand_missing(ev, l, needed & ~l->seen)) return false;
     if (ev->h->strings.count > UINT32_MAX - 8) return json_fail(&ev->json, "too many strings");
-    if (!events_time(ev, line_has(l, FIELD_TIME), &l->event.time_ns)) return false;
+    bool record = line_is_record(ev, l) && !l->nemesis;
+    if (!record && !events_time(ev, line_has(l, FIELD_TIME), &l->event.time_ns)) return false;
     if (l->nemesis) return nemesis(ev, l);
     if (!line_has(l, FIELD_KEY))
         l->event.key.data = NULL;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "history/adapt.h"
 #include "history/import_internal.h"
 
 static void skip_blanks(struct json *j) {
@@ -30,6 +31,12 @@ static bool find_logged(struct json *j, struct bytes line) {
     skip_blanks(j);
     if (j->at < j->end && *j->at == '-') j->at++;
     skip_blanks(j);
+    const uint8_t *close = j->at < j->end && *j->at == '[' ? memchr(j->at, ']', (size_t)(j->end - j->at)) : NULL;
+    if (close && text_is_event(bytes_of(close + 1, (size_t)(j->end - close) - 1))) {
+        history_caveat(j->h, "the text in brackets before each process was ignored");
+        j->at = close + 1;
+        return true;
+    }
     return j->at < j->end &&
            (text_is_event(bytes_of(j->at, (size_t)(j->end - j->at))) || (*j->at >= '0' && *j->at <= '9'));
 }
@@ -126,6 +133,7 @@ int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result
     struct bytes line;
     bool ended = false, is_text = in->format == FORMAT_JEPSEN_TXT;
     enum lines lines = is_text ? LINES_UNDECIDED : LINES_LOG;
+    unsigned long long skipped = 0; /* the first line of a log that resembles an event, but was not read */
     int rc;
     in->events.line = t->title_lines;
     while ((rc = text_line(t, &line, &ended, e)) > 0) {
@@ -133,7 +141,11 @@ int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result
         if (!ended && in->events.line == 1 && memchr(line.data, '\r', line.size))
             return error_set(e, "%s: lines must end with newlines, not only with carriage returns", t->name);
         if (!ended && lines == LINES_IN_ERROR && isdigit(line.data[0])) lines = LINES_EVENTS; /* a cut event */
-        if (!find_line(j, line, &lines)) continue;
+        if (!find_line(j, line, &lines)) {
+            if (lines == LINES_LOG && !skipped && memmem(line.data, line.size, "\t:invoke\t", 9))
+                skipped = in->events.line;
+            continue;
+        }
         bool taken = take_line(in, is_text);
         if (!ended && !(taken && ends_with_whole_value(in))) { /* ":write 1" may be the beginning of ":write 12" */
             result->cut_short = true;
@@ -149,6 +161,7 @@ int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result
         return error_set(e, "%s:%llu: %s", t->name, (unsigned long long)in->events.line,
                          resembles_event ? j->why.text : "this line is not an event such as 0 :invoke :write 1");
     }
+    if (skipped) history_caveat(j->h, "operations in an unknown layout were skipped, first in line %llu", skipped);
     result->lines = in->events.line;
     return rc < 0 ? -1 : 0;
 }

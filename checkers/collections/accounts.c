@@ -10,7 +10,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { TOTAL_PUT = 1, TOTAL_TAKE, TOTAL_DRAIN };
+enum { TOTAL_PUT = 1, TOTAL_TAKE, TOTAL_DRAIN, TOTAL_ACK /* and later ones: they change no account */ };
 
 struct account { /* of an element: how often */
     uint32_t tried, sure, taken;
@@ -26,8 +26,13 @@ struct total {
     struct account *accounts;
     uint64_t unknown_takes; /* UINT64_MAX after a drain of unknown result */
     bool drained;
+    bool receipts; /* the history has acks, so a delivery may be [element, receipt, ...] */
     uint64_t lost, missing, unexpected, duplicated, recovered, taken; /* lost: how many different ones are missing */
 };
+
+static struct value delivered(const struct total *t, struct value v) {
+    return t->receipts && v.kind == VALUE_LIST && v.size ? t->h->pool[v.first] : v;
+}
 
 /* Adds all elements to the range; false: one cannot be counted. */
 static bool total_fit(const struct total *t, struct element_range *range, uint32_t *bad_op) {
@@ -35,10 +40,11 @@ static bool total_fit(const struct total *t, struct element_range *range, uint32
         uint32_t op = *bad_op = t->ops[i];
         struct value v = t->roles[t->h->f[op]] == TOTAL_PUT ? t->h->argument[op] : t->h->result[op];
         bool list = t->roles[t->h->f[op]] == TOTAL_DRAIN && v.kind == VALUE_LIST;
-        if (t->h->status[op] == OP_FAIL) continue;
+        if (t->h->status[op] == OP_FAIL || t->roles[t->h->f[op]] >= TOTAL_ACK) continue;
         if (t->roles[t->h->f[op]] != TOTAL_PUT && (t->h->status[op] != OP_OK || v.kind == VALUE_NIL)) continue;
         for (uint32_t k = 0; k < (list ? v.size : 1); k++) {
             struct value element = list ? t->h->pool[v.first + k] : v;
+            if (t->roles[t->h->f[op]] != TOTAL_PUT) element = delivered(t, element);
             if (!value_is_scalar(element)) return false;
             element_range_add(range, element);
         }
@@ -47,7 +53,7 @@ static bool total_fit(const struct total *t, struct element_range *range, uint32
 }
 
 static void see_taken(struct total *t, uint32_t op, struct value v) {
-    struct account *a = &t->accounts[element_intern(&t->elements, v)];
+    struct account *a = &t->accounts[element_intern(&t->elements, delivered(t, v))];
     a->taken++;
     a->take = op;
     t->taken++;
@@ -57,6 +63,7 @@ static void account_op(struct total *t, uint32_t op) {
     const struct history *h = t->h;
     uint8_t role = t->roles[h->f[op]];
     struct value result = h->result[op];
+    if (role >= TOTAL_ACK) return;
     if (role == TOTAL_PUT) {
         if (h->status[op] == OP_FAIL) return;
         struct account *a = &t->accounts[element_intern(&t->elements, h->argument[op])];
@@ -64,8 +71,9 @@ static void account_op(struct total *t, uint32_t op) {
         a->sure += h->status[op] == OP_OK;
         a->put = op;
     } else if (h->status[op] == OP_OK) {
-        if (value_is_scalar(result)) see_taken(t, op, result);
-        for (uint32_t i = 0; i < list_size(result); i++) see_taken(t, op, h->pool[result.first + i]);
+        bool list = role == TOTAL_DRAIN && result.kind == VALUE_LIST;
+        if (!list && result.kind != VALUE_NIL) see_taken(t, op, result);
+        for (uint32_t i = 0; list && i < result.size; i++) see_taken(t, op, h->pool[result.first + i]);
     } else if (h->status[op] != OP_FAIL && t->unknown_takes != UINT64_MAX) {
         t->unknown_takes = role == TOTAL_DRAIN ? UINT64_MAX : t->unknown_takes + 1;
     }
@@ -85,7 +93,7 @@ static bool seen_empty(const struct total *t) {
         uint8_t role = t->roles[h->f[op]];
         bool nothing = h->status[op] == OP_FAIL || (h->status[op] == OP_OK && h->result[op].kind == VALUE_NIL);
         bool all = role == TOTAL_DRAIN && h->status[op] == OP_OK;
-        if (role != TOTAL_PUT && (nothing || all) && h->invoke_ns[op] >= last_ns) return true;
+        if (role != TOTAL_PUT && role < TOTAL_ACK && (nothing || all) && h->invoke_ns[op] >= last_ns) return true;
     }
     return false;
 }
@@ -163,13 +171,14 @@ static void judge_total(struct total *t, struct totals *all) {
 
 static void judge_queue(struct key_check *k, const uint32_t *ops, uint32_t count) {
     struct total t = {.h = k->h, .roles = k->roles, .ops = ops, .count = count};
+    for (uint16_t f = 0; f < OP_CUSTOM + k->h->custom_count; f++) t.receipts |= k->roles[f] >= TOTAL_ACK;
     judge_total(&t, (struct totals *)k);
     element_table_free(&t.elements);
 }
 
 static void judge_totals(const void *what, const struct history *h, const struct check_options *o,
                          struct check_result *out) {
-    static const char *const names[] = {"enqueue", "dequeue", "drain", NULL};
+    static const char *const names[] = {"enqueue", "dequeue", "drain", "ack", "nack", "extend", NULL};
     struct totals all = {.taken = 0};
     if (!key_check_start(&all.k, "total-queue", names, h, o, out) || !key_check_all(&all.k, judge_queue, out)) return;
     result_set(out, VERDICT_VALID,

@@ -127,11 +127,11 @@ static void report_lost(const struct set_history *s, uint32_t element, const str
     buffer_printf(&f->line, "lost: %s", show_value(s->h, s->table.values[element]).text);
     if (sight->present == NONE) {
         buffer_printf(&f->line, ", acknowledged %s before the start of a read that lacks it; no read ever returned it",
-                      show_duration(begin_ns - sight->known_ns).text);
+                      show_span(s->h, begin_ns - sight->known_ns).text);
     } else {
         const struct set_read *present = &s->reads[sight->present];
         buffer_printf(&f->line, ", last seen in a read that began %s before one that lacks it",
-                      show_duration(begin_ns - s->h->invoke_ns[present->op]).text);
+                      show_span(s->h, begin_ns - s->h->invoke_ns[present->op]).text);
         finding_op(f, present->op);
     }
     const struct member *m = &s->members[element];
@@ -151,7 +151,7 @@ static void judge_element(const struct set_history *s, uint32_t e, const struct 
         uint64_t stale_ns = absent_late ? s->h->invoke_ns[s->reads[sight->absent].op] - sight->known_ns : 0;
         if (v->latencies) buffer_append(v->latencies, &stale_ns, sizeof stale_ns);
         v->stale += absent_late;
-        if (stale_ns >= v->stale_ns_max) v->stale_ns_max = stale_ns;
+        if (stale_ns >= v->stale_ns_max && !s->h->untimed) v->stale_ns_max = stale_ns;
     } else if (absent_late) {
         if (++*lost == 1) report_lost(s, e, sight, &v->k.finding);
     } else {
@@ -207,7 +207,9 @@ void check_stable_latency(const struct history *h, const struct check_options *o
     struct set_verdict v = {.judge = judge_set_full, .repeats_allowed = true, .latencies = &latencies};
     bool judged = set_judge_keys(&v, "stable-latency", h, o, out);
     size_t count = latencies.size / sizeof(uint64_t);
-    if (judged && count) {
+    if (judged && h->untimed) {
+        result_set(out, VERDICT_UNKNOWN, "not measured, because the file has no times");
+    } else if (judged && count) {
         uint64_t *ns = (void *)latencies.data;
         qsort(ns, count, sizeof *ns, order_u64);
         bool good = print_figure("median", ns[count / 2], o, &median_ms_option, &text);

@@ -151,7 +151,8 @@ static void print_account(const struct set_verdict *v, struct buffer *out) {
     if (v->repeating)
         buffer_printf(out, "; %" PRIu64 " read%s with an element twice", v->repeating, plural(v->repeating));
     if (v->stale == 0) return;
-    buffer_printf(out, "; %" PRIu64 " stale, for at most %s", v->stale, show_duration(v->stale_ns_max).text);
+    buffer_printf(out, "; %" PRIu64 " stale", v->stale);
+    if (v->stale_ns_max) buffer_printf(out, ", for at most %s", show_duration(v->stale_ns_max).text);
 }
 
 struct set_check {

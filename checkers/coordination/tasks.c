@@ -85,8 +85,11 @@ static struct value receipt_in(const struct history *h, struct value v) {
     return v.kind == VALUE_LIST && v.size > 1 ? h->pool[v.first + 1] : message_of(h, v);
 }
 
+/* AMQP has the flag "redelivered" in place of a count. It may be set on a first delivery, so only `false` counts. */
 static struct value count_in(const struct history *h, struct value v) {
-    return v.kind == VALUE_LIST && v.size > 2 ? h->pool[v.first + 2] : VALUE_OF_NIL;
+    struct value count = v.kind == VALUE_LIST && v.size > 2 ? h->pool[v.first + 2] : VALUE_OF_NIL;
+    if (history_value_is(h, count, "false")) return VALUE_OF_INT(1);
+    return history_value_is(h, count, "true") ? VALUE_OF_NIL : count;
 }
 
 static enum op_status status_of(const struct history *h, uint32_t op) {

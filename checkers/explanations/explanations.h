@@ -19,6 +19,7 @@ struct phrase show_key(const struct history *h, uint32_t key); /* `key k3` */
 struct phrase show_text(const struct history *h, uint32_t id); /* always a single line */
 struct phrase show_function(const struct history *h, uint32_t op);
 struct phrase show_duration(uint64_t ns);                                          /* `1.2 s`, `35 ms` */
+struct phrase show_span(const struct history *h, uint64_t ns);                     /* `some time` if h has no times */
 struct phrase show_gap(const struct history *h, uint32_t earlier, uint32_t later); /* from an end to an invocation */
 
 #define LIST_PRINT_MAX 16u /* longer lists are cut in the middle */

@@ -86,8 +86,12 @@ struct phrase show_duration(uint64_t ns) {
     return show("%" PRIu64 " ns", ns);
 }
 
+struct phrase show_span(const struct history *h, uint64_t ns) {
+    return h->untimed ? show("some time") : show_duration(ns);
+}
+
 struct phrase show_gap(const struct history *h, uint32_t earlier, uint32_t later) {
-    return show_duration(h->invoke_ns[later] - h->complete_ns[earlier]);
+    return show_span(h, h->invoke_ns[later] - h->complete_ns[earlier]);
 }
 
 /* What would go far beyond the end is left out. */
@@ -211,6 +215,7 @@ void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t coun
     for (size_t cell = 0; cell < cells; cell++) {
         size_t column = cell % COLUMNS, size = begin[cell + 1] - begin[cell], pad = widths[column] - size;
         bool number = column <= COLUMN_NODE, ends = column == COLUMNS - 1;
+        if (h->untimed && column <= COLUMN_TOOK) continue;
         print_spaces(number ? pad : 0, out);
         buffer_append(out, text.data + begin[cell], size);
         print_spaces(ends ? 0 : number ? 2 : pad + 2, out);

@@ -97,7 +97,10 @@ bool model_encode(const struct model *m, const struct history *h, uint32_t op, s
             c->guard = sorted_after(values, VALUE_ID_EMPTY, c->guard, NONE);
         return true;
     }
-    if (o->argument == ARGUMENT_PAIR) return encode_cas(h, argument, values, c);
+    if (o->argument == ARGUMENT_PAIR) {
+        *why = "has an argument of the wrong kind; it needs [expected, new]";
+        return encode_cas(h, argument, values, c);
+    }
     if (o->effect & EFFECT_ON_NUMBER && argument.kind != VALUE_INT) return false;
     if (o->argument != ARGUMENT_NONE) c->value = values_intern(values, h, argument);
     return true;

@@ -87,6 +87,7 @@ static struct history *balances_as_transactions(const struct history *h, struct 
     if (!claim(h, b)) return NULL;
     struct history *into = history_new();
     history_reserve(into, h->count);
+    into->untimed = h->untimed;
     for (uint32_t op = 0; op < h->count && !budget_spent(b); op++) {
         struct value list = read_of(h, read_by(h, op), into);
         uint32_t same = history_invoke(into, h->invoke_ns[op], h->intended_ns[op], h->process[op], h->node[op], OP_TXN,
@@ -99,7 +100,11 @@ static struct history *balances_as_transactions(const struct history *h, struct 
     return NULL;
 }
 
+const struct model_option total_option = {
+    .name = "total", .doc = "the sum of all accounts; without it, that of the first read", .max = UINT32_MAX};
+
 struct bank {
+    bool given; /* the total is an option */
     const struct tables *t;
     uint32_t *read_by; /* by key: the last transaction that read it, + 1 */
     int64_t total;     /* that the first of them saw */
@@ -144,13 +149,18 @@ static bool differs(struct bank *b, uint32_t txn, struct check_result *out) {
     int64_t total;
     if (!add_up(b, txn, &total)) return false;
     b->complete++;
-    if (b->first == NONE) {
+    if (b->first == NONE && !b->given) {
         b->first = txn;
         b->total = total;
     }
     if (total == b->total) return false;
-    uint32_t ops[2] = {t->op[b->first], t->op[txn]};
     result_anomaly(out, "the total of the accounts changed");
+    if (b->given) {
+        result_set(out, VERDICT_INVALID, "the accounts held %" PRId64 " in operation %u", total, t->op[txn]);
+        result_show_ops(out, t->h, &t->op[txn], 1);
+        return true;
+    }
+    uint32_t ops[2] = {t->op[b->first], t->op[txn]};
     result_set(out, VERDICT_INVALID, "the accounts held %" PRId64 " in operation %u, but %" PRId64 " in operation %u",
                b->total, ops[0], total, ops[1]);
     result_show_ops(out, t->h, ops, 2);
@@ -166,7 +176,10 @@ static void judge(struct bank *b, struct check_result *out) {
         }
         if (t->status[txn] == OP_OK && (below_zero(t, txn, out) || differs(b, txn, out))) return;
     }
-    result_judged(out, b->complete ? b->complete - 1 : 0, "pairs of reads of all accounts");
+    if (b->given)
+        result_judged(out, b->complete, "reads of all accounts");
+    else
+        result_judged(out, b->complete ? b->complete - 1 : 0, "pairs of reads of all accounts");
     result_set(out, VERDICT_VALID, "%u transactions read all %u accounts, always %" PRId64, b->complete, t->keys,
                b->total);
 }
@@ -179,6 +192,8 @@ static void judge_bank(const void *what, const struct history *h, const struct c
     struct tables t;
     bool read = tables_read(&t, h, TRANSACTIONS_RW_REGISTER, false, &budget);
     struct bank b = {.t = &t, .first = NONE, .read_by = memory_zeros(&t.memory, t.keys, sizeof *b.read_by)};
+    b.given = option_given(o, &total_option);
+    b.total = option_value(o, &total_option);
     if (read && b.read_by) {
         judge(&b, out);
     } else {

@@ -54,7 +54,9 @@ void check_transactions(const struct history *h, enum transactions_workload work
                         const struct check_options *o, struct check_result *out);
 
 /* Checks transfers between accounts, which are registers of integers. Every transaction that reads all accounts must
- * see the same total, and no balance may be negative. Unknown if fewer than two read all accounts. Linear. */
+ * see the same total, and no balance may be negative. Unknown if fewer than two read all accounts, or none if the total
+ * is given. Linear. */
+extern const struct model_option total_option;
 void check_bank(const struct history *h, const struct check_options *o, struct check_result *out);
 /* Recognises Jepsen's format of transfers and reads of all balances, which check_bank also accepts. */
 bool is_bank_of_balances(const struct history *h);

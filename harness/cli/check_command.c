@@ -27,7 +27,7 @@ static char *join_path(const char *folder, const char *name) {
 static char *find_history_in(const char *folder) {
     static const char *const names[] = {"history.edn",    "history.jsonl",    "history.json",    "history.txt",
                                         "history.edn.gz", "history.jsonl.gz", "history.json.gz", "history.txt.gz",
-                                        "jepsen.log",     "test.jepsen"};
+                                        "jepsen.log",     "jepsen.log.gz",    "test.jepsen"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         char *path = join_path(folder, names[i]);
         if (access(path, F_OK) == 0 && !is_folder(path)) return path;
@@ -90,7 +90,7 @@ static char *find_history_below(const char *folder, int depth, bool by_latest) {
 
 static bool is_of_aborted_run(const char *file) {
     const char *name = strrchr(file, '/');
-    return name && (strcmp(name, "/jepsen.log") == 0 || strcmp(name, "/test.jepsen") == 0);
+    return name && (text_begins_with(bytes_str(name), bytes_str("/jepsen.log")) || strcmp(name, "/test.jepsen") == 0);
 }
 
 /* An older run must not pass for one that was aborted. */
@@ -160,6 +160,13 @@ struct check_state {
     bool ordered;
 };
 
+static void check_state_free(struct check_state *k) {
+    found_order_free(&k->order);
+    harrow_history_free(k->history);
+    run_info_free(&k->info);
+    free(k->name);
+}
+
 static int load_input(struct cli *c, struct check_state *k, struct error *e) {
     k->history = harrow_history_new();
     if (!find_history_file(c->arguments[0], &k->name, e)) return -1;
@@ -182,8 +189,9 @@ static int adapt_history(const struct cli *c, struct check_state *k, struct erro
     if (apply_renamings(c, k->name, library_history(k->history), e)) return -1;
     if (model && !named) return 0;
     if (adopt_synonyms(library_history(k->history), named, e)) return -1;
-    if (!k->info.run && !c->given[OPTION_INITIAL]) adopt_numbers_as_text(library_history(k->history));
-    return 0;
+    if (k->info.run || c->given[OPTION_INITIAL]) return 0;
+    adopt_numbers_as_text(library_history(k->history));
+    return adopt_empty_strings(library_history(k->history), k->name, e);
 }
 
 /* Returns --deadline in milliseconds, rounded up so that a tiny value does not become 0, which means the default. */
@@ -240,8 +248,30 @@ static harrow_result *check_with_builtin_model(struct cli *c, struct check_state
     return r;
 }
 
+/* Maelstrom's history.edn can lack the results of polls that its history.txt has. Replaces k and the undecided result
+ * r if the history.txt beside k's file gives a verdict. */
+static harrow_result *retry_with_history_txt(struct cli *c, struct check_state *k, harrow_result *r) {
+    struct check_state text = {.history = harrow_history_new(),
+                               .name = join_path(dirname(strdupa(k->name)), "history.txt")};
+    struct error ignored = {{0}};
+    harrow_result *other = NULL;
+    if (!harrow_history_import_file(text.history, text.name, NULL) && !adapt_history(c, &text, &ignored)) {
+        history_caveat(library_history(text.history), "this is the verdict on history.txt, because %s gave none",
+                       basename(strdupa(k->name)));
+        other = check_with_builtin_model(c, &text, &ignored);
+    }
+    bool decided = other && harrow_result_verdict(other) != HARROW_UNKNOWN;
+    check_state_free(decided ? k : &text);
+    harrow_result_free(decided ? r : other);
+    if (decided) *k = text;
+    return decided ? other : r;
+}
+
 static harrow_result *check_history(struct cli *c, struct check_state *k, struct error *e) {
-    return is_lua_file(c->given[OPTION_MODEL]) ? check_with_lua_model(c, k, e) : check_with_builtin_model(c, k, e);
+    if (is_lua_file(c->given[OPTION_MODEL])) return check_with_lua_model(c, k, e);
+    harrow_result *r = check_with_builtin_model(c, k, e);
+    bool undecided_log = r && harrow_result_verdict(r) == HARROW_UNKNOWN && strcmp(harrow_result_check(r), "log") == 0;
+    return undecided_log && is_folder(c->arguments[0]) ? retry_with_history_txt(c, k, r) : r;
 }
 
 static const char *format_name(const struct check_state *k) {
@@ -330,10 +360,7 @@ int command_check(struct cli *c) {
             status = cli_write_failed(status, c, &e);
     }
     harrow_result_free(r);
-    found_order_free(&k.order);
-    harrow_history_free(k.history);
-    run_info_free(&k.info);
-    free(k.name);
+    check_state_free(&k);
     return status;
 }
 

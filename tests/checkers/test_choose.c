@@ -140,7 +140,7 @@ static void a_violation_stays_one(void **state) {
         {"write 5 fail|read -> 5|write 1", "register", VERDICT_INVALID, NULL},
         {"write 5 fail|&read -> 5|write 1", "register", VERDICT_INVALID, NULL},
         {"read -> null|read -> 5|write 1", "register", VERDICT_INVALID, NULL},
-        {"x read -> 1|x write 3|y read -> 2|y write 3", "register", VERDICT_INVALID, NULL},
+        {"x read -> 1|x write 3|y read -> 2|y write 3|y read -> 2", "register", VERDICT_INVALID, NULL},
         {"txn [] -> [[\"r\",1,3],[\"r\",1,4]]", "rw-register", VERDICT_INVALID, NULL},
         {"txn [[\"append\",1,3]] -> [[\"append\",1,3]]|txn [] -> [[\"r\",1,[]]]", "list-append", VERDICT_INVALID, NULL},
         {"txn [[\"w\",1,3]] -> [[\"w\",1,3]]|txn [] -> [[\"r\",1,null]]", "rw-register", VERDICT_INVALID, NULL},

@@ -1,0 +1,95 @@
+#!/usr/bin/env bash
+# Histories in the shapes that other harnesses write get the right verdict, and its reason says what harrow assumed.
+# Tier: check
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
+
+checked() { # NAME STATUS PATTERN [ARGUMENT...]: checks the file `history`, or what the arguments name
+    local name=$1 expected=$2 pattern=$3
+    shift 3
+    run check "${@:-history}"
+    expect_says "$name" "$status ${out//$'\n'/ } $err" "^$expected .*$pattern"
+}
+record() { # PROCESS TYPE F VALUE START END [MORE]
+    echo "{\"process\":$1,\"type\":\"$2\",\"f\":\"$3\",\"value\":$4,\"start\":$5,\"end\":$6${7:-}}"
+}
+op() { # F ARGUMENT [RESULT], in history.txt
+    printf '0\t:invoke\t:%s\t%s\n0\t:ok\t:%s\t%s\n' "$1" "$2" "$1" "${3:-$2}"
+}
+
+{ record 1 ok read 7 900 950 && record 0 ok write 8 300 400 ',"host":"a"' && record 0 ok write 7 100 300; } >history
+checked "records in any order show a stale read" 1 'acknowledged 500 ns before.*ignored fields: "host"'
+{ record 1 ok read 7 400 950 && record 0 ok write 8 300 400 && record 0 ok write 7 100 300; } >history
+checked "records that touch are concurrent" 0 '3 operations'
+{ record 0 info write 8 1 null && record 0 ok read null 2 2.5 && record 0 ok read 8 3 3; } >history
+checked "a record of an info needs no end" 0 '3 operations'
+{ record 0 ok write 8 1 1.5 && record 0 ok cas '[1,2]' 2 2 ',"result":false' && record 1 ok read null 3 4; } >history
+checked "times of records may be seconds" 1 'but 8 had been written.* 1.5 s before'
+{ record 0 ok write 7 1 5 && record 0 ok write 8 3 9; } >history
+checked "records of one process cannot overlap" 254 'line 2: process 0 starts an operation before'
+record 0 ok write 7 5 1 >history
+checked "a record cannot end before its start" 254 'line 1: "end" is earlier'
+printf '{:process 0 :type :ok :f %s :start_time %s :end_time %s}\n' ':write :value 1' 1 2 ':read :by 4' 3 4 >history
+checked "records in EDN" 1 'ignored fields: "by"'
+record 0 ok write 7 1 2 ',"time":2' >history
+checked "times that are not used are named" 0 'no invocations.*ignored fields: "start", "end"'
+printf '{":process":0,":type":":%s",":f":":txn",":value":[[":w",2,3],[":r",2,3]]}\n' invoke ok >history
+checked "names of fields may have colons" 0 'serializable: 1 transaction'
+echo '[{"ClientId":3,"Input":{"Op":"get"},"Call":1,"Output":{},"Return":2}]' >history
+checked "operations of porcupine come with a conversion" 254 'porcupine.*jq -c'
+
+{ op write 4 && op write 5 && op read nil 4; } >history
+checked "a file without times has no durations" 1 'acknowledged some time before'
+{ op add 4 && op read nil '[4]' && op read nil '[]'; } >history
+checked "nor in a table of operations" 1 ' process +node +f .*began some time before'
+expect "which has no column of durations" [ "${out/took/}" = "$out" ]
+{ op add 4 && op read nil '[4]'; } >history
+checked "nor latencies" 2 'has no times' history --model stable-latency
+{ op add 3 && op read nil 0 && op read nil 3; } >history
+checked "a stale counter in history.txt gets a hint" 1 'model g-counter .*history.edn'
+{ op increment nil && op increment 5 && op decrement 2 && op decrement nil && op read nil 3; } >history
+checked "increments and decrements are adds" 0 'decrement subtracts'
+op read nil 4 >>history
+checked "and their sum is checked" 1 'returned 4'
+
+{ op read '[1 nil]' '[1 10]' && op read '[2 nil]' '[2 20]'; } >history
+{ op cas '[2 20 21]' && op read '[2 nil]' '[2 21]'; } >>history
+checked "keys may begin with different values; a cas may be [key old new]" 2 'valid if each key began with a value'
+op read '[2 nil]' '[2 20]' >>history
+checked "that excuses no stale read" 1 'linearizable'
+{ op txn '[[:r 1 nil] [:r 2 nil]]' '[[:r 1 10] [:r 2 20]]' && op txn '[[:w 1 11]]'; } >history
+checked "nor need keys of transactions begin alike" 2 'valid if each key began with a value'
+
+{ op get nil '""' && op append '"p"' && op append '"q"' && op get nil '"pq"'; } >history
+checked "strings can grow from an empty one" 0 'taken for a missing key'
+op get nil '"p"' >>history
+checked "and must not shrink" 1 'extend a string'
+{ op put '"p"' && op delete nil && op get nil '""'; } >history
+checked "a deleted key may read as an empty string" 0 'taken for a missing key'
+
+{ op transfer '{:from 1 :to 2 :amount 3}' && op read nil '{1 30, 2 9}'; } >history
+checked "a bank must have the given total" 1 'held 39 in operation 1 \(with total=40' history --model bank:total=40
+checked "one read of that total is enough" 0 'always 39' history --model bank:total=39
+
+{ op enqueue 6 && op dequeue nil '[6 "t" true]' && op nack '"t"'; } >history
+{ op dequeue nil '[6 "u" true]' && op ack '"u"'; } >>history
+checked "a flag can stand for the count of deliveries" 0 'tasks: 1 message, delivered 2 times'
+checked "total-queue takes a queue with acks" 0 '1 duplicated' history --model total-queue
+sed -i 's/"u" true/"u" false/; s/"t" true/"t" false/' history
+checked "only one delivery can be the first" 1 'same count, 1'
+{ op enqueue 7 && op ack '"u"'; } >>history
+checked "an ack does not show that the queue is empty" 2 'not drained' history --model total-queue
+op dequeue nil >>history
+checked "a dequeue does" 1 'lost: 7' history --model total-queue
+
+mkdir aborted kafka
+{ op write 4 && op read nil 5; } | sed 's/^/INFO [jepsen worker 0] jepsen.util: [ 12 ] /' | gzip >aborted/jepsen.log.gz
+checked "a packed log with times in brackets" 1 'returned 5.*in brackets' aborted
+op write 4 | sed 's/^/INFO [jepsen worker 0] jepsen.other: /' >history
+checked "lines of a log that were skipped are named" 2 'skipped, first in line 1'
+{ op send '[[:send "9" 5]]' '[[:send "9" [0 5]]]' && op poll '[[:poll]]' '[[:poll {"9" [[0 5]]}]]'; } >kafka/history.txt
+sed -E 's/ \{.*\}//; s/(.*)\t(.*)\t(.*)\t(.*)/{:process \1 :type \2 :f \3 :value \4}/' kafka/history.txt \
+    >kafka/history.edn
+checked "polls without results give no verdict" 2 'without a result' kafka/history.edn
+checked "but the history.txt of the folder does" 0 'verdict on history.txt' kafka
+finish
