@@ -82,6 +82,19 @@ static void add(struct words *w, const char *name, char *value) {
     free(value);
 }
 
+static uint64_t count_nodes(const struct cli *c) {
+    uint64_t named = c->number[FLAG_NODE] + c->number[FLAG_NODES] + c->number[FLAG_NODES_FILE];
+    return cli_number(c, FLAG_NODE_COUNT, named ? named : 5);
+}
+
+/* Maelstrom accepts a partition of one node, which does nothing. */
+static char *possible_faults(const struct cli *c) {
+    const char *all = c->given[FLAG_NEMESIS], *at = count_nodes(c) == 1 ? strstr(all, "partition") : NULL;
+    if (!at || !strchr(",", at[strlen("partition")])) return xstrdup(all);
+    puts("note     --nemesis partition is ignored: one node cannot be partitioned");
+    return xformat("%.*snone%s", (int)(at - all), all, at + strlen("partition"));
+}
+
 static void add_plain_flags(const struct cli *c, const char *workload, struct words *w) {
     for (size_t i = 0; i < FLAGS; i++) {
         const char *becomes = meanings[i].becomes, *name = maelstrom_options[i].name;
@@ -91,16 +104,15 @@ static void add_plain_flags(const struct cli *c, const char *workload, struct wo
         else if (meanings[i].workloads && !word_is_among(workload, meanings[i].workloads))
             printf("note     --%s is ignored: it does not apply to %s\n", name, workload);
         else
-            add(w, becomes, xstrdup(c->given[i]));
+            add(w, becomes, i == FLAG_NEMESIS ? possible_faults(c) : xstrdup(c->given[i]));
     }
 }
 
 static void add_cluster(const struct cli *c, struct words *w) {
-    uint64_t named = c->number[FLAG_NODE] + c->number[FLAG_NODES] + c->number[FLAG_NODES_FILE];
-    uint64_t nodes = cli_number(c, FLAG_NODE_COUNT, named ? named : 5);
+    uint64_t nodes = count_nodes(c);
     if (c->given[FLAG_NODE_COUNT])
         printf("note     with --node-count, the ids begin at n0; harrow's output calls that node n%lu\n", nodes);
-    else if (named)
+    else if (c->given[FLAG_NODE] || c->given[FLAG_NODES] || c->given[FLAG_NODES_FILE])
         puts("note     the names of the nodes are only counted; their ids begin at n1");
     add(w, "nodes", xformat("%lu", nodes));
     if (!c->given[FLAG_CONCURRENCY]) return;

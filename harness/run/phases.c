@@ -88,7 +88,7 @@ static void run_final_reads(struct runner *r) {
     uint32_t tries = 0;
     const struct history *h = r->history;
     uint64_t from_ns = now_ns(r), until_ns = 0;
-    bool must_succeed = r->recovery.recovered && reads_worked_earlier(h);
+    bool must_succeed = r->recovery.recovered && (r->target->maelstrom_workloads || reads_worked_earlier(h));
     r->loop.final_phase = true;
     a.due_ns = from_ns;
     while (g && !runner_stopped(r)) {

@@ -22,6 +22,12 @@ BUGS = {
     "stale-read": "a node answers a read from its cache if the first node is slow to answer",
     "local-txn": "each node runs transactions on its own data",
     "skipped-message": "a poll leaves out its first message",
+    "offset-ahead": "the committed offsets are listed too high",
+    "offset-lost": "commits of offsets are not kept",
+    "list-for-value": "a register is read as a list",
+    "value-for-list": "a list is read as its last element",
+    "nested-set": "a set is read as a list in a list",
+    "silent-read": "no read of a set or counter is answered",
 }
 WORKLOAD, BUG = os.environ.get("workload"), os.environ.get("bug")
 RETRY_S = 0.5
@@ -92,6 +98,8 @@ def spread(name, value):
 
 def run_step(f, key, value):
     if f == "r":
+        if key in data and BUG in ("list-for-value", "value-for-list"):
+            return [f, key, [data[key]] if BUG == "list-for-value" else data[key][-1]]
         return [f, key, data.get(key)]
     data[key] = value if f == "w" else data.get(key, []) + [value]
     return [f, key, value]
@@ -102,6 +110,7 @@ def execute(body):
     if kind == "txn":
         return {"txn": [run_step(*step) for step in body["txn"]]}
     if kind == "send":
+        assert key == str(int(key)), "Maelstrom's keys are numbers in strings"
         data.setdefault(key, []).append(body["msg"])
         return {"offset": len(data[key]) - 1}
     if kind == "poll":
@@ -111,7 +120,8 @@ def execute(body):
         committed.update({k: max(at, committed.get(k, 0)) for k, at in body["offsets"].items()})
         return {}
     if kind == "list_committed_offsets":
-        return {"offsets": {k: committed[k] for k in body["keys"] if k in committed}}
+        ahead = 2 if BUG == "offset-ahead" else 0
+        return {"offsets": {k: committed[k] + ahead for k in body["keys"] if k in committed and BUG != "offset-lost"}}
     if kind != "write" and key not in data:
         return {"type": "error", "code": 20, "text": "no such key"}
     if kind == "read":
@@ -132,7 +142,9 @@ def execute_once(name, body):
 
 
 def read_facts():
-    values = list(facts.values())
+    values = [list(facts.values())] if BUG == "nested-set" else list(facts.values())
+    if BUG == "silent-read":
+        return None
     if BUG == "refused-read" and me == nodes[-1]:
         return {"type": "error", "code": 11, "text": "not now"}
     if WORKLOAD in ("g-counter", "pn-counter"):

@@ -47,6 +47,13 @@ try "nodes with their own lists" '1 .*why +list-append: ' txn-list-append local-
 try "nodes with their own registers" '1 .*why +rw-register: ' txn-rw-register local-txn
 try "a weaker model allows that" 0 txn-rw-register local-txn consistency=read-uncommitted,read-committed
 try "a skipped message" '1 .*why +log: ' kafka skipped-message
+wrong() { try "$2" "1 .*why +protocol: n1 gave a wrong reply: $3.*; it answered .* with " "$1" "$2" nodes=1; }
+wrong kafka offset-ahead 'nobody committed the offset'
+try "a lost commit is allowed, but noted" '0 .*note +a node listed no offset' kafka offset-lost nodes=1
+wrong txn-rw-register list-for-value '.*nobody wrote a list'
+wrong txn-list-append value-for-list '.*the list of the appended values'
+wrong broadcast nested-set 'nobody added a list'
+try "a node that answers no read" '1 .*why +recovers: .*final read.* on n1: timeout' g-counter silent-read nodes=1
 [ "${1:-check}" = check-all ] || finish
 
 correct echo g-set g-counter pn-counter lin-kv txn-list-append txn-rw-register

@@ -36,9 +36,12 @@ expect_says "a reply of a wrong type is invalid" "$result" \
 
 ids=$(ten 'f = "generate"' 'check("unique-ids")')
 try 1000 "$ids"
-expect_says "integers beyond 64 bits stay exact" "$result" '^0 .*10 operations ok'
+expect_says "integers beyond 64 bits stay exact, as do odd strings" "$result" '^0 .*10 operations ok'
 try 9 "$ids"
 expect_says "and equal ones are found" "$result" '^1 .*-1267650600228229401496703205377'
+
+run hunt --target "$node:mode=hub" --seeds 1..1
+expect_says "a hunt that finds no workload quotes the best try" "$status $err" '^254 .*best try was .*:first_id=0'
 
 registers='nodes = 2, time = 1, workload = register { keys = 1, clients = 4 }'
 try lin-kv "$registers"

@@ -20,8 +20,9 @@ local function workload(o, check, operations, final, recipes)
     final = final and gen.phases(gen.sleep(o.converge), gen.each_client(final)) }
 end
 
+-- Maelstrom's messages, elements and keys begin at 0, which a careless node takes for a missing value.
 local function counting()
-  local count = 0
+  local count = -1
   return function()
     count = count + 1
     return count
@@ -30,7 +31,8 @@ end
 
 function workloads.echo(given)
   local number = counting()
-  return workload(options("echo", {}, given), "echo", function() return { f = "echo", value = "echo " .. number() } end)
+  local function echo() return { f = "echo", value = "Please echo " .. number() } end
+  return workload(options("echo", {}, given), "echo", echo)
 end
 
 function workloads.unique_ids(given)
@@ -52,12 +54,12 @@ adds_and_reads("pn_counter", "add", function() return function() return random(-
 
 -- Returns a list of the keys in use, and a function that returns one of them with a value that is new for it. A new key
 -- replaces one that has had all its writes.
-local function key_pool(o)
+local function key_pool(o, prefix)
   local keys, writes, number = {}, {}, counting()
-  for i = 1, o.keys do keys[i] = "k" .. number() end
+  for i = 1, o.keys do keys[i] = prefix .. number() end
   return keys, function()
     local i = random(o.keys)
-    if writes[i] == o.writes_per_key then keys[i], writes[i] = "k" .. number(), 0 end
+    if writes[i] == o.writes_per_key then keys[i], writes[i] = prefix .. number(), 0 end
     writes[i] = (writes[i] or 0) + 1
     return keys[i], writes[i]
   end
@@ -66,7 +68,7 @@ end
 local function transactions(name, write, check)
   workloads[name] = function(given)
     local o = options(name, { keys = { 4, 1 }, txn_length = { 4, 1, 16 }, writes_per_key = { 16, 1 } }, given)
-    local keys, next_write = key_pool(o)
+    local keys, next_write = key_pool(o, "k")
     return workload(o, check, function()
       local steps = {}
       for i = 1, random(o.txn_length) do
@@ -105,9 +107,9 @@ end
 local function assign(store, keys, rewind)
   local offsets, wanted = store.memory, {}
   for _, key in ipairs(keys) do wanted[key] = 0 end
-  for _, committed in ipairs(rewind and {} or call(store, "list_committed_offsets", "", keys)) do
+  for _, committed in ipairs(call(store, "list_committed_offsets", "", keys)) do
     local key = committed[1]
-    wanted[key] = wanted[key] and committed[2]
+    wanted[key] = wanted[key] and (rewind and 0 or committed[2])
   end
   for key, offset in pairs(offsets) do
     wanted[key], offsets[key] = wanted[key] and (rewind and 0 or offset), nil
@@ -125,7 +127,7 @@ end
 
 function workloads.kafka(given)
   local o = options("kafka", { keys = { 4, 1 }, writes_per_key = { 16, 1 }, converge = CONVERGE_S }, given)
-  local keys, next_write = key_pool(o)
+  local keys, next_write = key_pool(o, "")
   local all_keys, draining = {}, false
   local recipes = { poll = poll, assign = function(store, op) return assign(store, op.value, draining) end }
   function recipes.send(store, op)

@@ -205,8 +205,12 @@ static bool is_named_after(const char *program, const char *workload) {
     return found;
 }
 
-/* Sets *why to the reason if the run fails or is not valid. */
-static bool serves(const struct run_options *hunt, const char *workload, struct error *why) {
+struct furthest_try {
+    uint64_t progress; /* successful operations, and messages to other nodes and services */
+    struct error why;
+};
+
+static bool serves(const struct run_options *hunt, const char *workload, struct furthest_try *furthest) {
     char *text = xformat("return maelstrom.trial \"%s\"", workload);
     struct run_options o = {.scenario_name = workload,
                             .scenario_text = bytes_str(text),
@@ -218,10 +222,12 @@ static bool serves(const struct run_options *hunt, const char *workload, struct 
                             .observers.interrupts = hunt->observers.interrupts};
     struct run_result result;
     bool served = false;
-    if (run_once(&o, &result, why) == 0) {
+    if (run_once(&o, &result, &furthest->why) == 0) {
         for (const struct check_result *c = result.checks; c < result.checks + result.checks_count; c++)
             served |= strcmp(c->name, "serves") == 0 && c->verdict == VERDICT_VALID;
-        error_set(why, "%s", result.why);
+        uint64_t progress = result.ops_ok + result.messages.servers;
+        if (progress >= furthest->progress) error_set(&furthest->why, "%s: %s", workload, result.why);
+        if (progress >= furthest->progress) furthest->progress = progress;
         run_result_free(&result);
     }
     free(text);
@@ -229,13 +235,14 @@ static bool serves(const struct run_options *hunt, const char *workload, struct 
 }
 
 const char *hunt_find_workload(const struct run_options *o, struct error *e) {
-    struct error why = {{0}};
+    struct furthest_try furthest = {0};
     for (int named = 1; named >= 0; named--) /* the name of the program saves time, but proves nothing */
         for (size_t i = 0;
              i < sizeof workloads / sizeof *workloads && !(o->observers.interrupts && *o->observers.interrupts); i++)
-            if (is_named_after(target_of(o->target)->name, workloads[i]) == named && serves(o, workloads[i], &why))
+            if (is_named_after(target_of(o->target)->name, workloads[i]) == named && serves(o, workloads[i], &furthest))
                 return workloads[i];
-    error_set(e, "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. The last try: %s",
-              o->target, why.text);
+    error_set(e,
+              "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. The best try was %s",
+              o->target, furthest.why.text);
     return NULL;
 }

@@ -27,6 +27,7 @@ becomes '-w txn-list-append --key-count 2 --max-txn-length 3 --max-writes-per-ke
     'consistency=serializable --set keys=2 --set txn_length=3 --set writes_per_key=4'
 becomes '-w echo --topology line' 'topology is ignored: it does not apply to echo.*jitter=0 seed'
 becomes '--log-stderr --no-ssh --password secret' 'log-stderr is ignored.*no-ssh is ignored.*password is ignored'
+becomes '--node-count 1 --nemesis partition,kill' 'one node cannot be partitioned.*faults=none,kill'
 becomes 'fast -- -v' "\"fast\" is not a flag.*'./absent:args=fast -v'"
 
 expect_refused "no program" 'needs --bin' maelstrom test -w echo

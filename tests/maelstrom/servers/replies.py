@@ -5,6 +5,7 @@ import os
 import sys
 
 MODE = os.environ["mode"]
+ODD = {"x\0\"": ["\ud83d", "\U0001f600\udfff\0", "\\ud800"], "\udc00": 1}  # lone surrogates, and NUL in a key
 me, neighbors, earlier, forwarded, seen = None, None, None, {}, []
 
 
@@ -42,6 +43,9 @@ for line in sys.stdin:
     if body["type"] == "init":
         me = body["node_id"]
         reply(message)
+    elif MODE == "hub":  # passes the requests of a counter on to n0, and ends at others
+        assert set(body) <= {"type", "msg_id", "delta"} and body["type"] in ("add", "read")
+        send("n0", **body)
     elif body["type"] == "topology":
         neighbors = body["topology"][me]
         reply(message, **({"type": "error", "code": 10} if MODE == "no-topology" else {}))
@@ -53,10 +57,10 @@ for line in sys.stdin:
         reply(message)
     elif body["type"] == "generate":  # the ids differ only beyond the precision of a double, and pass through a service
         seen.append(message)
-        send("lin-kv", type="write", key=2**64, value=[-(2**100) - len(seen) % int(MODE), 1e30, "2" * 30])
+        send("lin-kv", type="write", key=2**64, value=[-(2**100) - len(seen) % int(MODE), 1e30, "2" * 30, ODD])
         send("lin-kv", type="read", key=2**64, msg_id=-1)
     elif body.get("in_reply_to") == -1:
-        assert isinstance(body["value"][0], int) and body["value"][1:] == [1e30, "2" * 30]
+        assert isinstance(body["value"][0], int) and body["value"][1:] == [1e30, "2" * 30, ODD]
         reply(seen[-1], id=body["value"][0])
     elif body["type"] in ("read", "write", "cas"):
         forwarded[len(forwarded)] = message

@@ -20,6 +20,7 @@ void rpc_clients_send(struct cluster *c, uint32_t slot, uint64_t token, const st
     snprintf(src, sizeof src, "c%u", slot + 1);
     snprintf(dest, sizeof dest, "n%u", node_number(c, (uint8_t)what->node));
     client->outcome = (struct rpc_outcome){OP_INFO, .reason = {"timeout"}};
+    replies_note_request(&node_programs_of(c)->requested, client->call.body);
     json_object_set_new(client->call.body, "msg_id", json_integer(++client->sent));
     router_send(node_programs_of(c), regions_client_endpoint(&c->config.regions, c->config.nodes, slot), src, dest,
                 json_incref(client->call.body));
@@ -28,11 +29,14 @@ void rpc_clients_send(struct cluster *c, uint32_t slot, uint64_t token, const st
 void rpc_clients_open(struct node_programs *np) {
     np->clients = xcalloc(np->cluster->config.clients, sizeof *np->clients);
     for (uint32_t slot = 0; slot < np->cluster->config.clients; slot++) np->clients[slot].due_ns = UINT64_MAX;
+    np->requested = (struct requested){.committed = json_object(), .committed_on = json_object()};
     cluster_clients_open(np->cluster);
 }
 
 void rpc_clients_close(struct node_programs *np) {
     for (uint32_t slot = 0; slot < np->cluster->config.clients; slot++) rpc_call_free(&np->clients[slot].call);
+    json_decref(np->requested.committed);
+    json_decref(np->requested.committed_on);
     free(np->stray_notice);
     free(np->clients);
 }
@@ -142,6 +146,10 @@ void rpc_clients_receive(struct node_programs *np, const struct message *message
         if (id == TOPOLOGY_ID && np->node[message->from].lacks_topology) on_topology_reply(np, message);
     } else if (client->waiting && id == client->sent) {
         struct rpc_outcome outcome = rpc_call_outcome(&client->call, message->body);
+        if (outcome.status == OP_OK && replies_check(np, client, message->body, &outcome)) {
+            json_decref(outcome.result);
+            outcome = (struct rpc_outcome){OP_INFO, .malformed = true, .reason = outcome.reason};
+        }
         char *request = outcome.malformed ? json_dumps(client->call.body, JSON_ENSURE_ASCII) : NULL;
         if (request) report_malformed(np, message, request, outcome.reason.text);
         free(request);

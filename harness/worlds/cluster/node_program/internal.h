@@ -4,6 +4,7 @@
  *   router.c         delivers messages, and applies the faults of the links
  *   clients.c        turns operations into requests, and replies into completions
  *   rpc.c            the requests and replies of each workload, error codes, and topologies
+ *   replies.c        compares replies with the earlier requests
  *   services.c       lin-kv, seq-kv, lww-kv and lin-tso
  *   node_mistakes.c  describes what a program did wrong
  *   trace.c          shows messages in the trace, among the logs and in explanations */
@@ -79,6 +80,13 @@ struct rpc_client {
     uint64_t due_ns;            /* on the host's clock; UINT64_MAX if there is no operation */
 };
 
+struct requested { /* what the clients have asked for so far */
+    bool writes, appends;
+    bool other_shapes;    /* one of the values was a list or null */
+    json_t *committed;    /* for each key of Kafka, the highest offset in a commit */
+    json_t *committed_on; /* and a mask of the nodes that acknowledged one above 0 */
+};
+
 struct node_programs {
     struct cluster *cluster;
     struct node_pipes node[NODES_MAX];
@@ -87,8 +95,11 @@ struct node_programs {
     struct rpc_client *clients;
     enum read_kind reads; /* of reads without a key, judging by the updates so far */
     char *stray_notice;   /* about the first message that no client expected */
+    struct requested requested;
     struct services *services;
     uint64_t printed; /* the messages of all nodes */
+    uint64_t expired; /* the part of their allowance that they did not use in time */
+    bool flood_announced;
     char notice[200]; /* about a node that is stuck at the end of the run */
     uint8_t leader;   /* or NODE_NONE */
     double leader_term;
@@ -142,6 +153,12 @@ void rpc_call_free(struct rpc_call *call);
 /* Maps the name of each node to a list of names. */
 json_t *topology_neighbors(enum topology topology, uint32_t nodes, uint32_t first_number);
 
+/* replies.c */
+void replies_note_request(struct requested *r, const json_t *body);
+/* Takes a reply whose outcome is ok. Returns -1 and sets the outcome's reason if it cannot be right. */
+int replies_check(struct node_programs *np, const struct rpc_client *client, const json_t *reply,
+                  struct rpc_outcome *outcome);
+
 /* services.c */
 bool service_exists(const char *name);
 void services_receive(struct node_programs *np, const struct message *message);
@@ -156,8 +173,10 @@ enum mistake {
     MISTAKE_NO_MESSAGE,  /* JSON without the strings `src` and `dest` and the object `body` */
     MISTAKE_SOURCE,      /* `src` is no node, client or service; a node that forwards a request may keep its `src` */
     MISTAKE_DESTINATION, /* `dest` is no node, client or service */
-    MISTAKE_LONG_LINE,
-    MISTAKE_FLOOD, /* too many messages are under way */
+    MISTAKE_LONG_LINE,   /* from here on, the program may be correct */
+    MISTAKE_DEEP_JSON,
+    MISTAKE_FIRST_ID, /* `dest` is n0, but the ids begin at n1 */
+    MISTAKE_FLOOD,    /* too many messages are under way */
 };
 #define WATCH_TIMER UINT32_MAX /* in place of a client's number */
 /* Ends the run for a mistake of a node, with the line that shows it. */

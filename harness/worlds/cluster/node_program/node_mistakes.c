@@ -16,6 +16,8 @@
 #define FLOOD_MESSAGES UINT64_C(50000)
 #define FLOOD_PER_OPERATION(nodes) ((nodes) > 17 ? UINT64_C(2) * (nodes) * (nodes) : 600)
 #define FLOOD_PER_NODE_AND_S UINT64_C(1000)
+#define FLOOD_EXPIRY 4   /* each second, this fraction of the unused allowance expires, so a late flood shows soon */
+#define FLOOD_ANNOUNCE 5 /* harrow says at once when the nodes have used this fraction, since the run then is slow */
 
 static int check_interpreter(const char *path, char *line, struct error *e) {
     line[strcspn(line, "\n")] = 0;
@@ -109,6 +111,9 @@ void mistake_report(struct node_programs *np, uint8_t node, enum mistake kind, s
         [MISTAKE_DESTINATION] = "sent a message to an unknown \"dest\"; use the src of a request, one of the node_ids "
                                 "of init, or a service",
         [MISTAKE_LONG_LINE] = "printed a line that is too long for harrow; end each message with a newline",
+        [MISTAKE_DEEP_JSON] = "printed JSON that is nested too deeply for harrow; the limit is 2048 levels",
+        [MISTAKE_FIRST_ID] = "sent a message to n0, but the ids begin at n1; add :first_id=0 to the target, and they "
+                             "begin at n0, as with Maelstrom's --node-count",
         [MISTAKE_FLOOD] =
             "floods the network; look for a loop that sends, or for nodes that pass a message back and forth",
     };
@@ -133,6 +138,26 @@ void mistakes_on_stop(struct node_programs *np, uint8_t node) {
     free(text);
 }
 
+static uint64_t messages_earned(const struct cluster *c) {
+    return FLOOD_PER_OPERATION(c->config.nodes) * c->world.caller.history->count +
+           FLOOD_PER_NODE_AND_S * c->config.nodes * (world_now_ns(&c->world) / NS_PER_S);
+}
+
+static void watch_for_flood(struct node_programs *np, const struct message *message) {
+    const struct cluster *c = np->cluster;
+    uint64_t allowed = FLOOD_MESSAGES + messages_earned(c);
+    if (++np->printed + np->expired > allowed && !had_faults(np))
+        mistake_report(np, message->from, MISTAKE_FLOOD, bytes_of(message->line.data, message->line.size - 1));
+    if (np->printed <= allowed / FLOOD_ANNOUNCE || np->flood_announced || !c->config.output.folder) return;
+    np->flood_announced = true;
+    fprintf(
+        stderr,
+        "%snote     the nodes may be flooding the network, which makes the run slow: %lu messages for %u operations, "
+        "the last of the type \"%.40s\"\n",
+        isatty(STDERR_FILENO) ? "\n" : "", np->printed, c->world.caller.history->count,
+        message_text(bytes_str(message_type(message))).text);
+}
+
 void mistakes_on_message(struct node_programs *np, const struct message *message) {
     const struct cluster *c = np->cluster;
     if (message->from < c->config.nodes) {
@@ -140,10 +165,7 @@ void mistakes_on_message(struct node_programs *np, const struct message *message
         w->partial_s = 0;
         w->has_printed = true;
         w->has_worked |= strcmp(message->dest, INIT_CLIENT) != 0;
-        uint64_t allowed = FLOOD_MESSAGES + FLOOD_PER_OPERATION(c->config.nodes) * c->world.caller.history->count +
-                           FLOOD_PER_NODE_AND_S * c->config.nodes * (world_now_ns(&c->world) / NS_PER_S);
-        if (++np->printed > allowed && !had_faults(np))
-            mistake_report(np, message->from, MISTAKE_FLOOD, bytes_of(message->line.data, message->line.size - 1));
+        watch_for_flood(np, message);
     } else if (*message->src == 'c' && strcmp(message->src, INIT_CLIENT) != 0) {
         np->node[message->to].watch.was_asked = true;
     }
@@ -180,6 +202,8 @@ static void report_if_stuck(struct node_programs *np, uint8_t node, uint32_t lim
 }
 
 void mistakes_watch(struct node_programs *np) {
+    uint64_t used = np->printed + np->expired, earned = np->printed ? messages_earned(np->cluster) : 0;
+    if (earned > used) np->expired += (earned - used) / FLOOD_EXPIRY;
     for (uint8_t node = 0; node < np->cluster->config.nodes; node++) {
         if (np->node[node].open) count_stuck_second(&np->node[node]);
         if (!had_faults(np)) report_if_stuck(np, node, PATIENCE_S);

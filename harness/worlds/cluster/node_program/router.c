@@ -9,6 +9,9 @@
 #define PASSING_MIN_NS (50 * NS_PER_US)
 #define PASSING_MAX_NS (250 * NS_PER_US)
 
+/* jansson refuses a lone surrogate, and a NUL in a key. Inside harrow, this noncharacter replaces their "\u". */
+#define ESCAPE_MARK "\xef\xb7\x90"
+
 struct router {
     struct heap due, held; /* the messages under way; those that a fault holds back */
     uint64_t sent, sequence;
@@ -230,24 +233,58 @@ static struct message message_of(const struct node_programs *np, uint8_t from, j
                             .from = from, .to = dest ? endpoint_named(np->cluster, dest) : NODE_NONE};
 }
 
+/* Returns whether the JSON string that `at` is in ends before a colon. */
+static bool is_in_key(const char *at) {
+    while (*at && *at != '"') at += *at == '\\' && at[1] ? 2 : 1;
+    return *at && at[1 + strspn(at + 1, " \t\r")] == ':';
+}
+
+static bool is_escape(const char *at, const char *second_digits) {
+    return strncasecmp(at, "\\ud", 3) == 0 && at[3] && strchr(second_digits, at[3]) && strnlen(at, 6) == 6;
+}
+
+/* Returns a copy of the text with ESCAPE_MARK. */
+static char *mark_escapes(const char *at) {
+    struct buffer out = {0};
+    for (size_t size; *at; at += size) {
+        bool high = is_escape(at, "89abAB"), pair = high && is_escape(at + 6, "cdefCDEF");
+        bool refused = high || is_escape(at, "cdefCDEF") || (strncmp(at, "\\u0000", 6) == 0 && is_in_key(at));
+        size = pair ? 12 : *at == '\\' && at[1] ? 2 : 1;
+        if (refused && !pair)
+            buffer_append(&out, ESCAPE_MARK, strlen(ESCAPE_MARK));
+        else
+            buffer_append(&out, at, size);
+    }
+    buffer_append(&out, "", 1);
+    return (char *)out.data;
+}
+
+static char *restore_escapes(char *text) {
+    char *to = text;
+    for (const char *at = text; *at;) {
+        bool marked = strncmp(at, ESCAPE_MARK "d", 4) == 0 || strncmp(at, ESCAPE_MARK "D", 4) == 0 ||
+                      strncmp(at, ESCAPE_MARK "0000", 7) == 0;
+        to = mempcpy(to, marked ? "\\u" : (char[]){*at}, marked ? 2 : 1);
+        at += marked ? strlen(ESCAPE_MARK) : 1;
+    }
+    *to = 0;
+    return text;
+}
+
 void router_send(struct node_programs *np, uint8_t from, const char *src, const char *dest, json_t *body) {
     json_t *json = json_pack("{s:s, s:s, s:o}", "src", src, "dest", dest, "body", body);
     struct message message = message_of(np, from, json);
-    char *text = unquote_big_numbers(json_dumps(json, JSON_COMPACT));
+    char *text = restore_escapes(unquote_big_numbers(json_dumps(json, JSON_COMPACT)));
     if (message.to < np->cluster->config.nodes) send_message(np, message, bytes_str(text));
     free(text);
     json_decref(json);
 }
 
-static json_t *parse_line(struct bytes line) {
-    json_error_t why;
-    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, &why);
-    if (!json && json_error_code(&why) != json_error_numeric_overflow) return json;
-    char *text = xformat("%.*s", (int)line.size, (const char *)line.data), *quoted = quote_big_numbers(text);
-    if (quoted) {
-        json_decref(json);
-        json = json_loads(quoted, JSON_ALLOW_NUL, NULL);
-    }
+static json_t *parse_line(struct bytes line, json_error_t *why) {
+    char *text = xformat("%.*s", (int)line.size, (const char *)line.data);
+    char *marked = strstr(text, "\\u") ? mark_escapes(text) : NULL, *quoted = quote_big_numbers(marked ? marked : text);
+    json_t *json = json_loads(quoted ? quoted : marked ? marked : text, JSON_ALLOW_NUL, why);
+    free(marked);
     free(quoted);
     free(text);
     return json;
@@ -255,16 +292,19 @@ static json_t *parse_line(struct bytes line) {
 
 void router_on_line(struct node_programs *np, uint8_t node, struct bytes line) {
     const struct router *r = np->router;
-    json_t *json = parse_line(line);
+    json_error_t why = {0};
+    json_t *json = memchr(line.data, 0, line.size) ? NULL : parse_line(line, &why);
     struct message message = message_of(np, node, json);
+    if (message.dest && message.to == NODE_NONE) np->cluster->world.activity.messages.servers++; /* sent, in vain */
     if (!json)
-        mistake_report(np, node, MISTAKE_NOT_JSON, line);
+        mistake_report(np, node,
+                       json_error_code(&why) == json_error_stack_overflow ? MISTAKE_DEEP_JSON : MISTAKE_NOT_JSON, line);
     else if (!message.src || !message.dest || !json_is_object(message.body))
         mistake_report(np, node, MISTAKE_NO_MESSAGE, line);
     else if (endpoint_named(np->cluster, message.src) == NODE_NONE)
         mistake_report(np, node, MISTAKE_SOURCE, line);
     else if (message.to == NODE_NONE)
-        mistake_report(np, node, MISTAKE_DESTINATION, line);
+        mistake_report(np, node, strcmp(message.dest, "n0") == 0 ? MISTAKE_FIRST_ID : MISTAKE_DESTINATION, line);
     else if (r->due.count + r->held.count >= UNDER_WAY_MAX || r->bytes >= UNDER_WAY_BYTES_MAX)
         mistake_report(np, node, MISTAKE_FLOOD, line);
     else

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #define SEQ_LAG_MAX 32 /* changes */
-#define LWW_REPLICAS 5
+#define LWW_REPLICAS 2
 #define LWW_SKEW_NS_MAX (50 * NS_PER_MS)
 #define LWW_GOSSIP_NS_MAX (200 * NS_PER_MS)
 #define SERVICES_STREAM 0x73657276
@@ -114,15 +114,27 @@ static json_t *error_reply(int code, const char *text) {
     return json_pack("{s:s, s:i, s:s}", "type", "error", "code", code, "text", text);
 }
 
+/* The texts of errors 20 and 22 are Maelstrom's, because nodes search them. */
+static json_t *mismatch_reply(const json_t *old, const json_t *from) {
+    char *has = json_dumps(old, JSON_ENCODE_ANY), *expected = json_dumps(from, JSON_ENCODE_ANY);
+    char *text = xformat("current value %s is not %s", unquote_big_numbers(has), unquote_big_numbers(expected));
+    json_t *reply = error_reply(22, text);
+    free(has);
+    free(expected);
+    free(text);
+    return reply;
+}
+
 /* Returns the reply for a key that has the value `old`, or is absent. Sets *changed if the request changes it. */
 static json_t *execute(const char *type, const json_t *body, json_t *old, json_t **changed) {
     bool writes = strcmp(type, "write") == 0, swaps = strcmp(type, "cas") == 0;
     *changed = NULL;
     if (!writes && !swaps && strcmp(type, "read") != 0) return error_reply(10, "a store knows read, write and cas");
     if (!old && !writes && !(swaps && json_true_at(body, "create_if_not_exists")))
-        return error_reply(20, "there is no such key");
+        return error_reply(20, "key does not exist");
     if (!writes && !swaps) return json_pack("{s:s, s:O}", "type", "read_ok", "value", old);
-    if (swaps && old && !json_equal(old, field_or_null(body, "from"))) return error_reply(22, "the value differs");
+    if (swaps && old && !json_equal(old, field_or_null(body, "from")))
+        return mismatch_reply(old, field_or_null(body, "from"));
     *changed = field_or_null(body, writes ? "value" : "to");
     return json_pack("{s:s}", "type", writes ? "write_ok" : "cas_ok");
 }

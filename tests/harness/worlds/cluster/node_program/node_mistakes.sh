@@ -61,6 +61,8 @@ lines() {
     try "no body" 1 'without the object "body"' 'echo "$init_ok" | sed s/body/data/'
     try "a wrong src" 1 'unknown "src"' 'echo "$init_ok" | sed s/n1/me/'
     try "a wrong dest" 1 'unknown "dest"' 'echo "$init_ok" | sed s/c0/n9/'
+    try "a message to n0" 2 'add :first_id=0' 'echo "$init_ok" | sed s/c0/n0/'
+    try "JSON beyond harrow's limit" 2 'limit is 2048 levels' 'printf "%03000d\n" 0 | tr 0 "["'
     try "a crash at the start" 1 'exited by itself with status 3' 'exit 3'
     try "a crash later" 1 'died of signal 11' 'answer; read -r line; ulimit -c 0; kill -SEGV $$'
     try "the end of the program" 1 'must keep reading' 'answer; exit 0'
@@ -85,7 +87,20 @@ sleep 1000
 END
     run run echo --target ./node --world "$world" --seed 1 --set nodes=1 --set faults=clock --time 15 --no-report
     expect_run "a node that gets stuck in a run with faults" '[12]' 'note +n1 does not read its standard input'
+    # It has earned 80,000 messages by then, but most have expired.
+    cat >node <<'END'
+#!/usr/bin/python3 -u
+import json, sys
+for count, m in enumerate(map(json.loads, sys.stdin)):
+    body = {**m["body"], "type": m["body"]["type"] + "_ok", "in_reply_to": m["body"]["msg_id"]}
+    print(json.dumps({"src": "n1", "dest": m["src"], "body": body}))
+    if count == 100:
+        print('{"src":"n1","dest":"lin-tso","body":{"type":"error"}}\n' * 90000, end="")
+END
+    run run echo --target ./node --world "$world" --seed 1 --set nodes=1 --set rate=5 --time 30 --no-report
+    expect_run "a flood that begins late" 2 'floods the network'
     try "a flood" 2 'floods the network' 'answer; yes "$init_ok" | sed s/c0/n1/ &'
+    expect_says "is announced before the run ends" "$err" 'may be flooding the network.*init_ok'
     try "messages that multiply" 2 'floods the network' 'answer; answer | sed s/c0/n1/
         exec python3 -uc "import sys; [sys.stdout.write(2 * line) for line in sys.stdin]"'
     try "an endless line" 2 'too long' 'yes | tr -d "\n"'
