@@ -126,6 +126,7 @@ function operator.upgrade(given)
   if type(options.to) ~= "string" or not options.to:find("^[%a_][%w_]*=") then
     core.fail("operator.upgrade: `to` must name settings of the target, as in { to = \"bin=/opt/etcd-3.5/etcd\" }")
   end
+  core.foresee(options.to)
   return roll("upgrade", options)
 end
 

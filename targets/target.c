@@ -12,6 +12,7 @@
 #include "base/embedded.h"
 #include "base/file.h"
 #include "base/lua_bundle.h"
+#include "targets/image/image.h"
 #include "targets/node/catalogue.h"
 
 #define FILE_BYTES_MAX (1u << 20)
@@ -75,6 +76,7 @@ static int describe_file(struct target *t, struct error *e) {
     }
     t->driver = DRIVER_TARGET_FILE;
     t->program = third_party_program(t->file);
+    t->image = third_party_image(t->file, t->spec);
     t->has_own_folder = is_path(t->spec);
     t->folder = t->has_own_folder ? third_party_folder(t->file) : NULL;
     t->why_fixed = "its target file has no functions to list, add and remove members";
@@ -88,7 +90,7 @@ static int describe_file(struct target *t, struct error *e) {
     t->takes_timeouts = third_party_has(t->file, "takes_timeouts");
     t->several_leaders = third_party_has(t->file, "leaders");
     t->checksums = third_party_has(t->file, "checksums");
-    t->assertions = third_party_may_assert(t->file);
+    t->assertions = t->image || third_party_may_assert(t->file);
     t->has_digest = third_party_has(t->file, "digest");
     t->may_exit = third_party_has(t->file, "may_exit");
     t->stays_down = third_party_has(t->file, "stays_down");
@@ -377,6 +379,7 @@ static void search_command(void *search, const char *const *argv, const char *co
 void target_each_file(const struct target *t, uint32_t size, target_file_visitor *visit, void *ctx) {
     struct file_search s = {visit, ctx};
     if (t->program && *t->program) visit(ctx, t->program);
+    if (t->image) visit(ctx, t->image);
     if (t->argv) visit(ctx, t->name); /* it may be a link, which argv has resolved */
     search_command(&s, (const char *const *)t->argv, (const char *const *)t->env);
     if (t->file) third_party_each_command(t->file, t->spec, size, search_command, &s);
@@ -386,7 +389,20 @@ void target_each_file(const struct target *t, uint32_t size, target_file_visitor
     free(text);
 }
 
+int target_image(const struct target *t, const struct container_image **out, struct error *e) {
+    *out = t->image ? image_get(t->image, e) : NULL;
+    return t->image && !*out ? -1 : 0;
+}
+
+int targets_load_images(struct error *e) {
+    for (const struct target *t = loaded; t; t = t->next)
+        if (t->image && !image_get(t->image, e)) return -1;
+    return 0;
+}
+
 const char *target_missing(const struct target *t) {
+    static struct error why;
+    if (t->image) return image_get(t->image, &why) ? NULL : why.text;
     return t->file ? third_party_missing(t->file) : NULL;
 }
 

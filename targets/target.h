@@ -16,6 +16,7 @@ struct target {
     char *settings;      /* the names of its own settings, separated by commas */
     const char *title;   /* for messages: its name, or its variant if it has one */
     const char *program; /* what each machine must have installed to run a node; NULL or "" if that is not known */
+    char *image;         /* the name of the container image in which its nodes run, or NULL */
     const char *folder;  /* that of its file, if it has_own_folder; otherwise NULL */
 
     /* How its nodes run. */
@@ -107,6 +108,8 @@ bool target_outline(const struct target *t, uint32_t size, struct third_party_ou
 typedef void target_file_visitor(void *ctx, const char *name);
 void target_each_file(const struct target *t, uint32_t size, target_file_visitor *visit, void *ctx);
 const char *target_missing(const struct target *t); /* NULL if it is installed here, or else how to install it */
+int target_image(const struct target *t, const struct container_image **out, struct error *e); /* *out may be NULL */
+int targets_load_images(struct error *e); /* of all targets that are loaded */
 /* Returns -1 unless a target file describes it. The error says what it is instead. */
 int target_need_file(const struct target *t, struct error *e);
 /* Stores the election timeout and the heartbeat that it runs with, or 0 for an unknown value of its own. `given` says

@@ -28,6 +28,9 @@ expect_status() { expect "$1" [ "$status" -eq "$2" ]; }
 expect_says() {
     if says "$2" "$3"; then ok "$1"; else not_ok "$1" "no '$3' in: $2"; fi
 }
+expect_same() { # what, one text, the other
+    if [ -n "$2" ] && [ "$2" = "$3" ]; then ok "$1"; else not_ok "$1" "$2"$'\n'"$3"; fi
+}
 # expect_said WHAT STATUS PATTERN...: the last run had this status, and each pattern matches a line of its output.
 expect_said() {
     local pattern good=$((status == $2))

@@ -231,6 +231,7 @@ enum restart {
 struct host_state {
     uint32_t address;         /* in network byte order */
     pid_t main[PROGRAMS_MAX]; /* the processes that kernel_start started, or 0 */
+    const char *disk;         /* see struct kernel_program */
     uint32_t paused_programs; /* mask of their numbers */
     bool paused;
     bool needs_poll; /* something happened here, so waiting threads must be checked */

@@ -88,13 +88,14 @@ struct kernel_program {
     const char *const *argv; /* NULL-terminated, like `environment`; no variables are inherited */
     const char *const *environment;
     const char *directory; /* working directory */
+    const char *disk;      /* the host's own folder, which must last; NULL: the working directory */
     int output;            /* stdout and stderr; the caller still owns the descriptor */
     const int *streams;    /* stdin, stdout and stderr; NULL selects /dev/null and `output` */
     uint8_t number; /* below PROGRAMS_MAX; if it is not 0, the descendants are killed when the main process exits */
 };
 /* Starts a main process of a host, under a number that is free. On failure, returns -1 and sets e and errno. */
 int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e);
-/* Starts a program on one of the caller's hosts, which may run several. When it exits, its status (an int, as from
+/* Starts a program on one of the caller's hosts, or beside a node's main processes. When it exits, its status (an int, as from
  * waitpid) can be read from the descriptor *status. Returns its process id, or -1. */
 int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_program *p, int *status, struct error *e);
 void kernel_kill_tool(struct kernel *k, int pid); /* kills the tool and its descendants */

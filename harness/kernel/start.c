@@ -144,6 +144,7 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
 int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
     assert(!k->hosts[host].main[p->number] && !is_caller_host(k, host));
     watchdog_on_start(k);
+    k->hosts[host].disk = p->disk;
     const struct program *started = start_program(k, host, p, e);
     if (started) k->hosts[host].main[p->number] = started->pid;
     return started ? 0 : -1;
@@ -159,6 +160,8 @@ int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_progra
         close(pair[1]);
         return -1;
     }
+    /* On a node, it ends with the first program that runs there. */
+    while (kernel_is_running(k, host) && !k->hosts[host].main[started->number]) started->number++;
     *status = pair[0];
     started->status_fd = pair[1];
     return started->pid;

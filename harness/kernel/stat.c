@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <limits.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,7 +41,7 @@ static const struct place {
 } places[] = {
     {"cwd", FUSE_SUPER_MAGIC, true},   {"cwd", TMPFS_MAGIC, true},
     {"root/tmp", TMPFS_MAGIC, true},   {"root/dev/shm", TMPFS_MAGIC, true},
-    {NULL, TMPFS_MAGIC, true},         {"root/run", TMPFS_MAGIC},
+    {NULL, TMPFS_MAGIC, true},         {"root/run", TMPFS_MAGIC, true},
     {"root/dev", TMPFS_MAGIC},         {"root/dev/pts", DEVPTS_SUPER_MAGIC},
     {"root/dev/mqueue", MQUEUE_MAGIC}, {"root/proc", PROC_SUPER_MAGIC},
     {"root/sys", SYSFS_MAGIC},
@@ -210,12 +211,15 @@ static void watch_tree(const struct thread *t, char *top, dev_t device) {
 void inodes_on_start(const struct thread *t) {
     uint8_t host = t->program->host;
     dev_t *devices = t->k->inodes->devices[host];
-    char path[64];
+    const char *disk = t->k->hosts[host].disk;
+    char path[PATH_MAX];
     memset(devices, 0, PLACES * sizeof *devices);
     for (size_t i = 0; i < PLACES; i++) {
         struct stat st;
         struct statfs system;
         snprintf(path, sizeof path, "/proc/%d/%s", t->tid, places[i].path ? places[i].path : "");
+        if (disk && places[i].path && strcmp(places[i].path, "cwd") == 0)
+            snprintf(path, sizeof path, "/proc/%d/root%s", t->tid, disk);
         const char *top = places[i].path ? path : t->k->options.folder;
         if (stat(top, &st) || statfs(top, &system) || system.f_type != places[i].type) continue;
         devices[i] = st.st_dev;

@@ -119,9 +119,8 @@ void replay_close(struct replay *r) {
 void replay_restore_target(const struct replay *r) {
     char *target = xformat("%s/" SIMULATED_TARGET_FILE, r->folder), path[PATH_MAX];
     if (programs_changed(r->folder, path))
-        fprintf(stderr,
-                "note: the program %s has changed since the stored run or is missing, so the replay may differ\n",
-                path);
+        fprintf(stderr, "note: the %s %s has changed since the stored run or is missing, so the replay may differ\n",
+                *path == '/' ? "program" : "image", path);
     target_use_file(r->options.target, target);
     const struct target *t = target_of(r->options.target);
     if (programs_moved(r->folder, t->folder, path))

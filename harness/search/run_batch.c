@@ -107,6 +107,7 @@ int prepare_process(const struct run_options *o, struct error *e) {
         return error_set(e, "--hosts runs real processes, so remove --world; --shard spreads simulated runs");
     if (!o->hosts.names && (o->hosts.connect || o->hosts.links))
         return error_set(e, "--connect and --links need --hosts");
+    if (targets_load_images(e)) return -1; /* while the machine's network is still there */
     if (o->hosts.names && remote_prepare(&o->hosts, e)) return -1;
     if (world_is_real_time(o->world)) return prepare_for_programs(e);
     if (o->output.record) return error_set(e, "--record needs real processes: add --world local");

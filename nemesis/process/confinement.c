@@ -21,7 +21,6 @@
 #include "nemesis/process/internal.h"
 
 #define NAMESPACE_FLAGS (CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC)
-#define NOBODY 65534u /* the id of a user and a group that every /etc/passwd has */
 
 /* Instructions of a seccomp filter. A comparison skips as many instructions as `then` or `otherwise` says. */
 #define LOAD(member) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)offsetof(struct seccomp_data, member))
@@ -37,9 +36,9 @@ static const int kept_capabilities[] = {CAP_CHOWN,    CAP_DAC_OVERRIDE, CAP_FOWN
 enum handle { OWN_PIDS, PIDS, IPC, HOST, MOUNTS, ROOT, FOLDER, HANDLES };
 
 struct confinement {
-    char *host_name, *hosts;
+    char *host_name, *hosts, *image;
     int network;
-    bool as_nobody;
+    uint32_t user;
     uint32_t reboots;
     pid_t guard;
     int handles[HANDLES];
@@ -54,7 +53,8 @@ static int start_guard(struct confinement *c, struct setup_result *r) {
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel)) return record_failure(r, "a socket pair");
     c->channel = channel[0];
     c->guard = (pid_t)syscall(SYS_clone, NAMESPACE_FLAGS | SIGCHLD, NULL, NULL, NULL, NULL);
-    if (c->guard == 0) guard_run(&(struct confinement_options){c->host_name, c->hosts, c->network}, channel[1]);
+    if (c->guard == 0)
+        guard_run(&(struct confinement_options){c->host_name, c->hosts, c->network, c->image}, channel[1]);
     if (c->guard > 0) errno = ESRCH; /* the default error, used if the guard dies without a report */
     record_failure(r, "their namespaces");
     close(channel[1]);
@@ -143,6 +143,7 @@ void confinement_free(struct confinement *c) {
     shut_down(c);
     pthread_mutex_destroy(&c->lock);
     free(c->shown);
+    free(c->image);
     free(c->hosts);
     free(c->host_name);
     free(c);
@@ -171,7 +172,7 @@ static bool show_entry(struct confinement *c, int folder, const char *name, size
 
 /* A name may contain spaces and the like, so this tries each place where it may end, and takes the longest. */
 static void show_named_entries(struct confinement *c, const char *text, bool follow) {
-    for (int i = 0; i < PRIVATE_FOLDERS; i++) {
+    for (int i = 0; i < TEMPORARY_FOLDERS; i++) {
         for (const char *at = text; (at = strstr(at, private_folders[i]));) {
             at += strlen(private_folders[i]);
             if (*at != '/') continue;
@@ -193,7 +194,7 @@ void confinement_show(struct confinement *c, const char *text) {
 
 void confinement_show_folder(struct confinement *c, const char *path) {
     confinement_show(c, path);
-    for (int i = 0; i < PRIVATE_FOLDERS; i++) {
+    for (int i = 0; i < TEMPORARY_FOLDERS; i++) {
         DIR *d = strcmp(path, private_folders[i]) == 0 ? opendir(path) : NULL;
         if (!d) continue;
         pthread_mutex_lock(&c->lock);
@@ -203,6 +204,21 @@ void confinement_show_folder(struct confinement *c, const char *path) {
         pthread_mutex_unlock(&c->lock);
         closedir(d);
     }
+}
+
+void confinement_share(struct confinement *c, const char *path) {
+    char real[PATH_MAX];
+    if (!realpath(path, real)) return;
+    confinement_show(c, real);
+    for (int i = 0; i < TEMPORARY_FOLDERS; i++) {
+        size_t size = strlen(private_folders[i]);
+        if (strncmp(real, private_folders[i], size) == 0 && (!real[size] || real[size] == '/')) return;
+    }
+    int folder = strncmp(real, "/run/", strlen("/run/")) == 0 ? RUN_FOLDER : ROOT_FOLDER;
+    const char *name = real + strlen(private_folders[folder]) + 1;
+    pthread_mutex_lock(&c->lock);
+    if (*name && show_entry(c, folder, name, strlen(name), false)) await_guard(c);
+    pthread_mutex_unlock(&c->lock);
 }
 
 void confinement_signal(struct confinement *c, int signal) {
@@ -239,18 +255,20 @@ void confinement_each_process(const struct confinement *c, folder_visitor *visit
     visit_numbered_folders(confinement_open_folder(c, "/proc"), 2, visit, ctx);
 }
 
-pid_t confinement_fork(const struct confinement *c) {
-    if (setns(c->handles[PIDS], 0)) return -1;
-    pid_t pid = fork();
+pid_t confinement_fork(struct confinement *c) {
+    pthread_mutex_lock(&c->lock); /* another thread may be rebooting it */
+    pid_t pid = setns(c->handles[PIDS], 0) ? -1 : fork();
+    if (pid == 0) return 0;
     int error = errno;
-    if (pid != 0) setns(c->handles[OWN_PIDS], 0);
+    setns(c->handles[OWN_PIDS], 0);
+    pthread_mutex_unlock(&c->lock);
     errno = error;
     return pid;
 }
 
 /* The user namespace knows only one id, so Linux would call each other one invalid. An ordinary user gets EPERM. This
  * filter is not from libseccomp, which allocates memory and cannot compare one argument with two values. */
-static int forbid_other_ids(void) {
+static int forbid_other_ids(uint32_t own) {
     static const struct {
         int call;
         uint32_t first, last; /* the arguments that are ids */
@@ -266,7 +284,7 @@ static int forbid_other_ids(void) {
             const struct sock_filter test[] = {LOAD(nr),
                                                IF_EQUAL((uint32_t)calls[i].call, 0, 4),
                                                LOAD(args[arg]),
-                                               IF_EQUAL(NOBODY, 2, 0),
+                                               IF_EQUAL(own, 2, 0),
                                                IF_EQUAL(UINT32_MAX, 1, 0), /* leaves the id as it is */
                                                BPF_STMT(BPF_RET, SECCOMP_RET_ERRNO | EPERM)};
             memcpy(code + size, test, sizeof test);
@@ -279,14 +297,32 @@ static int forbid_other_ids(void) {
 int confinement_enter(const struct confinement *c) {
     if (setns(c->handles[IPC], 0) || setns(c->handles[HOST], 0) || setns(c->handles[MOUNTS], 0)) return -1;
     if (fchdir(c->handles[ROOT]) || chroot(".") || fchdir(c->handles[FOLDER])) return -1;
-    if (!c->as_nobody) return 0;
+    if (!c->user) return 0;
     uid_t uid = geteuid();
     gid_t gid = getegid();
-    return unshare(CLONE_NEWUSER) || user_namespace_map(uid, gid, NOBODY) ? -1 : forbid_other_ids();
+    return unshare(CLONE_NEWUSER) || user_namespace_map(uid, gid, c->user) ? -1 : forbid_other_ids(c->user);
 }
 
-void confinement_run_as_nobody(struct confinement *c) {
-    c->as_nobody = true;
+void confinement_run_as(struct confinement *c, uint32_t user) {
+    c->user = user;
+}
+
+static void note_process(void *is_empty, int folder, pid_t id) {
+    *(bool *)is_empty = false;
+}
+
+bool confinement_is_empty(const struct confinement *c) {
+    bool is_empty = true;
+    confinement_each_process(c, note_process, &is_empty);
+    return is_empty;
+}
+
+int confinement_use_image(struct confinement *c, const char *folder, struct error *e) {
+    if (c->image && folder ? strcmp(c->image, folder) == 0 : c->image == folder) return 0;
+    if (!confinement_is_empty(c)) return error_set(e, "a node can change its image only when all its programs restart");
+    free(c->image);
+    c->image = folder ? xstrdup(folder) : NULL;
+    return confinement_reboot(c, e);
 }
 
 int confinement_drop_capabilities(void) {

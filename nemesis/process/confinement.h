@@ -1,7 +1,7 @@
 /* A confinement is a small machine: the programs of one node, or the commands of a target file, run in it.
  * docs/confinement.md says what they find there, and what they can still reach.
  *
- * It has its own process, mount, host name and IPC namespaces, and its own /tmp and /dev/shm. The kernel's settings are
+ * It has its own process, mount, host name and IPC namespaces, and its own /tmp, /dev/shm and /run. The kernel's settings are
  * read-only and real devices are blocked, as user 0 needs no capability to use them. Each program also loses every
  * capability that reaches beyond its run. The caller supplies the network namespace.
  *
@@ -21,6 +21,7 @@ struct confinement_options {
     const char *host_name;
     const char *hosts; /* the text of /etc/hosts */
     int network;       /* the network namespace whose interfaces /sys lists; borrowed; -1: the caller's */
+    const char *image; /* the folder that becomes /, or NULL; see confinement_use_image */
 };
 
 /* Needs root, or root of a user namespace. The guard dies with the calling thread. Programs see what the caller later
@@ -32,9 +33,17 @@ void confinement_free(struct confinement *c);
 int confinement_reboot(struct confinement *c, struct error *e);
 uint32_t confinement_reboots(const struct confinement *c);
 
-/* Later programs run as the user `nobody`, without capabilities. A user namespace gives the caller's own id that
- * number, so this also works without root, and the caller's files belong to them. */
-void confinement_run_as_nobody(struct confinement *c);
+#define USER_NOBODY 65534u /* the id of a user and a group that every /etc/passwd has */
+/* Later programs run with this user and group id, and without capabilities unless it is 0. A user namespace gives the
+ * caller's own id that number, so this also works without root, and the caller's files belong to them. */
+void confinement_run_as(struct confinement *c, uint32_t user);
+/* Later programs see this folder as /, and what they write there lasts until a reboot. If it is another folder than
+ * before, this reboots, so no program may be running. NULL stands for the machine's files. */
+int confinement_use_image(struct confinement *c, const char *folder, struct error *e);
+bool confinement_is_empty(const struct confinement *c); /* no program runs in it */
+
+/* Makes a folder of the machine visible at its absolute path, even below /run or in an image. */
+void confinement_share(struct confinement *c, const char *path);
 
 /* For each path below /tmp or /dev/shm that occurs in `text`, makes the machine's entry of that name visible, if there
  * is one: /tmp/a/bin/b shows all of /tmp/a. Any thread may call it. */
@@ -60,7 +69,7 @@ void mount_hidden_entry(int hidden, const char *folder, const char *name);
 
 /* Forks into the PID namespace. The child then calls the next two functions, which do not allocate memory, and which
  * return 0, or -1 with errno set. */
-pid_t confinement_fork(const struct confinement *c);
+pid_t confinement_fork(struct confinement *c);
 const char *confinement_advice(int error); /* the cure if a confinement cannot be created or entered */
 /* Enters the mount, host name and IPC namespaces. */
 int confinement_enter(const struct confinement *c);

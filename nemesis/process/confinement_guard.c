@@ -27,13 +27,10 @@
 #define SYS_mount_setattr 442
 #endif
 
-const char *const private_folders[PRIVATE_FOLDERS] = {"/tmp", "/dev/shm"};
+const char *const private_folders[COVERED_FOLDERS] = {"/tmp", "/dev/shm", "/run", ""};
 static const char *const harmless_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"};
-/* Services that change the machine for any client with user id 0: systemctl, timedatectl, udevadm, chronyc.
- * nscd would answer with the machine's names. */
-static const char *const service_sockets[] = {
-    "/run/dbus/system_bus_socket", "/run/systemd/private",     "/run/initctl",
-    "/run/udev/control",           "/run/chrony/chronyd.sock", "/run/nscd/socket"};
+/* These folders of /run hold the files of users. All others belong to services, and a program gets empty ones. */
+static const char *const shared_run_folders[] = {"media", "user"};
 
 int record_failure(struct setup_result *r, const char *subject) {
     r->error = errno;
@@ -134,16 +131,6 @@ static int protect_devices(struct setup_result *r) {
     return 0;
 }
 
-static int hide_services(struct setup_result *r) {
-    for (size_t i = 0; i < sizeof service_sockets / sizeof *service_sockets; i++) {
-        const char *path = service_sockets[i];
-        if (access(path, F_OK)) continue;
-        if (mount("/dev/null", path, NULL, MS_BIND, NULL)) return record_failure(r, path);
-        if (change_mount_tree(path, MS_NODEV, 0, r)) return -1;
-    }
-    return 0;
-}
-
 /* Mounts a file with `text` over `path`, if that exists. */
 static int replace_file(const char *path, const char *stage, const char *text, struct setup_result *r) {
     if (access(path, F_OK)) return 0;
@@ -170,39 +157,97 @@ static int set_names(const struct confinement_options *o, struct setup_result *r
     char line[HOST_NAME_MAX + 2];
     snprintf(line, sizeof line, "%s\n", o->host_name);
     if (sethostname(o->host_name, strlen(o->host_name))) return record_failure(r, "the host name");
-    if (mount_memory(STAGE, r)) return -1;
     list_own_interfaces();
     if (replace_file("/etc/hostname", STAGE "/hostname", line, r)) return -1;
     return replace_file("/etc/hosts", STAGE "/hosts", o->hosts, r);
 }
 
-/* Sets `hidden` to descriptors of the machine's folders that the private ones cover. */
-static int prepare_namespaces(const struct confinement_options *o, int hidden[PRIVATE_FOLDERS],
-                              struct setup_result *r) {
-    if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL)) return record_failure(r, "/");
-    if (protect_proc(r) || remount("/sys", MS_RDONLY, 0, r) || protect_devices(r) || hide_services(r)) return -1;
-    for (int i = 0; i < PRIVATE_FOLDERS; i++) hidden[i] = open(private_folders[i], O_PATH | O_CLOEXEC);
-    if (set_names(o, r)) return -1;
-    for (int i = 0; i < PRIVATE_FOLDERS; i++)
-        if (hidden[i] >= 0 && mount_memory(private_folders[i], r)) return -1;
-    return 0;
+/* Creates the folders that lead to `path`. */
+static void make_parents(char *path) {
+    for (char *slash = path; (slash = strchr(slash + 1, '/'));) {
+        *slash = 0;
+        mkdir(path, 0755);
+        *slash = '/';
+    }
 }
 
 void mount_hidden_entry(int hidden, const char *folder, const char *name) {
-    char from[NAME_MAX + 32], to[NAME_MAX + 32];
+    char from[PATH_MAX], to[PATH_MAX];
     struct stat st;
     snprintf(from, sizeof from, "/proc/self/fd/%d/%s", hidden, name);
     snprintf(to, sizeof to, "%s/%s", folder, name);
     if (lstat(from, &st)) return;
+    make_parents(to);
     if (S_ISLNK(st.st_mode)) {
         char target[PATH_MAX] = "";
         if (readlink(from, target, sizeof target - 1) > 0 && symlink(target, to)) return;
-    } else if ((S_ISDIR(st.st_mode) ? mkdir(to, 0755) : mknod(to, S_IFREG, 0)) == 0) {
+    } else if ((S_ISDIR(st.st_mode) ? mkdir(to, 0755) : mknod(to, S_IFREG, 0)) == 0 || errno == EEXIST) {
         mount(from, to, NULL, MS_BIND | MS_REC, NULL);
     }
 }
 
-static void serve_requests(const int hidden[PRIVATE_FOLDERS]) {
+/* Gives the new /run the folders and links of the one that it covers, since servers expect theirs to exist. */
+static void fill_run_folder(int covered, bool shares) {
+    int folder = openat(covered, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    _Alignas(struct dirent64) char entries[4096];
+    for (ssize_t size; (size = getdents64(folder, entries, sizeof entries)) > 0;) {
+        for (ssize_t at = 0; at < size;) {
+            const struct dirent64 *entry = (const void *)(entries + at);
+            char path[NAME_MAX + 8];
+            at += entry->d_reclen;
+            snprintf(path, sizeof path, "/run/%s", entry->d_name);
+            if (entry->d_type == DT_DIR) mkdir(path, 01777);
+            if (entry->d_type == DT_LNK) mount_hidden_entry(covered, "/run", entry->d_name);
+        }
+    }
+    close(folder);
+    for (size_t i = 0; shares && i < sizeof shared_run_folders / sizeof *shared_run_folders; i++)
+        mount_hidden_entry(covered, "/run", shared_run_folders[i]);
+}
+
+/* Makes an image the root folder, below a layer in memory that takes all writes. The machine's mounts stay under it.
+ * From then on, no link in the image leads out of it. */
+static int enter_image(int image, int machine, struct setup_result *r) {
+    static const char *const taken_over[] = {"proc", "sys", "dev"};
+    if (mkdir(STAGE "/upper", 0755) || mkdir(STAGE "/work", 0755) || mkdir(STAGE "/root", 0755) || fchdir(image))
+        return record_failure(r, "the image");
+    if (mount("image", STAGE "/root", "overlay", MS_NOSUID | MS_NODEV,
+              "lowerdir=.,upperdir=" STAGE "/upper,workdir=" STAGE "/work,userxattr"))
+        return record_failure(r, "an overlay of the image, which needs Linux 5.11");
+    if (chdir(STAGE "/root") || mount(".", "/", NULL, MS_MOVE, NULL) || chroot("."))
+        return record_failure(r, "the image as the root folder");
+    if (fchdir(machine)) return record_failure(r, "/");
+    for (size_t i = 0; i < sizeof taken_over / sizeof *taken_over; i++) {
+        char to[8];
+        snprintf(to, sizeof to, "/%s", taken_over[i]);
+        mkdir(to, 0755);
+        if (mount(taken_over[i], to, NULL, MS_BIND | MS_REC, NULL)) return record_failure(r, to);
+    }
+    mkdir("/etc", 0755);
+    for (size_t i = 0; i < 2; i++) mknod(i ? "/etc/hosts" : "/etc/hostname", S_IFREG | 0644, 0);
+    for (int i = 0; i < PRIVATE_FOLDERS; i++) mkdir(private_folders[i], 0755);
+    return chdir("/") ? record_failure(r, "/") : 0;
+}
+
+/* Sets `hidden` to descriptors of the machine's folders that others cover, or to -1. */
+static int prepare_namespaces(const struct confinement_options *o, int hidden[COVERED_FOLDERS],
+                              struct setup_result *r) {
+    if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL)) return record_failure(r, "/");
+    if (protect_proc(r) || remount("/sys", MS_RDONLY, 0, r) || protect_devices(r)) return -1;
+    for (int i = 0; i < PRIVATE_FOLDERS; i++) hidden[i] = open(private_folders[i], O_PATH | O_CLOEXEC);
+    hidden[ROOT_FOLDER] = o->image ? open("/", O_PATH | O_CLOEXEC) : -1;
+    int image = o->image ? open(o->image, O_PATH | O_CLOEXEC) : -1;
+    if (o->image && image < 0) return record_failure(r, o->image);
+    if (mount_memory(STAGE, r) || (o->image && enter_image(image, hidden[ROOT_FOLDER], r)) || set_names(o, r))
+        return -1;
+    int covered = open("/run", O_PATH | O_CLOEXEC);
+    for (int i = 0; i < PRIVATE_FOLDERS; i++)
+        if ((hidden[i] >= 0 || o->image) && mount_memory(private_folders[i], r)) return -1;
+    fill_run_folder(covered, !o->image);
+    return 0;
+}
+
+static void serve_requests(const int hidden[COVERED_FOLDERS]) {
     struct guard_request q;
     while (recv(CHANNEL_FD, &q, sizeof q, 0) == (ssize_t)sizeof q) {
         switch (q.kind) {
@@ -217,7 +262,7 @@ static void serve_requests(const int hidden[PRIVATE_FOLDERS]) {
 /* The guard reaps orphans by ignoring SIGCHLD. It closes all descriptors, so that it keeps no socket or disk open. */
 _Noreturn void guard_run(const struct confinement_options *o, int channel) {
     struct setup_result r = {0};
-    int hidden[PRIVATE_FOLDERS] = {0};
+    int hidden[COVERED_FOLDERS] = {0};
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);

@@ -9,16 +9,22 @@
 #include "nemesis/process/process.h"
 
 /* confinement_guard.c */
-#define PRIVATE_FOLDERS 2
-extern const char *const private_folders[PRIVATE_FOLDERS];
+enum {
+    TEMPORARY_FOLDERS = 2, /* /tmp and /dev/shm, whose entries are shown if a command names them */
+    PRIVATE_FOLDERS = 3,   /* with /run */
+    RUN_FOLDER = 2,
+    ROOT_FOLDER = 3, /* which an image covers */
+    COVERED_FOLDERS = 4,
+};
+extern const char *const private_folders[COVERED_FOLDERS];
 struct setup_result {
     int error;         /* 0: the guard is ready */
     char subject[320]; /* what could not be set up */
 };
 struct guard_request {
     enum { GUARD_SIGNAL, GUARD_SHOW, GUARD_AWAIT_EXITS, GUARD_ANSWER } kind;
-    int number; /* the signal, or the index of the private folder */
-    char name[NAME_MAX + 1];
+    int number;      /* the signal, or the index of the private folder */
+    char name[1024]; /* a path in that folder */
 };
 int record_failure(struct setup_result *r, const char *subject); /* records errno; returns -1 */
 /* Sends a setup_result over `channel`, and then serves the requests that arrive there. */

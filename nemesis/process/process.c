@@ -264,9 +264,9 @@ static int launch_child(struct process *p, struct launch *l, struct error *e) {
 }
 
 struct process *process_start(const struct process_options *o, struct error *e) {
-    struct launch l = {.options = o, .program = process_find(o->argv[0], e)};
+    struct launch l = {.options = o, .program = o->in_image ? xstrdup(o->in_image) : process_find(o->argv[0], e)};
     if (!l.program) return NULL;
-    l.environment = environment_join((const char *const *)environ, o->env);
+    l.environment = environment_join(o->in_image ? (const char *const[]){NULL} : (const char *const *)environ, o->env);
     struct process *p = xcalloc(1, sizeof *p);
     *p = (struct process){.name = xstrdup(o->argv[0]),
                           .pidfd = -1,

@@ -27,6 +27,7 @@ struct process_options {
     const char *const *argv; /* NULL-terminated; argv[0] is looked up in PATH unless it has a slash */
     const char *const *env;  /* NAME=value, added to our environment; NULL-terminated; may be NULL */
     const char *directory;   /* working directory; NULL: ours */
+    const char *in_image;    /* the program's path in the confinement's image, or NULL; `env` then replaces ours */
     /* The caller keeps ownership of all descriptors below. */
     int output;         /* receives stdout and stderr; -1: /dev/null */
     int network;        /* a network namespace (an open /proc/PID/ns/net); -1: ours */

@@ -29,7 +29,7 @@ struct third_party_target {
         _Atomic uint32_t incarnations[NODES_MAX];
         _Atomic uint32_t changes; /* counts the changes of the above */
     } roster;
-    char *file_name, *folder, *name, *doc, *package, *command;
+    char *file_name, *folder, *name, *doc, *package, *command, *image;
     char *missing;       /* the last result of third_party_missing */
     struct arena memory; /* owns the strings and lists that are read from the file */
     struct buffer text;
@@ -151,6 +151,9 @@ struct schema_reader argument_reader(lua_State *L, const char *what);
 extern const struct schema_field word_item, text_item; /* for a list of char *, and a map of struct third_party_text */
 void target_warn(lua_State *L, const char *place, const char *text); /* `place` is "FILE:LINE: " */
 int definition_line(const struct definition *all, const char *name); /* 0 if it is unknown */
+
+/* Returns the variables as a list of NAME=value that ends with NULL. */
+void *join_variables(lua_State *L, struct arena *memory, const struct third_party_text *variables, size_t count);
 
 #define SHORT_NAME_RULE "1 to 31 letters, digits, - and _"
 bool is_short_name(const char *name);

@@ -10,12 +10,13 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "targets/image/image.h"
 
 #define ARGUMENTS_MAX 256
 #define NO_IO_WHILE_PREPARING "prepare cannot use the network or run programs; it returns the commands to run"
 
 struct result { /* of node(), restore() or prepare(), or one of the programs in it */
-    char *name, **argv;
+    char *name, **argv, **args;
     bool has_ready;
     struct third_party_text *env, *files;
     struct result *programs;
@@ -24,11 +25,13 @@ struct result { /* of node(), restore() or prepare(), or one of the programs in 
 };
 
 #define ITEMS(member) SCHEMA_COUNTED_ITEMS(struct result, member)
+#define ARGS SCHEMA_ITEMS(struct result, args), .item = &word_item, .high = ARGUMENTS_MAX
 #define ARGV SCHEMA_ITEMS(struct result, argv), .item = &word_item, .low = 1, .high = ARGUMENTS_MAX, .tolerant = true
 
 static const struct schema_field program_fields[] = {
     {"name", SCHEMA_STRING, SCHEMA_AT(struct result, name), .required = true},
     {"argv", SCHEMA_LIST, ARGV},
+    {"args", SCHEMA_LIST, ARGS},
     {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
     {"ready", SCHEMA_FUNCTION, SCHEMA_AT(struct result, has_ready)},
     {NULL},
@@ -36,6 +39,7 @@ static const struct schema_field program_fields[] = {
 static const struct schema_field program_item = {.type = SCHEMA_TABLE, .fields = program_fields};
 static const struct schema_field node_fields[] = {
     {"argv", SCHEMA_LIST, ARGV},
+    {"args", SCHEMA_LIST, ARGS},
     {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
     {"files", SCHEMA_MAP, ITEMS(files), .item = &text_item},
     {"programs", SCHEMA_LIST, ITEMS(programs), .item = &program_item, .low = 1, .high = THIRD_PARTY_PROGRAMS_MAX},
@@ -69,14 +73,13 @@ static struct schema_reader call_for_node(lua_State *L, const char *function, ui
     return r;
 }
 
-/* Returns the variables as a list of NAME=value that ends with NULL. */
-static void *join_variables(const struct schema_reader *r, const struct result *from) {
-    char **env = arena_alloc(r->memory, (from->env_count + 1) * sizeof *env);
-    for (size_t i = 0; i < from->env_count; i++, lua_pop(r->L, 1)) {
-        const char *text = lua_pushfstring(r->L, "%s=%s", from->env[i].name, (const char *)from->env[i].text.data);
-        env[i] = arena_copy(r->memory, text, strlen(text) + 1);
+void *join_variables(lua_State *L, struct arena *memory, const struct third_party_text *variables, size_t count) {
+    char **env = arena_alloc(memory, (count + 1) * sizeof *env);
+    for (size_t i = 0; i < count; i++, lua_pop(L, 1)) {
+        const char *text = lua_pushfstring(L, "%s=%s", variables[i].name, (const char *)variables[i].text.data);
+        env[i] = arena_copy(memory, text, strlen(text) + 1);
     }
-    env[from->env_count] = NULL;
+    env[count] = NULL;
     return env;
 }
 
@@ -125,12 +128,32 @@ static int compare_strings(const void *a, const void *b) {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+static size_t count_words(const char *const *words) {
+    size_t count = 0;
+    while (words[count]) count++;
+    return count;
+}
+
+/* As in a container, `args` follow the image's entry point, in place of the image's own. */
+static void take_entry_point(const struct schema_reader *r, const struct result *from,
+                             const struct container_image *image, struct third_party_command *out) {
+    const char *const *args = from->args ? (const char *const *)from->args : image->command;
+    size_t first = count_words(image->entrypoint), rest = count_words(args) + 1;
+    out->argv = memcpy(arena_alloc(r->memory, (first + rest) * sizeof *args), image->entrypoint, first * sizeof *args);
+    memcpy(out->argv + first, args, rest * sizeof *args);
+    if (!*out->argv) schema_fail(r, NULL, "the image has no entry point or command, so argv must name a program");
+    out->directory = image->directory;
+}
+
 static void take_program(const struct schema_reader *r, const struct result *from, struct third_party_command *out) {
-    if (!from->argv) schema_fail(r, NULL, "argv must be a list of the program and its arguments");
+    const struct container_image *image = state_of(r->L)->cluster->image;
+    if (image && from->argv && from->args) schema_fail(r, "args", "give either argv, or args for the entry point");
+    out->argv = from->argv;
+    if (image && !from->argv) take_entry_point(r, from, image, out);
+    if (!out->argv) schema_fail(r, NULL, "argv must be a list of the program and its arguments");
     out->name = from->name;
     out->has_ready = from->has_ready;
-    out->argv = from->argv;
-    out->env = join_variables(r, from);
+    out->env = join_variables(r->L, r->memory, from->env, from->env_count);
     qsort(out->env, from->env_count, sizeof *out->env, compare_strings);
 }
 
@@ -300,7 +323,7 @@ static int read_preparations(lua_State *L) {
         p->given = true;
         p->copy = read_copy(&r, q);
         p->hash = hash_preparation(&result);
-        p->env = join_variables(&r, &result);
+        p->env = join_variables(L, r.memory, result.env, result.env_count);
         p->commands = result.commands;
         p->commands_count = result.commands_count;
         make_paths_relative(&r, &result, q->node);

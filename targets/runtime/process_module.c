@@ -53,10 +53,11 @@ static void stop_child(struct child_process *r) {
     r->logged = 0;
 }
 
-static int spawn_program(const struct state *s, char *const *argv, const int streams[3], int *status, struct error *e) {
-    if (s->io) return s->io->run(s->io->ctx, argv, streams, status, e);
-    if (!s->cluster->commands.spawn) return error_set(e, "%s: programs can only be started during a run", argv[0]);
-    int pid = s->cluster->commands.spawn(s->cluster->commands.ctx, argv, streams, e);
+static int spawn_program(const struct state *s, const struct third_party_tool *tool, int *status, struct error *e) {
+    if (s->io) return s->io->run(s->io->ctx, tool, status, e);
+    if (!s->cluster->commands.spawn)
+        return error_set(e, "%s: programs can only be started during a run", tool->argv[0]);
+    int pid = s->cluster->commands.spawn(s->cluster->commands.ctx, tool, e);
     if (pid >= 0) *status = (int)syscall(SYS_pidfd_open, pid, 0);
     return pid;
 }
@@ -67,17 +68,18 @@ static int make_stream(int stream, int pair[2]) {
     return stream == ERRORS ? pipe2(pair, O_CLOEXEC) : socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair);
 }
 
-static int start_child(struct child_process *r, char *const *argv, struct error *e) {
+static int start_child(struct child_process *r, struct third_party_tool tool, struct error *e) {
     int child_ends[3] = {-1, -1, -1}, made = 0, pid = -1;
     for (int pair[2]; made < 3 && make_stream(made, pair) == 0; made++) {
         r->ends[made] = pair[0];
         child_ends[made] = pair[1];
         fcntl(pair[0], F_SETFL, O_NONBLOCK);
     }
+    tool.streams = child_ends;
     if (made < 3)
-        error_set(e, "%s: cannot create its streams: %s", argv[0], strerror(errno));
+        error_set(e, "%s: cannot create its streams: %s", tool.argv[0], strerror(errno));
     else
-        pid = spawn_program(r->state, argv, child_ends, &r->ends[STATUS], e);
+        pid = spawn_program(r->state, &tool, &r->ends[STATUS], e);
     for (int i = 0; i < made; i++) close(child_ends[i]);
     r->pid = pid < 0 ? 0 : pid;
     return pid < 0 ? -1 : 0;
@@ -141,49 +143,68 @@ static const char *exchange_io(struct child_process *r, struct bytes input, uint
 
 /* Starts the program whose command is at stack index 1, and pushes it. If it does not start, returns NULL and pushes
  * nil, the reason and false. */
-static struct child_process *push_child(lua_State *L) {
+static struct child_process *push_child(lua_State *L, struct third_party_tool tool) {
     size_t count = lua_rawlen(L, 1);
     luaL_argcheck(L, count >= 1 && count < ARGUMENTS_MAX, 1, "a list of the program and up to 254 arguments");
-    char *argv[ARGUMENTS_MAX];
+    const char *argv[ARGUMENTS_MAX];
     luaL_checkstack(L, (int)count + 8, NULL);
     for (size_t i = 0; i < count; i++) {
         lua_rawgeti(L, 1, (lua_Integer)i + 1); /* stays on the stack to keep its string alive */
         if (!lua_isstring(L, -1))
             luaL_error(L, "word %d of the command is a %s, not a string", (int)i + 1, luaL_typename(L, -1));
         size_t size;
-        argv[i] = (char *)(uintptr_t)lua_tolstring(L, -1, &size);
+        argv[i] = lua_tolstring(L, -1, &size);
         if (strlen(argv[i]) != size) luaL_error(L, "word %d of the command cannot contain NUL", (int)i + 1);
     }
     state_contact(state_of(L), NODE_NONE);
     argv[count] = NULL;
+    tool.argv = argv;
     struct child_process *r = lua_newuserdatauv(L, sizeof *r, 0);
     *r = (struct child_process){.state = state_of(L), .ends = {-1, -1, -1, -1}};
     state_hold(L, CHILD_PROCESS_TYPE);
     struct error e;
-    if (start_child(r, argv, &e) == 0) return r;
+    if (start_child(r, tool, &e) == 0) return r;
     lua_pushnil(L);
     lua_pushstring(L, e.text);
     lua_pushboolean(L, false);
     return NULL;
 }
 
+struct run_options {
+    struct bytes input;
+    struct third_party_text *env;
+    size_t env_count;
+    uint8_t node;
+};
+
+static void read_node(const struct schema_reader *r, void *node) {
+    if (lua_istable(r->L, -1)) lua_getfield(r->L, -1, "id");
+    lua_Integer id = lua_tointeger(r->L, -1);
+    if (id < 1 || id > state_of(r->L)->cluster->size) schema_fail(r, r->field, "node must be a node, or its number");
+    *(uint8_t *)node = (uint8_t)(id - 1);
+}
+
 static const struct schema_field option_fields[] = {
     {"timeout", SCHEMA_NUMBER},
-    {"stdin", SCHEMA_TEXT, .size = sizeof(struct bytes)},
+    {"stdin", SCHEMA_TEXT, SCHEMA_AT(struct run_options, input)},
+    {"env", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct run_options, env), .item = &text_item},
+    {"node", SCHEMA_ANY, SCHEMA_AT(struct run_options, node), .read = read_node},
     {NULL},
 };
 
-/* process.run({ program, arguments... } [, { stdin = text, timeout = seconds }]) returns the status (0..255, or 128 +
+/* process.run({ program, arguments... } [, { stdin =, timeout =, env =, node = }]) returns the status (0..255, or 128 +
  * the signal), stdout and stderr. On failure it returns nil, a failure code, and whether the program started. */
 static int process_run(lua_State *L) {
     luaL_checktype(L, 1, LUA_TTABLE);
     lua_settop(L, 2);
-    struct bytes input = {0};
-    uint64_t deadline_ns = options_take(L, 2, option_fields, &input);
-    struct child_process *r = push_child(L);
+    state_for_io(L);
+    struct run_options o = {.node = NODE_NONE};
+    uint64_t deadline_ns = options_take(L, 2, option_fields, &o);
+    const char *const *env = join_variables(L, &state_of(L)->scratch, o.env, o.env_count);
+    struct child_process *r = push_child(L, (struct third_party_tool){.env = env, .node = o.node});
     if (!r) return 3;
     int status = 0;
-    const char *failure_code = exchange_io(r, input, deadline_ns, &status);
+    const char *failure_code = exchange_io(r, o.input, deadline_ns, &status);
     if (failure_code) {
         stop_child(r);
         return state_failure(L, failure_code, true);
@@ -198,7 +219,7 @@ static int process_run(lua_State *L) {
 static int process_start_lua(lua_State *L) {
     state_for_io(L);
     luaL_checktype(L, 1, LUA_TTABLE);
-    return push_child(L) ? 1 : 3;
+    return push_child(L, (struct third_party_tool){.node = NODE_NONE}) ? 1 : 3;
 }
 
 /* Appends what is new on the standard error to the log in the run's folder, and keeps only its end. */
@@ -214,7 +235,10 @@ static void log_errors(struct child_process *r) {
         if (file_close(log) || !written) fprintf(stderr, "harrow: cannot write %s: %s\n", path, strerror(errno));
         free(path);
     }
-    if (b->size > ERRORS_KEPT_BYTES) drop_first(b, b->size - ERRORS_KEPT_BYTES);
+    if (b->size > ERRORS_KEPT_BYTES) { /* what is kept begins at a line, unless the last one is too long */
+        size_t cut = b->size - ERRORS_KEPT_BYTES, line = first_line_size(b, cut - 1);
+        drop_first(b, line && line < b->size ? line : cut);
+    }
     r->logged = b->size;
 }
 

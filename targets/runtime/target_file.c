@@ -161,6 +161,7 @@ static const struct schema_field coverage_fields[] = {
 static const struct schema_field target_fields[] = {
     {"doc", SCHEMA_STRING, AT(doc), .required = true},
     {"install", SCHEMA_TABLE, .fields = install_fields, .tolerant = true},
+    {"image", SCHEMA_STRING, AT(image)},
     {"ports", SCHEMA_TABLE},
     {"node", SCHEMA_FUNCTION, .required = true},
     {"prepare", SCHEMA_FUNCTION},

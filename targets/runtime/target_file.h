@@ -10,6 +10,13 @@
 #include "targets/digest.h"
 #include "targets/error_kind.h"
 
+struct third_party_tool {                 /* a program that a function of the target file starts; all is borrowed */
+    const char *const *argv, *const *env; /* `env` adds variables, and may be NULL */
+    const int *streams;                   /* its standard input, output and error */
+    uint8_t node;                         /* where it runs; NODE_NONE: beside the clients */
+};
+#define TOOL_NODE_IS_DOWN "the node is down"
+
 /* The clock, network and processes that a target file uses in simulated time. Each call runs on its own stack, and
  * yields to the others while one of these functions waits. */
 struct pollfd;
@@ -25,19 +32,19 @@ struct third_party_io {
      * `entry_point` is set, returns 0 and stores a UNIX socket address there, to which the caller must connect. */
     int (*connect)(void *ctx, uint32_t address, uint16_t port, uint64_t deadline_ns, struct sockaddr_un *entry_point,
                    uint32_t *entry_point_size);
-    /* Starts a program with `streams` (borrowed) as its standard input, output and error. When the program exits, its
-     * waitpid status can be read as an int from the descriptor *status. Returns an id for `end`, or -1. */
-    int (*run)(void *ctx, char *const *argv, const int streams[3], int *status, struct error *e);
+    /* Starts a program. When it exits, its waitpid status can be read as an int from the descriptor *status. Returns an
+     * id for `end`, or -1. */
+    int (*run)(void *ctx, const struct third_party_tool *tool, int *status, struct error *e);
     void (*end)(void *ctx, int program); /* kills the program if it is still running */
     /* Schedules body(arg) on a new stack. */
     void (*start)(void *ctx, void *(*body)(void *arg), void *arg);
 };
 
-/* Starts a program for process.run in real time: as a child with its own process group, and with `streams` as its
- * standard input, output and error. Returns its pid, or -1. Called from several threads. */
+/* Starts a program for process.run in real time: as a child with its own process group.
+ * Returns its pid, or -1. Called from several threads. */
 struct third_party_commands {
     void *ctx;
-    int (*spawn)(void *ctx, char *const *argv, const int streams[3], struct error *e);
+    int (*spawn)(void *ctx, const struct third_party_tool *tool, struct error *e);
     const char *log_folder; /* in both worlds, for the standard error of process.start; may be NULL; borrowed */
 };
 
@@ -54,7 +61,8 @@ struct third_party_cluster {
     const struct third_party_io *io; /* NULL in real time; borrowed */
     struct third_party_commands commands;
     uint64_t election_timeout_ns,
-        heartbeat_ns; /* the scenario's; 0 if it sets neither, or the file does not take them */
+        heartbeat_ns;                    /* the scenario's; 0 if it sets neither, or the file does not take them */
+    const struct container_image *image; /* of the node whose command is asked for, or NULL */
 };
 
 struct third_party_target;
@@ -99,6 +107,8 @@ size_t third_party_name_size(const char *spec); /* returns the length of `spec` 
 /* Returns the settings for third_party_cluster: the values in `spec`, or else the defaults. Returns NULL and sets e for
  * an unknown setting or value. Free the result with third_party_settings_free. */
 char **third_party_settings(const struct third_party_target *t, const char *spec, struct error *e);
+/* Returns the name of the container image that `spec` or else the file gives, or NULL. The caller frees it. */
+char *third_party_image(const struct third_party_target *t, const char *spec);
 void third_party_settings_free(char **settings);
 
 struct third_party_promises { /* a zeroed struct makes the strongest promises */
@@ -157,6 +167,7 @@ int third_party_kinds(const struct third_party_target *t, uint32_t size, struct 
 #define THIRD_PARTY_NAME_MAX 32           /* bytes of the name of a program or kind, with its NUL */
 struct third_party_command {              /* how to start a node; freed by third_party_command_free */
     char **argv, **env;                   /* both end with NULL; `env` is a sorted list of NAME=value */
+    const char *directory;                /* to work in; NULL: the node's folder */
     struct third_party_command *programs; /* in place of argv and env, if the node has named programs */
     size_t programs_count;
     char *name;          /* of such a program */

@@ -7,6 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "targets/image/image.h"
+
+#define IMAGE_SETTING ":image="
+
 bool third_party_is_setting_name(const char *text, size_t size) {
     size_t letters = 0;
     while (letters < size && (isalnum((unsigned char)text[letters]) || text[letters] == '_')) letters++;
@@ -156,6 +160,21 @@ static int parse_setting(const struct third_party_target *t, const char *text, s
     return check_setting_value(t, s, settings[at], e);
 }
 
+/* Every target has the setting `image`, unless its file gives that name another meaning. Its value may have colons. */
+static bool sets_image(const struct third_party_target *t, const char *colon) {
+    return strncmp(colon, IMAGE_SETTING, strlen(IMAGE_SETTING)) == 0 && !find_setting(t, "image", strlen("image"));
+}
+
+char *third_party_image(const struct third_party_target *t, const char *spec) {
+    const char *last = NULL;
+    for (const char *at = spec + third_party_name_size(spec); *at; at += 1 + third_party_name_size(at + 1))
+        if (sets_image(t, at)) last = at + strlen(IMAGE_SETTING);
+    if (last) return xformat("%.*s", (int)third_party_name_size(last), last);
+    if (!t->image) return NULL;
+    return *t->image == '/' || image_is_in_registry(t->image) ? xstrdup(t->image)
+                                                              : xformat("%s/%s", t->folder, t->image);
+}
+
 char **third_party_settings(const struct third_party_target *t, const char *spec, struct error *e) {
     char **settings = xcalloc(2 * t->settings_count + 1, sizeof *settings);
     for (size_t i = 0; i < t->settings_count; i++) {
@@ -163,8 +182,8 @@ char **third_party_settings(const struct third_party_target *t, const char *spec
         settings[2 * i + 1] = xstrdup(t->settings[i].values[0]);
     }
     for (const char *at = spec + third_party_name_size(spec); *at;) {
-        size_t size = strcspn(at + 1, ":");
-        if (parse_setting(t, at + 1, size, settings, e)) {
+        size_t size = sets_image(t, at) ? third_party_name_size(at + 1) : strcspn(at + 1, ":");
+        if (!sets_image(t, at) && parse_setting(t, at + 1, size, settings, e)) {
             third_party_settings_free(settings);
             return NULL;
         }

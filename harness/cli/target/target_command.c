@@ -9,11 +9,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/embedded.h"
+#include "harness/cli/target/template.h"
 
 #define SCENARIO "harness/cli/target/steps.lua"
 #define INTERRUPT_POLL_MS 50
-#define PLACEHOLDER "SYSTEM"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
 #define NAME_BYTES_MAX 64
 
@@ -282,6 +281,7 @@ static int try_target(struct trial *t, struct source *source, const char *spec, 
 }
 
 static int target_check(struct cli *c, const char *spec) {
+    if (c->given[OPTION_IMAGE]) return cli_usage(c, "--image is for `target new`; write %s:image=IMAGE", spec);
     struct error e = {{0}};
     struct source source;
     if (cli_source_load(&source, SCENARIO, &e)) return cli_fail(EXIT_INTERNAL, c, &e);
@@ -300,20 +300,6 @@ static int target_check(struct cli *c, const char *spec) {
     return status;
 }
 
-static int write_template(const char *path, const char *name, struct error *e) {
-    FILE *out = fopen(path, "wx");
-    if (!out && errno == EEXIST) return error_set(e, "%s exists already; remove it or choose another name", path);
-    if (!out) return error_set(e, "cannot write %s: %s", path, strerror(errno));
-    const char *text = embedded_find("targets/runtime/template.lua")->text;
-    for (const char *at; (at = strstr(text, PLACEHOLDER)); text = at + strlen(PLACEHOLDER))
-        fprintf(out, "%.*s%s", (int)(at - text), text, name);
-    bool failed = fputs(text, out) == EOF;
-    if (fclose(out) == 0 && !failed) return 0;
-    error_set(e, "cannot write %s: %s", path, strerror(errno));
-    unlink(path);
-    return -1;
-}
-
 static int target_new(struct cli *c, const char *argument) {
     size_t size = strlen(argument);
     if (size >= 4 && strcmp(argument + size - 4, ".lua") == 0) size -= 4;
@@ -326,7 +312,7 @@ static int target_new(struct cli *c, const char *argument) {
                            NAME_BYTES_MAX);
     } else if (strchr(stem, ':')) {
         status = cli_usage(c, "a target's path cannot contain ':', which begins its settings");
-    } else if (write_template(path, name, &e)) {
+    } else if (template_write(path, name, c->given[OPTION_IMAGE], &e)) {
         status = cli_fail(EXIT_USAGE, c, &e);
     } else {
         fprintf(cli_out(c), "Wrote %s. Change its lines marked EDIT, then run: harrow target check %s\n", path, path);

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "targets/target.h"
+
 #define RESUMES_AT_ONE_TIME_MAX 10000u
 #define EXPECT_POLL_NS (10 * NS_PER_MS)
 #define SCENARIO_MOMENTS_MAX 256u
@@ -345,6 +347,15 @@ uint64_t script_parts_waiting(const struct script *s) {
     return (uint64_t)s->nemeses.parts_waiting;
 }
 
+/* foresee(settings): while the scenario is loaded, says that nodes will get these settings, so that an image which they
+ * name is fetched before the run. */
+static int core_foresee(lua_State *L) {
+    const struct script *s = script_of(L);
+    const struct target *t = s->loaded ? NULL : s->load.options->given_target;
+    if (t) target_of(lua_pushfstring(L, "%s:%s", t->spec, luaL_checkstring(L, 1)));
+    return 0;
+}
+
 /* jitter(): returns a random delay in seconds for an event of a timeline; 0 before script_reseed. */
 static int core_jitter(lua_State *L) {
     struct script *s = script_of(L);
@@ -357,6 +368,7 @@ const luaL_Reg nemesis_core[] = {{"await", core_await},
                                  {"need", core_need},
                                  {"expect", core_expect},
                                  {"jitter", core_jitter},
+                                 {"foresee", core_foresee},
                                  {"parts_waiting", core_parts_waiting},
                                  {NULL, NULL}};
 

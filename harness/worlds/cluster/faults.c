@@ -7,7 +7,7 @@
 /* A node that cannot start makes a run invalid, which a mistyped path must not. */
 static int check_programs(struct cluster *c, uint8_t node, struct error *e) {
     const char *bin = node_target(c, node)->bin;
-    if (*bin) return c->host->files->need(c->host, node, bin, e);
+    if (*bin) return c->host->files->need(c->host, node, (struct host_program){(const char *const[]){bin, NULL}}, e);
     return c->driver->check_programs ? c->driver->check_programs(c, node, e) : 0;
 }
 

@@ -87,12 +87,22 @@ void host_show_folders(const struct host *h) {
         struct confinement *c = h->confinement[i];
         if (!host_has(h, i)) continue;
         if (h->user.config->output.folder) confinement_show(c, h->user.config->output.folder);
+        if (h->real_time) confinement_share(c, h->user.config->output.folder);
         if (!t->third_party) continue;
-        if (i < h->layout.size && t->runs_as_nobody) confinement_run_as_nobody(c);
         if (t->folder) confinement_show_folder(c, t->folder);
+        if (t->folder) confinement_share(c, t->folder);
         confinement_show(c, t->spec);
         if (h->real_time) show_search_paths(c);
     }
+}
+
+int host_use_image(struct host *h, uint8_t node, const struct container_image *image, struct error *e) {
+    uint32_t user = image ? image->user : 0;
+    if (confinement_use_image(h->confinement[node], image ? image->root : NULL, e)) return -1;
+    confinement_run_as(h->confinement[node], !user && h->user.target->runs_as_nobody ? USER_NOBODY : user);
+    if (image) programs_add_image(&h->programs, image);
+    h->node[node].image = image;
+    return 0;
 }
 
 void host_show_command(struct confinement *c, const char *const *argv, const char *const *env) {

@@ -12,6 +12,7 @@
 #include "nemesis/active.h"
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/confinement.h"
+#include "targets/image/image.h"
 #include "targets/target.h"
 
 /* Detects faults of the machine that harrow runs on, and stores the first in caveats.machine_fault. */
@@ -47,6 +48,7 @@ struct host_program {
     const int *streams;                   /* its standard input, output and error; NULL: no input, and its log */
     uint8_t program;    /* its number on the node. Number 0 runs alone; any other needs host_open_program_log first */
     struct bytes input; /* only for host_files.spawn */
+    const struct container_image *image; /* in which it runs; NULL: on the machine's files */
 };
 
 struct host;
@@ -115,7 +117,7 @@ struct host_files {
     int (*copy)(struct host *h, uint8_t from, uint8_t to, struct error *e); /* copies a node's files; waits */
     /* Gives a node the backup of another, which its next power loss restores. NULL if the host cannot do that. */
     int (*copy_backup)(struct host *h, uint8_t from, uint8_t to, struct error *e);
-    int (*need)(struct host *h, uint8_t node, const char *program, struct error *e); /* checks that the node has it */
+    int (*need)(struct host *h, uint8_t node, struct host_program p, struct error *e); /* checks that the node has it */
     int (*check_installed)(struct host *h, struct error *e); /* the same for the target and all nodes; waits */
     /* Call it before each start of a third-party program, whose assertions go to the node's folder plus `suffix`.
      * Returns the folder in which they appear on this machine, or NULL if it has none. The caller frees it. */
@@ -151,6 +153,7 @@ struct host {
         uint64_t start_ns;                   /* when to start the node for the first time */
         char *opened[HOST_OPENED_FILES_MAX]; /* see host_note_open_file; a ring of owned paths */
         uint32_t opened_count;
+        const struct container_image *_Atomic image; /* that of its latest program, or NULL */
     } node[NODES_MAX];
     /* The confinement of each node, and after them that of the target file's commands. */
     struct confinement *confinement[NODES_MAX + 1];
@@ -197,11 +200,13 @@ int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const c
 int host_disk_error(const struct host *h); /* returns the errno of a real I/O error under a node's disk, or 0 */
 /* Closes the nodes' logs and disks, and saves the list of programs; see programs_save for `temporary`. */
 void host_close_nodes(struct host *h, const char *temporary);
-/* Sets the nodes' user, and makes visible in all confinements what lies below /tmp of the run's and the target's
- * folder, settings and PATH. */
+/* Makes visible in all confinements the run's and the target's folder, and what lies below /tmp of the target's
+ * settings and of PATH. */
 void host_show_folders(const struct host *h);
 /* The same for what a command names, in one confinement. `env` may be NULL. */
 void host_show_command(struct confinement *c, const char *const *argv, const char *const *env);
+/* Call it before each start of a node's program. Gives the node that program's image and user. */
+int host_use_image(struct host *h, uint8_t node, const struct container_image *image, struct error *e);
 
 static inline int host_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e) {
     return h->files->disk(h, node, request, e);

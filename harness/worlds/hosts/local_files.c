@@ -118,9 +118,9 @@ static int copy_backup(struct host *h, uint8_t from, uint8_t to, struct error *e
     return filesystem_copy_image(h->node[to].filesystem, h->node[from].filesystem, e);
 }
 
-static int need(struct host *h, uint8_t node, const char *program, struct error *e) {
-    char *path = program_find(program);
-    int failed = path ? 0 : error_set(e, "there is no program %s", program);
+static int need(struct host *h, uint8_t node, struct host_program p, struct error *e) {
+    char *path = p.image ? image_find_program(p.image, p.argv[0], p.env, e) : program_find(p.argv[0]);
+    int failed = path ? 0 : p.image ? -1 : error_set(e, "there is no program %s", p.argv[0]);
     free(path);
     return failed;
 }

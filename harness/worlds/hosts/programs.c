@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/program.h"
 #include "nemesis/process/process.h"
+#include "targets/image/image.h"
 
 static struct programs *collected;
 
@@ -36,6 +37,23 @@ void programs_add_path(struct programs *all, const char *path) {
         all->paths[i] = xstrdup(path);
     }
     pthread_mutex_unlock(&all->lock);
+}
+
+void programs_add_image(struct programs *all, const struct container_image *image) {
+    char *text = xformat("%s %s", image->digest, image->name);
+    programs_add_path(all, text);
+    free(text);
+}
+
+/* Returns the name of the image that an entry of the list stands for, or NULL if it is a path. */
+static const char *image_name_of(const char *entry) {
+    bool is_image = strncmp(entry, IMAGE_DIGEST_PREFIX, strlen(IMAGE_DIGEST_PREFIX)) == 0;
+    return is_image && strlen(entry) > IMAGE_DIGEST_BYTES ? entry + IMAGE_DIGEST_BYTES : NULL;
+}
+
+static bool image_has_changed(const char *entry) {
+    const struct container_image *image = image_get(image_name_of(entry), &(struct error){""});
+    return !image || strncmp(entry, image->digest, strlen(image->digest)) != 0;
 }
 
 void programs_subtract(struct programs *all, struct programs *others) {
@@ -171,7 +189,11 @@ void programs_save(const struct programs *all, const char *folder, const char *t
     FILE *out = fopen(file, "we");
     struct programs written;
     programs_init(&written);
+    bool has_image = false; /* then a path means a file of the machine only in the target's folder */
+    for (size_t i = 0; out && i < all->count; i++)
+        if (image_name_of(all->paths[i])) has_image = fprintf(out, "%016x %s\n", 0u, all->paths[i]) > 0;
     for (size_t i = 0; out && i < all->count; i++) {
+        if (has_image && !(here && strncmp(all->paths[i], here, strlen(here)) == 0)) continue;
         const char *name = strrchr(all->paths[i], '/') + 1;
         char *path = resolve(xstrdup(all->paths[i]));
         bool named = is_found_as(name, path);
@@ -199,7 +221,8 @@ static FILE *open_list(const char *folder) {
 bool programs_moved(const char *folder, const char *here, char path[PATH_MAX]) {
     FILE *in = here ? open_list(folder) : NULL;
     bool found = false;
-    while (in && !found && fscanf(in, "%*x %4095[^\n]", path) == 1) found = path[strlen(path) - 1] == '/';
+    while (in && !found && fscanf(in, "%*x %4095[^\n]", path) == 1)
+        found = *path == '/' && path[strlen(path) - 1] == '/';
     if (in) fclose(in);
     if (found) path[strlen(path) - 1] = 0;
     return found && strcmp(path, here) != 0;
@@ -213,7 +236,7 @@ bool programs_changed(const char *folder, char path[PATH_MAX]) {
         char *name = strchr(path, '\t');
         if (name) *name++ = 0;
         char *found = name ? program_find(name) : xstrdup(path);
-        changed = hash && hash_file(found) != hash;
+        changed = image_name_of(path) ? image_has_changed(path) : hash && hash_file(found) != hash;
         free(found);
     }
     if (in) fclose(in);

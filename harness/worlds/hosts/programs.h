@@ -23,6 +23,8 @@ void programs_subtract(struct programs *all, struct programs *others); /* emptie
 void programs_collect_in(struct programs *all); /* from now on, programs_free adds its paths to this list, or to none */
 /* Adds the program of a process that is stopped after an exec; for a script, also its interpreter. */
 void programs_add(struct programs *all, pid_t pid);
+struct container_image;
+void programs_add_image(struct programs *all, const struct container_image *image); /* by its digest and name */
 void programs_add_path(struct programs *all, const char *path);
 void programs_add_name(struct programs *all, const char *name);           /* adds what program_find finds */
 void programs_add_file(struct programs *all, int fd, const char *folder); /* only if it is below; "" is the root */

@@ -23,10 +23,6 @@ hunt() { # target, options...
 functions_that_ran() { sed -n 's/^FNDA:1,//p' "$1" | sort | xargs; }
 saved() { jq -c "$2" "store/coverage/$1.json"; }
 
-expect_same() { # what, one text, the other
-    if [ -n "$2" ] && [ "$2" = "$3" ]; then ok "$1"; else not_ok "$1" "$2"$'\n'"$3"; fi
-}
-
 check_against_gcov() {
     gcc --coverage -O0 -pthread -c "$servers/work.c" "$servers/library.c"
     gcc --coverage -pthread -o counted work.o library.o

@@ -48,8 +48,8 @@ struct fixture target_start(const char *operations, uint16_t port) {
     return target_start_open("port", operations, port);
 }
 
-static int spawn(void *ctx, char *const *argv, const int streams[3], struct error *e) {
-    struct process_options o = {.argv = (const char *const *)argv, .streams = streams, .network = -1, .pass = -1};
+static int spawn(void *ctx, const struct third_party_tool *tool, struct error *e) {
+    struct process_options o = {.argv = tool->argv, .streams = tool->streams, .network = -1, .pass = -1};
     return process_spawn(&o, e);
 }
 

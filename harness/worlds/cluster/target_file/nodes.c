@@ -63,6 +63,7 @@ static void close_nodes(struct cluster *c) {
 static int node_command(struct cluster *c, struct third_party_target *file, uint8_t node,
                         struct third_party_command *out, struct error *e) {
     struct third_party_cluster layout = c->host->layout;
+    if (target_image(node_target(c, node), &layout.image, e)) return -1;
     char **settings = third_party_settings(file, node_target(c, node)->spec, e);
     if (!settings) return -1;
     layout.settings = (const char *const *)settings;
@@ -72,13 +73,22 @@ static int node_command(struct cluster *c, struct third_party_target *file, uint
     return failed;
 }
 
+static struct host_program program_of(struct cluster *c, uint8_t node, const struct third_party_command *command) {
+    struct host_program p = {.argv = (const char *const *)command->argv,
+                             .env = (const char *const *)command->env,
+                             .directory = command->directory ? command->directory : c->host->layout.nodes[node].folder,
+                             .control = -1};
+    target_image(node_target(c, node), &p.image, &(struct error){""}); /* node_command has loaded it */
+    return p;
+}
+
 static int check_programs(struct cluster *c, uint8_t node, struct error *e) {
     struct host *h = c->host;
     struct third_party_command command;
     if (node_command(c, node_target(c, node)->file, node, &command, e)) return -1;
-    int failed = command.argv ? h->files->need(h, node, command.argv[0], e) : 0;
+    int failed = command.argv ? h->files->need(h, node, program_of(c, node, &command), e) : 0;
     for (size_t i = 0; i < command.programs_count && !failed; i++)
-        failed = h->files->need(h, node, command.programs[i].argv[0], e);
+        failed = h->files->need(h, node, program_of(c, node, &command.programs[i]), e);
     third_party_command_free(&command);
     return failed;
 }
@@ -95,12 +105,10 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
         (program && strcmp(command->programs[program - 1].name, c->node[node].program[program].name) != 0))
         return error_set(e, "node() must return the same programs at each start");
     if (program) command = &command->programs[program - 1];
-    const char **env = inside_follow(c, node, program, (const char *const *)command->env);
-    struct host_program p = {.argv = (const char *const *)command->argv,
-                             .env = env,
-                             .directory = c->host->layout.nodes[node].folder,
-                             .control = -1,
-                             .program = program};
+    struct host_program p = program_of(c, node, command);
+    const char **env = inside_follow(c, node, program, p.env);
+    p.env = env;
+    p.program = program;
     int failed = c->host->files->spawn(c->host, node, p, e);
     free(env);
     if (failed) return -1;

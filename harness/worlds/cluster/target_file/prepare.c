@@ -78,13 +78,11 @@ static void unlock_file(int fd) {
 
 /* Finds and locks the entry for this key, which may not exist yet. */
 static int image_open(struct image *i, uint64_t key, struct error *e) {
-    const char *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
-    bool given = cache && *cache == '/';
-    if (!given && !(home && *home == '/'))
-        return error_set(e, "there is no folder for the cache of prepared disks; set HOME or XDG_CACHE_HOME");
-    if (read_limit(&(uint64_t){0}, e)) return -1;
+    char *cache = read_limit(&(uint64_t){0}, e) ? NULL : cache_path("disks", e);
+    if (!cache) return -1;
     i->key = key;
-    i->entry = xformat("%s%s/harrow/disks/%016lx", given ? cache : home, given ? "" : "/.cache", key);
+    i->entry = xformat("%s/%016lx", cache, key);
+    free(cache);
     char *path = xformat("%s.lock", i->entry);
     i->lock = folder_make_parents(path) ? -1 : lock_file(path, O_CREAT, LOCK_EX);
     free(path);
@@ -260,14 +258,14 @@ static void close_host(struct preparer *w) {
     w->host = NULL;
 }
 
-static int start_command(struct host *h, uint8_t node, const struct third_party_step *command, const char *const *env,
-                         struct error *e) {
+static int start_command(struct host *h, uint8_t node, const struct target *t, const struct third_party_step *command,
+                         const char *const *env, struct error *e) {
     struct host_program p = {.argv = command->argv,
                              .env = env,
                              .directory = h->layout.nodes[node].folder,
                              .control = -1,
                              .input = command->input};
-    return h->files->spawn(h, node, p, e);
+    return target_image(t, &p.image, e) ? -1 : h->files->spawn(h, node, p, e);
 }
 
 static int run_command(struct preparer *w, uint8_t node, const struct third_party_step *command, const char *const *env,
@@ -275,7 +273,7 @@ static int run_command(struct preparer *w, uint8_t node, const struct third_part
     struct host *h = w->host;
     const char *const *argv = command->argv;
     w->exited = false;
-    if (start_command(h, node, command, env, e)) return -1;
+    if (start_command(h, node, w->target, command, env, e)) return -1;
     uint64_t end_ns = h->ops->now_ns(h) + COMMAND_NS_MAX;
     while (!w->exited) {
         if (world_is_interrupted(&w->world)) return error_set(e, "%s was interrupted", argv[0]);
@@ -287,7 +285,7 @@ static int run_command(struct preparer *w, uint8_t node, const struct third_part
         h->ops->run(h, h->ops->now_ns(h) + INTERRUPT_POLL_NS, &w->exited);
     }
     if (w->status == 0) return 0;
-    char tail[256];
+    char tail[432];
     format_log_tail(h->node[node].log[0].path, 0, tail, sizeof tail);
     return error_set(e, "%s %s %d; %s %s%s%s", argv[0], WIFEXITED(w->status) ? "exited with status" : "died of signal",
                      WIFEXITED(w->status) ? WEXITSTATUS(w->status) : WTERMSIG(w->status), *tail ? "the end of" : "see",
@@ -326,7 +324,8 @@ static int prepare_image(struct preparer *w, uint8_t node, const struct third_pa
     const struct image *source = p->copy == NODE_NONE ? NULL : &images[p->copy];
     const uint64_t inputs[] = {p->hash,         source ? source->key : 0, node,
                                w->config.nodes, w->config.processors,     w->target->runs_as_nobody};
-    if (image_open(&images[node], hash_bytes(bytes_of(inputs, sizeof inputs), 0), e)) return -1;
+    uint64_t container = w->target->image ? hash_bytes(bytes_str(w->target->image), 0) : 0;
+    if (image_open(&images[node], hash_bytes(bytes_of(inputs, sizeof inputs), container), e)) return -1;
     if (image_is_current(&images[node], source ? source->checksum : 0)) return 0;
     return make_image(w, node, p, source, &images[node], e);
 }
@@ -424,7 +423,7 @@ static int take_next_step(struct cluster *c, uint8_t node, const struct third_pa
     n->preparing = true;
     if (n->prepare_steps == 0 && c->host->files->write(c->host, node, p, e)) return -1;
     if (n->prepare_steps < p->commands_count)
-        return start_command(c->host, node, &p->commands[n->prepare_steps++], p->env, e);
+        return start_command(c->host, node, node_target(c, node), &p->commands[n->prepare_steps++], p->env, e);
     host_disk(c->host, node, (struct disk_request){DISK_SYNC}, NULL); /* a power loss does not undo `prepare` */
     n->preparing = false;
     n->prepare_steps = UINT32_MAX;

@@ -71,7 +71,7 @@ static inline struct local_program *next_program(const struct local_node *n, con
 /* nodes.c */
 int local_prepare_node(struct local *l, uint8_t node, struct error *e);
 int local_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
-int local_spawn_command(void *local, char *const *argv, const int streams[3], struct error *e);
+int local_spawn_command(void *local, const struct third_party_tool *tool, struct error *e);
 void local_poll_nodes(struct local *l); /* call it several times a second */
 void local_signal(struct host *h, uint8_t node, uint8_t program, int signal);
 void local_kill(struct host *h, uint32_t nodes, uint32_t programs);

@@ -64,10 +64,19 @@ static int watch_exit(struct local_node *n, struct local_program *p, struct erro
     return error_set(e, "cannot watch the process of n%u: %s", n->id + 1u, uv_strerror(rc));
 }
 
-/* Returns what to add to the user's environment, whose TMPDIR may be hidden, and whose PATH may lack the folders of
- * servers. The caller frees the array. */
-static const char **add_to_environment(const struct local *l, const char *const *more) {
-    return environment_join((const char *const[]){l->path, getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL}, more);
+/* Sets the environment and the image of a program that is to run in a confinement. Without an image, it adds to the
+ * user's environment, whose TMPDIR may be hidden, and whose PATH may lack the folders of servers. */
+static int complete_options(const struct local *l, const struct container_image *image, struct process_options *o,
+                            struct error *e) {
+    const char *const usual[] = {l->path, getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL};
+    host_show_command(o->confinement, o->argv, o->env);
+    o->env = environment_join(image ? image->env : usual, o->env);
+    return image && !(o->in_image = image_find_program(image, o->argv[0], o->env, e)) ? -1 : 0;
+}
+
+static void free_options(struct process_options *o) {
+    free((void *)(uintptr_t)o->env);
+    free((void *)(uintptr_t)o->in_image);
 }
 
 static void record_program(void *programs, pid_t pid) {
@@ -78,12 +87,10 @@ int local_spawn(struct host *h, uint8_t node, const struct host_program *p, stru
     struct local *l = local_of(h);
     struct host_log *log = &h->node[node].log[p->program];
     int output = h->user.target->third_party ? host_log_pipe(log, e) : log->fd, streams[3];
-    if (output < 0) return -1;
+    if (output < 0 || host_use_image(h, node, p->image, e)) return -1;
     for (int i = 0; p->streams && i < 3; i++) streams[i] = p->streams[i] == log->fd ? output : p->streams[i];
-    const char **env = add_to_environment(l, p->env);
-    host_show_command(h->confinement[node], p->argv, p->env);
     struct process_options o = {.argv = p->argv,
-                                .env = env,
+                                .env = p->env,
                                 .directory = p->directory,
                                 .output = output,
                                 .streams = p->streams ? streams : NULL,
@@ -97,24 +104,26 @@ int local_spawn(struct host *h, uint8_t node, const struct host_program *p, stru
                                 .on_exec = l->has_syncs ? record_program : NULL,
                                 .ctx = &h->programs};
     struct local_program *started = &l->node[node].program[p->program];
-    started->process = process_start(&o, e);
-    free(env);
+    started->process = complete_options(l, p->image, &o, e) ? NULL : process_start(&o, e);
+    free_options(&o);
     return started->process ? watch_exit(&l->node[node], started, e) : -1;
 }
 
-int local_spawn_command(void *local, char *const *argv, const int streams[3], struct error *e) {
+int local_spawn_command(void *local, const struct third_party_tool *tool, struct error *e) {
     struct local *l = local;
-    const char **env = add_to_environment(l, NULL);
-    struct process_options o = {.argv = (const char *const *)argv,
-                                .env = env,
-                                .streams = streams,
-                                .network = -1,
+    struct host *h = &l->host;
+    bool on_node = tool->node != NODE_NONE;
+    struct process_options o = {.argv = tool->argv,
+                                .env = tool->env,
+                                .directory = on_node ? h->layout.nodes[tool->node].folder : NULL,
+                                .streams = tool->streams,
+                                .network = on_node ? l->network.endpoint[tool->node] : -1,
                                 .pass = -1,
-                                .confinement = l->host.confinement[l->nodes]};
-    host_show_command(o.confinement, o.argv, NULL);
-    pid_t pid = process_spawn(&o, e);
-    if (pid > 0) programs_add_name(&l->host.programs, argv[0]);
-    free(env);
+                                .confinement = h->confinement[on_node ? tool->node : l->nodes]};
+    if (on_node && confinement_is_empty(o.confinement)) return error_set(e, TOOL_NODE_IS_DOWN);
+    pid_t pid = complete_options(l, on_node ? h->node[tool->node].image : NULL, &o, e) ? -1 : process_spawn(&o, e);
+    if (pid > 0) programs_add_name(&h->programs, tool->argv[0]);
+    free_options(&o);
     return pid;
 }
 

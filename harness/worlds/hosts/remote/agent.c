@@ -30,6 +30,7 @@
 #define OUTPUT_POLL_NS (2 * NS_PER_MS)  /* how exact the times of log lines are */
 #define REMOVE_TRIES 20                 /* after a kill, the nodes may write for another moment */
 #define REMOVE_RETRY_MS 100
+#define NEW_IMAGE_FOLDER "/image" /* in the folder of the run, while its pieces arrive */
 #define POLLS_PER_REPORT 25
 #define START_WAIT_NS (600 * NS_PER_S) /* other hosts may still be receiving their copy of harrow */
 
@@ -176,17 +177,37 @@ static void need_program(struct agent *a, const struct link_message *m) {
     free(name);
 }
 
+/* Returns the folder of the image that the message names, beside that of the run, or NULL. The caller frees it. */
+static char *image_entry(const struct agent *a, const struct link_message *m) {
+    const char *key = json_string_at(m->json, "image"), *run = a->config.output.folder;
+    return key ? xformat("%.*s/" IMAGES_FOLDER "/%s", (int)(strrchr(run, '/') - run), run, key) : NULL;
+}
+
+static void keep_image(struct agent *a, const struct link_message *m) {
+    char *entry = image_entry(a, m), *arrived = xformat("%s" NEW_IMAGE_FOLDER, a->config.output.folder);
+    int folder = a->world.caveats.machine_fault ? -1 : open(arrived, O_RDONLY | O_CLOEXEC);
+    if (folder >= 0 && (syncfs(folder) || folder_make_parents(entry) || rename(arrived, entry)) && !is_folder(entry))
+        machine_fail(&a->machine, "cannot create %s: %s", entry, strerror(errno));
+    if (folder >= 0) close(folder);
+    folder_remove(arrived); /* another agent on this machine may have been faster */
+    if (!is_folder(entry)) agent_send(a, FROM_AGENT_LACKS_IMAGE, NULL, (struct bytes){0});
+    free(arrived);
+    free(entry);
+}
+
 /* A piece without a node belongs in TARGET_FOLDER. */
 static void write_piece(struct agent *a, const struct link_message *m) {
     struct tree_writer *w = m->json ? &a->to_node : &a->to_target;
     struct error e;
     bool replace = message_number(m, "replace");
     *w = (struct tree_writer){.pattern = "*", .replace = replace, .links = true, .skips = w->skips};
-    w->sync = m->json && !replace;
-    if (m->json) {
+    bool of_image = json_true_at(m->json, "of_image");
+    w->sync = m->json && !replace && !of_image;
+    if (m->json && !of_image) {
         snprintf(w->folder, sizeof w->folder, "%s", disk_of(a->host, node_of(a, m)));
     } else {
-        snprintf(w->folder, sizeof w->folder, "%s" TARGET_FOLDER, a->config.output.folder);
+        snprintf(w->folder, sizeof w->folder, "%s%s", a->config.output.folder,
+                 of_image ? NEW_IMAGE_FOLDER : TARGET_FOLDER);
         mkdir(w->folder, 0755);
     }
     if (tree_write(w, m->data, &e)) machine_fail(&a->machine, "%s", e.text);
@@ -298,12 +319,15 @@ static void spawn(struct agent *a, const struct link_message *m) {
     uint8_t node = node_of(a, m);
     struct error e, why;
     a->node[node].process[p.program] = (uint32_t)message_number(m, "process");
-    if (message_flag(m, "control") ? spawn_with_control(a, node, &p, &why)
-                                   : a->host->files->spawn(a->host, node, p, &why)) {
+    char *entry = image_entry(a, m);
+    if ((entry && !(p.image = image_get_unpacked(entry, &why))) ||
+        (message_flag(m, "control") ? spawn_with_control(a, node, &p, &why)
+                                    : a->host->files->spawn(a->host, node, p, &why))) {
         error_set(&e, "cannot start n%u: %s", node + 1u, why.text);
         send_problem(a, e.text);
         on_node_exit(a, node, p.program, NOT_STARTED_STATUS);
     }
+    free(entry);
     free(argv);
     free(env);
 }
@@ -398,6 +422,7 @@ static void execute(struct agent *a, const struct link_message *m) {
     case TO_AGENT_DISK: request_disk(a, m); break;
     case TO_AGENT_PIECE: write_piece(a, m); break;
     case TO_AGENT_NEED: need_program(a, m); break;
+    case TO_AGENT_IMAGE: keep_image(a, m); break;
     case TO_AGENT_FOLLOW: follow_program(a, m); break;
     case TO_AGENT_FETCH: send_folder(a, m); break;
     case TO_AGENT_TAKEN: a->under_way -= json_integer_value(m->json); break;

@@ -97,8 +97,32 @@ static int move_files(struct delivery d, struct error *e) {
     return folder_empty(folder) ? error_set(e, "cannot empty the folder %s: %s", folder, strerror(errno)) : 0;
 }
 
+static void send_image_piece(void *delivery, struct bytes piece) {
+    struct delivery *d = delivery;
+    send_to(d->host, d->node, TO_AGENT_PIECE, json_pack("{s:b}", "of_image", true), piece);
+    if (++d->pieces % PIECES_PER_WAIT == 0) remote_sync(remote_of(d->host));
+}
+
+/* Sends the node's machine an image, unless it has kept it from an earlier run. Waits. */
+static int supply_image(struct host *h, uint8_t node, const struct container_image *image, struct error *e) {
+    struct remote *r = remote_of(h);
+    struct peer *p = r->node[node].peer;
+    bool is_new = false;
+    if (image) map64_put(&r->files->supplied, hash_bytes(bytes_str(image->entry), p->nodes) >> 1 | 1, &is_new);
+    if (!is_new) return 0;
+    p->lacks_image = false;
+    send_to(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){0});
+    if (remote_sync(r) || !p->lacks_image) return 0; /* the problem of a host is reported later */
+    fprintf(stderr, "harrow: copying the image %s to host %s\n", image->name, p->name);
+    if (tree_read(image->entry, "*", send_image_piece, &(struct delivery){h, node}, e)) return -1;
+    send_to(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){0});
+    return 0;
+}
+
 /* A file that the node already has stays as it is. */
 static int spawn(struct host *h, uint8_t node, struct host_program p, struct error *e) {
+    if (supply_image(h, node, p.image, e)) return -1;
+    if (p.image) programs_add_image(&h->programs, p.image);
     if (p.input.size) supply(h, node, p.input);
     for (const char *const *word = p.argv; *word; word++) supply(h, node, bytes_str(*word));
     for (const char *const *word = p.env; word && *word; word++) supply(h, node, bytes_str(*word));
@@ -140,9 +164,10 @@ static int copy_disk(struct host *h, uint8_t from, uint8_t to, struct error *e) 
     return move_files((struct delivery){h, to, .replace = true, .waits = true}, e);
 }
 
-static int need(struct host *h, uint8_t node, const char *program, struct error *e) {
-    supply(h, node, bytes_str(program));
-    send_to(h, node, TO_AGENT_NEED, json_object(), bytes_str(program));
+static int need(struct host *h, uint8_t node, struct host_program p, struct error *e) {
+    if (p.image) return local_files.need(h, node, p, e);
+    supply(h, node, bytes_str(p.argv[0]));
+    send_to(h, node, TO_AGENT_NEED, json_object(), bytes_str(p.argv[0]));
     return 0;
 }
 
@@ -192,32 +217,38 @@ void files_on_notice(struct peer *p, const struct link_message *m) {
 }
 
 /* process.run and process.start run on the controller, beside the clients, where a node's folder does not exist. */
-static int spawn_command(void *files, char *const *argv, const int streams[3], struct error *e) {
+static int spawn_command(void *files, const struct third_party_tool *tool, struct error *e) {
     struct files *f = files;
     const struct third_party_cluster *layout = &f->remote->host->layout;
-    for (char *const *word = argv; *word; word++)
+    for (const char *const *word = tool->argv; *word; word++)
         for (uint8_t node = 0; node < layout->size; node++) {
-            if (!strstr(*word, f->remote->node[node].peer->folder)) continue;
+            if (node != tool->node && !strstr(*word, f->remote->node[node].peer->folder)) continue;
             f->misplaced = node + 1;
-            return error_set(e, "%s runs on the controller, but names a path on host %s", argv[0],
+            return error_set(e, "%s runs on the controller, but needs host %s", tool->argv[0],
                              f->remote->node[node].peer->name);
         }
-    return f->commands.spawn(f->commands.ctx, argv, streams, e);
+    return f->commands.spawn(f->commands.ctx, tool, e);
 }
 
 static int flush(struct host *h, struct error *e) {
     struct remote *r = remote_of(h);
     int misplaced = r->files->misplaced;
     if (misplaced)
-        remote_problem(r->node[misplaced - 1].peer,
-                       "has a file that the target file named in process.run or process.start, which run on the "
-                       "controller; run this target without --hosts");
+        remote_problem(
+            r->node[misplaced - 1].peer,
+            "has a file or node that the target file named in process.run or process.start, which run on the "
+            "controller; run this target without --hosts");
     return remote_sync(r) ? error_set(e, "%s", r->problem) : 0;
 }
 
 static int check_installed(struct host *h, struct error *e) {
-    const char *program = h->user.target->program;
-    for (uint8_t node = 0; program && *program && node < h->layout.size; node++) need(h, node, program, e);
+    const struct target *t = h->user.target;
+    const char *const argv[] = {t->program, NULL};
+    for (uint8_t node = 0; node < h->layout.size; node++) {
+        if (!t->image && t->program && *t->program) need(h, node, (struct host_program){argv}, e);
+        for (const struct container_image *image = images_loaded(); image; image = image->next) /* also for upgrades */
+            if (supply_image(h, node, image, e)) return -1;
+    }
     return flush(h, e);
 }
 

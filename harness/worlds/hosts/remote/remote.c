@@ -133,6 +133,7 @@ void remote_handle(struct peer *p, const struct link_message *m) {
     case FROM_AGENT_OUTPUT: files_on_output(p, m); break;
     case FROM_AGENT_NOTICE: files_on_notice(p, m); break;
     case FROM_AGENT_PIECE: files_on_piece(p, m); break;
+    case FROM_AGENT_LACKS_IMAGE: p->lacks_image = true; break;
     default: break;
     }
 }

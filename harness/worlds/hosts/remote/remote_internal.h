@@ -34,6 +34,7 @@ enum message_type {
     TO_AGENT_DISK,   /* data: struct disk_request */
     TO_AGENT_PIECE,
     TO_AGENT_NEED,
+    TO_AGENT_IMAGE, /* keeps the image whose pieces came before, if any; may answer FROM_AGENT_LACKS_IMAGE */
     TO_AGENT_FOLLOW,
     TO_AGENT_FETCH,
     TO_AGENT_TAKEN, /* acknowledges output */
@@ -51,6 +52,7 @@ enum message_type {
     FROM_AGENT_OUTPUT, /* data: struct output_head, and the text */
     FROM_AGENT_NOTICE,
     FROM_AGENT_PIECE,
+    FROM_AGENT_LACKS_IMAGE,
 };
 
 struct output_head {  /* begins the data of FROM_AGENT_OUTPUT */
@@ -74,7 +76,7 @@ struct peer { /* an agent, as the controller sees it */
     uint32_t nodes; /* mask of its nodes */
     char *folder;   /* the run's folder on that machine; owned, and NULL until the agent is ready */
     uv_poll_t poll;
-    bool lost, synced;
+    bool lost, synced, lacks_image;
     uint64_t late_worst_ns; /* the longest delay of a ping or a request */
     struct world_counters counters;
 };
@@ -120,6 +122,11 @@ static inline uint32_t agent_of_node(uint32_t node, uint32_t agents) {
 /* Converts a time of the controller's clock to one of the run. */
 static inline uint64_t remote_run_ns(const struct remote *r, uint64_t ns) {
     return r->start_ns && ns > r->start_ns ? ns - r->start_ns : 0;
+}
+
+/* Returns the name by which a message refers to an image: that of its folder in the cache. Accepts NULL. */
+static inline const char *image_key(const struct container_image *image) {
+    return image ? strrchr(image->entry, '/') + 1 : NULL;
 }
 
 static inline json_int_t message_number(const struct link_message *m, const char *key) {

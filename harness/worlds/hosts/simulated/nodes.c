@@ -173,6 +173,7 @@ int nodes_make(struct simulated *s, struct error *e) {
 int nodes_show_programs(struct simulated *s, struct error *e) {
     for (uint8_t i = 0; i <= s->nodes; i++) s->host.confinement[i] = kernel_confinement(s->kernel, i);
     host_show_folders(&s->host);
+    for (uint8_t i = 0; i <= s->nodes; i++) confinement_share(s->host.confinement[i], SIMULATED_FOLDER);
     return path_make_links(&s->host, e);
 }
 
@@ -211,35 +212,52 @@ static int save_target_for_replay(struct simulated *s, struct error *e) {
     return failed;
 }
 
+/* Finds the program, and gives it its whole environment. */
+static int complete_program(const struct host *h, uint8_t confinement, const struct container_image *image,
+                            struct kernel_program *p, struct error *e) {
+    const char **base = environment_join(standard_environment, image ? image->env : NULL);
+    host_show_command(h->confinement[confinement], p->argv, p->environment);
+    p->environment = environment_join(base, p->environment);
+    free(base);
+    p->path = image ? image_find_program(image, p->argv[0], p->environment, e) : path_find(p->argv[0], e);
+    return p->path ? 0 : -1;
+}
+
+static void free_program(struct kernel_program *p) {
+    free((void *)(uintptr_t)p->environment);
+    free((void *)(uintptr_t)p->path);
+}
+
 int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
     struct simulated *s = simulated_of(h);
     assert(p->control < 0);
-    const char **environment = environment_join(standard_environment, p->env);
-    char *path = path_find(p->argv[0], e);
-    struct kernel_program program = {.path = path,
-                                     .argv = p->argv,
-                                     .environment = environment,
+    if (host_use_image(h, node, p->image, e)) return -1;
+    struct kernel_program program = {.argv = p->argv,
+                                     .environment = p->env,
                                      .directory = p->directory,
+                                     .disk = p->image ? h->layout.nodes[node].folder : NULL,
                                      .output = h->node[node].log[p->program].fd,
                                      .streams = p->streams,
                                      .number = p->program};
-    host_show_command(h->confinement[node], p->argv, p->env);
-    int failed = !path || save_target_for_replay(s, e) || kernel_start(s->kernel, node, &program, e);
-    free(path);
-    free(environment);
+    int failed = complete_program(h, node, p->image, &program, e) || save_target_for_replay(s, e) ||
+                 kernel_start(s->kernel, node, &program, e);
+    free_program(&program);
     return failed ? -1 : 0;
 }
 
-int simulated_run_command(void *simulated, char *const *argv, const int streams[3], int *status, struct error *e) {
+int simulated_run_command(void *simulated, const struct third_party_tool *tool, int *status, struct error *e) {
     struct simulated *s = simulated;
-    char *path = path_find(argv[0], e);
-    struct kernel_program p = {.path = path,
-                               .argv = (const char *const *)argv,
-                               .environment = standard_environment,
-                               .directory = SIMULATED_FOLDER,
-                               .streams = streams};
-    host_show_command(s->host.confinement[s->nodes], p.argv, NULL);
-    int program = path ? kernel_start_tool(s->kernel, stacks_endpoint(s->stacks), &p, status, e) : -1;
-    free(path);
+    const struct host *h = &s->host;
+    uint8_t node = tool->node;
+    bool on_node = node != NODE_NONE;
+    if (on_node && !kernel_is_running(s->kernel, node)) return error_set(e, TOOL_NODE_IS_DOWN);
+    struct kernel_program p = {.argv = tool->argv,
+                               .environment = tool->env,
+                               .directory = on_node ? h->layout.nodes[node].folder : SIMULATED_FOLDER,
+                               .streams = tool->streams};
+    int program = complete_program(h, on_node ? node : (uint8_t)s->nodes, on_node ? h->node[node].image : NULL, &p, e)
+                      ? -1
+                      : kernel_start_tool(s->kernel, on_node ? node : stacks_endpoint(s->stacks), &p, status, e);
+    free_program(&p);
     return program;
 }

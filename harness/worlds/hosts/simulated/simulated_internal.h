@@ -70,7 +70,7 @@ int nodes_show_programs(struct simulated *s, struct error *e); /* call it when t
 void nodes_close(struct simulated *s);
 int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
 /* Starts a program for process.run; see third_party_io.run. */
-int simulated_run_command(void *simulated, char *const *argv, const int streams[3], int *status, struct error *e);
+int simulated_run_command(void *simulated, const struct third_party_tool *tool, int *status, struct error *e);
 
 /* faults.c */
 void conditions_begin(struct simulated *s); /* sets up the links, and the events of links and disks */

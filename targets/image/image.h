@@ -1,0 +1,37 @@
+/* Container images: what `docker save` and `podman save` write, OCI folders, and names in a registry. An image is
+ * unpacked once into the user's cache. See docs/images.md. */
+#pragma once
+
+#include "base/base.h"
+#include "base/json.h"
+
+#define IMAGE_DIGEST_PREFIX "sha256:"
+#define IMAGE_DIGEST_BYTES (sizeof IMAGE_DIGEST_PREFIX + 64)
+#define IMAGES_FOLDER "images" /* in the cache, and in the folder of a host */
+
+struct container_image {
+    char *name;  /* as it was asked for */
+    char *entry; /* its folder in the cache, which holds `root` and config.json */
+    char *root;
+    char digest[IMAGE_DIGEST_BYTES];           /* of its configuration: the id that Docker shows */
+    const json_t *config;                      /* the part of that for a container, with "Volumes" and the like */
+    const char **entrypoint, **command, **env; /* each ends with NULL; `env` has PATH and HOME */
+    const char *directory;                     /* to work in */
+    uint32_t user;
+    json_t *whole; /* these two own the strings above */
+    char *home;
+    const struct container_image *next; /* the one that was loaded before */
+};
+
+/* Loads an image at the first call, and keeps it until the process ends. That may take minutes, and a name in a
+ * registry needs the machine's network. Returns NULL and sets e on failure. */
+const struct container_image *image_get(const char *name, struct error *e);
+const struct container_image *image_get_unpacked(const char *entry, struct error *e); /* `entry` is its name, too */
+const struct container_image *images_loaded(void);                                    /* the latest, or NULL */
+bool image_is_in_registry(const char *name);
+/* Returns the program's path in the image, which the caller frees, or NULL with e set. Looks in the PATH of `env`,
+ * which may be NULL, or else in that of the image. A name with a slash is returned as it is. */
+char *image_find_program(const struct container_image *image, const char *name, const char *const *env,
+                         struct error *e);
+/* Returns the path of this part of harrow's cache, which the caller frees, or NULL with e set. */
+char *cache_path(const char *part, struct error *e);

@@ -1,0 +1,22 @@
+/* Private to targets/image. image.c keeps the cache and reads configurations; manifest.c finds the layers of an image;
+ * layers.c extracts them. */
+#pragma once
+
+#include "targets/image/image.h"
+
+#define IMAGE_JSON_BYTES_MAX (4u << 20)
+
+/* Opens a path as if the open folder `root` were /, so that neither a link nor .. leads out of it. */
+int open_below(int root, const char *path, int flags);
+/* Sets `out` to "sha256:" and the hash of the whole file. */
+int file_digest(int fd, char out[IMAGE_DIGEST_BYTES]);
+
+enum archive_kind { ARCHIVE_PLAIN, ARCHIVE_LAYER /* its whiteouts remove files of earlier layers */ };
+/* Extracts the open archive into `root`. Subtracts what it writes from *room, and fails if that is not enough. */
+int archive_extract(int fd, int root, enum archive_kind kind, uint64_t *room, struct error *e);
+
+/* Fills the empty folder `entry` with root/ and config.json. `source` is an archive or a folder. */
+int image_unpack(const char *source, const char *entry, struct error *e);
+
+#define IMAGE_LIMIT_VARIABLE "HARROW_IMAGE_LIMIT"
+#define IMAGE_LIMIT_DEFAULT "8G"

@@ -1,0 +1,177 @@
+/* Finds the configuration and the layers of an image, checks them against their digests, and applies the layers.
+ * The formats are those of the OCI Image Format Specification 1.1 (index.json), and of `docker save` (manifest.json). */
+#include "targets/image/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "base/file.h"
+
+#define INDEX_DEPTH_MAX 4
+#define SAVE_ADVICE "write one with `docker save NAME -o FILE`"
+
+int file_digest(int fd, char out[IMAGE_DIGEST_BYTES]) {
+    uint8_t block[65536], hash[32];
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    EVP_DigestInit(context, EVP_sha256());
+    ssize_t size;
+    for (off_t at = 0; (size = pread(fd, block, sizeof block, at)) > 0; at += size)
+        EVP_DigestUpdate(context, block, (size_t)size);
+    EVP_DigestFinal(context, hash, NULL);
+    EVP_MD_CTX_free(context);
+    out = stpcpy(out, IMAGE_DIGEST_PREFIX);
+    for (size_t i = 0; i < sizeof hash; i++) sprintf(out + 2 * i, "%02x", hash[i]);
+    return (int)size;
+}
+
+/* Opens a file of the image. Its hash must be in its path, or be `expected`, which may be NULL. */
+static int open_checked(int layout, const char *path, const char *expected, struct error *e) {
+    char digest[IMAGE_DIGEST_BYTES];
+    int fd = open_below(layout, path, O_RDONLY | O_NONBLOCK);
+    if (fd < 0 || file_digest(fd, digest))
+        error_set(e, "cannot read its file %.200s: %s", path, strerror(errno));
+    else if (strstr(path, digest + strlen(IMAGE_DIGEST_PREFIX)) || (expected && strcmp(expected, digest) == 0))
+        return fd;
+    else
+        error_set(e, "its file %.200s does not match its digest; save or copy the image again", path);
+    if (fd >= 0) close(fd);
+    return -1;
+}
+
+static json_t *read_json(int fd) { /* closes fd, which may be -1 */
+    struct stat st;
+    if (fd < 0) return NULL;
+    json_t *json = fstat(fd, &st) == 0 && st.st_size <= IMAGE_JSON_BYTES_MAX ? json_loadfd(fd, 0, NULL) : NULL;
+    close(fd);
+    return json;
+}
+
+static const char *own_architecture(void) {
+    static struct utsname machine;
+    uname(&machine);
+    if (strcmp(machine.machine, "x86_64") == 0) return "amd64";
+    return strcmp(machine.machine, "aarch64") == 0 ? "arm64" : machine.machine;
+}
+
+static bool fits_machine(const json_t *platform) {
+    const char *architecture = json_string_at(platform, "architecture"), *system = json_string_at(platform, "os");
+    return (!architecture || !strcmp(architecture, own_architecture())) && (!system || !strcmp(system, "linux"));
+}
+
+static json_t *blob_path(const json_t *descriptor) {
+    const char *digest = json_text_at(descriptor, "digest"), *colon = strchr(digest, ':');
+    return json_sprintf("blobs/sha256/%s", colon ? colon + 1 : digest);
+}
+
+/* Adds the images below an OCI index that fit this machine to `found`, by their configuration, in Docker's form. */
+static int collect_images(int layout, const json_t *index, int depth, json_t *found, struct error *e) {
+    const json_t *descriptors = json_object_get(index, "manifests"), *layers = json_object_get(index, "layers");
+    if (layers) {
+        json_t *config = blob_path(json_object_get(index, "config")), *paths = json_array();
+        for (size_t i = 0; i < json_array_size(layers); i++)
+            json_array_append_new(paths, blob_path(json_array_get(layers, i)));
+        json_object_set_new(found, json_string_value(config),
+                            json_pack("{s:O, s:o}", "Config", config, "Layers", paths));
+        json_decref(config);
+    }
+    int failed = 0;
+    for (size_t i = 0; i < json_array_size(descriptors) && depth < INDEX_DEPTH_MAX && !failed; i++) {
+        if (!fits_machine(json_object_get(json_array_get(descriptors, i), "platform"))) continue;
+        json_t *path = blob_path(json_array_get(descriptors, i));
+        int fd = open_checked(layout, json_string_value(path), NULL, e);
+        json_t *below = read_json(fd);
+        failed = fd < 0 || collect_images(layout, below, depth + 1, found, e);
+        json_decref(below);
+        json_decref(path);
+    }
+    return failed ? -1 : 0;
+}
+
+/* Returns the only image of the layout, as { "Config": path, "Layers": [path, ...] }. */
+static json_t *read_manifest(int layout, struct error *e) {
+    json_t *docker = read_json(open_below(layout, "manifest.json", O_RDONLY | O_NONBLOCK));
+    json_t *index = read_json(open_below(layout, "index.json", O_RDONLY | O_NONBLOCK));
+    json_t *found = json_object(), *manifest = NULL;
+    for (size_t i = 0; i < json_array_size(docker); i++)
+        json_object_set(found, json_text_at(json_array_get(docker, i), "Config"), json_array_get(docker, i));
+    if (!json_is_array(docker) && !index) {
+        error_set(e, "it has neither index.json nor manifest.json, so it is no image; " SAVE_ADVICE);
+    } else if (json_is_array(docker) || collect_images(layout, index, 0, found, e) == 0) {
+        if (json_object_size(found) == 1) manifest = json_incref(json_object_iter_value(json_object_iter(found)));
+        if (!manifest)
+            error_set(e, "it holds %zu images for linux/%s, but must hold one; " SAVE_ADVICE, json_object_size(found),
+                      own_architecture());
+    }
+    json_decref(found);
+    json_decref(index);
+    json_decref(docker);
+    return manifest;
+}
+
+static int apply_layers(int layout, const json_t *paths, const json_t *config, int root, uint64_t room,
+                        struct error *e) {
+    const json_t *digests = json_object_get(json_object_get(config, "rootfs"), "diff_ids");
+    if (!json_is_object(config)) return error_set(e, "its configuration is not a JSON object");
+    if (!fits_machine(config))
+        return error_set(e, "it is for %.40s/%.40s, and this machine is linux/%s", json_text_at(config, "os"),
+                         json_text_at(config, "architecture"), own_architecture());
+    for (size_t i = 0; i < json_array_size(paths); i++) {
+        struct error why;
+        const char *path = json_string_value(json_array_get(paths, i));
+        int fd = open_checked(layout, path ? path : "", json_string_value(json_array_get(digests, i)), &why);
+        int failed = fd < 0 || archive_extract(fd, root, i ? ARCHIVE_LAYER : ARCHIVE_PLAIN, &room, &why);
+        if (fd >= 0) close(fd);
+        if (failed) return error_set(e, "layer %zu: %.700s", i + 1, why.text);
+    }
+    return 0;
+}
+
+static int make_folder(const char *path, struct error *e) {
+    int fd = mkdir(path, 0755) || chmod(path, 0755) ? -1 : open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    return fd < 0 ? error_set(e, "cannot create %s: %s", path, strerror(errno)) : fd;
+}
+
+static int unpack_layout(int layout, const char *entry, uint64_t limit, struct error *e) {
+    json_t *manifest = read_manifest(layout, e);
+    int fd = manifest ? open_checked(layout, json_text_at(manifest, "Config"), NULL, e) : -1;
+    char *from = xformat("/proc/self/fd/%d", fd), *to = xformat("%s/config.json", entry);
+    char *root_path = xformat("%s/root", entry);
+    struct buffer text = {0};
+    int failed = fd < 0;
+    if (!failed && (file_read(from, IMAGE_JSON_BYTES_MAX, &text) || file_write(to, bytes_of(text.data, text.size))))
+        failed = error_set(e, "cannot write %s: %s", to, strerror(errno));
+    json_t *config = read_json(fd);
+    int root = failed ? -1 : make_folder(root_path, e);
+    failed = root < 0 || apply_layers(layout, json_object_get(manifest, "Layers"), config, root, limit, e);
+    if (root >= 0) close(root);
+    json_decref(config);
+    json_decref(manifest);
+    buffer_free(&text);
+    free(root_path);
+    free(to);
+    free(from);
+    return failed ? -1 : 0;
+}
+
+int image_unpack(const char *source, const char *entry, struct error *e) {
+    const char *given = getenv(IMAGE_LIMIT_VARIABLE);
+    uint64_t limit;
+    if (parse_size(given ? given : IMAGE_LIMIT_DEFAULT, &limit))
+        return error_set(e, IMAGE_LIMIT_VARIABLE " must be a size such as 20G, not \"%s\"", given);
+    int fd = open(source, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return error_set(e, "%s", strerror(errno));
+    char *scratch = xformat("%s/layout", entry);
+    int layout = is_folder(source) ? fd : make_folder(scratch, e);
+    int failed = layout < 0 || (layout != fd && archive_extract(fd, layout, ARCHIVE_PLAIN, &(uint64_t){limit}, e)) ||
+                 unpack_layout(layout, entry, limit, e);
+    if (layout >= 0 && layout != fd) close(layout);
+    close(fd);
+    folder_remove(scratch);
+    free(scratch);
+    return failed ? -1 : 0;
+}
