@@ -95,8 +95,8 @@ struct kernel_program {
 };
 /* Starts a main process of a host, under a number that is free. On failure, returns -1 and sets e and errno. */
 int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e);
-/* Starts a program on one of the caller's hosts, or beside a node's main processes. When it exits, its status (an int, as from
- * waitpid) can be read from the descriptor *status. Returns its process id, or -1. */
+/* Starts a program on one of the caller's hosts, or beside a node's main processes. When it exits, its status (an int,
+ * as from waitpid) can be read from the descriptor *status. Returns its process id, or -1. */
 int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_program *p, int *status, struct error *e);
 void kernel_kill_tool(struct kernel *k, int pid); /* kills the tool and its descendants */
 

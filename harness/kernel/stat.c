@@ -41,7 +41,7 @@ static const struct place {
 } places[] = {
     {"cwd", FUSE_SUPER_MAGIC, true},   {"cwd", TMPFS_MAGIC, true},
     {"root/tmp", TMPFS_MAGIC, true},   {"root/dev/shm", TMPFS_MAGIC, true},
-    {NULL, TMPFS_MAGIC, true},         {"root/run", TMPFS_MAGIC, true},
+    {NULL, TMPFS_MAGIC, true},         {"root/run", TMPFS_MAGIC},
     {"root/dev", TMPFS_MAGIC},         {"root/dev/pts", DEVPTS_SUPER_MAGIC},
     {"root/dev/mqueue", MQUEUE_MAGIC}, {"root/proc", PROC_SUPER_MAGIC},
     {"root/sys", SYSFS_MAGIC},

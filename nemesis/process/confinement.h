@@ -1,9 +1,9 @@
 /* A confinement is a small machine: the programs of one node, or the commands of a target file, run in it.
  * docs/confinement.md says what they find there, and what they can still reach.
  *
- * It has its own process, mount, host name and IPC namespaces, and its own /tmp, /dev/shm and /run. The kernel's settings are
- * read-only and real devices are blocked, as user 0 needs no capability to use them. Each program also loses every
- * capability that reaches beyond its run. The caller supplies the network namespace.
+ * It has its own process, mount, host name and IPC namespaces, and its own /tmp, /dev/shm and /run. The kernel's
+ * settings are read-only and real devices are blocked, as user 0 needs no capability to use them. Each program also
+ * loses every capability that reaches beyond its run. The caller supplies the network namespace.
  *
  * A guard is process 1 of the namespaces. When it ends, the kernel kills all programs, so none is left behind. */
 #pragma once

@@ -1,5 +1,5 @@
-/* Finds the configuration and the layers of an image, checks them against their digests, and applies the layers.
- * The formats are those of the OCI Image Format Specification 1.1 (index.json), and of `docker save` (manifest.json). */
+/* Finds the configuration and the layers of an image, checks them against their digests, and applies the layers. The
+ * formats are those of the OCI Image Format Specification 1.1 (index.json), and of `docker save` (manifest.json). */
 #include "targets/image/internal.h"
 
 #include <errno.h>

@@ -81,8 +81,8 @@ sed 's/BusyBox v/BusyBox w/' first.tar >damaged.tar
 refuses "a damaged one" 'layer 1: .*does not match its digest' damaged.tar
 refuses "a plain archive of files" 'so it is no image' layer.tar
 refuses "a missing file" 'no such file; .*docker://' store:1.0
-cp -r one foreign && umoci config --image foreign:v --architecture s390x
-refuses "and an image for another machine" 'is for linux/s390x|holds 0 images' foreign
+cp -r one mainframe && umoci config --image mainframe:v --architecture s390x
+refuses "and an image for another machine" 'is for linux/s390x|holds 0 images' mainframe
 cp -r one both && umoci config --image both:v --tag other --config.user 0
 refuses "or two images" 'holds 2 images' both
 

@@ -29,7 +29,8 @@ return {
 }
 END
 try() { # nemesis
-    echo "return { nodes = 2, time = 1.5, min_ops = 1, workload = register { clients = 2, rate = 20, mix = { read = 1 } },
+    echo "return { nodes = 2, time = 1.5, min_ops = 1,
+        workload = register { clients = 2, rate = 20, mix = { read = 1 } },
         nemesis = function(c) $1 end }" >s.lua
     run run s.lua --target ./store.lua --world "$world" --seed 1 --no-report
 }
@@ -39,7 +40,8 @@ for world in sim local; do
     expect_says "$world: /run survives a kill" "$err" ' given n2 n2 up$'
     expect_says "$world: no command runs on a node that is down" "$err" ' down$'
     can "$world: a power loss" fuse || continue
-    try 'c:during(upkeep("linger", 2), 0.2) c:during(disk.power_loss(2), 0.3) sleep(0.3) c:during(upkeep("look", 2), 0.3)'
+    try 'c:during(upkeep("linger", 2), 0.2) c:during(disk.power_loss(2), 0.3)
+        sleep(0.3) c:during(upkeep("look", 2), 0.3)'
     expect_says "$world: a power loss ends the command, and empties /run" "$err" ' given n2 up$'
 done
 expect "the machine's /run stays as it was" [ ! -e /run/store.pid ]
