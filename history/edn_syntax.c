@@ -228,6 +228,8 @@ static bool atom(struct walk *w, bool name, struct value *out) {
         if (w->kinds) *out = VALUE_OF_NIL;
         return true;
     }
+    if (w->kinds && bytes_equal(text, bytes_str("...")))
+        return json_fail(j, "Clojure left out elements here (...); write the history with *print-length* set to nil");
     if (strchr("`~@%", text.data[0])) return json_fail(j, "found '%c' where a value was expected", text.data[0]);
     return text_value(w, text, KIND_OTHER, out);
 }

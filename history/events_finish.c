@@ -296,6 +296,7 @@ bool events_finish(struct events *ev, bool keyed) {
     if (ev->records.size && !records_import(ev)) return false;
     if (ev->unseen_ended)
         history_caveat(h, "the file has no invocations, so each operation may have begun at any time before its end");
+    h->untimed |= ev->marked_untimed;
     line_name_ignored_fields(ev);
     if ((keyed || values_are_keyed(h)) && !split_values(ev)) return false;
     if (ev->changed_values.size)

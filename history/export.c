@@ -45,6 +45,11 @@ static void put_u64(struct exporter *x, const char *name, uint64_t number) {
     json_print_u64(number, &x->text);
 }
 
+static void put_true(struct exporter *x, const char *name) {
+    put_name(x, name);
+    put(&x->text, "true");
+}
+
 static bool is_keyword(struct bytes text) {
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
@@ -131,10 +136,8 @@ static void put_invocation(struct exporter *x, uint32_t op) {
     put_operation(x, op, "invoke", h->argument[op]);
     put_node(x, h->node[op]);
     if (h->intended_ns[op] != h->invoke_ns[op]) put_u64(x, "intended", h->intended_ns[op]);
-    if (h->final_phase[op]) {
-        put_name(x, "final");
-        put(&x->text, "true");
-    }
+    if (h->final_phase[op]) put_true(x, "final");
+    if (h->untimed && op == 0) put_true(x, "untimed");
     put_u64(x, "time", h->invoke_ns[op]);
     end_event(x);
 }

@@ -103,6 +103,7 @@ struct events {
     uint32_t process_next;        /* the next number for events without a process */
     uint32_t nameless;            /* the open operation's process among those, or UINT32_MAX */
     uint32_t unseen;              /* operations that completed without an invocation */
+    bool marked_untimed;          /* an invocation said that the times are only positions */
     bool unseen_ended;            /* at least one of those was not info */
     uint8_t takes_argument[256];  /* by custom function: 0 not known yet, 1 yes, 2 no */
     struct buffer changed_values; /* uint32_t: operations that ended with another value than they were invoked with */
@@ -226,6 +227,7 @@ enum field {
     FIELD_INTENDED,
     FIELD_FINAL,
     FIELD_RESULT,
+    FIELD_UNTIMED,
     FIELD_NAME,
     FIELD_FAULT,
     FIELD_COLOUR,

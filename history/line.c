@@ -4,14 +4,14 @@
 const struct bytes line_field_names[FIELD_COUNT + 1] = {
 #define NAMED(text)                                                                                                    \
     { (const uint8_t *)(text), sizeof(text) - 1 }
-    [FIELD_PROCESS] = NAMED("process"), [FIELD_TYPE] = NAMED("type"),     [FIELD_F] = NAMED("f"),
-    [FIELD_KEY] = NAMED("key"),         [FIELD_VALUE] = NAMED("value"),   [FIELD_TIME] = NAMED("time"),
-    [FIELD_NODE] = NAMED("node"),       [FIELD_ERROR] = NAMED("error"),   [FIELD_INTENDED] = NAMED("intended"),
-    [FIELD_FINAL] = NAMED("final"),     [FIELD_RESULT] = NAMED("result"), [FIELD_NAME] = NAMED("name"),
-    [FIELD_FAULT] = NAMED("fault"),     [FIELD_COLOUR] = NAMED("colour"), [FIELD_AFFECTED] = NAMED("affected"),
-    [FIELD_OFFERED] = NAMED("offered"), [FIELD_ROLE] = NAMED("role"),     [FIELD_TERM] = NAMED("term"),
-    [FIELD_AFTER] = NAMED("after"),     [FIELD_START] = NAMED("start"),   [FIELD_END] = NAMED("end"),
-    [FIELD_INDEX] = NAMED("index"),
+    [FIELD_PROCESS] = NAMED("process"), [FIELD_TYPE] = NAMED("type"),       [FIELD_F] = NAMED("f"),
+    [FIELD_KEY] = NAMED("key"),         [FIELD_VALUE] = NAMED("value"),     [FIELD_TIME] = NAMED("time"),
+    [FIELD_NODE] = NAMED("node"),       [FIELD_ERROR] = NAMED("error"),     [FIELD_INTENDED] = NAMED("intended"),
+    [FIELD_FINAL] = NAMED("final"),     [FIELD_RESULT] = NAMED("result"),   [FIELD_NAME] = NAMED("name"),
+    [FIELD_FAULT] = NAMED("fault"),     [FIELD_COLOUR] = NAMED("colour"),   [FIELD_AFFECTED] = NAMED("affected"),
+    [FIELD_OFFERED] = NAMED("offered"), [FIELD_ROLE] = NAMED("role"),       [FIELD_TERM] = NAMED("term"),
+    [FIELD_AFTER] = NAMED("after"),     [FIELD_START] = NAMED("start"),     [FIELD_END] = NAMED("end"),
+    [FIELD_INDEX] = NAMED("index"),     [FIELD_UNTIMED] = NAMED("untimed"),
 #undef NAMED
 };
 
@@ -115,8 +115,8 @@ static uint8_t node_of(struct events *ev, const struct line *l) {
     return line_name(ev, l, FIELD_NODE, &name) && name.data ? events_node(name) : NODE_NONE;
 }
 
-static bool is_final(const struct line *l) {
-    return line_has(l, FIELD_FINAL) && bytes_equal(l->raw[FIELD_FINAL], bytes_str("true"));
+static bool is_true(const struct line *l, enum field field) {
+    return line_has(l, field) && bytes_equal(l->raw[field], bytes_str("true"));
 }
 
 static inline bool invoke(struct events *ev, struct line *l) {
@@ -128,7 +128,8 @@ static inline bool invoke(struct events *ev, struct line *l) {
     if (has_raw(l)) {
         if (!line_number(ev, l, FIELD_INTENDED, &event->intended_ns)) return false;
         event->node = node_of(ev, l);
-        event->final_phase = is_final(l);
+        event->final_phase = is_true(l, FIELD_FINAL);
+        ev->marked_untimed |= is_true(l, FIELD_UNTIMED);
     }
     return events_invoke(ev, event, &op);
 }
@@ -157,7 +158,7 @@ static inline __attribute__((always_inline)) bool complete(struct events *ev, st
         bool same = event->value.kind == VALUE_NIL || history_value_equal(ev->h, event->value, ev->h->argument[op]);
         if (same && line_has(l, FIELD_RESULT) && !line_value(ev, l, FIELD_RESULT, &result)) return false;
         if (!line_text(ev, l, FIELD_ERROR, &error)) return false;
-        if (is_final(l)) ev->h->final_phase[op] = 1;
+        if (is_true(l, FIELD_FINAL)) ev->h->final_phase[op] = 1;
     }
     if (result.kind == VALUE_LIST && event->type == EVENT_OK && !extend_earlier_list(ev, l, op, &result)) return false;
     events_complete(ev, event, op, result, error);
@@ -168,7 +169,7 @@ bool line_record(struct events *ev, struct line *l, uint32_t pool_count) {
     if (line_is_record(ev, l)) {
         ev->client_fields |= l->seen & ~(1u << FIELD_START | 1u << FIELD_END);
         l->event.node = node_of(ev, l);
-        l->event.final_phase = is_final(l);
+        l->event.final_phase = is_true(l, FIELD_FINAL);
         return records_add(ev, l);
     }
     ev->client_fields |= l->seen;

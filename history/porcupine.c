@@ -128,12 +128,17 @@ static bool ends_with_whole_value(const struct edn_importer *in) {
            bytes_equal(bytes_of(value.data, value.size > 1 ? 2 : 1), bytes_str("#{"));
 }
 
+static bool begins_test(struct bytes line) {
+    return memmem(line.data, line.size, "jepsen.core", 11) && memmem(line.data, line.size, "Running test", 12);
+}
+
 int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result *result, struct error *e) {
     struct json *j = &in->events.json;
     struct bytes line;
     bool ended = false, is_text = in->format == FORMAT_JEPSEN_TXT;
     enum lines lines = is_text ? LINES_UNDECIDED : LINES_LOG;
-    unsigned long long skipped = 0; /* the first line of a log that resembles an event, but was not read */
+    unsigned long long skipped = 0;  /* the first line of a log that resembles an event, but was not read */
+    unsigned long long next_run = 0; /* the line in which a second test began */
     int rc;
     in->events.line = t->title_lines;
     while ((rc = text_line(t, &line, &ended, e)) > 0) {
@@ -144,8 +149,12 @@ int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result
         if (!find_line(j, line, &lines)) {
             if (lines == LINES_LOG && !skipped && memmem(line.data, line.size, "\t:invoke\t", 9))
                 skipped = in->events.line;
+            if (lines == LINES_LOG && j->h->count && !next_run && begins_test(line)) next_run = in->events.line;
             continue;
         }
+        if (next_run)
+            return error_set(e, "%s:%llu: another test begins here; split the log, and check each run by itself",
+                             t->name, next_run);
         bool taken = take_line(in, is_text);
         if (!ended && !(taken && ends_with_whole_value(in))) { /* ":write 1" may be the beginning of ":write 12" */
             result->cut_short = true;
@@ -261,6 +270,8 @@ int split_appended_strings(struct history *h, const char *name, struct error *e)
             *v = taken_apart(&p, h, h->key[op], *v, &row);
         else if (empty)
             *v = VALUE_OF_NIL;
+        for (uint32_t i = 0; h->f[op] == OP_CAS && v->kind == VALUE_LIST && i < v->size; i++)
+            if (history_value_is(h, h->pool[v->first + i], "")) h->pool[v->first + i] = VALUE_OF_NIL;
     }
     buffer_free(&row);
     free(p.all);

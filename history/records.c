@@ -27,7 +27,8 @@ static bool read_time(struct events *ev, const struct line *l, enum field field,
     if (quote && quote < last) text = bytes_of(quote + 1, (size_t)(last - quote) - 1);
     *out = (struct decimal){0};
     if (decimal_date(text, &out->digits) || (decimal_of(text, out) && !out->negative)) return true;
-    return json_fail(&ev->json, "\"%s\" must be a time: nanoseconds, seconds with a fraction, or a date", name);
+    return json_fail(&ev->json, "\"%s\" must be a time from 0 on: nanoseconds, seconds with a fraction, or a date",
+                     name);
 }
 
 bool records_add(struct events *ev, const struct line *l) {
@@ -74,6 +75,19 @@ static bool import_event(struct events *ev, const struct record *r, const struct
     return true;
 }
 
+/* With a coarse clock, several operations of a process can begin and end at one time. */
+static void note_ties(struct history *h) {
+    struct map64 last = {0}; /* by process: its last operation */
+    bool tie = false, first;
+    for (uint32_t op = 0; op < h->count && !tie; op++) {
+        uint64_t *before = map64_put(&last, h->process[op], &first);
+        tie = !first && h->invoke_ns[*before] == h->complete_ns[op];
+        *before = op;
+    }
+    map64_free(&last);
+    if (tie) history_caveat(h, "records of one process with equal times were taken in the order of the file");
+}
+
 bool records_import(struct events *ev) {
     const struct record *records = (const void *)ev->records.data;
     size_t count = ev->records.size / sizeof *records;
@@ -94,6 +108,7 @@ bool records_import(struct events *ev) {
     ev->h->untimed = false;
     for (size_t i = 0; ok && i < 2 * count; i++) ok = import_event(ev, &records[all[i].index / 2], &all[i]);
     free(all);
+    note_ties(ev->h);
     struct error why = ev->json.why;
     return ok || json_fail(&ev->json, "line %llu: %s", (unsigned long long)ev->line, why.text);
 }

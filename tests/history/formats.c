@@ -34,6 +34,7 @@ struct history *format_imported(const char *text, enum history_format format, st
 /* What a text says, as JSON lines without times. */
 void assert_format_says(const char *text, enum history_format format, const char *lines) {
     struct history *h = format_imported(text, format, NULL);
+    h->untimed = false; /* the mark that qualifies the times goes with them */
     struct bytes said = format_exported(h, FORMAT_JSONL);
     char *plain = xmalloc(said.size + 1), *at = plain;
     for (size_t i = 0; i < said.size; i++) {
