@@ -19,7 +19,7 @@ struct answers {
     const struct history *h;
     uint8_t roles[FUNCTIONS_MAX];
     uint32_t true_id, false_id; /* the ids of "true" and "false", or NO_STRING */
-    bool elements_scanned, string_elements;
+    bool elements_scanned, string_elements, empty_element;
     uint32_t first_grant[FUNCTIONS_MAX]; /* by function: the first operation that was not declined, or NONE */
 };
 
@@ -39,8 +39,11 @@ static void answers_start(struct answers *a, const struct history *h) {
 
 static bool has_string_elements(struct answers *a) {
     const struct history *h = a->h;
-    for (uint32_t op = 0; op < h->count && !a->elements_scanned && !a->string_elements; op++)
-        a->string_elements = a->roles[h->f[op]] == ROLE_PUT && h->argument[op].kind == VALUE_STRING;
+    for (uint32_t op = 0; op < h->count && !a->elements_scanned; op++) {
+        if (a->roles[h->f[op]] != ROLE_PUT) continue;
+        a->string_elements |= h->argument[op].kind == VALUE_STRING;
+        a->empty_element |= history_value_is(h, h->argument[op], "");
+    }
     a->elements_scanned = true;
     return a->string_elements;
 }
@@ -77,7 +80,8 @@ static enum answer answer_of(struct answers *a, uint32_t op) {
     if (role == ROLE_GRANT) return answer_to_grant(a, op);
     if (v.kind != VALUE_STRING || (role != ROLE_TAKE && role != ROLE_DRAIN)) return ANSWER_PLAIN;
     if (role == ROLE_DRAIN) return has_string_elements(a) && was_put(a, v) ? ANSWER_PLAIN : ANSWER_NO_LIST;
-    return has_string_elements(a) ? ANSWER_PLAIN : ANSWER_AMBIGUOUS;
+    bool element = has_string_elements(a) && (a->empty_element || !history_value_is(h, v, ""));
+    return element ? ANSWER_PLAIN : ANSWER_AMBIGUOUS;
 }
 
 /* Checks again with the ambiguous operations as info. If only the first verdict was invalid, the result is unknown. */

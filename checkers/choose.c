@@ -401,11 +401,13 @@ static void try_initial_values(struct choice *c, const struct access *first, uin
     struct check_options left = budget_left_as_options(&c->budget, c->o);
     struct history copy = with_first_writes(c->h, first, count, transactions);
     struct check_result r;
-    left.verdict_only = true;
+    left.verdict_only |= transactions; /* their reasons would have the numbers of the copy */
     checker_check(transactions ? checker_find("multi-register") : c->first, &copy, &left, &r);
     if (r.verdict != VERDICT_INVALID)
         buffer_printf(why, "%s if each key began with a value of its own (begin the file with a write of each)",
                       r.verdict == VERDICT_VALID ? "valid" : "not decided");
+    else if (!left.verdict_only && strcmp(r.detail, c->out->detail) != 0)
+        result_caveat(c->out, "also invalid if each key began with a value of its own: %s", r.detail);
     check_result_free(&r);
     free(copy.columns);
     free(copy.pool);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "checkers/explanations/explanations.h"
+#include "checkers/synonyms.h"
 
 static const struct {
     const char *checks, *operations;
@@ -104,9 +105,12 @@ int refuse_history(const struct history *h, bool consistency, struct error *e) {
     }
     const struct checker *c = nearest_checker(h, functions, count, consistency);
     struct buffer text = {0};
+    bool strange = false; /* an operation has no usual meaning, so those that have one are not the problem */
+    for (size_t k = 0; c && k < count; k++)
+        strange |= !knows_by_usual_name(h, seen, c, history_function_name(h, functions[k]));
     for (size_t k = 0; k < count && lacking <= NAMES_SHOWN_MAX; k++) {
         const char *name = history_function_name(h, functions[k]);
-        if (c && is_word_of(c->functions, name)) continue;
+        if (strange ? knows_by_usual_name(h, seen, c, name) : c && is_word_of(c->functions, name)) continue;
         buffer_printf(&text, "%s%.30s", lacking ? ", " : "", lacking < NAMES_SHOWN_MAX ? name : "...");
         lacking++;
     }

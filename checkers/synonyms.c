@@ -55,6 +55,10 @@ static bool find_rule(const struct history *h, const bool *seen, const struct ch
     return false;
 }
 
+bool knows_by_usual_name(const struct history *h, const bool *seen, const struct checker *c, const char *name) {
+    return is_word_of(c->functions, name) || find_rule(h, seen, c, &(struct renaming){.from = name});
+}
+
 /* Returns the number of rules that make all operations known to the check, or -1 if there are no such rules. */
 static int find_rules(const struct history *h, const bool *seen, const struct checker *c, struct renaming *rules) {
     int count = 0;
@@ -75,6 +79,7 @@ static void set_amounts(struct history *h, const struct renaming *rule) {
         struct value *amount = &h->argument[op];
         if (h->f[op] != f) continue;
         if (history_value_equal(h, *amount, h->result[op])) h->result[op] = VALUE_OF_NIL;
+        if (h->result[op].kind == VALUE_INT) history_caveat(h, "the results of %s were not checked", rule->from);
         if (amount->kind == VALUE_LIST && amount->size == 2) amount = &h->pool[amount->first + 1]; /* [key amount] */
         int64_t n = 1;
         if (amount->kind == VALUE_NIL) history_caveat(h, "%s without a value counts 1", rule->from);
@@ -135,18 +140,19 @@ void adopt_numbers_as_text(struct history *h) {
 }
 
 int adopt_empty_strings(struct history *h, const char *name, struct error *e) {
-    bool appends = false, deletes = false, reads = false, empty = false;
+    bool appends = false, deletes = false, reads = false, empty = false, only_strings = true;
     for (uint32_t op = 0; op < h->count; op++) {
         bool read = h->f[op] == OP_READ;
         struct value v = read ? h->result[op] : h->argument[op];
         appends |= h->f[op] == OP_APPEND;
         deletes |= h->f[op] == OP_DELETE;
         if (h->f[op] == OP_DELETE || (read && h->status[op] != OP_OK)) continue;
-        if (v.kind != VALUE_STRING || (!read && h->f[op] != OP_WRITE && h->f[op] != OP_APPEND)) return 0;
+        if (read ? v.kind == VALUE_NIL : h->f[op] > OP_CAS && h->f[op] != OP_APPEND) return 0;
+        only_strings &= v.kind == VALUE_STRING;
         reads |= read;
         empty |= read && history_value_is(h, v, "");
     }
-    if (!(appends && reads) && !(deletes && empty)) return 0;
+    if (appends ? !reads || !only_strings : !deletes || !empty) return 0;
     if (empty) history_caveat(h, "\"\" was taken for a missing key");
     if (appends) history_caveat(h, "append was taken to extend a string, which is shown as a list of its parts");
     return split_appended_strings(h, name, e);

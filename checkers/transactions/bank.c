@@ -15,15 +15,25 @@ static struct value copied(const struct history *h, struct value v, struct histo
     return v.kind == VALUE_LIST ? VALUE_OF_NIL : v;
 }
 
-/* [["r", account, balance], ...]; what is no pair reads nothing. */
+/* Element i of a read is [account, balance], or only the balance of account i. The balance may be a number as text. */
+static bool account_in(const struct history *h, struct value read, uint32_t i, struct value *account,
+                       struct value *balance) {
+    struct value v = h->pool[read.first + i];
+    int64_t number;
+    *account = is_pair(v) ? h->pool[v.first] : VALUE_OF_INT(i);
+    *balance = is_pair(v) ? h->pool[v.first + 1] : v;
+    if (history_integer(h, *balance, &number)) *balance = VALUE_OF_INT(number);
+    return is_pair(v) || balance->kind == VALUE_INT;
+}
+
+/* [["r", account, balance], ...] */
 static struct value read_of(const struct history *h, struct value pairs, struct history *into) {
     struct buffer micros = {0};
     for (uint32_t i = 0; i < list_size(pairs); i++) {
-        struct value pair = h->pool[pairs.first + i];
-        if (!is_pair(pair)) continue;
+        struct value account, balance;
+        if (!account_in(h, pairs, i, &account, &balance)) continue;
         struct value name = {.kind = VALUE_STRING, .string = history_intern(into, READ_NAME)};
-        const struct value parts[] = {name, copied(h, h->pool[pair.first], into),
-                                      copied(h, h->pool[pair.first + 1], into)};
+        const struct value parts[] = {name, copied(h, account, into), copied(h, balance, into)};
         struct value micro = history_list(into, parts, 3);
         buffer_append(&micros, &micro, sizeof micro);
     }
@@ -65,6 +75,18 @@ static struct value read_by(const struct history *h, uint32_t op) {
     return read ? h->result[op] : VALUE_OF_NIL;
 }
 
+/* Whether no read asked for particular accounts, and all that they returned are integer balances. */
+static bool reads_ask_for_all(const struct history *h) {
+    for (uint32_t op = 0; op < h->count; op++) {
+        struct value read = read_by(h, op), account, balance;
+        if (read.kind == VALUE_NIL) continue;
+        if (read.kind != VALUE_LIST || h->argument[op].kind != VALUE_NIL || h->key[op] != NO_STRING) return false;
+        for (uint32_t i = 0; i < read.size; i++)
+            if (!account_in(h, read, i, &account, &balance) || balance.kind > VALUE_INT) return false;
+    }
+    return true;
+}
+
 #define VALUES_PER_PAIR 4u /* its three parts, and their place in the list */
 
 /* Blocks that grow are up to twice as large as what is in them. */
@@ -81,8 +103,8 @@ static bool claim(const struct history *h, struct budget *b) {
                                2 * texts + map64_bytes(&empty, h->strings.count));
 }
 
-/* Converts a history in Jepsen's bank format to transactions on registers, with the same operation numbers. The caller
- * frees it. Returns NULL if the budget does not allow it. */
+/* Converts a history in Jepsen's bank format to transactions on registers, with the same operation numbers. Only reads
+ * with a result succeed there. The caller frees it. Returns NULL if the budget does not allow it. */
 static struct history *balances_as_transactions(const struct history *h, struct budget *b) {
     if (!claim(h, b)) return NULL;
     struct history *into = history_new();
@@ -92,8 +114,8 @@ static struct history *balances_as_transactions(const struct history *h, struct 
         struct value list = read_of(h, read_by(h, op), into);
         uint32_t same = history_invoke(into, h->invoke_ns[op], h->intended_ns[op], h->process[op], h->node[op], OP_TXN,
                                        NO_STRING, list);
-        if (h->status[op] != OP_PENDING)
-            history_complete(into, same, h->complete_ns[op], (enum op_status)h->status[op], list, NO_STRING);
+        enum op_status status = read_by(h, op).kind == VALUE_NIL ? OP_FAIL : OP_OK;
+        if (h->status[op] != OP_PENDING) history_complete(into, same, h->complete_ns[op], status, list, NO_STRING);
     }
     if (b->state == BUDGET_LEFT) return into;
     history_free(into);
@@ -105,11 +127,13 @@ const struct model_option total_option = {
 
 struct bank {
     bool given; /* the total is an option */
+    bool whole; /* a read that lacks an account must have the total, too */
     const struct tables *t;
     uint32_t *read_by; /* by key: the last transaction that read it, + 1 */
     int64_t total;     /* that the first of them saw */
     uint32_t first;    /* which; NONE */
     uint32_t complete; /* transactions that read all accounts */
+    uint32_t partial;  /* the other successful ones */
 };
 
 /* The sum of a transaction's first reads; false if it did not read every account. */
@@ -125,7 +149,7 @@ static bool add_up(struct bank *b, uint32_t txn, int64_t *total) {
         read++;
         if (m->value.kind == VALUE_INT) *total = (int64_t)((uint64_t)*total + (uint64_t)m->value.integer);
     }
-    return read == t->keys;
+    return b->whole || (read > 0 && read == t->keys);
 }
 
 static bool below_zero(const struct tables *t, uint32_t txn, struct check_result *out) {
@@ -147,7 +171,10 @@ static bool below_zero(const struct tables *t, uint32_t txn, struct check_result
 static bool differs(struct bank *b, uint32_t txn, struct check_result *out) {
     const struct tables *t = b->t;
     int64_t total;
-    if (!add_up(b, txn, &total)) return false;
+    if (!add_up(b, txn, &total)) {
+        b->partial++;
+        return false;
+    }
     b->complete++;
     if (b->first == NONE && !b->given) {
         b->first = txn;
@@ -180,10 +207,11 @@ static void judge(struct bank *b, struct check_result *out) {
         result_judged(out, b->complete, "reads of all accounts");
     else
         result_judged(out, b->complete ? b->complete - 1 : 0, "pairs of reads of all accounts");
-    result_set(out, VERDICT_VALID, "%u transactions read all %u accounts, always %" PRId64, b->complete, t->keys,
-               b->total);
+    result_set(out, VERDICT_VALID, "%u transaction%s read all %u account%s, always %" PRId64, b->complete,
+               plural(b->complete), t->keys, plural(t->keys), b->total);
 }
 
+/* `what` is NULL for transactions. For Jepsen's bank, it points to the result of reads_ask_for_all. */
 static void judge_bank(const void *what, const struct history *h, const struct check_options *o,
                        struct check_result *out) {
     result_start(out, "bank");
@@ -194,16 +222,18 @@ static void judge_bank(const void *what, const struct history *h, const struct c
     struct bank b = {.t = &t, .first = NONE, .read_by = memory_zeros(&t.memory, t.keys, sizeof *b.read_by)};
     b.given = option_given(o, &total_option);
     b.total = option_value(o, &total_option);
+    b.whole = b.given && what && *(const bool *)what;
     if (read && b.read_by) {
         judge(&b, out);
+        if (what && out->verdict == VERDICT_VALID)
+            result_left_out(out, b.partial, "reads", "an account is missing, or its balance is no integer");
     } else {
         tables_unknown(&t, out);
     }
     tables_free(&t);
 }
 
-static void judge_balances(const struct history *h, const struct evidence *e, const struct check_options *o,
-                           struct check_result *out) {
+static void judge_balances(const struct history *h, const struct check_options *o, struct check_result *out) {
     struct budget b = budget_of(o);
     struct history *same = NULL;
     result_start(out, "bank");
@@ -214,14 +244,15 @@ static void judge_balances(const struct history *h, const struct evidence *e, co
     if (!same) return;
     struct check_options left = budget_left_as_options(&b, o);
     check_result_free(out);
-    check_with_evidence(same, e, &left, out);
+    bool all = reads_ask_for_all(h);
+    check_with_evidence(same, &(struct evidence){.check = judge_bank, .what = &all, .words = KEEP_ALL}, &left, out);
     history_free(same);
 }
 
 void check_bank(const struct history *h, const struct check_options *o, struct check_result *out) {
     const struct evidence e = {.check = judge_bank, .words = KEEP_ALL};
     if (is_bank_of_balances(h))
-        judge_balances(h, &e, o, out);
+        judge_balances(h, o, out);
     else
         check_transactions_answered(h, &e, o, out);
 }
