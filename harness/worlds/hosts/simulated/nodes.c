@@ -126,7 +126,8 @@ static int cover_run_folder(void) {
     DIR *d = opendir("/run");
     int failed = mount("tmpfs", "/run", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755");
     for (const struct dirent *entry; d && !failed && (entry = readdir(d));)
-        if (strcmp(entry->d_name, "harrow") != 0) mount_hidden_entry(dirfd(d), "/run", entry->d_name);
+        if (*entry->d_name != '.' && strcmp(entry->d_name, "harrow") != 0)
+            mount_hidden_entry(dirfd(d), "/run", entry->d_name);
     if (d) closedir(d);
     return failed;
 }
