@@ -197,13 +197,12 @@ static uint32_t fault_strips(struct buffer *out, const struct lanes *l) {
 }
 
 static const char *bar_title(const struct history *h, uint32_t op) {
-    const char *end = "";
-    if (h->complete_ns[op] != UINT64_MAX)
-        end = text_printf(", completed %.6f s, took %s", seconds(h->complete_ns[op]),
-                          duration_text(h->complete_ns[op] - h->invoke_ns[op]));
-    return text_printf("#%u, process %u on %s: %s (%s)\ninvoked %.6f s%s", op, h->process[op], node_name(h->node[op]),
-                       html_clip(op_text(h, op), VALUE_BYTES_MAX), history_status_names[h->status[op]],
-                       seconds(h->invoke_ns[op]), end);
+    const char *times = h->untimed ? "" : text_printf("\ninvoked %.6f s", seconds(h->invoke_ns[op]));
+    if (!h->untimed && h->complete_ns[op] != UINT64_MAX)
+        times = text_printf("%s, completed %.6f s, took %s", times, seconds(h->complete_ns[op]),
+                            duration_text(h->complete_ns[op] - h->invoke_ns[op]));
+    return text_printf("#%u, process %u on %s: %s (%s)%s", op, h->process[op], node_name(h->node[op]),
+                       html_clip(op_text(h, op), VALUE_BYTES_MAX), history_status_names[h->status[op]], times);
 }
 
 static bool picture_is_left(const struct picture *p, uint32_t op) {
@@ -262,7 +261,7 @@ static void lanes_draw(struct buffer *out, const struct lanes *l) {
                       "<path class=lane d=\"M%.1f %.1fH%.1f\"/><text class=row x=\"%.1f\" y=\"%.1f\">process %u</text>",
                       LEFT, y, l->width, LEFT - 12, y + 4, l->processes[i]);
     }
-    ticks_draw(out, l);
+    if (!l->v->h->untimed) ticks_draw(out, l);
     for (size_t i = 0; i < l->bars_count; i++) bar_draw(out, l, &l->bars[i]);
     buffer_printf(out, "</svg></div>\n");
 }
@@ -424,16 +423,17 @@ static void op_row(struct buffer *out, const struct view *v, uint32_t op) {
     const char *number = v->in ? text_printf("<a class=jump data-op=%u href=\"#time\">%u</a>", op, op)
                                : text_printf("%u", op); /* the page of a counterexample has no timeline */
     const char *status = history_status_names[h->status[op]], *completed = "", *took = "";
-    if (h->complete_ns[op] != UINT64_MAX) {
+    const char *invoked = h->untimed ? "" : text_printf("%.6f", seconds(h->invoke_ns[op]));
+    if (!h->untimed && h->complete_ns[op] != UINT64_MAX) {
         completed = text_printf("%.6f", seconds(h->complete_ns[op]));
         took = html_duration(h->complete_ns[op] - h->invoke_ns[op]);
     }
     buffer_printf(out,
-                  "<tr data-op=%u><td class=r>%s</td><td class=r>%.6f</td><td class=r>%s</td><td class=r>%s</td>"
+                  "<tr data-op=%u><td class=r>%s</td><td class=r>%s</td><td class=r>%s</td><td class=r>%s</td>"
                   "<td class=t>%u</td><td class=t>%s</td><td class=t><span class=\"chip %s\">%s</span></td>"
                   "<td><code>%s</code>",
-                  op, number, seconds(h->invoke_ns[op]), completed, took, h->process[op], node_name(h->node[op]),
-                  status, status, html_clip(op_text(h, op), VALUE_BYTES_MAX));
+                  op, number, invoked, completed, took, h->process[op], node_name(h->node[op]), status, status,
+                  html_clip(op_text(h, op), VALUE_BYTES_MAX));
     if (h->error[op] != NO_STRING) buffer_printf(out, " <span class=quiet>%s</span>", html_string(h, h->error[op]));
     buffer_printf(out, "%s</td></tr>\n", h->final_phase[op] ? " <span class=quiet>(final phase)</span>" : "");
 }

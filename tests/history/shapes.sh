@@ -42,6 +42,8 @@ checked "operations of porcupine come with a conversion" 254 'porcupine.*jq -c'
 
 { op write 4 && op write 5 && op read nil 4; } >history
 checked "a file without times has no durations" 1 'acknowledged some time before'
+run check history --html page.html
+expect_none "nor has its page" "$(grep -Eo '[0-9] ns|0\.000000' page.html || true)"
 for format in jsonl edn; do
     run convert history --to "$format" -o converted
     checked "nor has its conversion to $format" 1 'acknowledged some time before' converted
