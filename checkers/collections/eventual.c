@@ -192,13 +192,25 @@ static void judge_counter(struct key_check *check, const uint32_t *ops, uint32_t
     free(kept);
 }
 
+/* Only the author of a file can mark reads. In a run, the workload does that. */
+static void explain_missing_final_reads(const struct history *h, const struct check_options *o,
+                                        struct check_result *out) {
+    uint32_t tried = 0;
+    for (uint32_t op = 0; op < h->count; op++) tried += h->f[op] == OP_READ && h->final_phase[op];
+    bool is_from_file = o && o->guess_time_unit;
+    if (tried)
+        result_caveat(out, "%u final read%s did not succeed", tried, plural(tried));
+    else if (is_from_file)
+        result_caveat(out, "mark a read with \"final\": true, or :final? true in EDN");
+}
+
 static void report_counters(struct eventual_check *k, const struct check_options *o, struct check_result *out) {
     const struct history *h = k->k.h;
     uint64_t reads = 0;
     for (uint32_t op = 0; op < h->count; op++) reads += is_ok_read(h, op);
     result_judged(out, k->final_reads, "final reads");
     result_left_out(out, reads - k->final_reads, "reads", "not final, and so allowed to be stale");
-    if (k->final_reads == 0) result_caveat(out, "mark a read with \"final\": true, or :final? true in EDN");
+    if (k->final_reads == 0) explain_missing_final_reads(h, o, out);
     if (k->final_reads == 0) k->unread.size = 0; /* no key has one, so nothing was judged */
     result_left_out_quietly(out, k->unread_count, "adds", "no final read began after them");
     result_set_read(out, o, &k->unread, "%" PRIu64 " add%s, %" PRIu64 " final read%s", k->adds, plural(k->adds),

@@ -163,6 +163,26 @@ static uint32_t add_final(struct history *h, uint64_t begin, struct value result
     return op;
 }
 
+static bool advises_marks(const struct history *h, bool is_from_file) {
+    struct check_result r;
+    check_g_counter(h, &(struct check_options){.guess_time_unit = is_from_file}, &r);
+    bool advises = strstr(r.detail, ":final? true in EDN");
+    check_result_free(&r);
+    return advises;
+}
+
+static void only_a_file_without_marks_is_advised_to_mark_reads(void **state) {
+    struct history *h = history_new();
+    add_op(h, 1, 0, 10, OP_ADD, NULL, I(7), OP_OK, NIL);
+    assert_true(advises_marks(h, true));
+    assert_false(advises_marks(h, false));
+    uint32_t read = add_final(h, 40, NIL);
+    h->status[read] = OP_FAIL;
+    assert_false(advises_marks(h, true));
+    expect(h, check_g_counter, VERDICT_UNKNOWN, "1 final read did not succeed");
+    history_free(h);
+}
+
 static void final_reads_of_a_counter_have_the_sum(void **state) {
     struct history *h = history_new();
     add_op(h, 1, 0, 10, OP_ADD, NULL, I(7), OP_OK, NIL);
@@ -250,6 +270,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(agree_with_the_definitions),
         cmocka_unit_test(final_reads_of_a_counter_have_the_sum),
+        cmocka_unit_test(only_a_file_without_marks_is_advised_to_mark_reads),
         cmocka_unit_test(adds_of_unknown_end_may_count),
         cmocka_unit_test(many_adds_of_unknown_end_keep_the_limits),
         cmocka_unit_test(each_final_read_has_every_element),
