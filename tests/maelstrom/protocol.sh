@@ -42,6 +42,10 @@ expect_says "and equal ones are found" "$result" '^1 .*-126765060022822940149670
 
 run hunt --target "$node:mode=hub" --seeds 1..1
 expect_says "a hunt that finds no workload quotes the best try" "$status $err" '^254 .*best try was .*:first_id=0'
+cp "$node" unique-ids.py
+run hunt --target ./unique-ids.py:mode=index --seeds 1..1
+expect_says "a hunt names first_id=0 if a node crashes without it" "$status $err" \
+    '^254 .*serves the workload unique-ids only if .*add :first_id=0'
 
 registers='nodes = 2, time = 1, workload = register { keys = 1, clients = 4 }'
 try lin-kv "$registers"

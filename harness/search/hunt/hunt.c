@@ -226,23 +226,44 @@ static bool serves(const struct run_options *hunt, const char *workload, struct 
         for (const struct check_result *c = result.checks; c < result.checks + result.checks_count; c++)
             served |= strcmp(c->name, "serves") == 0 && c->verdict == VERDICT_VALID;
         uint64_t progress = result.ops_ok + result.messages.servers;
-        if (progress >= furthest->progress) error_set(&furthest->why, "%s: %s", workload, result.why);
-        if (progress >= furthest->progress) furthest->progress = progress;
+        if (progress > furthest->progress || !*furthest->why.text) {
+            error_set(&furthest->why, "%s: %s", workload, result.why);
+            furthest->progress = progress;
+        }
         run_result_free(&result);
     }
     free(text);
     return served;
 }
 
-const char *hunt_find_workload(const struct run_options *o, struct error *e) {
-    struct furthest_try furthest = {0};
+static const char *first_served(const struct run_options *o, struct furthest_try *furthest) {
     for (int named = 1; named >= 0; named--) /* the name of the program saves time, but proves nothing */
         for (size_t i = 0;
              i < sizeof workloads / sizeof *workloads && !(o->observers.interrupts && *o->observers.interrupts); i++)
-            if (is_named_after(target_of(o->target)->name, workloads[i]) == named && serves(o, workloads[i], &furthest))
+            if (is_named_after(target_of(o->target)->name, workloads[i]) == named && serves(o, workloads[i], furthest))
                 return workloads[i];
-    error_set(e,
-              "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. The best try was %s",
-              o->target, furthest.why.text);
+    return NULL;
+}
+
+/* Many programs rely on the ids of Maelstrom's --node-count. With others, they may crash or stay silent. */
+const char *hunt_find_workload(const struct run_options *o, struct error *e) {
+    struct furthest_try furthest = {0};
+    const char *found = first_served(o, &furthest);
+    if (found) return found;
+    char *spec = xformat("%s:first_id=0", o->target);
+    struct run_options from_0 = *o;
+    from_0.target = spec;
+    found = target_of(o->target)->counts_from_0 ? NULL : first_served(&from_0, &(struct furthest_try){0});
+    if (found)
+        error_set(e,
+                  "%s serves the workload %s only if the ids of the nodes begin at n0, as with Maelstrom's "
+                  "--node-count. Here they begin at n1, so add :first_id=0 to the target",
+                  o->target, found);
+    else
+        error_set(e,
+                  "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. The best try "
+                  "was %s",
+                  o->target, furthest.why.text);
+    free(spec);
     return NULL;
 }

@@ -42,10 +42,13 @@ for line in sys.stdin:
     body = message["body"]
     if body["type"] == "init":
         me = body["node_id"]
+        prefix = "abc"[int(me[1:])] if MODE == "index" else None
         reply(message)
     elif MODE == "hub":  # passes the requests of a counter on to n0, and ends at others
         assert set(body) <= {"type", "msg_id", "delta"} and body["type"] in ("add", "read")
         send("n0", **body)
+    elif MODE == "index":  # uses the number in its id as an index, which fails from n3 on
+        reply(message, id=prefix + str(body["msg_id"]))
     elif body["type"] == "topology":
         neighbors = body["topology"][me]
         reply(message, **({"type": "error", "code": 10} if MODE == "no-topology" else {}))
