@@ -99,7 +99,10 @@ struct node_programs {
     struct services *services;
     uint64_t printed; /* the messages of all nodes */
     uint64_t expired; /* the part of their allowance that they did not use in time */
-    bool flood_announced;
+    bool flood_announced, busy_announced;
+    struct last_watch {
+        uint64_t real_ns, printed;
+    } last_watch;
     char notice[200]; /* about a node that is stuck at the end of the run */
     uint8_t leader;   /* or NODE_NONE */
     double leader_term;

@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/text.h"
 
 #define QUOTE_BYTES_MAX 200
@@ -18,6 +19,9 @@
 #define FLOOD_PER_NODE_AND_S UINT64_C(1000)
 #define FLOOD_EXPIRY 4   /* each second, this fraction of the unused allowance expires, so a late flood shows soon */
 #define FLOOD_ANNOUNCE 5 /* harrow says at once when the nodes have used this fraction, since the run then is slow */
+/* The nodes seem busy if a simulated second takes this long, and their messages are too few to explain that. */
+#define BUSY_REAL_S 3
+#define BUSY_MESSAGES_PER_REAL_S 100
 
 static int check_interpreter(const char *path, char *line, struct error *e) {
     line[strcspn(line, "\n")] = 0;
@@ -84,7 +88,11 @@ static char *describe_bad_json(struct bytes line) {
     json_decref(first);
     if (begins_well)
         return xstrdup("printed more than one message on a line, or text after one; end each message with a newline");
-    if (line.size == 0 || *text != '{')
+    if (line.size == 0 || (line.size == 1 && *text == '\r'))
+        return xstrdup("printed an empty line; end each message with only one newline");
+    if (text_begins_with(line, bytes_str("\357\273\277")))
+        return xstrdup("printed a byte order mark; write standard output as UTF-8 without one");
+    if (*text != '{')
         return xstrdup("printed a line that is no message; standard output is only for messages, so print debug "
                        "output to standard error");
     if (json_error_code(&why) == json_error_premature_end_of_input)
@@ -143,19 +151,37 @@ static uint64_t messages_earned(const struct cluster *c) {
            FLOOD_PER_NODE_AND_S * c->config.nodes * (world_now_ns(&c->world) / NS_PER_S);
 }
 
+/* Tells a user who waits for a single run why it is slow, and frees the text. */
+static void announce(const struct node_programs *np, bool *announced, char *text) {
+    if (np->cluster->config.output.folder) fprintf(stderr, "%snote     %s\n", isatty(STDERR_FILENO) ? "\n" : "", text);
+    *announced = true;
+    free(text);
+}
+
+static void watch_for_busy_nodes(struct node_programs *np) {
+    struct last_watch last = np->last_watch;
+    np->last_watch = (struct last_watch){np->cluster->start_ns ? monotonic_ns() : 0, np->printed};
+    if (!last.real_ns || np->cluster->host->real_time || np->busy_announced) return;
+    uint64_t real_s = (np->last_watch.real_ns - last.real_ns) / NS_PER_S;
+    if (real_s < BUSY_REAL_S || np->printed - last.printed > BUSY_MESSAGES_PER_REAL_S * real_s) return;
+    announce(np, &np->busy_announced,
+             xformat("a simulated second took %lu s, although the nodes sent few messages. Look for a "
+                     "loop that never waits, such as a select with an empty default in Go, or use "
+                     "--world local",
+                     real_s));
+}
+
 static void watch_for_flood(struct node_programs *np, const struct message *message) {
     const struct cluster *c = np->cluster;
     uint64_t allowed = FLOOD_MESSAGES + messages_earned(c);
     if (++np->printed + np->expired > allowed && !had_faults(np))
         mistake_report(np, message->from, MISTAKE_FLOOD, bytes_of(message->line.data, message->line.size - 1));
-    if (np->printed <= allowed / FLOOD_ANNOUNCE || np->flood_announced || !c->config.output.folder) return;
-    np->flood_announced = true;
-    fprintf(
-        stderr,
-        "%snote     the nodes may be flooding the network, which makes the run slow: %lu messages for %u operations, "
-        "the last of the type \"%.40s\"\n",
-        isatty(STDERR_FILENO) ? "\n" : "", np->printed, c->world.caller.history->count,
-        message_text(bytes_str(message_type(message))).text);
+    if (np->printed <= allowed / FLOOD_ANNOUNCE || np->flood_announced) return;
+    uint32_t ops = c->world.caller.history->count;
+    announce(np, &np->flood_announced,
+             xformat("the nodes may be flooding the network, which makes the run slow: %lu messages for %u "
+                     "operation%s, the last of the type \"%.40s\"",
+                     np->printed, ops, plural(ops), message_text(bytes_str(message_type(message))).text));
 }
 
 void mistakes_on_message(struct node_programs *np, const struct message *message) {
@@ -208,6 +234,7 @@ void mistakes_watch(struct node_programs *np) {
         if (np->node[node].open) count_stuck_second(&np->node[node]);
         if (!had_faults(np)) report_if_stuck(np, node, PATIENCE_S);
     }
+    watch_for_busy_nodes(np);
     cluster_set_timer(np->cluster, host_now_ns(np->cluster) + NS_PER_S, TIMER_CLIENT, WATCH_TIMER);
 }
 

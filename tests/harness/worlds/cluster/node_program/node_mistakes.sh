@@ -53,6 +53,8 @@ files() {
 lines() {
     try "a debug print" 1 'n1 printed a line that is no message.*standard error.*got init' 'echo got init; answer'
     try "a debug print after init" 1 'no message.*: 42' 'answer; read -r line; echo 42'
+    try "an empty line" 1 'printed an empty line' 'answer; echo'
+    try "a byte order mark" 1 'printed a byte order mark' 'printf "\357\273\277"; answer'
     try "broken JSON" 1 'broken JSON.*column 2' "echo \"{'src': 'n1'}\""
     try "JSON on several lines" 1 'must be on one line' 'echo {; echo }'
     try "two messages on a line" 1 'more than one message' 'echo "$init_ok$init_ok"'
@@ -76,6 +78,21 @@ silences() {
     try "no answer to clients" 2 'has printed nothing since its start.*flush' answer
     seconds=1 try "no answer in a short run" 2 'has printed nothing since its start' answer
     try "an endless wait" 2 'does not read its standard input' 'answer; sleep 1000'
+}
+
+# It hashes 2 GiB during the run, which takes no simulated time.
+busy_node() {
+    cat >node <<'END'
+#!/usr/bin/python3 -u
+import hashlib, json, sys
+for count, m in enumerate(map(json.loads, sys.stdin)):
+    body = {**m["body"], "type": m["body"]["type"] + "_ok", "in_reply_to": m["body"]["msg_id"]}
+    print(json.dumps({"src": "n1", "dest": m["src"], "body": body}))
+    if count == 40:
+        [hashlib.sha3_512(bytes(1 << 24)) for _ in range(128)]
+END
+    run run echo --target ./node:compute_limit=600 --seed 1 --set nodes=1 --set rate=20 --time 5 --no-report
+    expect_says "a busy node is announced, and valid" "$status $err" '^0 .*a simulated second took .*--world local'
 }
 
 loops() {
@@ -103,6 +120,7 @@ END
     expect_says "is announced before the run ends" "$err" 'may be flooding the network.*init_ok'
     try "messages that multiply" 2 'floods the network' 'answer; answer | sed s/c0/n1/
         exec python3 -uc "import sys; [sys.stdout.write(2 * line) for line in sys.stdin]"'
+    [ "$world" = local ] || busy_node
     try "an endless line" 2 'too long' 'yes | tr -d "\n"'
     try "an endless loop" 2 'endless loop' 'answer; read -r line; while :; do i=$((i + 1)); done'
 }
