@@ -197,6 +197,9 @@ static int apply_program_setting(struct target *t, const char *setting, struct e
     } else if (is_named(setting, "client_latency")) {
         if (strcmp(value, "=0") != 0) return error_set(e, "%s: expected 0; the scenario sets any other", setting);
         t->instant_clients = true;
+    } else if (is_named(setting, "idle_links")) {
+        if (strcmp(value, "=ok") != 0) return error_set(e, "%s: expected ok", setting);
+        t->idle_links_ok = true;
     } else if (is_named(setting, "leader_sends")) {
         if (!value[1] || strlen(value) > sizeof t->leader_sends)
             return error_set(e, "%s: expected the type of a message, such as append_entries", setting);

@@ -72,6 +72,7 @@ struct target {
     char **argv, **env;    /* of that process: an absolute path and the setting `args`; the other settings */
     bool counts_from_0;    /* the setting first_id=0: in messages, the last node is called n0 */
     bool instant_clients;  /* the setting client_latency=0: `latency` and `jitter` spare the messages of clients */
+    bool idle_links_ok;    /* the setting idle_links=ok: faults of links count, even if the nodes use only services */
     char leader_sends[64]; /* the type of message by which harrow knows the leader */
 
     struct target *next;

@@ -36,7 +36,8 @@ static int parse_distribution(const char *text, uint64_t *out) {
     return parse_choice(text, (const char *const[]){"constant", "uniform", "exponential"}, DISTRIBUTIONS, out);
 }
 
-static struct buffer variables; /* the settings that --env has added */
+static struct buffer variables;   /* the settings that --env has added */
+static struct error bad_variable; /* why one of them cannot be passed */
 
 /* Appends text to the value of a node program's setting. */
 static void append_escaped(struct buffer *spec, const char *text) {
@@ -51,7 +52,17 @@ static bool ends_in_backslash(const char *text) {
 static int add_variable(const char *text, uint64_t *unused) {
     size_t size = strcspn(text, "=");
     const char *value = text[size] ? text + size + 1 : getenv(text);
-    if (!value || !third_party_is_setting_name(text, size) || ends_in_backslash(value)) return -1;
+    const char *why = NULL;
+    if (!third_party_is_setting_name(text, size))
+        why = "a name has only letters, digits and underscores, and begins with no digit";
+    else if (!value)
+        why = "there is no such variable in harrow's environment; export it, or write NAME=VALUE";
+    else if (ends_in_backslash(value))
+        why = "a value cannot end in a backslash; start the program from a script";
+    if (why) {
+        error_set(&bad_variable, "--env cannot be \"%s\": %s", text, why);
+        return 0; /* check_test refuses it, since the parser of options would not tell the reason */
+    }
     buffer_printf(&variables, ":%.*s=", (int)size, text);
     append_escaped(&variables, value);
     return 0;
@@ -133,6 +144,7 @@ static void add_target(const struct cli *c, struct words *w) {
     buffer_printf(&spec, "%s%s", strchr(c->given[FLAG_BIN], '/') ? "" : "./", c->given[FLAG_BIN]);
     if (c->given[FLAG_NODE_COUNT]) buffer_printf(&spec, ":first_id=0");
     if (c->number[FLAG_LATENCY]) buffer_printf(&spec, ":client_latency=0");
+    if (c->given[FLAG_NEMESIS] && strstr(c->given[FLAG_NEMESIS], "partition")) buffer_printf(&spec, ":idle_links=ok");
     if (variables.size) buffer_printf(&spec, "%s", (const char *)variables.data);
     if (!world_is_real_time(c->given[FLAG_WORLD]))
         puts("note     the nodes inherit no environment variables; --env NAME passes one");
@@ -175,6 +187,7 @@ static int run_test(const struct cli *c, const char *workload, uint64_t seed) {
 static int check_test(const struct cli *c, const char *workload) {
     const char *bin = c->given[FLAG_BIN], *suffix = bin ? strrchr(bin, '.') : NULL;
     if (!bin) return cli_usage(c, "test needs --bin FILE, the program of a node");
+    if (*bad_variable.text) return cli_usage(c, "%s", bad_variable.text);
     if (!word_is_among(workload, WORKLOADS))
         return cli_usage(c, "there is no workload \"%s\"; use one of: " WORKLOADS, workload);
     if (strchr(bin, ':') || (suffix && strcmp(suffix, ".lua") == 0))

@@ -252,7 +252,8 @@ static uint64_t last_served_ns(const struct runner *r, uint32_t nodes) {
 enum fault_test { BY_OPERATIONS, BY_INVARIANTS, NO_EFFECT, NO_MESSAGES, TOO_LATE, NODES_IDLE, FAULT_TESTS };
 static const char *const why_left_out[FAULT_TESTS] = {
     [NO_EFFECT] = "no effect",
-    [NO_MESSAGES] = "the nodes sent each other no messages, and still reached the services; use another kind of fault",
+    [NO_MESSAGES] = "the nodes sent each other no messages, and still reached the services; use another kind of fault, "
+                    "or add :idle_links=ok to the target",
     [TOO_LATE] = "no later operation was served; set a longer --time",
     [NODES_IDLE] = "the affected nodes served no later operation; set a longer --time"};
 
@@ -261,7 +262,8 @@ static const char *const why_left_out[FAULT_TESTS] = {
 static enum fault_test test_of(const struct runner *r, uint32_t fault, bool independent) {
     const struct fault_record *f = &r->history->faults[fault];
     const struct fault_scope *scope = independent ? &r->injector.base.scopes[fault] : NULL;
-    if (scope && is_between_nodes(r, scope)) return r->seen.final.messages.servers ? NO_MESSAGES : BY_OPERATIONS;
+    if (scope && is_between_nodes(r, scope))
+        return r->seen.final.messages.servers && !r->target->idle_links_ok ? NO_MESSAGES : BY_OPERATIONS;
     if (!f->affected) return NO_EFFECT;
     uint32_t hit = scope ? scope->nodes & ~r->world->roster.dead : 0;
     if (last_served_ns(r, hit ? hit : UINT32_MAX) > f->start_ns) return BY_OPERATIONS;
@@ -295,6 +297,8 @@ static void check_effects(const struct runner *r, struct check_result *out) {
     free(others.faults);
     if (others.faults_count < h->faults_count && !sent->servers)
         detail_append(out, "; the nodes sent each other no messages, so no fault of a link could affect them");
+    else if (others.faults_count < h->faults_count && r->target->idle_links_ok)
+        result_caveat(out, "faults between nodes cut nothing: the nodes sent messages only to clients and services");
     for (enum fault_test e = 0; e < FAULT_TESTS; e++) {
         if (count[e] > FAULTS_NAMED_MAX) buffer_printf(&names[e], " and others");
         if (e == BY_INVARIANTS && count[e])

@@ -35,7 +35,9 @@ expect_refused "an unknown workload" 'use one of: echo' maelstrom test --bin x -
 expect_refused "a misspelt flag" 'did you mean --time-limit' maelstrom test --bin x --time-limt 3
 expect_refused "a bad concurrency" 'concurrency cannot be' maelstrom test --bin x --concurrency 2m
 expect_refused "an empty argument" 'from a script' maelstrom test --bin x ''
-expect_refused "a variable that is not set" 'env cannot be "NO_SUCH"' maelstrom test --bin x --env NO_SUCH
+expect_refused "a variable that is not set" 'env cannot be "NO_SUCH": .*export it' maelstrom test --bin x --env NO_SUCH
+expect_refused "a bad name of a variable" 'only letters' maelstrom test --bin x --env A-B=1
+expect_refused "a value that ends in a backslash" 'from a script' maelstrom test --bin x --env "A=b\\"
 expect_refused "another command" 'test and serve' maelstrom demo
 
 can "node programs" programs || finish

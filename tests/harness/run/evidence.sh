@@ -137,4 +137,8 @@ ids ./ids 2 "$(once 'partition.halves()' 1)"
 expect_said "a partition shows that nodes need nobody else" 0 'faults +valid .*sent each other no messages'
 ids ./ids:service=yes 2 "$(once 'partition.halves()' 1)"
 expect_said "it shows nothing of nodes that use a service" 2 '^why +faults: .*left out: 1 fault between nodes'
+run maelstrom test -w unique-ids --bin ids --env service=yes --node-count 2 --time-limit 4 --nemesis partition --seed 1
+expect_said "as in Maelstrom, its command is valid all the same" 0 'faults +valid .*faults between nodes cut nothing'
+ids ./ids:service=yes:idle_links=ok 2 "$(once 'process.kill(1)' 10)"
+expect_said "idle_links=ok excuses no other fault" 2 '^why +faults: nothing could be checked'
 finish
