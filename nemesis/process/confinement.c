@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/program.h"
 #include "base/thread.h"
 #include "nemesis/process/internal.h"
 
@@ -232,6 +233,14 @@ void confinement_await(struct confinement *c, bool exits) {
     if (exits) send_request(c, &(struct guard_request){.kind = GUARD_AWAIT_EXITS});
     await_guard(c);
     pthread_mutex_unlock(&c->lock);
+}
+
+const char *confinement_exec_failure(const struct confinement *c, const char *program, int error) {
+    if (!c || !c->image) return program_exec_failure(program, error);
+    char *path = xformat("/proc/%d/root/%s", c->guard, program);
+    const char *why = program_exec_failure(path, error);
+    free(path);
+    return why;
 }
 
 int confinement_open_folder(const struct confinement *c, const char *path) {

@@ -186,29 +186,44 @@ void mount_hidden_entry(int hidden, const char *folder, const char *name) {
     }
 }
 
-/* Gives the new /run the folders and links of the one that it covers, since servers expect theirs to exist. */
-static void fill_run_folder(int covered, bool shares) {
+/* Gives a private folder the entries of the one that it covers. Unless they are `whole`, it gets only links and empty
+ * folders, since servers expect theirs to exist. */
+static void fill_private_folder(int covered, const char *path, bool whole) {
     int folder = openat(covered, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     _Alignas(struct dirent64) char entries[4096];
     for (ssize_t size; (size = getdents64(folder, entries, sizeof entries)) > 0;) {
         for (ssize_t at = 0; at < size;) {
             const struct dirent64 *entry = (const void *)(entries + at);
-            char path[NAME_MAX + 8];
+            char below[NAME_MAX + 16];
             at += entry->d_reclen;
-            snprintf(path, sizeof path, "/run/%s", entry->d_name);
-            if (entry->d_type == DT_DIR) mkdir(path, 01777);
-            if (entry->d_type == DT_LNK) mount_hidden_entry(covered, "/run", entry->d_name);
+            snprintf(below, sizeof below, "%s/%s", path, entry->d_name);
+            if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) continue;
+            if (whole || entry->d_type == DT_LNK)
+                mount_hidden_entry(covered, path, entry->d_name);
+            else if (entry->d_type == DT_DIR)
+                mkdir(below, 01777);
         }
     }
     close(folder);
-    for (size_t i = 0; shares && i < sizeof shared_run_folders / sizeof *shared_run_folders; i++)
-        mount_hidden_entry(covered, "/run", shared_run_folders[i]);
+}
+
+static int make_private_folders(bool in_image, const int hidden[COVERED_FOLDERS], struct setup_result *r) {
+    for (int i = 0; i < PRIVATE_FOLDERS; i++) {
+        const char *path = private_folders[i];
+        int covered = open(path, O_PATH | O_CLOEXEC);
+        if (covered < 0) continue;
+        if (mount_memory(path, r)) return -1;
+        if (i == RUN_FOLDER || (in_image && strcmp(path, STAGE) != 0)) fill_private_folder(covered, path, in_image);
+    }
+    for (size_t i = 0; !in_image && i < sizeof shared_run_folders / sizeof *shared_run_folders; i++)
+        mount_hidden_entry(hidden[RUN_FOLDER], "/run", shared_run_folders[i]);
+    return 0;
 }
 
 /* Makes an image the root folder, below a layer in memory that takes all writes. The machine's mounts stay under it.
  * From then on, no link in the image leads out of it. */
 static int enter_image(int image, int machine, struct setup_result *r) {
-    static const char *const taken_over[] = {"proc", "sys", "dev"};
+    static const char *const taken_over[] = {"proc", "sys", "dev"}, *const replaced[] = {"/etc/hosts", "/etc/hostname"};
     if (mkdir(STAGE "/upper", 0755) || mkdir(STAGE "/work", 0755) || mkdir(STAGE "/root", 0755) || fchdir(image))
         return record_failure(r, "the image");
     if (mount("image", STAGE "/root", "overlay", MS_NOSUID | MS_NODEV,
@@ -224,7 +239,10 @@ static int enter_image(int image, int machine, struct setup_result *r) {
         if (mount(taken_over[i], to, NULL, MS_BIND | MS_REC, NULL)) return record_failure(r, to);
     }
     mkdir("/etc", 0755);
-    for (size_t i = 0; i < 2; i++) mknod(i ? "/etc/hosts" : "/etc/hostname", S_IFREG | 0644, 0);
+    for (size_t i = 0; i < sizeof replaced / sizeof *replaced; i++) {
+        unlink(replaced[i]);
+        mknod(replaced[i], S_IFREG | 0644, 0);
+    }
     for (int i = 0; i < PRIVATE_FOLDERS; i++) mkdir(private_folders[i], 0755);
     return chdir("/") ? record_failure(r, "/") : 0;
 }
@@ -240,11 +258,21 @@ static int prepare_namespaces(const struct confinement_options *o, int hidden[CO
     if (o->image && image < 0) return record_failure(r, o->image);
     if (mount_memory(STAGE, r) || (o->image && enter_image(image, hidden[ROOT_FOLDER], r)) || set_names(o, r))
         return -1;
-    int covered = open("/run", O_PATH | O_CLOEXEC);
-    for (int i = 0; i < PRIVATE_FOLDERS; i++)
-        if ((hidden[i] >= 0 || o->image) && mount_memory(private_folders[i], r)) return -1;
-    fill_run_folder(covered, !o->image);
-    return 0;
+    return make_private_folders(o->image != NULL, hidden, r);
+}
+
+/* Programs can read the command line of process 1, and harrow's must not change a run. If its last byte is not NUL,
+ * Linux shows only its first word. */
+static void hide_command_line(void) {
+    static const char name[] = "init";
+    char part[4096];
+    size_t size = 0;
+    int file = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+    for (ssize_t got; (got = read(file, part, sizeof part)) > 0;) size += (size_t)got;
+    close(file);
+    if (size <= sizeof name) return;
+    memcpy(program_invocation_name, name, sizeof name);
+    program_invocation_name[size - 1] = ' ';
 }
 
 static void serve_requests(const int hidden[COVERED_FOLDERS]) {
@@ -272,7 +300,7 @@ _Noreturn void guard_run(const struct confinement_options *o, int channel) {
     if (o->network >= 0 && setns(o->network, CLONE_NEWNET)) record_failure(&r, "their network");
     if (dup2(channel, CHANNEL_FD) < 0) _exit(1);
     process_close_descriptors(CHANNEL_FD + 1);
-    if (!r.error) prepare_namespaces(o, hidden, &r);
+    if (!r.error && prepare_namespaces(o, hidden, &r) == 0) hide_command_line();
     /* Sending fails if the parent died before the prctl. */
     if (send(CHANNEL_FD, &r, sizeof r, MSG_NOSIGNAL) >= 0 && !r.error) serve_requests(hidden);
     _exit(1);

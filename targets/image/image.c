@@ -46,6 +46,7 @@ static int hash_source(const char *name, uint64_t *hash, struct error *e) {
     struct stat st;
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC), failed = 0;
     free(path);
+    if (fd < 0 && errno != ENOENT && *index) return error_set(e, "its file %s: %s", index + 1, strerror(errno));
     if (fd < 0 && errno == ENOENT && *index) return error_set(e, "the folder has no index.json, so it is no image");
     if (fd < 0 && errno == ENOENT)
         return error_set(e, "there is no such file; for an image in a registry, write " REGISTRY_PREFIX "NAME");
@@ -213,6 +214,6 @@ char *image_find_program(const struct container_image *image, const char *name, 
         if (found) return program;
         free(program);
     }
-    error_set(e, "the image %s has no program %s in its %s", image->name, name, path);
+    error_set(e, "the image %s has no executable file %s in its %s", image->name, name, path);
     return NULL;
 }

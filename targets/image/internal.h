@@ -8,6 +8,7 @@
 
 /* Opens a path as if the open folder `root` were /, so that neither a link nor .. leads out of it. */
 int open_below(int root, const char *path, int flags);
+int open_parent(int root, const char *path); /* opens the folder that holds it; creates that if it is missing */
 /* Sets `out` to "sha256:" and the hash of the whole file. */
 int file_digest(int fd, char out[IMAGE_DIGEST_BYTES]);
 

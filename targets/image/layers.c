@@ -30,8 +30,7 @@ int open_below(int root, const char *path, int flags) {
     }
 }
 
-/* Opens the folder that holds `path`. An archive need not list it, so this creates it if it is missing. */
-static int open_parent(int root, const char *path) {
+int open_parent(int root, const char *path) {
     char *copy = xstrdup(path), *parent = dirname(copy);
     int fd = open_below(root, parent, O_PATH | O_DIRECTORY);
     int above = fd < 0 && errno == ENOENT ? open_parent(root, parent) : -1;

@@ -68,6 +68,10 @@ static json_t *blob_path(const json_t *descriptor) {
     return json_sprintf("blobs/sha256/%s", colon ? colon + 1 : digest);
 }
 
+static bool is_tagged(const json_t *descriptor) {
+    return json_string_at(json_object_get(descriptor, "annotations"), "org.opencontainers.image.ref.name") != NULL;
+}
+
 /* Adds the images below an OCI index that fit this machine to `found`, by their configuration, in Docker's form. */
 static int collect_images(int layout, const json_t *index, int depth, json_t *found, struct error *e) {
     const json_t *descriptors = json_object_get(index, "manifests"), *layers = json_object_get(index, "layers");
@@ -79,9 +83,12 @@ static int collect_images(int layout, const json_t *index, int depth, json_t *fo
                             json_pack("{s:O, s:o}", "Config", config, "Layers", paths));
         json_decref(config);
     }
+    bool has_tags = false; /* then an image without one is left over from an earlier copy */
+    for (size_t i = 0; i < json_array_size(descriptors); i++) has_tags |= is_tagged(json_array_get(descriptors, i));
     int failed = 0;
     for (size_t i = 0; i < json_array_size(descriptors) && depth < INDEX_DEPTH_MAX && !failed; i++) {
         if (!fits_machine(json_object_get(json_array_get(descriptors, i), "platform"))) continue;
+        if (has_tags && !is_tagged(json_array_get(descriptors, i))) continue;
         json_t *path = blob_path(json_array_get(descriptors, i));
         int fd = open_checked(layout, json_string_value(path), NULL, e);
         json_t *below = read_json(fd);
@@ -100,7 +107,7 @@ static json_t *read_manifest(int layout, struct error *e) {
     for (size_t i = 0; i < json_array_size(docker); i++)
         json_object_set(found, json_text_at(json_array_get(docker, i), "Config"), json_array_get(docker, i));
     if (!json_is_array(docker) && !index) {
-        error_set(e, "it has neither index.json nor manifest.json, so it is no image; " SAVE_ADVICE);
+        error_set(e, "it has neither index.json nor Docker's manifest.json, so it is no image; " SAVE_ADVICE);
     } else if (json_is_array(docker) || collect_images(layout, index, 0, found, e) == 0) {
         if (json_object_size(found) == 1) manifest = json_incref(json_object_iter_value(json_object_iter(found)));
         if (!manifest)
@@ -128,6 +135,10 @@ static int apply_layers(int layout, const json_t *paths, const json_t *config, i
         if (fd >= 0) close(fd);
         if (failed) return error_set(e, "layer %zu: %.700s", i + 1, why.text);
     }
+    char *inside = xformat("%s/.", json_text_at(json_object_get(config, "config"), "WorkingDir"));
+    int directory = open_parent(root, inside); /* the layers need not have it */
+    if (directory >= 0) close(directory);
+    free(inside);
     return 0;
 }
 

@@ -16,9 +16,7 @@ local function txn()
 end
 
 local function basic(mix)
-  if supports("read") then return register(options(mix)) end
-  if supports("txn") then return txn() end
-  error("the target needs the operation read or txn to be checked")
+  return supports("read") and register(options(mix)) or txn()
 end
 
 -- In a workload with one client, every comparison would hold. Here half of them must fail.

@@ -269,6 +269,14 @@ static int try_target(struct trial *t, struct source *source, const char *spec, 
         report(t, &loads, FAILED, problem);
         return 0;
     }
+    if (!target_has_operation(t->target, "read") && !target_has_operation(t->target, "txn")) {
+        report(t, &loads, PASSED, NULL);
+        report(
+            t,
+            &(struct step){"serves", .fix = "Try the file with a scenario that has a generator (docs/scenarios.md)."},
+            UNKNOWN, "the other steps need the operation read or txn");
+        return 0;
+    }
     t->options = cli_source_options(source, t->cli);
     t->options.target = spec;
     t->options.seed = cli_number(t->cli, OPTION_SEED, 1);

@@ -106,7 +106,7 @@ static const char *target_file_error(const struct runner *r) {
 static bool never_answered(const struct runner *r) {
     for (uint32_t op = 0; op < r->history->count; op++)
         if (operation_was_served(r, op)) return false;
-    return !r->target->known_store && !r->recovery.dead && r->history->count > 0;
+    return !r->target->known_store && !r->recovery.dead && r->history->count > 0 && !world_is_interrupted(r->world);
 }
 
 static void blame_target_file(const struct runner *r, struct check_list *c) {

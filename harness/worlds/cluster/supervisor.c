@@ -326,6 +326,7 @@ struct start_wait {
 /* Returns the end of a sentence about a node that is not up: the wait, the last reason, and the node's log. */
 static struct error describe_wait(const struct cluster *c, uint8_t node, uint64_t waited_ns) {
     struct error text, why = c->driver->report(c, node).error;
+    for (size_t size = strlen(why.text); size && strchr(" \r\n", why.text[size - 1]);) why.text[--size] = 0;
     error_set(&text, "after %.0f %s%s%.300s; see its log: %s", (double)waited_ns / 1e9,
               c->host->real_time ? "s" : "simulated seconds", *why.text ? ": " : "", why.text,
               c->host->node[node].log[0].path);

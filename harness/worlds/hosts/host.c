@@ -100,6 +100,11 @@ int host_use_image(struct host *h, uint8_t node, const struct container_image *i
     uint32_t user = image ? image->user : 0;
     if (confinement_use_image(h->confinement[node], image ? image->root : NULL, e)) return -1;
     confinement_run_as(h->confinement[node], !user && h->user.target->runs_as_nobody ? USER_NOBODY : user);
+    const struct container_image *earlier = h->node[node].image;
+    if (user && earlier && !earlier->user && !h->user.target->runs_as_nobody)
+        error_set(&h->user.machine->handicap,
+                  "the user of its new image cannot use files that the earlier image gave to "
+                  "another user than root; try `user = true` in the target file");
     if (image) programs_add_image(&h->programs, image);
     h->node[node].image = image;
     return 0;

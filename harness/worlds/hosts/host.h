@@ -19,8 +19,8 @@
 struct machine {
     struct world *world;
     char fault[640];
-    uint64_t oom_kills;     /* the count of OOM kills before the run */
-    struct error low_limit; /* describes a hard limit that can end a node, or is empty */
+    uint64_t oom_kills;    /* the count of OOM kills before the run */
+    struct error handicap; /* what may end a correct node, such as a low hard limit; or empty */
 };
 
 struct host_user { /* the run that a host serves; the host owns none of these */

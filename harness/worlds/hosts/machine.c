@@ -38,7 +38,7 @@ static uint64_t read_oom_kills(void) {
 
 void machine_begin(struct machine *m, struct world *w) {
     *m = (struct machine){.world = w, .oom_kills = read_oom_kills()};
-    resources_may_be_fatal(&m->low_limit);
+    resources_may_be_fatal(&m->handicap);
 }
 
 /* Tests whether harrow can still write its files, such as the nodes' logs. Returns 0 or an errno value. */
@@ -63,8 +63,8 @@ void machine_check(struct machine *m, const char *folder, int error) {
 }
 
 void machine_on_exit(struct machine *m, uint8_t node, int status) {
-    if (status != 0 && *m->low_limit.text)
-        machine_fail(m, "n%u exited, perhaps because %s", node + 1u, m->low_limit.text);
+    if (status != 0 && *m->handicap.text)
+        machine_fail(m, "n%u exited, perhaps because %s", node + 1u, m->handicap.text);
     if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGKILL) return;
     bool memory = read_oom_kills() > m->oom_kills;
     machine_fail(m,

@@ -12,11 +12,12 @@
 
 #define FOLDER_DEPTH_MAX 8
 
-/* Pid files, locks, logs, unpacked code, Java's counters, named semaphores, and files without a name. */
+/* Pid files, locks, logs, unpacked code, Java's counters, named semaphores, files without a name, and
+ * the connections of libqb. */
 static const char *const harmless_paths[] = {
-    "*pid",    "*pidfile", "*[./]lock", "*.lck",      "*.log",          "*.out",          "*.err",
-    "*.so",    "*.so.*",   "*.jar",     "*.pyc*",     "*/hsperfdata_*", "/dev/shm/sem.*", "/dev/shm/PostgreSQL.*",
-    "/proc/*", "/sys/*",   "/memfd:*",  "* (deleted)"};
+    "*pid",    "*pidfile", "*[./]lock", "*.lck",       "*.log",          "*.out",          "*.err",
+    "*.so",    "*.so.*",   "*.jar",     "*.pyc*",      "*/hsperfdata_*", "/dev/shm/sem.*", "/dev/shm/PostgreSQL.*",
+    "/proc/*", "/sys/*",   "/memfd:*",  "* (deleted)", "/dev/shm/qb-*"};
 
 struct inspection {
     struct host *host;
@@ -32,7 +33,9 @@ static bool is_below(const char *path, const char *folder) {
 /* Decides by the path alone, since a look at the node's disk could wait for a disk fault. */
 static bool may_be_stray(const struct inspection *s, const char *path) {
     const struct host *h = s->host;
-    if (h->stray_data[0] || *path != '/' || is_below(path, h->layout.nodes[s->node].folder)) return false;
+    /* The top folder may be a link in an image, as from /home to /var/home. */
+    const char *folder = strchrnul(h->layout.nodes[s->node].folder + 1, '/'), *found = strstr(path, folder);
+    if (h->stray_data[0] || *path != '/' || (found && is_below(found, folder))) return false;
     for (size_t i = 0; i < sizeof harmless_paths / sizeof *harmless_paths; i++)
         if (fnmatch(harmless_paths[i], path, 0) == 0) return false;
     if (strstr(path, HOST_ASSERTIONS_SUFFIX "/")) return false;
@@ -65,7 +68,15 @@ static void inspect_file(struct inspection *s, const char *path, const struct st
     world_warn(h->user.world, h->stray_data);
 }
 
+/* Until it has executed its program, a child has harrow's own files open. */
+static bool is_harrow(int process) {
+    struct stat own, other;
+    return stat("/proc/self/exe", &own) == 0 && fstatat(process, "exe", &other, 0) == 0 && own.st_dev == other.st_dev &&
+           own.st_ino == other.st_ino;
+}
+
 static void inspect_descriptors(void *ctx, int process, pid_t id) {
+    if (is_harrow(process)) return;
     int folder = openat(process, "fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *d = folder < 0 ? NULL : fdopendir(folder);
     if (!d) return;

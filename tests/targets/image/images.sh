@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Nodes in container images (docs/images.md): formats, layers, the configuration, bad archives, replays and upgrades.
 # Tier: check
+# shellcheck disable=SC2016
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 for tool in umoci skopeo busybox; do
@@ -60,6 +61,28 @@ add_layer layers:v new
 go ':image=layers:command=cd /srv; echo */* >/written; cat /written'
 expect_says "later layers remove, empty and replace" "$err" ' emptied/new file/linked kept/stays$'
 expect_none "what a node writes stays out of the cache" "$(find cache -name written)"
+
+mkdir -p odd/{tmp/app,run/app,etc,bin}
+echo kept | tee odd/tmp/app/file >odd/run/app/file
+ln -s /nowhere odd/etc/hosts
+printf '#!/bin/bash\n' >odd/bin/needs-bash
+chmod +x odd/bin/needs-bash
+cp -r one unusual
+add_layer unusual:v odd
+umoci config --image unusual:v --config.workingdir /tmp/missing/folder
+go ':image=unusual:command=echo $(cat /tmp/app/file /run/app/file /proc/1/cmdline /etc/hosts)'
+expect_says "a working folder that the image lacks is created" "$log" 'in /tmp/missing/folder '
+expect_says "its /tmp and /run keep their files, and process 1 does not show harrow" "$err" ' kept kept init127.0.0.1 '
+umoci config --image unusual:v --config.entrypoint needs-bash
+refuses "a missing interpreter is looked for in the image" 'its interpreter or loader does not exist' unusual
+convert oci:one:v oci:again:v
+convert oci:two:v oci:again:v
+go :image=again
+expect_says "an image that has lost its tag does not count" "$log" '^version 2 '
+cp -r one as-root && umoci config --image as-root:v --config.user 0
+cp -r two failing && umoci config --image failing:v --config.cmd /missing
+go :image=as-root --set to=image=failing --set settle=1
+expect_said "an exit after an upgrade from root to another user is unknown" 2 'try `user = true`'
 
 touch outside/victim through/{absolute,relative}/{planted,.wh.victim} planted
 ln -s "$PWD/outside" links/absolute

@@ -45,6 +45,9 @@ for world in sim local; do
     expect_says "$world: a power loss ends the command, and empties /run" "$err" ' given n2 up$'
 done
 expect "the machine's /run stays as it was" [ ! -e /run/store.pid ]
+sed 's/{ read = /{ status = /' store.lua >no-store.lua
+run target check no-store.lua
+expect_said "target check says what a system that is no store lacks" 2 '^ok +loads' 'need the operation read or txn'
 world=sim
 try 'c:during(upkeep("astray", 1), 0.3)'
 expect_says "a node that does not exist is an error" "$out$err" 'store.lua:2: .*node must be a node'

@@ -25,7 +25,7 @@ static void start(struct target target) {
     if (c) fake_cluster_free(c);
     c = fake_cluster_new(&kept, NULL, &e);
     assert_non_null(c);
-    c->machine.low_limit = (struct error){""}; /* valgrind makes the soft limit on files a hard one */
+    c->machine.handicap = (struct error){""}; /* valgrind makes the soft limit on files a hard one */
     n2 = &fake_host_of(c)->node[N2];
 }
 
