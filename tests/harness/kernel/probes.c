@@ -223,6 +223,7 @@ static struct trial run_simulated(const struct probe *probe, uint64_t seed) {
         printf("Bail out! %s\n", e.text);
         exit(1);
     }
+    for (uint8_t host = 0; host < o.hosts; host++) confinement_share(kernel_confinement(t.k, host), FOLDER);
     kernel_set_timer(t.k, 0, 0);
     if (probe->act) kernel_set_timer(t.k, LATER_MS * NS_PER_MS, 1);
     kernel_run(t.k, SIMULATED_LIMIT_NS, &t.ended);

@@ -267,7 +267,7 @@ static void mistakes_are_explained(void **state) {
          "test.lua:2: check: there is no consistency model 'casual'; did you mean 'causal'?"},
         {"\nlocal c = check('list-append', { consistent = 1 })",
          "test.lua:2: check: unknown field 'consistent'; did you mean 'consistency'?"},
-        {"\nlocal c = check('bank', { total = 1 })", "test.lua:2: check: bank takes no options"},
+        {"\nlocal c = check('unique-ids', { total = 1 })", "test.lua:2: check: unique-ids takes no options"},
         {"\nlocal c = check('register', { initial = 0.5 })",
          "test.lua:2: check: initial must be a whole number, not 0.5"},
         {"\nlocal c = check('register:first=1')",

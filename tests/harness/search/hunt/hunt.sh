@@ -200,9 +200,9 @@ if [[ $(redis-server --version 2>&1) != *'v=7.0.15 '* ]]; then
     skip "bench hunt of Redis: version 7.0.15 is not installed"
 elif can "bench hunt of Redis" 'local|programs'; then
     echo 'return { nodes = 1, time = 1, min_ops = 1000, workload = register { rate = 20 } }' >few.lua
-    run bench hunt few.lua --target redis:repl-diskless-sync=no --seeds 1..2
+    run bench hunt few.lua --target redis:repl_diskless_sync=no --seeds 1..2
     expect_says "bench hunt adds the user's settings to its own" "$out" \
-        '^redis:appendfsync=always:repl-diskless-sync=no '
+        '^redis:appendfsync=always:repl_diskless_sync=no '
     expect_says "and counts the unknown seeds" "$out" 'unknown: 2 of 2 seeds'
 fi
 expect_refused "a system without known bugs" 'no known bugs of serf' bench hunt --target serf
