@@ -34,7 +34,7 @@ cluster.clock_drift_ppm|500000|hash argv - -|--clock-drift-ppm 500000|cluster.re
 cluster.snapshot_entries|7|hash argv - -|--snapshot-entries 7
 cluster.message_bytes|512|hash argv - -|--message-bytes 512|clients, rate = 200, 0
 cluster.log_entries|256|hash - - -
-cluster.segment_bytes|256|hash - - -|nemesis = every { fault = disk.full(1, { bytes = 300 }), max = 0.1 }
+cluster.segment_bytes|256|seen - - -|wal-0*[1-9a-f].: write|nemesis = function(c) sleep(1) c:start(disk.full(1)) end
 cluster.costs|"measured"|hash - - -
 cluster.message_cost|0.0001|hash above above above
 cluster.byte_cost|0.000001|hash above above above
