@@ -555,7 +555,7 @@ clients, rate = param("clients", clients), param("rate", small and rate or math.
 words.clients, words.watchers = "clients = " .. clients, clients // 2
 words.crowd = "clients = " .. param("clients", small and not supports "client" and 4 * clients or clients)
 words.load = words.clients .. ", rate = " .. rate
-words.keys, words.jobs = param("keys", keys), param("rate", 5)
+words.keys, words.jobs = param("keys", keys), param("rate", tunable and 10 or 5)
 local reads = (quorum or on_disk or not small) and pick(1, 1, 3) or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
 if rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
 local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
