@@ -16,6 +16,7 @@ declare -A narrowed=(
     [multipaxos/wiped-acceptor]='members=true'
     [multipaxos/old-accept-counted]='faults=late nodes=4'
     [paxos/read-round-reused]='faults=kill,late nodes=3 reads=index keys=1'
+    [zab/sync-without-quorum]='faults=distant'
 )
 rare='^(multipaxos/old-accept-counted|paxos/read-round-reused) ' # even so
 
