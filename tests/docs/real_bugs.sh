@@ -56,7 +56,7 @@ installed_version() { # of a system; those without a package are asked
 # The benchmark must count the seed that has just failed for this bug, and so for no other. Its row comes first.
 check_recognition() { # REPORT WORDS_OF_THE_HUNT...
     local seed what="the benchmark recognizes $1"
-    seed=$(sed -n 's/^  seed \([0-9]*\).*/\1/p' "$temporary/out.txt" | head -n 1)
+    seed=$(sed -n 's/^  seed \([0-9]*\).*/\1/p' "$temporary/out.txt" | sort -n | head -n 1)
     "$harrow" bench "${@:2:$#-2}" "$seed..$seed" >"$temporary/bench.txt" 2>&1 || true
     if grep -m 1 '^  #' "$temporary/bench.txt" | grep -E "^  $1 +(yes|no) +found"; then
         ok "$what"

@@ -29,6 +29,13 @@ expect_upkeep() { # TARGET [OPTIONS...]
     cat >upkeep.lua <<'END'
 local settings, tasks, gossip = {}, upkeep_tasks(), param("gossip", false)
 for _, setting in ipairs(varied_settings()) do settings[setting.name] = setting.values[1] end
+local function lists_itself(history)
+  for op in history:ops { status = "ok" } do
+    local alive = table.concat(op.result[2], " ")
+    if not alive:find(op.result[1]) then return false, "a node does not see itself alive", { op.index } end
+  end
+  return true, "each node sees itself alive"
+end
 local function nemesis(cluster)
   for _, task in ipairs(tasks) do cluster:during(upkeep(task, "leader"), 1) end
   cluster:during(process.kill(3), 1)
@@ -37,7 +44,7 @@ return {
   nodes = 3, time = 4 + #tasks, settle = 30, min_ops = 1, settings = settings, nemesis = nemesis,
   workload = gossip and generator { clients = 1, gen.delay(0.25, gen.repeated { f = "members", key = "" }) }
     or register { clients = 1, rate = 25 },
-  checks = gossip and {} or nil,
+  checks = gossip and { check("members", lists_itself) } or nil,
 }
 END
     expect_answer "its settings and upkeep do no harm" 0 'every kind took effect' upkeep.lua "$@"
