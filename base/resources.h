@@ -1,4 +1,4 @@
-/* The resource limits of harrow, and those of the programs that it tests. See docs/confinement.md#limits. */
+/* The resource limits of harrow, and those of the programs that it tests. See docs/reference/worlds.md#limits. */
 #pragma once
 
 #include <stdbool.h>

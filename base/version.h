@@ -1,4 +1,4 @@
-/* harrow's version and build (docs/releases.md). The Makefile reads the version from here. */
+/* harrow's version and build (docs/reference/releases.md). The Makefile reads the version from here. */
 #pragma once
 
 #define HARROW_VERSION "0.3.0"

@@ -129,7 +129,7 @@ local function read_options(given)
   return options
 end
 
--- docs/membership.md describes the options.
+-- docs/reference/faults.md describes the options.
 local function churn(given)
   local options = read_options(given)
   core.need("members")

@@ -1,5 +1,5 @@
--- What operators do, as nemeses; see docs/membership.md. A procedure waits for the cluster without a limit. If the run
--- ends first, its verdict is unknown, and the check "recovers" finds the node that was waited for.
+-- What operators do, as nemeses; see docs/reference/faults.md. A procedure waits for the cluster without a limit. If
+-- the run ends first, its verdict is unknown, and the check "recovers" finds the node that was waited for.
 local core = ...
 local lib = core.import("nemesis/cluster.lua")
 local members = core.import("nemesis/members.lua")

@@ -1,4 +1,4 @@
-/* Shows the code coverage of a hunt. docs/coverage.md describes the JSON that these functions take. */
+/* Shows the code coverage of a hunt. docs/guides/hunt.md describes the JSON that these functions take. */
 #pragma once
 
 #include <jansson.h>

@@ -1,6 +1,6 @@
 /* Finds when the cluster served again after each fault. The clients may notice that late, because all of them can be
  * waiting for a node that never answers. Their single tries tell this wait from the cluster's own outage. See
- * docs/compare.md, under "Failover". */
+ * docs/guides/compare.md, under "Failover". */
 #include <stdlib.h>
 
 #include "reports/internal.h"

@@ -1,5 +1,5 @@
 /* Computes the percentiles of comparisons, baselines and latency reports. They include the operations that got no
- * answer or were never sent, because those are the slowest. See docs/compare.md, under "Operations without an
+ * answer or were never sent, because those are the slowest. See docs/guides/compare.md, under "Operations without an
  * answer". */
 #include <math.h>
 #include <stdlib.h>

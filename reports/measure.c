@@ -3,7 +3,7 @@
  * They are exact sums over the history; only the number of operations that were never sent is an estimate.
  *
  * Availability: a wait without any answer is an outage if it is much longer than an operation normally takes. See
- * docs/compare.md, under "Availability".
+ * docs/guides/compare.md, under "Availability".
  */
 #include <math.h>
 #include <stdio.h>

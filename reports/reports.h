@@ -44,7 +44,7 @@ int report_counterexample(const char *path, const char *name, const struct histo
 
 /* Writes latency.html, latency.csv, plots and HdrHistogram logs into the folder of the first input. */
 int report_latency(const struct report_input *runs, size_t count, struct error *warning, struct error *e);
-/* Returns the main figures of a latency report of one run; docs/runs.md describes the keys. */
+/* Returns the main figures of a latency report of one run; docs/reference/runs.md describes the keys. */
 json_t *latency_summary(const struct report_input *in);
 /* If a run's folder has this file, it is the summary of the baseline that the run was compared with. */
 #define BASELINE_SUMMARY_FILE "baseline.json"

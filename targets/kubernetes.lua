@@ -91,7 +91,7 @@ return {
   install = { command = "kube-apiserver" },
   settings = common.with_options({
     reads = { "latest", "cache" },
-    version = "1.32", -- docs/targets.md says why not a later version
+    version = "1.32", -- docs/reference/targets.md says why not a later version
   }, etcd_options, api_options),
   upkeep = { defragment = on_etcd(etcd_upkeep.defragment), backup = on_etcd(etcd_upkeep.backup) },
   promises = function(settings) return { reads = settings.reads == "cache" and "stale" or "linearizable" } end,

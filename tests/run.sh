@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds harrow and runs its tests (docs/testing.md). Prints a line for each test program, a summary of the skips, and a
-# last line "N passed, N failed, N skipped" that counts test cases. The status is 0 if none failed.
+# Builds harrow and runs its tests (docs/internals/testing.md). Prints a line for each test program, a summary of the
+# skips, and a last line "N passed, N failed, N skipped" that counts test cases. The status is 0 if none failed.
 #
 #     tests/run.sh [PART] [PATH...]    PATH is a test or a folder of tests; without one, all tests
 #

@@ -1,5 +1,5 @@
 // raft-kv is a key-value service that embeds hashicorp/raft with BoltDB. It is the server of the target hashicorp-raft;
-// docs/targets.md says how to build it.
+// docs/reference/targets.md says how to build it.
 //
 //	GET /key?name=K   the value, or an empty body
 //	PUT /key?name=K   stores the body. With &old=V, only if the value is V; else the status is 412
@@ -137,7 +137,8 @@ func (s *service) add(w http.ResponseWriter, r *http.Request) {
 	succeeded(w, add(raft.ServerID(query.Get("id")), raft.ServerAddress(query.Get("address")+raftPort), 0, time.Second))
 }
 
-// members waits until the present log is applied, because the library also returns a configuration that is not committed.
+// members waits until the present log is applied, because the library also returns a configuration that is not
+// committed.
 func (s *service) members(w http.ResponseWriter) {
 	before := s.raft.GetConfiguration()
 	if !succeeded(w, before) {

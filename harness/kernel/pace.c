@@ -1,5 +1,6 @@
 /*
- * Makes time pass for threads that do not wait. docs/real-systems.md has the rules, under "Threads that do not wait".
+ * Makes time pass for threads that do not wait. docs/internals/kernel.md has the rules, under "Threads that do not
+ * wait".
  *
  * A system call advances the node's clock by about a microsecond. That is the only cost of work. Two shortcuts keep a
  * run affordable when a thread never waits. They may delay real work, so each is reported as a delay.

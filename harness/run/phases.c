@@ -307,7 +307,8 @@ static bool should_probe(const struct runner *r, const struct request_kind *k, c
 }
 
 /* Each kind of request that the workload made must be served again, through every node that should serve it. Probes
- * are not recorded, so no check but `recovers` sees them or what they change. docs/service.md describes the rules. */
+ * are not recorded, so no check but `recovers` sees them or what they change. docs/reference/checks.md describes the
+ * rules. */
 static void run_all_probes(struct runner *r) {
     static const char *const parts[] = {"compare", "else", "revision"}; /* steps that do nothing by themselves */
     struct recovery *v = &r->recovery;

@@ -56,7 +56,7 @@ enum service_kind {
 };
 enum service_when { WHEN_ALWAYS, WHEN_BEFORE, WHEN_DURING, WHEN_AFTER, WHEN_COUNT };
 
-struct service_check { /* a check of how the cluster serves under faults (docs/service.md) */
+struct service_check { /* a check of how the cluster serves under faults (docs/reference/checks.md) */
     enum service_kind kind;
     bool optional;      /* skip the check if the target promises no failover time */
     uint64_t limit_ns;  /* the scenario's `within` or `p99`; 0 derives the limit from the target's failover time */
@@ -194,7 +194,7 @@ bool script_uses_up(const struct script *s, const char *parameter);
 /* Runs the Lua check of that index on the finished history. */
 void script_check(struct script *s, int lua_index, const struct history *h, struct check_result *out);
 
-/* Loads a file that returns a model for the linearizability search (docs/custom-checks.md). The model's index is 0.
+/* Loads a file that returns a model for the linearizability search (docs/reference/checks.md). The model's index is 0.
  * Returns NULL with e set if loading fails. */
 struct script *script_load_model(const char *name, struct bytes text, struct error *e);
 /* Checks linearizability with the model of that index. If the model fails or hits a limit, the verdict is unknown. */

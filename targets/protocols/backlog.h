@@ -2,7 +2,7 @@
  *
  * While a replica catches up, its source goes on taking snapshots and compacting its log, so that writes never wait.
  * But it marks them `keeps_offer`. The transfer of the older snapshot can then finish, and the entries after that
- * snapshot come from the backlog. See "Catching up" in docs/protocols.md. */
+ * snapshot come from the backlog. See "Catching up" in docs/internals/protocols.md. */
 #pragma once
 
 #include "targets/protocols/protocol.h"

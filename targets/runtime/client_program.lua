@@ -1,6 +1,7 @@
 -- Gives a target file with the field `client` its `open`, `close` and `operations`. They exchange JSON lines with a
--- program, as docs/clients.md describes. Each client has its own Lua state, and so its own program. Returns the
--- function that starts the program, which harrow calls before the workload and after each operation that failed.
+-- program, as docs/guides/your-own-system.md describes. Each client has its own Lua state, and so its own program.
+-- Returns the function that starts the program, which harrow calls before the workload and after each operation that
+-- failed.
 local file, seconds_left, mistake = ...
 
 local START_SECONDS = 30 -- a program that is not ready after this time is started again

@@ -1,5 +1,5 @@
 /* Third-party systems as targets. A target file is a Lua file that returns a table: how to start a node, when it is
- * ready, how to connect, and a function for each operation. docs/third-party.md describes it.
+ * ready, how to connect, and a function for each operation. docs/reference/target-file.md describes it.
  *
  * Operations run in worker threads, each with its own Lua state. A worker serves one client, so a blocked call blocks
  * only that client. One descriptor signals all completions. If an operation failed and a connection was lost or timed
@@ -134,7 +134,7 @@ bool third_party_may_assert(const struct third_party_target *t);
 
 #define LOG_WINDOW_BYTES 4096u /* what a pattern sees at once; its time can grow with the square of this */
 #define LOG_PATTERNS_MAX 64u   /* of failures and moments together, so that a mask can hold the matches */
-/* The field `logs`: Lua patterns for log lines that are failures or moments. See docs/inside.md. */
+/* The field `logs`: Lua patterns for log lines that are failures or moments. See docs/reference/target-file.md. */
 struct log_patterns {
     struct log_pattern {
         enum { LOG_DEFAULT_FAILURE, LOG_FAILURE, LOG_MOMENT } kind;

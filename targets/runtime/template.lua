@@ -1,6 +1,6 @@
 -- How harrow starts SYSTEM, and how it reads and writes.
 -- As written, it fits a server with GET and PUT of /k/KEY. Change the lines marked EDIT, and try the file with
--- `harrow target check`. docs/third-party.md describes all fields and functions.
+-- `harrow target check`. docs/reference/target-file.md describes all fields and functions.
 local PORT = 8080 -- EDIT
 
 -- For other protocols there are tcp.connect, redis.connect and process.run.
@@ -24,7 +24,8 @@ return {
   -- Called before each start of a node, which has an id, a name, an address and a folder. The program must stay in
   -- the foreground, listen on node.address, and keep its data in node.folder. The result can also have `env`, and
   -- `files`, which maps paths in the folder to their contents. cluster.here is the folder of this file.
-  -- For several programs on a node, see docs/programs.md. To create a database first, see docs/steps.md.
+  -- For several programs on a node, see docs/reference/target-file.md. To create a database first, see
+  -- docs/guides/your-own-system.md.
   node = function(cluster, node)
     local peers = {}
     for i, peer in ipairs(cluster.nodes) do peers[i] = peer.address .. ":" .. PORT end
@@ -45,14 +46,14 @@ return {
     return { role = node.id == 1 and "leader" or "follower" } -- EDIT: ask the node
   end,
 
-  -- Scenarios such as `churn` and `replace-node` need these; see docs/membership.md. A node that joins later has
+  -- Scenarios such as `churn` and `replace-node` need these; see docs/reference/faults.md. A node that joins later has
   -- node.joins set, and finds the others in cluster.members. The last two functions return outcomes, as operations do.
   --   list_members = function(cluster, node) return { { node = 1, id = "a" }, { node = 2, id = "b" } }, version end,
   --   add_member = function(cluster, via, node, as_learner) ... end,
   --   remove_member = function(cluster, via, node, id) ... end,
 
   -- harrow keeps one connection for each client and node. To use the system's own driver instead, replace the rest
-  -- of this file with a client program; see docs/clients.md.
+  -- of this file with a client program; see docs/guides/your-own-system.md.
   open = function(cluster, node) return connect(node) end,
   close = function(connection) connection:close() end,
 

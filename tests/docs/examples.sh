@@ -100,7 +100,7 @@ for actual in $'a.\nb\nc' $'ab\nb' 'a.'; do
 done
 
 cd "$tree"
-pages=(README.md docs/*.md)
+pages=(README.md docs/*.md docs/{start,guides,reference,internals}/*.md)
 expect_none "all links lead to a file or a heading" "$(broken_links "${pages[@]}")"
 expect_none "the README links to every page" "$(
     for page in docs/*.md; do grep -qF "($page" README.md || echo "$page"; done
@@ -113,6 +113,6 @@ expect_none "the source files that the manual names exist" "$(
         missing_files
 )"
 for page in "${pages[@]}"; do
-    [[ $page == docs/first-node.md && ${1:-check} != check-all ]] || check_examples "$page"
+    [[ $page == docs/start/first-node.md && ${1:-check} != check-all ]] || check_examples "$page"
 done
 finish

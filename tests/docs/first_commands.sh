@@ -8,7 +8,7 @@ mkdir -p "my harrow/build" home
 (cd "$tree" && tree_files | tar --create --format=posix --exclude build/obj/tests --files-from - \
     build/{flags,files,hot-files,gen,obj}) | tar --extract --directory "my harrow"
 cp "$tree/tests/maelstrom/node.py" home
-awk '/^```/ {inside = $0 == "```lua guest-book.lua"; next} inside' "$tree/docs/tutorial.md" >home/guest-book.lua
+awk '/^```/ {inside = $0 == "```lua guest-book.lua"; next} inside' "$tree/docs/start/tutorial.md" >home/guest-book.lua
 as_ordinary_user "the first commands" || finish
 can "the first commands" 'local|programs' || finish
 home=$temporary/home
@@ -29,7 +29,7 @@ while read -r command; do
 done <make.txt
 
 # Only the length of the runs differs from the text.
-{ commands_of README.md '^harrow ' && commands_of docs/tutorial.md '^harrow '; } |
+{ commands_of README.md '^harrow ' && commands_of docs/start/tutorial.md '^harrow '; } |
     sed -E 's/--for [0-9]+/--seeds 1..20/; s/--time-limit [0-9]+/--time-limit 10 --seed 1/' |
     sed '/^harrow run /s/$/ --seed 1/' >harrow.txt
 expect "the README and the tutorial run harrow" [ "$(wc -l <harrow.txt)" -ge 5 ]

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs each command in the table of docs/real-bugs.md, and checks that it finds the bug that the row describes. A row is
-# skipped if another version of its system is installed. This takes minutes, so `make check` leaves it out.
+# Runs each command in the table of docs/reference/targets.md, and checks that it finds the bug that the row describes.
+# A row is skipped if another version of its system is installed. This takes minutes, so `make check` leaves it out.
 #
 #     real_bugs.sh [PATTERN]    only the rows that match the pattern; `others` are all but those of etcd and MariaDB
 # Tier: nightly etcd
@@ -93,7 +93,7 @@ check_row() { # a row of the table
 
 choice=(-- "${1:-.}")
 [ "${1:-}" != others ] || choice=(-v 'etcd|MariaDB')
-mapfile -t rows < <(grep '`harrow ' docs/real-bugs.md | grep '^|' | grep -E "${choice[@]}")
+mapfile -t rows < <(grep '`harrow ' docs/reference/targets.md | grep '^|' | grep -E "${choice[@]}")
 [ ${#rows[@]} -gt 0 ] || not_ok "the table has rows"
 for row in "${rows[@]}"; do check_row "$row"; done
 finish

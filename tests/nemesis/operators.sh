@@ -162,7 +162,7 @@ expect_refused "a mistyped program is an error" 'there is no program /absent' \
 play backup-restore.lua --world local --time 20
 expect_valid "processes are restored"
 
-mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$tree/packaging/releases") # docs/releases.md
+mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$tree/packaging/releases") # docs/reference/releases.md
 for release in "${releases[@]}"; do
     program=$("$tree/packaging/build-release.sh" "$release") # a failed build ends the test
     if [ -n "$program" ]; then

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Checks the layers of docs/architecture.md: includes point to lower layers only and never in circles, private headers
-# stay in their directory, and protocol code sees nothing but base/ and its own interface. The last part plants each
-# violation in a temporary tree and checks that it is found.
+# Checks the layers of docs/internals/architecture.md: includes point to lower layers only and never in circles, private
+# headers stay in their directory, and protocol code sees nothing but base/ and its own interface. The last part plants
+# each violation in a temporary tree and checks that it is found.
 # Tier: check
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 

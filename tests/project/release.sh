@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Versions and builds (docs/releases.md), the source archive, and files of earlier releases that test_samples.c does not
-# open.
+# Versions and builds (docs/reference/releases.md), the source archive, and files of earlier releases that
+# test_samples.c does not open.
 # Tier: check real-time
 # shellcheck disable=SC2317 source=tests/program.bash
 source_tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -206,7 +206,7 @@ check_members() { # protocol, the incarnation of n2
 check_actions() {
     expect_none "the GitHub files use no action for an older Node.js" "$(
         cd "$source_tree"
-        grep -Eho 'uses: actions/[^ ]+' -r action.yml .github docs/ci.md |
+        grep -Eho 'uses: actions/[^ ]+' -r action.yml .github docs/guides/ci.md |
             grep -Ev '/((checkout|cache)@v([5-9]|[1-9][0-9])|upload-artifact@v([6-9]|[1-9][0-9]))$' || true
     )"
 }

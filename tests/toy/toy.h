@@ -1,4 +1,4 @@
-/* toy: primary and backups without consensus, the example of docs/add-a-protocol.md. */
+/* toy: primary and backups without consensus, the example of docs/internals/add-a-protocol.md. */
 #pragma once
 
 #include "targets/protocols/protocol.h"

@@ -1,5 +1,6 @@
 /* The checks that run even if the scenario does not list them: invariants, recovers, members, expectations, load,
- * faults and crashes; and exits, logs, assertions and terms, which are about what nodes do and say (docs/inside.md). */
+ * faults and crashes; and exits, logs, assertions and terms, which are about what nodes do and say
+ * (docs/reference/target-file.md). */
 #include "harness/run/judge/judge.h"
 
 #include <fnmatch.h>

@@ -1,6 +1,6 @@
-/* checks, private to harness/script: runs the checks that users write in Lua (docs/custom-checks.md). A check function
- * gets a read-only view of the history. A model is a step function that the linearizability search calls; its states
- * are stored outside of Lua, in serialized form. */
+/* checks, private to harness/script: runs the checks that users write in Lua (docs/reference/checks.md). A check
+ * function gets a read-only view of the history. A model is a step function that the linearizability search calls; its
+ * states are stored outside of Lua, in serialized form. */
 #pragma once
 
 #include "harness/script/sandbox/sandbox.h"

@@ -1,5 +1,5 @@
-/* Adapts a history with a Lua file that returns function(op) ... end (docs/histories.md). The function returns the
- * operation, which it may have changed, or false to drop it. */
+/* Adapts a history with a Lua file that returns function(op) ... end (docs/reference/histories.md). The function
+ * returns the operation, which it may have changed, or false to drop it. */
 #include "harness/script/checks/checks.h"
 
 #include "base/lua_schema.h"

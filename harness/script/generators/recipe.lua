@@ -3,7 +3,7 @@
 --
 -- A recipe is a function(store, op) that returns the result of the operation. op is { f, key, value, client }.
 --   store:txn { step, ... }   runs an atomic transaction. Returns the answers of the steps, or nil if a comparison
---                             failed. docs/workloads.md lists the steps
+--                             failed. docs/reference/workloads.md lists the steps
 --   store:try { step, ... }   like txn, but returns nil and the reason if the target refuses the transaction
 --   store:sleep(seconds)      waits, while the operation stays in progress
 --   store:fail(reason)        ends the operation as failed, which means that it had no effect

@@ -108,7 +108,7 @@ function common.later(ctx, seconds)
   return ctx.now + core.nanoseconds(seconds, "a pause")
 end
 
--- `--set known_bugs=avoid` leaves out what triggers the bugs of docs/real-bugs.md, so that others can be found.
+-- `--set known_bugs=avoid` leaves out what triggers the bugs of docs/reference/targets.md, so that others can be found.
 function common.avoids_known_bugs()
   return param("known_bugs", "find") == "avoid"
 end

@@ -1,4 +1,4 @@
--- Workloads that test when leases and their keys expire. docs/workloads.md describes the options.
+-- Workloads that test when leases and their keys expire. docs/reference/workloads.md describes the options.
 local core = ...
 local common = core.import("harness/script/workloads/common.lua")
 local gen, generator = common.gen, common.generator

@@ -1,4 +1,4 @@
--- Locks and leader election. docs/workloads.md describes the options.
+-- Locks and leader election. docs/reference/workloads.md describes the options.
 local core = ...
 local common = core.import("harness/script/workloads/common.lua")
 local gen, generator = common.gen, common.generator

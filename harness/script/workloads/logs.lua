@@ -1,4 +1,4 @@
--- Logs of events, which readers poll. docs/workloads.md describes the options.
+-- Logs of events, which readers poll. docs/reference/workloads.md describes the options.
 local core = ...
 local common = core.import("harness/script/workloads/common.lua")
 local gen, generator = common.gen, common.generator

@@ -1,4 +1,5 @@
--- The workloads of Maelstrom, for node programs. Its lin-kv is `register`. docs/workloads.md describes the options.
+-- The workloads of Maelstrom, for node programs. Its lin-kv is `register`. docs/reference/workloads.md describes the
+-- options.
 local core = ...
 local common = core.import("harness/script/workloads/common.lua")
 local gen = common.gen

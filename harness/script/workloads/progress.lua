@@ -1,4 +1,5 @@
--- The check `progress`: a service that answers must also make progress. docs/workloads.md describes the options.
+-- The check `progress`: a service that answers must also make progress. docs/reference/workloads.md describes the
+-- options.
 local core = ...
 local common = core.import("harness/script/workloads/common.lua")
 

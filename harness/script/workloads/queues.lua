@@ -1,4 +1,4 @@
--- Queues and tasks. docs/workloads.md describes the options.
+-- Queues and tasks. docs/reference/workloads.md describes the options.
 local core = ...
 local common = core.import("harness/script/workloads/common.lua")
 local gen, generator = common.gen, common.generator

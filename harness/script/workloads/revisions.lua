@@ -1,4 +1,4 @@
--- The data model of a store with revisions. docs/workloads.md describes the options.
+-- The data model of a store with revisions. docs/reference/workloads.md describes the options.
 local core = ...
 local common = core.import("harness/script/workloads/common.lua")
 local gen, generator = common.gen, common.generator

@@ -1,4 +1,4 @@
--- Transactions on several keys. docs/workloads.md describes the options.
+-- Transactions on several keys. docs/reference/workloads.md describes the options.
 local core = ...
 local common = core.import("harness/script/workloads/common.lua")
 local gen, generator = common.gen, common.generator

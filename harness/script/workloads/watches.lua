@@ -1,4 +1,4 @@
--- Watches, service discovery by watches, and reads of old revisions. docs/workloads.md describes the options.
+-- Watches, service discovery by watches, and reads of old revisions. docs/reference/workloads.md describes the options.
 local core = ...
 local common = core.import("harness/script/workloads/common.lua")
 local gen, generator = common.gen, common.generator

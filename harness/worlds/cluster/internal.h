@@ -187,7 +187,8 @@ uint8_t cluster_clients_submit(struct cluster *c, uint32_t slot, const struct wo
 void cluster_clients_on_timer(struct cluster *c, uint32_t slot);
 third_party_on_done cluster_clients_on_done; /* takes the cluster as its context */
 
-/* inside.c; see docs/inside.md. The functions that the cluster calls for every target do nothing for a bundled one. */
+/* inside.c; see docs/reference/target-file.md. The functions that the cluster calls for every target do nothing for a
+ * bundled one. */
 int inside_open(struct cluster *c, struct error *e);
 void inside_close(struct cluster *c);
 /* Call it before each start of a program. Follows its log and its assertions, and returns `env` with the variables of

@@ -1,6 +1,6 @@
 /* Splits the time of a request into network, disk and queue. Each message, sync and timer is a *wait*, which remembers
  * the wait whose end caused it. The critical path is the chain of causes that leads back from the answer. See
- * docs/simulator.md, under "The parts of a latency". */
+ * docs/internals/simulator.md, under "The parts of a latency". */
 #include "harness/worlds/sim/sim_internal.h"
 
 enum { WAITS_KEPT = 1 << 20 }; /* a few seconds of a saturated cluster */

@@ -1,6 +1,6 @@
 /* Chain replication (van Renesse and Schneider, OSDI 2004). The paper assumes fail-stop servers and a separate master.
  * Here a majority of the same nodes decides each chain, a chain always has a majority, and the tail confirms its epoch
- * or holds a lease. docs/chain.md says why this is safe.
+ * or holds a lease. docs/internals/protocols.md says why this is safe.
  *
  * Public: the wire messages, which the invariants read, and the rules that mutants break. */
 #pragma once

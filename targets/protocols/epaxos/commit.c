@@ -1,7 +1,7 @@
 /* The commit protocol (SOSP'13 Figure 2). The command leader sends PreAccept, and commits at once if enough replicas
  * leave the attributes unchanged. Otherwise it sends Accept with the union of their attributes, and then Commit.
  * Recovery also ends in Accept. A reply is sent only after its contents are durable. PreAccept and Accept do not wait
- * for the sender's disk; see "Syncs" in docs/epaxos.md. */
+ * for the sender's disk; see "Syncs" in docs/internals/epaxos.md. */
 #include "targets/protocols/epaxos/epaxos_internal.h"
 
 void commit_give_way(struct epaxos *e, struct instance *i, uint32_t ballot) {

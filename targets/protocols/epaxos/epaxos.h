@@ -29,7 +29,7 @@ struct epaxos_attributes {
     uint64_t seq;
     uint32_t deps[NODES_MAX];
     /* Added by a recovery, for what replicas have forgotten. The command also follows the instances up to these
-     * numbers, unless they depend on it. See "Weak dependencies" in docs/epaxos.md. */
+     * numbers, unless they depend on it. See "Weak dependencies" in docs/internals/epaxos.md. */
     bool has_weak;
     uint32_t weak[NODES_MAX];
 };

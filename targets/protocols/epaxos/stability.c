@@ -1,7 +1,7 @@
 /* Replicas report how far they have durably executed, and learn from these reports which instances are stable. An
  * instance is stable once a majority has reported it, and this replica has executed everything in those reports. Of two
  * replicas that have forgotten only stable instances, one can use the other's snapshot. See "Forgetting" in
- * docs/epaxos.md. */
+ * docs/internals/epaxos.md. */
 #include "targets/protocols/epaxos/epaxos_internal.h"
 
 static bool has_executed(const struct epaxos *e, const uint32_t *frontier) {

@@ -1,6 +1,6 @@
-/* Reconfiguration through the log; docs/paxos.md argues why it is safe. A configuration that is chosen in a slot
- * governs the slots after it. Its leader proposes nothing behind it, and once it is chosen runs phase 1 again, so each
- * ballot belongs to one configuration. */
+/* Reconfiguration through the log; docs/internals/protocols.md argues why it is safe. A configuration that is chosen in
+ * a slot governs the slots after it. Its leader proposes nothing behind it, and once it is chosen runs phase 1 again,
+ * so each ballot belongs to one configuration. */
 #include "targets/protocols/multipaxos/multipaxos_internal.h"
 
 static bool votes_in(const struct members *m, uint8_t place, uint32_t incarnation) {

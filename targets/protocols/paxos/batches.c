@@ -1,6 +1,6 @@
 /* The requests of a replica wait in its queue, and the oldest form its batch. While another replica is proposing, this
  * one offers it the batch instead of competing with it (Lamport 2001, section 2.4). A value has the batches of several
- * replicas. "Basic Paxos" in docs/paxos.md says why no batch is chosen twice. */
+ * replicas. "Basic Paxos" in docs/internals/protocols.md says why no batch is chosen twice. */
 #include "targets/protocols/paxos/paxos_internal.h"
 
 /* A batch begins with a label, which has the form of a command. It is too short to be a command of the store, so it has

@@ -1,6 +1,7 @@
 /* Viewstamped Replication (Liskov and Cowling, "Viewstamped Replication Revisited", 2012): normal operation, view
- * changes, state transfer and recovery. Section numbers refer to that paper. docs/vr.md explains where this differs:
- * state transfer keeps the log (Vanlightly 2022), and recovery uses crash vectors (Michael et al., DISC'17).
+ * changes, state transfer and recovery. Section numbers refer to that paper. docs/internals/protocols.md explains where
+ * this differs: state transfer keeps the log (Vanlightly 2022), and recovery uses crash vectors (Michael et al.,
+ * DISC'17).
  *
  * Public: the wire messages and the meta block, which the invariants read, and the rules that mutants break. */
 #pragma once

@@ -11,7 +11,7 @@
 #include "harness/kernel/kernel.h"
 #include "tests/support.h"
 
-#define PAGE "docs/system-calls.md"
+#define PAGE "docs/internals/kernel.md"
 #define FIRST_HEADING "## Emulated\n" /* the text before it is written by hand */
 #define NUMBER_END 1024u
 #define COLUMNS 120u

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# The checks of service (docs/service.md) in whole runs: each holds where it should and fails where it should, on Raft
-# and on simulated etcd. Also the planted liveness bugs, expect(), and what checks in Lua see of leaders and sides.
+# The checks of service (docs/reference/checks.md) in whole runs: each holds where it should and fails where it should,
+# on Raft and on simulated etcd. Also the planted liveness bugs, expect(), and what checks in Lua see of leaders and
+# sides.
 # Tier: check
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

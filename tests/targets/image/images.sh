@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Nodes in container images (docs/images.md): formats, layers, the configuration, bad archives, replays and upgrades.
+# Nodes in container images (docs/guides/your-own-system.md): formats, layers, the configuration, bad archives, replays
+# and upgrades.
 # Tier: check
 # shellcheck disable=SC2016
 # shellcheck source=tests/program.bash

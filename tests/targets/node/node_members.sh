@@ -301,7 +301,7 @@ for name in raft multipaxos; do
     begin $name
     check_single_founder
 done
-mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$tree/packaging/releases") # docs/releases.md
+mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$tree/packaging/releases") # docs/reference/releases.md
 for release in "${releases[@]}"; do
     old=$("$tree/packaging/build-release.sh" "$release") # a failed build ends the test
     if [ -z "$old" ]; then

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# A new protocol is one folder and one line in a list. This adds the toy of docs/add-a-protocol.md to a copy of the tree
-# in that way, builds it, and runs it: harrow must find it correct where nothing goes wrong, and catch it losing data.
+# A new protocol is one folder and one line in a list. This adds the toy of docs/internals/add-a-protocol.md to a copy
+# of the tree in that way, builds it, and runs it: harrow must find it correct where nothing goes wrong, and catch it
+# losing data.
 # Tier: ci
 . "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
 
@@ -46,6 +47,6 @@ expect_none "add protocol: the page shows the code that runs" "$(
         /^```$/ && inside {if (!index(code, block)) print "not in tests/toy:\n" block; inside = 0}
         inside {block = block $0 "\n"}
         END {if (blocks < 5) print "the page has only " blocks + 0 " blocks"}
-    ' page="$tree/docs/add-a-protocol.md" "$tree"/tests/toy/*.[ch] "$tree/docs/add-a-protocol.md"
+    ' page="$tree/docs/internals/add-a-protocol.md" "$tree"/tests/toy/*.[ch] "$tree/docs/internals/add-a-protocol.md"
 )"
 finish

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Client programs: those of docs/clients.md exactly as printed there, programs that crash or hang, and the messages for
-# mistakes. With the argument check-all, also the client in Go. HARROW names the program.
+# Client programs: those of docs/guides/your-own-system.md exactly as printed there, programs that crash or hang, and
+# the messages for mistakes. With the argument check-all, also the client in Go. HARROW names the program.
 # Tier: check real-time
 # Tier: nightly real-time check-all
 # shellcheck source=tests/program.bash
@@ -17,9 +17,9 @@ block() { # document, language: the first block of code in it
     awk -v fence="\`\`\`$2" '$0 == fence {inside = 1; next} inside && $0 == "```" {exit} inside' "$tree/docs/$1"
 }
 
-block third-party.md python >store.py
-block clients.md python >client.py
-block clients.md lua >store.lua
+block reference/target-file.md python >store.py
+block guides/your-own-system.md python >client.py
+block guides/your-own-system.md lua >store.lua
 cat >kill.lua <<'END'
 return {
   nodes = 1, time = 4, min_ops = 5,
@@ -122,7 +122,7 @@ check_failures
 check_slow_start
 check_mistakes
 if [ "${1:-check}" = check-all ]; then
-    block clients.md go >client.go
+    block guides/your-own-system.md go >client.go
     sed 's|"python3", cluster.here .. "/client.py"|cluster.here .. "/client"|' store.lua >go.lua
     if command -v go >/dev/null; then
         CGO_ENABLED=0 go build client.go

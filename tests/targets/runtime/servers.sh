@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Third-party systems in the local world: settings, how clients handle a node that refuses, the store of
-# docs/third-party.md, exactly as printed there, etcd, Redis, NATS and ZooKeeper. The arguments choose some of the
-# functions check_PART.
+# docs/reference/target-file.md, exactly as printed there, etcd, Redis, NATS and ZooKeeper. The arguments choose some of
+# the functions check_PART.
 # Tier: check real-time settings bundled
 # Tier: ci real-time store corruption
 # Tier: ci real-time etcd
@@ -11,7 +11,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 scenarios=$tree/scenarios
-document=$tree/docs/third-party.md
+document=$tree/docs/reference/target-file.md
 steps=$tree/tests/targets/runtime/txn_steps.lua
 
 run_local() { run run "$@" --world local --seed 1 --out store --no-report; }

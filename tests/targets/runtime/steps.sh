@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# The steps of a target file (docs/steps.md), in both worlds. The nodes are shell scripts that talk through files.
+# The steps of a target file (docs/guides/your-own-system.md), in both worlds. The nodes are shell scripts that talk
+# through files.
 # Tier: check real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

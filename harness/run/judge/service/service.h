@@ -1,5 +1,5 @@
 /* Checks of how a cluster behaves under faults: who leads, which side of a partition serves, how far followers lag, and
- * how fast requests are answered. docs/service.md defines each of them.
+ * how fast requests are answered. docs/reference/checks.md defines each of them.
  *
  * The checkers see only operations. These checks also need to know what each fault touched and which node answered
  * each request, so they run at the end of a run and not on a history from a file. */

@@ -5,7 +5,7 @@
 # Tier: nightly check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
-manual=$tree/docs/third-party.md
+manual=$tree/docs/reference/target-file.md
 
 run target new my-store
 expect_says "new writes a file with the name in it" "$status $(grep 'doc =' my-store.lua)" '^0 .*"my-store"'

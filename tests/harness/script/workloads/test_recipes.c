@@ -1,5 +1,5 @@
-/* Recipes, as docs/workloads.md describes them. The answers of steps are tested on the bundled store in the simulator.
- * Refused and unanswered transactions are tested in the fake world. */
+/* Recipes, as docs/reference/workloads.md describes them. The answers of steps are tested on the bundled store in the
+ * simulator. Refused and unanswered transactions are tested in the fake world. */
 /* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# The workloads of docs/workloads.md: their scenarios are valid on each protocol that supports them, and they find the
-# bugs that can be planted in the store. tests/harness/script/workloads/data_model.sh runs some of them on etcd.
+# The workloads of docs/reference/workloads.md: their scenarios are valid on each protocol that supports them, and they
+# find the bugs that can be planted in the store. tests/harness/script/workloads/data_model.sh runs some of them on
+# etcd.
 #
 #     tests/harness/script/workloads/workloads.sh [check | check-all]
 # Tier: ci
@@ -58,7 +59,7 @@ finds() { # scenario, check, bug
     done
     return 1
 }
-tr -d '` ' <"$tree/docs/workloads.md" | grep -E '\|store/[a-z-]+\|$' | cut -d '|' -f 3-6 >promises.txt
+tr -d '` ' <"$tree/docs/reference/workloads.md" | grep -E '\|store/[a-z-]+\|$' | cut -d '|' -f 3-6 >promises.txt
 while IFS='|' read -r workload scenario check bug; do
     expect "$scenario has the workload $workload" grep -q "workload = $workload {" "$tree/scenarios/$scenario.lua"
     expect "$check finds $bug" finds "$scenario" "$check" "$bug"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Whatever a scenario can say, a hunt can draw: each fault, field of a fault, setting and procedure is drawn by some
-# seed, or docs/hunt.md says why not.
+# seed, or docs/guides/hunt.md says why not.
 #
 # Tier: ci
 # shellcheck source=tests/program.bash
@@ -51,7 +51,7 @@ printf '#!/bin/sh\n' >node.sh && chmod +x node.sh
 
 expect "the lists of faults, fields and settings were read" [ "$(names | wc -l)" -gt 120 ]
 # shellcheck disable=SC2016
-explained=$(sed -n '/^| never drawn/,/^$/p' "$tree/docs/hunt.md" | cut -d '|' -f 2 | grep -o '`[^`]*`' | tr -d '`')
+explained=$(sed -n '/^| never drawn/,/^$/p' "$tree/docs/guides/hunt.md" | cut -d '|' -f 2 | grep -o '`[^`]*`' | tr -d '`')
 expect_none "exactly those are never drawn for which the manual has a reason" \
     "$(diff <(never_drawn) <(sort <<<"$explained"))"
 

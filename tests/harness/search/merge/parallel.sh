@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The recipe of docs/shards.md for GNU parallel over ssh: four shards on four hosts, of which one is killed and started
-# again, merge to the failures of one hunt.
+# The recipe of docs/reference/many-runs.md for GNU parallel over ssh: four shards on four hosts, of which one is killed
+# and started again, merge to the failures of one hunt.
 #
 # Tier: nightly
 # shellcheck source=tests/testbed.bash

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Durability as Linux promises it, and no better, in simulated and in real time (docs/disks.md). durability/store.py
-# syncs in every way. With the argument check-all, each way also has to serve clients through power losses.
+# Durability as Linux promises it, and no better, in simulated and in real time (docs/reference/faults.md).
+# durability/store.py syncs in every way. With the argument check-all, each way also has to serve clients through power
+# losses.
 # Tier: check real-time
 # Tier: nightly real-time check-all
 store=$(realpath "$(dirname "${BASH_SOURCE[0]}")/durability/store.lua")

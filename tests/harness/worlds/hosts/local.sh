@@ -18,10 +18,10 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
 # An ordinary user may not be able to read the clone.
-cp -r "$harrow" "$tree"/{scenarios,docs/third-party.md,tests/harness/worlds/hosts/deceived-leader.lua} .
+cp -r "$harrow" "$tree"/{scenarios,docs/reference/target-file.md,tests/harness/worlds/hosts/deceived-leader.lua} .
 harrow=$temporary/harrow
 scenarios=$temporary/scenarios
-document=$temporary/third-party.md
+document=$temporary/target-file.md
 chmod 755 "$temporary"
 
 # Processes of our copy of the program, and mounts below our folder, in whatever namespace that we can see. One that the
