@@ -67,9 +67,8 @@ sources := $(sort $(shell find base history checkers nemesis targets reports har
 check_library_sources := $(filter-out history/rundb/% base/file.c base/embedded% base/program.c base/json.c \
 	base/lua_% history/member_samples.c history/logs.c,$(filter base/% history/% checkers/%,$(sources)))
 # Text files that become part of the program.
-embedded_files := $(sort $(shell find harness -name '*.lua' -o -name '*.sh') \
-	$(wildcard nemesis/*.lua targets/*.lua targets/lib/*.lua targets/runtime/*.lua scenarios/*.lua \
-	reports/*.css reports/*.js))
+embedded_files := $(sort $(shell find harness reports -name '*.lua' -o -name '*.sh' -o -name '*.css' -o -name '*.js') \
+	$(wildcard nemesis/*.lua targets/*.lua targets/lib/*.lua targets/runtime/*.lua scenarios/*.lua))
 tests_named = $(sort $(shell find tests -name '$(1)' ! -path 'tests/toy/*' ! -path '*/servers/*' 2>/dev/null))
 test_sources := $(call tests_named,test_*.c)
 fuzz_sources := $(call tests_named,fuzz_*.c)

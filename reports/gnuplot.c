@@ -225,8 +225,7 @@ static void first_complaint(int complaints, char *line, size_t line_size) {
     }
 }
 
-/* Runs `gnuplot -d script` in the folder, and kills it after the timeout. */
-static int gnuplot_run(const char *folder, const char *script, uint64_t timeout_ms, struct error *e) {
+int gnuplot_run(const char *folder, const char *script, uint64_t timeout_ms, struct error *e) {
     int complaints = memfd_create("gnuplot", MFD_CLOEXEC);
     if (complaints < 0) return error_set(e, "cannot run gnuplot: %s", strerror(errno));
     pid_t pid;

@@ -214,6 +214,9 @@ void plot_print(struct buffer *out, const struct buffer *svg, const char *title,
 /* Draws the plot, if it has curves, and appends it to a page, or else the reason why it is missing. Frees it. */
 void plot_show(struct buffer *page, const char *folder, struct plot *p, const char *title, struct error *why);
 
+/* Runs `gnuplot -d script` in the folder, and kills it after the timeout. */
+int gnuplot_run(const char *folder, const char *script, uint64_t timeout_ms, struct error *e);
+
 /* style.c */
 struct colour { /* one entry of the palette; plots use the light one, the page maps it back to var(--name) */
     const char *name, *light, *dark;

@@ -36,7 +36,7 @@ static void style_print(struct buffer *out) {
     buffer_printf(out, "}\n@media(prefers-color-scheme:dark){:root{");
     for (size_t i = 0; i < palette_count; i++)
         buffer_printf(out, "%s--%s:%s", i ? ";" : "", palette[i].name, palette[i].dark);
-    buffer_printf(out, "}}\n%s</style>\n", embedded_find("reports/page.css")->text);
+    buffer_printf(out, "}}\n%s</style>\n", embedded_find("reports/legacy.css")->text);
 }
 
 void page_open(struct buffer *out, const char *verdict, const char *name) {
@@ -56,7 +56,7 @@ int page_save(struct buffer *page, const char *path, struct error *e) {
     buffer_printf(page, "<footer>Written by harrow %s. This page needs no network.</footer>\n</main>\n",
                   HARROW_VERSION);
     buffer_printf(page, "<script>\nconst CHART = {left: %d, right: %d, width: %d};\n%s%s</script>\n</body>\n</html>\n",
-                  CHART_LEFT, CHART_RIGHT, CHART_WIDTH, embedded_find("reports/page.js")->text,
+                  CHART_LEFT, CHART_RIGHT, CHART_WIDTH, embedded_find("reports/legacy.js")->text,
                   embedded_find("reports/picture.js")->text);
     int failed = file_replace(path, page, e);
     buffer_free(page);

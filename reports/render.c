@@ -1,0 +1,173 @@
+/* Each call has a Lua state of its own. The modules are part of the program, so they get all of Lua's libraries. They
+ * load each other with `require "reports.NAME"`, and the functions of this file with `require "native"`. */
+#include "reports/render.h"
+
+#include <lauxlib.h>
+#include <lualib.h>
+#include <stdlib.h>
+
+#include "base/embedded.h"
+#include "reports/internal.h"
+
+static void push_json(lua_State *L, json_t *value) {
+    size_t i;
+    const char *key;
+    json_t *part;
+    luaL_checkstack(L, 2, NULL);
+    switch (value ? json_typeof(value) : JSON_NULL) {
+    case JSON_OBJECT:
+        lua_newtable(L);
+        json_object_foreach(value, key, part) {
+            if (json_is_null(part)) continue;
+            push_json(L, part);
+            lua_setfield(L, -2, key);
+        }
+        return;
+    case JSON_ARRAY:
+        lua_newtable(L);
+        json_array_foreach(value, i, part) {
+            push_json(L, part);
+            lua_rawseti(L, -2, (lua_Integer)i + 1);
+        }
+        return;
+    case JSON_STRING: lua_pushlstring(L, json_string_value(value), json_string_length(value)); return;
+    case JSON_INTEGER: lua_pushinteger(L, json_integer_value(value)); return;
+    case JSON_REAL: lua_pushnumber(L, json_real_value(value)); return;
+    default: lua_pushboolean(L, json_is_true(value)); return;
+    }
+}
+
+static struct bytes check_bytes(lua_State *L, int argument) {
+    size_t size;
+    const char *text = luaL_checklstring(L, argument, &size);
+    return bytes_of(text, size);
+}
+
+static size_t optional_limit(lua_State *L, int argument) {
+    return (size_t)luaL_optinteger(L, argument, LUA_MAXINTEGER);
+}
+
+static int push_text(lua_State *L, const char *text) {
+    lua_pushstring(L, text);
+    return 1;
+}
+
+/* escape(text, [bytes_max]) is html_clip. */
+static int native_escape(lua_State *L) {
+    return push_text(L, html_clip(check_bytes(L, 1), optional_limit(L, 2)));
+}
+
+/* script_string(text, [bytes_max]) returns a JSON string that is safe in a script element. */
+static int native_script_string(lua_State *L) {
+    struct buffer out = {0};
+    script_string(&out, check_bytes(L, 1), optional_limit(L, 2));
+    return push_text(L, text_finish(&out));
+}
+
+static int native_csv_field(lua_State *L) {
+    return push_text(L, csv_field(luaL_checkstring(L, 1)));
+}
+
+static int native_embedded(lua_State *L) {
+    const struct embedded_file *file = embedded_find(luaL_checkstring(L, 1));
+    return push_text(L, file ? file->text : NULL);
+}
+
+/* write(path, text) is file_replace. It returns why it failed, or nothing. */
+static int native_write(lua_State *L) {
+    const char *path = luaL_checkstring(L, 1);
+    struct bytes text = check_bytes(L, 2);
+    struct buffer content = {0};
+    struct error e;
+    buffer_append(&content, text.data, text.size);
+    int failed = file_replace(path, &content, &e);
+    buffer_free(&content);
+    return failed ? push_text(L, e.text) : 0;
+}
+
+/* gnuplot(folder, script, timeout_ms) returns why it failed, or nothing. */
+static int native_gnuplot(lua_State *L) {
+    struct error e;
+    int failed = gnuplot_run(luaL_checkstring(L, 1), luaL_checkstring(L, 2), (uint64_t)luaL_checkinteger(L, 3), &e);
+    return failed ? push_text(L, e.text) : 0;
+}
+
+static int open_native(lua_State *L) {
+    static const luaL_Reg functions[] = {
+        {"escape", native_escape},
+        {"script_string", native_script_string},
+        {"csv_field", native_csv_field},
+        {"embedded", native_embedded},
+        {"write", native_write},
+        {"gnuplot", native_gnuplot},
+        {NULL, NULL},
+    };
+    luaL_newlib(L, functions);
+    push_text(L, HARROW_VERSION);
+    lua_setfield(L, -2, "version");
+    return 1;
+}
+
+static int open_embedded(lua_State *L) {
+    const char *path = text_printf("%s.lua", luaL_gsub(L, lua_tostring(L, 1), ".", "/"));
+    const struct embedded_file *file = embedded_find(path);
+    if (!file) return luaL_error(L, "there is no %s", path);
+    if (luaL_loadbuffer(L, file->text, file->size, text_printf("@%s", path))) return lua_error(L);
+    lua_call(L, 0, 1);
+    return 1;
+}
+
+/* Replaces Lua's `require`, which would also search the user's folders. */
+static int require_embedded(lua_State *L) {
+    luaL_requiref(L, luaL_checkstring(L, 1), open_embedded, false);
+    return 1;
+}
+
+struct call {
+    const char *function;
+    const json_t *data;
+    struct buffer text;
+    struct error warning;
+};
+
+static int call_protected(lua_State *L) {
+    struct call *call = lua_touserdata(L, 1);
+    const char *dot = strrchr(call->function, '.');
+    assert(dot);
+    luaL_openlibs(L);
+    lua_register(L, "require", require_embedded);
+    luaL_requiref(L, "native", open_native, false);
+    luaL_requiref(L, text_printf("reports.%.*s", (int)(dot - call->function), call->function), open_embedded, false);
+    lua_getfield(L, -1, dot + 1);
+    push_json(L, (json_t *)(uintptr_t)call->data);
+    lua_call(L, 1, 2);
+    struct bytes text = check_bytes(L, -2);
+    buffer_append(&call->text, text.data, text.size);
+    if (lua_isstring(L, -1)) error_set(&call->warning, "%s", lua_tostring(L, -1));
+    return 0;
+}
+
+static int call_module(struct call *call, struct error *e) {
+    lua_State *L = luaL_newstate();
+    if (!L) out_of_memory(0);
+    lua_pushcfunction(L, call_protected);
+    lua_pushlightuserdata(L, call);
+    int failed = lua_pcall(L, 1, 0, 0) ? error_set(e, "cannot write a report: %s", lua_tostring(L, -1)) : 0;
+    lua_close(L);
+    return failed;
+}
+
+const char *render_text(const char *function, const json_t *data) {
+    struct call call = {.function = function, .data = data};
+    struct error e;
+    if (call_module(&call, &e)) buffer_printf(&call.text, "%s\n", e.text);
+    return text_finish(&call.text);
+}
+
+int render_file(const char *function, const json_t *data, const char *path, struct error *warning, struct error *e) {
+    struct call call = {.function = function, .data = data};
+    int failed = call_module(&call, e) ? -1 : file_replace(path, &call.text, e);
+    if (warning) *warning = call.warning;
+    buffer_free(&call.text);
+    return failed;
+}

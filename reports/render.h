@@ -1,0 +1,17 @@
+/* Runs the Lua modules in reports/, which turn JSON into pages and text.
+ *
+ * `function` names a module and one of its functions: "compare.page" is `page` in reports/compare.lua, and
+ * "run.page.write" is `write` in reports/run/page.lua. It gets `data` as Lua tables, in which null is nil, or false in
+ * an array. Strings may hold any bytes, so json_stringn_nocheck can pass users' text on unchanged. */
+#pragma once
+
+#include <jansson.h>
+
+#include "base/base.h"
+
+/* Returns the function's text, which is temporary like that of text_printf. An error in the module becomes the text. */
+const char *render_text(const char *function, const json_t *data);
+
+/* Replaces the file with the function's text. The function may return a warning as its second result; `warning` may be
+ * NULL. Returns -1 if there is no new file; an existing one is then left intact. */
+int render_file(const char *function, const json_t *data, const char *path, struct error *warning, struct error *e);
