@@ -136,10 +136,10 @@ int64_t harrow_history_invoke(harrow_history *h, uint64_t time_ns, uint32_t proc
     const uint64_t *state = map64_get(&h->process_state, process);
     if (state && *state == PROCESS_RETIRED)
         return error_set(&h->error,
-                         "process %u starts an operation after one that ended with info; use a new process number",
+                         "client %u starts an operation after one with an unknown outcome; use a new process number",
                          process);
     if (state && *state != PROCESS_IDLE)
-        return error_set(&h->error, "process %u starts an operation while its operation %llu is still open", process,
+        return error_set(&h->error, "client %u starts an operation while its operation %llu is still open", process,
                          (unsigned long long)(*state - 1));
     if (take_time(h, time_ns) || take_value(h, argument, &value)) return -1;
     uint16_t f = function && *function ? history_function(h->columns, function) : FUNCTION_NONE;
@@ -282,7 +282,8 @@ static void name_renumbered(const harrow_history *h, struct check_result *r) {
                           show_value(c, c->pool[names.first + nth]).text);
     }
     if (text.size)
-        result_caveat(r, "harrow renumbered processes that are names or go on after an info: %s", buffer_text(&text));
+        result_caveat(r, "harrow renumbered clients that are names or go on after an unknown outcome: %s",
+                      buffer_text(&text));
     buffer_free(&text);
     map64_free(&shown);
 }

@@ -340,7 +340,7 @@ bool events_invoke(struct events *ev, const struct event *event, uint32_t *op) {
     if (ev->unseen && !forget_unseen(ev)) return false;
     struct process_state *state = state_of(ev, event->process);
     if (state->doing == PROCESS_OPEN)
-        return json_fail(&ev->json, "process %s starts an operation before its operation of line %llu has ended",
+        return json_fail(&ev->json, "client %s starts an operation before its operation of line %llu has ended",
                          process_text(ev, event->process, number), (unsigned long long)state->line);
     if (!function_of(ev, event->f, &f)) return false;
     if (event->intended_ns > event->time_ns) return json_fail(&ev->json, "\"intended\" is later than \"time\"");
@@ -380,21 +380,21 @@ bool events_match(struct events *ev, struct event *event, uint32_t *op) {
     if (!events_began(ev)) return invoke_unseen(ev, event, op);
     const struct process_state *state = state_of(ev, event->process);
     if (state->doing == PROCESS_RETIRED)
-        return json_fail(&ev->json, "process %s ends an operation that already ended with the info event in line %llu",
+        return json_fail(&ev->json, "client %s ends an operation that already ended with the info event in line %llu",
                          process_text(ev, event->process, number), (unsigned long long)state->line);
     if (state->doing != PROCESS_OPEN)
         return json_fail(&ev->json,
-                         "process %s has no open operation that this %s could end; the invoke event is missing",
+                         "client %s has no open operation that this %s could end; the invoke event is missing",
                          process_text(ev, event->process, number), events_type_names[event->type]);
     *op = state->op;
     unsigned long long line = state->line;
     if (!function_is(ev, h->f[*op], event->f))
-        return json_fail(&ev->json, "process %s ends \"%.*s\", but invoked \"%.100s\" in line %llu",
+        return json_fail(&ev->json, "client %s ends \"%.*s\", but invoked \"%.100s\" in line %llu",
                          process_text(ev, event->process, number), (int)(event->f.size < 100 ? event->f.size : 100),
                          (const char *)event->f.data, history_function_name(h, h->f[*op]), line);
     if (event->key.data && intern(ev, event->key) != h->key[*op])
         return json_fail(&ev->json,
-                         "process %s ends an operation with a key that differs from the one it invoked in line %llu",
+                         "client %s ends an operation with a key that differs from the one it invoked in line %llu",
                          process_text(ev, event->process, number), line);
     return true;
 }

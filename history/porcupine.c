@@ -33,7 +33,7 @@ static bool find_logged(struct json *j, struct bytes line) {
     skip_blanks(j);
     const uint8_t *close = j->at < j->end && *j->at == '[' ? memchr(j->at, ']', (size_t)(j->end - j->at)) : NULL;
     if (close && text_is_event(bytes_of(close + 1, (size_t)(j->end - close) - 1))) {
-        history_caveat(j->h, "the text in brackets before each process was ignored");
+        history_caveat(j->h, "the text in brackets before each client was ignored");
         j->at = close + 1;
         return true;
     }

@@ -85,7 +85,7 @@ static void note_ties(struct history *h) {
         *before = op;
     }
     map64_free(&last);
-    if (tie) history_caveat(h, "records of one process with equal times were taken in the order of the file");
+    if (tie) history_caveat(h, "records of one client with equal times were taken in the order of the file");
 }
 
 bool records_import(struct events *ev) {

@@ -209,7 +209,7 @@ static uint32_t find_duplicate_ids(struct key_check *k, struct element_table *id
         } else if (k->finding.line.size) {
             k->finding.more++;
         } else {
-            buffer_printf(&k->finding.line, "%s was generated twice, by process %u and process %u",
+            buffer_printf(&k->finding.line, "%s was generated twice, by client %u and client %u",
                           show_value(h, h->result[op]).text, (unsigned)h->process[first[id]], (unsigned)h->process[op]);
             finding_op(&k->finding, first[id]);
             k->finding.anomaly = "an id was generated twice";
@@ -259,7 +259,7 @@ void check_echo(const struct history *h, const struct check_options *o, struct c
         if (h->status[op] != OP_OK) continue;
         answered++;
         if (is_echoed(h, op)) continue;
-        buffer_printf(&k.finding.line, "process %u sent %s, but the reply was %s", (unsigned)h->process[op],
+        buffer_printf(&k.finding.line, "client %u sent %s, but the reply was %s", (unsigned)h->process[op],
                       show_value(h, h->argument[op]).text, show_value(h, h->result[op]).text);
         finding_op(&k.finding, op);
     }

@@ -261,39 +261,37 @@ static void print_anomaly(const struct append_check *a, const struct anomaly *n,
     buffer_printf(out, "%s: ", show_key(h, h->key[n->op]).text);
     switch (n->kind) {
     case APPEND_LOST:
-        buffer_printf(out, "append %s by process %u was acknowledged, but is missing %s process %u that began %s later",
+        buffer_printf(out, "append %s by client %u was acknowledged, but is missing %s client %u that began %s later",
                       text, process, h->f[n->other] == OP_READ ? "from a read by" : "before an append by", other,
                       show_gap(h, n->op, n->other).text);
         break;
-    case APPEND_TWICE: buffer_printf(out, "read by process %u returned %s twice", process, text); break;
+    case APPEND_TWICE: buffer_printf(out, "read by client %u returned %s twice", process, text); break;
     case APPEND_FAILED:
-        buffer_printf(out, "read by process %u returned %s, whose append by process %u failed", process, text, other);
+        buffer_printf(out, "read by client %u returned %s, whose append by client %u failed", process, text, other);
         break;
-    case APPEND_NEVER:
-        buffer_printf(out, "read by process %u returned %s, which nobody appended", process, text);
-        break;
-    case READ_NOT_A_LIST: buffer_printf(out, "read by process %u returned %s, not a list", process, text); break;
+    case APPEND_NEVER: buffer_printf(out, "read by client %u returned %s, which nobody appended", process, text); break;
+    case READ_NOT_A_LIST: buffer_printf(out, "read by client %u returned %s, not a list", process, text); break;
     case READ_DIVERGES:
-        buffer_printf(out, "read by process %u returned %s where the longest read, by process %u, has another element",
+        buffer_printf(out, "read by client %u returned %s where the longest read, by client %u, has another element",
                       process, text, other);
         break;
     case APPEND_DISORDER:
         buffer_printf(out,
-                      "append %s by process %u was acknowledged %s before an append by process %u began, but comes "
+                      "append %s by client %u was acknowledged %s before an append by client %u began, but comes "
                       "after it in the list",
                       text, other, show_gap(h, n->other, n->op).text, process);
         break;
     case READ_STALE:
-        buffer_printf(out, "read by process %u lacks ", process);
+        buffer_printf(out, "read by client %u lacks ", process);
         if (h->f[n->other] == OP_READ) {
-            buffer_printf(out, "elements that a read by process %u had returned ", other);
+            buffer_printf(out, "elements that a read by client %u had returned ", other);
         } else {
-            buffer_printf(out, "%s, whose append by process %u was acknowledged ", text, other);
+            buffer_printf(out, "%s, whose append by client %u was acknowledged ", text, other);
         }
         buffer_printf(out, "%s before it began", show_gap(h, n->other, n->op).text);
         break;
     case READ_FUTURE:
-        buffer_printf(out, "read by process %u returned %s, whose append by process %u began only %s later", process,
+        buffer_printf(out, "read by client %u returned %s, whose append by client %u began only %s later", process,
                       text, other, show_gap(h, n->op, n->other).text);
         break;
     case ANOMALY_KINDS: break;

@@ -242,7 +242,7 @@ static void report_finding(const struct counter_check *k) {
     const struct wrong_read *f = &k->first;
     struct buffer line = {0}, text = {0};
     int64_t value = read_value(h, f->op);
-    buffer_printf(&line, "%s: read by process %u returned %" PRId64 ", but ", show_key(h, h->key[f->op]).text,
+    buffer_printf(&line, "%s: read by client %u returned %" PRId64 ", but ", show_key(h, h->key[f->op]).text,
                   (unsigned)h->process[f->op], value);
     bool too_low = value < f->low;
     if (f->other == NONE) {
@@ -251,7 +251,7 @@ static void report_finding(const struct counter_check *k) {
                       too_low ? f->low : f->high);
     } else {
         buffer_printf(&line,
-                      "process %u had read %" PRId64
+                      "client %u had read %" PRId64
                       " %s before it began, and with the adds since then it had to be at %s %" PRId64,
                       (unsigned)h->process[f->other], read_value(h, f->other), show_gap(h, f->other, f->op).text,
                       too_low ? "least" : "most", too_low ? f->low : f->high);

@@ -102,7 +102,7 @@ static void report_blocked_operation(const struct semaphore *s, uint32_t i, stru
     const struct lock *l = s->l;
     bool acquires = lock_acquires(l, i);
     f->anomaly = acquires ? ACQUIRED_WHILE_HELD : RELEASED_UNHELD;
-    buffer_printf(&f->line, "%s: process %u %s, but ", show_key(l->h, l->h->key[l->ops[i]]).text,
+    buffer_printf(&f->line, "%s: client %u %s, but ", show_key(l->h, l->h->key[l->ops[i]]).text,
                   (unsigned)l->h->process[l->ops[i]], acquires ? "acquired" : "released");
     if (acquires && s->permits == 1)
         buffer_printf(&f->line, "the lock was held, and no release could have taken effect by then");
@@ -157,7 +157,7 @@ void lock_report_tokens(const struct lock *l, uint32_t first, uint32_t second, s
         buffer_printf(&f->line, "token %" PRId64 " was %s twice", l->tokens[first], done);
     else
         buffer_printf(&f->line, "token %" PRId64 " was %s after %" PRId64, l->tokens[second], done, l->tokens[first]);
-    buffer_printf(&f->line, ", %s process %u and then %s process %u", lock_acquires(l, first) ? "to" : "from",
+    buffer_printf(&f->line, ", %s client %u and then %s client %u", lock_acquires(l, first) ? "to" : "from",
                   (unsigned)h->process[a], lock_acquires(l, first) ? "to" : "from", (unsigned)h->process[b]);
     finding_op(f, a);
     finding_op(f, b);

@@ -287,7 +287,7 @@ static const char *apply_receipt_operation(struct task_queue *q, uint32_t op, en
     if (status == OP_FAIL) return NULL;
     if (id != NONE && q->by_process) {
         const uint64_t *index = map64_get(&q->receipt_by_process, (uint64_t)q->h->process[op] << 32 | id);
-        if (!index) return "has a receipt that its process did not get, and that stands for several messages";
+        if (!index) return "has a receipt that its client did not get, and that stands for several messages";
         id = (uint32_t)*index;
     }
     if (id == NONE || !q->receipts[id].used) return "has a receipt that no dequeue had returned";
@@ -628,8 +628,8 @@ static void check_missing_messages(const struct task_queue *q, struct key_check 
     unknown_note(&k->unknown, q->h, q->h->key[q->ops[0]], "%" PRIu64 " message%s missing, but %s", missing,
                  missing == 1 ? " is" : "s are",
                  lost     ? "operations with an unknown outcome may have removed that many"
-                 : hidden ? "no process found the queue empty late enough to prove a loss"
-                          : "no process found the dead-letter queue empty at the end");
+                 : hidden ? "no client found the queue empty late enough to prove a loss"
+                          : "no client found the dead-letter queue empty at the end");
 }
 
 static void note_repeated_enqueue(const struct task_queue *q, struct key_check *k) {
@@ -665,7 +665,7 @@ void check_tasks(const struct history *h, const struct check_options *o, struct 
     if (o && o->unread_is_valid && !option_given(o, &outdated_ack_option)) all.outdated_ack = OUTDATED_NOT_KNOWN;
     if (!key_check_start(&all.k, "tasks", task_functions, h, o, out)) return;
     bool valid = key_check_all(&all.k, judge_queue, out);
-    if (all.by_process) result_caveat(out, "receipts repeat, so each is taken to belong to its process");
+    if (all.by_process) result_caveat(out, "receipts repeat, so each is taken to belong to its client");
     if (!valid) return;
     if (all.visibility) result_left_out(out, all.untimed_deliveries, "timeouts of visibility", "length not known");
     result_judged(out, all.messages, "messages");

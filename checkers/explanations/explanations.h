@@ -74,8 +74,7 @@ struct object *object_make(const char *name, const struct model *model, const st
 const struct step_model *object_steps(const struct object *o);
 void object_free(struct object *o); /* o may be NULL */
 
-/* These print an operation as the model describes it; m may be NULL. print_op_of adds the process: `write 5 by process
- * 2`. */
+/* These print an operation as the model describes it; m may be NULL. print_op_of adds the client: `write 5 by client 2`. */
 void print_step(const struct step_model *m, const struct history *h, uint32_t op, struct buffer *out);
 void print_op_of(const struct step_model *m, const struct history *h, uint32_t op, struct buffer *out);
 /* Adds the longest valid orders of the result's operations to its picture, unless there are too many operations. */

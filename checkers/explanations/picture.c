@@ -139,7 +139,7 @@ void print_step(const struct step_model *m, const struct history *h, uint32_t op
 
 void print_op_of(const struct step_model *m, const struct history *h, uint32_t op, struct buffer *out) {
     print_step(m, h, op, out);
-    buffer_printf(out, " by process %u", (unsigned)h->process[op]);
+    buffer_printf(out, " by client %u", (unsigned)h->process[op]);
 }
 
 static char *why_left(struct orders *s, const struct path *p, uint32_t i) {

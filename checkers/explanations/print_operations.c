@@ -1,8 +1,8 @@
 /* Operations as text: short phrases for messages, aligned tables, and timelines such as this one:
  *
- *     process 2  [write 5]
- *     process 7            [read -> 4]
- *     process 9     [write 6~~~~~~~~~~~~>
+ *     client 2  [write 5]
+ *     client 7            [read -> 4]
+ *     client 9     [write 6~~~~~~~~~~~~>
  *
  * The columns of a timeline show the order of events, not durations; an operation without an end may take effect
  * at any time. */
@@ -158,8 +158,8 @@ enum {
     COLUMN_STATUS,
     COLUMNS
 };
-static const char *const headings[COLUMNS] = {"time s", "took",     "process", "node",  "f",
-                                              "key",    "argument", "result",  "status"};
+static const char *const headings[COLUMNS] = {"time s", "took",     "client", "node",  "f",
+                                              "key",    "argument", "result", "status"};
 
 static void print_cell(const struct history *h, uint32_t op, uint32_t column, struct buffer *out) {
     uint64_t at = h->invoke_ns[op];
@@ -184,7 +184,7 @@ static void print_cell(const struct history *h, uint32_t op, uint32_t column, st
             print_value(h, h->result[op], out);
         break;
     case COLUMN_STATUS:
-        print_plain(history_status_names[h->status[op]], out);
+        print_plain(h->status[op] == OP_INFO ? "unknown outcome" : history_status_names[h->status[op]], out);
         if (h->error[op] != NO_STRING) buffer_printf(out, " (%s)", show_text(h, h->error[op]).text);
         break;
     default: break;
@@ -299,7 +299,7 @@ void print_lanes(const struct history *h, const uint32_t *ops, uint32_t count, s
                 if (bars[i].lane == lane) draw_bar(&bars[i], width, row);
             uint32_t used = width;
             while (row[used - 1] == ' ') used--;
-            buffer_printf(out, "process %-6u %.*s\n", (unsigned)lanes[lane].process, (int)used, row);
+            buffer_printf(out, "client %-6u %.*s\n", (unsigned)lanes[lane].process, (int)used, row);
         }
     }
     for (uint32_t i = 0; i < count; i++) buffer_free(&bars[i].label);

@@ -7,13 +7,13 @@
 
 #include "checkers/anomalies.h"
 
-/* What the last call observed, as a clause: `read by process 7 returned 4`. */
+/* What the last call observed, as a clause: `read by client 7 returned 4`. */
 static void print_observation(const struct history *h, uint32_t op, struct buffer *out) {
     struct value argument = h->argument[op];
     bool cas = h->f[op] == OP_CAS;
     bool swapped = cas && h->status[op] == OP_OK;
     const char *verb = swapped ? "succeeded on" : cas ? "failed because it saw" : "returned";
-    buffer_printf(out, "%s by process %u %s %s", history_function_name(h, h->f[op]), (unsigned)h->process[op], verb,
+    buffer_printf(out, "%s by client %u %s %s", history_function_name(h, h->f[op]), (unsigned)h->process[op], verb,
                   show_value(h, swapped ? h->pool[argument.first] : h->result[op]).text);
 }
 
@@ -71,10 +71,10 @@ static bool explain_unwritten(const struct partition *whole, const struct call *
     if (setter == NONE) {
         buffer_printf(out, ", which nobody had written");
     } else if (h->status[setter] == OP_FAIL) {
-        buffer_printf(out, ", which only a failed %s by process %u tried to write",
+        buffer_printf(out, ", which only a failed %s by client %u tried to write",
                       history_function_name(h, h->f[setter]), (unsigned)h->process[setter]);
     } else {
-        buffer_printf(out, ", which process %u began to write only %s later", (unsigned)h->process[setter],
+        buffer_printf(out, ", which client %u began to write only %s later", (unsigned)h->process[setter],
                       show_gap(h, last->op, setter).text);
     }
     return true;
@@ -101,10 +101,9 @@ static bool explain_stale(const struct partition *whole, const struct partition 
     print_observation(h, last->op, out);
     buffer_printf(out, ", but ");
     values_print(whole->values, h, set ? newest->value : newest->guard, out);
-    buffer_printf(out,
-                  set ? " had been written by process %u and acknowledged "
-                      : ", which is newer, had been read by process %u ",
-                  (unsigned)h->process[newest->op]);
+    buffer_printf(
+        out, set ? " had been written by client %u and acknowledged " : ", which is newer, had been read by client %u ",
+        (unsigned)h->process[newest->op]);
     buffer_printf(out, "%s before the %s began", show_gap(h, newest->op, last->op).text,
                   history_function_name(h, h->f[last->op]));
     return true;

@@ -205,7 +205,7 @@ void steps_explain(struct linearizability *l, uint32_t group) {
     uint32_t stuck_at = search_progress(l->search);
     const struct call *stuck = &p->calls[p->returns[stuck_at]];
     print_step(m, l->h, stuck->op, &call);
-    result_set(l->out, VERDICT_INVALID, "%s: no order that %s allows includes %s by process %u", object.text, m->name,
+    result_set(l->out, VERDICT_INVALID, "%s: no order that %s allows includes %s by client %u", object.text, m->name,
                buffer_text(&call), (unsigned)l->h->process[stuck->op]);
     if (l->verdict_only) goto out;
     buffer_printf(&text,

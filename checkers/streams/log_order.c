@@ -133,7 +133,7 @@ void log_compare_sends(struct log *l) {
         if (!log_found(l, kind, (const uint32_t[]){before->sender, before->offset_op, m->sender, m->offset_op}, 4))
             continue;
         struct buffer *why = &l->found[kind].why;
-        buffer_printf(why, "process %u sent %s and then %s, which comes before it", l->h->process[m->sender],
+        buffer_printf(why, "client %u sent %s and then %s, which comes before it", l->h->process[m->sender],
                       show_message(l, m->before, "to").text, show_value(l->h, m->value).text);
     }
 }

@@ -48,7 +48,7 @@ static void judge_step(struct log *l, const struct polled *a, const struct polle
                             to->sender, to->offset_op, s->sender,    s->offset_op};
     if (!log_found(l, kind, ops, sizeof ops / sizeof *ops)) return;
     struct buffer *why = &l->found[kind].why;
-    buffer_printf(why, "%s %u polled %s and then %s", same ? "operation" : "process",
+    buffer_printf(why, "%s %u polled %s and then %s", same ? "operation" : "client",
                   same ? b->op : l->h->process[b->op], show_message(l, a->message, "from").text,
                   show_value(l->h, to->value).text);
     if (skips)

@@ -13,7 +13,7 @@ const struct model_option watch_keys_option = {
     .fallback = "guess"};
 const struct model_option watch_streams_option = {
     .name = "streams",
-    .doc = "whether a watch that continues the last watch of its process is part of the same stream",
+    .doc = "whether a watch that continues the last watch of its client is part of the same stream",
     .words = YES_OR_NO,
     .fallback = "no"};
 

@@ -67,7 +67,7 @@ static const char *answer_read(struct watches *w, struct answer *a, const struct
     a->scope = scope_of(h, a->op, w->plain_keys != KEYS_EXACT || !*history_text(h, h->key[a->op]));
     a->guessed = w->plain_keys == KEYS_GUESS && !says_keys && a->scope.kind == SCOPE_PREFIX && a->scope.key.size;
     bool follows = last && !last->refused && h->key[last->op] == h->key[a->op];
-    if (continues && !follows) return "continues a stream, but the last watch of its process is not of this key";
+    if (continues && !follows) return "continues a stream, but the last watch of its client is not of this key";
     int64_t next = follows && last->upto >= last->from ? revision_after(last->upto) : follows ? last->from : 0;
     if (continues || (follows && w->streams && a->from == next)) {
         a->before = (uint32_t)(last - w->answers);

@@ -27,7 +27,7 @@ static struct buffer *violate(struct watchers *w, uint32_t op, uint32_t other) {
     w->k.finding.anomaly = "watchers saw different changes";
     finding_op(&w->k.finding, op);
     finding_op(&w->k.finding, other);
-    buffer_printf(&w->k.finding.line, "process %u ", w->k.h->process[op]);
+    buffer_printf(&w->k.finding.line, "client %u ", w->k.h->process[op]);
     return &w->k.finding.line;
 }
 
@@ -39,7 +39,7 @@ static bool judge_values(struct watchers *w, uint32_t op, struct value log, uint
         if (place == w->values_count) w->values[w->values_count++] = (struct seen){value, op};
         if (history_value_equal(h, value, w->values[place].value)) continue;
         struct buffer *line = violate(w, op, w->values[place].op);
-        buffer_printf(line, "saw %s as change %u of the key, but process %u saw %s", show_value(h, value).text,
+        buffer_printf(line, "saw %s as change %u of the key, but client %u saw %s", show_value(h, value).text,
                       place + 1, h->process[w->values[place].op], show_value(h, w->values[place].value).text);
         return false;
     }
@@ -64,7 +64,7 @@ static void judge_watch(struct watchers *w, uint32_t op) {
     uint64_t *first = map_put(&w->by_revision, (uint64_t)revision, &fresh, &w->k.budget, &w->revision_bytes);
     if (first && fresh) *first = op;
     if (!first || w->count_after[*first] == w->count_after[op]) return;
-    buffer_printf(violate(w, op, (uint32_t)*first), "saw %u change%s up to revision %" PRId64 ", but process %u saw %u",
+    buffer_printf(violate(w, op, (uint32_t)*first), "saw %u change%s up to revision %" PRId64 ", but client %u saw %u",
                   w->count_after[op], plural(w->count_after[op]), revision, h->process[*first], w->count_after[*first]);
 }
 
@@ -102,7 +102,7 @@ void check_watchers(const struct history *h, const struct check_options *o, stru
     bool valid = key_check_end(&w.k, out);
     if (valid) result_judged(out, count < 2 ? 0 : w.values_count, "changes with two watchers");
     if (valid && behind != NONE)
-        result_set(out, VERDICT_UNKNOWN, "the watchers agree, but process %u did not catch up with the others", behind);
+        result_set(out, VERDICT_UNKNOWN, "the watchers agree, but client %u did not catch up with the others", behind);
     else if (valid)
         result_set(out, VERDICT_VALID, "%u watchers saw the same %u change%s", count, w.values_count,
                    plural(w.values_count));

@@ -29,8 +29,8 @@ static void print_micro(const struct tables *t, const struct micro *m, struct bu
 void transactions_print_list(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out) {
     for (uint32_t i = 0; i < count; i++) {
         uint32_t txn = txns[i], op = t->op[txn];
-        static const char *const states[] = {"", "", " (failed)", " (outcome unknown)"};
-        buffer_printf(out, "  T%u = operation %u of process %u%s: ", i + 1, op, t->h->process[op],
+        static const char *const states[] = {"", "", " (failed)", " (unknown outcome)"};
+        buffer_printf(out, "  T%u = operation %u of client %u%s: ", i + 1, op, t->h->process[op],
                       states[t->status[txn]]);
         for (uint32_t m = t->first[txn]; m < t->first[txn + 1]; m++) {
             if (m - t->first[txn] == MICROS_SHOWN_MAX) {
@@ -148,7 +148,7 @@ static void describe_edge(struct description *s, uint32_t i, uint32_t kind) {
     if (!described && kind == EDGE_REALTIME) {
         buffer_printf(&s->text, "%s had ended %s before %s began", from, show_gap(t->h, t->op[a], t->op[b]).text, to);
     } else if (!described) {
-        buffer_printf(&s->text, "process %u did %s first", t->h->process[t->op[a]], from);
+        buffer_printf(&s->text, "client %u did %s first", t->h->process[t->op[a]], from);
     }
     static const char *const kinds[] = {
         [EDGE_WW] = "ww", [EDGE_WR] = "wr", [EDGE_RW] = "rw", [EDGE_PROCESS] = "process", [EDGE_REALTIME] = "realtime"};

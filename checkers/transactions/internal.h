@@ -132,10 +132,11 @@ void anomaly_name_worst(uint32_t seen, struct check_result *out);
 uint32_t consistency_find(const char *name);
 enum order consistency_order(uint32_t model); /* the order that the model adds to data dependencies */
 uint32_t consistency_ruled_out(uint32_t anomalies,
-                               enum transactions_workload w);    /* maps a mask of anomalies to a mask of models */
-void consistency_bounds(uint32_t ruled_out, struct buffer *out); /* "not X; at most Y" */
-bool consistency_needs_serial(uint32_t model);                   /* it forbids all cycles */
-bool consistency_needs_snapshots(uint32_t model);                /* it allows only cycles with two adjacent rw edges */
+                               enum transactions_workload w); /* maps a mask of anomalies to a mask of models */
+/* Prints "not X; at most Y": the weakest models in `refuted`, and the strongest that are not in `ruled_out`. */
+void consistency_bounds(uint32_t refuted, uint32_t ruled_out, struct buffer *out);
+bool consistency_needs_serial(uint32_t model);    /* it forbids all cycles */
+bool consistency_needs_snapshots(uint32_t model); /* it allows only cycles with two adjacent rw edges */
 
 /* Returns the name that consistency_name has for a name or alias, or NULL. Ignores case and a leading colon. */
 const char *consistency_canonical(const char *name);
@@ -283,7 +284,7 @@ const char *causal_kind_name(enum causal_kind kind);
 void causal_judge(const struct tables *t, enum causal_kind kind, struct check_result *out);
 
 struct phrase show_table_key(const struct tables *t, uint32_t key);
-/* `T1 = operation 5 of process 2: r x 1, w y 2`, a line for each. */
+/* `T1 = operation 5 of client 2: r x 1, w y 2`, a line for each. */
 void transactions_print_list(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out);
 /* Explains the most serious anomaly in the mask. */
 void findings_explain(const struct tables *t, const struct findings *f, uint32_t anomalies, struct check_result *out);

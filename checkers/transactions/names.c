@@ -57,13 +57,13 @@ static const struct {
     uint8_t strictness, order; /* of the first MODELS, which dependencies tell apart */
 } models[] = {
     {"read-uncommitted", "no cycle of ww dependencies (G0); only lists can show such a cycle", FORBIDS_G0, ORDER_DATA},
-    {"strong-session-read-uncommitted", "read-uncommitted, and the transactions of each process keep their order",
+    {"strong-session-read-uncommitted", "read-uncommitted, and the transactions of each client keep their order",
      FORBIDS_G0, ORDER_PROCESS},
     {"strong-read-uncommitted", "read-uncommitted, and transactions keep their real-time order", FORBIDS_G0,
      ORDER_REALTIME},
     {"read-committed", "no read of a failed or intermediate write, and no cycle of ww and wr dependencies", FORBIDS_G1,
      ORDER_DATA},
-    {"strong-session-read-committed", "read-committed, and the transactions of each process keep their order",
+    {"strong-session-read-committed", "read-committed, and the transactions of each client keep their order",
      FORBIDS_G1, ORDER_PROCESS},
     {"strong-read-committed", "read-committed, and transactions keep their real-time order", FORBIDS_G1,
      ORDER_REALTIME},
@@ -72,20 +72,20 @@ static const struct {
     {"snapshot-isolation", "each transaction reads from one snapshot, and no two overwrite the same version",
      FORBIDS_NONADJACENT, ORDER_DATA},
     {"strong-session-snapshot-isolation",
-     "snapshot-isolation, and a snapshot includes all earlier transactions of its process", FORBIDS_NONADJACENT,
+     "snapshot-isolation, and a snapshot includes all earlier transactions of its client", FORBIDS_NONADJACENT,
      ORDER_PROCESS},
     {"strong-snapshot-isolation",
      "snapshot-isolation, and a snapshot includes all transactions that have already ended", FORBIDS_NONADJACENT,
      ORDER_REALTIME},
     {"serializable", "transactions appear to run one at a time, in some order", FORBIDS_G2, ORDER_DATA},
-    {"strong-session-serializable", "serializable, and the transactions of each process keep their order", FORBIDS_G2,
+    {"strong-session-serializable", "serializable, and the transactions of each client keep their order", FORBIDS_G2,
      ORDER_PROCESS},
     {"strict-serializable", "serializable, and transactions keep their real-time order; the default", FORBIDS_G2,
      ORDER_REALTIME},
     {"sequential", "the usual name of strong-session-serializable for single operations", 0, 0},
-    {"causal", "for registers: a process that sees a write also sees the writes that it depends on", 0, 0},
-    {"causal-memory", "causal, and for each process, one order of the writes explains all its reads", 0, 0},
-    {"causal-convergence", "causal, and one order of the writes explains the reads of all processes", 0, 0},
+    {"causal", "for registers: a client that sees a write also sees the writes that it depends on", 0, 0},
+    {"causal-memory", "causal, and for each client, one order of the writes explains all its reads", 0, 0},
+    {"causal-convergence", "causal, and one order of the writes explains the reads of all clients", 0, 0},
 };
 #define NAMES (sizeof models / sizeof *models)
 #define MODELS 13u
@@ -260,10 +260,10 @@ static void print_bound(uint32_t set, bool weakest, struct buffer *out) {
     }
 }
 
-void consistency_bounds(uint32_t ruled_out, struct buffer *out) {
+void consistency_bounds(uint32_t refuted, uint32_t ruled_out, struct buffer *out) {
     uint32_t all = (1u << MODELS) - 1;
     buffer_printf(out, "not ");
-    print_bound(ruled_out, true, out);
+    print_bound(refuted, true, out);
     if (ruled_out == all) return;
     buffer_printf(out, "; at most ");
     print_bound(all & ~ruled_out, false, out);

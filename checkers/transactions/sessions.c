@@ -175,7 +175,7 @@ static void report_relation(const struct tables *t, const struct relate *r, stru
         buffer_printf(out, "  %s came after %s\n", show_version(t, r->to).text, show_version(t, r->from).text);
         return;
     }
-    buffer_printf(out, "  process %u %s %s (operation %u), then %s %s (operation %u): %s\n",
+    buffer_printf(out, "  client %u %s %s (operation %u), then %s %s (operation %u): %s\n",
                   t->h->process[t->op[r->later]], wrote_first ? "wrote" : "saw", show_version(t, r->from).text,
                   t->op[r->earlier], wrote_then ? "wrote" : "saw", show_version(t, r->to).text, t->op[r->later],
                   relation_names[r->relation]);
@@ -215,8 +215,8 @@ static void count_judged(const struct sessions *s, struct check_result *out) {
         paired += s->paired[txn];
         alone += !s->paired[txn] && s->t->status[txn] == OP_OK;
     }
-    result_judged(out, paired, "repeated uses of a key by one process");
-    result_left_out_quietly(out, alone, "transactions", "the process used each of the keys only once");
+    result_judged(out, paired, "repeated uses of a key by one client");
+    result_left_out_quietly(out, alone, "transactions", "the client used each of the keys only once");
 }
 
 static void judge(struct sessions *s, struct check_result *out) {
@@ -235,7 +235,7 @@ static void judge(struct sessions *s, struct check_result *out) {
     sort_relations(s);
     if (peel(s) == 0) {
         count_judged(s, out);
-        result_set(out, VERDICT_VALID, "%u transactions on %u keys: no process sees a key go back in time", t->count,
+        result_set(out, VERDICT_VALID, "%u transactions on %u keys: no client sees a key go back in time", t->count,
                    t->keys);
         return;
     }

@@ -67,16 +67,26 @@ static void lost_updates(struct tables *t, struct findings *f) {
     }
 }
 
-/* Prints the names of the anomalies, and a colon. */
-static void print_findings(const struct findings *f, struct buffer *out) {
-    const char *separator = "";
-    for (uint32_t a = 0; a < ANOMALIES_END; a++) {
-        if (!(f->seen >> a & 1)) continue;
-        buffer_printf(out, "%s", separator);
-        anomaly_print(a, out);
-        separator = ", ";
+/* Prints the names of the anomalies in a mask. */
+static void print_anomalies(uint32_t anomalies, struct buffer *out) {
+    for (uint32_t left = anomalies; left; left &= left - 1) {
+        if (left != anomalies) buffer_printf(out, ", ");
+        anomaly_print((uint32_t)__builtin_ctz(left), out);
     }
-    buffer_printf(out, ": ");
+}
+
+/* Sets an invalid result. Only the `forbidden` anomalies are its reasons, and `conclusion` follows from them. */
+static void refute(const struct tables *t, const struct findings *f, uint32_t forbidden, const char *name,
+                   const char *conclusion, struct check_result *out) {
+    struct buffer line = {0};
+    print_anomalies(forbidden, &line);
+    buffer_printf(&line, ": %s", conclusion);
+    if (f->seen & ~forbidden) buffer_printf(&line, "; also found, but not a reason against %s: ", name);
+    print_anomalies(f->seen & ~forbidden, &line);
+    result_set(out, VERDICT_INVALID, "%s", buffer_text(&line));
+    anomaly_name_worst(forbidden, out);
+    findings_explain(t, f, forbidden, out);
+    buffer_free(&line);
 }
 
 void tables_unknown(const struct tables *t, struct check_result *out) {
@@ -88,16 +98,13 @@ void tables_unknown(const struct tables *t, struct check_result *out) {
 
 static void set_invalid(const struct tables *t, const struct findings *f, uint32_t model, uint32_t ruled_out,
                         struct check_result *out) {
-    struct buffer what = {0};
+    struct buffer bounds = {0};
     for (uint32_t a = 0; a < ANOMALIES_END; a++)
         if ((f->seen >> a & 1) && (consistency_ruled_out(1u << a, t->workload) >> model & 1))
             out->violations |= 1u << a;
-    print_findings(f, &what);
-    consistency_bounds(ruled_out, &what);
-    result_set(out, VERDICT_INVALID, "%s", buffer_text(&what));
-    anomaly_name_worst(out->violations, out);
-    findings_explain(t, f, out->violations, out);
-    buffer_free(&what);
+    consistency_bounds(consistency_ruled_out(out->violations, t->workload), ruled_out, &bounds);
+    refute(t, f, out->violations, consistency_name(model), buffer_text(&bounds), out);
+    buffer_free(&bounds);
 }
 
 /* Every order was tried, so no single cycle is to blame: it takes all transactions. */
@@ -123,8 +130,9 @@ static void set_valid(const struct tables *t, const struct findings *f, const ch
     for (uint32_t txn = 0; txn < t->count; txn++) happened += t->happened[txn];
     if (ruled_out) {
         buffer_printf(&more, "; but ");
-        print_findings(f, &more);
-        consistency_bounds(ruled_out, &more);
+        print_anomalies(f->seen, &more);
+        buffer_printf(&more, ": ");
+        consistency_bounds(ruled_out, ruled_out, &more);
     }
     result_set(out, VERDICT_VALID, "%s: %u transaction%s, %u key%s%s", name, happened, plural(happened), t->keys,
                plural(t->keys), buffer_text(&more));
@@ -172,12 +180,7 @@ static void conclude(struct tables *t, const struct graph *g, struct findings *f
 
 void findings_refute(const struct tables *t, const struct findings *f, uint32_t forbidden, const char *name,
                      struct check_result *out) {
-    struct buffer what = {0};
-    print_findings(f, &what);
-    result_set(out, VERDICT_INVALID, "%snot %s", buffer_text(&what), name);
-    anomaly_name_worst(f->seen & forbidden, out);
-    findings_explain(t, f, forbidden, out);
-    buffer_free(&what);
+    refute(t, f, forbidden, name, show("not %s", name).text, out);
 }
 
 static void conclude_other(struct tables *t, const struct graph *g, struct findings *f, const struct other_model *m,

@@ -43,7 +43,7 @@ bool consistency_known(const char *name);
 /* Checks the history against a consistency model (NULL means "strict-serializable"). The result is named after the
  * workload.
  *
- * If it is invalid, `detail` lists the anomalies and the models that they rule out, `explanation` describes the
+ * If it is invalid, `detail` starts with the forbidden anomalies and what they rule out, `explanation` describes the
  * shortest cycle found, and `ops` has its transactions. Valid means that an order of versions was found under which the
  * model holds. For lists, the reads give that order in linear time; only snapshot isolation needs a search, among the
  * unread appends. For registers, part of the order is guessed, and the verdict is unknown if no guess can be confirmed.

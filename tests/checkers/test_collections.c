@@ -194,7 +194,7 @@ static void test_unique_ids_are_compared(void **state) {
 }
 
 static void test_locks_say_what_is_wrong(void **state) {
-    EXPECT(check_mutex, VERDICT_INVALID, "process 1 acquired, but the lock was held", 2, {0, 1, "acquire", NIL, OP_OK},
+    EXPECT(check_mutex, VERDICT_INVALID, "client 1 acquired, but the lock was held", 2, {0, 1, "acquire", NIL, OP_OK},
            {2, 3, "acquire", NIL, OP_OK}, {4, 5, "release", NIL, OP_OK});
     EXPECT(check_mutex, VERDICT_VALID, "2 acquires of 1 lock", 0, {0, 1, "acquire", NIL, OP_OK},
            {2, 3, "release", NIL, OP_INFO}, {4, 5, "acquire", NIL, OP_OK});

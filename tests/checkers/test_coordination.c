@@ -221,24 +221,24 @@ static struct history *written(const struct line *lines, uint32_t count) {
     } while (0)
 
 static void test_a_lock_knows_its_owner(void **state) {
-    EXPECT(check_owned_mutex, VERDICT_INVALID, "key k: process 2 acquired the lock while process 1 held it",
+    EXPECT(check_owned_mutex, VERDICT_INVALID, "key k: client 2 acquired the lock while client 1 held it",
            {1, 0, 1, "acquire", NULL, OP_OK, NULL}, {2, 2, 3, "acquire", NULL, OP_OK, NULL});
-    EXPECT(check_owned_mutex, VERDICT_INVALID, "process 1 acquired the lock, but already held it",
+    EXPECT(check_owned_mutex, VERDICT_INVALID, "client 1 acquired the lock, but already held it",
            {1, 0, 1, "acquire", NULL, OP_OK, NULL}, {1, 2, 3, "acquire", NULL, OP_OK, NULL});
-    EXPECT(check_owned_mutex, VERDICT_INVALID, "process 2 released the lock, but cannot have held it",
+    EXPECT(check_owned_mutex, VERDICT_INVALID, "client 2 released the lock, but cannot have held it",
            {1, 0, 1, "acquire", NULL, OP_OK, NULL}, {2, 2, 3, "release", NULL, OP_OK, NULL});
     EXPECT(check_owned_mutex, VERDICT_VALID, "2 acquires of 1 lock", {1, 0, 1, "acquire", NULL, OP_OK, NULL},
            {2, 2, 3, "release", NULL, OP_FAIL, NULL}, {1, 4, 9, "release", NULL, OP_OK, NULL},
            {2, 5, 6, "acquire", NULL, OP_OK, NULL});
     EXPECT(check_reentrant_mutex, VERDICT_VALID, "", {1, 0, 1, "acquire", NULL, OP_OK, NULL},
            {1, 2, 3, "acquire", NULL, OP_OK, NULL}, {1, 4, 5, "release", NULL, OP_OK, NULL});
-    EXPECT(check_reentrant_mutex, VERDICT_INVALID, "process 2 acquired the lock while process 1 held it",
+    EXPECT(check_reentrant_mutex, VERDICT_INVALID, "client 2 acquired the lock while client 1 held it",
            {1, 0, 1, "acquire", NULL, OP_OK, NULL}, {1, 2, 3, "acquire", NULL, OP_OK, NULL},
            {1, 4, 5, "release", NULL, OP_OK, NULL}, {2, 6, 7, "acquire", NULL, OP_OK, NULL});
     EXPECT(check_reentrant_mutex, VERDICT_VALID, "held a lock 3 times at once, and no limit is set",
            {1, 0, 1, "acquire", NULL, OP_OK, NULL}, {1, 2, 3, "acquire", NULL, OP_OK, NULL},
            {1, 4, 5, "acquire", NULL, OP_OK, NULL});
-    EXPECT(check_owned_semaphore, VERDICT_INVALID, "process 3 acquired a permit, but all 2 were held",
+    EXPECT(check_owned_semaphore, VERDICT_INVALID, "client 3 acquired a permit, but all 2 were held",
            {1, 0, 1, "acquire", NULL, OP_OK, NULL}, {2, 2, 3, "acquire", NULL, OP_OK, NULL},
            {3, 4, 5, "acquire", NULL, OP_OK, NULL});
 }
@@ -329,9 +329,9 @@ static void test_a_lost_task_needs_proof(void **state) {
     const struct line none_dead = {3, 2002, 2003, "dead-letter", NULL, OP_OK, NULL};
     EXPECT(check_tasks, VERDICT_INVALID, "key k: lost: 7 (1 of 1 messages)", put, empty);
     EXPECT(check_tasks, VERDICT_INVALID, "lost: 7", put, taken, empty, none_dead);
-    EXPECT(check_tasks, VERDICT_UNKNOWN, "1 message is missing, but no process found the dead-letter queue empty", put,
+    EXPECT(check_tasks, VERDICT_UNKNOWN, "1 message is missing, but no client found the dead-letter queue empty", put,
            taken, empty);
-    EXPECT(check_tasks, VERDICT_UNKNOWN, "no process found the queue empty late enough", put, taken,
+    EXPECT(check_tasks, VERDICT_UNKNOWN, "no client found the queue empty late enough", put, taken,
            {3, 900, 901, "dequeue", "1000", OP_OK, NULL}, {3, 902, 903, "dead-letter", NULL, OP_OK, NULL});
     EXPECT(check_tasks, VERDICT_UNKNOWN, "operations with an unknown outcome may have removed that many", put,
            {2, 10, 11, "dequeue", "1000", OP_INFO, NULL}, empty);

@@ -191,7 +191,7 @@ static void final_reads_of_a_counter_have_the_sum(void **state) {
     uint32_t read = add_final(h, 40, I(7));
     expect(h, check_g_counter, VERDICT_VALID, "1 add, 1 final read");
     h->result[read] = I(0);
-    expect(h, check_g_counter, VERDICT_INVALID, "the final read by process 9 returned 0, but the sum of the adds is 7");
+    expect(h, check_g_counter, VERDICT_INVALID, "the final read by client 9 returned 0, but the sum of the adds is 7");
     history_free(h);
 }
 

@@ -74,7 +74,7 @@ static void what_makes_no_sense_is_refused(void **state) {
     assert_int_equal(harrow_history_count(h), 0);
     assert_int_equal(harrow_history_invoke(h, 10, 0, "write", "x", "1"), 0);
     assert_int_equal(harrow_history_invoke(h, 20, 0, "write", "x", "2"), -1);
-    expect_error(h, "process 0 starts an operation while its operation 0 is still open");
+    expect_error(h, "client 0 starts an operation while its operation 0 is still open");
     assert_int_equal(harrow_history_complete(h, 5, 0, "ok", NULL), -1);
     expect_error(h, "time runs backwards: 5 after 10");
     assert_int_equal(harrow_history_complete(h, 20, 0, "maybe", NULL), -1);
@@ -84,7 +84,7 @@ static void what_makes_no_sense_is_refused(void **state) {
     assert_int_equal(harrow_history_complete(h, 20, 0, "info", NULL), 0);
     assert_int_equal(harrow_history_complete(h, 20, 0, "ok", NULL), -1);
     assert_int_equal(harrow_history_invoke(h, 30, 0, "read", "x", NULL), -1);
-    expect_error(h, "process 0 starts an operation after one that ended with info");
+    expect_error(h, "client 0 starts an operation after one with an unknown outcome");
     assert_null(harrow_check(h, "nosuch", NULL));
     expect_error(h, "there is no check \"nosuch\"");
     assert_int_equal(harrow_history_invoke(h, 30, 1, "levitate", "x", NULL), 1);

@@ -248,7 +248,7 @@ static void rejects_stale_read(void **state) {
     write_ok(h, 2, 20 * NS_PER_MS, 30 * NS_PER_MS, 5);
     read_ok(h, 7, 30 * NS_PER_MS + 1200 * NS_PER_MS, 1300 * NS_PER_MS, INT(4));
     expect(h, "register", VERDICT_INVALID,
-           "key x: read by process 7 returned 4, but 5 had been written by process 2 and acknowledged 1.2 s before the "
+           "key x: read by client 7 returned 4, but 5 had been written by client 2 and acknowledged 1.2 s before the "
            "read began");
 }
 
@@ -257,14 +257,14 @@ static void rejects_lost_write(void **state) {
     write_ok(h, 1, 0, 10, 4);
     read_ok(h, 2, 20, 30, NIL);
     expect(h, "register", VERDICT_INVALID,
-           "returned null, but 4 had been written by process 1 and acknowledged 10 ns before the read began");
+           "returned null, but 4 had been written by client 1 and acknowledged 10 ns before the read began");
 }
 
 static void rejects_read_of_a_future_write(void **state) {
     struct history *h = history_new();
     read_ok(h, 2, 0, 10, INT(4));
     write_ok(h, 1, 20, 30, 4);
-    expect(h, "register", VERDICT_INVALID, "returned 4, which process 1 began to write only 10 ns later");
+    expect(h, "register", VERDICT_INVALID, "returned 4, which client 1 began to write only 10 ns later");
 }
 
 static void rejects_read_of_what_nobody_wrote(void **state) {
@@ -280,14 +280,14 @@ static void rejects_non_monotonic_reads(void **state) {
     write_ok(h, 1, 20, 100, 5);
     read_ok(h, 2, 30, 40, INT(5));
     read_ok(h, 3, 50, 60, INT(4));
-    expect(h, "register", VERDICT_INVALID, "but 5, which is newer, had been read by process 2 10 ns before the read");
+    expect(h, "register", VERDICT_INVALID, "but 5, which is newer, had been read by client 2 10 ns before the read");
 }
 
 static void rejects_observed_failed_write(void **state) {
     struct history *h = history_new();
     add_op(h, 1, 0, 10, OP_WRITE, "x", INT(4), OP_FAIL, NIL);
     read_ok(h, 2, 20, 30, INT(4));
-    expect(h, "register", VERDICT_INVALID, "which only a failed write by process 1 tried to write");
+    expect(h, "register", VERDICT_INVALID, "which only a failed write by client 1 tried to write");
 }
 
 static void accepts_info_write_observed_late(void **state) {
@@ -325,7 +325,7 @@ static void rejects_cas_on_another_value(void **state) {
     struct history *h = history_new();
     write_ok(h, 1, 0, 10, 4);
     cas(h, 2, 20, 30, 3, 5, OP_OK);
-    expect(h, "cas-register", VERDICT_INVALID, "cas by process 2 succeeded on 3");
+    expect(h, "cas-register", VERDICT_INVALID, "cas by client 2 succeeded on 3");
 }
 
 static void rejects_two_cas_from_one_value(void **state) {
@@ -341,7 +341,7 @@ static void takes_a_failed_cas_that_saw_a_value_for_a_read(void **state) {
     write_ok(h, 1, 0, 10, 4);
     write_ok(h, 1, 20, 30, 5);
     add_op(h, 2, 40, 50, OP_CAS, "x", history_pair(h, INT(3), INT(9)), OP_FAIL, INT(4));
-    expect(h, "cas-register", VERDICT_INVALID, "cas by process 2 failed because it saw 4, but 5 had been written");
+    expect(h, "cas-register", VERDICT_INVALID, "cas by client 2 failed because it saw 4, but 5 had been written");
     h = history_new();
     write_ok(h, 1, 20, 30, 5);
     cas(h, 2, 40, 50, 3, 9, OP_FAIL);
@@ -440,7 +440,7 @@ static void does_not_guess_about_unknown_operations(void **state) {
     read_ok(h, 1, 20, 30, INT(3));
     struct check_result r = check(h, "kv");
     assert_int_equal(r.verdict, VERDICT_INVALID);
-    assert_string_equal(r.detail, "key x: read by process 1 returned 3, which nobody had written");
+    assert_string_equal(r.detail, "key x: read by client 1 returned 3, which nobody had written");
     check_result_free(&r);
     history_free(h);
     h = history_new();
@@ -459,7 +459,7 @@ static void draws_what_happened(void **state) {
     read_ok(h, 7, 50, 70, INT(4));
     struct check_result r = check(h, "cas-register");
     assert_int_equal(r.verdict, VERDICT_INVALID);
-    assert_non_null(strstr(r.explanation, "process 1      [write 4]\n"));
+    assert_non_null(strstr(r.explanation, "client 1      [write 4]\n"));
     assert_non_null(strstr(r.explanation, "[read -> 4]"));
     assert_null(strstr(r.explanation, "cas 6"));
     check_result_free(&r);
@@ -540,7 +540,7 @@ static void a_hard_key_hides_no_violation_on_another(void **state) {
     struct check_result r;
     check_linearizable(h, model_find("counter"), &(struct check_options){.deadline_ms = 1600}, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
-    assert_non_null(strstr(r.detail, "key y: read by process 1 returned 399"));
+    assert_non_null(strstr(r.detail, "key y: read by client 1 returned 399"));
     check_result_free(&r);
     history_free(h);
 }

@@ -196,7 +196,7 @@ static void large_histories_with_stale_reads_are_valid(void **state) {
 static void a_lost_key_in_a_large_history_is_invalid(void **state) {
     struct history *h = store_history(1, 2000, 20, 0);
     add(h, CLIENTS - 1, 1000000, 1000001, OP_READ, "k3", 0, 0, OP_OK);
-    expect(h, NULL, VERDICT_INVALID, "no order that keeps the order of each process");
+    expect(h, NULL, VERDICT_INVALID, "no order that keeps the order of each client");
 }
 
 static void the_search_is_unknown_at_its_budget(void **state) {

@@ -343,10 +343,10 @@ static void test_a_log_names_the_anomaly(void **state) {
 
 static void test_a_log_has_messages_in_the_order_of_their_sender(void **state) {
     EXPECT(check_log, VERDICT_INVALID,
-           "nonmonotonic-send: process 149 sent 7 to key 1 and then 8, which comes before it", 2,
+           "nonmonotonic-send: client 149 sent 7 to key 1 and then 8, which comes before it", 2,
            {0, 1, "send", "p1", "[[\"send\",1,7]]", "[[\"send\",1,[5,7]]]"},
            {2, 3, "send", "p1", "[[\"send\",1,8]]", "[[\"send\",1,[3,8]]]"});
-    EXPECT(check_log, VERDICT_INVALID, "int-nonmonotonic-send: process 0 sent 7 to key 1 and then 8", 1,
+    EXPECT(check_log, VERDICT_INVALID, "int-nonmonotonic-send: client 0 sent 7 to key 1 and then 8", 1,
            {0, 1, "send", NULL, "[[\"send\",1,7],[\"send\",1,8]]", "[[\"send\",1,[5,7]],[\"send\",1,[3,8]]]"});
 }
 
@@ -365,18 +365,18 @@ static void test_operations_of_a_log_may_end_without_success(void **state) {
     EXPECT(check_log, VERDICT_INVALID, "inconsistent-offsets: offset 0 has 7 of key 1", 3,
            {0, 1, "send", NULL, sends, partial_result, .info = true}, SEND(2, 9, 0),
            {4, 5, "poll", "p1", "[[\"poll\"]]", "[[\"poll\",[[2,[[0,8]]]]]]"});
-    EXPECT(check_log, VERDICT_INVALID, "poll-skip: process 149 polled 7 from key 1 and then 9, but not 8 between them",
+    EXPECT(check_log, VERDICT_INVALID, "poll-skip: client 149 polled 7 from key 1 and then 9, but not 8 between them",
            0, SEND(0, 7, 0), SEND(2, 8, 1), SEND(4, 9, 2), POLL(6, "p1", "[[0,7]]"),
            {8, 9, "poll", "p1", "[[\"poll\"]]", "[[\"poll\",[[1,[[2,9]]]]]]", .failed = true},
            POLL(10, "p1", "[[1,8],[2,9]]"));
 }
 
 static void test_a_process_polls_a_log_without_gaps(void **state) {
-    EXPECT(check_log, VERDICT_INVALID, "poll-skip: process 149 polled 7 from key 1 and then 9, but not 8 between them",
+    EXPECT(check_log, VERDICT_INVALID, "poll-skip: client 149 polled 7 from key 1 and then 9, but not 8 between them",
            0, SEND(0, 7, 0), SEND(2, 8, 1), SEND(4, 9, 2), POLL(6, "p1", "[[0,7]]"), POLL(8, "p1", "[[2,9]]"),
            POLL(10, "p2", "[[1,8]]"));
     EXPECT(check_log, VERDICT_INVALID,
-           "nonmonotonic-poll: process 149 polled 8 from key 1 and then 7, which comes before", 0, SEND(0, 7, 0),
+           "nonmonotonic-poll: client 149 polled 8 from key 1 and then 7, which comes before", 0, SEND(0, 7, 0),
            SEND(2, 8, 1), POLL(6, "p1", "[[1,8]]"), {7, 8, "assign", "p1", "[2,1]", "[2,1]"}, POLL(9, "p1", "[[0,7]]"));
     EXPECT(check_log, VERDICT_INVALID, "int-poll-skip: operation 4 polled 7 from key 1 and then 9, but not 8", 0,
            SEND(0, 7, 0), SEND(2, 8, 1), SEND(4, 9, 2), {5, 6, "subscribe", "p1", "[1]", "[1]"},

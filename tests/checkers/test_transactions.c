@@ -285,12 +285,24 @@ static void test_a_cycle_is_described(void **state) {
     assert_string_equal(r.detail,
                         "G-single-item-realtime: not strong-snapshot-isolation; at most strong-read-committed or "
                         "strong-session-serializable");
-    assert_non_null(strstr(r.explanation, "operation 2 of process 3: r y []"));
+    assert_non_null(strstr(r.explanation, "operation 2 of client 3: r y []"));
     assert_non_null(strstr(r.explanation, "had ended 30 ns before"));
     assert_non_null(strstr(r.explanation, "read y in its initial state, and "));
     assert_int_equal(r.ops_count, 2);
     assert_int_equal(r.ops[0], 0);
     assert_int_equal(r.ops[1], 2);
+    check_result_free(&r);
+    history_free(h);
+}
+
+static void test_an_allowed_anomaly_is_not_given_as_a_reason(void **state) {
+    struct history *h = transactions_by_hand("!az1; rz1; rx ay1; ry ax1", LISTS);
+    struct check_result r = check(h, LISTS, "snapshot-isolation");
+    assert_string_equal(r.detail, "G1a: not read-committed; at most strong-read-uncommitted; also found, but not a "
+                                  "reason against snapshot-isolation: G2-item");
+    check_result_free(&r);
+    r = check(h, LISTS, "read-atomic");
+    assert_string_equal(r.detail, "G1a: not read-atomic; also found, but not a reason against read-atomic: G2-item");
     check_result_free(&r);
     history_free(h);
 }
@@ -516,6 +528,7 @@ int main(void) {
         cmocka_unit_test(test_each_causal_pattern_is_named),
         cmocka_unit_test(test_what_is_right_is_valid),
         cmocka_unit_test(test_a_cycle_is_described),
+        cmocka_unit_test(test_an_allowed_anomaly_is_not_given_as_a_reason),
         cmocka_unit_test(test_an_order_by_time_is_described_with_its_witnesses),
         cmocka_unit_test(test_what_does_not_fit_is_unknown),
         cmocka_unit_test(test_plain_operations_are_transactions_of_one),

@@ -179,7 +179,7 @@ static void append_finds(change_function *change, bool last_only, const char *sa
 }
 
 static void append_finds_lost(void **state) {
-    append_finds(without, false, "was acknowledged, but is missing from a read by process");
+    append_finds(without, false, "was acknowledged, but is missing from a read by client");
     append_finds(cut_before, false, "lost");
 }
 
@@ -203,7 +203,7 @@ static void append_finds_divergence(void **state) {
     add_op(h, 3, 0, 50, OP_READ, "x", NIL, OP_OK, history_list(h, (const struct value[]){INT(2)}, 1));
     add_op(h, 3, 60, 70, OP_READ, "x", NIL, OP_OK, history_list(h, (const struct value[]){INT(1), INT(2)}, 2));
     expect(h, check_append, VERDICT_INVALID,
-           "key x: read by process 3 returned 2 where the longest read, by process 3, has another element (in all: 1 "
+           "key x: read by client 3 returned 2 where the longest read, by client 3, has another element (in all: 1 "
            "diverging)");
     history_free(h);
 }
@@ -227,13 +227,13 @@ static void append_finds_stale_and_future_reads(void **state) {
     add_op(h, 2, 20, 30, OP_READ, "x", NIL, OP_OK, NIL);
     add_op(h, 2, 40, 50, OP_READ, "x", NIL, OP_OK, one);
     expect(h, check_append, VERDICT_INVALID,
-           "key x: read by process 2 lacks 1, whose append by process 1 was acknowledged 10 ns before it began");
+           "key x: read by client 2 lacks 1, whose append by client 1 was acknowledged 10 ns before it began");
     history_free(h);
     h = history_new();
     one = history_list(h, (const struct value[]){INT(1)}, 1);
     add_op(h, 2, 0, 10, OP_READ, "x", NIL, OP_OK, one);
     add_op(h, 1, 30, 60, OP_APPEND, "x", INT(1), OP_OK, NIL);
-    expect(h, check_append, VERDICT_INVALID, "returned 1, whose append by process 1 began only 20 ns later");
+    expect(h, check_append, VERDICT_INVALID, "returned 1, whose append by client 1 began only 20 ns later");
     history_free(h);
     h = history_new();
     one = history_list(h, (const struct value[]){INT(1)}, 1);
@@ -241,7 +241,7 @@ static void append_finds_stale_and_future_reads(void **state) {
     add_op(h, 2, 20, 30, OP_READ, "x", NIL, OP_OK, one);
     add_op(h, 3, 40, 50, OP_READ, "x", NIL, OP_OK, NIL);
     expect(h, check_append, VERDICT_INVALID,
-           "lacks elements that a read by process 2 had returned 10 ns before it began");
+           "lacks elements that a read by client 2 had returned 10 ns before it began");
     history_free(h);
 }
 
@@ -295,7 +295,7 @@ static void counter_allows_for_info(void **state) {
     h->result[read] = INT(3);
     expect(h, check_counter, VERDICT_VALID, NULL);
     h->result[read] = INT(2);
-    expect(h, check_counter, VERDICT_INVALID, "key c: read by process 1 returned 2");
+    expect(h, check_counter, VERDICT_INVALID, "key c: read by client 1 returned 2");
     h->result[read] = INT(9);
     expect(h, check_counter, VERDICT_INVALID, "at most 8");
     history_free(h);
@@ -308,7 +308,7 @@ static void counter_reads_never_lose_an_add(void **state) {
     add_op(h, 3, 15, 25, OP_READ, "c", NIL, OP_OK, NIL);
     uint32_t read = add_op(h, 2, 30, 40, OP_READ, "c", NIL, OP_OK, INT(0));
     add_op(h, 2, 110, 120, OP_READ, "c", NIL, OP_OK, INT(5));
-    expect(h, check_counter, VERDICT_INVALID, "process 2 had read 5 10 ns before it began");
+    expect(h, check_counter, VERDICT_INVALID, "client 2 had read 5 10 ns before it began");
     h->result[read] = INT(5);
     expect(h, check_counter, VERDICT_VALID, NULL);
     history_free(h);

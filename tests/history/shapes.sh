@@ -26,7 +26,7 @@ checked "a record of an info needs no end" 0 '3 operations'
 { record 0 ok write 8 1 1.5 && record 0 ok cas '[1,2]' 2 2 ',"result":false' && record 1 ok read null 3 4; } >history
 checked "times of records may be seconds" 1 'but 8 had been written.* 1.5 s before'
 { record 0 ok write 7 1 5 && record 0 ok write 8 3 9; } >history
-checked "records of one process cannot overlap" 254 'line 2: process 0 starts an operation before'
+checked "records of one process cannot overlap" 254 'line 2: client 0 starts an operation before'
 { record 0 ok read 7 5 5 && record 0 ok write 7 5 5; } >history
 checked "records that only the file orders are named" 1 'equal times were taken in the order of the file'
 record 0 ok write 7 5 1 >history
@@ -52,7 +52,7 @@ done
 run convert history -o converted
 checked "so no timeout is judged by its positions" 2 'no times' converted
 { op add 4 && op read nil '[4]' && op read nil '[]'; } >history
-checked "nor in a table of operations" 1 ' process +node +f .*began some time before'
+checked "nor in a table of operations" 1 ' client +node +f .*began some time before'
 expect "which has no column of durations" [ "${out/took/}" = "$out" ]
 { op add 4 && op read nil '[4]'; } >history
 checked "nor latencies" 2 'has no times' history --model stable-latency

@@ -266,7 +266,7 @@ static void a_history_txt_that_is_cut_anywhere_is_a_shorter_history(void **state
 static void what_a_history_txt_cannot_say_is_refused_with_its_line(void **state) {
     static const char *const refused[][2] = {
         {TXT_EVENT("0", "invoke", "read", "nil") "\n" TXT_EVENT("1", "ok", "read", "1") "\n",
-         "h:2: process 1 has no open operation that this ok could end; the invoke event is missing"},
+         "h:2: client 1 has no open operation that this ok could end; the invoke event is missing"},
         {"0\t:invoke\n", "h:1: the line ends too early"},
         {TXT_EVENT("0", "begin", "read", "nil") "\n", "h:1: :type must be :invoke, :ok, :fail or :info"},
         {TXT_EVENT("0", "invoke", "write", "[1") "\n", "h:1: the text ends in the middle of a value"},

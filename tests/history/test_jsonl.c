@@ -264,16 +264,16 @@ static const struct {
 } refused[] = {
     {END(3, ok, write, "1", 5) INVOKE(3, write, "1", 6), ":2: earlier operations ended without an invocation"},
     {INVOKE(3, write, "1", 5) END(3, ok, write, "1", 6) END(3, ok, write, "1", 7),
-     ":3: process 3 has no open operation"},
+     ":3: client 3 has no open operation"},
     {INVOKE(3, write, "1", 5) "\n" INVOKE(3, write, "1", 5),
-     ":3: process 3 starts an operation before its operation of line 1"},
+     ":3: client 3 starts an operation before its operation of line 1"},
     {INVOKE(3, write, "1", 5) END(3, info, write, "1", 6) END(3, ok, write, "1", 7),
-     ":3: process 3 ends an operation that already ended with the info event in line 2"},
+     ":3: client 3 ends an operation that already ended with the info event in line 2"},
     {INVOKE(3, write, "1", 5) END(3, ok, write, "1", 4), ":2: time decreases to 4, after 5 in line 1"},
-    {INVOKE(3, write, "1", 5) END(3, ok, read, "1", 5), ":2: process 3 ends \"read\", but invoked \"write\" in line 1"},
+    {INVOKE(3, write, "1", 5) END(3, ok, read, "1", 5), ":2: client 3 ends \"read\", but invoked \"write\" in line 1"},
     {"{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"key\":\"a\"}\n"
      "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"key\":\"b\"}\n",
-     ":2: process 0 ends an operation with a key that differs from the one it invoked in line 1"},
+     ":2: client 0 ends an operation with a key that differs from the one it invoked in line 1"},
     {"{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"key\":\"1\"}\n"
      "{\"process\":1,\"type\":\"invoke\",\"f\":\"read\",\"key\":1}\n",
      ":2: the key 1 is a number here, but a string earlier; use the same type everywhere"},

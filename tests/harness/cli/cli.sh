@@ -133,7 +133,7 @@ JSON
 run check stale.jsonl --model register
 expect_status "a stale read is invalid: status 1" 1
 expect_says "and the verdict says so" "$out" '^verdict +invalid$'
-expect_says "and shows where the longest valid order ends" "$out" 'read -> 1 by process 0 +would return 2, not 1$'
+expect_says "and shows where the longest valid order ends" "$out" 'read -> 1 by client 0 +would return 2, not 1$'
 run check stale.jsonl --model register --html stale.html
 expect_status "--html does not change the status" 1
 expect "the page is there, whole" grep -q '</html>' stale.html
@@ -188,7 +188,7 @@ return object
 LUA
 run check stale.jsonl --model model.lua
 expect_status "a stale read is invalid by a model in Lua, too" 1
-expect_says "and it says at which operation" "$out" 'model.lua allows includes read -> 1 by process 0$'
+expect_says "and it says at which operation" "$out" 'model.lua allows includes read -> 1 by client 0$'
 seq 60000 | awk '{ for (i = 0; i < 2; i++)
     printf "{\"process\":0,\"type\":\"%s\",\"f\":\"write\",\"key\":%d,\"value\":1}\n",
         i ? "ok" : "invoke", $1 }' >keys.jsonl
@@ -225,7 +225,7 @@ expect_refused "a format that the file does not have" 'etcd.log:1' check etcd.lo
 expect_refused "an unknown format is refused" 'porcupine-kv' check etcd.log --format xml
 expect_refused "convert to a format that is only read" 'jsonl' convert etcd.log --to porcupine-etcd
 printf '[{:process 0 :type :invoke :f :read}\n {:process 1 :type :ok :f :read}]' >bad.edn
-expect_refused "EDN that makes no sense is refused with its line" 'bad.edn:2: process 1' check bad.edn
+expect_refused "EDN that makes no sense is refused with its line" 'bad.edn:2: client 1' check bad.edn
 printf '[{:process 0 :type :invoke :f :read}\n {:process 0 :type :ok :f :re' >cut.edn
 run check cut.edn
 expect_says "the truncated end of an EDN file is skipped with a note" "$out" '1 operation; the last line is incomplete'

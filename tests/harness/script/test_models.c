@@ -175,7 +175,7 @@ static void names_the_first_operation_that_fits_in_no_order(void **state) {
         struct check_result r = check_within(s, h, NULL);
         if (r.verdict == VERDICT_INVALID) {
             invalid++;
-            char *said = xformat(" by process %u", (unsigned)h->process[first_wrong(h)]);
+            char *said = xformat(" by client %u", (unsigned)h->process[first_wrong(h)]);
             assert_non_null(strstr(r.detail, said));
             free(said);
         }
@@ -350,7 +350,7 @@ static void the_explanation_shows_states_and_what_is_refused(void **state) {
     struct history *h = overtaking();
     struct check_result r = check_within(s, h, NULL);
     assert_int_equal(r.verdict, VERDICT_INVALID);
-    assert_string_equal(r.detail, "key q: no order that model.lua allows includes dequeue -> 3 by process 1");
+    assert_string_equal(r.detail, "key q: no order that model.lua allows includes dequeue -> 3 by client 1");
     assert_non_null(strstr(r.explanation, "{2, 3}"));
     assert_non_null(strstr(r.explanation, "is not possible in this state"));
     assert_int_equal(r.ops_count, 3);
