@@ -8,7 +8,7 @@ mkdir -p "my harrow/build" home
 (cd "$tree" && tree_files | tar --create --format=posix --exclude build/obj/tests --files-from - \
     build/{flags,files,hot-files,gen,obj}) | tar --extract --directory "my harrow"
 cp "$tree/tests/maelstrom/node.py" home
-awk '/^```/ {inside = $0 == "```lua guest-book.lua"; next} inside' "$tree/docs/start/tutorial.md" >home/guest-book.lua
+awk '/^```/ {inside = $0 == "```lua guest-book.lua"; next} inside' "$tree/docs/guides/write-a-scenario.md" >home/guest-book.lua
 as_ordinary_user "the first commands" || finish
 can "the first commands" 'local|programs' || finish
 home=$temporary/home

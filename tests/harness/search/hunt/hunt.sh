@@ -136,7 +136,7 @@ expect_status "the correct code passes it" 0
 run run small.lua "${mutant[@]}"
 expect_says "the mutant fails in it for the same cause" "$out" '^why +invariants: election quorum'
 expect_says "the report of a failure explains it" "$(cat store/small-*/report.html)" 'where it showed'
-sed -n '/^-- harrow: /,/^}/p' "$tree/docs/guides/hunt.md" >example.lua
+sed -n '/^-- harrow: /,/^}/p' "$tree/docs/guides/debugging.md" >example.lua
 run run example.lua "${mutant[@]}" --no-report
 run explain last --json
 expect "explain --json is JSON" is_json <out.txt
