@@ -403,6 +403,7 @@ end
 
 -- Starts any fault, and returns a handle for stop.
 function Cluster:start(fault)
+  if type(fault) == "number" then core.fail("start: expected a fault, not a number; start_node starts a node") end
   check_fault(fault)
   return { fault = fault, state = fault.start(self), stopped = false }
 end
@@ -410,7 +411,7 @@ end
 -- Ends a fault that start started. Returns how often it had an effect, if that is known.
 function Cluster:stop(handle)
   if type(handle) ~= "table" or not handle.fault then
-    core.fail("stop: expected the handle that start returned, not a " .. type(handle))
+    core.fail("stop: expected the handle that start returned, not a " .. type(handle) .. "; kill stops a node")
   end
   if handle.stopped then return end
   handle.stopped = true
@@ -450,8 +451,8 @@ end
 -- Cuts the links between different groups: partition { {1, 2}, {3, 4, 5} }. The remaining nodes form another group.
 -- Nodes that join later are in the last group. name and filter (a tcpdump expression) are optional.
 function Cluster:partition(groups, name, filter)
-  if type(groups) ~= "table" or #groups == 0 then
-    core.fail("partition: expected a list of groups, as in { {1, 2}, {3, 4, 5} }")
+  if type(groups) ~= "table" or #groups == 0 or name and type(name) ~= "string" then
+    core.fail("partition: expected one list of groups, as in cluster:partition { {1, 2}, {3, 4, 5} }")
   end
   local parts, seen, labels, links = {}, {}, {}, {}
   for i, group in ipairs(groups) do

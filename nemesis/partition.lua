@@ -156,6 +156,9 @@ end
 
 -- Separates the given groups: partition.groups { {1, 2}, {3, 4, 5} }.
 function partition.groups(groups, options)
+  if type(options) == "table" and options[1] then
+    core.fail("partition.groups: expected one list of groups, as in partition.groups { {1, 2}, {3, 4, 5} }")
+  end
   options = options_of("groups", options)
   return {
     name = "partition",

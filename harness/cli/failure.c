@@ -21,10 +21,11 @@ static int store_run(const struct cli *c, struct run_options o, struct run_resul
 
 static void print_shrunk_scenario(const struct cli *c, const struct shrunk *s) {
     FILE *out = cli_out(c);
-    fprintf(out,
-            "\nThe same failure with %lu node%s, %lu fault%s and %lu operation%s, found with %lu run%s in %.1f s\n",
-            s->nodes, plural(s->nodes), s->faults, plural(s->faults), s->ops, plural(s->ops), s->runs, plural(s->runs),
-            s->wall_seconds);
+    uint64_t ops = s->ops - s->final_reads;
+    fprintf(out, "\nThe same failure with %lu node%s, %lu fault%s and %lu operation%s", s->nodes, plural(s->nodes),
+            s->faults, plural(s->faults), ops, plural(ops));
+    if (s->final_reads) fprintf(out, " (and %lu final read%s)", s->final_reads, plural(s->final_reads));
+    fprintf(out, ", found with %lu run%s in %.1f s\n", s->runs, plural(s->runs), s->wall_seconds);
     if (!c->quiet && s->text.size <= PRINTED_SCENARIO_BYTES_MAX) fprintf(out, "%s\n", (char *)s->text.data);
     if (*s->undecided) fprintf(out, "note     this scenario may not pass once the bug is fixed (%s)\n", s->undecided);
 }

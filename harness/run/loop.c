@@ -100,10 +100,10 @@ static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f
 
 static void end_operation(struct runner *r, const struct completion *c);
 
-static void trace_invocation(const struct runner *r, uint32_t op, uint32_t client) {
+static void trace_invocation(const struct runner *r, uint32_t op) {
     const struct history *h = r->history;
     struct buffer line = {0};
-    buffer_printf(&line, "%12.6f  client %u: operation %u begins: %s %s ", (double)now_ns(r) / 1e9, client, op,
+    buffer_printf(&line, "%12.6f  client %u: operation %u begins: %s %s ", (double)now_ns(r) / 1e9, h->process[op], op,
                   history_function_name(h, h->f[op]), history_text(h, h->key[op]));
     history_value_print(h, h->argument[op], &line);
     for (size_t i = 0; i < line.size; i++)
@@ -175,7 +175,7 @@ static bool issue_op(struct runner *r) {
     uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->loop.process[g.client], NODE_NONE, recorded,
                                  g.key, g.argument);
     r->history->final_phase[op] = r->loop.final_phase;
-    if (world_is_traced(r->world)) trace_invocation(r, op, g.client);
+    if (world_is_traced(r->world)) trace_invocation(r, op);
     ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
     r->seen.error_kinds[op] = ERROR_OTHER;
     r->loop.busy[g.client] = 1;

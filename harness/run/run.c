@@ -316,6 +316,21 @@ static void warn_of_worthless_latencies(const struct runner *r, struct run_resul
     texts_free();
 }
 
+/* A hunt need not say this about a drawn scenario, because other seeds pin the clients. */
+static void warn_of_unasked_minority(const struct runner *r, struct run_result *out) {
+    const struct world_config *w = &r->scenario->world;
+    struct service_record record = service_record_of(r);
+    bool pinned = w->clients_pinned || w->clients_stay_on_side;
+    if (out->verdict == VERDICT_INVALID || r->scenario->lists_operations || (pinned && w->clients >= out->nodes))
+        return;
+    if ((r->scenario->drawn && !r->options->rundb) || !clients_left_minorities(&record)) return;
+    char *text = xformat("no client stayed with a node that was cut off, so a stale read there would go unseen; %s",
+                         pinned ? "use a client for each node" : "try --set pinned=true");
+    run_result_warn(out, text);
+    free(text);
+}
+
+/* These are stored with the run, and a batch of runs passes them on. */
 static void collect_warnings(const struct runner *r, struct run_result *out) {
     const struct world *w = r->world;
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
@@ -327,6 +342,11 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     if (r->halt == HALT_CERTAIN)
         run_result_warn(out, "the history was invalid, so the hunt did not wait until the nodes serve and agree again; "
                              "`harrow run` waits");
+    warn_of_unasked_minority(r, out);
+}
+
+/* A batch of runs finds these by itself. */
+static void add_own_warnings(const struct runner *r, struct run_result *out) {
     out->batch_warnings = json_array_size(out->warnings);
     warn_of_leak(out);
     warn_of_worthless_latencies(r, out);
@@ -351,8 +371,9 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     if (r->world->ops->add_final_samples) r->world->ops->add_final_samples(r->world);
     judge_run(r, out);
     out->wall_seconds = (double)(monotonic_ns() - r->record.wall_start_ns) / 1e9;
-    record_finish(r, out);
     collect_warnings(r, out);
+    record_finish(r, out);
+    add_own_warnings(r, out);
     status = 0;
 out:
     if (status) record_failed(r, e->text);

@@ -10,7 +10,6 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "history/import.h"
 #include "reports/reports.h"
 
@@ -163,14 +162,21 @@ static void write_report(struct runner *r, struct run_result *out) {
     run_result_warn(out, warning.text);
 }
 
-/* A replay is interrupted at the same time. The run's options are stored at its start, so they cannot hold it. */
-static int store_interrupt(const struct runner *r, struct error *e) {
+/* Writes a file into the run's folder. */
+static int store_json(const struct runner *r, const char *name, const json_t *content, struct error *e) {
     char folder[4096];
     if (rundb_run_folder(r->options->rundb, r->record.info.run, folder, sizeof folder, e)) return -1;
-    char *path = xformat("%s/interrupt.json", folder), *text = xformat("{\"time_ns\": %lu}\n", r->interrupted_ns);
-    int failed = file_write(path, bytes_str(text)) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
-    free(text);
+    char *path = xformat("%s/%s", folder, name);
+    int failed = json_dump_file(content, path, 0) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
     free(path);
+    return failed;
+}
+
+/* A replay is interrupted at the same time. The run's options are stored at its start, so they cannot hold it. */
+static int store_interrupt(const struct runner *r, struct error *e) {
+    json_t *interrupt = json_pack("{s:I}", "time_ns", (json_int_t)r->interrupted_ns);
+    int failed = store_json(r, "interrupt.json", interrupt, e);
+    json_decref(interrupt);
     return failed;
 }
 
@@ -192,7 +198,8 @@ void record_finish(struct runner *r, struct run_result *out) {
     struct check_row *rows = run_check_rows(out->checks, out->checks_count);
     int failed = rundb_finish(r->options->rundb, &r->record.info, r->history, rows, out->checks_count, &e);
     check_rows_free(rows, out->checks_count);
-    if (failed || (r->interrupted_ns && store_interrupt(r, &e))) {
+    if (failed || (r->interrupted_ns && store_interrupt(r, &e)) ||
+        (out->warnings && store_json(r, "notes.json", out->warnings, &e))) {
         judge_add_unknown(out, "stored", e.text);
         finish_row(r, "done", verdict_name(out->verdict), out->why); /* the report shows the updated row */
     }

@@ -95,6 +95,7 @@ struct shrunk {
     struct run_options options; /* the scenario's options; they point into this struct and the original options */
     struct script_set sets[2 * SETS_MAX];
     uint64_t nodes, faults, ops; /* ops includes the final reads */
+    uint64_t final_reads;        /* the operations beyond those that the file lists; 0 if it has no list */
     uint64_t runs;               /* the number of runs that the search needed */
     bool stopped_early;
     bool passes_now;     /* shrink has failed because the run is no longer invalid */

@@ -1,5 +1,6 @@
 -- Two replicas are dead, and a third has forgotten what a recovery needs: see "Weak dependencies" in
--- docs/internals/epaxos.md. harrow: --target epaxos --seed 7628
+-- docs/internals/epaxos.md.
+-- harrow: --target epaxos --seed 7628
 return {
   nodes = 5, clients = 20, time = 7.6, settle = 36, min_ops = 1, stable = true,
   cluster = { reads = "lease", election_timeout = 0.15, heartbeat = 0.03, snapshot_entries = 8 },

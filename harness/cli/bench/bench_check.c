@@ -231,9 +231,15 @@ static void print_row(FILE *out, const struct row *row, const char *name, bool s
     bool correct = f->verdict == expected_verdict(stale);
     fprintf(out, "%-26s %8u  check %7.1f of %5.0f ms", name, f->operations, f->check_ms, row->check_ms_goal);
     if (f->memory_bytes) fprintf(out, "  parse %6.1f ms  memory %4.0f MiB", f->parse_ms, memory_mib(f));
-    fprintf(out, "  %s%s%s, goal %s\n", verdict_name(f->verdict),
+    fprintf(out, "  %s%s%s, goal %s", verdict_name(f->verdict),
             correct ? "" : ", but another verdict was expected: ", correct ? "" : f->detail,
             meets_goal(row, stale, f) ? "met" : "missed");
+    if (f->check_ms > row->check_ms_goal) fprintf(out, "; the check is too slow");
+    if (row->parse_ms_goal && f->parse_ms > row->parse_ms_goal)
+        fprintf(out, "; parsing may take %.0f ms", row->parse_ms_goal);
+    if (row->memory_mib_goal && memory_mib(f) > row->memory_mib_goal)
+        fprintf(out, "; memory may be %.0f MiB", row->memory_mib_goal);
+    fputc('\n', out);
     fflush(out);
 }
 

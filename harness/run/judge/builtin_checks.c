@@ -12,6 +12,7 @@
 #define LATENESS_EFFECT_NS (10 * NS_PER_S) /* how long a delay of harrow may affect the state of a cluster */
 #define CHANGE_START_NS NS_PER_S           /* a change that has timed out may have spent this long on its start */
 #define FAULTS_NAMED_MAX 3u                /* for each reason to leave faults out */
+#define EXITS_NAMED_MAX 3u
 
 struct check_result invariants_check(const struct runner *r) {
     if (!r->options->invariants || !r->target->transparent) return NOTHING_TO_REPORT;
@@ -384,9 +385,12 @@ struct check_result exits_check(const struct runner *r) {
     for (const struct node_exit *x = r->seen.exits; x < r->seen.exits + r->seen.exits_count; x++) {
         const char *why = explain_exit(r, x);
         if (!why && failures++ == 0) first_failure = x;
+        if (x >= r->seen.exits + EXITS_NAMED_MAX) continue;
         buffer_printf(&all, "%sn%u at %.1f s", all.size ? ", " : "", x->node + 1u, (double)x->time_ns / 1e9);
         if (why) buffer_printf(&all, " (%s)", why);
     }
+    if (r->seen.exits_count > EXITS_NAMED_MAX)
+        buffer_printf(&all, " and %zu more", r->seen.exits_count - EXITS_NAMED_MAX);
     struct check_result out;
     if (first_failure)
         out = check_result_new("exits", VERDICT_INVALID, "no fault explains %zu exit%s", failures, plural(failures));

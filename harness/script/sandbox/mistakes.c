@@ -146,6 +146,24 @@ static void append_text(char *text, size_t size, const char *more) {
     snprintf(text + used, size - used, "%s", more);
 }
 
+/* For these words, the method with the most similar name does something else. */
+static const char *hint_for_method(const char *word) {
+    static const char *const hints[][2] = {
+        {" sleep wait ", "write sleep(SECONDS), without the cluster"},
+        {" restart reboot revive recover restart_node ",
+         "kill(NODE) stops a node, and start_node(NODE) starts it again"},
+        {" crash stop_node shutdown ", "kill(NODE) stops a node, and terminate(NODE) shuts it down"},
+        {" unpause continue ", "resume(NODE) ends a pause"},
+        {" reconnect repair rejoin unpartition ", "heal() ends the faults of links"},
+        {" split cut disconnect ", "isolate(NODE) and partition { {1, 2}, {3, 4, 5} } cut links"},
+    };
+    char spaced[70];
+    snprintf(spaced, sizeof spaced, " %s ", word);
+    for (size_t i = 0; i < sizeof hints / sizeof *hints; i++)
+        if (strstr(hints[i][0], spaced)) return hints[i][1];
+    return NULL;
+}
+
 /* Adds a hint for an unknown method. `name` points into Lua's message, at the name and its closing quote. */
 static void explain_unknown_method(const char *name, char *text, size_t size) {
     char word[64];
@@ -153,8 +171,8 @@ static void explain_unknown_method(const char *name, char *text, size_t size) {
     const char *nearest = nearest_name(word, methods, methods_count);
     if (nearest && strcmp(nearest, word) == 0) { /* the method exists, but was not called on a cluster */
         append_text(text, size, "; call methods of the cluster with a colon: cluster:kill(\"leader\")");
-    } else if (strcmp(word, "sleep") == 0 || strcmp(word, "wait") == 0) {
-        append_text(text, size, "; write sleep(SECONDS), without the cluster");
+    } else if (hint_for_method(word)) {
+        snprintf(text + strlen(text), size - strlen(text), "; %s", hint_for_method(word));
     } else if (nearest) {
         snprintf(text + strlen(text), size - strlen(text), "; did you mean '%s'?", nearest);
     } else {

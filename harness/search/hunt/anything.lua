@@ -304,7 +304,7 @@ end
 
 -- Many clients that are pinned to their nodes, so that some still ask a deposed leader. Not with client programs,
 -- since each is a process.
-local pinned = param("pinned",
+local pinned = given "pinned" ~= "side" and param("pinned", -- "side" is left to the setting of that name
   simple and not quorum and given "sided" ~= "true" and chance(tunable and not leased and 0.3 or 0.7))
 local sided = param("sided", tunable and simple and not pinned and chance(0.3))
 if pinned and sided then error("--set pinned=true and --set sided=true exclude each other", 0) end

@@ -149,9 +149,17 @@ static json_t *replays_of_causes(const struct hunt *h) {
     return replays;
 }
 
+/* If nothing succeeded, the cause is not in single operations. */
+static json_t *untested_json(const struct hunt *h) {
+    json_t *untested = coverage_untested(h->coverage);
+    if (h->ops_ok || json_array_size(untested) == 0) return untested;
+    json_decref(untested);
+    return json_pack("[s]", "everything: the nodes never served an operation");
+}
+
 json_t *hunt_json(const struct hunt *h, int *status) {
     const struct run_batch *b = &h->batch;
-    json_t *untested = coverage_untested(h->coverage), *failures = failures_json(h);
+    json_t *untested = untested_json(h), *failures = failures_json(h);
     const char *why = why_unknown(h, untested);
     enum verdict verdict = h->failed || *why ? VERDICT_UNKNOWN : VERDICT_VALID;
     for (size_t i = 0; i < h->failures_count; i++) verdict = verdict_merge(verdict, h->failures[i].verdict);

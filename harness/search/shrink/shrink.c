@@ -216,6 +216,7 @@ static void fill_shrink_result(const struct search *s, const struct run_options 
     const struct plan *p = &s->best;
     out->nodes = plan_founders(p);
     out->ops = s->result.ops;
+    out->final_reads = p->has_ops && out->ops > p->ops_count ? out->ops - p->ops_count : 0;
     out->faults = p->has_timeline ? p->events_count : p->origin->history->faults_count;
     out->runs = s->spent.runs;
     out->stopped_early = s->stopped_early;

@@ -189,6 +189,12 @@ static void a_nemesis_that_starts_nothing(void **state) {
         "the nemesis returned a fault instead of starting it; write nemesis = every { fault = FAULT }");
     expect_nemesis_error("function(c) return every { fault = partition.halves() } end", "instead of starting it");
     expect_nemesis_error("function(c) c:kil('leader') end", "did you mean 'kill'?");
+    expect_nemesis_error("function(c) c:restart(1) end", "start_node(NODE) starts it again");
+    expect_nemesis_error("function(c) c:start(1) end", "start_node starts a node");
+    expect_nemesis_error("function(c) c:stop(1) end", "kill stops a node");
+    expect_nemesis_error("function(c) c:unpause(1) end", "resume(NODE) ends a pause");
+    expect_nemesis_error("function(c) c:partition({ 1, 2 }, { 3 }) end", "expected one list of groups");
+    expect_nemesis_error("function(c) c:start(partition.groups({ 1, 2 }, { 3 })) end", "expected one list of groups");
     expect_nemesis_error("function(c) c:kill_leader() end", "the methods of a cluster are: add, await, await_leader, ");
     expect_nemesis_error("function(c) sleep('1s') end", "expected a number of seconds, not the string \"1s\"");
     expect_nemesis_error("function(c) sleep() end", "expected a number of seconds, not nothing");

@@ -46,3 +46,5 @@ void service_judge_reads_and_writes(const struct service_record *s, uint64_t wit
 /* Makes a valid result of `latency` unknown if the operations that timed out or failed late could break the limit. */
 void service_review_latency(const struct service_record *s, enum service_when when, uint64_t limit_ns,
                             struct check_result *out);
+/* Whether nodes were cut off from the majority, and each time all clients turned to other nodes. */
+bool clients_left_minorities(const struct service_record *s);

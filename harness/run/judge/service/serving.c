@@ -257,6 +257,35 @@ void judge_minority_refuses(const struct service_record *s, const struct service
     report_unknown_nodes(k, unknown, unknown_ok || (unknown && asked == 0), out);
 }
 
+/* Whether the node is in a minority that clients can still reach. */
+static bool is_cut_off(const struct period *p, uint8_t node) {
+    return has_node(p->members & ~p->unreachable, node) && !may_be_majority(p, p->sides[node]);
+}
+
+/* Clients take a while to leave a node, so only the second half of the time counts. An unknown node may be this one. */
+static bool client_stayed(const struct service_record *s, uint8_t node, uint64_t from_ns, uint64_t to_ns) {
+    for (const struct request *r = s->requests; r < s->requests + s->requests_count && r->sent_ns < to_ns; r++)
+        if (r->ended_ns >= (from_ns + to_ns) / 2 && (r->last_node == node || r->last_node == NODE_NONE)) return true;
+    return false;
+}
+
+bool clients_left_minorities(const struct service_record *s) {
+    size_t count;
+    struct period *periods = periods_of(s, s->end_ns, &count);
+    bool was_cut = false, stayed = false;
+    for (uint8_t node = 0; node < s->nodes; node++) {
+        for (size_t i = 0; i < count && !stayed; i++) {
+            if (!is_cut_off(&periods[i], node)) continue;
+            uint64_t from_ns = periods[i].from_ns;
+            while (i + 1 < count && is_cut_off(&periods[i + 1], node)) i++;
+            was_cut = true;
+            stayed = client_stayed(s, node, from_ns, periods[i].to_ns);
+        }
+    }
+    free(periods);
+    return was_cut && !stayed;
+}
+
 static const char *const when_texts[WHEN_COUNT] = {"in the whole run", "before the first fault", "during faults",
                                                    "after faults"};
 

@@ -78,6 +78,11 @@ LUA
 run hunt cas.lua --seeds 1..3
 expect_status "a hunt in which an operation never succeeded is unknown" 2
 expect_says "and names it" "$out" '^why +the operation cas never succeeded in 3 runs'
+echo 'return { nodes = 3, time = 1, workload = register {}, nemesis = function(c) c:kill("all") end,
+  client = { timeout = 0.1 }, settle = 0.1, cluster = { election_timeout = 100 } }' >dead.lua
+run hunt dead.lua --seeds 1..2
+expect_said "if no operation succeeded, none of them is blamed" 2 'the nodes never served an operation'
+expect_none "(not even the reads)" "$(grep 'the operation read' out.txt || true)"
 
 traced 'every { after = 2, before = 3, min = 0.5, max = 0.5, duration = 1,
     fault = network.loss { p = 1, clients = "only", from = "all" } }' "$(of_faults '#f == 1 and f[1].started == 2.5')"

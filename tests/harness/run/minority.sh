@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# The note that no client stayed with a node that was cut off.
+# Tier: check
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+
+write_scenario() { # fields, fault
+    echo "return { nodes = 5, time = 8, workload = register {}, $1
+      nemesis = function(c) sleep(1) c:during(${2:-partition.one 'leader'}, 5) end }" >s.lua
+}
+expect_no_note() { # what, options
+    run run s.lua --seed 1 --no-report "${@:2}"
+    expect_none "$1" "$(grep 'no client stayed' out.txt || true)"
+    expect_says "(it ran)" "$out" '^verdict +(in)?valid'
+}
+note='no client stayed with a node that was cut off.*--set pinned=true'
+
+write_scenario 'cluster = { reads = "local" },'
+run run s.lua --seed 1 --no-report
+expect_said "a stale read that nobody asks for is valid, with a note" 0 "^note +$note"
+expect "which is stored for the page" grep -Eq "$note" store/*/notes.json
+run run s.lua --seed 1 --no-report --json
+expect_says "the JSON has it" "$(jq -r .warning out.txt)" "^$note"
+run test s.lua --seeds 1..3
+expect "a suite has it once" [ "$(grep -Ec "$note" out.txt)" = 1 ]
+run run s.lua --seed 1 --no-report --set pinned=true
+expect_said "the setting reveals the stale read" 1 '^why +linearizable'
+
+write_scenario ''
+for value in side true; do
+    expect_no_note "clients stay with pinned=$value" --set pinned=$value
+    run run anything --seed 1 --no-report --set pinned=$value
+    expect_status "the default hunt takes that, too" 0
+done
+write_scenario 'client = { timeout = 20, try_timeout = 20 },'
+expect_no_note "so do clients that keep waiting"
+write_scenario '' 'process.kill "leader"'
+expect_no_note "nobody can stay with a dead node"
+write_scenario '' 'partition.isolate("leader", { clients = true })'
+expect_no_note "nor with one that clients cannot reach"
+finish
