@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "reports/internal.h"
+#include "reports/progress.h"
 
 enum { MARK_BYTES = 16, ESCAPED_BYTES_MAX = 8, CHUNK_BYTES = 8192 };
 
@@ -89,11 +90,13 @@ static int write_all(int fd, const char *data, size_t size) {
 static ssize_t write_filtered(void *cookie, const char *data, size_t size) {
     struct filter *f = cookie;
     char chunk[CHUNK_BYTES + MARK_BYTES * ESCAPED_BYTES_MAX];
+    progress_hide();
     for (size_t i = 0; i < size;) {
         size_t used = 0;
         while (i < size && used < CHUNK_BYTES) used += filter_byte(f, (uint8_t)data[i++], chunk + used);
         if (write_all(f->fd, chunk, used)) return 0;
     }
+    if (f->position == AT_LINE_START) progress_resume();
     return (ssize_t)size;
 }
 

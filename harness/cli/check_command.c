@@ -168,6 +168,7 @@ static void check_state_free(struct check_state *k) {
 }
 
 static int load_input(struct cli *c, struct check_state *k, struct error *e) {
+    progress_show("reading the history");
     k->history = harrow_history_new();
     if (!find_history_file(c->arguments[0], &k->name, e)) return -1;
     if (!k->name) return load_stored_run(c, library_history(k->history), &k->info, &k->name, e);
@@ -268,6 +269,7 @@ static harrow_result *retry_with_history_txt(struct cli *c, struct check_state *
 }
 
 static harrow_result *check_history(struct cli *c, struct check_state *k, struct error *e) {
+    progress_show("checking %u operations", harrow_history_count(k->history));
     if (is_lua_file(c->given[OPTION_MODEL])) return check_with_lua_model(c, k, e);
     harrow_result *r = check_with_builtin_model(c, k, e);
     bool undecided_log = r && harrow_result_verdict(r) == HARROW_UNKNOWN && strcmp(harrow_result_check(r), "log") == 0;

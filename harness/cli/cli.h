@@ -9,6 +9,7 @@
 #include "harness/search/run_batch.h"
 #include "history/adapt.h"
 #include "history/import.h"
+#include "reports/progress.h"
 #include "reports/reports.h"
 
 enum option {
@@ -33,7 +34,7 @@ struct cli { /* a parsed command line */
     size_t sweeps_count;
     struct renaming renamings[RENAMINGS_MAX]; /* of --rename and --ignore */
     size_t renamings_count;
-    bool json, quiet;
+    bool json, quiet, verbose;
     struct shard *shard; /* NULL unless this is a shard or a merge */
 };
 

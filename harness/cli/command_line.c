@@ -174,6 +174,17 @@ void options_print(const struct command *k, FILE *out) {
     }
 }
 
+/* A command that has only one option of such a pair also takes it under the other name. */
+static int synonym_of(int option) {
+    static const int pairs[][2] = {
+        {OPTION_SEED, OPTION_SEEDS}, {OPTION_TARGET, OPTION_TARGETS}, {OPTION_OUT, OPTION_OUTPUT}};
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        if (option == pairs[i][0]) return pairs[i][1];
+        if (option == pairs[i][1]) return pairs[i][0];
+    }
+    return option;
+}
+
 /* Returns the option that a word such as -n or --name=value names, or -1 if the command has no such option. */
 static int find_option(const struct command *k, const char *word) {
     const struct option_row *table = options_of(k);
@@ -183,6 +194,7 @@ static int find_option(const struct command *k, const char *word) {
         bool same = is_long ? strlen(table[i].name) == size && memcmp(table[i].name, word + 2, size) == 0
                             : table[i].letter == word[1];
         if (same && accepts_option(k, i)) return i;
+        if (same && table == rows && accepts_option(k, synonym_of(i))) return synonym_of(i);
     }
     return -1;
 }
@@ -199,6 +211,8 @@ static int refuse_option(const struct cli *c, const char *typed, struct error *e
 }
 
 static int refuse_value(const struct option_row *row, const char *value, struct error *e) {
+    if (row == &rows[OPTION_SEED] && strstr(value, ".."))
+        return error_set(e, "this takes one seed, not \"%s\"; harrow hunt and harrow test run many", value);
     if (!row->high)
         return error_set(e, "--%s cannot be \"%s\"; it takes %s: %s", row->name, value, row->value, row->doc);
     return error_set(e, "--%s cannot be \"%s\"; it takes a number from %lu to %lu: %s", row->name, value, row->low,
@@ -263,6 +277,7 @@ int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct
     if (common && c->given[OPTION_HOSTS] && !c->given[OPTION_WORLD]) c->given[OPTION_WORLD] = "local";
     c->json = common && c->given[OPTION_JSON];
     c->quiet = common && c->given[OPTION_QUIET];
+    c->verbose = common && c->given[OPTION_VERBOSE];
     if (c->arguments_count < k->arguments_required)
         return error_set(e, "missing argument: harrow %s %s; see `harrow help %s`", k->name, k->arguments, k->name);
     if (c->arguments_count > arguments_max)
@@ -333,8 +348,7 @@ struct run_batch cli_batch(const struct cli *c) {
                               .for_ns = c->number[OPTION_FOR],
                               .shard = c->shard,
                               .load_source = cli_source_load,
-                              .out = cli_out(c),
-                              .quiet = c->quiet};
+                              .out = cli_out(c)};
 }
 
 struct run_options cli_source_options(struct source *s, const struct cli *c) {

@@ -11,7 +11,7 @@
 #include "harness/worlds/hosts/remote/remote.h"
 #include "targets/node/catalogue.h"
 
-#define OUTPUT_OPTIONS (OPT(QUIET) | OPT(JSON))
+#define OUTPUT_OPTIONS (OPT(QUIET) | OPT(VERBOSE) | OPT(JSON))
 #define HOSTS_OPTIONS (OPT(HOSTS) | OPT(CONNECT) | OPT(LINKS))
 #define SUMMARY_COLUMN 30
 #define COMMANDS_MAX 64
@@ -159,15 +159,27 @@ static void print_completions(char **words, size_t count) {
     }
 }
 
+/* A server, a client or a debugger keeps the terminal to itself. */
+static bool shows_progress(const struct cli *c) {
+    if (c->quiet || word_is_among(c->command->name, "node kv demo maelstrom")) return false;
+    return !c->given[OPTION_DEBUG] && !c->given[OPTION_SHELL];
+}
+
 static int run_command(const char *name, int argc, char **argv) {
     struct error e = {{0}};
     struct cli c = {.command = command_find(name)};
     bool help_asked = false;
     if (!c.command) return refuse_command(name);
     if (options_parse(&c, argc, argv, &help_asked, &e)) return cli_fail(EXIT_USAGE, &c, &e);
-    if (!help_asked) return c.command->run(&c);
-    print_command_help(c.command, stdout);
-    return EXIT_VALID;
+    if (help_asked) {
+        print_command_help(c.command, stdout);
+        return EXIT_VALID;
+    }
+    if (shows_progress(&c)) progress_start();
+    progress_show("harrow %s", name);
+    int status = c.command->run(&c);
+    progress_hide();
+    return status;
 }
 
 int cli_main(int argc, char **argv) {

@@ -11,6 +11,7 @@ static int store_run(const struct cli *c, struct run_options o, struct run_resul
     struct error why = {{0}};
     o.observers.interrupts = repetition_interrupts(&o);
     if (o.observers.interrupts && interrupt_count) return 0;
+    progress_show("storing the shrunk run");
     o.explain = explain_for_report;
     o.report = !c->given[OPTION_NO_REPORT] && interrupt_count < 2;
     o.rundb = cli_open_rundb(c, false, &why);
@@ -60,18 +61,16 @@ static char *replay_command_for(const char *path, const struct run_options *o) {
                                                     .invariants = o->invariants});
 }
 
-static void show_progress(void *line, uint64_t runs, uint32_t faults, uint64_t ops) {
-    progress_line_text(line, "shrinking: %lu runs; %u faults and %lu operations are left", runs, faults, ops);
+static void show_progress(void *unused, uint64_t runs, uint32_t faults, uint64_t ops) {
+    progress_show("shrinking: %lu runs; %u faults and %lu operations are left", runs, faults, ops);
 }
 
 int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, json_t **out, struct error *e) {
     struct shrunk s;
-    struct progress_line line = progress_line_start(c->quiet);
     struct run_result stored = {0};
     const char *write_path = c->given[OPTION_WRITE];
     fflush(cli_out(c));
-    int failed = shrink(o, &(struct shrink_options){cli_jobs(c), c->number[OPTION_RUNS], show_progress, &line}, &s, e);
-    progress_line_clear(&line);
+    int failed = shrink(o, &(struct shrink_options){cli_jobs(c), c->number[OPTION_RUNS], show_progress}, &s, e);
     if (s.passes_now && !target_of(o->target)->runs_in_process) repeat_to_find_difference(cli_out(c), o, NULL);
     if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
     if (failed) return s.interrupted ? 0 : -1;
@@ -130,6 +129,7 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
     struct error e = {{0}}, warning = {{0}};
     struct buffer text = {0};
     char path[PATH_MAX];
+    progress_show("running variants of the failing run");
     json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
     report_explanation_text(x, &text);
     fprintf(cli_out(c), "%s\n", (char *)text.data);
@@ -157,6 +157,7 @@ static int explain_run(struct cli *c, struct replay *r) {
     struct observations seen = {0};
     observations_attach(&seen, &first);
     first.observers.interrupts = &interrupt_at_once;
+    progress_show("repeating the failing run");
     int status = runner_run(runner, &first, &result, &e);
     if (interrupt_count) {
         fprintf(cli_out(c), "interrupted while the failing run was repeated\n");

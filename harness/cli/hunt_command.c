@@ -62,6 +62,7 @@ static bool run_failure_again(const struct cli *c, const struct hunt *h, struct 
     o.report = !c->given[OPTION_NO_REPORT];
     o.rundb = cli_open_rundb(c, false, &e);
     if (!o.rundb) fprintf(stderr, "harrow hunt: cannot store the failing run: %s\n", e.text);
+    progress_show("repeating the failing seed");
     int status = run_once(&o, result, &e);
     if (status || (!is_quick && interrupt_count)) {
         if (status) cli_fail(status, c, &e);

@@ -188,6 +188,8 @@ static int check_test(const struct cli *c, const char *workload) {
     const char *bin = c->given[FLAG_BIN], *suffix = bin ? strrchr(bin, '.') : NULL;
     if (!bin) return cli_usage(c, "test needs --bin FILE, the program of a node");
     if (*bad_variable.text) return cli_usage(c, "%s", bad_variable.text);
+    if (word_is_among(workload, "sim local"))
+        return cli_usage(c, "here -w is the workload, as in Maelstrom; write --world %s", workload);
     if (!word_is_among(workload, WORKLOADS))
         return cli_usage(c, "there is no workload \"%s\"; use one of: " WORKLOADS, workload);
     if (strchr(bin, ':') || (suffix && strcmp(suffix, ".lua") == 0))

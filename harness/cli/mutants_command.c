@@ -14,11 +14,7 @@
 
 int cli_find_failure(const struct cli *c, const struct run_options *o, uint64_t for_ns, struct found *out,
                      struct error *e) {
-    struct hunt h = {{.seeds = {o->seed, SEED_MAX},
-                      .store = cli_rundb_path(c),
-                      .jobs = cli_jobs(c),
-                      .for_ns = for_ns,
-                      .quiet = true},
+    struct hunt h = {{.seeds = {o->seed, SEED_MAX}, .store = cli_rundb_path(c), .jobs = cli_jobs(c), .for_ns = for_ns},
                      *o};
     int failed = hunt_run(&h, e);
     *out =
@@ -124,17 +120,14 @@ static int list_mutants(const struct cli *c) {
 /* Adds a row for each selected mutant. Returns EXIT_VALID if every bug was found at least once. */
 static int hunt_each_mutant(const struct cli *c, json_t *rows) {
     struct error e = {{0}};
-    struct progress_line line = progress_line_start(c->quiet);
     int status = EXIT_VALID;
     const struct mutant *m;
     for (size_t i = 0; (m = mutant_at(i)) && !interrupt_count; i++) {
         if (!cli_names_mutant(c, 0, m)) continue;
-        progress_line_text(&line, "%s on %s", m->id, m->scenario);
         json_t *with = hunt_mutant(c, m, true, &e), *without = with ? hunt_mutant(c, m, false, &e) : NULL;
         json_t *row = mutant_json(m);
         json_object_set_new(row, "with_invariants", with);
         json_object_set_new(row, "without_invariants", without);
-        progress_line_clear(&line);
         if (!without || interrupt_count) {
             json_decref(row);
             return without ? EXIT_UNKNOWN : cli_fail(EXIT_INTERNAL, c, &e);

@@ -106,7 +106,7 @@ void print_failures(FILE *out, const struct failures *f, enum op_status status, 
     if (total == 0) return;
     struct buffer text = {0};
     failures_print(f, status, total, &text);
-    fprintf(out, "    %s: %s\n", status == OP_FAIL ? "failed" : "unknown", (const char *)text.data);
+    fprintf(out, "    %s: %s\n", status == OP_FAIL ? "failed" : "unknown outcome", (const char *)text.data);
     buffer_free(&text);
 }
 
@@ -123,9 +123,11 @@ void print_lost_files(FILE *out, const json_t *files, size_t limit) {
 void print_result(FILE *out, const struct run_result *r, const struct run_options *o, bool brief) {
     bool simulated = !world_is_real_time(o->world);
     if (!brief) {
-        fprintf(out, "%lu operation%s ok, %lu failed, %lu unknown; %lu fault%s; ran for %.1f %sseconds in %.2f s\n",
-                r->ops_ok, plural(r->ops_ok), r->ops_fail, r->ops_info, r->faults, plural(r->faults),
-                r->virtual_seconds, simulated ? "simulated " : "", r->wall_seconds);
+        fprintf(
+            out,
+            "%lu operation%s ok, %lu failed, %lu with unknown outcome; %lu fault%s; ran for %.1f %sseconds in %.2f s\n",
+            r->ops_ok, plural(r->ops_ok), r->ops_fail, r->ops_info, r->faults, plural(r->faults), r->virtual_seconds,
+            simulated ? "simulated " : "", r->wall_seconds);
         print_failures(out, &r->failures, OP_FAIL, r->ops_fail);
         print_failures(out, &r->failures, OP_INFO, r->ops_info);
         if (r->messages.clients)
@@ -144,7 +146,7 @@ void print_result(FILE *out, const struct run_result *r, const struct run_option
     finish_line(out, r->why);
     if (*r->report_path) fprintf(out, "report   %s\n", r->report_path);
     char *replay = run_replay_command(o);
-    fprintf(out, "%-8s %s\n", simulated ? "replay" : "again", replay);
+    fprintf(out, "replay   %s%s\n", replay, simulated ? "" : "  # in real time, so the run will differ");
     free(replay);
 }
 

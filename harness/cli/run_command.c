@@ -6,12 +6,11 @@
 
 #include "base/file.h"
 
-static void show_progress(void *ctx, double fraction, const struct history *h) {
-    struct progress_line *p = ctx;
-    double elapsed = progress_line_seconds(p);
-    double left = fraction > 0.01 ? elapsed / fraction - elapsed : 0;
-    progress_line_text(p, "%3.0f%%  %u operations, %u faults, %.0f s left", fraction * 100, h->count, h->faults_count,
-                       left);
+static void show_progress(void *unused, double fraction, const struct history *h) {
+    if (fraction < 1)
+        progress_show("%.0f %% of the run: %u operations, %u faults", fraction * 100, h->count, h->faults_count);
+    else
+        progress_show("finishing the run, checking %u operations, and writing the report", h->count);
 }
 
 /* Runs and stores the scenario with a trace, and compares further runs with it. */
@@ -34,18 +33,14 @@ static int run_repeatedly(struct cli *c, const struct run_options *o, struct run
 
 static int run_and_print(struct cli *c, struct run_options *o) {
     struct error e = {{0}};
-    struct progress_line line = progress_line_start(c->quiet);
     FILE *out = cli_out(c);
-    if (line.on) {
-        o->progress = show_progress;
-        o->progress_ctx = &line;
-    }
+    o->progress = show_progress;
+    progress_show("preparing and starting the nodes");
     catch_interrupts();
     struct run_result result;
     struct repeats repeats = {0};
     bool repeated = c->given[OPTION_REPEAT];
     int status = repeated ? run_repeatedly(c, o, &result, &repeats, &e) : run_once(o, &result, &e);
-    progress_line_clear(&line);
     if (status) return cli_fail(status, c, &e);
     status = verdict_status(result.verdict);
     print_result(out, &result, o, c->quiet);

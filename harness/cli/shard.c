@@ -75,9 +75,9 @@ static char *read_word(const json_t *item, struct arena *memory) {
 
 static json_t *command_words(const struct cli *c) {
     /* These may differ between shards and between starts. --set and --sweep follow below. */
-    static const int left_out[] = {OPTION_SHARD,     OPTION_OUT,   OPTION_JOBS, OPTION_JUNIT, OPTION_SUMMARY,
-                                   OPTION_JSON,      OPTION_QUIET, OPTION_CSV,  OPTION_WRITE, OPTION_NO_REPORT,
-                                   OPTION_NO_SHRINK, OPTION_SET,   OPTION_SWEEP};
+    static const int left_out[] = {OPTION_SHARD,     OPTION_OUT,   OPTION_JOBS,  OPTION_JUNIT,  OPTION_SUMMARY,
+                                   OPTION_JSON,      OPTION_QUIET, OPTION_CSV,   OPTION_WRITE,  OPTION_NO_REPORT,
+                                   OPTION_NO_SHRINK, OPTION_SET,   OPTION_SWEEP, OPTION_VERBOSE};
     const struct option_row *rows = options_of(c->command);
     json_t *words = json_pack("[s]", c->command->name);
     for (int option = 0; option < OPTIONS_COUNT; option++) {
@@ -141,6 +141,7 @@ static int parse_job(struct cli *job, struct arena *memory, struct merge *m, con
     job->given[OPTION_SHARD] = job->given[OPTION_BASELINE] = NULL;
     job->json = c->json;
     job->quiet = c->quiet;
+    job->verbose = c->verbose;
     job->shard = &m->shard;
     return 0;
 }

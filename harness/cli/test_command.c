@@ -71,7 +71,6 @@ static void on_test(void *ctx, const struct test *t) {
     const struct test_command *k = ctx;
     FILE *out = cli_out(k->c);
     json_t *test = test_json(&k->suite, t, false);
-    progress_line_clear(&k->suite.batch.line);
     if (t->error)
         fprintf(out, "%-36s cannot be run\n", t->name);
     else
@@ -183,7 +182,6 @@ static json_t *collect_cases(const struct suite *s) {
 }
 
 static void print_running(const struct suite *s, FILE *out) {
-    progress_line_clear(&s->batch.line);
     for (size_t i = 0; i < s->count; i++)
         if (s->progress[i].running) fprintf(out, "interrupted; stopping %s\n", s->tests[i]->name);
     fflush(out);

@@ -1,4 +1,4 @@
-/* Counts interrupts, writes results as JSON, and shows the progress line. */
+/* Counts interrupts, and writes results as JSON. */
 #include "harness/run/command.h"
 
 #include <errno.h>
@@ -11,7 +11,6 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/version.h"
-#include "reports/console.h"
 #include "reports/reports.h"
 
 #define JSON_FORMAT (JSON_INDENT(2) | JSON_REAL_PRECISION(9))
@@ -78,7 +77,6 @@ int result_write_json(const char *path, json_t *root, struct error *e) {
     return failed;
 }
 
-#define ERASE_LINE "\r\033[K"
 int result_check_writable(const char *path, struct error *e) {
     struct stat info;
     bool exists = lstat(path, &info) == 0;
@@ -95,29 +93,4 @@ int result_close(FILE *file, const char *path, bool complete, struct error *e) {
     int failed = file_close(file) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
     if ((failed || !complete) && lstat(path, &info) == 0 && S_ISREG(info.st_mode)) unlink(path);
     return failed;
-}
-
-struct progress_line progress_line_start(bool quiet) {
-    return (struct progress_line){!quiet && isatty(STDERR_FILENO), monotonic_ns()};
-}
-
-void progress_line_text(const struct progress_line *p, const char *format, ...) {
-    if (!p->on) return;
-    char line[160];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(line, sizeof line, format, args);
-    va_end(args);
-    fprintf(stderr, "%s%.79s", console_control(ERASE_LINE), line);
-    fflush(stderr);
-}
-
-double progress_line_seconds(const struct progress_line *p) {
-    return (double)(monotonic_ns() - p->start_wall_ns) / 1e9;
-}
-
-void progress_line_clear(const struct progress_line *p) {
-    if (!p->on) return;
-    fputs(console_control(ERASE_LINE), stderr);
-    fflush(stderr);
 }

@@ -1,5 +1,4 @@
-/* Declares the exit statuses, the interrupt handling, the JSON output and the progress line that all commands
- * share. */
+/* Declares the exit statuses, the interrupt handling and the JSON output that all commands share. */
 #pragma once
 
 #include <jansson.h>
@@ -38,12 +37,3 @@ int result_check_writable(const char *path, struct error *e);
 /* Closes a file that a command has written. If a write failed, or if it is not `complete`, removes the file, so that
  * nobody takes it for a whole one. */
 int result_close(FILE *file, const char *path, bool complete, struct error *e);
-
-struct progress_line { /* a status line that is redrawn on standard error, if that is a terminal */
-    bool on;
-    uint64_t start_wall_ns;
-};
-struct progress_line progress_line_start(bool quiet);
-void progress_line_text(const struct progress_line *p, const char *format, ...) PRINTF_LIKE(2, 3);
-double progress_line_seconds(const struct progress_line *p); /* returns the time since progress_line_start */
-void progress_line_clear(const struct progress_line *p);

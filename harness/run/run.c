@@ -369,6 +369,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
         goto out;
     }
     if (r->world->ops->add_final_samples) r->world->ops->add_final_samples(r->world);
+    if (o->progress) o->progress(o->progress_ctx, 1, r->history);
     judge_run(r, out);
     out->wall_seconds = (double)(monotonic_ns() - r->record.wall_start_ns) / 1e9;
     collect_warnings(r, out);

@@ -3,9 +3,11 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/resources.h"
 #include "harness/worlds/hosts/local/namespaces.h"
 #include "harness/worlds/hosts/remote/remote.h"
+#include "reports/progress.h"
 #include "targets/node/catalogue.h"
 
 void scenario_source_free(struct source *s) {
@@ -117,23 +119,27 @@ int prepare_process(const struct run_options *o, struct error *e) {
     return target->runs_in_process ? 0 : prepare_for_programs(e);
 }
 
+double batch_seconds(const struct run_batch *b) {
+    return (double)(monotonic_ns() - b->start_wall_ns) / 1e9;
+}
+
 int batch_run(struct run_batch *b, struct pool p, struct error *e) {
-    b->line = progress_line_start(b->quiet);
+    b->start_wall_ns = monotonic_ns();
     p.jobs = b->jobs;
-    p.deadline_wall_ns = b->for_ns ? b->line.start_wall_ns + b->for_ns : 0;
+    p.deadline_wall_ns = b->for_ns ? b->start_wall_ns + b->for_ns : 0;
     p.totals = &b->totals;
     p.shard = b->shard;
     if (b->shard) b->shard->real_time = b->real_time;
     catch_interrupts();
     int failed = pool_run(&p, e);
-    progress_line_clear(&b->line);
+    progress_show("summing up");
     b->ended = true;
-    b->wall_seconds = progress_line_seconds(&b->line) + (b->shard ? (double)b->shard->spent_ns / 1e9 : 0);
+    b->wall_seconds = batch_seconds(b) + (b->shard ? (double)b->shard->spent_ns / 1e9 : 0);
     return failed;
 }
 
 double batch_seconds_left(const struct run_batch *b, uint64_t runs) {
-    double elapsed = progress_line_seconds(&b->line);
+    double elapsed = batch_seconds(b);
     if (b->for_ns) return (double)b->for_ns / 1e9 - elapsed;
     return b->totals.done ? elapsed / (double)b->totals.done * (double)(runs - b->totals.done) : 0;
 }

@@ -42,17 +42,17 @@ struct run_batch {
     uint64_t for_ns;     /* 0: no time limit */
     struct shard *shard; /* NULL unless this is a shard or a merge */
     int (*load_source)(struct source *s, const char *name, struct error *e);
-    FILE *out;  /* for notes */
-    bool quiet; /* show no progress line */
+    FILE *out; /* for notes */
 
     /* batch_run sets the remaining members. */
-    struct progress_line line;
+    uint64_t start_wall_ns;
     struct pool_totals totals;
     bool ended;
     double wall_seconds; /* includes the earlier starts of a shard */
 };
 /* Runs the work of `p` with the batch's workers, time limit and shard, until it is done or interrupted. */
 int batch_run(struct run_batch *b, struct pool p, struct error *e);
+double batch_seconds(const struct run_batch *b); /* since the start of batch_run */
 /* Estimates the time until so many runs are done, or until the time limit. */
 double batch_seconds_left(const struct run_batch *b, uint64_t runs);
 int batch_status(const struct run_batch *b, enum verdict verdict); /* returns the exit status */

@@ -22,9 +22,9 @@ echoes=$(ten 'f = "echo", value = "x"' 'check("same", function(history)
   return true, "" end)')
 try late "$echoes"
 expect_says "a late reply is not taken for the next request" "$result" \
-    '5 operations ok, 0 failed, 5 unknown.*same valid'
+    '5 operations ok, 0 failed, 5 with unknown outcome.*same valid'
 try repeated "$echoes"
-expect_says "a repeated reply is ignored" "$result" '^0 .*10 operations ok, 0 failed, 0 unknown'
+expect_says "a repeated reply is ignored" "$result" '^0 .*10 operations ok, 0 failed, 0 with unknown outcome'
 try unknown "$echoes"
 expect_says "an unknown in_reply_to is named" "$result" \
     '^[12] .*timeout, after a message whose in_reply_to is no msg_id'

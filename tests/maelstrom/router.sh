@@ -59,7 +59,7 @@ if [ "${1:-check}" = check-all ]; then check_faults local; else check_fault loca
 write_scenario 'partition.halves()'
 run_node fault.lua ./node
 expect_status "the node is valid under a partition" 0
-expect_says "a partition spares the clients" "$err" ' 0 failed, 0 unknown; 1 fault'
+expect_says "a partition spares the clients" "$err" ' 0 failed, 0 with unknown outcome; 1 fault'
 hash=$(field trace_hash <<<"$out")
 UNRELATED=1 run_node fault.lua ./node
 expect "a seed gives one hash, in any environment" [ "${hash:-none}" = "$(field trace_hash <<<"$out")" ]

@@ -5,6 +5,7 @@
 
 #include "harness/cli/bench/bench.h"
 #include "harness/cli/bench/known_bugs.h"
+#include "reports/progress.h"
 
 #define SEEDS_DEFAULT 600u
 #define SEEDS_MAX 100000u
@@ -59,7 +60,6 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
 /* Prints the row of a bug with the totals so far, unless it has one. Returns the row. */
 static json_t *bug_row(struct bug_hunt *h, const struct known_bug *bug, bool found) {
     if (json_object_get(h->bugs, bug->name)) return json_object_get(h->bugs, bug->name);
-    progress_line_clear(&h->batch.line);
     fprintf(h->batch.out, "  %-8s %-10s %9s %6lu %12.0f  %s\n", bug->name, bug->in_mind ? "yes" : "no",
             found ? "found" : "not found", h->seeds, h->cpu_seconds, bug->address);
     fflush(h->batch.out);
@@ -86,8 +86,8 @@ static void on_report(void *ctx, const struct pool_report *r) {
     const struct run_batch *b = &h->batch;
     h->progress->seeds[r->index].reported = true;
     count_seeds(h);
-    progress_line_text(&b->line, "%lu seeds, %zu found, at most %.0f s left", b->totals.done, json_object_size(h->bugs),
-                       batch_seconds_left(b, b->seeds.last - b->seeds.first + 1));
+    progress_show("%lu seeds, %zu found, at most %.0f s left", b->totals.done, json_object_size(h->bugs),
+                  batch_seconds_left(b, b->seeds.last - b->seeds.first + 1));
     h->unknown += !pool_failed(r) && r->verdict == VERDICT_UNKNOWN;
     if (!pool_failed(r) || h->progress->seeds[r->index].bug) return;
     json_t *cause = json_text(*r->cause ? r->cause : r->why);

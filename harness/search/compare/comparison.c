@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "reports/progress.h"
 #include "reports/reports.h"
 #include "targets/node/catalogue.h"
 
@@ -189,7 +190,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
 static void show_progress(void *ctx) {
     const struct work *w = ctx;
     const struct run_batch *b = w->all->batch;
-    progress_line_text(&b->line, "%lu of %lu runs, %.0f s left", b->totals.done, w->due, batch_seconds_left(b, w->due));
+    progress_show("%lu of %lu runs, %.0f s left", b->totals.done, w->due, batch_seconds_left(b, w->due));
 }
 
 static void add_run(struct compare *k, uint32_t side, uint32_t number, struct compared_run *run) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "harness/coverage/coverage.h"
+#include "reports/progress.h"
 
 #define FAILURES_MAX 1000u /* further failures are only counted */
 
@@ -91,8 +92,8 @@ static void show_progress(void *ctx) {
     if (shard_is_part(b->shard)) count = count / b->shard->count + 1;
     char left[48] = "";
     if (b->for_ns || b->totals.done) snprintf(left, sizeof left, ", %.0f s left", batch_seconds_left(b, count));
-    progress_line_text(&b->line, "%lu seeds, %.0f per minute, %lu failed%s", b->totals.done,
-                       (double)b->totals.done / progress_line_seconds(&b->line) * 60, h->failed, left);
+    progress_show("%lu seeds, %.0f per minute, %lu failed%s", b->totals.done,
+                  (double)b->totals.done / batch_seconds(b) * 60, h->failed, left);
 }
 
 int hunt_run(struct hunt *h, struct error *e) {

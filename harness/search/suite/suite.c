@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/embedded.h"
 #include "base/file.h"
+#include "reports/progress.h"
 #include "targets/node/catalogue.h"
 
 #define SEEDS_MAX UINT64_C(1000000000)
@@ -302,8 +303,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
 static void on_tick(void *ctx) {
     const struct suite *s = ctx;
     s->on_tick(s->ctx);
-    progress_line_text(&s->batch.line, "%lu runs in %.0f s", s->batch.totals.done,
-                       progress_line_seconds(&s->batch.line));
+    progress_show("%lu runs", s->batch.totals.done);
 }
 
 int suite_run(struct suite *s) {

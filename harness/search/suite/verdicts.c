@@ -214,7 +214,7 @@ json_t *suite_json(const struct suite *s, bool with_runs) {
     json_t *tests = json_array();
     for (size_t i = 0; i < s->count; i++) json_array_append_new(tests, test_json(s, s->tests[i], with_runs));
     json_t *root = json_pack("{s:s, s:o, s:f}", "verdict", verdict_name(suite_verdict(s)), "scenarios", tests,
-                             "wall_seconds", progress_line_seconds(&s->batch.line));
+                             "wall_seconds", batch_seconds(&s->batch));
     if (s->baseline)
         json_object_set_new(
             root, "baseline",

@@ -66,7 +66,7 @@ check_failures() {
     for world in sim local; do
         run_client 'ready; next; echo "$WORD $id" >&2; echo cause >&2; exit 3' --world $world
         expect_found "$world: a crash makes the operation unknown, with its cause" \
-            'unknown: .*exited with status 3: cause' "$(cat out.txt)"
+            'unknown outcome: .*exited with status 3: cause' "$(cat out.txt)"
         expect_found "$world: the program is started again, and has a log" '^given 2$' "$(cat store/*/client*.log)"
         run_client 'echo first >&2; seq 30000 >/dev/stderr; echo last >/dev/stderr; ready
             while next; do answer "\"type\": \"ok\""; done' --world $world --time 0.5
@@ -74,7 +74,7 @@ check_failures() {
             "$(grep -Ex 'first|30000|last' store/*/client1.log | xargs)"
     done
     run_client 'ready; next; answer "\"type\": \"fail\""; next; echo "hangs in $id" >&2; sleep 1000'
-    expect_found "a hang makes the operation unknown" 'unknown: .*timeout' "$(cat out.txt)"
+    expect_found "a hang makes the operation unknown" 'unknown outcome: .*timeout' "$(cat out.txt)"
     expect_found "and the program is started again" '^hangs in 4$' "$(cat store/*/client*.log)"
 }
 
@@ -87,7 +87,7 @@ check_slow_start() {
     write_client 'sleep 1.2; ready; while next && [ "$id" != 3 ]; do answer "\"type\": \"ok\""; done'
     run_anew fast.lua --target ./idle.lua --time 6
     expect_said "neither the start nor the restart of a program counts as latency" 0 'latency +valid'
-    expect_found "and the program was restarted" 'unknown: .*exited with status 0' "$(cat out.txt)"
+    expect_found "and the program was restarted" 'unknown outcome: .*exited with status 0' "$(cat out.txt)"
     write_client 'sleep 1.2; ready; while next; do answer "\"type\": \"ok\""; done'
     run_anew fast.lua --target ./idle.lua --world local
     expect_found "in real time, the first operation finds the program ready" ' (ok|info)( |$)' \

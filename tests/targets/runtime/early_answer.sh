@@ -34,5 +34,5 @@ return { nodes = 1, time = 1, settle = 1, min_ops = 0, client = { timeout = 0.5 
   workload = register { keys = 1, clients = 1, rate = 2, steady = true, mix = { read = 1 } } }
 END
 timeout -s KILL 60 "$harrow" run s.lua --target ./early.lua --seed 1 --no-report >out.txt 2>&1 || true
-expect_says "the requests time out" "$(cat out.txt)" 'unknown: timeout'
+expect_says "the requests time out" "$(cat out.txt)" 'unknown outcome: timeout'
 finish

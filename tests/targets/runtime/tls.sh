@@ -102,7 +102,7 @@ for by in http tcp; do
     expect_says "$by: another authority is refused" "$(tr '\n' ' ' <out.txt)" ' 0 operations ok.*certificate'
 done
 try by=any --repeat 2
-expect_said "one call receives all records that have arrived" 0 ' ok, 0 failed, 0 unknown'
+expect_said "one call receives all records that have arrived" 0 ' ok, 0 failed, 0 with unknown outcome'
 mkdir a
 cp tls.lua server.py reads.lua a
 cd a

@@ -83,5 +83,5 @@ verdict_of "etcd is not blamed for a lock that the end of the run leaves held" o
     lock-service --target etcd --time 2
 run run old-revisions --target etcd --time 3 --seed 1 --no-report
 expect_says "a write that etcd refuses as compacted has failed" "$out" '^    failed: .*compacted'
-expect "and none of them is unknown" [ "$(grep -c '^    unknown: .*compacted' out.txt)" = 0 ]
+expect "and none of them is unknown" [ "$(grep -c '^    unknown outcome: .*compacted' out.txt)" = 0 ]
 finish

@@ -79,7 +79,7 @@ times_out() {
 }
 
 refuses_after_a_kill() {
-    ! times_out kill sim && grep -q ' 0 failed, 0 unknown; 1 fault' out.txt
+    ! times_out kill sim && grep -q ' 0 failed, 0 with unknown outcome; 1 fault' out.txt
 }
 
 expect "a loss drops datagrams" oddities loss 'network.loss { p = 0.3 }' gap

@@ -89,7 +89,7 @@ return { nodes = 1, time = 2, min_ops = 5, checks = {},
 END
     simulate tools-run.lua --target ./tools.lua
     local first
-    first=$(grep -E "operations ok, 0 failed, 0 unknown" out.txt err.txt || true)
+    first=$(grep -E "operations ok, 0 failed, 0 with unknown outcome" out.txt err.txt || true)
     simulate tools-run.lua --target ./tools.lua --json
     local hash
     hash=$(hash_of)
