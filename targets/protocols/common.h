@@ -29,7 +29,7 @@ static inline bool accept_message(const struct config *c, uint8_t from, bool dec
 #define REPLICA_FUNCTIONS                                                                                              \
     .state_size = state_size, .start = start, .step = step, .probe = probe, .visit = visit, .check = check
 #define PROTOCOL_FUNCTIONS REPLICA_FUNCTIONS, .effects_needed = effects_needed
-/* The same for a protocol whose leader sends its log through flow.h. */
+/* The same for a protocol whose leader sends its log through a struct flow. */
 #define LOG_PROTOCOL_FUNCTIONS                                                                                         \
     .matched = matched, .orders_all = true, .effects_needed = log_effects_needed,                                      \
     .scratch_needed = effects_scratch_for_messages, REPLICA_FUNCTIONS

@@ -1,5 +1,5 @@
-/* What leaders have in common (leadership.h): rounds, leases, transfers, election timers, changes of members, and the
- * reads that wait for a round (read_queue.h). */
+/* What leaders have in common: rounds, leases, transfers, election timers, changes of members, and the
+ * reads that wait for a round. */
 #include "targets/protocols/leadership.h"
 #include "targets/protocols/effects.h"
 #include "targets/protocols/quorum.h"

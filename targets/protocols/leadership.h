@@ -9,7 +9,26 @@
 #pragma once
 
 #include "targets/protocols/chunks.h"
-#include "targets/protocols/read_queue.h"
+
+/* Reads that wait for a round to confirm their index, and for this replica to apply that index. */
+struct read {
+    uint64_t token;
+    uint64_t index; /* must be applied first */
+    uint64_t round; /* must be confirmed first; 0 if none is needed */
+};
+struct read_queue {
+    struct read *items; /* the protocol's memory, read_queue_memory() bytes */
+    uint32_t count, count_max;
+};
+
+size_t read_queue_memory(const struct limits *l);
+void read_queue_init(struct read_queue *q, const struct limits *l, void *memory);
+bool read_queue_is_full(const struct read_queue *q);
+void read_queue_add(struct read_queue *q, uint64_t token, uint64_t index, uint64_t round);
+/* Serves the reads that are ready. Returns the highest round that the others wait for. */
+uint64_t read_queue_serve(struct read_queue *q, uint64_t round_confirmed, uint64_t applied, struct effects *fx);
+/* Refuses all waiting reads, when a leader steps down. */
+void read_queue_drop(struct read_queue *q, struct effects *fx);
 
 enum { ROUNDS_KEPT = 64, QUORUM_OF_MEMBERS = 0 };
 

@@ -13,23 +13,8 @@
  * start() serves the first start and every restart, so no volatile state can survive by accident. Calling it on used
  * memory resets a replica, and copying state_size() bytes clones one.
  *
- * The same concern has the same file in each directory:
- *   NAME.h           the public part: messages, records, the table of rules
- *   NAME_internal.h  the replica's state, and what its files share
- *   NAME.c           start, step, proposals, application; the struct protocol
- *   messages.def     the kinds of messages and their fields (messages.h)
- *   message.c        their header, their checks, and their lines in traces
- *   wireshark.lua    how Wireshark shows them
- *   rules.c          the decisions on which the proof rests, and planted bugs: most of them break one of these
- *   invariants.c     what an outside observer can check; may allocate (invariants.h)
- *   log.c            the log in memory, if the shared log.c does not suit the protocol
- *   election.c       election, and transfer of leadership
- *   replication.c    how entries reach the replicas, and commit
- *   snapshot.c       taking, sending and receiving snapshots
- *   reads.c          reads that need no log entry
- * A concern that needs few lines shares a file with its neighbour. Other files are named after the terms of the
- * protocol's paper. The files beside this header are shared: replicated_log.h, batch.h, flow.h and log_invariants.h
- * serve a log that is one sequence, slots.h a redo log. */
+ * docs/internals/protocols.md describes the files of a protocol. Those beside this header are shared: replicated_log.h
+ * and log_invariants.h serve a log that is one sequence, slots.h and slots_invariants.h a redo log. */
 #pragma once
 
 #include "base/members.h"
@@ -71,7 +56,7 @@ struct config {
     uint32_t snapshot_entries;  /* take a snapshot when this many entries were applied since the last; 0: never */
     uint32_t snapshot_trailing; /* entries kept before a snapshot for followers that lag a little */
     struct limits limits;
-    const void *rules; /* the protocol's table of rules; NULL selects the correct one */
+    const void *rules; /* those of a mutant; NULL selects the correct ones */
     /* Lists the hashes of the keys that a command touches, and returns their number (at most FOOTPRINT_MAX). Two
      * commands interfere if they share a key that at least one of them writes. Needed by protocols that order only
      * interfering commands. */

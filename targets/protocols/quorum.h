@@ -6,6 +6,12 @@
 static inline uint32_t majority_of(uint32_t nodes) {
     return nodes / 2 + 1;
 }
+static inline uint32_t one_too_few(uint32_t nodes) { /* for planted bugs */
+    return nodes - majority_of(nodes);
+}
+static inline uint32_t other_places(const struct config *c) { /* their mask */
+    return mask_of_first(c->nodes) & ~(1u << c->self);
+}
 
 /* Returns the greatest number that at least `quorum` of the values reach. Sorts the values. */
 static inline uint64_t quorum_reaches(uint64_t *values, uint32_t count, uint32_t quorum) {
@@ -26,24 +32,14 @@ _Static_assert(MEMBERS_MAX < 1 << BALLOT_NODE_BITS, "a ballot has room for the n
 static inline uint64_t ballot_of(uint64_t round, uint8_t node) {
     return round << BALLOT_NODE_BITS | node;
 }
-/* Whether a value that was accepted at this ballot replaces the one found so far (Lamport 2001, P2c). */
-static inline bool prefers_highest(uint64_t reported, uint64_t found) {
-    return reported > found;
-}
 static inline uint64_t ballot_round(uint64_t ballot) {
     return ballot >> BALLOT_NODE_BITS;
 }
 static inline uint8_t ballot_node(uint64_t ballot) {
     return ballot & ((1u << BALLOT_NODE_BITS) - 1);
 }
-
-/* Broken rules that the planted bugs of the Paxos family share. */
-static inline uint64_t ballot_of_round(uint64_t round, uint8_t node) {
-    return ballot_of(round, 0);
-}
-static inline uint32_t one_too_few(uint32_t nodes) {
-    return nodes - majority_of(nodes);
-}
-static inline bool first_found(uint64_t reported, uint64_t found) {
-    return found == 0 && reported > 0;
+/* Whether a value that was accepted at the ballot `reported` replaces the one found so far (Lamport 2001, P2c).
+ * `first_stays` is a planted bug. */
+static inline bool replaces_found(uint64_t reported, uint64_t found, bool first_stays) {
+    return reported > found && !(first_stays && found);
 }

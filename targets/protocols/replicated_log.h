@@ -6,13 +6,10 @@
 #pragma once
 
 #include "targets/protocols/effects.h"
+#include "targets/protocols/leadership.h"
 #include "targets/protocols/log.h"
 
-struct leadership;
-
-/* Call in `start`, after log_init. Only the snapshot counts as committed and applied. */
-void log_restore(struct log *log, const struct config *c, const struct durable *d, struct effects *fx);
-/* For a protocol that also uses leadership.h: sets up both in log_start_memory() bytes, and restores the log. */
+/* Sets up both in log_start_memory() bytes, and restores the log. Only the snapshot counts as committed and applied. */
 void log_start(struct log *log, struct leadership *lead, const struct config *c, const struct durable *d, void *memory,
                struct effects *fx);
 size_t log_start_memory(const struct config *c);
@@ -23,6 +20,8 @@ void log_read_vote(struct bytes meta, uint64_t *term, uint8_t *vote);
 
 /* Appends an entry and writes it. Returns false if the log is full. */
 bool log_write(struct log *log, uint64_t term, uint8_t kind, uint64_t token, struct bytes payload, struct effects *fx);
+/* Whether it is more up to date than a log that ends with this entry (Ongaro and Ousterhout 2014, 5.4.1). */
+bool log_is_newer(const struct log *log, uint64_t term, uint64_t index);
 /* Whether a client's command of this size may be appended. If not, answer STATUS_BUSY. */
 bool log_has_room(const struct log *log, const struct config *c, size_t size);
 /* Removes `index` and what follows, and forgets their requests. If `index` is committed, stops the node and returns
@@ -38,20 +37,15 @@ static inline uint64_t log_barrier(const struct log *log, uint64_t index) {
 }
 
 /* Applies the next committed entry, and returns its item. Returns NULL if there is none, or while a snapshot is about
- * to replace the state machine. Call it in a loop, and then log_snapshot_due. */
+ * to replace the state machine. Call it in a loop, and then log_snapshot_if_due. */
 const struct log_item *log_apply_next(struct log *log, struct effects *fx);
 
-/* `sending`: a live replica is catching up from this one. The next snapshot then waits as long as the log has room. */
-bool log_snapshot_due(const struct log *log, const struct config *c, bool sending);
-/* log_snapshot_due, for a replica that may be sending its snapshot through `lead`, which may be NULL. */
-bool log_wants_snapshot(const struct log *log, const struct leadership *lead, const struct config *c, uint64_t now_ns);
-/* Requests a snapshot at `applied`. `header` is the protocol's part, and may be empty. Set `keeps_offer` in the
- * returned effect while a replica catches up (backlog.h). */
-struct effect *log_take_snapshot(struct log *log, const struct config *c, struct bytes header, struct effects *fx);
-/* log_take_snapshot, after log_wants_snapshot with the same `lead`. Sets `keeps_offer` if a replica needs it. */
-void log_take_wanted_snapshot(struct log *log, const struct leadership *lead, const struct config *c, uint64_t now_ns,
-                              struct bytes header, struct effects *fx);
-/* Handles EVENT_SNAPSHOT_TAKEN: compacts the log. Ask log_snapshot_due afterwards: a full log applies nothing more. */
+/* Requests a snapshot at `applied`. The caller may put its header into `bytes` of the effect. */
+struct effect *log_take_snapshot(struct log *log, const struct config *c, struct effects *fx);
+/* The same, but returns NULL unless one is due. `sending` says that a live replica is catching up from this one: the
+ * snapshot then waits as long as the log has room, and leaves the older one on offer (backlog.h). */
+struct effect *log_snapshot_if_due(struct log *log, const struct config *c, bool sending, struct effects *fx);
+/* Handles EVENT_SNAPSHOT_TAKEN: compacts the log. Call log_snapshot_if_due next, since a full log applies nothing. */
 void log_on_snapshot_taken(struct log *log, const struct event *ev);
 
 struct chunk {
@@ -75,3 +69,66 @@ const char *log_check(const struct log *log);
 /* The effects_needed of a step that truncates, fills and applies the log, answers all reads, and sends each replica
  * at most eight messages. */
 uint32_t log_effects_needed(const struct config *c);
+
+/* Consecutive entries in a message. Each is its term (8 bytes), its kind (1), and its payload with the length in front
+ * (4). The protocol's message carries the four fields. */
+struct batch {
+    uint64_t prev_index, prev_term; /* of the entry before the first */
+    uint32_t count;
+    struct bytes data;
+};
+
+/* Packs as many entries after `prev_index` as fit into a message whose other fields take `frame_bytes`. `prev_index`
+ * must not be below log_reach. The data lies in unreserved scratch memory: send it before any other message. */
+struct batch batch_pack(const struct log *log, uint64_t prev_index, const struct config *c, uint32_t frame_bytes,
+                        const struct effects *fx);
+/* Reads the next entry of a batch's data, except for its index. Returns false if it is malformed. */
+bool batch_next(struct reader *r, struct entry *e);
+/* Whether the data holds exactly `count` well-formed entries, whose terms rise from prev_term to at most `term_max`.
+ * Check this when decoding: the functions below rely on it. */
+bool batch_is_valid(const struct batch *b, uint64_t term_max);
+
+/* Whether the log has the entry before the batch. What is compacted is committed, and so agrees with any leader. */
+static inline bool batch_follows(const struct batch *b, const struct log *log) {
+    return b->prev_index <= log->last &&
+           (b->prev_index < log->base_index || log_term(log, b->prev_index) == b->prev_term);
+}
+/* The first index at which a batch that follows the log contradicts it; 0 if there is none. Truncate the log there. */
+uint64_t batch_conflict(const struct batch *b, const struct log *log);
+/* Writes the entries that the log lacks, as far as they fit. Returns the last index at which the log is now known to
+ * equal the sender's. */
+uint64_t batch_write(const struct batch *b, struct log *log, struct effects *fx);
+
+enum { INFLIGHT_MAX = 64 }; /* the greatest limits.inflight_max */
+
+/* A flow decides what to send next to one replica, `m` (Ongaro's thesis, 10.2). It probes until the two logs meet, then
+ * keeps several batches in flight, and falls back on the snapshot if the entries are neither in the log nor in the
+ * backlog. Chunks are sent with chunk_next(&m->snapshot), and their answers go to chunk_answered. */
+enum flow_state {
+    FLOW_PROBE,     /* one batch at a time */
+    FLOW_REPLICATE, /* pipelined */
+    FLOW_SNAPSHOT,  /* receiving chunks */
+};
+struct flow { /* begins as {.next = log.last + 1}, or wherever the logs are known to meet */
+    uint8_t state;
+    bool probe_sent;
+    uint64_t next;
+    uint64_t inflight[INFLIGHT_MAX]; /* the last index of each unanswered batch */
+    uint32_t inflight_first, inflight_count;
+};
+
+/* Returns the next batch, as batch_pack does, and counts it as sent. It is empty if no entries may be sent now; it can
+ * then serve as a heartbeat, whose refusal reveals a lost batch. */
+struct batch flow_next(struct flow *f, struct member *m, const struct log *log, const struct config *c,
+                       uint32_t frame_bytes, const struct effects *fx);
+/* Call at each heartbeat, before flow_next. Returns true if a chunk of the snapshot must be sent. */
+bool flow_on_heartbeat(struct flow *f, struct member *m);
+/* The replica holds the log up to `index`. Raises m->match. Returns false if this changes nothing about what to commit
+ * or send. */
+bool flow_on_match(struct flow *f, struct member *m, const struct log *log, uint64_t index);
+/* The replica has refused the batch after `rejected`. Its hint is log_meeting_point(prev_index, prev_term) in its own
+ * log, and its term there. Returns true if the next batch must be sent now, even an empty one. */
+bool flow_on_refusal(struct flow *f, struct member *m, const struct log *log, uint64_t rejected, uint64_t hint_index,
+                     uint64_t hint_term);
+/* In FLOW_SNAPSHOT: the replica has all that the snapshot holds, up to `index`. Send the next batch, even if empty. */
+void flow_on_installed(struct flow *f, struct member *m, uint64_t index);

@@ -30,19 +30,6 @@ static inline const struct configuration *configuration_of(const struct configur
     return c;
 }
 
-static void configurations_reset(struct configurations *x, const struct observer *o) {
-    x->chosen_count = x->proposed_count = x->former_count = 0;
-    memset(x->incarnation, 0, sizeof x->incarnation);
-    ARRAY_ROOM(x->chosen, x->chosen_count, x->chosen_capacity);
-    x->chosen[x->chosen_count++] = (struct configuration){.members.voters = o->founders};
-}
-
-static void configurations_free(struct configurations *x) {
-    free(x->chosen);
-    free(x->proposed);
-    free(x->former);
-}
-
 /* Checks a configuration that a node is the first to accept at some ballot. Returns its number, from 1. */
 static uint32_t configurations_propose(struct configurations *x, struct observer *o, uint8_t node, uint64_t slot,
                                        struct bytes value) {
@@ -66,17 +53,6 @@ static bool configurations_choose(struct configurations *x, uint64_t slot, uint6
     ARRAY_ROOM(x->chosen, x->chosen_count, x->chosen_capacity);
     x->chosen[x->chosen_count++] = (struct configuration){slot, ballot, x->proposed[number - 1]};
     return true;
-}
-
-/* A new node takes the place. `promised` is what the old one had on its disk. */
-static void configurations_enlist(struct configurations *x, struct observer *o, uint8_t node, uint64_t promised) {
-    ARRAY_ROOM(x->former, x->former_count, x->former_capacity);
-    x->former[x->former_count++] = (struct former_node){node, x->incarnation[node], promised};
-    x->incarnation[node] = o->incarnation[node];
-    for (const struct former_node *f = x->former; f < x->former + x->former_count; f++)
-        if (f->place == node && f->incarnation == x->incarnation[node])
-            invariant_broken(o, "an empty disk is a new member",
-                             "n%u began with an empty disk, again as incarnation %u", node + 1u, f->incarnation);
 }
 
 static bool has_vote(const struct configurations *x, const struct configuration *c, uint32_t node) {
@@ -166,7 +142,9 @@ void slots_observed_free(void *state) {
     }
     map64_free(&x->vote_of);
     map64_free(&x->leader_of);
-    configurations_free(&x->configurations);
+    free(x->configurations.chosen);
+    free(x->configurations.proposed);
+    free(x->configurations.former);
     free(x->votes);
     free(x->chosen);
     free(x);
@@ -180,14 +158,25 @@ static void erase(struct paxos_node *n) {
 
 void slots_observe_enlist(struct observer *o, uint8_t node) {
     struct slots_observed *x = observed(o);
-    configurations_enlist(&x->configurations, o, node, x->node[node].disk_promised);
+    struct configurations *c = &x->configurations;
+    ARRAY_ROOM(c->former, c->former_count, c->former_capacity);
+    c->former[c->former_count++] = (struct former_node){node, c->incarnation[node], x->node[node].disk_promised};
+    c->incarnation[node] = o->incarnation[node];
+    for (const struct former_node *f = c->former; f < c->former + c->former_count; f++)
+        if (f->place == node && f->incarnation == c->incarnation[node])
+            invariant_broken(o, "an empty disk is a new member",
+                             "n%u began with an empty disk, again as incarnation %u", node + 1u, f->incarnation);
     erase(&x->node[node]);
 }
 
 void slots_observe_reset(struct observer *o) {
     struct slots_observed *x = observed(o);
     for (uint32_t i = 0; i < NODES_MAX; i++) erase(&x->node[i]);
-    configurations_reset(&x->configurations, o);
+    struct configurations *c = &x->configurations;
+    c->chosen_count = c->proposed_count = c->former_count = 0;
+    memset(c->incarnation, 0, sizeof c->incarnation);
+    ARRAY_ROOM(c->chosen, c->chosen_count, c->chosen_capacity);
+    c->chosen[c->chosen_count++] = (struct configuration){.members.voters = o->founders};
     map64_clear(&x->vote_of);
     map64_clear(&x->leader_of);
     x->votes_count = 0;
@@ -232,9 +221,8 @@ static void on_chosen(struct observer *o, uint64_t slot, uint64_t ballot, const 
     struct chosen *c = chosen_of(x, slot);
     if (c->ballot && c->hash != hash)
         invariant_broken(o, "one chosen value a slot",
-                         "slot %llu: majorities have accepted two values, at ballots %llu and "
-                         "%llu",
-                         U(slot), U(c->ballot), U(ballot));
+                         "slot %llu: majorities have accepted two values, at ballots %llu and %llu", U(slot),
+                         U(c->ballot), U(ballot));
     if (c->ballot == 0 || ballot < c->ballot) *c = (struct chosen){ballot, hash};
     /* What the old members accepted for later slots is void, and nobody can have learnt it. */
     if (v->configuration && configurations_choose(&x->configurations, slot, ballot, v->configuration))

@@ -157,8 +157,9 @@ static size_t state_size(const struct config *c) {
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
+    static const struct chain_rules correct;
     struct chain_node *r = state;
-    STATE_INIT(r, c, &chain_rules_correct, now_ns);
+    STATE_INIT(r, c, &correct, now_ns);
     log_start(&r->log, &r->lead, c, d, r + 1, fx);
     log_read_vote(d->meta, &r->epoch, &r->vote);
     r->restart_epoch = r->epoch;

@@ -2,7 +2,7 @@
  * Here a majority of the same nodes decides each chain, a chain always has a majority, and the tail confirms its epoch
  * or holds a lease. docs/internals/protocols.md says why this is safe.
  *
- * Public: the wire messages, which the invariants read, and the rules that mutants break. */
+ * Public: the wire messages, which the invariants read, and the planted bugs. */
 #pragma once
 
 #include "targets/protocols/protocol.h"
@@ -65,19 +65,9 @@ struct chain_message {
 size_t chain_message_encode(const struct chain_message *m, uint8_t *out, size_t capacity);
 bool chain_message_decode(struct bytes b, struct chain_message *m);
 
-/* The decisions on which the proof rests, as pure functions. A mutant replaces one of chain_rules_correct. */
-struct chain_rules {
-    /* Does an entry commit when it is on this node's disk? Only at the tail (section 3) */
-    bool (*commits)(const struct order *o, uint8_t node);
-    /* Does this node answer queries? Only the tail (section 3) */
-    bool (*answers_queries)(const struct order *o, uint8_t node);
-    /* May a tail serve, given the epoch of the last entry that it has committed? ("Extending a chain") */
-    bool (*has_history)(uint64_t committed_epoch, uint64_t epoch);
-    /* Does the tail need a lease or a majority's confirmation for a query? */
-    bool (*confirms_epoch)(void);
-    bool ignores_old_lease; /* a planted bug; see rules.c */
+struct chain_rules { /* the planted bugs of mutants.c; all false in correct code */
+    bool all_answer_queries, queries_unconfirmed, serves_without_history, head_commits, ignores_old_lease;
 };
-extern const struct chain_rules chain_rules_correct;
 
 extern const struct protocol chain_protocol;
 extern const struct invariants chain_invariants;

@@ -1,18 +1,10 @@
-/* The private side of chain: the replica's state and the functions that its files share.
- *   chain.c        start, step, epochs, proposals
- *   election.c     how a majority decides an epoch and its chain
- *   master.c       the head detects failures, and shortens and extends the chain; transfer of the head's role
- *   links.c        which nodes reach each other, and the search for a chain among them
- *   replication.c  updates and snapshots down the chain, acknowledgements up
- *   reads.c        queries at the tail, and its lease
- *   message.c      the wire
- *   rules.c        the decisions of the proof, and planted bugs that break them */
+/* Private to chain: the state of a replica, and the functions that its files share. */
 #pragma once
 
 #include "targets/protocols/chain/chain.h"
 #include "targets/protocols/common.h"
-#include "targets/protocols/flow.h"
 #include "targets/protocols/quorum.h"
+#include "targets/protocols/replicated_log.h"
 
 enum { TIMER_ELECTION, TIMER_TICK };
 enum { MESSAGE_FRAME_BYTES = 64 };

@@ -76,11 +76,6 @@ void chain_candidate_tick(struct chain_node *r, struct effects *fx) {
     if (r->epoch == epoch) ask_for_votes(r, fx);
 }
 
-static bool log_suffices(const struct chain_node *r, const struct chain_message *m) {
-    uint64_t own = log_term(&r->log, r->log.last);
-    return m->log_epoch != own ? m->log_epoch > own : m->index >= r->log.last;
-}
-
 static bool has_working_head(const struct chain_node *r, uint8_t candidate) {
     if (r->head == NODE_NONE || r->head == candidate) return false;
     return r->role == ROLE_LEADER || r->now - r->contact_ns < r->c.election_timeout_ns;
@@ -89,11 +84,12 @@ static bool has_working_head(const struct chain_node *r, uint8_t candidate) {
 /* A vote does not wait for a lease that the voter has granted. It reports the lease, and the new head waits. */
 void chain_on_vote_request(struct chain_node *r, uint8_t from, const struct chain_message *m, struct effects *fx) {
     struct chain_message reply = {.kind = CHAIN_VOTE_REPLY, .pre_vote = m->pre_vote};
+    bool log_suffices = !log_is_newer(&r->log, m->log_epoch, m->index);
     if (m->pre_vote) {
-        reply.success = m->epoch > r->epoch && !has_working_head(r, from) && log_suffices(r, m);
+        reply.success = m->epoch > r->epoch && !has_working_head(r, from) && log_suffices;
     } else {
         bool free_to_vote = m->epoch > r->epoch || (m->epoch == r->epoch && r->vote == from);
-        reply.success = free_to_vote && log_suffices(r, m);
+        reply.success = free_to_vote && log_suffices;
         if (m->epoch > r->epoch) chain_follow_epoch(r, m->epoch, reply.success ? from : NODE_NONE, fx);
         sometimes(fx, reply.success, "a node voted for a chain");
     }

@@ -5,11 +5,13 @@
 /* A node that restarts has forgotten its rounds, and could take a late answer for a new one. So it serves no queries in
  * the epoch of its restart, and the head replaces it. */
 static bool serves(const struct chain_node *r) {
-    return r->rules->answers_queries(&r->order, r->c.self) && r->epoch != r->restart_epoch;
+    bool in_chain = order_position(&r->order, r->c.self) < r->order.length;
+    return (r->rules->all_answer_queries ? in_chain : chain_is_tail(r)) && r->epoch != r->restart_epoch;
 }
 
+/* The head's first entry of an epoch follows all that earlier epochs have committed ("Extending a chain"). */
 static bool is_ready(const struct chain_node *r) {
-    return serves(r) && r->rules->has_history(log_term(&r->log, r->log.commit), r->epoch);
+    return serves(r) && (chain_has_worked(r) || r->rules->serves_without_history);
 }
 
 static bool is_unconfirmed(const struct chain_node *r) {
@@ -35,10 +37,10 @@ void chain_serve_queries(struct chain_node *r, struct effects *fx) {
 
 void chain_on_query(struct chain_node *r, uint64_t token, struct effects *fx) {
     uint8_t tail = r->order.length && !chain_is_tail(r) ? order_tail(&r->order) : NODE_NONE;
-    if (serves(r) && !(r->rules->confirms_epoch() && is_unconfirmed(r))) tail = r->c.self;
+    if (serves(r) && (!is_unconfirmed(r) || r->rules->queries_unconfirmed)) tail = r->c.self;
     if (!leadership_takes_read(&r->lead, &r->c, tail, r->log.applied, token, fx)) return;
     sometimes(fx, !is_ready(r), "a query reached a new tail before the history");
-    bool certain = r->now < r->lead.lease_until_ns || !r->rules->confirms_epoch();
+    bool certain = r->now < r->lead.lease_until_ns || r->rules->queries_unconfirmed;
     leadership_add_read(&r->lead, token, r->log.commit, certain);
     chain_serve_queries(r, fx);
 }

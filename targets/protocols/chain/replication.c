@@ -79,8 +79,8 @@ static void acknowledge(struct chain_node *r, struct effects *fx) {
 void chain_advance(struct chain_node *r, struct effects *fx) {
     /* An entry of an earlier epoch could still be replaced, until one of this epoch commits behind it. */
     uint64_t held = chain_held(r);
-    if (r->rules->commits(&r->order, r->c.self) && log_term(&r->log, held) == r->epoch && raise_commit(r, held))
-        acknowledge(r, fx);
+    bool commits = chain_is_tail(r) || (r->rules->head_commits && r->role == ROLE_LEADER);
+    if (commits && log_term(&r->log, held) == r->epoch && raise_commit(r, held)) acknowledge(r, fx);
     EACH_PLACE(to, r->targets) chain_forward(r, (uint8_t)to, false, fx);
     while (log_apply_next(&r->log, fx)) continue;
     chain_snapshot_if_due(r, fx);
@@ -145,8 +145,7 @@ void chain_on_ack(struct chain_node *r, uint8_t from, const struct chain_message
 }
 
 void chain_snapshot_if_due(struct chain_node *r, struct effects *fx) {
-    if (log_wants_snapshot(&r->log, &r->lead, &r->c, r->now))
-        log_take_wanted_snapshot(&r->log, &r->lead, &r->c, r->now, bytes_of(NULL, 0), fx);
+    log_snapshot_if_due(&r->log, &r->c, leadership_sends_snapshot(&r->lead, &r->c, r->log.snapshot_index, r->now), fx);
 }
 
 void chain_on_chunk_reply(struct chain_node *r, uint8_t from, const struct chain_message *m, struct effects *fx) {

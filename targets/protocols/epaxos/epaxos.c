@@ -220,8 +220,9 @@ static void recover_own_instances(struct epaxos *e, struct effects *fx) {
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
+    static const struct epaxos_rules correct;
     struct epaxos *e = state;
-    STATE_INIT(e, c, &epaxos_rules_correct, now_ns);
+    STATE_INIT(e, c, &correct, now_ns);
     epaxos_log_init(e, (uint8_t *)state + ((sizeof *e + 15) & ~(size_t)15));
     outbox_init(e, (uint8_t *)state + sizeof *e + epaxos_log_memory(c));
     recover(e, d, fx);

@@ -4,7 +4,7 @@
  * Egalitarian Paxos" (2019, arXiv 1906.10917). Recovery follows Ryabinin, Gotsman and Sutra, "Making Democracy Work"
  * (OPODIS'25, arXiv 2511.02743), whose Validate is called TryPreAccept here.
  *
- * Public: messages and log records, which the invariants read, and the rules that mutants break. */
+ * Public: messages and log records, which the invariants read, and the planted bugs. */
 #pragma once
 
 #include "targets/protocols/protocol.h"
@@ -105,31 +105,17 @@ struct epaxos_header {
 };
 bool epaxos_header_decode(struct bytes b, uint8_t nodes, struct epaxos_header *h);
 
-/* The decisions on which safety rests, as pure functions. A mutant replaces one of epaxos_rules_correct. */
-struct epaxos_rules {
-    /* The pre-accepts that a fast commit needs, including the leader's: n - e, for the greatest e <= f with n >= 2e + f
-     * - 1 (OPODIS'25). For n = 2F + 1 this is F + floor((F + 1) / 2) (SOSP'13 section 4.4). */
-    uint32_t (*fast_quorum)(uint8_t nodes);
-    /* Do `unchanged` equal answers among `replies` allow a fast commit? (SOSP'13 Figure 2, step 11) */
-    bool (*may_commit_fast)(uint32_t unchanged, uint32_t replies);
-    /* A dependency as merged from two answers (SOSP'13 Figure 2, step 14: the union) */
-    uint32_t (*merge_dependency)(uint32_t mine, uint32_t theirs);
-    /* The ballot that a reply to Prepare reports for its value (Sutra 2019, section 4) */
-    uint32_t (*voted_ballot)(uint32_t promised, uint32_t accepted);
-    /* Does the command leader's answer prove that there was no fast commit? (SOSP'13 4.7; OPODIS'25 Figure 3) */
-    bool (*leader_answered)(bool leader_in_quorum);
-    /* Must recovery check a possibly fast-committed value for conflicts? (SOSP'13 4.4, TryPreAccept) Not if these
-     * pre-accepts and the leader's own are a majority, because one of two such commands has then seen the other. */
-    bool (*must_try)(uint32_t preaccepts, uint8_t nodes);
-    /* May a command execute if it depends on instances up to `number`, and all up to `committed` are committed?
-     * (SOSP'13 4.3.2) */
-    bool (*may_execute)(uint32_t number, uint32_t committed);
-    /* Is a before b in a strongly connected component? (SOSP'13 4.3.2) */
-    bool (*executes_before)(uint64_t seq_a, struct epaxos_id a, uint64_t seq_b, struct epaxos_id b);
-    bool records_no_promise;                      /* a planted bug; see rules.c */
-    bool ignores_conflicts, trusts_own_preaccept; /* planted bugs; see rules.c */
+/* The pre-accepts that a fast commit needs, including the leader's: n - e, for the greatest e <= f with
+ * n >= 2e + f - 1 (OPODIS'25). For n = 2F + 1 this is F + floor((F + 1) / 2) (SOSP'13 section 4.4). */
+static inline uint32_t epaxos_fast_quorum(uint8_t nodes) {
+    uint32_t tolerated = (nodes - 1u) / 2, absent = (nodes - tolerated + 1) / 2;
+    return nodes - (absent < tolerated ? absent : tolerated);
+}
+
+struct epaxos_rules { /* the planted bugs of mutants.c; all false in correct code */
+    bool fast_despite_changes, small_fast_quorum, omits_union, orders_by_seq_alone, executes_early;
+    bool has_one_ballot, never_tries, ignores_leader, ignores_conflicts, trusts_own_preaccept, records_no_promise;
 };
-extern const struct epaxos_rules epaxos_rules_correct;
 
 extern const struct protocol epaxos_protocol;
 extern const struct invariants epaxos_invariants;

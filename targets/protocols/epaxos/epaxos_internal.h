@@ -1,15 +1,4 @@
-/* The private side of epaxos: the replica's state and the functions that its files share.
- *   epaxos.c        start, step, the timer
- *   commit.c        PreAccept, Accept, Commit: phases 1 and 2 (SOSP'13 Figure 2)
- *   recovery.c      explicit prepare and TryPreAccept (SOSP'13 Figure 3, OPODIS'25 Figure 3)
- *   execution.c     strongly connected components of the dependency graph (SOSP'13 4.3.2)
- *   catchup.c       fetching missed commits; taking, sending and receiving snapshots
- *   stability.c     reports of what is executed, and which instances may be forgotten
- *   instances.c     instances in memory, their commands, and their records
- *   interference.c  attributes and conflicts
- *   outbox.c        sending, and batches of the messages of one turn
- *   message.c       the wire, and the records
- *   rules.c         the decisions of the proof, and planted bugs that break them */
+/* Private to epaxos: the state of a replica, and the functions that its files share. */
 #pragma once
 
 #include "targets/protocols/chunks.h"
@@ -182,9 +171,6 @@ static inline bool epaxos_is_unsure(const struct epaxos *e) {
     return e->rows[e->c.self].committed < e->unsure;
 }
 
-/* rules.c */
-uint32_t epaxos_rule_fast_quorum(uint8_t nodes);
-
 /* message.c */
 extern const char *const epaxos_message_names[MESSAGE_KINDS_MAX];
 size_t epaxos_message_describe(struct bytes message, char *out, size_t capacity);
@@ -231,7 +217,7 @@ void epaxos_send(struct epaxos *e, uint8_t to, const struct epaxos_message *m, u
 void epaxos_send_masked(struct epaxos *e, uint16_t to, const struct epaxos_message *m, uint64_t barrier,
                         struct effects *fx);
 static inline uint16_t epaxos_others(const struct epaxos *e) {
-    return (uint16_t)(((1u << e->c.nodes) - 1) & ~(1u << e->c.self));
+    return (uint16_t)other_places(&e->c);
 }
 
 /* epaxos.c */

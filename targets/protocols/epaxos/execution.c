@@ -23,7 +23,7 @@ void execution_advance(struct epaxos *e, uint8_t replica) {
 
 /* Whether the instance is still blocked by the dependency that the last search found. */
 static bool is_blocked(const struct epaxos *e, const struct instance *i) {
-    return !e->rules->may_execute(i->waits_for.number, e->rows[i->waits_for.replica].committed);
+    return i->waits_for.number > e->rows[i->waits_for.replica].committed && !e->rules->executes_early;
 }
 
 /* Looks for a dependency that is not committed. */
@@ -87,17 +87,18 @@ static uint32_t next_edge(struct epaxos *e, struct frame *f) {
     return NO_SLOT;
 }
 
+static bool executes_before(const struct epaxos *e, const struct instance *a, const struct instance *b) {
+    if (a->at.seq != b->at.seq || e->rules->orders_by_seq_alone) return a->at.seq < b->at.seq;
+    return a->id.replica != b->id.replica ? a->id.replica < b->id.replica : a->id.number < b->id.number;
+}
+
 /* Runs what lies on the stack from `first` on, in order. */
 static void execute_component(struct epaxos *e, struct search *s, uint32_t first) {
     uint32_t *slots = e->component + first, count = s->components - first;
     for (uint32_t k = 1; k < count; k++) {
         uint32_t slot = slots[k], at = k;
         const struct instance *i = &e->instances[slot];
-        for (; at > 0; at--) {
-            const struct instance *before = &e->instances[slots[at - 1]];
-            if (!e->rules->executes_before(i->at.seq, i->id, before->at.seq, before->id)) break;
-            slots[at] = slots[at - 1];
-        }
+        for (; at > 0 && executes_before(e, i, &e->instances[slots[at - 1]]); at--) slots[at] = slots[at - 1];
         slots[at] = slot;
     }
     for (uint32_t k = 0; k < count; k++) execute(e, &e->instances[slots[k]], s->fx);

@@ -108,7 +108,7 @@ static void conflict_with(const struct epaxos *e, const struct instance *i, cons
         reply->executed = true;
         return;
     }
-    uint32_t allowed = epaxos_rule_fast_quorum(e->c.nodes) + epaxos_majority(e) - e->c.nodes; /* n - f - e */
+    uint32_t allowed = epaxos_fast_quorum(e->c.nodes) + epaxos_majority(e) - e->c.nodes; /* n - f - e */
     reply->conflict = true;
     reply->committed |= committed;
     reply->outvoted |= other->waiting > allowed;

@@ -32,7 +32,7 @@ static void note_try(struct epaxos *e, struct instance *i, const struct epaxos_a
 
 /* Whether there are so few pre-accepts that a fast commit would have needed all replicas outside the quorum. */
 static bool has_minimal_preaccepts(const struct epaxos *e, const struct proposal *p) {
-    uint32_t crashes = e->c.nodes - epaxos_rule_fast_quorum(e->c.nodes);
+    uint32_t crashes = e->c.nodes - epaxos_fast_quorum(e->c.nodes);
     return mask_count(p->unchanged) + crashes == mask_count(p->quorum);
 }
 
@@ -125,14 +125,14 @@ void recovery_on_waiting(struct epaxos *e, const struct epaxos_message *m) {
 /* OPODIS'25 Figure 3, lines 50 to 63. */
 static void prepare_decide(struct epaxos *e, struct instance *i, struct effects *fx) {
     struct proposal *p = &i->p;
-    uint32_t crashes = e->c.nodes - epaxos_rule_fast_quorum(e->c.nodes);
+    uint32_t crashes = e->c.nodes - epaxos_fast_quorum(e->c.nodes);
     uint32_t preaccepts = mask_count(p->unchanged);
+    bool leader_answered = p->replies >> i->id.replica & 1 && !e->rules->ignores_leader; /* SOSP'13 4.7 */
     if (p->best_status == EPAXOS_ACCEPTED)
         commit_propose(e, i, p->ballot, p->entry_kind, &p->at, fx);
-    else if (e->rules->leader_answered(p->replies >> i->id.replica & 1) || preaccepts == 0 ||
-             preaccepts + crashes < mask_count(p->replies))
+    else if (leader_answered || preaccepts == 0 || preaccepts + crashes < mask_count(p->replies))
         propose_noop(e, i, fx); /* it was not fast-committed, and cannot be now */
-    else if (!e->rules->must_try(preaccepts, e->c.nodes))
+    else if (preaccepts + 1 >= epaxos_majority(e) || e->rules->never_tries) /* the shortcut */
         commit_propose(e, i, p->ballot, ENTRY_COMMAND, &p->original, fx);
     else
         try_preaccept(e, i, fx);
@@ -169,6 +169,11 @@ static uint64_t rounds_to_skip(const struct instance *i) {
     return i->attempts >= 2 && ballot_round(i->refused_by) > ballot_round(i->promised) + 2 ? 32 : 0;
 }
 
+/* The ballot that an answer to Prepare reports for its value (Sutra 2019, section 4). */
+static uint32_t voted_ballot(const struct epaxos *e, const struct instance *i) {
+    return e->rules->has_one_ballot && i->promised > i->accepted ? i->promised : i->accepted;
+}
+
 static void send_prepare(struct epaxos *e, struct instance *i, struct effects *fx) {
     struct epaxos_message m = {.kind = EPAXOS_PREPARE, .id = i->id, .ballot = i->p.ballot};
     epaxos_set_due(e, i);
@@ -178,7 +183,7 @@ static void send_prepare(struct epaxos *e, struct instance *i, struct effects *f
 static void start(struct epaxos *e, struct instance *i, struct effects *fx) {
     uint32_t highest = i->promised > i->refused_by ? i->promised : i->refused_by;
     uint32_t ballot = (uint32_t)ballot_of(ballot_round(highest) + 1 + rounds_to_skip(i), e->c.self);
-    uint32_t voted = e->rules->voted_ballot(i->promised, i->accepted);
+    uint32_t voted = voted_ballot(e, i);
     i->promised = ballot;
     if (i->attempts < UINT8_MAX) i->attempts++;
     epaxos_record(e, i, fx);
@@ -213,7 +218,7 @@ void recovery_on_prepare(struct epaxos *e, uint8_t from, const struct epaxos_mes
         epaxos_send(e, from, &reply, i->written, fx);
         return;
     }
-    reply.accepted = e->rules->voted_ballot(i->promised, i->accepted);
+    reply.accepted = voted_ballot(e, i);
     reply.status = i->status;
     reply.entry_kind = i->entry_kind;
     reply.original = i->original;

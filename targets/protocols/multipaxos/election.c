@@ -22,7 +22,7 @@ static void ask_for_promises(struct multipaxos *p, uint64_t ballot, struct effec
 }
 
 static uint64_t next_ballot(const struct multipaxos *p) {
-    return p->rules->ballot(ballot_round(p->seen) + 1, p->c.self);
+    return ballot_of(ballot_round(p->seen) + 1, p->rules->shares_ballots ? 0 : p->c.self);
 }
 
 /* Proposes a slot again under the new ballot: what phase 1 has found, or else what is accepted here, which is still the
@@ -36,7 +36,7 @@ static bool propose_again(struct multipaxos *p, uint64_t number, struct effects 
         value = slots_value(&p->slots, slot->found_place, &kind);
     else if (slot && slot->ballot)
         value = slots_value(&p->slots, slot->place, &kind);
-    else if (!p->rules->fills_gaps())
+    else if (p->rules->skips_gaps)
         return true;
     sometimes(fx, !found && !(slot && slot->ballot) && number < p->found_top, "a new leader filled a gap");
     p->pending_bytes += value.size;
@@ -218,7 +218,7 @@ static bool merge(struct multipaxos *p, const struct multipaxos_message *m, stru
         uint64_t known = slot ? slot->ballot : 0;
         if (slot && slot->found_for == p->promised && slot->found_place) known = slot->found_ballot;
         if (e.slot > p->found_top) p->found_top = e.slot;
-        if (!p->rules->prefers(e.ballot, known)) continue;
+        if (!replaces_found(e.ballot, known, p->rules->keeps_first_value)) continue;
         struct slot *noted = note_found(p, &e, fx);
         if (!noted) return false;
         noted->found_for = p->promised;

@@ -208,8 +208,9 @@ static size_t state_size(const struct config *c) {
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
+    static const struct multipaxos_rules correct;
     struct multipaxos *p = state;
-    STATE_INIT(p, c, &multipaxos_rules_correct, now_ns);
+    STATE_INIT(p, c, &correct, now_ns);
     slots_init(&p->slots, &c->limits, (uint8_t *)state + sizeof *p);
     leadership_init(&p->lead, &c->limits, (uint8_t *)state + reads_offset(c));
 

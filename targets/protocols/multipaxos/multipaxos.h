@@ -4,7 +4,7 @@
  * leases, reads by a quorum round, catch-up, chunked snapshots, a leader that steps down when it is cut off, and a
  * canvass (pre-vote) that keeps a returning replica from disturbing the leader.
  *
- * Public: the wire messages, which the invariants read, and the rules that mutants break. */
+ * Public: the wire messages, which the invariants read, and the planted bugs. */
 #pragma once
 
 #include "targets/protocols/protocol.h"
@@ -48,29 +48,11 @@ bool multipaxos_decode(struct bytes b, struct multipaxos_message *m);
 bool multipaxos_entry_next(struct reader *r, uint8_t message_kind, struct multipaxos_entry *e);
 void multipaxos_entry_write(struct writer *w, uint8_t message_kind, const struct multipaxos_entry *e);
 
-/* The decisions on which the proof rests, as pure functions. A mutant replaces one of multipaxos_rules_correct. */
-struct multipaxos_rules {
-    /* The ballot of a round: no two replicas have one in common (1998, section 2.2). */
-    uint64_t (*ballot)(uint64_t round, uint8_t node);
-    /* The quorum of phase 2, as leadership.h takes it. It shares a member with any quorum of phase 1 (Howard et al.,
-     * "Flexible Paxos", 2016). */
-    uint32_t (*accept_quorum)(uint32_t voters);
-    /* Does a value reported with this ballot replace the one found so far? (2001, P2c: that of the highest ballot) */
-    bool (*prefers)(uint64_t reported, uint64_t found);
-    /* What an acceptor has promised once it has accepted at this ballot (2001, section 2.2, phase 2b) */
-    uint64_t (*promise_after_accept)(uint64_t promised, uint64_t ballot);
-    /* Does a new leader propose no-ops where it found nothing? (2001, section 3) */
-    bool (*fills_gaps)(void);
-    /* The index that a read waits for, given the commit point and the last slot found in phase 1 (Chandra et al.
-     * 5.2) */
-    uint64_t (*read_from)(uint64_t commit, uint64_t found);
-    /* Is a lease still good now? */
-    bool (*lease_holds)(uint64_t now_ns, uint64_t until_ns);
-    bool counts_old_promises, counts_old_accepts; /* planted bugs; see rules.c */
-    bool insists_on_snapshot;
-    bool ignores_incarnations, keeps_ballot, ignores_snapshot_members;
+struct multipaxos_rules { /* the planted bugs of mutants.c; all false in correct code */
+    bool shares_ballots, keeps_first_value, skips_gaps, counts_old_promises;
+    bool accepts_without_promise, small_quorum, counts_old_accepts, reads_before_found, lease_never_ends;
+    bool insists_on_snapshot, ignores_incarnations, keeps_ballot, ignores_snapshot_members;
 };
-extern const struct multipaxos_rules multipaxos_rules_correct;
 
 extern const struct protocol multipaxos_protocol;
 extern const struct invariants multipaxos_invariants;

@@ -1,12 +1,4 @@
-/* The private side of multipaxos: the replica's state and the functions that its files share.
- *   multipaxos.c   start, step, ballots and roles, proposals, application
- *   election.c     phase 1, both sides: canvass, promises, becoming leader; handing over
- *   replication.c  phase 2, both sides: commit, check of the quorum; reads by a round or a lease
- *   snapshot.c     taking, sending and receiving snapshots
- *   membership.c   changes of the members
- *   message.c      the wire
- *   rules.c        the decisions of the proof, and planted bugs that break them
- * Slots and their log are in targets/protocols/slots.h. */
+/* Private to multipaxos: the state of a replica, and the functions that its files share. */
 #pragma once
 
 #include "targets/protocols/common.h"

@@ -78,7 +78,7 @@ void mp_reset_peer(struct multipaxos *p, uint8_t place) {
 
 void mp_lead(struct multipaxos *p, struct effects *fx) {
     for (uint8_t i = 0; i < p->c.nodes; i++) mp_reset_peer(p, i);
-    p->accept_quorum = p->rules->accept_quorum(mask_count(p->members.voters));
+    p->accept_quorum = p->rules->small_quorum ? one_too_few(mask_count(p->members.voters)) : QUORUM_OF_MEMBERS;
     p->closed = p->stop || !(members_voting(&p->members) >> p->c.self & 1);
     p->recovered_to = p->found_top;
     p->own_next = p->commit + 1;
@@ -201,9 +201,10 @@ void mp_on_accepted(struct multipaxos *p, uint8_t from, const struct multipaxos_
 
 void mp_on_read(struct multipaxos *p, uint64_t token, struct effects *fx) {
     if (!leadership_takes_read(&p->lead, &p->c, p->leader, p->applied, token, fx)) return;
-    uint64_t index = p->rules->read_from(p->commit, p->recovered_to);
-    bool leased =
-        p->c.reads == READ_LEASE && p->rules->lease_holds(p->now, p->lead.lease_until_ns) && !p->lead.lease_forbidden;
+    /* An earlier leader may have got the values chosen that phase 1 has found. */
+    uint64_t index = p->commit > p->recovered_to || p->rules->reads_before_found ? p->commit : p->recovered_to;
+    bool holds = p->now < p->lead.lease_until_ns || (p->rules->lease_never_ends && p->lead.lease_until_ns);
+    bool leased = p->c.reads == READ_LEASE && holds && !p->lead.lease_forbidden;
     if (leadership_add_read(&p->lead, token, index, leased) && !fx->more_events) mp_new_round(p, fx);
     mp_reads_on_round(p, fx);
 }
@@ -222,8 +223,7 @@ bool mp_accept_leader(struct multipaxos *p, uint8_t from, uint64_t ballot, struc
         return false;
     }
     if (ballot > p->promised || p->role != ROLE_FOLLOWER || p->leader != from) {
-        uint64_t promise = p->rules->promise_after_accept(p->promised, ballot);
-        if (promise > p->promised) mp_promise(p, promise, fx);
+        if (!p->rules->accepts_without_promise) mp_promise(p, ballot, fx); /* 2001, section 2.2, phase 2b */
         mp_become_follower(p, from, fx);
     } else {
         mp_reset_election_timer(p, fx);

@@ -3,7 +3,8 @@
 #include "targets/protocols/paxos/paxos_internal.h"
 
 uint64_t px_bound(const struct paxos *p, const struct slot *slot) {
-    return slot ? p->rules->bound(slot->promised, slot->ballot) : 0;
+    if (!slot) return 0;
+    return slot->promised > slot->ballot || p->rules->accepts_without_promise ? slot->promised : slot->ballot; /* P1a */
 }
 
 /* Returns false if the slot is already chosen, or there is no room for it. */

@@ -107,8 +107,9 @@ static void lay_out(struct paxos *p, uint8_t *at) {
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
+    static const struct paxos_rules correct;
     struct paxos *p = state;
-    STATE_INIT(p, c, &paxos_rules_correct, now_ns);
+    STATE_INIT(p, c, &correct, now_ns);
     p->stuck_since_ns = now_ns;
     lay_out(p, state);
     slots_recover(&p->slots, d);

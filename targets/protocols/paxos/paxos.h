@@ -5,7 +5,7 @@
  * its requests to that one. The slots form one sequence, so commands on several keys and sessions work, which they
  * would not with a register per key as in CASPaxos (Rystsov 2018).
  *
- * Public: the wire messages, which the invariants read, and the rules that mutants break. */
+ * Public: the wire messages, which the invariants read, and the planted bugs. */
 #pragma once
 
 #include "targets/protocols/protocol.h"
@@ -44,22 +44,10 @@ bool paxos_decode(struct bytes b, struct paxos_message *m);
 /* Takes the next value of a CHOSEN. */
 bool paxos_value_next(struct reader *r, uint8_t *kind, struct bytes *value);
 
-/* The decisions on which the proof rests, as pure functions. A mutant replaces one of paxos_rules_correct. */
-struct paxos_rules {
-    /* The ballot of a round: no two replicas have one in common (1998, section 2.2). */
-    uint64_t (*ballot)(uint64_t round, uint8_t node);
-    /* Any quorum of phase 1 shares a member with any of phase 2 (Howard et al., "Flexible Paxos", 2016). */
-    uint32_t (*prepare_quorum)(uint32_t nodes);
-    uint32_t (*accept_quorum)(uint32_t nodes);
-    /* Does a value reported with this ballot replace the one found so far? (2001, P2c: that of the highest ballot) */
-    bool (*prefers)(uint64_t reported, uint64_t found);
-    /* The lowest ballot that an acceptor answers, given what it promised and accepted (2001, section 2.2, P1a) */
-    uint64_t (*bound)(uint64_t promised, uint64_t accepted);
-    /* The slot that a replica reports for a read, given its last accepted slot and its last chosen one */
-    uint64_t (*read_to)(uint64_t accepted, uint64_t chosen);
-    bool counts_old_promises, reuses_read_rounds; /* planted bugs; see rules.c */
+struct paxos_rules { /* the planted bugs of mutants.c; all false in correct code */
+    bool shares_ballots, keeps_first_value, counts_old_promises, accepts_without_promise, small_quorum;
+    bool reads_ignore_accepts, reuses_read_rounds;
 };
-extern const struct paxos_rules paxos_rules_correct;
 
 extern const struct protocol paxos_protocol;
 extern const struct invariants paxos_invariants;

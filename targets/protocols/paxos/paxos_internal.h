@@ -1,22 +1,12 @@
-/* The private side of paxos: the replica's state and the functions that its files share.
- *   paxos.c        start, step, application
- *   batches.c      waiting requests, offers of them to another proposer, and the values that they form
- *   proposer.c     both phases for the first slot that is not known to be chosen, and the wait after a refusal
- *   acceptor.c     the other side of both
- *   learner.c      recording chosen values, and fetching missed ones
- *   snapshot.c     taking, sending and receiving snapshots
- *   reads.c        reads by asking a quorum
- *   message.c      the wire
- *   rules.c        the decisions of the proof, and planted bugs that break them
- * Slots and their log are in targets/protocols/slots.h. */
+/* Private to paxos: the state of a replica, and the functions that its files share. */
 #pragma once
 
 #include "targets/protocols/backlog.h"
 #include "targets/protocols/chunks.h"
 #include "targets/protocols/common.h"
+#include "targets/protocols/leadership.h"
 #include "targets/protocols/paxos/paxos.h"
 #include "targets/protocols/quorum.h"
-#include "targets/protocols/read_queue.h"
 #include "targets/protocols/slots.h"
 #include "targets/protocols/text.h"
 
@@ -128,19 +118,11 @@ uint64_t px_bound(const struct paxos *p, const struct slot *slot); /* the lowest
 /* learner.c */
 void px_learn(struct paxos *p, uint8_t kind, struct bytes value, struct effects *fx); /* slot commit + 1 */
 void px_on_chosen(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx);
-void px_fetch(struct paxos *p, uint8_t from, struct effects *fx); /* from slot commit + 1 on */
 void px_on_fetch(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx);
 /* Sends the values that fit into one message. Returns whether they reach the commit point. */
 bool px_send_chosen(struct paxos *p, uint8_t to, uint64_t from_slot, struct effects *fx);
 void px_on_gossip_timer(struct paxos *p, struct effects *fx);
-
-/* snapshot.c */
 void px_snapshot_maybe(struct paxos *p, struct effects *fx); /* requests a snapshot if one is due */
-void px_send_chunk(struct paxos *p, uint8_t to, uint64_t offset, struct effects *fx);
-/* A snapshot and the values after it come from one source. The others have other snapshots and keep no backlog for this
- * replica, so asking them would restart the transfer. */
-bool px_receives_from_another(const struct paxos *p, uint8_t from);
-void px_stay_with_source(struct paxos *p); /* call when the source has brought this replica forward */
 void px_on_snapshot(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx);
 void px_on_installed(struct paxos *p, uint64_t index, struct effects *fx);
 

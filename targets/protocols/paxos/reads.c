@@ -4,7 +4,7 @@
 #include "targets/protocols/paxos/paxos_internal.h"
 
 static uint64_t own_answer(const struct paxos *p) {
-    return p->rules->read_to(p->slots.top, p->commit);
+    return p->slots.top > p->commit && !p->rules->reads_ignore_accepts ? p->slots.top : p->commit;
 }
 
 static void ask(struct paxos *p, struct effects *fx) {
@@ -20,7 +20,7 @@ static void begin_round(struct paxos *p, struct effects *fx) {
 }
 
 static void count_replies(struct paxos *p) {
-    if (mask_count(p->read_replies) < p->rules->prepare_quorum(p->c.nodes)) return;
+    if (mask_count(p->read_replies) < majority_of(p->c.nodes)) return;
     p->read_confirmed = p->read_round;
     for (uint32_t i = 0; i < p->reads.count; i++)
         if (p->reads.items[i].round == p->read_round) p->reads.items[i].index = p->read_index;

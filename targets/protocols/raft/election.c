@@ -13,9 +13,8 @@ static void ask_for_votes(struct raft *r, struct effects *fx) {
                              .term = r->pre_voting ? r->term + 1 : r->term,
                              .index = r->log.last,
                              .log_term = log_term(&r->log, r->log.last)};
-    uint32_t voters = members_voting(&membership_in_use(r)->members);
-    for (uint8_t to = 0; to < r->c.nodes; to++)
-        if (to != r->c.self && voters >> to & 1) raft_send(r, to, &m, 0, fx);
+    EACH_PLACE(to, members_voting(&membership_in_use(r)->members) & other_places(&r->c))
+        raft_send(r, (uint8_t)to, &m, 0, fx);
 }
 
 static void become_leader(struct raft *r, struct effects *fx) {
@@ -31,7 +30,9 @@ static void become_leader(struct raft *r, struct effects *fx) {
 static void count_votes(struct raft *r, struct effects *fx) {
     struct members counted = membership_counted(r);
     if (r->rules->needs_every_vote && !r->pre_voting && members_voting(&counted) & ~r->votes_mask) return;
-    if (!r->rules->wins(&counted, r->votes_mask, r->votes_replies)) return;
+    bool wins = members_is_quorum(&counted, r->votes_mask);
+    if (r->rules->counts_duplicate_votes) wins = r->votes_replies >= majority_of(mask_count(members_voting(&counted)));
+    if (!wins) return;
     if (r->pre_voting)
         election_campaign(r, false, fx);
     else
@@ -89,27 +90,30 @@ void election_on_timer(struct raft *r, struct effects *fx) {
         election_reset_timer(r, fx);
     else if (!membership_may_campaign(r))
         wait_for_leader(r, fx);
-    else if (r->rules->pre_votes())
-        start_pre_vote(r, fx);
-    else
+    else if (r->rules->lacks_pre_vote_and_check_quorum)
         election_campaign(r, false, fx);
+    else
+        start_pre_vote(r, fx);
 }
 
 /* Leader stickiness: a replica that heard a leader within the minimum election timeout refuses other candidates (thesis
  * 4.2.3). Lease reads depend on this (6.4.1). The leader also refuses them, until check-quorum makes it step down. */
 static bool sticks_to_leader(const struct raft *r, uint8_t candidate) {
-    if (!r->rules->checks_quorum()) return false;
+    if (r->rules->lacks_pre_vote_and_check_quorum) return false;
     if (r->role == ROLE_LEADER) return true;
-    return r->rules->is_loyal(r->leader, candidate, r->now - r->contact_ns, r->c.election_timeout_ns);
+    bool heard = r->now - r->contact_ns < r->c.election_timeout_ns && !r->rules->votes_despite_lease;
+    if (r->rules->refuses_known_leader) return heard || r->leader != NODE_NONE;
+    return heard && candidate != r->leader; /* a leader that asks for votes has stepped down */
 }
 
 static bool log_suffices(const struct raft *r, const struct raft_message *m) {
-    return r->rules->log_up_to_date(m->log_term, m->index, log_term(&r->log, r->log.last), r->log.last);
+    return !log_is_newer(&r->log, m->log_term, m->index) || r->rules->votes_for_any_log; /* 5.4.1 */
 }
 
 void election_on_request(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
     struct raft_message reply = {.kind = RAFT_VOTE_REPLY, .pre_vote = m->pre_vote, .term = r->term};
-    if (!r->rules->answers_candidate(&r->latest.members, r->c.self, from)) return;
+    uint32_t voters = members_voting(&r->latest.members);
+    if (r->rules->answers_only_voters && !(voters >> r->c.self & voters >> from & 1)) return;
     if (m->pre_vote) {
         reply.success = m->term > r->term && !sticks_to_leader(r, from) && log_suffices(r, m);
         if (reply.success) reply.term = m->term;

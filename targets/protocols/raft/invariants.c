@@ -6,52 +6,60 @@
 #include "targets/protocols/raft/raft.h"
 #include "targets/protocols/replicated_log.h"
 
-/* A configuration that some log has had. Its number is its position in `items`; the founders have number 0. */
+/* A configuration that some log has had. Its number is its position in the list; the founders have number 0. */
 struct seen_configuration {
     struct members members;
     uint64_t index;
     uint32_t previous; /* the number of the one before it in that log */
 };
-struct seen_configurations {
-    struct seen_configuration *items;
-    uint32_t count, capacity;
-    struct map64 number_of; /* by the chain of its entry */
+
+struct raft_observed {
+    struct logs_observed logs;
+    uint64_t led_term[NODES_MAX]; /* the last term that each node led */
+    uint32_t incarnation[NODES_MAX];
+    struct map64 leader_of; /* term -> identity + 1: Election Safety */
+    struct map64 vote_of;   /* (identity, term) -> candidate + 1 */
+    struct map64 voters_of; /* (term, candidate, the voters' incarnation) -> mask of grants that left a node */
+    struct seen_configuration *configurations;
+    uint32_t configuration_count, configuration_capacity;
+    struct map64 number_of; /* chain of an entry -> number of its configuration */
 };
 
-static void add_configuration(struct seen_configurations *s, struct seen_configuration seen) {
-    ARRAY_ROOM(s->items, s->count, s->capacity);
-    s->items[s->count++] = seen;
+static struct raft_observed *observed(const struct observer *o) {
+    return o->state;
 }
 
-static void seen_configurations_reset(struct seen_configurations *s, uint16_t founders) {
-    s->count = 0;
-    map64_clear(&s->number_of);
-    add_configuration(s, (struct seen_configuration){.members = {.voters = founders}});
+static const struct chain *log_of(const struct observer *o, uint8_t node) {
+    return &logs_of(o)->node[node].log;
 }
 
-static void seen_configurations_free(struct seen_configurations *s) {
-    free(s->items);
-    map64_free(&s->number_of);
+/* Returns the latest configuration up to this index of the node's log. */
+static const struct seen_configuration *configuration_at(const struct observer *o, uint8_t node, uint64_t index) {
+    return &observed(o)->configurations[log_of(o, node)->links[index].configuration];
+}
+
+static uint32_t add_configuration(struct raft_observed *r, struct seen_configuration seen) {
+    ARRAY_ROOM(r->configurations, r->configuration_count, r->configuration_capacity);
+    r->configurations[r->configuration_count] = seen;
+    return r->configuration_count++;
 }
 
 /* Returns the number of the configuration in this entry, and adds it if it is new. */
-static uint32_t seen_configurations_note(struct seen_configurations *s, const struct entry *e, uint64_t chain,
-                                         uint32_t previous) {
+static uint32_t number_configuration(struct observer *o, const struct entry *e, uint64_t chain, uint32_t previous) {
     bool fresh;
-    uint64_t *number = map64_put(&s->number_of, chain, &fresh);
-    if (!fresh) return (uint32_t)*number;
-    *number = s->count;
-    struct seen_configuration seen = {.index = e->index, .previous = previous};
-    members_read(&(struct reader){.data = e->payload.data, .size = e->payload.size}, &seen.members);
-    add_configuration(s, seen);
-    return s->count - 1;
+    uint64_t *number = map64_put(&observed(o)->number_of, chain, &fresh);
+    if (fresh) {
+        struct seen_configuration seen = {.index = e->index, .previous = previous};
+        members_read(&(struct reader){.data = e->payload.data, .size = e->payload.size}, &seen.members);
+        *number = add_configuration(observed(o), seen);
+    }
+    return (uint32_t)*number;
 }
 
 /* `latest` is the number of the latest configuration in the node's log. A node that joins does not know the founders,
  * so only the index is compared for them. */
-static void check_configuration_in_use(struct observer *o, const struct seen_configurations *s, uint8_t node,
-                                       uint32_t latest) {
-    const struct seen_configuration *due = &s->items[latest];
+static void check_configuration_in_use(struct observer *o, uint8_t node, uint32_t latest) {
+    const struct seen_configuration *due = &observed(o)->configurations[latest];
     if (o->members_index == due->index && (latest == 0 || members_equal(o->members, &due->members))) return;
     char used[MEMBERS_TEXT_MAX], logged[MEMBERS_TEXT_MAX];
     invariant_broken(
@@ -66,19 +74,19 @@ static bool votes_in(const struct observer *o, const struct members *m, uint8_t 
 }
 
 /* A node that does not know whether the loss of its vote has committed may still be needed as leader (4.2.2). */
-static void check_winner_votes(struct observer *o, const struct seen_configurations *s, uint8_t node, uint32_t latest) {
-    const struct seen_configuration *c = &s->items[latest];
+static void check_winner_votes(struct observer *o, uint8_t node, uint32_t latest) {
+    const struct seen_configuration *c = &observed(o)->configurations[latest];
     if (votes_in(o, &c->members, node)) return;
-    if (c->index > o->node[node].commit && votes_in(o, &s->items[c->previous].members, node)) return;
+    if (c->index > o->node[node].commit && votes_in(o, &observed(o)->configurations[c->previous].members, node)) return;
     char text[MEMBERS_TEXT_MAX];
     invariant_broken(o, "only voters lead", "n%u won an election, but has no vote in its configuration (%s)", node + 1u,
                      members_text(&c->members, text));
 }
 
 /* A leader has appended `latest`. It has committed up to `commit`, which is an entry of its own term if `own_term`. */
-static void check_new_configuration(struct observer *o, const struct seen_configurations *s, uint8_t node,
-                                    uint32_t latest, uint64_t commit, bool own_term) {
-    const struct seen_configuration *new = &s->items[latest], *old = &s->items[new->previous];
+static void check_new_configuration(struct observer *o, uint8_t node, uint32_t latest, uint64_t commit, bool own_term) {
+    const struct seen_configuration *new = &observed(o)->configurations[latest];
+    const struct seen_configuration *old = &observed(o)->configurations[new->previous];
     char old_text[MEMBERS_TEXT_MAX], new_text[MEMBERS_TEXT_MAX];
     if (old->index > commit)
         invariant_broken(o, "one change at a time",
@@ -114,33 +122,6 @@ static void check_snapshot_header(struct observer *o, const struct seen_configur
                          node + 1u, U(index), U(due->index));
 }
 
-struct raft_observed {
-    struct logs_observed logs;
-    uint64_t led_term[NODES_MAX]; /* the last term that each node led */
-    uint32_t incarnation[NODES_MAX];
-    struct map64 leader_of; /* term -> identity + 1: Election Safety */
-    struct map64 vote_of;   /* (identity, term) -> candidate + 1 */
-    struct map64 voters_of; /* (term, candidate, the voters' incarnation) -> mask of grants that left a node */
-    struct seen_configurations configurations;
-};
-
-static struct raft_observed *observed(const struct observer *o) {
-    return o->state;
-}
-
-static const struct chain *log_of(const struct observer *o, uint8_t node) {
-    return &logs_of(o)->node[node].log;
-}
-
-/* Returns the latest configuration up to this index of the node's log. */
-static const struct seen_configuration *configuration_at(const struct observer *o, uint8_t node, uint64_t index) {
-    return &observed(o)->configurations.items[log_of(o, node)->links[index].configuration];
-}
-
-static uint32_t number_configuration(struct observer *o, const struct entry *e, uint64_t chain, uint32_t previous) {
-    return seen_configurations_note(&observed(o)->configurations, e, chain, previous);
-}
-
 static void *create(void) {
     struct raft_observed *r = xcalloc(1, sizeof *r);
     r->logs.number_configuration = number_configuration;
@@ -153,7 +134,8 @@ static void destroy(void *state) {
     map64_free(&r->leader_of);
     map64_free(&r->vote_of);
     map64_free(&r->voters_of);
-    seen_configurations_free(&r->configurations);
+    map64_free(&r->number_of);
+    free(r->configurations);
     free(r);
 }
 
@@ -173,7 +155,9 @@ static void reset(struct observer *o) {
     logs_observe_reset(o);
     memset(r->led_term, 0, sizeof r->led_term);
     memset(r->incarnation, 0, sizeof r->incarnation);
-    seen_configurations_reset(&r->configurations, o->founders);
+    r->configuration_count = 0;
+    add_configuration(r, (struct seen_configuration){.members = {.voters = o->founders}});
+    map64_clear(&r->number_of);
     map64_clear(&r->leader_of);
     map64_clear(&r->vote_of);
     map64_clear(&r->voters_of);
@@ -268,7 +252,7 @@ static void check_votes(struct observer *o, uint8_t node, uint64_t term) {
     if (!members_is_quorum(m, votes))
         invariant_broken(o, "election quorum", "n%u leads term %llu with only %u of %u votes%s", node + 1u, U(term),
                          mask_count(votes), mask_count(members_voting(m)), quorum_note(m));
-    check_winner_votes(o, &observed(o)->configurations, node, log->links[log->last].configuration);
+    check_winner_votes(o, node, log->links[log->last].configuration);
 }
 
 static void on_leader(struct observer *o, uint8_t node, uint64_t term) {
@@ -319,8 +303,8 @@ static void check_holders(struct observer *o, uint8_t node, uint64_t index) {
 
 static void step(struct observer *o, uint8_t node, const struct probe *p) {
     const struct chain *log = log_of(o, node);
-    bool leads =
-        observed(o)->led_term[node] == p->term; /* one that has removed itself commits and steps down at once */
+    /* A leader that has removed itself commits and steps down at once. */
+    bool leads = observed(o)->led_term[node] == p->term;
     if (logs_observe_step(o, node, p, leads)) {
         check_holders(o, node, p->commit_index);
         if (log->links[p->commit_index].term != p->term)
@@ -328,12 +312,11 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
                              "n%u, leader of term %llu, committed an entry of term %llu by counting replicas",
                              node + 1u, U(p->term), U(log->links[p->commit_index].term));
     }
-    const struct seen_configurations *seen = &observed(o)->configurations;
     uint32_t latest = log->links[log->last].configuration;
     if (latest == 0 && o->members_index == 0) return;
-    if (p->role == ROLE_LEADER && seen->items[latest].index > o->node[node].last)
-        check_new_configuration(o, seen, node, latest, p->commit_index, log->links[p->commit_index].term == p->term);
-    check_configuration_in_use(o, seen, node, latest);
+    if (p->role == ROLE_LEADER && observed(o)->configurations[latest].index > o->node[node].last)
+        check_new_configuration(o, node, latest, p->commit_index, log->links[p->commit_index].term == p->term);
+    check_configuration_in_use(o, node, latest);
 }
 
 const struct invariants raft_invariants = {

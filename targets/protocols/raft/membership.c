@@ -22,11 +22,13 @@ static bool is_among(const struct raft *r, const struct members *m, uint32_t pla
     return places >> r->c.self & 1 && m->id[r->c.self].incarnation == r->c.incarnation;
 }
 
+/* A replica that does not know whether the loss of its vote has committed may have the only log that can win (thesis
+ * 4.2.2). */
 bool membership_may_campaign(const struct raft *r) {
     const struct members *m = &membership_in_use(r)->members;
     bool voted_before = is_among(r, &r->previous, members_voting(&r->previous));
-    return r->rules->may_campaign(is_among(r, m, members_voting(m)), is_among(r, m, m->learners),
-                                  voted_before && r->latest.index > r->log.commit);
+    if (is_among(r, m, members_voting(m) | (r->rules->learners_campaign ? m->learners : 0))) return true;
+    return voted_before && r->latest.index > r->log.commit && !r->rules->only_voters_campaign;
 }
 
 static void configure_leader(struct raft *r) {
@@ -119,10 +121,19 @@ static void retire(struct raft *r, struct effects *fx) {
     if (r->lead.transfer_to == NODE_NONE || r->lead.transfer_sent) raft_become_follower(r, r->term, NODE_NONE, fx);
 }
 
+/* The latest configuration must have committed (thesis 4.1), and so must this leader's first entry (Ongaro, raft-dev,
+ * 2015). */
+static bool may_reconfigure(const struct raft *r) {
+    if (r->rules->leaves_joint_early && r->latest.members.outgoing && r->latest.index < r->term_start_index)
+        return true;
+    return (r->latest.index <= r->log.commit || r->rules->changes_without_majority) &&
+           (r->term_start_index <= r->log.commit || r->rules->changes_before_own_commit);
+}
+
 void membership_advance(struct raft *r, struct effects *fx) {
     const struct members *m = &r->latest.members;
     struct members next;
-    if (!r->rules->may_reconfigure(r->latest.index, m->outgoing, r->term_start_index, r->log.commit)) return;
+    if (!may_reconfigure(r)) return;
     if (!r->retiring && leadership_next_configuration(&r->lead, &r->c, m, r->log.last, r->now, &next, fx))
         append_configuration(r, &next, fx);
     else if (!is_among(r, m, members_voting(m)))

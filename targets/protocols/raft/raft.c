@@ -31,7 +31,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint8_t leader, struct 
         if (r->rules->refuses_pending_writes) refuse_pending_writes(r, fx);
     }
     bool later = term > r->term;
-    uint8_t vote = later || r->role != ROLE_FOLLOWER ? r->rules->vote_after(r->vote, later) : r->vote;
+    uint8_t vote = later || (r->rules->forgets_vote && r->role != ROLE_FOLLOWER) ? NODE_NONE : r->vote;
     if (later || vote != r->vote) raft_write_meta(r, term, vote, fx);
     r->leader = leader;
     r->pre_voting = false;
@@ -45,6 +45,12 @@ bool raft_append(struct raft *r, uint64_t term, uint8_t kind, uint64_t token, st
     if (!log_write(&r->log, term, kind, token, payload, fx)) return false;
     if (kind == ENTRY_CONFIGURATION) membership_on_append(r, r->log.last);
     return true;
+}
+
+static void snapshot_maybe(struct raft *r, struct effects *fx) {
+    bool sending = r->role == ROLE_LEADER && leadership_sends_snapshot(&r->lead, &r->c, r->log.snapshot_index, r->now);
+    struct effect *e = log_snapshot_if_due(&r->log, &r->c, sending, fx);
+    if (e) e->bytes = membership_header(r, fx);
 }
 
 void raft_apply(struct raft *r, struct effects *fx) {
@@ -159,8 +165,9 @@ static size_t state_size(const struct config *c) {
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
+    static const struct raft_rules correct;
     struct raft *r = state;
-    STATE_INIT(r, c, &raft_rules_correct, now_ns);
+    STATE_INIT(r, c, &correct, now_ns);
     log_start(&r->log, &r->lead, c, d, r + 1, fx);
     log_read_vote(d->meta, &r->term, &r->vote);
     membership_load_header(r, d->snapshot_header, fx);

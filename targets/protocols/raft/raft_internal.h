@@ -1,17 +1,10 @@
-/* The private side of raft: the replica's state and the functions that its files share.
- *   raft.c         start, step, terms and roles, proposals, application
- *   election.c     pre-vote, votes, becoming leader (ATC'14 section 5.2, thesis 9.6), transfer (thesis 3.10)
- *   replication.c  both sides of append (5.3), commit, check-quorum, ReadIndex and leases (thesis 6.4)
- *   snapshot.c     taking, sending and receiving snapshots (7)
- *   membership.c   configurations, and changes of members (thesis 4)
- *   message.c      the wire
- *   rules.c        the decisions of the proof, and planted bugs that break them */
+/* Private to raft: the state of a replica, and the functions that its files share. */
 #pragma once
 
 #include "targets/protocols/common.h"
-#include "targets/protocols/flow.h"
 #include "targets/protocols/quorum.h"
 #include "targets/protocols/raft/raft.h"
+#include "targets/protocols/replicated_log.h"
 #include "targets/protocols/text.h"
 
 enum { TIMER_ELECTION, TIMER_HEARTBEAT };
@@ -78,8 +71,6 @@ void transfer_progress(struct raft *r, struct effects *fx);
 
 /* replication.c */
 void replication_start(struct raft *r, struct effects *fx);
-/* Sends entries from the peer's `next` on. With `heartbeat`, sends an empty append if no entries may be sent. */
-void replication_send(struct raft *r, uint8_t to, bool heartbeat, struct effects *fx);
 void replication_send_all(struct raft *r, bool heartbeat, struct effects *fx);
 void replication_add_peers(struct raft *r, uint32_t places);
 void replication_on_timer(struct raft *r, struct effects *fx);
@@ -87,14 +78,7 @@ void replication_on_append_reply(struct raft *r, uint8_t from, const struct raft
 void replication_advance_commit(struct raft *r, struct effects *fx);
 void replication_end_turn(void *state, struct effects *fx);
 void follower_on_append(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
-/* Accepts the sender as leader, and its term. Returns false if the term is older, or this replica leads it. */
-bool follower_accept_leader(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
 void reads_on_request(struct raft *r, uint64_t token, struct effects *fx);
-
-/* snapshot.c */
-void snapshot_maybe(struct raft *r, struct effects *fx); /* requests a snapshot if one is due */
-/* Sends the chunk that the follower needs next. A newer snapshot restarts the transfer. */
-void snapshot_send_chunk(struct raft *r, uint8_t to, struct effects *fx);
 void snapshot_on_reply(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
 void snapshot_on_chunk(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
 void snapshot_on_installed(struct raft *r, const struct event *ev, struct effects *fx);

@@ -1,9 +1,10 @@
-/* Both sides of AppendEntries (ATC'14 Figure 2). The leader appends to its followers in a pipeline (5.3, thesis 10.2),
- * repairs logs that differ, advances the commit index (5.4.2), and steps down when no quorum answers (thesis 6.2). Its
- * heartbeats also serve reads without the log: ReadIndex with shared quorum rounds, and leases (thesis 6.4). */
+/* Both sides of AppendEntries (ATC'14 Figure 2) and InstallSnapshot (Figure 13). The leader appends to its followers in
+ * a pipeline (5.3, thesis 10.2), repairs logs that differ, advances the commit index (5.4.2), and steps down when no
+ * quorum answers (thesis 6.2). Its heartbeats also serve reads: ReadIndex with shared rounds, and leases (thesis 6.4). */
 #include "targets/protocols/raft/raft_internal.h"
 
-void replication_send(struct raft *r, uint8_t to, bool heartbeat, struct effects *fx) {
+/* Sends entries from the peer's `next` on. With `heartbeat`, sends an empty append if no entries may be sent. */
+static void replication_send(struct raft *r, uint8_t to, bool heartbeat, struct effects *fx) {
     if (fx->more_events && !heartbeat) return;
     struct batch batch = flow_next(&r->flows[to], &r->lead.members[to], &r->log, &r->c, MESSAGE_FRAME_BYTES, fx);
     if (batch.count == 0 && !heartbeat) return;
@@ -15,6 +16,17 @@ void replication_send(struct raft *r, uint8_t to, bool heartbeat, struct effects
                              .round = r->lead.round,
                              .entries = batch.count,
                              .data = batch.data};
+    raft_send(r, to, &m, 0, fx);
+}
+
+/* A newer snapshot restarts the transfer. */
+static void snapshot_send_chunk(struct raft *r, uint8_t to, struct effects *fx) {
+    struct sender *s = &r->lead.members[to].snapshot;
+    if (fx->snapshot_index == 0 || r->rules->never_sends_snapshots) return;
+    struct raft_message m = {.kind = RAFT_SNAPSHOT_REQUEST, .term = r->term, .log_term = fx->snapshot_term};
+    m.data = chunk_next(s, fx, r->c.limits.message_bytes_max - MESSAGE_FRAME_BYTES, &m.last);
+    m.index = s->index;
+    m.offset = s->offset;
     raft_send(r, to, &m, 0, fx);
 }
 
@@ -50,7 +62,8 @@ void replication_start(struct raft *r, struct effects *fx) {
 }
 
 void replication_on_timer(struct raft *r, struct effects *fx) {
-    if (!leadership_is_heard(&r->lead, &r->c, QUORUM_OF_MEMBERS, r->now) && r->rules->checks_quorum()) {
+    if (!leadership_is_heard(&r->lead, &r->c, QUORUM_OF_MEMBERS, r->now) &&
+        !r->rules->lacks_pre_vote_and_check_quorum) {
         raft_become_follower(r, r->term, NODE_NONE, fx);
         return;
     }
@@ -69,7 +82,7 @@ void replication_advance_commit(struct raft *r, struct effects *fx) {
     if (index == r->log.commit || (index < r->log.commit && !r->rules->lets_match_fall)) return;
     uint64_t term = log_term(&r->log, r->rules->stops_at_old_entry ? r->log.commit + 1 : index);
     sometimes(fx, term < r->term, "a majority held an uncommitted entry of an earlier term");
-    if (!r->rules->may_commit(term, r->term)) return;
+    if (term != r->term && !r->rules->commits_old_term) return; /* 5.4.2, Figure 8 */
     r->log.commit = index;
     raft_apply(r, fx);
     reads_on_round(r, fx);
@@ -79,7 +92,7 @@ static void on_contact(struct raft *r, uint8_t from, uint64_t round, struct effe
     if (!leadership_on_answer(&r->lead, &r->c, QUORUM_OF_MEMBERS, from, round, r->now)) return;
     if (r->rules->lease_after_transfer && r->lead.transfer_to == NODE_NONE) r->lead.lease_forbidden = false;
     uint64_t sent_ns = leadership_confirmed_sent_ns(&r->lead);
-    leadership_extend_lease(&r->lead, &r->c, r->rules->lease_start(sent_ns, r->now));
+    leadership_extend_lease(&r->lead, &r->c, r->rules->lease_from_answer ? r->now : sent_ns);
     reads_on_round(r, fx);
 }
 
@@ -105,10 +118,10 @@ void replication_on_append_reply(struct raft *r, uint8_t from, const struct raft
 
 void reads_on_request(struct raft *r, uint64_t token, struct effects *fx) {
     if (!leadership_takes_read(&r->lead, &r->c, r->leader, r->log.applied, token, fx)) return;
-    bool current = r->rules->may_read(log_term(&r->log, r->log.commit), r->term);
+    bool current = log_term(&r->log, r->log.commit) == r->term || r->rules->reads_before_own_commit; /* 6.4, step 1 */
     uint64_t index = current || r->log.commit >= r->term_start_index ? r->log.commit : r->term_start_index;
     bool leased = r->c.reads == READ_LEASE && r->now < r->lead.lease_until_ns && !r->lead.lease_forbidden;
-    bool certain = leased || !r->rules->read_needs_round();
+    bool certain = leased || r->rules->reads_without_round; /* 6.4, step 3 */
     sometimes(fx, !current, "a read arrived before the new leader's first commit");
     if (r->rules->reads_by_earlier_round && !certain && r->lead.round_confirmed < r->lead.round)
         read_queue_add(&r->lead.reads, token, index, r->lead.round_confirmed + 1);
@@ -129,7 +142,8 @@ void replication_end_turn(void *state, struct effects *fx) {
     replication_send_all(r, false, fx);
 }
 
-bool follower_accept_leader(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
+/* Accepts the sender as leader, and its term. Returns false if the term is older, or this replica leads it. */
+static bool follower_accept_leader(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
     sometimes(fx, m->term < r->term, "a message of a deposed leader arrived");
     if (m->term < r->term && !(r->rules->obeys_old_leader && r->leader == NODE_NONE)) return false;
     if (m->term == r->term && r->role == ROLE_LEADER) {
@@ -187,12 +201,16 @@ void follower_on_append(struct raft *r, uint8_t from, const struct raft_message 
         reject(r, from, m, fx);
         return;
     }
-    uint64_t cut = r->rules->truncate_from(batch_conflict(&batch, &r->log), m->index, r->log.base_index, r->log.last);
+    uint64_t cut = batch_conflict(&batch, &r->log); /* Figure 2, AppendEntries rule 3 */
+    if (r->rules->truncates_always && m->index < r->log.last) cut = m->index + 1;
+    if (r->rules->truncates_after_purged && m->index < r->log.base_index && r->log.base_index < r->log.last)
+        cut = r->log.first;
     uint64_t durable = r->log.durable_index;
     if (cut && !truncate_log(r, cut, fx)) return;
     uint64_t matched = append_new(r, &batch, fx);
     if (r->rules->keeps_durable_index) r->log.durable_index = durable < r->log.last ? durable : r->log.last;
-    uint64_t commit = r->rules->follower_commit(m->commit, matched, r->log.last);
+    uint64_t commit = r->rules->commits_past_match ? r->log.last : matched; /* rule 5 */
+    if (commit > m->commit) commit = m->commit;
     if (commit > r->log.commit) {
         r->log.commit = commit;
         raft_apply(r, fx);
@@ -202,4 +220,55 @@ void follower_on_append(struct raft *r, uint8_t from, const struct raft_message 
     struct raft_message reply = {.kind = RAFT_APPEND_REPLY, .success = true, .term = r->term, .round = m->round};
     reply.index = heartbeat && matched > r->log.durable_index ? r->log.durable_index : matched;
     raft_send(r, from, &reply, log_barrier(&r->log, reply.index), fx);
+}
+
+void snapshot_on_reply(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
+    if (r->role != ROLE_LEADER || m->term != r->term) return;
+    struct member *member = &r->lead.members[from];
+    member->contact_ns = r->now;
+    if (r->flows[from].state != FLOW_SNAPSHOT || m->index > r->log.last) return;
+    if (m->success) {
+        flow_on_installed(&r->flows[from], member, m->index);
+        replication_send(r, from, true, fx);
+        replication_advance_commit(r, fx);
+        return;
+    }
+    if (chunk_answered(&member->snapshot, fx, m->index, m->rejected, m->offset)) snapshot_send_chunk(r, from, fx);
+}
+
+static void answer_snapshot(struct raft *r, uint8_t to, uint64_t index, bool whole, uint64_t chunk_offset,
+                            struct effects *fx) {
+    struct raft_message reply = {.kind = RAFT_SNAPSHOT_REPLY,
+                                 .term = r->term,
+                                 .success = whole,
+                                 .index = index,
+                                 .offset = r->log.receiver.offset,
+                                 .rejected = chunk_offset};
+    raft_send(r, to, &reply, 0, fx);
+}
+
+void snapshot_on_chunk(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
+    if (!follower_accept_leader(r, from, m, fx)) {
+        if (m->term < r->term) answer_snapshot(r, from, 0, false, m->offset, fx);
+        return;
+    }
+    if (r->log.installing) return;
+    if (m->index <= r->log.commit && !r->rules->takes_older_snapshot) { /* it must not replace what is committed */
+        uint64_t held = m->index <= r->log.durable_index ? m->index : r->log.snapshot_index;
+        answer_snapshot(r, from, held, true, m->offset, fx);
+        return;
+    }
+    if (log_receive_chunk(&r->log, from, &(struct chunk){m->index, m->log_term, m->offset, m->data, m->last}, fx))
+        answer_snapshot(r, from, m->index, false, m->offset, fx);
+}
+
+void snapshot_on_installed(struct raft *r, const struct event *ev, struct effects *fx) {
+    bool uncommitted = r->latest.index > r->log.commit;
+    bool retained = log_on_snapshot_installed(&r->log, ev, r->leader, fx); /* Figure 13, step 6 */
+    sometimes(fx, uncommitted && !retained, "a snapshot replaced a log with an uncommitted configuration");
+    membership_load_header(r, ev->snapshot.header, fx);
+    if (!(uncommitted && r->rules->keeps_stale_configuration)) membership_search_log(r);
+    if (r->role == ROLE_FOLLOWER && r->leader == r->log.installing_from)
+        answer_snapshot(r, r->leader, ev->snapshot.index, true, 0, fx);
+    raft_apply(r, fx);
 }

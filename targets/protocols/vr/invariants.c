@@ -1,7 +1,5 @@
 /* The invariants of Viewstamped Replication: those of every replicated log, and the quorums of views, commits and
  * recoveries. The observer counts the answers that reach each replica, and follows the crash vectors by itself. */
-#include <stdlib.h>
-
 #include "targets/protocols/log_invariants.h"
 #include "targets/protocols/quorum.h"
 #include "targets/protocols/vr/vr.h"
@@ -19,7 +17,6 @@ struct vr_node { /* since its last start */
 struct vr_observed {
     struct logs_observed logs;
     struct vr_node node[NODES_MAX];
-    struct map64 started; /* the views */
     bool diskless;
     uint32_t forgetful; /* with disk=none, the nodes that are down or recovering */
 };
@@ -32,16 +29,8 @@ static void *create(void) {
     return xcalloc(1, sizeof(struct vr_observed));
 }
 
-static void destroy(void *state) {
-    struct vr_observed *v = state;
-    logs_observed_free(&v->logs);
-    map64_free(&v->started);
-    free(v);
-}
-
 static void reset(struct observer *o) {
     logs_observe_reset(o);
-    map64_clear(&observed(o)->started);
     observed(o)->diskless = false;
     observed(o)->forgetful = 0;
 }
@@ -72,11 +61,11 @@ static void on_meta(struct observer *o, uint8_t node, const struct effect *e) {
 static void on_role(struct observer *o, uint8_t node, const struct effect *e) {
     logs_of(o)->node[node].meta.term = e->term; /* with disk=none, no META has the view */
     if (e->role != ROLE_LEADER) return;
-    bool fresh;
-    map64_put(&observed(o)->started, e->term, &fresh);
-    if (!fresh || node != vr_primary_of(e->term, o->nodes))
+    bool *started = logs_term_state(o, e->term, sizeof *started);
+    if (*started || node != vr_primary_of(e->term, o->nodes))
         invariant_broken(o, "one primary a view", "n%u started view %llu, which %s", node + 1u, U(e->term),
-                         fresh ? "belongs to another replica" : "had started before");
+                         *started ? "had started before" : "belongs to another replica");
+    *started = true;
     observed(o)->node[node].led_view = e->term;
     logs_check_leader(o, node, e->term);
 }
@@ -164,7 +153,7 @@ static void matched(struct observer *o, uint8_t leader, uint64_t view, uint8_t m
 const struct invariants vr_invariants = {
     LOG_INVARIANTS,
     .create = create,
-    .destroy = destroy,
+    .destroy = logs_observe_destroy,
     .reset = reset,
     .crash = crash,
     .received = received,

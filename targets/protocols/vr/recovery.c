@@ -7,7 +7,7 @@
 #include "targets/protocols/vr/vr_internal.h"
 
 void vr_recovery_ask(struct vr *v, struct effects *fx) {
-    vr_send(v, vr_others(v), &(struct vr_message){.kind = VR_RECOVERY}, 0, fx);
+    vr_send(v, other_places(&v->c), &(struct vr_message){.kind = VR_RECOVERY}, 0, fx);
     effect_timer(TIMER_TICK, v->c.heartbeat_ns, fx);
 }
 

@@ -8,7 +8,7 @@ static uint32_t quorum(const struct vr *v) {
 
 static void send_batch(struct vr *v, uint8_t kind, struct batch batch, struct effects *fx) {
     struct vr_message m = {.kind = kind, .batch = batch, .commit = v->log.commit, .round = v->lead.round};
-    vr_send(v, vr_others(v), &m, 0, fx);
+    vr_send(v, other_places(&v->c), &m, 0, fx);
 }
 
 /* Sends the next entries, unless too many PREPAREs are uncommitted. Entries that wait meanwhile share a message. */
@@ -130,8 +130,8 @@ static void join_view(struct vr *v, const struct vr_message *m, struct effects *
     bool missed = m->view > v->view && m->kind != VR_START_VIEW;
     sometimes(fx, missed && v->log.last > v->log.commit, "a replica with uncommitted entries had missed a view change");
     vr_enter(v, m->view, VR_NORMAL, fx);
-    uint64_t kept = v->rules->kept_for_state_transfer(v->log.commit, v->log.last);
-    if (missed && kept < v->log.last && !v->log.installing) log_truncate(&v->log, kept + 1, NODE_NONE, fx);
+    if (missed && v->rules->truncates_for_state_transfer && v->log.commit < v->log.last && !v->log.installing)
+        log_truncate(&v->log, v->log.commit + 1, NODE_NONE, fx);
 }
 
 void vr_normal_on_prepare(struct vr *v, uint8_t from, const struct vr_message *m, struct effects *fx) {

@@ -16,9 +16,10 @@ static void call(struct vr *v, uint32_t to, struct effects *fx) {
 
 void vr_view_change_on_tick(struct vr *v, struct effects *fx) {
     if (v->role == ROLE_CANDIDATE)
-        call(v, vr_others(v), fx);
+        call(v, other_places(&v->c), fx);
     else if (v->suspicion.own)
-        vr_send(v, vr_others(v), &(struct vr_message){.kind = VR_SUSPECT, .successor = v->suspicion.successor}, 0, fx);
+        vr_send(v, other_places(&v->c), &(struct vr_message){.kind = VR_SUSPECT, .successor = v->suspicion.successor},
+                0, fx);
     else
         return;
     effect_timer(TIMER_TICK, v->c.heartbeat_ns, fx);
@@ -115,16 +116,21 @@ void vr_view_change_on_report(struct vr *v, uint8_t from, const struct vr_messag
     v->reports[from] = (struct report){m->view, m->stamp, m->vector.starts[from]};
 }
 
+/* Whether the log that ends at `a` is a better start for a new view than the one that ends at `b` (4.2, step 3). */
+static bool is_later(const struct vr *v, struct viewstamp a, struct viewstamp b) {
+    return a.view == b.view || v->rules->prefers_longest_log ? a.op > b.op : a.view > b.view;
+}
+
 /* Starts the view when this log is at least as late as those of a quorum. Until then, copies the latest of a quorum. */
 void vr_view_change_continue(struct vr *v, struct effects *fx) {
     if (v->meta_written || v->log.installing) return;
-    uint32_t reports = 1, covered = 1, quorum = v->rules->view_change_quorum(v->c.nodes);
+    uint32_t reports = 1, covered = 1, quorum = (v->rules->small_quorum ? one_too_few : majority_of)(v->c.nodes);
     uint8_t latest = NODE_NONE;
     for (uint8_t i = 0; i < v->c.nodes; i++) {
         if (!vr_has_report(v, i)) continue;
         reports++;
-        covered += !v->rules->is_later(v->reports[i].last, vr_last(v));
-        if (latest == NODE_NONE || v->rules->is_later(v->reports[i].last, v->reports[latest].last)) latest = i;
+        covered += !is_later(v, v->reports[i].last, vr_last(v));
+        if (latest == NODE_NONE || is_later(v, v->reports[i].last, v->reports[latest].last)) latest = i;
     }
     if (covered >= quorum) {
         vr_normal_start(v, fx);

@@ -46,9 +46,7 @@ void vr_enter(struct vr *v, uint64_t view, enum vr_status status, struct effects
 void vr_commit(struct vr *v, uint64_t op, struct effects *fx) {
     if (op > v->log.commit) v->log.commit = op;
     while (log_apply_next(&v->log, fx)) continue;
-    bool serves = v->now < v->serves_until_ns;
-    if (log_snapshot_due(&v->log, &v->c, serves))
-        log_take_snapshot(&v->log, &v->c, bytes_of(NULL, 0), fx)->keeps_offer = serves;
+    log_snapshot_if_due(&v->log, &v->c, v->now < v->serves_until_ns, fx);
 }
 
 /* Whether this replica can have sent the message, in a cluster with these settings. */
@@ -63,7 +61,7 @@ static void on_message(struct vr *v, uint8_t from, struct bytes bytes, struct ef
     if (!accept_message(&v->c, from, vr_message_decode(bytes, &m) && is_plausible(v, from, &m), fx)) return;
     crash_vector_merge(&v->vector, &m.vector);
     sometimes(fx, m.vector.starts[from] < v->vector.starts[from], "a message arrived after its sender had restarted");
-    if (!v->rules->is_current(m.vector.starts[from], v->vector.starts[from])) return;
+    if (!vr_is_current(v, from, m.vector.starts[from])) return;
     if (m.view > v->highest_view) v->highest_view = m.view;
     bool for_recovery = m.kind == VR_RECOVERY_RESPONSE || m.kind == VR_NEW_STATE || m.kind == VR_CHECKPOINT;
     if (v->rules->changes_view_while_recovering) for_recovery |= m.kind == VR_START_VIEW_CHANGE && m.view > v->view;
@@ -134,8 +132,9 @@ static size_t state_size(const struct config *c) {
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
+    static const struct vr_rules correct;
     struct vr *v = state;
-    STATE_INIT(v, c, &vr_rules_correct, now_ns);
+    STATE_INIT(v, c, &correct, now_ns);
     log_start(&v->log, &v->lead, c, d, v + 1, fx);
     v->log.memory_only = c->settings[VR_SETTING_DISK] == VR_DISK_NONE;
 

@@ -3,10 +3,10 @@
  * this differs: state transfer keeps the log (Vanlightly 2022), and recovery uses crash vectors (Michael et al.,
  * DISC'17).
  *
- * Public: the wire messages and the meta block, which the invariants read, and the rules that mutants break. */
+ * Public: the wire messages and the meta block, which the invariants read, and the planted bugs. */
 #pragma once
 
-#include "targets/protocols/batch.h"
+#include "targets/protocols/replicated_log.h"
 
 enum { VR_SETTING_DISK };           /* the rows of vr_protocol.settings */
 enum { VR_DISK_LOG, VR_DISK_NONE }; /* the values of that row */
@@ -67,20 +67,10 @@ static inline void crash_vector_merge(struct crash_vector *into, const struct cr
         if (from->starts[i] > into->starts[i]) into->starts[i] = from->starts[i];
 }
 
-/* The decisions on which the proof rests, as pure functions. A mutant replaces one of vr_rules_correct. */
-struct vr_rules {
-    /* How many logs must a new primary compare, including its own? (4.2, step 3) */
-    uint32_t (*view_change_quorum)(uint32_t nodes);
-    /* Is the log that ends at `a` a better start for a new view than the one that ends at `b`? (4.2, step 3) */
-    bool (*is_later)(struct viewstamp a, struct viewstamp b);
-    /* How much of its log does a replica keep when it finds that it has missed a view change? (5.2, corrected) */
-    uint64_t (*kept_for_state_transfer)(uint64_t commit, uint64_t last);
-    /* Does a message count, given the start of its sender that it is from, and the latest start that is known?
-     * (Michael et al.: crash-consistent quorums) */
-    bool (*is_current)(uint32_t sent_in, uint32_t known);
-    bool changes_view_while_recovering; /* a planted bug; see rules.c */
+struct vr_rules { /* the planted bugs of mutants.c; all false in correct code */
+    bool truncates_for_state_transfer, prefers_longest_log, small_quorum, ignores_restarts,
+        changes_view_while_recovering;
 };
-extern const struct vr_rules vr_rules_correct;
 
 extern const struct protocol vr_protocol;
 extern const struct invariants vr_invariants;

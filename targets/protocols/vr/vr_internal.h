@@ -1,16 +1,9 @@
-/* The private side of vr: the replica's state and the functions that its files share.
- *   vr.c              start, step, views and roles, application
- *   replication.c     normal operation (4.1), reads (6.3)
- *   view_change.c     suspicion and view changes (4.2)
- *   state_transfer.c  fetching entries or a snapshot from another replica (5.2)
- *   recovery.c        recovery without a log on disk (4.3)
- *   message.c         the wire
- *   rules.c           the decisions of the proof, and planted bugs that break them */
+/* Private to vr: the state of a replica, and the functions that its files share. */
 #pragma once
 
 #include "targets/protocols/common.h"
-#include "targets/protocols/flow.h"
 #include "targets/protocols/quorum.h"
+#include "targets/protocols/replicated_log.h"
 #include "targets/protocols/vr/vr.h"
 
 enum { TIMER_SUSPICION, TIMER_TICK, TIMER_TURN };
@@ -69,18 +62,18 @@ struct vr {
 static inline uint8_t vr_primary(const struct vr *v) {
     return vr_primary_of(v->view, v->c.nodes);
 }
-static inline uint32_t vr_others(const struct vr *v) {
-    return mask_of_first(v->c.nodes) & ~(1u << v->c.self);
-}
 static inline struct viewstamp vr_last(const struct vr *v) {
     return (struct viewstamp){log_term(&v->log, v->log.last), v->log.last};
 }
 static inline uint32_t vr_frame_bytes(const struct vr *v) {
     return VR_FRAME_BYTES + 4u * v->vector.count;
 }
-/* A report stops counting when its sender is known to have restarted, since it has then forgotten what it said. */
+/* A message stops counting when its sender is known to have restarted, since it has then forgotten what it said. */
+static inline bool vr_is_current(const struct vr *v, uint8_t from, uint32_t sent_in_start) {
+    return sent_in_start >= v->vector.starts[from] || v->rules->ignores_restarts;
+}
 static inline bool vr_has_report(const struct vr *v, uint8_t from) {
-    return v->reports[from].view && v->rules->is_current(v->reports[from].start, v->vector.starts[from]);
+    return v->reports[from].view && vr_is_current(v, from, v->reports[from].start);
 }
 
 /* vr.c */

@@ -23,7 +23,7 @@ void zab_broadcast_send(struct zab *z, uint8_t to, bool heartbeat, struct effect
 
 void zab_broadcast_new_round(struct zab *z, struct effects *fx) {
     leadership_next_round(&z->lead, &z->c, z->now);
-    EACH_PLACE(to, zab_others(z)) zab_broadcast_send(z, (uint8_t)to, true, fx);
+    EACH_PLACE(to, other_places(&z->c)) zab_broadcast_send(z, (uint8_t)to, true, fx);
 }
 
 /* Step l.3.1. */
@@ -35,7 +35,7 @@ void zab_broadcast_on_propose(struct zab *z, uint64_t token, struct bytes comman
                !log_write(&z->log, z->epochs.current, ENTRY_COMMAND, token, command, fx)) {
         effect_respond(token, STATUS_BUSY, leader, fx);
     } else {
-        EACH_PLACE(to, zab_others(z)) zab_broadcast_send(z, (uint8_t)to, false, fx);
+        EACH_PLACE(to, other_places(&z->c)) zab_broadcast_send(z, (uint8_t)to, false, fx);
     }
 }
 
@@ -54,7 +54,7 @@ void zab_broadcast_advance_commit(struct zab *z, struct effects *fx) {
         zab_enter(z, PHASE_BROADCAST);
     }
     struct zab_message m = {.kind = ZAB_COMMIT, .established = true, .commit = end - 1};
-    EACH_PLACE(to, zab_others(z)) {
+    EACH_PLACE(to, other_places(&z->c)) {
         if (learner_streams(&z->learners[to])) zab_send(z, (uint8_t)to, &m, 0, fx);
     }
     zab_commit(z, m.commit, fx);
@@ -79,7 +79,7 @@ void zab_broadcast_end_turn(void *state, struct effects *fx) {
     struct zab *z = state;
     if (z->phase == PHASE_BROADCAST) zab_reads_serve(z, fx);
     if (z->state != ZAB_LEADING) return;
-    EACH_PLACE(to, zab_others(z)) zab_broadcast_send(z, (uint8_t)to, false, fx);
+    EACH_PLACE(to, other_places(&z->c)) zab_broadcast_send(z, (uint8_t)to, false, fx);
 }
 
 static bool has_failed(struct zab *z) {
@@ -98,6 +98,6 @@ void zab_broadcast_on_tick(struct zab *z, struct effects *fx) {
     }
     if (z->phase != PHASE_BROADCAST) zab_election_notify_all(z, true, fx);
     if (z->phase < PHASE_SYNCHRONIZATION) return;
-    EACH_PLACE(to, zab_others(z)) zab_synchronization_on_tick(z, (uint8_t)to, fx);
+    EACH_PLACE(to, other_places(&z->c)) zab_synchronization_on_tick(z, (uint8_t)to, fx);
     zab_broadcast_new_round(z, fx);
 }

@@ -13,7 +13,7 @@ static void advance(struct zab *z, struct effects *fx) {
         zab_write_epochs(z, (struct zab_epochs){greatest + 1, z->epochs.current, z->c.self}, fx);
         zab_enter(z, PHASE_DISCOVERY);
         sometimes(fx, true, "a prospective leader proposed an epoch");
-        EACH_PLACE(to, z->connected & zab_others(z)) send_epoch(z, (uint8_t)to, fx);
+        EACH_PLACE(to, z->connected & other_places(&z->c)) send_epoch(z, (uint8_t)to, fx);
     }
     if (z->phase == PHASE_DISCOVERY && mask_count(z->promises) >= zab_quorum(z)) zab_synchronization_begin(z, fx);
 }
@@ -42,7 +42,7 @@ void zab_discovery_on_follower(struct zab *z, uint8_t from, uint64_t accepted_ep
  * without a quorum of other followers, it gives up in the end. */
 void zab_discovery_on_ack(struct zab *z, uint8_t from, const struct zab_message *m, struct effects *fx) {
     struct zab_history own = zab_own_history(z);
-    bool ahead = z->rules->more_recent(&m->history, &own);
+    bool ahead = is_more_recent(&m->history, &own);
     sometimes(fx, ahead, "a follower had a more recent history than its prospective leader");
     z->learners[from] = (struct learner){.stage = STAGE_REPORTED, .reported = m->history};
     if (m->promised && !ahead) z->promises |= 1u << from;

@@ -25,7 +25,7 @@ static void notify(struct zab *z, uint8_t to, bool asks, struct effects *fx) {
 }
 
 void zab_election_notify_all(struct zab *z, bool asks, struct effects *fx) {
-    EACH_PLACE(to, zab_others(z)) notify(z, (uint8_t)to, asks, fx);
+    EACH_PLACE(to, other_places(&z->c)) notify(z, (uint8_t)to, asks, fx);
 }
 
 static bool is_recent(const struct zab *z, const struct voter *v) {
@@ -39,19 +39,18 @@ static bool takes_part(const struct zab *z, const struct voter *v) {
 }
 
 /* A candidate that has failed as leader gives way, since its disk or its links may be at fault. */
-static bool outranks(const struct zab *z, const struct zab_message *a, uint8_t a_id, const struct zab_message *b,
-                     uint8_t b_id) {
+static bool outranks(const struct zab_message *a, uint8_t a_id, const struct zab_message *b, uint8_t b_id) {
     if (a->failures != b->failures) return a->failures < b->failures;
-    if (z->rules->more_recent(&a->history, &b->history)) return true;
-    return !z->rules->more_recent(&b->history, &a->history) && a_id > b_id;
+    if (is_more_recent(&a->history, &b->history)) return true;
+    return !is_more_recent(&b->history, &a->history) && a_id > b_id;
 }
 
 /* Discovery counts only followers whose history is not more recent than the leader's, so the election does the same. */
 static bool can_win(const struct zab *z) {
     struct zab_history own = zab_own_history(z);
     uint32_t supporters = 1;
-    EACH_PLACE(i, zab_others(z)) {
-        supporters += takes_part(z, &z->voters[i]) && !z->rules->more_recent(&z->voters[i].said.history, &own);
+    EACH_PLACE(i, other_places(&z->c)) {
+        supporters += takes_part(z, &z->voters[i]) && !is_more_recent(&z->voters[i].said.history, &own);
     }
     return supporters >= zab_quorum(z) && !z->log.installing;
 }
@@ -59,11 +58,10 @@ static bool can_win(const struct zab *z) {
 static uint8_t best_candidate(const struct zab *z) {
     struct zab_message own = own_notification(z);
     uint8_t best = z->stands ? z->c.self : NODE_NONE;
-    EACH_PLACE(i, zab_others(z)) {
+    EACH_PLACE(i, other_places(&z->c)) {
         const struct zab_message *other = &z->voters[i].said;
-        if (!takes_part(z, &z->voters[i]) || !other->stands || z->rules->more_recent(&own.history, &other->history))
-            continue;
-        if (best == NODE_NONE || outranks(z, other, (uint8_t)i, best == z->c.self ? &own : &z->voters[best].said, best))
+        if (!takes_part(z, &z->voters[i]) || !other->stands || is_more_recent(&own.history, &other->history)) continue;
+        if (best == NODE_NONE || outranks(other, (uint8_t)i, best == z->c.self ? &own : &z->voters[best].said, best))
             best = (uint8_t)i;
     }
     return best;
@@ -72,7 +70,7 @@ static uint8_t best_candidate(const struct zab *z) {
 static uint32_t own_votes(const struct zab *z) {
     if (z->vote != z->c.self) return 0;
     uint32_t votes = 1;
-    EACH_PLACE(i, zab_others(z)) votes += takes_part(z, &z->voters[i]) && z->voters[i].said.vote == z->c.self;
+    EACH_PLACE(i, other_places(&z->c)) votes += takes_part(z, &z->voters[i]) && z->voters[i].said.vote == z->c.self;
     return votes;
 }
 
@@ -117,7 +115,7 @@ static bool releases(const struct zab *z, uint8_t from, const struct zab_message
     if (z->state == ZAB_FOLLOWING) return from == z->leader && m->state != ZAB_LEADING;
     struct zab_message own = own_notification(z);
     bool rival = z->state == ZAB_LEADING && z->phase <= PHASE_DISCOVERY && m->state == ZAB_LEADING;
-    return rival && outranks(z, m, from, &own, z->c.self);
+    return rival && outranks(m, from, &own, z->c.self);
 }
 
 void zab_election_on_notification(struct zab *z, uint8_t from, const struct zab_message *m, struct effects *fx) {

@@ -11,9 +11,9 @@ bool zab_follower_heeds(struct zab *z, uint8_t from, struct effects *fx) {
     return true;
 }
 
-/* Step f.2.1. The disk keeps the order of writes: the history, the current epoch, and then the acknowledgement. */
+/* Step f.2.1 is atomic in the paper. A disk must get the history, then the current epoch, then the acknowledgement. */
 static void enter_epoch(struct zab *z, struct effects *fx) {
-    if (!z->newleader_waits || !z->rules->may_enter_epoch(z->log.last, z->initial_last)) return;
+    if (!z->newleader_waits || (z->log.last < z->initial_last && !z->rules->epoch_before_history)) return;
     if (z->epochs.current != z->epochs.accepted) {
         sometimes(fx, true, "a follower was writing its current epoch");
         zab_write_epochs(z, (struct zab_epochs){z->epochs.accepted, z->epochs.accepted, z->epochs.promised_to}, fx);
@@ -65,7 +65,7 @@ static uint64_t append(struct zab *z, const struct zab_message *m, struct effect
     /* A new leader commits nothing until a quorum has its whole history, so a full log must make room by itself. */
     bool full = held < m->batch.prev_index + m->batch.count;
     if (full && z->c.snapshot_entries && !log->snapshot_pending && log->applied > log->snapshot_index)
-        log_take_snapshot(log, &z->c, bytes_of(NULL, 0), fx);
+        log_take_snapshot(log, &z->c, fx);
     return held;
 }
 

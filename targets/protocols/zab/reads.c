@@ -14,7 +14,7 @@ static void send_sync(struct zab *z, struct effects *fx) {
 /* Returns the highest round that a sync still waits for. */
 static uint64_t answer_syncs(struct zab *z, struct effects *fx) {
     uint64_t highest = 0;
-    EACH_PLACE(to, zab_others(z)) {
+    EACH_PLACE(to, other_places(&z->c)) {
         struct learner *l = &z->learners[to];
         if (l->sync_round > z->lead.round_confirmed) {
             if (l->sync_round > highest) highest = l->sync_round;

@@ -43,7 +43,7 @@ void zab_synchronization_begin(struct zab *z, struct effects *fx) {
     z->initial_last = z->log.last;
     zab_write_epochs(z, (struct zab_epochs){z->epochs.accepted, z->epochs.accepted, z->c.self}, fx);
     zab_enter(z, PHASE_SYNCHRONIZATION);
-    EACH_PLACE(to, zab_others(z)) {
+    EACH_PLACE(to, other_places(&z->c)) {
         if (z->learners[to].stage == STAGE_REPORTED) synchronize(z, (uint8_t)to, fx);
     }
 }

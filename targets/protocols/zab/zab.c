@@ -75,9 +75,8 @@ void zab_commit(struct zab *z, uint64_t index, struct effects *fx) {
         if (z->rules->forgets_synchronized_entries && log->applied >= z->diff_first && log->applied <= z->diff_last)
             log_item(log, log->applied)->kind = ENTRY_NOOP;
     }
-    const struct leadership *lead = z->state == ZAB_LEADING ? &z->lead : NULL;
-    if (log_wants_snapshot(log, lead, &z->c, z->now))
-        log_take_wanted_snapshot(log, lead, &z->c, z->now, bytes_of(NULL, 0), fx);
+    bool sending = z->state == ZAB_LEADING && leadership_sends_snapshot(&z->lead, &z->c, log->snapshot_index, z->now);
+    log_snapshot_if_due(log, &z->c, sending, fx);
     zab_reads_serve(z, fx);
 }
 
@@ -165,8 +164,9 @@ static size_t state_size(const struct config *c) {
 }
 
 static void start(void *state, const struct config *c, const struct durable *d, uint64_t now_ns, struct effects *fx) {
+    static const struct zab_rules correct;
     struct zab *z = state;
-    STATE_INIT(z, c, &zab_rules_correct, now_ns);
+    STATE_INIT(z, c, &correct, now_ns);
     log_start(&z->log, &z->lead, c, d, z + 1, fx);
     z->epochs = zab_epochs_decode(d->meta);
     sometimes(fx, z->epochs.current < z->epochs.accepted, "a node restarted between NEWEPOCH and NEWLEADER");

@@ -3,10 +3,10 @@
  *
  * An epoch is the `term` of protocol.h. A zxid is an epoch and a log index: the counter goes on across epochs.
  *
- * Public: the wire messages and the durable epochs, which the invariants read, and the rules that mutants break. */
+ * Public: the wire messages and the durable epochs, which the invariants read, and the planted bugs. */
 #pragma once
 
-#include "targets/protocols/batch.h"
+#include "targets/protocols/replicated_log.h"
 
 enum zab_message_kind {
 #define MESSAGE(code, constant, ...) constant = code,
@@ -58,18 +58,9 @@ struct zab_epochs {      /* the durable state beside the log */
 };
 struct zab_epochs zab_epochs_decode(struct bytes meta);
 
-/* The decisions on which the proof of Zab rests. A mutant changes one of zab_rules_correct. */
-struct zab_rules {
-    /* Is history `a` more recent than `b`? A leader needs a quorum in which none is more recent than its own (l.1.2) */
-    bool (*more_recent)(const struct zab_history *a, const struct zab_history *b);
-    /* May a follower whose log ends at `last` make an epoch its current one? The paper takes the epoch and its initial
-     * history in one atomic step (f.2.1); on a disk, the history must come first. */
-    bool (*may_enter_epoch)(uint64_t last, uint64_t initial_last);
-    bool forgets_synchronized_entries; /* a bug: they are missing from the log in memory when the replica leads */
-    bool syncs_without_quorum;         /* a bug: the leader answers the sync of a follower at once */
-    bool ignores_seen_index;           /* a bug: a local read does not wait for what its client has seen */
+struct zab_rules { /* the planted bugs of mutants.c; all false in correct code */
+    bool epoch_before_history, forgets_synchronized_entries, syncs_without_quorum, ignores_seen_index;
 };
-extern const struct zab_rules zab_rules_correct;
 
 extern const struct protocol zab_protocol;
 extern const struct invariants zab_invariants;

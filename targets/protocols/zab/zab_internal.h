@@ -1,18 +1,9 @@
-/* The private side of zab: the replica's state and the functions that its files share.
- *   zab.c              start, step, states and phases, application
- *   election.c         fast leader election, and the transfer of leadership
- *   discovery.c        phase 1: the new epoch
- *   synchronization.c  phase 2, the leader's side: DIFF, TRUNC or SNAP, and NEWLEADER
- *   broadcast.c        phase 3, the leader's side: proposals, commits, heartbeats
- *   follower.c         the follower's side of phases 2 and 3
- *   reads.c            reads after a sync, and local reads
- *   message.c          the wire
- *   rules.c            the decisions of the proof, and planted bugs that break them */
+/* Private to zab: the state of a replica, and the functions that its files share. */
 #pragma once
 
 #include "targets/protocols/common.h"
-#include "targets/protocols/flow.h"
 #include "targets/protocols/quorum.h"
+#include "targets/protocols/replicated_log.h"
 #include "targets/protocols/zab/zab.h"
 
 enum { TIMER_TICK, TIMER_FINALIZE };
@@ -80,11 +71,13 @@ struct zab {
 static inline uint32_t zab_quorum(const struct zab *z) {
     return majority_of(z->c.nodes);
 }
-static inline uint32_t zab_others(const struct zab *z) {
-    return mask_of_first(z->c.nodes) & ~(1u << z->c.self);
-}
 static inline struct zab_history zab_own_history(const struct zab *z) {
     return (struct zab_history){z->epochs.current, {log_term(&z->log, z->log.last), z->log.last}};
+}
+/* A leader needs a quorum in which no history is more recent than its own (step l.1.2). */
+static inline bool is_more_recent(const struct zab_history *a, const struct zab_history *b) {
+    if (a->current_epoch != b->current_epoch) return a->current_epoch > b->current_epoch;
+    return a->last.epoch != b->last.epoch ? a->last.epoch > b->last.epoch : a->last.index > b->last.index;
 }
 static inline bool zab_log_has(const struct zab *z, struct zxid zxid) {
     return zxid.index >= log_reach(&z->log) && zxid.index <= z->log.last && log_term(&z->log, zxid.index) == zxid.epoch;

@@ -513,7 +513,7 @@ static void two_replicas_do_not_both_forget_what_the_other_lacks(void **state) {
 /* n >= max(2e + f - 1, 2f + 1) and e <= f (OPODIS'25); and e could not be greater. */
 static void fast_quorums_are_as_small_as_recovery_bears(void **state) {
     for (uint8_t n = 1; n <= MEMBERS_MAX; n++) {
-        uint32_t f = n - majority_of(n), e = n - epaxos_rules_correct.fast_quorum(n);
+        uint32_t f = n - majority_of(n), e = n - epaxos_fast_quorum(n);
         assert_true(e <= f && 2 * e + f <= n + 1u);
         assert_true(e == f || 2 * (e + 1) + f > n + 1u);
         if (n % 2) assert_int_equal(n - e, n == 1 ? 1 : f + (f + 1) / 2);

@@ -2,6 +2,7 @@
  * written as round.node. */
 /* Tier: check */
 #include "targets/protocols/multipaxos/multipaxos.h"
+#include "targets/protocols/quorum.h"
 #include "tests/targets/protocols/step_cluster.h"
 
 #include <setjmp.h>
@@ -10,10 +11,6 @@
 #include <stdlib.h>
 
 #include <cmocka.h>
-
-static uint64_t ballot(uint64_t round, uint8_t node) {
-    return multipaxos_rules_correct.ballot(round, node);
-}
 
 static struct step_cluster *cluster(uint8_t nodes, uint64_t seed) {
     return step_new(&multipaxos_protocol, nodes, NULL, seed);
@@ -97,8 +94,8 @@ static void a_new_leader_proposes_the_value_of_the_highest_ballot(void **state) 
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct step_cluster *c = cluster(3, seed);
         step_isolate(c, 0, true);
-        receive_accept(c, 1, 0, ballot(1, 0), 1, "old");
-        receive_accept(c, 2, 0, ballot(2, 0), 1, "new");
+        receive_accept(c, 1, 0, ballot_of(1, 0), 1, "old");
+        receive_accept(c, 2, 0, ballot_of(2, 0), 1, "new");
         step_run(c, 5 * NS_PER_S);
         for (uint8_t i = 1; i < 3; i++) {
             assert_int_equal(c->node[i].applied_count, 1);
@@ -111,9 +108,9 @@ static void a_new_leader_proposes_the_value_of_the_highest_ballot(void **state) 
 static void gaps_are_filled_with_noops(void **state) {
     struct step_cluster *c = cluster(3, 3);
     step_isolate(c, 0, true);
-    receive_accept(c, 1, 0, ballot(1, 0), 1, "first");
-    receive_accept(c, 1, 0, ballot(1, 0), 5, "fifth");
-    receive_accept(c, 2, 0, ballot(1, 0), 3, "third");
+    receive_accept(c, 1, 0, ballot_of(1, 0), 1, "first");
+    receive_accept(c, 1, 0, ballot_of(1, 0), 5, "fifth");
+    receive_accept(c, 2, 0, ballot_of(1, 0), 3, "third");
     step_run(c, 5 * NS_PER_S);
     assert_int_not_equal(step_leader(c), NODE_NONE);
     for (uint8_t i = 1; i < 3; i++) {
@@ -128,29 +125,29 @@ static void gaps_are_filled_with_noops(void **state) {
 static void a_promise_outlives_a_crash_and_binds(void **state) {
     struct step_cluster *c = cluster(3, 4);
     struct multipaxos_message prepare = {
-        .kind = MULTIPAXOS_PREPARE, .handover = true, .ballot = ballot(7, 2), .slot = 1};
+        .kind = MULTIPAXOS_PREPARE, .handover = true, .ballot = ballot_of(7, 2), .slot = 1};
     receive(c, 1, 2, &prepare);
     struct multipaxos_message answer = last_message(c, 1, 2);
     assert_int_equal(answer.kind, MULTIPAXOS_PROMISE);
-    assert_true(answer.success && answer.ballot == ballot(7, 2));
+    assert_true(answer.success && answer.ballot == ballot_of(7, 2));
     step_crash(c, 1);
     step_boot(c, 1);
-    assert_true(step_probe(c, 1).term == ballot(7, 2));
-    receive_accept(c, 1, 0, ballot(6, 0), 1, "late");
+    assert_true(step_probe(c, 1).term == ballot_of(7, 2));
+    receive_accept(c, 1, 0, ballot_of(6, 0), 1, "late");
     answer = last_message(c, 1, 0);
     assert_int_equal(answer.kind, MULTIPAXOS_ACCEPTED);
-    assert_true(!answer.success && answer.ballot == ballot(7, 2));
+    assert_true(!answer.success && answer.ballot == ballot_of(7, 2));
     assert_int_equal(step_probe(c, 1).last_index, 0);
     step_free(c);
 }
 
 static void an_accepted_value_survives_a_crash_and_is_reported(void **state) {
     struct step_cluster *c = cluster(3, 5);
-    receive_accept(c, 1, 0, ballot(3, 0), 2, "kept");
+    receive_accept(c, 1, 0, ballot_of(3, 0), 2, "kept");
     step_crash(c, 1);
     step_boot(c, 1);
     struct multipaxos_message prepare = {
-        .kind = MULTIPAXOS_PREPARE, .handover = true, .ballot = ballot(4, 2), .slot = 1};
+        .kind = MULTIPAXOS_PREPARE, .handover = true, .ballot = ballot_of(4, 2), .slot = 1};
     receive(c, 1, 2, &prepare);
     struct multipaxos_message answer = last_message(c, 1, 2);
     assert_true(answer.success);
@@ -159,20 +156,20 @@ static void an_accepted_value_survives_a_crash_and_is_reported(void **state) {
     struct multipaxos_entry e;
     assert_true(multipaxos_entry_next(&r, MULTIPAXOS_PROMISE, &e));
     assert_int_equal(e.slot, 2);
-    assert_true(e.ballot == ballot(3, 0) && bytes_equal(e.value, bytes_str("kept")));
+    assert_true(e.ballot == ballot_of(3, 0) && bytes_equal(e.value, bytes_str("kept")));
     step_free(c);
 }
 
 static void no_reply_is_sent_before_its_write_is_durable(void **state) {
     struct step_cluster *c = cluster(3, 6);
     c->node[1].stalled = true;
-    receive(
-        c, 1, 2,
-        &(struct multipaxos_message){.kind = MULTIPAXOS_PREPARE, .handover = true, .ballot = ballot(2, 2), .slot = 1});
-    receive_accept(c, 1, 2, ballot(2, 2), 1, "unsaid");
+    receive(c, 1, 2,
+            &(struct multipaxos_message){
+                .kind = MULTIPAXOS_PREPARE, .handover = true, .ballot = ballot_of(2, 2), .slot = 1});
+    receive_accept(c, 1, 2, ballot_of(2, 2), 1, "unsaid");
     assert_int_equal(last_message(c, 1, 2).kind, 0);
     step_release_disk(c, 1);
-    receive_accept(c, 1, 2, ballot(2, 2), 1, "unsaid");
+    receive_accept(c, 1, 2, ballot_of(2, 2), 1, "unsaid");
     assert_int_equal(last_message(c, 1, 2).kind, MULTIPAXOS_ACCEPTED);
     step_free(c);
 }
@@ -190,7 +187,7 @@ static void a_replica_that_hears_a_leader_refuses_candidates(void **state) {
     assert_int_equal(step_leader(c), leader);
     assert_true(step_probe(c, leader).term == term);
     receive(c, third, other,
-            &(struct multipaxos_message){.kind = MULTIPAXOS_PREPARE, .ballot = ballot(90, other), .slot = 1});
+            &(struct multipaxos_message){.kind = MULTIPAXOS_PREPARE, .ballot = ballot_of(90, other), .slot = 1});
     assert_true(step_probe(c, third).term == term);
     step_free(c);
 }
@@ -319,7 +316,7 @@ static void a_candidate_has_the_time_to_read_long_promises(void **state) {
     c->double_ppm = 300000;
     for (uint64_t slot = 1; slot <= 100; slot++)
         for (uint8_t i = 1; i < 3; i++)
-            receive_accept(c, i, 0, ballot(1, 0), slot,
+            receive_accept(c, i, 0, ballot_of(1, 0), slot,
                            "a value that is long enough to fill a page after some of them");
     step_isolate(c, 0, true);
     step_run(c, 60 * config.election_timeout_ns);

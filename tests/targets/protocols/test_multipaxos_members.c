@@ -255,8 +255,7 @@ static bool old_members_elect_with_a_wiped_node(const struct multipaxos_rules *r
 }
 
 static void a_wiped_node_does_not_count_as_the_member_that_had_its_place(void **state) {
-    struct multipaxos_rules broken = multipaxos_rules_correct;
-    broken.ignores_incarnations = true;
+    struct multipaxos_rules broken = {.ignores_incarnations = true};
     assert_true(old_members_elect_with_a_wiped_node(&broken));
     assert_false(old_members_elect_with_a_wiped_node(NULL));
 }

@@ -2,6 +2,7 @@
  * log, which Multi-Paxos has, too. */
 /* Tier: check */
 #include "targets/protocols/paxos/paxos.h"
+#include "targets/protocols/quorum.h"
 #include "targets/protocols/slots.h"
 #include "tests/targets/protocols/step_cluster.h"
 
@@ -11,10 +12,6 @@
 #include <stdlib.h>
 
 #include <cmocka.h>
-
-static uint64_t ballot(uint64_t round, uint8_t node) {
-    return paxos_rules_correct.ballot(round, node);
-}
 
 static struct step_cluster *cluster(uint8_t nodes, uint64_t seed) {
     return step_new(&paxos_protocol, nodes, NULL, seed);
@@ -100,7 +97,7 @@ static void duelling_proposers_come_to_an_end(void **state) {
 }
 
 static void receive_prepare(struct step_cluster *c, uint8_t to, uint8_t from, uint64_t slot, bool takes_offers) {
-    struct paxos_message m = {.kind = PAXOS_PREPARE, .slot = slot, .ballot = ballot(1, from)};
+    struct paxos_message m = {.kind = PAXOS_PREPARE, .slot = slot, .ballot = ballot_of(1, from)};
     m.takes_offers = takes_offers;
     receive(c, to, from, &m);
 }
@@ -181,8 +178,8 @@ static void the_value_of_the_highest_ballot_is_proposed(void **state) {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct step_cluster *c = cluster(3, seed);
         step_isolate(c, 0, true);
-        receive_accept(c, 1, 0, ballot(1, 0), 1, "old");
-        receive_accept(c, 2, 0, ballot(2, 0), 1, "new");
+        receive_accept(c, 1, 0, ballot_of(1, 0), 1, "old");
+        receive_accept(c, 2, 0, ballot_of(2, 0), 1, "new");
         step_propose(c, (uint8_t)(1 + seed % 2), 1, "own");
         step_run(c, 5 * NS_PER_S);
         for (uint8_t i = 1; i < 3; i++) {
@@ -197,7 +194,7 @@ static void the_value_of_the_highest_ballot_is_proposed(void **state) {
 static void an_abandoned_slot_is_decided(void **state) {
     struct step_cluster *c = cluster(3, 3);
     step_isolate(c, 0, true);
-    receive_accept(c, 1, 0, ballot(1, 0), 1, "begun");
+    receive_accept(c, 1, 0, ballot_of(1, 0), 1, "begun");
     step_run(c, 3 * NS_PER_S);
     for (uint8_t i = 1; i < 3; i++) {
         assert_int_equal(step_probe(c, i).commit_index, 1);
@@ -208,47 +205,47 @@ static void an_abandoned_slot_is_decided(void **state) {
 
 static void promises_and_values_outlive_a_crash(void **state) {
     struct step_cluster *c = cluster(3, 4);
-    receive(c, 1, 2, &(struct paxos_message){.kind = PAXOS_PREPARE, .slot = 1, .ballot = ballot(7, 2)});
+    receive(c, 1, 2, &(struct paxos_message){.kind = PAXOS_PREPARE, .slot = 1, .ballot = ballot_of(7, 2)});
     assert_true(last_message(c, 1, 2).success);
-    receive_accept(c, 1, 0, ballot(3, 0), 2, "kept");
+    receive_accept(c, 1, 0, ballot_of(3, 0), 2, "kept");
     assert_true(last_message(c, 1, 0).success);
     step_crash(c, 1);
     step_boot(c, 1);
-    receive_accept(c, 1, 0, ballot(6, 0), 1, "late");
+    receive_accept(c, 1, 0, ballot_of(6, 0), 1, "late");
     struct paxos_message answer = last_message(c, 1, 0);
-    assert_true(answer.kind == PAXOS_ACCEPTED && !answer.success && answer.ballot == ballot(7, 2));
-    receive(c, 1, 2, &(struct paxos_message){.kind = PAXOS_PREPARE, .slot = 2, .ballot = ballot(4, 2)});
+    assert_true(answer.kind == PAXOS_ACCEPTED && !answer.success && answer.ballot == ballot_of(7, 2));
+    receive(c, 1, 2, &(struct paxos_message){.kind = PAXOS_PREPARE, .slot = 2, .ballot = ballot_of(4, 2)});
     answer = last_message(c, 1, 2);
-    assert_true(answer.kind == PAXOS_PROMISE && answer.success && answer.accepted == ballot(3, 0));
+    assert_true(answer.kind == PAXOS_PROMISE && answer.success && answer.accepted == ballot_of(3, 0));
     assert_true(bytes_equal(answer.data, value_of(0, "kept")));
     step_free(c);
 }
 
 static void to_accept_is_to_promise(void **state) {
     struct step_cluster *c = cluster(3, 5);
-    receive_accept(c, 1, 0, ballot(5, 0), 1, "accepted");
-    receive(c, 1, 2, &(struct paxos_message){.kind = PAXOS_PREPARE, .slot = 1, .ballot = ballot(4, 2)});
+    receive_accept(c, 1, 0, ballot_of(5, 0), 1, "accepted");
+    receive(c, 1, 2, &(struct paxos_message){.kind = PAXOS_PREPARE, .slot = 1, .ballot = ballot_of(4, 2)});
     struct paxos_message answer = last_message(c, 1, 2);
-    assert_true(answer.kind == PAXOS_PROMISE && !answer.success && answer.ballot == ballot(5, 0));
+    assert_true(answer.kind == PAXOS_PROMISE && !answer.success && answer.ballot == ballot_of(5, 0));
     step_free(c);
 }
 
 static void no_reply_is_sent_before_its_write_is_durable(void **state) {
     struct step_cluster *c = cluster(3, 6);
     c->node[1].stalled = true;
-    receive(c, 1, 2, &(struct paxos_message){.kind = PAXOS_PREPARE, .slot = 1, .ballot = ballot(2, 2)});
-    receive_accept(c, 1, 2, ballot(2, 2), 1, "unsaid");
+    receive(c, 1, 2, &(struct paxos_message){.kind = PAXOS_PREPARE, .slot = 1, .ballot = ballot_of(2, 2)});
+    receive_accept(c, 1, 2, ballot_of(2, 2), 1, "unsaid");
     step_propose(c, 1, 1, "own");
     assert_int_equal(last_message(c, 1, 2).kind, 0); /* not even a ballot of its own */
     step_release_disk(c, 1);
-    receive_accept(c, 1, 2, ballot(2, 2), 1, "unsaid");
+    receive_accept(c, 1, 2, ballot_of(2, 2), 1, "unsaid");
     assert_int_equal(last_message(c, 1, 2).kind, PAXOS_ACCEPTED);
     step_free(c);
 }
 
 static void a_read_decides_what_it_sees_accepted(void **state) {
     struct step_cluster *c = cluster(3, 7);
-    receive_accept(c, 1, 0, ballot(1, 0), 1, "half done");
+    receive_accept(c, 1, 0, ballot_of(1, 0), 1, "half done");
     step_isolate(c, 0, true);
     step_read(c, 2, 1);
     step_run(c, 2 * NS_PER_S);
