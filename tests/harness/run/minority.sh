@@ -5,7 +5,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 write_scenario() { # fields, fault
-    echo "return { nodes = 5, time = 8, workload = register {}, $1
+    echo "return { nodes = 5, time = 8, min_ops = 1, workload = register {}, $1
       nemesis = function(c) sleep(1) c:during(${2:-partition.one 'leader'}, 5) end }" >s.lua
 }
 expect_no_note() { # what, options
