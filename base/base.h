@@ -24,6 +24,12 @@
 #define ALWAYS_INLINE inline __attribute__((always_inline))
 #define NEVER_INLINE __attribute__((noinline))
 
+__extension__ typedef unsigned __int128 u128;
+
+static inline double ns_to_seconds(uint64_t ns) {
+    return (double)ns / 1e9;
+}
+
 struct error {
     char text[1024]; /* what is wrong, where, what to do; empty when there was no error */
 };
@@ -79,6 +85,7 @@ void arena_free(struct arena *a);
 int order_u32(const void *a, const void *b);
 int order_u64(const void *a, const void *b);
 int order_double(const void *a, const void *b);
+int order_strings(const void *a, const void *b); /* the same for a char * */
 
 /* Declares `index` as the first number below `to`, starting at `from`, for which the expression `is_before` is false,
  * or as `to` if there is none. The expression uses `index`, and must be true only for a prefix of the range. */
@@ -121,6 +128,8 @@ static inline const char *plural(uint64_t count) { /* the suffix for a noun that
     return count == 1 ? "" : "s";
 }
 
+/* Appends to the string in an array of `size` bytes, and cuts what does not fit. */
+void string_append(char *text, size_t size, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Returns the size of the first UTF-8 sequence (RFC 3629), or 0 if it is invalid, overlong or a surrogate. */
 size_t utf8_size(struct bytes text);
 void make_printable(char *text); /* replaces each byte that is not printable ASCII by '?' */

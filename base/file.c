@@ -7,8 +7,8 @@
 #include <fts.h>
 #include <ftw.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -38,6 +38,19 @@ int file_write(const char *path, struct bytes content) {
     return file_close(out) || cut ? -1 : 0;
 }
 
+int file_hash(const char *path, uint64_t *hash) {
+    struct stat st;
+    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) return -1;
+    size_t size = fstat(fd, &st) == 0 ? (size_t)st.st_size : 0;
+    void *content = mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
+    close(fd);
+    errno = EINVAL;
+    if (content == MAP_FAILED) return -1;
+    *hash = hash_bytes(bytes_of(content, size), 0);
+    return munmap(content, size);
+}
+
 int file_close(FILE *file) {
     if (!file) return -1;
     bool failed = ferror(file);
@@ -60,6 +73,14 @@ int user_namespace_map(uid_t uid, gid_t gid, unsigned inner) {
     snprintf(gids, sizeof gids, "%u %u 1", inner, gid);
     if (proc_file_write("/proc/self/setgroups", "deny") || proc_file_write("/proc/self/uid_map", uids)) return -1;
     return proc_file_write("/proc/self/gid_map", gids);
+}
+
+char *cache_path(const char *part, struct error *e) {
+    const char *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
+    if (cache && *cache == '/') return xformat("%s/harrow/%s", cache, part);
+    if (home && *home == '/') return xformat("%s/.cache/harrow/%s", home, part);
+    error_set(e, "there is no folder for the cache of %s; set HOME or XDG_CACHE_HOME", part);
+    return NULL;
 }
 
 bool is_folder(const char *path) {

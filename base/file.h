@@ -12,12 +12,17 @@ int file_read(const char *path, size_t bytes_max, struct buffer *out);
 /* Returns the first 64 KiB or so of a file, or "" if it cannot be read. The caller frees it. */
 char *file_read_text(const char *path);
 int file_write(const char *path, struct bytes content);
+/* Hashes the whole file. errno is EINVAL if it is empty or cannot be mapped. */
+int file_hash(const char *path, uint64_t *hash);
 /* Closes a stream; fails also if an earlier write to it failed, or if it is NULL. */
 int file_close(FILE *file);
 
 int proc_file_write(const char *path, const char *text); /* to an existing file in one call, as /proc requires */
 /* Maps these outer ids to `inner` in the caller's new user namespace. */
 int user_namespace_map(uid_t uid, gid_t gid, unsigned inner);
+
+/* Returns the path of this part of harrow's cache, which the caller frees, or NULL with e set. */
+char *cache_path(const char *part, struct error *e);
 
 bool is_folder(const char *path);
 bool folder_has(const char *folder, const char *name);

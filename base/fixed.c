@@ -4,8 +4,6 @@
 
 #include <stdlib.h>
 
-__extension__ typedef unsigned __int128 u128;
-
 #define LN2_Q63 UINT64_C(0x58b90bfbe8e7bcd5)
 #define ONE_Q63 (UINT64_C(1) << 63)
 

@@ -7,8 +7,6 @@
 
 #include <stdlib.h>
 
-__extension__ typedef unsigned __int128 u128;
-
 static inline u128 order_of(const struct heap_item *item) {
     return (u128)item->time_ns << 64 | item->sequence;
 }

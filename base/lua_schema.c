@@ -131,10 +131,6 @@ static int64_t read_choice(const struct schema_reader *r, const char *const *cho
     schema_fail(r, r->field, "%s must be %s, not \"%s\"%s", r->name, lua_tostring(r->L, -1), text, hint);
 }
 
-static int order_names(const void *a, const void *b) {
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* Returns the sorted keys of the table that are strings; the table owns them. Also counts all keys. */
 static const char **sorted_names(const struct schema_reader *r, size_t *names_count, size_t *keys_count) {
     lua_State *L = r->L;
@@ -143,7 +139,7 @@ static const char **sorted_names(const struct schema_reader *r, size_t *names_co
     const char **names = arena_alloc(r->memory, (*keys_count + 1) * sizeof *names);
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1))
         if (lua_type(L, -2) == LUA_TSTRING) names[(*names_count)++] = lua_tostring(L, -2);
-    qsort(names, *names_count, sizeof *names, order_names);
+    qsort(names, *names_count, sizeof *names, order_strings);
     return names;
 }
 

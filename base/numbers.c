@@ -1,4 +1,4 @@
-/* Comparators for sorting numbers, and histograms. */
+/* Comparators for sorting, and histograms. */
 #include "base/base.h"
 
 int order_u32(const void *a, const void *b) {
@@ -14,6 +14,10 @@ int order_u64(const void *a, const void *b) {
 int order_double(const void *a, const void *b) {
     double x = *(const double *)a, y = *(const double *)b;
     return (x > y) - (x < y);
+}
+
+int order_strings(const void *a, const void *b) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 uint32_t histogram_bucket(uint64_t value, uint32_t part_bits) {

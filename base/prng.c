@@ -2,8 +2,6 @@
  * depends on a probability or a mean, so setting one to zero does not change later draws. */
 #include "base/base.h"
 
-__extension__ typedef unsigned __int128 u128;
-
 #define EXPONENTIAL_MEANS_MAX 32
 #define LN2_Q64 UINT64_C(0xb17217f7d1cf79ab)
 

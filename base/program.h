@@ -4,6 +4,7 @@
 #include <stdbool.h>
 
 #define SBIN_FOLDERS "/usr/local/sbin:/usr/sbin:/sbin"
+#define STANDARD_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 /* Returns the value of PATH, or the usual one if it is not set. */
 const char *program_path(void);

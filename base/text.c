@@ -1,5 +1,27 @@
-/* Turns bytes into the text of a message; see the header. */
+/* Formats the text of errors and messages. */
 #include "base/text.h"
+
+#include <stdio.h>
+
+/* The text is built in a separate buffer, so that it can quote the error that it replaces. */
+int error_set(struct error *e, const char *format, ...) {
+    if (!e) return -1;
+    char text[sizeof e->text];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    memcpy(e->text, text, sizeof text);
+    return -1;
+}
+
+void string_append(char *text, size_t size, const char *format, ...) {
+    size_t used = strlen(text);
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text + used, size - used, format, args);
+    va_end(args);
+}
 
 struct error message_text(struct bytes text) {
     struct error out = {{0}};

@@ -26,14 +26,6 @@ const struct container_image *images_loaded(void) {
     return loaded;
 }
 
-char *cache_path(const char *part, struct error *e) {
-    const char *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
-    if (cache && *cache == '/') return xformat("%s/harrow/%s", cache, part);
-    if (home && *home == '/') return xformat("%s/.cache/harrow/%s", home, part);
-    error_set(e, "there is no folder for the cache of %s; set HOME or XDG_CACHE_HOME", part);
-    return NULL;
-}
-
 bool image_is_in_registry(const char *name) {
     return strncmp(name, REGISTRY_PREFIX, strlen(REGISTRY_PREFIX)) == 0;
 }

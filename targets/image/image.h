@@ -33,5 +33,3 @@ bool image_is_in_registry(const char *name);
  * which may be NULL, or else in that of the image. A name with a slash is returned as it is. */
 char *image_find_program(const struct container_image *image, const char *name, const char *const *env,
                          struct error *e);
-/* Returns the path of this part of harrow's cache, which the caller frees, or NULL with e set. */
-char *cache_path(const char *part, struct error *e);

@@ -80,7 +80,6 @@ void mistakes_explain(char *text, size_t size);
 
 /* Converts to the nearest nanosecond, ties to even. Returns false unless low <= seconds <= SECONDS_MAX. */
 bool seconds_to_ns(double seconds, double low, int64_t *ns);
-double ns_to_seconds(uint64_t ns);
 int64_t seconds_argument(lua_State *L, int at, const char *what, double low); /* returns nanoseconds */
 struct value value_from_lua(lua_State *L, int at, struct history *h, const char *what);
 void value_to_lua(lua_State *L, const struct history *h, struct value v);

@@ -8,8 +8,6 @@
 
 #define LIST_ELEMENTS_MAX 10000
 
-__extension__ typedef unsigned __int128 u128;
-
 static struct value list_from_lua(lua_State *L, int at, struct history *h, const char *what, uint32_t depth);
 
 static struct value nested_value_from_lua(lua_State *L, int at, struct history *h, const char *what, uint32_t depth) {
@@ -137,10 +135,6 @@ bool seconds_to_ns(double seconds, double low, int64_t *ns) {
     }
     *ns = seconds < 0 ? -(int64_t)result : (int64_t)result;
     return true;
-}
-
-double ns_to_seconds(uint64_t ns) {
-    return (double)ns / 1e9;
 }
 
 int64_t seconds_argument(lua_State *L, int at, const char *what, double low) {
