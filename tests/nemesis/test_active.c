@@ -140,13 +140,13 @@ static void a_fault_that_cannot_begin_leaves_nothing_active(void **state) {
 
 static void expect_row(const char *text, const char *kind, const char *field, const char *sentence) {
     char *line = xformat("\n| `%s` |%s | %s |\n", kind, field, sentence);
-    if (!strstr(text, line)) fail_msg("docs/reference/scenarios.md lacks this line:%s", line);
+    if (!strstr(text, line)) fail_msg("docs/reference/faults.md lacks this line:%s", line);
     free(line);
 }
 
 static void the_docs_have_a_line_for_each_row_of_the_table(void **state) {
     static char text[1 << 20];
-    FILE *f = fopen("docs/reference/scenarios.md", "re");
+    FILE *f = fopen("docs/reference/faults.md", "re");
     assert_non_null(f);
     text[fread(text, 1, sizeof text - 1, f)] = 0;
     fclose(f);

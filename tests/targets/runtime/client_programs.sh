@@ -13,13 +13,14 @@ run_anew() { # arguments of harrow run...
 }
 can "client programs" 'local|programs' || finish
 
-block() { # document, language: the first block of code in it
-    awk -v fence="\`\`\`$2" '$0 == fence {inside = 1; next} inside && $0 == "```" {exit} inside' "$tree/docs/$1"
+extract() { # file name: saves the block of code in the guide that has this name
+    awk -v name="$1" '/^```/ {inside = $2 == name; next} inside' "$tree/docs/guides/your-own-system.md" >"$1"
 }
 
-block reference/target-file.md python >store.py
-block guides/your-own-system.md python >client.py
-block guides/your-own-system.md lua >store.lua
+extract store.py
+extract client.py
+extract store-with-client.lua
+mv store-with-client.lua store.lua
 cat >kill.lua <<'END'
 return {
   nodes = 1, time = 4, min_ops = 5,
@@ -122,7 +123,7 @@ check_failures
 check_slow_start
 check_mistakes
 if [ "${1:-check}" = check-all ]; then
-    block guides/your-own-system.md go >client.go
+    cp "$tree/docs/examples/client.go" .
     sed 's|"python3", cluster.here .. "/client.py"|cluster.here .. "/client"|' store.lua >go.lua
     if command -v go >/dev/null; then
         CGO_ENABLED=0 go build client.go

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Third-party systems in the local world: settings, how clients handle a node that refuses, the store of
-# docs/reference/target-file.md, exactly as printed there, etcd, Redis, NATS and ZooKeeper. The arguments choose some of
-# the functions check_PART.
+# docs/guides/your-own-system.md, exactly as printed there, etcd, Redis, NATS and ZooKeeper. The arguments choose
+# some of the functions check_PART.
 # Tier: check real-time settings bundled
 # Tier: ci real-time store corruption
 # Tier: ci real-time etcd
@@ -11,7 +11,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 scenarios=$tree/scenarios
-document=$tree/docs/reference/target-file.md
+document=$tree/docs/guides/your-own-system.md
 steps=$tree/tests/targets/runtime/txn_steps.lua
 
 run_local() { run run "$@" --world local --seed 1 --out store --no-report; }
@@ -31,8 +31,8 @@ check_settings() {
     expect_output "and points to the target's settings" '--target etcd:NAME=VALUE; they are: .*snapshot_count'
 }
 
-block() { # language: the document's code in it
-    awk -v fence="\`\`\`$1" '$0 == fence {inside = 1; next} $0 == "```" {inside = 0} inside' "$document"
+extract() { # file name: saves the block of code in the guide that has this name
+    awk -v name="$1" '/^```/ {inside = $2 == name; next} inside' "$document" >"$1"
 }
 
 # Every client asks as fast as it is answered, also while nobody answers; what fails was refused.
@@ -71,9 +71,8 @@ check_store() {
         skip "the store of the documentation: there is no python3"
         return
     fi
-    block python >store.py
-    # The document shows a client that runs commands in a second block; the first one is the target.
-    block lua | sed '/^}$/q' >store.lua
+    extract store.py
+    extract store.lua
     run_local "$scenarios/leader-kill.lua" --target ./store.lua --set nodes=1 --time 15
     expect_valid "the store of the documentation is valid"
     run_local "$scenarios/leader-kill.lua" --target ./store.lua:flush=never --set nodes=1 --time 15

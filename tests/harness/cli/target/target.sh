@@ -5,7 +5,7 @@
 # Tier: nightly check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
-manual=$tree/docs/reference/target-file.md
+manual=$tree/docs/guides/your-own-system.md
 
 run target new my-store
 expect_says "new writes a file with the name in it" "$status $(grep 'doc =' my-store.lua)" '^0 .*"my-store"'
@@ -30,7 +30,7 @@ fails_at loads 'taken.lua:' taken.lua
 can "target check" 'local|programs' || finish
 
 # The template, edited for the store of the manual.
-awk '/^```/ {inside = $0 == "```python" && !seen++; next} inside' "$manual" >store.py
+awk '/^```/ {inside = $2 == "store.py"; next} inside' "$manual" >store.py
 sed -e 's/command = "my-store"/command = "python3"/' \
     -e 's|argv = .*|argv = { "python3", cluster.here .. "/store.py", node.address, "log", "always" },|' \
     my-store.lua >store.lua

@@ -18,10 +18,10 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
 # An ordinary user may not be able to read the clone.
-cp -r "$harrow" "$tree"/{scenarios,docs/reference/target-file.md,tests/harness/worlds/hosts/deceived-leader.lua} .
+cp -r "$harrow" "$tree"/{scenarios,docs/guides/your-own-system.md,tests/harness/worlds/hosts/deceived-leader.lua} .
 harrow=$temporary/harrow
 scenarios=$temporary/scenarios
-document=$temporary/target-file.md
+document=$temporary/your-own-system.md
 chmod 755 "$temporary"
 
 # Processes of our copy of the program, and mounts below our folder, in whatever namespace that we can see. One that the
@@ -173,10 +173,10 @@ LUA
 
 # The store of the documentation, which keeps its data in node.folder; $1: an edit by sed that spoils it.
 store_with() { # edit
-    block() { awk -v fence="\`\`\`$1" '$0 == fence {inside = 1; next} $0 == "```" {inside = 0} inside' "$document"; }
+    block() { awk -v name="$1" '/^```/ {inside = $2 == name; next} inside' "$document"; }
     mkdir -p "$temporary/store"
-    block python | sed "$1" >"$temporary/store/store.py"
-    block lua | sed '/^}$/q' | sed "$1" >"$temporary/store/store.lua"
+    block store.py | sed "$1" >"$temporary/store/store.py"
+    block store.lua | sed "$1" >"$temporary/store/store.lua"
 }
 
 check_disks() { # store
