@@ -101,6 +101,7 @@ check_soname := libharrow-check.so.0
 check_shared := $(BUILD)/libharrow-check.so.$(check_version)
 check_exports := checkers/harrow-check.map
 dissector := $(BUILD)/wireshark.lua
+man_page := $(BUILD)/harrow.1
 test_library := $(BUILD)/tests/libharrow-test.a
 unit_tests := $(test_sources:%.c=$(BUILD)/%)
 fuzzers := $(fuzz_sources:%.c=$(BUILD)/%)
@@ -113,7 +114,7 @@ say = @printf '  %-5s %s\n' $(1) $@
 .PHONY: all program libraries deps demo check check-ci check-all test bench install uninstall format lint fuzz \
 	fuzz-smoke valgrind dist deb clean help unit-tests fuzzers variants FORCE
 
-all: $(program) $(check_library) $(check_shared) $(dissector) ## build program and libraries (the default)
+all: $(program) $(check_library) $(check_shared) $(dissector) $(man_page) ## build program and libraries (the default)
 
 program: $(program)
 
@@ -200,6 +201,11 @@ $(dissector): targets/node/dissector.lua $(wildcard targets/protocols/*/wireshar
 	$(Q)for table in $(filter %/messages.def,$^); do \
 		echo "add_table('$$(basename $$(dirname $$table))', [=[" && cat $$table && echo ']=])' || exit; done >>$@
 
+$(man_page): packaging/harrow.1.in $(program)
+	$(call say,GEN)
+	$(Q)$(program) --man >$@.commands && \
+		sed -e 's/@VERSION@/$(version)/' -e '/^@COMMANDS@$$/{r $@.commands' -e 'd}' $< >$@ && rm $@.commands
+
 $(embedded): base/embed.sh $(embedded_files) $(BUILD)/files
 	$(call say,EMBED)
 	$(Q)mkdir -p $(@D) && base/embed.sh $(embedded_files) >$@
@@ -272,18 +278,24 @@ override PREFIX := $(patsubst ~/%,$(HOME)/%,$(PREFIX))
 root = "$(DESTDIR)$(PREFIX)"
 libdir = $(if $(filter /%,$(LIBDIR)),,$(PREFIX)/)$(LIBDIR)
 lib = "$(DESTDIR)$(libdir)"
+# The manual keeps its place beside the README and the shipped files, so that its relative links work.
+documentation = $(root)/share/doc/harrow
 bash_completion = $(root)/share/bash-completion/completions/harrow
 zsh_completion = $(root)/share/zsh/$(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)/_harrow
 fish_completion = $(root)/share/fish/vendor_completions.d/harrow.fish
 
 install: all ## install everything under PREFIX=/usr/local, the library in LIBDIR=PREFIX/lib; also takes DESTDIR
 	install -D -m 755 -t $(root)/bin $(program)
-	install -D -m 644 -t $(root)/share/man/man1 docs/harrow.1
+	install -D -m 644 -t $(root)/share/man/man1 $(man_page)
 	install -D -m 644 $(dissector) $(root)/share/harrow/wireshark/harrow.lua
 	install -D -m 644 -t $(root)/share/harrow/scenarios scenarios/*.lua
 	install -D -m 644 -t $(root)/share/harrow/targets targets/*.lua
 	install -D -m 644 -t $(root)/share/harrow/targets/lib targets/lib/*.lua
 	install -D -m 644 -t $(root)/share/harrow/examples docs/examples/*
+	rm -rf $(documentation)/docs
+	find README.md LICENSE docs -type f -exec install -D -m 644 {} $(documentation)/{} ';'
+	ln -sfn ../../harrow/scenarios $(documentation)/scenarios
+	ln -sfn ../../harrow/targets $(documentation)/targets
 	install -D -m 644 packaging/completion.bash $(bash_completion)
 	install -D -m 644 packaging/completion.zsh $(zsh_completion)
 	install -D -m 644 packaging/completion.fish $(fish_completion)
@@ -302,7 +314,7 @@ uninstall: ## remove what install installed
 	rm -f $(root)/bin/harrow $(root)/share/man/man1/harrow.1 $(root)/share/man/man3/libharrow-check.3 \
 		$(lib)/libharrow-check.* $(lib)/pkgconfig/harrow-check.pc $(root)/include/harrow-check.h \
 		$(bash_completion) $(zsh_completion) $(fish_completion)
-	rm -rf $(root)/share/harrow
+	rm -rf $(root)/share/harrow $(documentation)
 
 dist: ## the source archive build/harrow-VERSION.tar.gz
 	@packaging/dist.sh $(version) $(BUILD)

@@ -337,7 +337,8 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
                     order_lost);
         if (k->info.run && strcmp(k->info.state, "done") != 0)
             fprintf(out, "the run is %s; harrow checks the part that was recorded\n", k->info.state);
-        if (*harrow_result_explanation(r)) fprintf(out, "%s\n", harrow_result_explanation(r));
+        if (*harrow_result_explanation(r))
+            print_excerpt(c, text_printf("%s\n", harrow_result_explanation(r)), "", SCREEN_LINES - 5);
     }
     if (k->ordered && !c->json && !c->quiet) print_order(k, out);
     enum verdict verdict = (enum verdict)harrow_result_verdict(r);

@@ -20,6 +20,7 @@ enum option {
 __extension__ typedef unsigned __int128 option_mask;
 #define OPTION_BIT(option) ((option_mask)1 << (option))
 #define RENAMINGS_MAX 64
+#define SCREEN_LINES 24u
 
 struct cli { /* a parsed command line */
     const struct command *command;
@@ -47,7 +48,7 @@ struct option_row {
     uint64_t low, high;                            /* the range of a plain number; 0 for other options */
 };
 struct command {
-    const char *name, *arguments;
+    const char *name, *group, *arguments;
     size_t arguments_required, arguments_optional;
     int (*run)(struct cli *c);
     const char *doc, *help; /* doc is a one-line summary; help is the full text */
@@ -60,7 +61,6 @@ int cli_main(int argc, char **argv); /* runs a command line, and returns the exi
 
 int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct error *e);
 const struct option_row *options_of(const struct command *k);
-void options_print(const struct command *k, FILE *out);
 int parse_seconds(const char *text, uint64_t *ns);
 int parse_u64(const char *text, uint64_t max, uint64_t *out, const char **end); /* reads the leading digits */
 int parse_choice(const char *text, const char *const *choices, size_t count, uint64_t *index);
@@ -84,12 +84,17 @@ FILE *cli_out(const struct cli *c);                      /* returns the stream f
 enum verdict cli_parse_verdict(const char *name);        /* returns unknown for any other text */
 const char *cli_verdict_text(enum verdict v, FILE *out); /* returns its name, coloured if out is a terminal */
 void cli_print_json(const struct cli *c, json_t *root);  /* prints only with --json; always frees root */
+bool cli_is_brief(const struct cli *c); /* whether the text must fit one screen: on a terminal, without --verbose */
+/* Prints a result as text, with a function of a Lua module in this folder, such as "results.runs". */
+void cli_print_text(const struct cli *c, const char *printer, json_t *result);
+int cli_print(const struct cli *c, const char *printer, json_t *result); /* as text or JSON; frees it, returns 0 */
 
 const char *cli_rundb_path(const struct cli *c);
 struct rundb *cli_open_rundb(const struct cli *c, bool read_only, struct error *e);
 int cli_check_rundb(const struct cli *c, struct error *e); /* checks that it can be written */
 int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e);
 void cli_warn_if_rundb_large(const struct cli *c);
+json_t *cli_shipped_targets(void); /* the rows of `harrow targets` for the target files */
 json_t *cli_run_json(const struct run_info *r);
 
 /* Calls `repeat` with the run that the first argument names, or refuses a run in real time. Both return an exit
@@ -124,10 +129,12 @@ int cli_check_mutants(const struct cli *c, size_t first, struct error *e);
 
 void print_sets(FILE *out, const struct script_set *sets, size_t count); /* ", with a=1 b=2" */
 void print_header(FILE *out, const struct run_options *o);
-void print_result(FILE *out, const struct run_result *r, const struct run_options *o, bool brief);
+void print_result(const struct cli *c, const struct run_result *r, const struct run_options *o, bool only_verdict);
 void print_result_json(const struct run_result *r, const struct run_options *o, const struct repeats *repeats);
 void print_indented(FILE *out, const char *text, const char *indent);
-void print_checks(FILE *out, const struct check_result *checks, size_t count);
+void print_excerpt(const struct cli *c, const char *text, const char *indent, size_t lines); /* cuts it if brief */
+/* Prints a line for each check, and then the explanations of the invalid ones. */
+void print_checks(const struct cli *c, const struct check_result *checks, size_t count, bool with_valid);
 /* Prints why `total` operations ended with this status; nothing if total is 0. */
 void print_failures(FILE *out, const struct failures *f, enum op_status status, uint64_t total);
 void print_lost_files(FILE *out, const json_t *files, size_t limit); /* `files` is from lost_files_json */

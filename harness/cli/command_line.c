@@ -161,19 +161,6 @@ static bool accepts_option(const struct command *k, int option) {
     return k->options & OPTION_BIT(option);
 }
 
-void options_print(const struct command *k, FILE *out) {
-    const struct option_row *table = options_of(k);
-    for (int i = 0; table[i].name; i++) {
-        const struct option_row *row = &table[i];
-        char letter[8] = "", left[40];
-        if (!accepts_option(k, i)) continue;
-        if (row->letter) snprintf(letter, sizeof letter, "-%c, ", row->letter);
-        snprintf(left, sizeof left, "%s--%s%s%s", letter, row->name, row->value ? " " : "",
-                 row->value ? row->value : "");
-        fprintf(out, "  %-24s %s\n", left, row->doc);
-    }
-}
-
 /* A command that has only one option of such a pair also takes it under the other name. */
 static int synonym_of(int option) {
     static const int pairs[][2] = {

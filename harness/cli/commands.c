@@ -2,10 +2,12 @@
 #include "harness/cli/cli.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/embedded.h"
+#include "base/file.h"
 #include "checkers/transactions/transactions.h"
 #include "harness/cli/kv/kv_command.h"
 #include "harness/worlds/hosts/remote/remote.h"
@@ -13,7 +15,6 @@
 
 #define OUTPUT_OPTIONS (OPT(QUIET) | OPT(VERBOSE) | OPT(JSON))
 #define HOSTS_OPTIONS (OPT(HOSTS) | OPT(CONNECT) | OPT(LINKS))
-#define SUMMARY_COLUMN 30
 #define COMMANDS_MAX 64
 
 #define OPT(name) OPTION_BIT(OPTION_##name)
@@ -22,14 +23,11 @@
      OPT(PCAP_SNAP) | OPT(RECORD) | OPT(KEEP_DISKS))
 
 const struct command commands[] = {
-#define COMMAND(name, arguments, required, optional, doc, options, help)                                               \
-    {#name, arguments, required, optional, command_##name, doc, help, options},
+#define COMMAND(name, group, arguments, required, optional, doc, options, help)                                        \
+    {#name, group, arguments, required, optional, command_##name, doc, help, options},
 #include "harness/cli/commands.def"
     {0},
 };
-
-static const char exit_statuses[] =
-    "Exit status: 0 valid, 1 invalid, 2 unknown, 254 bad usage or scenario, 255 internal error.\n";
 
 const struct command *command_find(const char *name) {
     for (const struct command *k = commands; k->name; k++)
@@ -47,38 +45,41 @@ static int refuse_command(const char *typed) {
     return EXIT_USAGE;
 }
 
-static void print_usage(FILE *out) {
-    fprintf(out, "harrow injects faults into replicated systems and checks whether they stay correct.\n\n");
-    for (const struct command *k = commands; k->name; k++) {
-        int width = fprintf(out, "  harrow %s %s", k->name, k->arguments);
-        if (width >= SUMMARY_COLUMN) fputc('\n', out);
-        fprintf(out, "%*s%s\n", width >= SUMMARY_COLUMN ? SUMMARY_COLUMN : SUMMARY_COLUMN - width, "", k->doc);
+static json_t *command_json(const struct command *k) {
+    json_t *options = json_array();
+    for (size_t i = 0; options_of(k)[i].name; i++) {
+        const struct option_row *row = &options_of(k)[i];
+        if (!(k->options & OPTION_BIT(i))) continue;
+        json_array_append_new(options, json_pack("{s:s, s:o, s:s?, s:s}", "name", row->name, "letter",
+                                                 json_text_or_null((char[]){row->letter, 0}), "value", row->value,
+                                                 "doc", row->doc));
     }
-    fprintf(out, "\nTo begin, try `harrow run leader-kill`. `harrow help COMMAND` explains a command.\n%s",
-            exit_statuses);
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:o, s:b}", "name", k->name, "group", k->group, "arguments",
+                     k->arguments, "doc", k->doc, "help", k->help, "options", options, "exits_with_verdict",
+                     word_is_among(k->name, "run test hunt check replay compare tradeoffs merge maelstrom"));
 }
 
-static void print_command_help(const struct command *k, FILE *out) {
-    fprintf(out, "harrow %s%s%s%s: %s\n", k->name, *k->arguments ? " " : "", k->arguments,
-            k->options ? " [OPTIONS]" : "", k->doc);
-    if (*k->help) fprintf(out, "\n%s", k->help);
-    if (k->options) {
-        fprintf(out, "\nOptions:\n");
-        options_print(k, out);
-    }
-    if (word_is_among(k->name, "run test hunt check replay compare tradeoffs merge maelstrom"))
-        fprintf(out, "\n%s", exit_statuses);
+/* Returns the folder of the manual that was installed with this program, or that of its source tree; or null. */
+static json_t *find_manual(void) {
+    char self[PATH_MAX], found[PATH_MAX];
+    static const char *const places[] = {"../share/doc/harrow/docs", "../docs", "../../docs"};
+    const char *folder = realpath("/proc/self/exe", self) ? dirname(self) : "";
+    for (size_t i = 0; i < sizeof places / sizeof *places; i++)
+        if (realpath(text_printf("%s/%s", folder, places[i]), found) && folder_has(found, "libharrow-check.3"))
+            return json_text(found);
+    return json_null();
+}
+
+static json_t *all_commands_json(void) {
+    json_t *all = json_array();
+    for (const struct command *k = commands; k->name; k++) json_array_append_new(all, command_json(k));
+    return json_pack("{s:o, s:o}", "commands", all, "manual", find_manual());
 }
 
 int command_help(struct cli *c) {
-    if (c->arguments_count == 0) {
-        print_usage(stdout);
-        return EXIT_VALID;
-    }
+    if (c->arguments_count == 0) return cli_print(c, "help.overview", all_commands_json());
     const struct command *k = command_find(c->arguments[0]);
-    if (!k) return refuse_command(c->arguments[0]);
-    print_command_help(k, stdout);
-    return EXIT_VALID;
+    return k ? cli_print(c, "help.command", command_json(k)) : refuse_command(c->arguments[0]);
 }
 
 int command_demo(struct cli *c) {
@@ -133,7 +134,7 @@ static void print_completions(char **words, size_t count) {
             if (k->options & OPTION_BIT(i)) offer_word(typed, "--%s", options_of(k)[i].name);
     } else if (strcmp(before, "--mutant") == 0) {
         for (size_t i = 0; mutant_at(i); i++) offer_word(typed, "%s", mutant_at(i)->id);
-    } else if (strcmp(before, "--target") == 0 || strcmp(before, "--targets") == 0) {
+    } else if (strcmp(before, "--target") == 0 || strcmp(before, "--targets") == 0 || k->run == command_targets) {
         for (size_t i = 0; protocol_at(i); i++) offer_word(typed, "%s", protocol_at(i)->name);
         offer_embedded_files(typed, "targets");
     } else if (strcmp(before, "--model") == 0 || k->run == command_models) {
@@ -154,7 +155,7 @@ static void print_completions(char **words, size_t count) {
         for (const char *const *verb = kv_verbs_after(before); *verb; verb++) offer_word(typed, "%s", *verb);
     } else if (*before != '-' && strstr(k->arguments, "RUN")) {
         offer_runs(typed);
-    } else if (*before != '-' && (strstr(k->arguments, "SCENARIO") || strstr(k->arguments, "PATH"))) {
+    } else if (*before != '-' && word_is_among(k->name, "run test hunt draw compare scenarios")) {
         offer_embedded_files(typed, "scenarios");
     }
 }
@@ -171,10 +172,7 @@ static int run_command(const char *name, int argc, char **argv) {
     bool help_asked = false;
     if (!c.command) return refuse_command(name);
     if (options_parse(&c, argc, argv, &help_asked, &e)) return cli_fail(EXIT_USAGE, &c, &e);
-    if (help_asked) {
-        print_command_help(c.command, stdout);
-        return EXIT_VALID;
-    }
+    if (help_asked) return cli_print(&(struct cli){0}, "help.command", command_json(c.command));
     if (shows_progress(&c)) progress_start();
     progress_show("harrow %s", name);
     int status = c.command->run(&c);
@@ -185,7 +183,8 @@ static int run_command(const char *name, int argc, char **argv) {
 int cli_main(int argc, char **argv) {
     struct error e = {{0}};
     if (argc < 2) {
-        print_usage(stderr);
+        stdout = stderr; /* here the help is an error message */
+        command_help(&(struct cli){0});
         return EXIT_USAGE;
     }
     if (strcmp(argv[1], "agent") == 0 && argc == 2 && agent_serve(&e)) { /* started by --hosts */
@@ -197,7 +196,9 @@ int cli_main(int argc, char **argv) {
     else if (strcmp(argv[1], "--build") == 0) /* for hosts/remote/start.sh */
         printf("%s\n", harrow_build);
     else if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)
-        print_usage(stdout);
+        command_help(&(struct cli){0});
+    else if (strcmp(argv[1], "--man") == 0) /* for the Makefile */
+        cli_print(&(struct cli){0}, "help.man", all_commands_json());
     else if (strcmp(argv[1], "--complete") == 0)
         print_completions(argv + 2, (size_t)argc - 2);
     else

@@ -16,7 +16,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/embedded.h"
 #include "base/file.h"
 #include "base/resources.h"
 #include "harness/kernel/kernel.h"
@@ -25,7 +24,6 @@
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
 #include "nemesis/switch/switch.h"
-#include "targets/runtime/target_file.h"
 
 #define LOW_DISK_SPACE_BYTES (UINT64_C(100) << 20)
 #define PROBE_PORT 7400
@@ -64,13 +62,10 @@ struct probe_result { /* one for each mechanism */
     struct error why; /* empty if it works */
 };
 
-/* Prints one line of the report. `fix` is the remedy, or NULL if the feature works. */
+/* Adds a row to the report. `fix` is the remedy, or NULL if the feature works. */
 static void report_feature(struct doctor *d, const char *what, const char *state, const char *detail, const char *fix) {
     json_array_append_new(d->array, json_pack("{s:s, s:s, s:o, s:o, s:s*}", "what", what, "state", state, "detail",
                                               json_text(detail), "fix", json_text_or_null(fix), "host", d->host));
-    if (d->c->json) return;
-    printf("%-14s %-8s %s\n", what, state, detail);
-    if (fix) printf("%-14s %-8s -> %s\n", "", "", fix);
 }
 
 /* Reports a feature that is missing if it has a `fix`. Returns whether it works. */
@@ -159,18 +154,12 @@ static bool report_probe(struct doctor *d, const struct mechanism *m, const stru
 }
 
 static void check_targets(struct doctor *d) {
-    for (size_t i = 0; i < embedded_files_count; i++) {
-        const struct embedded_file *file = &embedded_files[i];
-        struct error e = {{0}};
-        if (!embedded_is_in(file, "targets")) continue;
-        struct third_party_target *t = third_party_load(file->name, bytes_of(file->text, file->size), &e);
-        if (t)
-            report_need(d, third_party_name(t), third_party_doc(t), third_party_missing(t));
-        else
-            report_feature(d, file->name, "broken", e.text,
-                           "a target file that comes with harrow cannot be loaded; please report this bug");
-        third_party_free(t);
+    json_t *targets = cli_shipped_targets(), *t;
+    size_t i;
+    json_array_foreach(targets, i, t) {
+        report_need(d, json_text_at(t, "name"), json_text_at(t, "doc"), json_string_at(t, "missing"));
     }
+    json_decref(targets);
 }
 
 static void check_limits(struct doctor *d) {
@@ -253,8 +242,7 @@ static bool check_host(struct doctor *d, const struct host_list *hosts, uint32_t
     static const char unused[] = "harrow lua sqlite gnuplot store terminal sim programs";
     struct error e;
     d->host = hosts->host[host].name;
-    if (!d->c->json) putchar('\n');
-    fflush(stdout);
+    progress_show("asking the hosts");
     json_t *rows = host_examine(hosts, host, &e);
     bool enough = report_need(d, "host", d->host, rows ? NULL : e.text);
     for (size_t i = 0; i < json_array_size(rows); i++) {
@@ -299,7 +287,7 @@ int command_doctor(struct cli *c) {
     bool local = check_local_world(&d);
     for (uint32_t i = 0; hosts && i < hosts->count; i++) local &= check_host(&d, hosts, i);
     host_list_free(hosts);
-    cli_print_json(c, d.array);
+    cli_print(c, "results.doctor", d.array);
     if (d.broken) return EXIT_INVALID;
     return local ? EXIT_VALID : EXIT_UNKNOWN;
 }

@@ -27,7 +27,9 @@ static void print_shrunk_scenario(const struct cli *c, const struct shrunk *s) {
             s->faults, plural(s->faults), ops, plural(ops));
     if (s->final_reads) fprintf(out, " (and %lu final read%s)", s->final_reads, plural(s->final_reads));
     fprintf(out, ", found with %lu run%s in %.1f s\n", s->runs, plural(s->runs), s->wall_seconds);
-    if (!c->quiet && s->text.size <= PRINTED_SCENARIO_BYTES_MAX) fprintf(out, "%s\n", (char *)s->text.data);
+    const char *text = (char *)s->text.data, *table = strstr(text, "\nreturn {");
+    if (table && !c->verbose) text = table + 1; /* the comments above it repeat the result */
+    if (!c->quiet && s->text.size <= PRINTED_SCENARIO_BYTES_MAX) print_excerpt(c, text, "", SCREEN_LINES * 2 / 3);
     if (*s->undecided) fprintf(out, "note     this scenario may not pass once the bug is fixed (%s)\n", s->undecided);
 }
 
@@ -132,7 +134,7 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
     progress_show("running variants of the failing run");
     json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
     report_explanation_text(x, &text);
-    fprintf(cli_out(c), "%s\n", (char *)text.data);
+    print_excerpt(c, text_printf("%s\n", (char *)text.data), "", SCREEN_LINES - 1);
     buffer_free(&text);
     if (interrupt_count) {
         fprintf(cli_out(c), "interrupted; this explanation is incomplete, and the report stays as it was\n");

@@ -47,9 +47,8 @@ static void show_failure(const struct cli *c, const struct hunt *h, struct run_r
     char *report = store_report_path(cli_rundb_path(c), f->run);
     if (report) snprintf(result->report_path, sizeof result->report_path, "%s", report);
     free(report);
-    FILE *out = cli_out(c);
-    fprintf(out, "\nseed %lu\n", o.seed);
-    print_result(out, result, &o, true);
+    fprintf(cli_out(c), "\nseed %lu\n", o.seed);
+    print_result(c, result, &o, true);
 }
 
 /* Repeats the failing seed, stores the run and prints it. Returns false if the two runs differ. */
@@ -80,9 +79,9 @@ static bool run_failure_again(const struct cli *c, const struct hunt *h, struct 
                            : "this is a bug in harrow, please report it");
         struct buffer drawn = {0};
         fprintf(out, "\nseed %lu\n", o.seed);
-        if (!c->quiet && draw_scenario(&o, &drawn, NULL)) fprintf(out, "%s\n", (char *)drawn.data);
+        if (c->verbose && draw_scenario(&o, &drawn, NULL)) fprintf(out, "%s\n", (char *)drawn.data);
         buffer_free(&drawn);
-        print_result(out, result, &o, c->quiet);
+        print_result(c, result, &o, !c->verbose);
         write_failure_trace(c, o, result->run_id, repeatable);
     }
     rundb_close(o.rundb);
@@ -105,44 +104,6 @@ static bool repeat_first_seed(const struct cli *c, const struct hunt *h) {
     }
     run_result_free(&result);
     return differs;
-}
-
-static void print_causes(FILE *out, json_t *hunt) {
-    const char *cause;
-    const json_t *first;
-    json_int_t failed = json_integer_at(hunt, "seeds_failed");
-    fprintf(out, "%lld seed%s failed:\n", failed, plural((uint64_t)failed));
-    json_object_foreach(json_object_get(hunt, "causes"), cause, first) {
-        fprintf(out, "  seed %lld", json_integer_at(first, "seed"));
-        if (json_integer_at(first, "count") > 1)
-            fprintf(out, " and %lld more like it", json_integer_at(first, "count") - 1);
-        const char *why = json_text_at(first, "why");
-        fprintf(out, ": %s\n", why);
-        if (strncmp(why, cause, strlen(cause)) != 0) fprintf(out, "    cause: %s\n", cause);
-    }
-}
-
-static void print_moments(FILE *out, json_t *hunt) {
-    json_t *all = json_object_get(hunt, "moments"), *runs;
-    const char *moment;
-    size_t never = 0;
-    json_object_foreach(all, moment, runs) {
-        if (json_integer_value(runs) == 0)
-            fprintf(out, "%s  %s\n", never++ ? "" : "never happened, so not tested:\n", moment);
-    }
-    if (!never && json_object_size(all))
-        fprintf(out, "moments  %zu marked and seen; they say nothing about other code\n", json_object_size(all));
-}
-
-static void print_unknown_seeds(FILE *out, json_t *hunt) {
-    const char *reason;
-    const json_t *group;
-    json_int_t unknown = json_integer_at(hunt, "seeds_unknown");
-    if (unknown) fprintf(out, "%lld seed%s undecided (verdict unknown):\n", unknown, unknown == 1 ? " is" : "s are");
-    json_object_foreach(json_object_get(hunt, "unknown_reasons"), reason, group) {
-        fprintf(out, "%7lld  %s\n", json_integer_at(group, "count"), reason);
-        fprintf(out, "         seed %lld: %s\n", json_integer_at(group, "seed"), json_string_at(group, "why"));
-    }
 }
 
 static const char *why_unknown(const json_t *hunt) {
@@ -170,12 +131,13 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
     findings_print(out, json_object_get(hunt, "findings"));
     warnings_report(out, hunt);
     if (json_true_at(hunt, "interrupted")) fprintf(out, "interrupted\n");
-    if (failed) print_causes(out, hunt);
-    if (!c->quiet && (!failed || c->given[OPTION_KEEP_GOING])) print_moments(out, hunt);
+    if (failed) cli_print_text(c, "results.causes", hunt);
+    if (!c->quiet && (!failed || c->given[OPTION_KEEP_GOING]))
+        cli_print_text(c, "results.missed_moments", json_object_get(hunt, "moments"));
     const json_t *coverage = json_object_get(hunt, "coverage");
     if (!c->quiet && json_is_object(coverage))
         report_coverage_text(out, coverage, !failed || c->given[OPTION_KEEP_GOING]);
-    print_unknown_seeds(out, hunt);
+    cli_print_text(c, "results.unknown_seeds", hunt);
     if (!failed) print_verdict(out, hunt);
     fflush(out); /* show the summary now: repeating and shrinking may take long, or fail */
 }
@@ -286,6 +248,10 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
         print_header(cli_out(c), o);
         fflush(cli_out(c));
     }
+    if (!c->arguments_count && c->given[OPTION_TIME] && !sets_find(o->sets, o->sets_count, "time"))
+        fprintf(cli_out(c),
+                "note     --time only moves the end of each run; --set time=%g also plans the faults for it\n",
+                (double)o->time_ns / 1e9);
     if (cli_check_write_option(c, o, e) || scenario_check(o, &script, e)) return -1;
     const char *note = scenario_size_warning(script_scenario(script), o->target);
     if (note) fprintf(cli_out(c), "note     %s\n", note);

@@ -9,67 +9,35 @@
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"
 
-static void list_scenario(struct cli *c, const struct embedded_file *file, json_t *array) {
+static json_t *scenario_json(const struct embedded_file *file) {
     struct error e = {{0}};
-    struct script_options o = {0};
-    struct script *s = script_load(file->name, bytes_of(file->text, file->size), &o, &e);
+    struct script *s = script_load(file->name, bytes_of(file->text, file->size), &(struct script_options){0}, &e);
     const struct scenario *k = s ? script_scenario(s) : NULL;
-    char *name = xstrdup(file->name + strlen("scenarios/"));
-    name[strlen(name) - strlen(".lua")] = 0;
-    if (c->json)
-        json_array_append_new(array, json_pack("{s:s, s:s, s:o, s:I, s:f}", "name", name, "path", file->name, "doc",
-                                               json_text(k ? k->doc : e.text), "nodes",
-                                               (json_int_t)(k ? k->world.nodes - k->world.spares : 0), "time",
-                                               k ? (double)k->time_ns / 1e9 : 0.0));
-    else if (k)
-        printf("%-21s %2u nodes %5.0f s  %s\n", name, k->world.nodes - k->world.spares, (double)k->time_ns / 1e9,
-               k->doc ? k->doc : "");
-    else
-        printf("%-21s does not load: %s\n", name, e.text);
-    free(name);
-    if (s) script_free(s);
+    const char *name = file->name + strlen("scenarios/");
+    json_t *row = json_pack("{s:s%, s:s, s:o, s:i, s:f}", "name", name, strcspn(name, "."), "path", file->name, "doc",
+                            json_text(k ? k->doc : e.text), "nodes", k ? (int)(k->world.nodes - k->world.spares) : 0,
+                            "time", k ? (double)k->time_ns / 1e9 : 0.0);
+    script_free(s);
+    return row;
 }
 
-int command_scenarios(struct cli *c) {
-    json_t *array = json_array();
-    for (size_t i = 0; i < embedded_files_count; i++)
-        if (embedded_is_in(&embedded_files[i], "scenarios")) list_scenario(c, &embedded_files[i], array);
-    cli_print_json(c, array);
+static int print_scenario(const struct cli *c, const char *name) {
+    const struct embedded_file *file = embedded_find(text_printf("scenarios/%s.lua", name));
+    if (!file) return cli_usage(c, "there is no scenario \"%s\"; `harrow scenarios` lists them", name);
+    json_t *row = scenario_json(file);
+    json_object_set_new(row, "text", json_text(file->text));
+    if (!c->json) fputs(file->text, stdout);
+    cli_print_json(c, row);
     return EXIT_VALID;
 }
 
-/* Prints the settings as --target takes them, in lines that begin below the target's description. */
-static void print_settings(const json_t *settings) {
-    enum { INDENT = 15, WRAP_COLUMN = 80 };
-    size_t i, n;
-    int column = 0;
-    json_t *setting, *value;
-    json_array_foreach(settings, i, setting) {
-        column += printf("%*s:%s=", column ? 0 : INDENT, "", json_string_at(setting, "name"));
-        json_array_foreach(json_object_get(setting, "values"), n, value) {
-            column += printf("%s%s", n ? "|" : "", json_string_value(value));
-        }
-        if (column < WRAP_COLUMN && i + 1 < json_array_size(settings)) continue;
-        putchar('\n');
-        column = 0;
-    }
-}
-
-/* Appends a target to `array` and, without --json, prints it. Takes ownership of `settings`. */
-static void list_target(struct cli *c, const char *name, const char *doc, const char *missing, json_t *settings,
-                        json_t *array) {
-    json_array_append_new(array, json_pack("{s:s, s:o, s:b, s:o, s:o}", "name", name, "doc", json_text(doc), "bundled",
-                                           protocol_find(name) != NULL, "missing", json_text_or_null(missing),
-                                           "settings", settings));
-    if (c->json) return;
-    printf("%-14s %s%s%s%s\n", name, doc, missing ? " (" : "", missing ? missing : "", missing ? ")" : "");
-    size_t i;
-    json_t *setting;
-    print_settings(settings);
-    json_array_foreach(settings, i, setting) {
-        const char *text = json_string_at(setting, "doc");
-        if (text) printf("%15s%s: %s\n", "", json_string_at(setting, "name"), text);
-    }
+int command_scenarios(struct cli *c) {
+    if (c->arguments_count) return print_scenario(c, c->arguments[0]);
+    json_t *rows = json_array();
+    for (size_t i = 0; i < embedded_files_count; i++)
+        if (embedded_is_in(&embedded_files[i], "scenarios"))
+            json_array_append_new(rows, scenario_json(&embedded_files[i]));
+    return cli_print(c, "results.scenarios", rows);
 }
 
 /* Returns a target's settings. The first value of each is its default; a setting with one value accepts any text. */
@@ -97,39 +65,38 @@ static json_t *protocol_settings_json(const struct protocol *p) {
     return array;
 }
 
-static void list_third_party_target(struct cli *c, const struct embedded_file *file, json_t *array) {
-    struct error e = {{0}};
-    struct third_party_target *t = third_party_load(file->name, bytes_of(file->text, file->size), &e);
-    if (t) {
-        list_target(c, third_party_name(t), third_party_doc(t), third_party_missing(t), settings_json(t), array);
-    } else {
-        list_target(c, file->name, "cannot be loaded", e.text, json_array(), array);
+/* Takes ownership of `settings`. */
+static json_t *target_json(const char *name, const char *doc, const char *missing, json_t *settings) {
+    return json_pack("{s:s, s:o, s:b, s:o, s:o}", "name", name, "doc", json_text(doc), "bundled",
+                     protocol_find(name) != NULL, "missing", json_text_or_null(missing), "settings", settings);
+}
+
+json_t *cli_shipped_targets(void) {
+    json_t *rows = json_array();
+    for (const struct embedded_file *file = embedded_files; file < embedded_files + embedded_files_count; file++) {
+        struct error e = {{0}};
+        if (!embedded_is_in(file, "targets")) continue;
+        struct third_party_target *t = third_party_load(file->name, bytes_of(file->text, file->size), &e);
+        json_array_append_new(
+            rows, t ? target_json(third_party_name(t), third_party_doc(t), third_party_missing(t), settings_json(t))
+                    : target_json(file->name, "cannot be loaded", e.text, json_array()));
+        third_party_free(t);
     }
-    third_party_free(t);
+    return rows;
 }
 
 int command_targets(struct cli *c) {
-    json_t *array = json_array();
-    for (size_t i = 0; protocol_at(i); i++)
-        list_target(c, protocol_at(i)->name, protocol_at(i)->doc, NULL, protocol_settings_json(protocol_at(i)), array);
-    for (size_t i = 0; i < embedded_files_count; i++) {
-        const struct embedded_file *file = &embedded_files[i];
-        if (embedded_is_in(file, "targets")) list_third_party_target(c, file, array);
-    }
-    cli_print_json(c, array);
-    return EXIT_VALID;
-}
-
-static json_t *consistency_list(void) {
-    json_t *list = json_array();
-    for (size_t i = 0; consistency_name(i); i++) json_array_append_new(list, json_string(consistency_name(i)));
-    return list;
-}
-
-static void print_consistencies(void) {
-    printf("\nConsistency models for list-append and rw-register (--consistency):\n");
-    for (size_t i = 0; consistency_name(i); i++) printf("  %-34s %s\n", consistency_name(i), consistency_doc(i));
-    printf("\n`harrow models NAME` shows the options of a model, and a history that it accepts.\n");
+    json_t *rows = json_array(), *shipped = cli_shipped_targets();
+    const struct protocol *p;
+    for (size_t i = 0; (p = protocol_at(i)); i++)
+        json_array_append_new(rows, target_json(p->name, p->doc, NULL, protocol_settings_json(p)));
+    json_array_extend(rows, shipped);
+    json_decref(shipped);
+    for (size_t i = json_array_size(rows); c->arguments_count && i-- > 0;)
+        if (strcmp(json_text_at(json_array_get(rows, i), "name"), c->arguments[0]) != 0) json_array_remove(rows, i);
+    if (json_array_size(rows)) return cli_print(c, "results.targets", rows);
+    json_decref(rows);
+    return cli_usage(c, "harrow has no target \"%s\"; `harrow targets` lists them", c->arguments[0]);
 }
 
 static json_t *model_options_json(const struct checker *model) {
@@ -145,30 +112,44 @@ static json_t *model_options_json(const struct checker *model) {
     return list;
 }
 
-int command_models(struct cli *c) {
-    size_t count = 1;
+static json_t *model_json(const struct checker *model) {
+    struct buffer example = {0};
+    checker_print_example(model, &example);
+    json_t *row = json_pack("{s:s, s:o, s:s, s:s, s:o, s:s%}", "name", model->name, "also", json_text(model->also),
+                            "doc", model->doc, "operations", model->functions, "options", model_options_json(model),
+                            "example", example.size ? (char *)example.data : "", example.size);
+    buffer_free(&example);
+    if (!model->takes_consistency) return row;
+    json_t *names = json_array();
+    for (size_t i = 0; consistency_name(i); i++) json_array_append_new(names, json_string(consistency_name(i)));
+    json_object_set_new(row, "consistency", names);
+    return row;
+}
+
+static int describe_model(const struct cli *c, const char *name) {
     struct error e;
-    const struct checker *all = c->arguments_count ? checker_find(c->arguments[0]) : checkers_all(&count);
-    if (!all && refuse_check_name(c->arguments[0], &e)) return cli_fail(EXIT_USAGE, c, &e);
-    json_t *array = json_array();
-    for (size_t i = 0; i < count; i++) {
-        const char *also = all[i].also ? all[i].also : "";
-        struct buffer text = {0};
-        (c->json ? checker_print_example : checker_describe)(&all[i], &text);
-        json_t *row = json_pack("{s:s, s:s, s:s, s:s, s:o, s:s%}", "name", all[i].name, "also", also, "doc", all[i].doc,
-                                "operations", all[i].functions, "options", model_options_json(&all[i]), "example",
-                                text.size ? (char *)text.data : "", text.size);
-        if (!c->json && c->arguments_count) printf("%.*s", (int)text.size, (const char *)text.data);
-        buffer_free(&text);
-        if (all[i].takes_consistency) json_object_set_new(row, "consistency", consistency_list());
-        json_array_append_new(array, row);
-        if (c->json || c->arguments_count) continue;
-        printf("%-18s %s: %s%s%s%s\n", all[i].name, all[i].doc, all[i].functions, *also ? " (also: " : "", also,
-               *also ? ")" : "");
-    }
-    if (!c->json && !c->arguments_count) print_consistencies();
-    cli_print_json(c, array);
+    struct buffer text = {0};
+    const struct checker *model = checker_find(name);
+    if (!model && refuse_check_name(name, &e)) return cli_fail(EXIT_USAGE, c, &e);
+    checker_describe(model, &text);
+    if (!c->json) fwrite(text.data, 1, text.size, stdout);
+    buffer_free(&text);
+    cli_print_json(c, json_pack("[o]", model_json(model)));
     return EXIT_VALID;
+}
+
+int command_models(struct cli *c) {
+    if (c->arguments_count) return describe_model(c, c->arguments[0]);
+    size_t count;
+    const struct checker *all = checkers_all(&count);
+    json_t *models = json_array();
+    for (size_t i = 0; i < count; i++) json_array_append_new(models, model_json(&all[i]));
+    if (c->json) return cli_print(c, NULL, models);
+    json_t *consistencies = json_array();
+    for (size_t i = 0; consistency_name(i); i++)
+        json_array_append_new(consistencies,
+                              json_pack("{s:s, s:s}", "name", consistency_name(i), "doc", consistency_doc(i)));
+    return cli_print(c, "results.models", json_pack("{s:o, s:o}", "models", models, "consistencies", consistencies));
 }
 
 int command_moments(struct cli *c) {
@@ -178,10 +159,7 @@ int command_moments(struct cli *c) {
     if (!t) return cli_usage(c, "%s", e.text);
     json_t *array = json_array();
     target_all_moments(t, true, texts);
-    for (size_t i = 0; i < MOMENTS_MAX; i++) {
+    for (size_t i = 0; i < MOMENTS_MAX; i++)
         if (texts[i]) json_array_append_new(array, json_text(texts[i]));
-        if (texts[i] && !c->json) puts(texts[i]);
-    }
-    cli_print_json(c, array);
-    return EXIT_VALID;
+    return cli_print(c, "results.moments", array);
 }

@@ -9,7 +9,6 @@
 #include "targets/node/catalogue.h"
 
 #define HUNT_DEFAULT_NS (60 * NS_PER_S)
-#define LIST_ROW "%-34s %-4s %-18s %-8s %s\n"
 #define HUNT_ROW "%-4s %-34s %-18s %-50s %s\n"
 
 int cli_find_failure(const struct cli *c, const struct run_options *o, uint64_t for_ns, struct found *out,
@@ -102,19 +101,11 @@ int cli_check_mutants(const struct cli *c, size_t first, struct error *e) {
 }
 
 static int list_mutants(const struct cli *c) {
-    bool markdown = c->given[OPTION_MARKDOWN], plain = !markdown && !c->json;
     json_t *rows = json_array();
-    const struct mutant *m;
-    if (markdown) printf("| row | mutant | what it does | source |\n|---|---|---|---|\n");
-    if (plain) printf(LIST_ROW, "id", "zoo", "scenario", "clients", "what it does");
-    for (size_t i = 0; (m = mutant_at(i)); i++) {
-        if (!cli_names_mutant(c, 0, m)) continue;
-        json_array_append_new(rows, mutant_json(m));
-        if (markdown) printf("| %s | `%s` | %s | %s |\n", m->catalogue_id, m->id, m->doc, m->source);
-        if (plain) printf(LIST_ROW, m->id, m->catalogue_id, m->scenario, m->client_visible ? "visible" : "-", m->doc);
-    }
-    cli_print_json(c, rows);
-    return EXIT_VALID;
+    for (size_t i = 0; mutant_at(i); i++)
+        if (cli_names_mutant(c, 0, mutant_at(i))) json_array_append_new(rows, mutant_json(mutant_at(i)));
+    if (c->given[OPTION_MARKDOWN]) return cli_print(c, "results.mutants_in_markdown", rows);
+    return cli_print(c, cli_is_brief(c) && !c->arguments_count ? "results.mutants_by_prefix" : "results.mutants", rows);
 }
 
 /* Adds a row for each selected mutant. Returns EXIT_VALID if every bug was found at least once. */

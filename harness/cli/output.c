@@ -2,8 +2,12 @@
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "reports/console.h"
+#include "reports/render.h"
+
+#define EXPLANATION_LINES 9u /* what is left of a screen beside the result of a run */
 
 int cli_fail(int status, const struct cli *c, const struct error *e) {
     const char *name = c && c->command ? c->command->name : NULL;
@@ -52,6 +56,23 @@ void cli_print_json(const struct cli *c, json_t *root) {
     json_decref(root);
 }
 
+bool cli_is_brief(const struct cli *c) {
+    return !c->verbose && console_is_terminal(cli_out(c));
+}
+
+void cli_print_text(const struct cli *c, const char *printer, json_t *result) {
+    json_t *call = json_pack("{s:s+, s:O, s:b, s:b}", "printer", "harness.cli.", printer, "result", result, "brief",
+                             cli_is_brief(c), "verbose", c->verbose);
+    fputs(render_text("terminal.print", call), cli_out(c));
+    json_decref(call);
+}
+
+int cli_print(const struct cli *c, const char *printer, json_t *result) {
+    if (!c->json) cli_print_text(c, printer, result);
+    cli_print_json(c, result);
+    return EXIT_VALID;
+}
+
 void print_sets(FILE *out, const struct script_set *sets, size_t count) {
     for (size_t i = 0; i < count; i++) fprintf(out, "%s%s=%s", i ? " " : ", with ", sets[i].key, sets[i].value);
 }
@@ -63,12 +84,27 @@ void print_header(FILE *out, const struct run_options *o) {
     fputc('\n', out);
 }
 
-void print_indented(FILE *out, const char *text, const char *indent) {
-    while (text && *text) {
+/* Of a text that has more than `limit` lines, prints the start and the end. */
+static void print_lines(FILE *out, const char *text, const char *indent, size_t limit) {
+    size_t count = 0;
+    for (const char *at = text; at && *at; at++) count += *at == '\n' || !at[1];
+    size_t gap = (limit - 1) / 3, gap_size = count > limit ? count - limit + 1 : 0;
+    for (size_t i = 0; i < count; i++) {
         size_t size = strcspn(text, "\n");
-        fprintf(out, "%s%.*s\n", indent, (int)size, text);
-        text += size + (text[size] == '\n');
+        if (i < gap || i >= gap + gap_size)
+            fprintf(out, "%s%.*s\n", indent, (int)size, text);
+        else if (i == gap)
+            fprintf(out, "%s... %zu more lines; --verbose prints all\n", indent, gap_size);
+        text += size + 1;
     }
+}
+
+void print_indented(FILE *out, const char *text, const char *indent) {
+    print_lines(out, text, indent, SIZE_MAX);
+}
+
+void print_excerpt(const struct cli *c, const char *text, const char *indent, size_t lines) {
+    print_lines(cli_out(c), text, indent, cli_is_brief(c) ? lines : SIZE_MAX);
 }
 
 /* Completes the current line with a text. Further lines of the text are indented, so that they cannot be mistaken for
@@ -79,26 +115,20 @@ static void finish_line(FILE *out, const char *text) {
     print_indented(out, text + size + (text[size] == '\n'), "         ");
 }
 
-void print_checks(FILE *out, const struct check_result *checks, size_t count) {
+void print_checks(const struct cli *c, const struct check_result *checks, size_t count, bool with_valid) {
+    FILE *out = cli_out(c);
     int width = 0;
-    for (size_t i = 0; i < count; i++) {
-        int size = (int)strlen(checks[i].name);
-        if (size > width) width = size;
+    for (size_t i = 0; i < count; i++) width = MAX(width, (int)strlen(checks[i].name));
+    for (const struct check_result *k = checks; k < checks + count; k++) {
+        if (k->verdict == VERDICT_VALID && !with_valid) continue;
+        int pad = k->verdict == VERDICT_VALID ? 2 : 0; /* a width in the format would count the colours */
+        fprintf(out, "  %-*s  %s%*s  ", width, k->name, cli_verdict_text(k->verdict, out), pad, "");
+        finish_line(out, k->detail);
     }
-    for (size_t i = 0; i < count; i++) {
-        const struct check_result *c = &checks[i];
-        int pad = 7 - (int)strlen(verdict_name(c->verdict));
-        fprintf(out, "  %-*s  %s%*s  ", width, c->name, cli_verdict_text(c->verdict, out), pad > 0 ? pad : 0, "");
-        finish_line(out, c->detail);
-    }
-}
-
-static void print_explanations(FILE *out, const struct run_result *r) {
-    for (size_t i = 0; i < r->checks_count; i++) {
-        const struct check_result *c = &r->checks[i];
-        if (c->verdict != VERDICT_INVALID || !c->explanation || !*c->explanation) continue;
-        fprintf(out, "\n%s:\n", c->name);
-        print_indented(out, c->explanation, "    ");
+    for (const struct check_result *k = checks; k < checks + count; k++) {
+        if (k->verdict != VERDICT_INVALID || !k->explanation || !*k->explanation) continue;
+        fprintf(out, "\n%s:\n", k->name);
+        print_excerpt(c, k->explanation, "    ", EXPLANATION_LINES);
     }
 }
 
@@ -120,9 +150,10 @@ void print_lost_files(FILE *out, const json_t *files, size_t limit) {
     if (count > limit) fprintf(out, "    and %zu more; `harrow show` lists them\n", count - limit);
 }
 
-void print_result(FILE *out, const struct run_result *r, const struct run_options *o, bool brief) {
+void print_result(const struct cli *c, const struct run_result *r, const struct run_options *o, bool only_verdict) {
+    FILE *out = cli_out(c);
     bool simulated = !world_is_real_time(o->world);
-    if (!brief) {
+    if (!only_verdict) {
         fprintf(
             out,
             "%lu operation%s ok, %lu failed, %lu with unknown outcome; %lu fault%s; ran for %.1f %sseconds in %.2f s\n",
@@ -136,8 +167,7 @@ void print_result(FILE *out, const struct run_result *r, const struct run_option
         report_changes(out, r->changes, 3);
         print_lost_files(out, r->lost_files, 5);
         findings_print(out, r->findings);
-        print_checks(out, r->checks, r->checks_count);
-        print_explanations(out, r);
+        print_checks(c, r->checks, r->checks_count, r->verdict != VERDICT_INVALID || !cli_is_brief(c));
         fputc('\n', out);
     }
     run_result_print_warnings(r, out);

@@ -168,7 +168,7 @@ static int run_and_print(const struct cli *c, struct replay *r, struct runner *r
         written = false;
     }
     if (wanted && !written) r->traced = (struct traced){TRACE_FAILED};
-    if (status == 0) print_result(out, result, &r->options, c->quiet);
+    if (status == 0) print_result(c, result, &r->options, c->quiet);
     if (r->traced.lines) fprintf(out, "trace    %s (%lu lines)\n", wanted ? wanted : r->trace, r->traced.lines);
     if (r->options.output.disks_folder && written && !instead && status == 0)
         fprintf(out, "disks    %s/n*/disk\n", r->folder);

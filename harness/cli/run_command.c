@@ -43,7 +43,7 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     int status = repeated ? run_repeatedly(c, o, &result, &repeats, &e) : run_once(o, &result, &e);
     if (status) return cli_fail(status, c, &e);
     status = verdict_status(result.verdict);
-    print_result(out, &result, o, c->quiet);
+    print_result(c, &result, o, c->quiet);
     if (repeated) repeats_print(out, &repeats);
     bool unfinished = repeats.runs < c->number[OPTION_REPEAT];
     if (unfinished && interrupt_count)

@@ -34,25 +34,21 @@ static void free_run(struct stored_run *r) {
     if (r->rundb) rundb_close(r->rundb);
 }
 
-static void print_run_info(const struct stored_run *r) {
-    const struct run_info *i = &r->info;
-    printf("run       %s\n", i->run);
-    printf("scenario  %s\n", i->scenario_path);
-    printf("target    %s%s%s, world %s, %u nodes\n", i->target, *i->mutant ? ", mutant " : "", i->mutant, i->world,
-           run_info_nodes(i));
-    printf("seed      %lu\n", i->seed);
-    printf("started   %s, %s\n", i->started_at, i->state);
-    if (*i->verdict)
-        printf("verdict   %s\nwhy       %s\n", cli_verdict_text(cli_parse_verdict(i->verdict), stdout), i->detail);
+static void print_run_info(const struct run_info *i) {
+    printf("run       %s, started %s, %s\n", i->run, i->started_at, i->state);
+    printf("scenario  %s on %s%s%s in the %s world, %u nodes, seed %lu\n", i->scenario_path, i->target,
+           *i->mutant ? " with mutant " : "", i->mutant, i->world, run_info_nodes(i), i->seed);
     if (strcmp(i->state, "done") == 0)
         printf("duration  %.1f simulated seconds in %.2f s; %lu events, trace hash %016lx\n", i->virtual_seconds,
                i->wall_seconds, i->events, i->trace_hash);
+    if (*i->verdict)
+        printf("verdict   %s\nwhy       %s\n", cli_verdict_text(cli_parse_verdict(i->verdict), stdout), i->detail);
 }
 
 /* Prints the outcomes and latencies of each kind of operation. */
 static void print_operation_table(const struct history *h, uint64_t main_ns) {
     uint64_t start_ns = history_start_ns(h, main_ns);
-    printf("\n%-10s %9s %9s %9s %9s %11s %11s %11s %11s\n", "operation", "ok", "fail", "info", "open", "p50 ms",
+    printf("\n%-10s %8s %8s %9s %5s %8s %8s %8s %8s\n", "operation", "ok", "failed", "no answer", "open", "p50 ms",
            "p90 ms", "p99 ms", "max ms");
     for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
         uint64_t by_status[4] = {0}, all = 0;
@@ -63,7 +59,7 @@ static void print_operation_table(const struct history *h, uint64_t main_ns) {
         }
         if (all == 0) continue;
         struct quantiles q = history_latency_from(h, (uint16_t)f, start_ns);
-        printf("%-10s %9lu %9lu %9lu %9lu %11.2f %11.2f %11.2f %11.2f\n", history_function_name(h, (uint16_t)f),
+        printf("%-10s %8lu %8lu %9lu %5lu %8.2f %8.2f %8.2f %8.2f\n", history_function_name(h, (uint16_t)f),
                by_status[OP_OK], by_status[OP_FAIL], by_status[OP_INFO], by_status[OP_PENDING], (double)q.p50_ns / 1e6,
                (double)q.p90_ns / 1e6, (double)q.p99_ns / 1e6, (double)q.max_ns / 1e6);
     }
@@ -107,17 +103,11 @@ static void print_ops(const struct history *h, uint32_t shown) {
 }
 
 static void show_text(struct cli *c, const struct stored_run *r) {
-    print_run_info(r);
-    if (r->rows_count) {
-        printf("\n");
-        print_checks(stdout, r->checks, r->rows_count);
-        for (size_t i = 0; i < r->rows_count; i++)
-            if (r->checks[i].verdict == VERDICT_INVALID && r->checks[i].explanation)
-                printf("\n%s:\n%s\n", r->checks[i].name, r->checks[i].explanation);
-    }
+    print_run_info(&r->info);
+    if (c->verbose) print_checks(c, r->checks, r->rows_count, true);
     print_operation_table(r->history, run_info_main_ns(&r->info));
     print_failure_reasons(r);
-    print_faults(r->history);
+    if (c->verbose) print_faults(r->history);
     json_t *changes = history_changes(r->history);
     report_changes(stdout, changes, SIZE_MAX);
     json_decref(changes);
@@ -130,12 +120,13 @@ static void show_text(struct cli *c, const struct stored_run *r) {
     report_terminal_plot(r->history, &plot);
     printf("\n%.*s", (int)plot.size, plot.data ? (const char *)plot.data : "");
     buffer_free(&plot);
-    print_ops(r->history, (uint32_t)cli_number(c, OPTION_OPS, OPS_SHOWN_DEFAULT));
+    print_ops(r->history, (uint32_t)cli_number(c, OPTION_OPS, c->verbose ? OPS_SHOWN_DEFAULT : 0));
+    if (!c->verbose) puts("more      --verbose adds the checks, the faults and the last operations");
     struct run_options o;
     struct stored_options *stored = run_options_of(&r->info, &o, NULL);
     if (!stored) return;
     char *replay = run_replay_command(&o);
-    printf("\nreplay    %s\n", replay);
+    printf("replay    %s\n", replay);
     free(replay);
     stored_options_free(stored);
 }

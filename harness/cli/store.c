@@ -100,23 +100,15 @@ static size_t select_runs(const struct cli *c, struct run_info *runs, size_t cou
 }
 
 static void print_runs(const struct cli *c, const struct run_info *runs, size_t count) {
-    json_t *array = json_array();
-    int width = 0;
-    for (size_t i = 0; i < count; i++)
-        if ((int)strlen(runs[i].run) > width) width = (int)strlen(runs[i].run);
-    if (count && !c->json)
-        printf("%-*s %-11s %-10s %10s %7s %6s  %-16s %9s %9s  %s\n", width, "run", "outcome", "target", "seed",
-               "ops ok", "faults", "started (UTC)", "took", "size", "settings");
-    for (size_t i = 0; i < count; i++) {
-        const struct run_info *r = &runs[i];
+    json_t *rows = json_array();
+    for (const struct run_info *r = runs; r < runs + count; r++) {
         json_t *row = cli_run_json(r);
-        json_array_append_new(array, row);
         if (!c->json)
-            printf("%-*s %-11s %-10s %10lu %7lu %6lu  %-16.16s %7.1f s %6.1f MB  %s%s\n", width, r->run, run_outcome(r),
-                   r->target, r->seed, r->ops_ok, r->faults, r->started_at, r->wall_seconds,
-                   (double)bytes_of_run(c, r) / 1e6, r->world, json_text_at(row, "settings"));
+            json_object_update_new(row, json_pack("{s:o, s:I}", "outcome", json_text(run_outcome(r)), "bytes",
+                                                  (json_int_t)bytes_of_run(c, r)));
+        json_array_append_new(rows, row);
     }
-    cli_print_json(c, array);
+    cli_print(c, "results.runs", rows);
 }
 
 static bool confirm_removal(const struct cli *c, size_t count) {
@@ -176,8 +168,10 @@ int command_runs(struct cli *c) {
         return cli_usage(c, "--keep and --yes belong to `harrow runs prune`");
     if (store_list_runs(cli_rundb_path(c), &runs, &count, &e)) return cli_fail(EXIT_USAGE, c, &e);
     size_t selected = select_runs(c, runs, count, pruning);
-    print_runs(c, runs, selected);
-    if (!selected && !c->json)
+    c->verbose |= pruning; /* nobody should agree to remove runs that were not shown */
+    if (selected || c->json)
+        print_runs(c, runs, selected);
+    else
         puts(count ? "no run matches" : "the run database has no runs yet; `harrow run calm` creates one");
     int failed = pruning && selected && prune_runs(c, runs, selected, count, &e);
     if (!pruning) cli_warn_if_rundb_large(c);

@@ -9,6 +9,7 @@
 #include "harness/search/suite/suite.h"
 
 #define TOLERANCE_DEFAULT_PERCENT 5u
+#define TESTS_ON_SCREEN 20u /* of a larger suite, brief output leaves out the tests that simply pass */
 
 struct test_command {
     const struct cli *c;
@@ -67,13 +68,19 @@ static void print_test(FILE *out, const json_t *test) {
     buffer_free(&lines);
 }
 
+static bool has_news(const json_t *test) {
+    return cli_parse_verdict(json_text_at(test, "verdict")) != VERDICT_VALID || json_integer_at(test, "unknown") ||
+           json_array_size(json_object_get(test, "findings")) ||
+           json_string_at(json_object_get(test, UNPRINTED), "note");
+}
+
 static void on_test(void *ctx, const struct test *t) {
     const struct test_command *k = ctx;
     FILE *out = cli_out(k->c);
     json_t *test = test_json(&k->suite, t, false);
     if (t->error)
         fprintf(out, "%-36s cannot be run\n", t->name);
-    else
+    else if (!cli_is_brief(k->c) || k->suite.count <= TESTS_ON_SCREEN || has_news(test))
         print_test(out, test);
     fflush(out);
     if (t->error) cli_usage(k->c, "%s", t->error);

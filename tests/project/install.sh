@@ -37,6 +37,27 @@ expect_none "install: the installed program knows every target, and its file can
     done
     diff -r targets/lib "$top/share/harrow/targets/lib" 2>&1 || true
 )"
+manual=$top/share/doc/harrow
+expect_none "install: the README and the whole manual are installed" \
+    "$(diff README.md "$manual/README.md" 2>&1 && diff -r docs "$manual/docs" 2>&1 || true)"
+expect_found "install: help says where the manual is" '^Manual: /.*/stage/opt/harrow/share/doc/harrow/docs/README.md' \
+    "$("$top/bin/harrow" help)"
+expect_none "install: the relative links of the installed manual work" "$(
+    cd "$manual"
+    find . -name '*.md' -exec grep -oHE '\]\([^):#]+[)#]' {} + | while IFS=: read -r page link; do
+        [ -e "$(dirname "$page")/${link:2:-1}" ] || echo "$page: ${link:2:-1}"
+    done
+)"
+expect_none "install: the man page has every option of every command" "$(
+    man_page=$(sed 's/\\-/-/g; s/\\&//g; s/\\f./ /g' "$top/share/man/man1/harrow.1")
+    for command in $("$top/bin/harrow" --complete ''); do
+        section=$(awk -v name="$command" '/^\.S[SH]/ {inside = $3 == name || $3 == name "\""} inside' <<<"$man_page")
+        [ -n "$section" ] || echo "$command"
+        for option in $("$top/bin/harrow" --complete "$command" -); do
+            grep -qE -- "^ (-., )?$option " <<<"$section" || echo "$command $option"
+        done
+    done
+)"
 if ! command -v tshark >/dev/null; then
     skip "install: tshark takes the dissector: tshark is not installed"
 else

@@ -211,7 +211,13 @@ check_actions() {
     )"
 }
 
+check_addresses() {
+    expect_none "no package file has an invented address" \
+        "$(cd "$source_tree" && grep -rE 'example\.(com|net|org)' packaging action.yml checkers/*.pc.in || true)"
+}
+
 check_version
+check_addresses
 if command -v git >/dev/null; then
     check_sources || failures=$((failures + 1))
 else

@@ -280,7 +280,10 @@ static void pragma_write(const struct run_options *o, const struct script *drawn
 bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e) {
     struct script *s = run_load_script(o, e);
     if (!s) return false;
-    char *text = script_drawn_text(s, o->scenario_text);
+    struct bytes source = o->scenario_text;
+    char *text = script_drawn_text(s, source);
+    if (!text && !memmem(source.data, source.size, "between(", strlen("between(")))
+        text = xformat("%.*s", (int)source.size, (const char *)source.data); /* there is nothing to draw */
     if (text) {
         pragma_write(o, s, out);
         buffer_printf(out, "%s", text);

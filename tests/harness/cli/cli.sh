@@ -81,7 +81,7 @@ run runs
 expect_says "runs lists what ran" "$out" "^$first_run +valid +raft +7 "
 run runs --json
 expect "runs --json is JSON" is_json <out.txt
-run show "${first_run:0:$((${#first_run} - 2))}"
+run show "${first_run:0:$((${#first_run} - 2))}" --verbose
 expect_status "a run is found by the start of its id" 0
 expect_says "show prints the checks" "$out" '^ +linearizable +valid'
 expect_says "show prints latencies" "$out" '^write +[0-9]+'

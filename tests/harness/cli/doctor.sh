@@ -4,9 +4,9 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-"$harrow" help >usage.txt
+"$harrow" help --verbose >usage.txt
 expect_none "help shows all arguments of each command" "$(
-    awk '/^  harrow / {print $2}' usage.txt | while read -r command; do
+    "$harrow" --complete '' | while read -r command; do
         usage=$("$harrow" help "$command" | sed -nE '1s/( \[OPTIONS\])?: .*//p')
         grep -qF -- "  $usage" usage.txt || echo "$usage"
     done

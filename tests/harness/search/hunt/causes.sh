@@ -65,7 +65,7 @@ return { doc = "a test", ready = function() return true end, open = function() r
   node = function() return { argv = { "sleep", "1000" } } end, digest = function(_, node) return node.id end,
   operations = { read = function() return ok($1) end } }
 END
-    run hunt s.lua --target ./store.lua --seeds 1..1 --no-shrink --no-report
+    run hunt s.lua --target ./store.lua --seeds 1..1 --no-shrink --no-report --verbose
 }
 hunt_store 7
 expect_says "a hunt does not wait in a run that is invalid anyway" "$out" '^note .*the hunt did not wait'

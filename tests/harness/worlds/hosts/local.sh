@@ -116,7 +116,7 @@ return {
 LUA
     run run "$temporary/stops.lua" --world local --seed 1 --out "$store" --no-report
     expect_valid "a node that is told to end, one that fails to start, and connections that are reset"
-    run show last --out "$store"
+    run show last --out "$store" --verbose
     expect_found "the one ended, and was seen to" ' terminate +1/1 ' "$(cat out.txt)"
     expect_found "the other was killed and failed twice" ' start failure +3/3 ' "$(cat out.txt)"
     expect_found "connections were reset" ' connection reset +[1-9][0-9]*/' "$(cat out.txt)"

@@ -1,0 +1,182 @@
+-- Prints the JSON of commands as text. A brief printer gets a summary that fits one screen.
+local list = require "reports.list"
+local text = require "reports.text"
+
+local results = {}
+
+-- The shipped scenarios, by what they are for.
+local SCENARIO_GROUPS = {
+  { "Start here", "calm leader-kill leader-isolation power-loss packet-storm swarm lua-workload lua-check" },
+  { "Faults", [[bridge clock-skew disk-stall hot-key leader-restart majority-split one-way-cut races recovery-race
+    restart-in-election slow-follower snapshot-storm]] },
+  { "Old leaders", "deposed-leader failover-reads figure-eight lagging-leader lease-reads lost-writes stale-reads" },
+  { "Operating", [[backup-restore careful-restart churn dead-node interrupted-change reconcile replace-node resize
+    rolling-restart rolling-upgrade slow-region]] },
+  { "Speed", "costly-updates geo-3 geo-5 leader-crash-recovery region-loss saturation slow-replica" },
+  { "Transactions", "bank fresh-keys geo-bank isolation list-append" },
+  { "Coordination", [[config-rollout event-log fenced-lock heartbeats leader-election leases lock-service orchestrator
+    service-discovery singleton-job stalled-leader work-queue]] },
+  { "Revisions", [[crash-in-compaction defragment-in-catch-up list-and-watch old-revisions revisions watch
+    watch-after-cut watch-ahead]] },
+  { "Gossip", "hash-ring membership" },
+  { "Node programs", [[broadcast echo g-counter g-set kafka lin-kv pn-counter txn-list-append txn-rw-register
+    unique-ids]] },
+}
+
+local function names(items) return table.concat(list.pluck(items, "name"), " ") end
+
+function results.scenarios(out, scenarios)
+  for _, group in ipairs(SCENARIO_GROUPS) do
+    local members = {}
+    for name in group[2]:gmatch("%S+") do
+      members[#members + 1] = list.find(scenarios, function(scenario) return scenario.name == name end)
+    end
+    if out.brief then
+      out:describe(group[1], names(members), 14)
+    else
+      out:line("%s", group[1])
+      for _, s in ipairs(members) do
+        out:line("  %-22s %-7s %3.0f s  %s", s.name, text.plural(s.nodes, "node"), s.time, s.doc)
+      end
+    end
+  end
+  out:line("`harrow scenarios NAME` prints one%s.", out.brief and ", and --verbose says what each does" or "")
+end
+
+local function print_settings(out, settings)
+  local words = list.map(settings, function(s) return (":%s=%s"):format(s.name, table.concat(s.values, "|")) end)
+  if #words > 0 then out:describe("", table.concat(words, " "), 15) end
+  for _, setting in ipairs(settings) do
+    if setting.doc then out:describe("", setting.name .. ": " .. setting.doc, 15) end
+  end
+end
+
+function results.targets(out, targets)
+  for _, target in ipairs(targets) do
+    if out.brief and #targets > 1 then
+      local line = ("%-14s %s%s"):format(target.name, target.missing and "(not installed) " or "", target.doc)
+      out:line("%s", #line > 80 and line:sub(1, 77):gsub(" %S*$", " ...") or line)
+    else
+      out:line("%-14s %s%s", target.name, target.doc, target.missing and " (" .. target.missing .. ")" or "")
+      print_settings(out, target.settings)
+    end
+  end
+  if out.brief and #targets > 1 then out:line("`harrow targets NAME` describes one, with its settings.") end
+end
+
+function results.models(out, all)
+  if out.brief then
+    out:describe("--model", names(all.models), 14)
+    out:describe("--consistency", names(all.consistencies), 14)
+    return out:line("`harrow models NAME` describes a model, and --verbose all of them.")
+  end
+  for _, m in ipairs(all.models) do
+    out:line("%-18s %s: %s%s", m.name, m.doc, m.operations, m.also == "" and "" or " (also: " .. m.also .. ")")
+  end
+  out:line("\nConsistency models for list-append and rw-register (--consistency):")
+  for _, consistency in ipairs(all.consistencies) do out:line("  %-34s %s", consistency.name, consistency.doc) end
+  out:line("\n`harrow models NAME` shows the options of a model, and a history that it accepts.")
+end
+
+function results.moments(out, moments)
+  for _, moment in ipairs(moments) do out:line("%s", moment) end
+end
+
+function results.mutants(out, mutants)
+  local row = "%-34s %-4s %-18s %-8s %s"
+  out:line(row, "id", "zoo", "scenario", "clients", "what it does")
+  for _, m in ipairs(mutants) do
+    out:line(row, m.id, m.zoo, m.scenario, m.client_visible and "visible" or "-", m.doc)
+  end
+end
+
+function results.mutants_by_prefix(out, mutants)
+  local groups = {}
+  for _, mutant in ipairs(mutants) do
+    local prefix = mutant.id:match("[^/]*")
+    groups[prefix] = groups[prefix] or {}
+    table.insert(groups[prefix], mutant.id)
+  end
+  for _, prefix in ipairs(list.keys(groups)) do
+    out:line("%-11s %s, such as %s", prefix, text.plural(#groups[prefix], "planted bug"), groups[prefix][1])
+  end
+  out:line("`harrow mutants raft` describes those of raft, and --verbose all of them.")
+end
+
+function results.mutants_in_markdown(out, mutants)
+  out:line("| row | mutant | what it does | source |\n|---|---|---|---|")
+  for _, m in ipairs(mutants) do out:line("| %s | `%s` | %s | %s |", m.zoo, m.id, m.doc, m.source) end
+end
+
+function results.runs(out, runs)
+  local width = 0
+  for _, run in ipairs(runs) do width = math.max(width, #run.run) end
+  local function row(run, outcome, target, seed, ...)
+    local figures = out.brief and "" or (" %7s %6s  %-16.16s %9s %9s"):format(...)
+    local line = ("%s%s %-11s %-10s %10s%s"):format(run, (" "):rep(width - #run), outcome, target, seed, figures)
+    out:line("%s  %s", line, select(-1, ...))
+  end
+  row("run", "outcome", "target", "seed", "ops ok", "faults", "started (UTC)", "took", "size", "settings")
+  out:each(runs, 20, function(r)
+    row(r.run, r.outcome, r.target, r.seed, r.ops.ok, r.faults, r.started_at, ("%.1f s"):format(r.wall_seconds),
+      ("%.1f MB"):format(r.bytes / 1e6), r.world .. r.settings)
+  end)
+end
+
+-- The brief form describes only what does not work.
+function results.doctor(out, features)
+  local working = {}
+  for _, f in ipairs(features) do
+    if f.what == "host" then out:line() end
+    if out.brief and not f.fix and f.what ~= "host" and f.what ~= "build" then
+      if not f.host then working[#working + 1] = f.what end
+    elseif out.brief then
+      out:describe(("%-14s %s"):format(f.what, f.state), f.fix or f.detail, 24)
+    else
+      out:line("%-14s %-8s %s", f.what, f.state, f.detail)
+      if f.fix then out:line("%23s -> %s", "", f.fix) end
+    end
+  end
+  if out.brief then out:describe("works here", table.concat(working, " ") .. "; --verbose describes them", 15) end
+end
+
+-- Returns the values of an object, each with its key as `name`, sorted by their first seed.
+local function groups_of(object)
+  local groups = list.map(list.keys(object), function(name)
+    object[name].name = name
+    return object[name]
+  end)
+  return list.sorted(groups, function(group) return group.seed end)
+end
+
+function results.causes(out, hunt)
+  if out.brief and hunt.seeds_failed == 1 then return end -- its result follows
+  out:line("%d seed%s failed:", hunt.seeds_failed, hunt.seeds_failed == 1 and "" or "s")
+  out:each(groups_of(hunt.causes), 5, function(cause)
+    local others = cause.count > 1 and (" and %d more like it"):format(cause.count - 1) or ""
+    out:line("  seed %d%s: %s", cause.seed, others, cause.why)
+    if cause.why:sub(1, #cause.name) ~= cause.name then out:line("    cause: %s", cause.name) end
+  end)
+end
+
+function results.missed_moments(out, moments)
+  local all = list.keys(moments)
+  local missed = list.filter(all, function(moment) return moments[moment] == 0 end)
+  if #missed > 0 then
+    out:line("never happened, so not tested:")
+    out:each(missed, 4, function(moment) out:line("  %s", moment) end)
+  elseif #all > 0 then
+    out:line("moments  %d marked and seen; they say nothing about other code", #all)
+  end
+end
+
+function results.unknown_seeds(out, hunt)
+  if hunt.seeds_unknown == 0 then return end
+  out:line("%d seed%s undecided (verdict unknown):", hunt.seeds_unknown, hunt.seeds_unknown == 1 and " is" or "s are")
+  local commonest_first = list.sorted(groups_of(hunt.unknown_reasons), function(reason) return -reason.count end)
+  out:each(commonest_first, 2, function(reason)
+    out:line("%7d  %s\n         seed %d: %s", reason.count, reason.name, reason.seed, reason.why)
+  end)
+end
+
+return results
