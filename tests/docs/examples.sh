@@ -101,9 +101,18 @@ done
 
 cd "$tree"
 pages=(README.md docs/*.md docs/{start,guides,reference,internals}/*.md)
-expect_none "all links lead to a file or a heading" "$(broken_links "${pages[@]}")"
-expect_none "the README links to every page" "$(
-    for page in docs/*.md; do grep -qF "($page" README.md || echo "$page"; done
+expect_none "all links lead to a file or a heading" "$(broken_links "${pages[@]}" docs/bugs/*/*.md)"
+expect_none "the index links to every page" "$(
+    for page in "${pages[@]:1}"; do
+        [ "$page" = docs/README.md ] || grep -qF "(${page#docs/}" docs/README.md || echo "$page"
+    done
+)"
+expect "the manual has at most 36 pages" [ $((${#pages[@]} - 1)) -le 36 ]
+expect "the manual has at most 6,500 lines" [ "$(cat "${pages[@]:1}" | wc -l)" -le 6500 ]
+expect "the README has at most 100 lines" [ "$(wc -l <README.md)" -le 100 ]
+mapfile -t sources < <(tree_files | grep -Ev '^tests/(corpus|inputs|samples)/')
+expect_none "the pages that code and messages name exist" "$(
+    grep -IohE 'docs/[a-z/-]+\.md' "${sources[@]}" | missing_files
 )"
 
 # The reader of add-a-protocol.md creates files and rebuilds harrow; add_protocol.sh tests that page.

@@ -1,14 +1,13 @@
 #!/usr/bin/env bash
-# The indented commands of the README and the tutorial work for an ordinary user in an ordinary shell, in a copy of the
-# built tree whose path has a space. examples.sh runs the commands that are shown with their output.
+# The indented commands of the README work for an ordinary user in an ordinary shell, in a copy of the built tree
+# whose path has a space. examples.sh runs the commands that are shown with their output.
 # Tier: ci real-time
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
 mkdir -p "my harrow/build" home
 (cd "$tree" && tree_files | tar --create --format=posix --exclude build/obj/tests --files-from - \
     build/{flags,files,hot-files,gen,obj}) | tar --extract --directory "my harrow"
-cp "$tree/tests/maelstrom/node.py" home
-awk '/^```/ {inside = $0 == "```lua guest-book.lua"; next} inside' "$tree/docs/guides/write-a-scenario.md" >home/guest-book.lua
+awk '/^```/ {inside = $0 == "```lua first.lua"; next} inside' "$tree/README.md" >home/first.lua
 as_ordinary_user "the first commands" || finish
 can "the first commands" 'local|programs' || finish
 home=$temporary/home
@@ -29,10 +28,8 @@ while read -r command; do
 done <make.txt
 
 # Only the length of the runs differs from the text.
-{ commands_of README.md '^harrow ' && commands_of docs/start/tutorial.md '^harrow '; } |
-    sed -E 's/--for [0-9]+/--seeds 1..20/; s/--time-limit [0-9]+/--time-limit 10 --seed 1/' |
-    sed '/^harrow run /s/$/ --seed 1/' >harrow.txt
-expect "the README and the tutorial run harrow" [ "$(wc -l <harrow.txt)" -ge 5 ]
+commands_of README.md '^harrow ' | sed -E 's/--for [0-9]+/--seeds 1..20/' >harrow.txt
+expect "the README runs harrow" [ "$(wc -l <harrow.txt)" -ge 5 ]
 while read -r command; do
     run_in home "$command"
     expect_status "$command" 0
