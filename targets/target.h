@@ -2,7 +2,7 @@
  * system, or a node program. Code outside of targets/ asks what a target can do, not which of these it is. */
 #pragma once
 
-#include "targets/node/variant.h"
+#include "targets/node/catalogue.h"
 #include "targets/protocols/moments.h"
 #include "targets/runtime/target_file.h"
 

@@ -1,4 +1,4 @@
-/* Finds protocols and planted bugs by name (catalogue.h), and reads and writes their settings (variant.h). */
+/* The lists of catalogue.h come from protocols.def. */
 #include "targets/node/catalogue.h"
 
 #include <stdio.h>
@@ -43,15 +43,10 @@ const struct mutant *mutant_at(size_t i) {
     return NULL;
 }
 
-static const struct mutant *find_among(const struct mutant *m, const char *id) {
-    while (m && m->id && strcmp(m->id, id) != 0) m++;
-    return m && m->id ? m : NULL;
-}
-
 const struct mutant *mutant_find(const char *id) {
-    const struct mutant *m = find_among(kv_mutants, id);
-    for (size_t k = 0; !m && protocol_at(k); k++) m = find_among(protocol_at(k)->mutants, id);
-    return m;
+    size_t i = 0;
+    while (mutant_at(i) && strcmp(mutant_at(i)->id, id) != 0) i++;
+    return mutant_at(i);
 }
 
 static bool id_is_of(const char *id, const char *what) {

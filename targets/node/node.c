@@ -29,10 +29,6 @@ static void set_reason(struct node *n, const char *reason) {
     snprintf(n->reason, sizeof n->reason, "%.*s", (int)sizeof n->reason - 1, reason);
 }
 
-static bool running(const struct node *n) {
-    return replica_running(recorder_replica(n->recorder));
-}
-
 const char *node_trouble(const struct node *n) {
     if (!n->serving) return n->reason;
     if (node_is_out(n)) return "removed from the cluster";
@@ -41,7 +37,7 @@ const char *node_trouble(const struct node *n) {
 
 void node_status(struct node *n, struct wire_status *out) {
     struct probe p = n->seen;
-    if (running(n)) replica_probe(recorder_replica(n->recorder), &p);
+    if (replica_running(n->replica)) replica_probe(n->replica, &p);
     *out = (struct wire_status){.node = n->o->self,
                                 .role = p.role,
                                 .leader = p.leader,
@@ -53,13 +49,14 @@ void node_status(struct node *n, struct wire_status *out) {
                                 .last_index = p.last_index,
                                 .fast_commits = p.fast_commits,
                                 .slow_commits = p.slow_commits,
-                                .state_hash = replica_state_hash(recorder_replica(n->recorder))};
+                                .state_hash = replica_state_hash(n->replica)};
     memcpy(out->reason, n->reason, sizeof out->reason);
 }
 
 static void on_timer(uv_timer_t *timer) {
     struct node *n = timer->data;
-    recorder_timer(n->recorder, node_now(n), (uint8_t)(timer - n->timers));
+    recorder_input(n->recorder,
+                   (struct record){RECORD_TIMER, .now_ns = node_now(n), .node = (uint8_t)(timer - n->timers)});
 }
 
 static void env_timer(void *ctx, uint8_t id, uint64_t delay_ns) {
@@ -105,7 +102,8 @@ static void env_observe(void *ctx, const struct effect *e) {
 
 static void on_synced(void *ctx, uint64_t cookie, int status) {
     struct node *n = ctx;
-    recorder_synced(n->recorder, node_now(n), cookie, status);
+    recorder_input(n->recorder,
+                   (struct record){RECORD_SYNCED, .now_ns = node_now(n), .number = cookie, .status = status});
 }
 
 static int start_replica(struct node *n, struct error *e) {
@@ -176,7 +174,7 @@ static void on_fatal(struct node *n) {
     n->fatal = n->serving = false;
     n->seen.role = ROLE_FOLLOWER;
     n->seen.leader = NODE_NONE;
-    recorder_stop(n->recorder);
+    recorder_input(n->recorder, (struct record){RECORD_STOP});
     for (size_t i = 0; i < REPLICA_TIMERS; i++) uv_timer_stop(&n->timers[i]);
     clients_forget(n);
     if (blames_a_peer(n))
@@ -229,9 +227,9 @@ static void log_recording_end(struct node *n) {
 }
 
 static void check_replica(struct node *n) {
-    if (running(n)) {
+    if (replica_running(n->replica)) {
         uint8_t leader = n->seen.leader;
-        replica_probe(recorder_replica(n->recorder), &n->seen);
+        replica_probe(n->replica, &n->seen);
         if (n->seen.leader != leader && n->seen.leader != NODE_NONE)
             node_log(n, LOG_INFO, "leader", json_pack("{s:i}", "leader", n->seen.leader + 1));
         if (n->election_began_ns && n->seen.leader != NODE_NONE) measure_election(n);
@@ -256,8 +254,8 @@ static void finish(struct node *n);
  * one turn of the replica. */
 static void after_iteration(uv_prepare_t *prepare) {
     struct node *n = prepare->data;
-    recorder_next_turn(n->recorder);
-    const char *broken = replica_check(recorder_replica(n->recorder));
+    recorder_input(n->recorder, (struct record){RECORD_TURN});
+    const char *broken = replica_check(n->replica);
     if (broken) env_fatal(n, true, broken);
     if (n->fatal) on_fatal(n);
     clients_limit_memory(n);
@@ -289,7 +287,8 @@ void node_stop(struct node *n) {
     }
     n->stopping = true;
     node_log(n, LOG_INFO, "stop", NULL);
-    if (running(n)) recorder_transfer(n->recorder, node_now(n), NODE_NONE);
+    if (replica_running(n->replica))
+        recorder_input(n->recorder, (struct record){RECORD_TRANSFER, .now_ns = node_now(n), .node = NODE_NONE});
     uv_timer_start(&n->stop_timer, on_stop_timer, STOP_WITHIN_MS, 0);
 }
 
@@ -306,7 +305,7 @@ static void finish(struct node *n) {
     n->finished = false;
     n->serving = false;
     n->stopping = true;
-    if (n->recorder) recorder_stop(n->recorder);
+    if (n->recorder) recorder_input(n->recorder, (struct record){RECORD_STOP});
     members_close(n);
     peers_close(n);
     clients_close(n);
@@ -400,6 +399,7 @@ static int open_all(struct node *n, struct error *e) {
     if (disk_file_open(&n->disk, o->data, &n->loop, on_synced, n, e) || identity_open(n, e)) return -1;
     n->recorder = recorder_new(o->protocol, o->mutant, &n->config, o->record, o->record_bytes_max, e);
     if (!n->recorder) return -1;
+    n->replica = recorder_replica(n->recorder);
     node_log(n, LOG_INFO, "start",
              json_pack("{s:s, s:i, s:s}", "protocol", n->variant, "nodes", o->nodes, "data", o->data));
     if (peers_open(n, e) || clients_open(n, e) || node_http_open(n, e)) return -1;
@@ -435,7 +435,7 @@ int node_run(const struct node_options *o, struct error *e) {
     uv_run(&n->loop, UV_RUN_DEFAULT);
     int status = n->exit_status;
     uv_loop_close(&n->loop);
-    if (n->recorder) recorder_free(n->recorder);
+    recorder_free(n->recorder);
     disk_file_close(&n->disk);
     free(n);
     return status;

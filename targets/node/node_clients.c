@@ -66,8 +66,8 @@ void clients_forget(struct node *n) {
 
 static bool takes_requests(const struct client *c) {
     const struct node *n = c->node;
-    return !n->stopping && !n->fatal && replica_running(recorder_replica(n->recorder)) &&
-           c->unanswered < REQUESTS_PER_CLIENT_MAX && n->requests_unanswered < REQUESTS_MAX;
+    return !n->stopping && !n->fatal && replica_running(n->replica) && c->unanswered < REQUESTS_PER_CLIENT_MAX &&
+           n->requests_unanswered < REQUESTS_MAX;
 }
 
 static void on_request(struct client *c, struct bytes payload) {
@@ -84,8 +84,9 @@ static void on_request(struct client *c, struct bytes payload) {
     else if (node_trouble(n)) /* it is no member, and would answer watches and local reads from a stale store */
         reply(c, token, STATUS_NOT_LEADER, NODE_NONE, bytes_of(NULL, 0), 0);
     else
-        recorder_request(n->recorder, node_now(n), request_new(c, token),
-                         bytes_of(payload.data + r.offset, payload.size - r.offset));
+        recorder_input(n->recorder,
+                       (struct record){RECORD_REQUEST, .now_ns = node_now(n), .number = request_new(c, token),
+                                       .bytes = bytes_of(payload.data + r.offset, payload.size - r.offset)});
 }
 
 static void on_change(struct client *c, struct bytes payload) {
@@ -100,7 +101,8 @@ static void on_change(struct client *c, struct bytes payload) {
     /* The parent process runs a test, and has its own guard. */
     enum status status = takes_requests(c) ? changes_admit(n, &change, c->control, &why) : STATUS_BUSY;
     if (status == STATUS_OK)
-        recorder_change(n->recorder, node_now(n), request_new(c, token), &change);
+        recorder_input(n->recorder, (struct record){RECORD_CHANGE, .now_ns = node_now(n),
+                                                    .number = request_new(c, token), .change = change});
     else
         reply(c, token, status, n->seen.leader, bytes_str(why.text), 0);
 }
@@ -221,7 +223,8 @@ static void on_message(struct client *c, struct bytes payload) {
     struct node *n = c->node;
     n->speaker = c->peer;
     n->speaker->heard_ns = node_now(n);
-    recorder_message_of(n->recorder, n->now_ns, c->peer->place, c->peer->id.incarnation, payload);
+    recorder_input(n->recorder, (struct record){RECORD_MESSAGE, .now_ns = n->now_ns, .node = c->peer->place,
+                                                .incarnation = c->peer->id.incarnation, .bytes = payload});
     n->speaker = NULL;
 }
 
@@ -246,7 +249,7 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
     } else if (type == WIRE_ASK) {
         on_ask(c);
     } else if (type == WIRE_TRANSFER && payload.size == 1) {
-        recorder_transfer(n->recorder, node_now(n), payload.data[0]);
+        recorder_input(n->recorder, (struct record){RECORD_TRANSFER, .now_ns = node_now(n), .node = payload.data[0]});
     } else if (type != WIRE_HELLO || !c->control) {
         node_client_close(c);
     }

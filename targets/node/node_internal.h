@@ -1,11 +1,4 @@
-/* Private to the node process: its state, and what its files share.
- *   node.c             start, stop, the replica's environment, a full disk
- *   node_peers.c       connections between nodes
- *   node_clients.c     clients, their requests, the control connection
- *   node_members.c     the members, joining, and requests to change them
- *   node_identity.c    which node a data folder belongs to
- *   node_http.c        the HTTP port
- *   node_monitoring.c  metrics and the log */
+/* Private to the node process: its state, and what its files share. */
 #pragma once
 
 #include <jansson.h>
@@ -99,7 +92,8 @@ struct node {
     uv_loop_t loop;
     struct channel_hub hub;
     struct disk_file disk;
-    struct recorder *recorder;
+    struct recorder *recorder; /* takes all inputs of the replica */
+    const struct replica *replica;
     struct config config;
     char variant[VARIANT_TEXT_MAX]; /* the protocol and its settings, which must be the same on all nodes */
     uint64_t cluster_id, now_ns;

@@ -84,7 +84,7 @@ void members_learn(struct node *n, const struct members *m, uint64_t index) {
 
 void members_follow_replica(struct node *n) {
     struct used_members now = n->used;
-    struct replica *r = recorder_replica(n->recorder);
+    const struct replica *r = n->replica;
     char text[MEMBERS_TEXT_MAX];
     if (replica_running(r)) now.members = *replica_members(r, &now.index, &now.committed);
     bool differs = !members_equal(&now.members, &n->used.members);
@@ -227,7 +227,7 @@ enum status changes_admit(struct node *n, const struct member_change *change, bo
     struct probe p;
     *why->text = 0;
     if (!n->o->protocol->change) return STATUS_OK; /* The replica refuses it. */
-    replica_probe(recorder_replica(n->recorder), &p);
+    replica_probe(n->replica, &p);
     if (p.role != ROLE_LEADER) return STATUS_NOT_LEADER;
     members_follow_replica(n);
     if (members_step(&n->used.members, change, UINT32_MAX, &next) != CHANGE_NEXT) return STATUS_OK; /* no new entry */

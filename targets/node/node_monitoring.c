@@ -49,7 +49,7 @@ static void print_protocol(struct node *n, struct buffer *out) {
     number(out, "elections_started_total", "Number of times this node became a candidate.", n->metrics.elections);
     histogram(out, "election_duration_seconds", "Time from becoming a candidate until a leader is known.",
               n->metrics.election_buckets, ELECTION_BUCKETS, NS_PER_MS, n->metrics.election_sum_ns);
-    const struct replica *r = recorder_replica(n->recorder);
+    const struct replica *r = n->replica;
     for (const struct protocol_counter *c = n->o->protocol->counters; c && c->name; c++)
         number(out, c->name, c->help, replica_counter(r, c));
     number(out, "refused_messages_total", "Invalid messages from peers since the replica started.", p.refused_messages);
@@ -146,15 +146,13 @@ void node_metrics_print(struct node *n, struct buffer *out) {
     number(out, "snapshots_installed_total", "Snapshots received from a leader.", n->metrics.snapshots_installed);
 }
 
-static void put_time(json_t *line) {
+static json_t *time_of_day(void) {
     struct timespec t;
     clock_gettime(CLOCK_REALTIME, &t);
     struct tm tm;
-    gmtime_r(&t.tv_sec, &tm);
-    char date[32], text[64];
-    strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &tm);
-    snprintf(text, sizeof text, "%s.%06ldZ", date, t.tv_nsec / 1000);
-    json_object_set_new(line, "ts", json_string(text));
+    char date[32];
+    strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", gmtime_r(&t.tv_sec, &tm));
+    return json_sprintf("%s.%06ldZ", date, t.tv_nsec / 1000);
 }
 
 void node_log(struct node *n, enum log_level level, const char *event_type, json_t *fields) {
@@ -164,23 +162,18 @@ void node_log(struct node *n, enum log_level level, const char *event_type, json
         return;
     }
     struct probe p = {0};
-    if (n->recorder && replica_running(recorder_replica(n->recorder))) replica_probe(recorder_replica(n->recorder), &p);
-    json_t *line = json_object();
-    put_time(line);
-    json_object_set_new(line, "level", json_string(levels[level]));
-    json_object_set_new(line, "node_id", json_integer(n->o->self + 1));
-    json_object_set_new(line, "term", json_integer((json_int_t)p.term));
-    json_object_set_new(line, "index", json_integer((json_int_t)p.last_index));
-    json_object_set_new(line, "event_type", json_string(event_type));
+    if (n->replica && replica_running(n->replica)) replica_probe(n->replica, &p);
+    json_t *line = json_pack("{s:o, s:s, s:i, s:I, s:I, s:s}", "ts", time_of_day(), "level", levels[level], "node_id",
+                             n->o->self + 1, "term", (json_int_t)p.term, "index", (json_int_t)p.last_index,
+                             "event_type", event_type);
     if (fields) json_object_update(line, fields);
     json_decref(fields);
     char *text = shorten_json_numbers(json_dumps(line, JSON_COMPACT));
     json_decref(line);
     if (!text) return;
-    struct buffer out = {0}; /* one write, so that lines of several processes do not mix */
-    buffer_printf(&out, "%s\n", text);
-    (void)!write(STDERR_FILENO, out.data, out.size); /* a failure cannot be reported */
-    buffer_free(&out);
+    char *whole = xformat("%s\n", text);               /* one write, so that lines of several processes do not mix */
+    (void)!write(STDERR_FILENO, whole, strlen(whole)); /* a failure cannot be reported */
+    free(whole);
     free(text);
 }
 

@@ -1,5 +1,5 @@
 /* Records all inputs of one replica in a file, from which the replica can be replayed alone, without sockets, clock or
- * disk. A recorder wraps the calls of replica.h: it writes each input to the file and then passes it on. The results of
+ * disk. A recorder stands before the replica: it writes each input to the file and then passes it on. The results of
  * disk calls are inputs, too.
  *
  * The file is a shared mapping, so it survives the death of the process at any moment. The replay of a node that was
@@ -9,10 +9,43 @@
  * every 256 inputs holds the hashes of the state. So a replay reports the first input at which it diverges. */
 #pragma once
 
+#include "targets/node/catalogue.h"
 #include "targets/node/replica.h"
-#include "targets/node/variant.h"
 
 #define RECORD_CHECKPOINT_INPUTS 256
+
+enum record_type {
+    RECORD_HEADER = 1, /* u16 version, u32 size and name of the protocol; bytes: the mutant's id */
+    RECORD_START,      /* input; then the config but its rules; bytes: u32 incarnation and the founders */
+    RECORD_STOP,       /* input */
+    RECORD_MESSAGE,    /* input, u8 from; bytes: the message */
+    RECORD_TIMER,      /* input, u8 id */
+    RECORD_REQUEST,    /* input, u64 token; bytes: the command */
+    RECORD_SYNCED,     /* input, u64 cookie, u32 status */
+    RECORD_TRANSFER,   /* input, u8 to */
+    RECORD_DISK,       /* u64 number of the call, u32 what it returned; bytes: what it read */
+    RECORD_CHECKPOINT, /* u64 inputs, effects, state hash, protocol hash (0: not taken), u8 running */
+    RECORD_END,        /* the same */
+    RECORD_MESSAGE_OF, /* input, u8 from, u32 incarnation, which is not 0; bytes: the message */
+    RECORD_CHANGE,     /* input, u64 token; bytes: a struct member_change */
+    RECORD_TURN,       /* input, without a time */
+    RECORD_TYPES,
+};
+
+struct record { /* enum record_type lists the fields; "input" means u64 now_ns, u64 effects */
+    uint8_t type;
+    uint8_t node; /* from, to, or the timer's id */
+    bool running;
+    int32_t status;
+    uint32_t incarnation;
+    uint64_t now_ns, effects;
+    uint64_t number; /* token, cookie, number of a disk call, inputs */
+    uint64_t state_hash, protocol_hash;
+    struct config config;
+    struct member_change change;
+    struct bytes protocol;
+    struct bytes bytes; /* points into the file */
+};
 
 struct recorder;
 
@@ -26,17 +59,10 @@ struct replica *recorder_replica(struct recorder *r);
 /* Returns why the recording has stopped (a full disk or the size limit), or NULL. The replica keeps running. */
 const char *recorder_error(const struct recorder *r);
 
-/* These wrap the corresponding calls of replica.h. */
 int recorder_start(struct recorder *r, const struct config *c, const struct replica_env *env, uint64_t now_ns,
-                   struct error *e);
-void recorder_stop(struct recorder *r);
-void recorder_next_turn(struct recorder *r); /* ends the turn and begins the next; does nothing if there was no input */
-void recorder_message_of(struct recorder *r, uint64_t now_ns, uint8_t from, uint32_t incarnation, struct bytes bytes);
-void recorder_timer(struct recorder *r, uint64_t now_ns, uint8_t id);
-void recorder_request(struct recorder *r, uint64_t now_ns, uint64_t token, struct bytes command);
-void recorder_synced(struct recorder *r, uint64_t now_ns, uint64_t cookie, int status);
-void recorder_transfer(struct recorder *r, uint64_t now_ns, uint8_t to);
-void recorder_change(struct recorder *r, uint64_t now_ns, uint64_t token, const struct member_change *change);
+                   struct error *e); /* as replica_start */
+/* Takes any other input. RECORD_TURN ends the turn and begins the next, unless there was no input. */
+void recorder_input(struct recorder *r, struct record input);
 
 struct replay_report {
     char protocol[VARIANT_TEXT_MAX], mutant[64]; /* mutant: empty if none */

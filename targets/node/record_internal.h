@@ -11,38 +11,6 @@
 #define RECORDING_VERSION 4
 #define RECORDING_VERSION_OLDEST 2 /* It has no members, and up to version 3 there are no turns. */
 
-enum record_type {
-    RECORD_HEADER = 1, /* u16 version, u32 size and name of the protocol; bytes: the mutant's id */
-    RECORD_START,      /* input; then the config but its rules; bytes: u32 incarnation and the founders */
-    RECORD_STOP,       /* input */
-    RECORD_MESSAGE,    /* input, u8 from; bytes: the message */
-    RECORD_TIMER,      /* input, u8 id */
-    RECORD_REQUEST,    /* input, u64 token; bytes: the command */
-    RECORD_SYNCED,     /* input, u64 cookie, u32 status */
-    RECORD_TRANSFER,   /* input, u8 to */
-    RECORD_DISK,       /* u64 number of the call, u32 what it returned; bytes: what it read */
-    RECORD_CHECKPOINT, /* u64 inputs, effects, state hash, protocol hash (0: not taken), u8 running */
-    RECORD_END,        /* the same */
-    RECORD_MESSAGE_OF, /* input, u8 from, u32 incarnation, which is not 0; bytes: the message */
-    RECORD_CHANGE,     /* input, u64 token; bytes: a struct member_change */
-    RECORD_TURN,       /* input, without a time */
-    RECORD_TYPES,
-};
-
-struct record { /* enum record_type lists the fields; "input" means u64 now_ns, u64 effects */
-    uint8_t type;
-    uint8_t node; /* from, to, or the timer's id */
-    bool running;
-    int32_t status;
-    uint32_t incarnation;
-    uint64_t now_ns, effects;
-    uint64_t number; /* token, cookie, number of a disk call, inputs */
-    uint64_t state_hash, protocol_hash;
-    struct config config;
-    struct member_change change;
-    struct bytes protocol;
-    struct bytes bytes; /* points into the file */
-};
 static inline bool record_is_input(const struct record *r) {
     return (r->type >= RECORD_START && r->type <= RECORD_TRANSFER) ||
            (r->type >= RECORD_MESSAGE_OF && r->type <= RECORD_TURN);
@@ -81,5 +49,5 @@ struct interceptor {
 };
 /* Returns the environment to start the replica with. */
 struct replica_env interceptor_env(struct interceptor *t, const struct replica_env *env);
-
+void pass_input(struct replica *r, const struct record *input); /* any but RECORD_START */
 uint64_t effects_state(const struct replica *r); /* a hash of all fields that the protocol's `visit` lists */

@@ -183,18 +183,13 @@ static void end_full(struct recorder *r) {
     recording_close(&r->out);
 }
 
-static void before(struct recorder *r, struct record *input) {
+static void write_input(struct recorder *r, struct record *input) {
     r->has_input = input->type != RECORD_TURN;
     if (r->out.fd >= 0 && r->out.offset >= r->bytes_max) end_full(r);
     if (r->out.fd < 0) return;
     input->effects = r->interceptor.effects;
     recording_put(&r->out, input);
     r->inputs++;
-}
-
-static void after(struct recorder *r) {
-    if (r->out.fd >= 0 && r->inputs % RECORD_CHECKPOINT_INPUTS == 0)
-        checkpoint(r, RECORD_CHECKPOINT, replica_running(r->replica) && r->inputs % PROTOCOL_HASH_INPUTS == 0);
 }
 
 int recorder_start(struct recorder *r, const struct config *c, const struct replica_env *env, uint64_t now_ns,
@@ -204,67 +199,43 @@ int recorder_start(struct recorder *r, const struct config *c, const struct repl
     struct writer w = {.data = tail, .capacity = sizeof tail};
     write_u32(&w, c->incarnation);
     members_write(&w, &c->founders);
-    before(r, &(struct record){.type = RECORD_START, .now_ns = now_ns, .config = *c, .bytes = bytes_of(tail, w.size)});
+    write_input(
+        r, &(struct record){.type = RECORD_START, .now_ns = now_ns, .config = *c, .bytes = bytes_of(tail, w.size)});
     struct replica_env through = interceptor_env(&r->interceptor, env);
     int rc = replica_start(r->replica, c, &through, now_ns, e);
     checkpoint(r, RECORD_CHECKPOINT, rc == 0);
     return rc;
 }
 
-void recorder_stop(struct recorder *r) {
-    before(r, &(struct record){.type = RECORD_STOP});
-    replica_stop(r->replica);
-    after(r);
+void pass_input(struct replica *r, const struct record *input) {
+    switch ((enum record_type)input->type) {
+    case RECORD_STOP: replica_stop(r); break;
+    case RECORD_MESSAGE:
+    case RECORD_MESSAGE_OF: replica_message_of(r, input->now_ns, input->node, input->incarnation, input->bytes); break;
+    case RECORD_TIMER: replica_timer(r, input->now_ns, input->node); break;
+    case RECORD_REQUEST: replica_request(r, input->now_ns, input->number, input->bytes); break;
+    case RECORD_SYNCED: replica_synced(r, input->now_ns, input->number, input->status); break;
+    case RECORD_TRANSFER: replica_transfer(r, input->now_ns, input->node); break;
+    case RECORD_CHANGE: replica_change(r, input->now_ns, input->number, &input->change); break;
+    case RECORD_TURN:
+        replica_end_turn(r);
+        replica_begin_turn(r);
+        break;
+    default: break;
+    }
 }
 
-void recorder_next_turn(struct recorder *r) {
-    if (!r->has_input) return;
-    before(r, &(struct record){.type = RECORD_TURN});
-    replica_end_turn(r->replica);
-    replica_begin_turn(r->replica);
-    after(r);
-}
-
-void recorder_message_of(struct recorder *r, uint64_t now_ns, uint8_t from, uint32_t incarnation, struct bytes bytes) {
-    before(r, &(struct record){.type = incarnation ? RECORD_MESSAGE_OF : RECORD_MESSAGE,
-                               .now_ns = now_ns,
-                               .node = from,
-                               .incarnation = incarnation,
-                               .bytes = bytes});
-    replica_message_of(r->replica, now_ns, from, incarnation, bytes);
-    after(r);
-}
-
-void recorder_timer(struct recorder *r, uint64_t now_ns, uint8_t id) {
-    before(r, &(struct record){.type = RECORD_TIMER, .now_ns = now_ns, .node = id});
-    replica_timer(r->replica, now_ns, id);
-    after(r);
-}
-
-void recorder_request(struct recorder *r, uint64_t now_ns, uint64_t token, struct bytes command) {
-    before(r, &(struct record){.type = RECORD_REQUEST, .now_ns = now_ns, .number = token, .bytes = command});
-    replica_request(r->replica, now_ns, token, command);
-    after(r);
-}
-
-void recorder_synced(struct recorder *r, uint64_t now_ns, uint64_t cookie, int status) {
-    before(r, &(struct record){.type = RECORD_SYNCED, .now_ns = now_ns, .number = cookie, .status = status});
-    replica_synced(r->replica, now_ns, cookie, status);
-    after(r);
-}
-
-void recorder_transfer(struct recorder *r, uint64_t now_ns, uint8_t to) {
-    before(r, &(struct record){.type = RECORD_TRANSFER, .now_ns = now_ns, .node = to});
-    replica_transfer(r->replica, now_ns, to);
-    after(r);
-}
-
-void recorder_change(struct recorder *r, uint64_t now_ns, uint64_t token, const struct member_change *change) {
-    uint8_t tail[MEMBERS_BYTES_MAX];
-    struct writer w = {.data = tail, .capacity = sizeof tail};
-    member_change_write(&w, change);
-    before(r,
-           &(struct record){.type = RECORD_CHANGE, .now_ns = now_ns, .number = token, .bytes = bytes_of(tail, w.size)});
-    replica_change(r->replica, now_ns, token, change);
-    after(r);
+void recorder_input(struct recorder *r, struct record input) {
+    if (input.type == RECORD_TURN && !r->has_input) return;
+    if (input.incarnation) input.type = RECORD_MESSAGE_OF;
+    uint8_t change[MEMBERS_BYTES_MAX];
+    if (input.type == RECORD_CHANGE) {
+        struct writer w = {.data = change, .capacity = sizeof change};
+        member_change_write(&w, &input.change);
+        input.bytes = bytes_of(change, w.size);
+    }
+    write_input(r, &input);
+    pass_input(r->replica, &input);
+    if (r->out.fd >= 0 && r->inputs % RECORD_CHECKPOINT_INPUTS == 0)
+        checkpoint(r, RECORD_CHECKPOINT, replica_running(r->replica) && r->inputs % PROTOCOL_HASH_INPUTS == 0);
 }

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "targets/node/catalogue.h"
 #include "targets/node/record_internal.h"
 
 struct replay {
@@ -140,46 +139,28 @@ static int start(struct replay *r, const struct record *input, struct error *e) 
     return 0;
 }
 
-static void pass_input(struct replay *r, const struct record *input) {
+static void trace_input(struct replay *r, const struct record *input) {
     unsigned long long n = r->out->inputs;
     char text[256];
     switch ((enum record_type)input->type) {
-    case RECORD_STOP:
-        print_trace(r, "input %llu: stops", n);
-        replica_stop(r->replica);
-        break;
+    case RECORD_STOP: print_trace(r, "input %llu: stops", n); break;
     case RECORD_MESSAGE:
     case RECORD_MESSAGE_OF:
-        if (r->trace)
-            print_trace(r, "input %llu: message from n%u: %s", n, input->node + 1u,
-                        describe_message(r, input->bytes, text, sizeof text));
-        replica_message_of(r->replica, input->now_ns, input->node, input->incarnation, input->bytes);
+        print_trace(r, "input %llu: message from n%u: %s", n, input->node + 1u,
+                    describe_message(r, input->bytes, text, sizeof text));
         break;
-    case RECORD_TIMER:
-        print_trace(r, "input %llu: timer %u", n, input->node);
-        replica_timer(r->replica, input->now_ns, input->node);
-        break;
+    case RECORD_TIMER: print_trace(r, "input %llu: timer %u", n, input->node); break;
     case RECORD_REQUEST:
         print_trace(r, "input %llu: request %llu, %zu bytes", n, (unsigned long long)input->number, input->bytes.size);
-        replica_request(r->replica, input->now_ns, input->number, input->bytes);
         break;
-    case RECORD_SYNCED:
-        print_trace(r, "input %llu: synced, status %d", n, input->status);
-        replica_synced(r->replica, input->now_ns, input->number, input->status);
-        break;
+    case RECORD_SYNCED: print_trace(r, "input %llu: synced, status %d", n, input->status); break;
     case RECORD_TRANSFER:
         print_trace(r, "input %llu: leadership to n%u", n, input->node == NODE_NONE ? 0u : input->node + 1u);
-        replica_transfer(r->replica, input->now_ns, input->node);
         break;
     case RECORD_CHANGE:
         print_trace(r, "input %llu: request %llu to change the members", n, (unsigned long long)input->number);
-        replica_change(r->replica, input->now_ns, input->number, &input->change);
         break;
-    case RECORD_TURN:
-        print_trace(r, "input %llu: the turn ends", n);
-        replica_end_turn(r->replica);
-        replica_begin_turn(r->replica);
-        break;
+    case RECORD_TURN: print_trace(r, "input %llu: the turn ends", n); break;
     default: break;
     }
 }
@@ -198,7 +179,8 @@ static int on_input(struct replay *r, const struct record *input, struct error *
     if (input->type == RECORD_START) {
         if (start(r, input, e)) return -1;
     } else {
-        pass_input(r, input);
+        if (r->trace) trace_input(r, input);
+        pass_input(r->replica, input);
     }
     uint64_t index;
     bool committed;

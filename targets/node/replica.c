@@ -1,15 +1,11 @@
 /* The driver of replica.h. Each input causes one step of the protocol. The driver executes the step's effects in order,
- * and then flushes the log, which starts a disk sync unless one is running or the turn goes on. It also describes
- * effects for traces. */
+ * and then flushes the log, which starts a disk sync unless one is running or the turn goes on. */
 #include "targets/node/replica.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "targets/node/backlog_store.h"
-#include "targets/node/variant.h"
-#include "targets/protocols/quorum.h"
-#include "targets/protocols/text.h"
+#include "targets/node/catalogue.h"
 #include "targets/wal/wal.h"
 
 enum { WITHHELD_MAX = 4096 };
@@ -193,13 +189,17 @@ static void take_role(struct replica *r, const struct effect *e) {
     if (kv_leases_stamp(r->kv)) follow_leases(r);
 }
 
+/* Answers with the first `size` bytes of `result`. */
+static void answer(struct replica *r, uint64_t token, size_t size, uint64_t index) {
+    r->env.respond(r->env.ctx, token, STATUS_OK, r->config.self, bytes_of(r->result, size), index);
+}
+
 static void apply(struct replica *r, const struct effect *e) {
     if (r->fx.backlog) backlog_add(&r->backlog, e);
     if (e->entry_kind != ENTRY_COMMAND) return;
     size_t size = kv_apply(r->kv, e->bytes, r->result, KV_RESULT_BYTES_MAX);
     if (kv_leases_stamp(r->kv) != r->leases.stamp) follow_leases(r);
-    if (e->token && e->token != OWN_TOKEN)
-        r->env.respond(r->env.ctx, e->token, STATUS_OK, r->config.self, bytes_of(r->result, size), e->index);
+    if (e->token && e->token != OWN_TOKEN) answer(r, e->token, size, e->index);
 }
 
 static void free_read(struct replica *r, uint64_t slot) {
@@ -214,7 +214,7 @@ static void read_ready(struct replica *r, const struct effect *e) {
     size_t size = kv_read(r->kv, command, r->result, KV_RESULT_BYTES_MAX);
     struct probe p;
     r->protocol->probe(r->state, &p);
-    r->env.respond(r->env.ctx, read->token, STATUS_OK, r->config.self, bytes_of(r->result, size), p.applied_index);
+    answer(r, read->token, size, p.applied_index);
     free_read(r, slot);
 }
 
@@ -353,7 +353,6 @@ static void step(struct replica *r, const struct event *ev) {
 static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now_ns, struct error *e) {
     kv_clear(r->kv);
     lease_clock_lead(&r->leases, false);
-    r->now_ns = now_ns;
     r->snapshot.size = 0;
     r->fx.snapshot_index = rec->snapshot_index;
     r->fx.snapshot_term = rec->snapshot_term;
@@ -374,12 +373,11 @@ static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now
     r->durable_last_index = r->last_index;
     r->recovered = &d;
     r->running = true;
-    r->fx.count = 0;
-    r->fx.scratch_size = 0;
+    r->fx.timeout_random = 0;
+    begin_step(r, now_ns);
     r->fx.written = wal_written(r->wal);
     r->fx.refused_messages = 0;
     r->fx.more_events = false;
-    r->fx.timeout_random = r->env.timeout_random ? *r->env.timeout_random : 0;
     sometimes(&r->fx, rec->entries_count, "a node recovered its log");
     sometimes(&r->fx, rec->snapshot_index, "a node recovered from a snapshot");
     r->protocol->start(r->state, &r->config, &d, now_ns, &r->fx);
@@ -444,10 +442,6 @@ void replica_message_of(struct replica *r, uint64_t now_ns, uint8_t from, uint32
     if (r->running) step(r, &ev);
 }
 
-void replica_message(struct replica *r, uint64_t now_ns, uint8_t from, struct bytes bytes) {
-    replica_message_of(r, now_ns, from, 0, bytes);
-}
-
 static void end_leases(struct replica *r, uint64_t now_ns) {
     uint8_t command[KV_KEY_BYTES_MAX + 64];
     size_t size;
@@ -494,22 +488,20 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
     if (!r->running) return;
     if (command.size > r->config.limits.entry_bytes_max) {
         struct kv_result refusal = {.status = KV_TOO_LARGE};
-        size_t size = kv_result_encode(&refusal, r->result, KV_RESULT_BYTES_MAX);
-        r->env.respond(r->env.ctx, token, STATUS_OK, r->config.self, bytes_of(r->result, size), NO_INDEX);
+        answer(r, token, kv_result_encode(&refusal, r->result, KV_RESULT_BYTES_MAX), NO_INDEX);
         return;
     }
     struct kv_command c;
     bool known = kv_command_decode(command, &c);
     size_t refusal = known ? kv_refusal(r->kv, &c, r->result, KV_RESULT_BYTES_MAX) : 0;
     if (refusal) {
-        r->env.respond(r->env.ctx, token, STATUS_OK, r->config.self, bytes_of(r->result, refusal), NO_INDEX);
+        answer(r, token, refusal, NO_INDEX);
         return;
     }
     bool read = known && c.session == 0 && kv_command_reads_only(&c) && kv_can_read(r->kv, &c);
     /* Any replica may serve this, since the answer includes its revision. */
     if (read && c.ops_count == 1 && c.ops[0].f == KV_CHANGES) {
-        size_t size = kv_read(r->kv, command, r->result, KV_RESULT_BYTES_MAX);
-        r->env.respond(r->env.ctx, token, STATUS_OK, r->config.self, bytes_of(r->result, size), NO_INDEX);
+        answer(r, token, kv_read(r->kv, command, r->result, KV_RESULT_BYTES_MAX), NO_INDEX);
         return;
     }
     if (!read || r->config.reads == READ_LOG) {
@@ -637,44 +629,4 @@ const char *replica_check(const struct replica *r) {
 
 const struct durable *replica_recovered(const struct replica *r) {
     return r->recovered;
-}
-
-const char *const replica_status_names[STATUSES] = {"ok", "not leader", "busy", "unknown", "refused", "given up"};
-const char *const replica_role_names[4] = {"follower", "candidate", "leader", "peer"};
-
-/* Describes an effect in the terms of Paxos. Returns false if they are the same as Raft's. */
-static bool ballot_effect_text(const struct protocol *p, const struct effect *e, struct text t) {
-    if (e->kind == EFFECT_APPEND) {
-        text_number(&t, "writes record ", e->index);
-    } else if (e->kind == EFFECT_APPLY) {
-        text_number(&t, "applies command ", e->index);
-    } else if (e->kind == EFFECT_META && p->leaderless) {
-        text_number(&t, "writes its commit index ", e->term);
-    } else if (e->kind == EFFECT_META || e->kind == EFFECT_ROLE) {
-        text_add(&t, e->kind == EFFECT_META ? "promises" : "is ");
-        if (e->kind == EFFECT_ROLE) text_add(&t, replica_role_names[e->role & 3]);
-        if (e->kind == EFFECT_ROLE && e->term) text_add(&t, " in");
-        if (e->term) text_ballot(&t, e->term);
-    }
-    return text_end(&t, "") > 0;
-}
-
-bool effect_text(const struct protocol *p, const struct effect *e, char *out, size_t size) {
-    if (p->ballots && ballot_effect_text(p, e, (struct text){.out = out, .capacity = size})) return true;
-    unsigned long long index = e->index, term = e->term;
-    switch ((enum effect_kind)e->kind) {
-    case EFFECT_APPEND:
-        snprintf(out, size, "appends index %llu of term %llu, %zu bytes", index, term, e->bytes.size);
-        return true;
-    case EFFECT_TRUNCATE: snprintf(out, size, "removes its log from index %llu on", index); return true;
-    case EFFECT_META:
-        snprintf(out, size, e->to == NODE_NONE ? "writes term %llu, no vote" : "writes term %llu, vote n%u", term,
-                 e->to + 1u);
-        return true;
-    case EFFECT_APPLY: snprintf(out, size, "applies index %llu of term %llu", index, term); return true;
-    case EFFECT_ROLE: snprintf(out, size, "is %s of term %llu", replica_role_names[e->role & 3], term); return true;
-    case EFFECT_SNAPSHOT_TAKE: snprintf(out, size, "takes a snapshot at index %llu", index); return true;
-    case EFFECT_SNAPSHOT_RECEIVE: snprintf(out, size, "receives bytes of a snapshot at index %llu", index); return true;
-    default: return false;
-    }
 }

@@ -50,9 +50,6 @@ bool replica_running(const struct replica *r);
 void replica_begin_turn(struct replica *r);
 void replica_end_turn(struct replica *r);
 
-/* Inputs. A token is between 1 and 2^63 - 1. `command` is an encoded kv_command. Reads without a session use the
- * configured read mode. */
-void replica_message(struct replica *r, uint64_t now_ns, uint8_t from, struct bytes bytes); /* from a founder */
 void replica_message_of(struct replica *r, uint64_t now_ns, uint8_t from, uint32_t incarnation, struct bytes bytes);
 void replica_timer(struct replica *r, uint64_t now_ns, uint8_t id);
 void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct bytes command);

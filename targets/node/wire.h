@@ -14,7 +14,7 @@
 
 #include <netinet/in.h>
 
-#include "targets/node/variant.h"
+#include "targets/node/catalogue.h"
 
 #define WIRE_MAGIC UINT32_C(0x31777268)
 #define WIRE_HEADER_BYTES 16

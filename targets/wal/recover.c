@@ -10,7 +10,6 @@
  * to the newest counts. Its first and last states show whether it is complete. */
 #include "targets/wal/internal.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #define NAMES_AT_FIRST 32
@@ -25,6 +24,7 @@ struct recovery {
     struct disk *disk;
     struct wal_recovered *out;
     struct error *e;
+    bool is_corrupt; /* otherwise a failure is an error of the disk */
     char (*names)[DISK_NAME_MAX + 1];
     size_t names_count;
     struct segment_file *segments; /* the unbroken run up to the newest */
@@ -38,24 +38,21 @@ struct recovery {
     uint64_t good_end, last_batch_at; /* in the newest segment */
 };
 
-static enum wal_status io_error(struct recovery *r, const char *call, const char *name, int error) {
-    error_set(r->e, "%s: %s: %s", name, call, strerror(-error));
-    return WAL_IO;
+static int io_error(struct recovery *r, const char *call, const char *name, int error) {
+    return error_set(r->e, "%s: %s: %s", name, call, strerror(-error));
 }
 
-static enum wal_status corrupt(struct recovery *r, const char *prefix, uint64_t number, uint64_t offset,
-                               const char *what) {
+static int corrupt(struct recovery *r, const char *prefix, uint64_t number, uint64_t offset, const char *what) {
     char name[DISK_NAME_MAX + 1];
     wal_file_name(prefix, number, name);
-    error_set(r->e,
-              "%s: offset %" PRIu64
-              ": %s; the disk lost or changed durable data; leave this node down, because an empty disk or a backup "
-              "can make the cluster lose writes",
-              name, offset, what);
-    return WAL_CORRUPT;
+    r->is_corrupt = true;
+    return error_set(r->e,
+                     "%s: offset %llu: %s; the disk lost or changed durable data; leave this node down, because an "
+                     "empty disk or a backup can make the cluster lose writes",
+                     name, (unsigned long long)offset, what);
 }
 
-static enum wal_status list_names(struct recovery *r) {
+static int list_names(struct recovery *r) {
     int room, count = NAMES_AT_FIRST;
     do {
         room = count;
@@ -64,7 +61,7 @@ static enum wal_status list_names(struct recovery *r) {
     } while (count > room);
     if (count < 0) return io_error(r, "list", "directory", count);
     r->names_count = (size_t)count;
-    return WAL_OK;
+    return 0;
 }
 
 /* Keeps the unbroken run of segment numbers up to the newest. */
@@ -79,17 +76,17 @@ static void choose_segments(struct recovery *r) {
     }
 }
 
-static enum wal_status file_size(struct recovery *r, const char *name, uint64_t *size) {
+static int file_size(struct recovery *r, const char *name, uint64_t *size) {
     uint32_t file;
     int error = r->disk->ops->open(r->disk, name, false, &file);
     if (error) return io_error(r, "open", name, error);
     error = r->disk->ops->size(r->disk, file, size);
     r->disk->ops->close(r->disk, file);
-    return error ? io_error(r, "size", name, error) : WAL_OK;
+    return error ? io_error(r, "size", name, error) : 0;
 }
 
 /* Appends a whole file to the recovered memory. That memory was reserved earlier, so pointers into it stay valid. */
-static enum wal_status file_read(struct recovery *r, const char *name, uint64_t size, const uint8_t **data) {
+static int file_read(struct recovery *r, const char *name, uint64_t size, const uint8_t **data) {
     struct buffer *memory = &r->out->memory;
     assert(size <= memory->capacity - memory->size);
     uint32_t file;
@@ -100,31 +97,28 @@ static enum wal_status file_read(struct recovery *r, const char *name, uint64_t 
     r->disk->ops->close(r->disk, file);
     if (error) return io_error(r, "read", name, error);
     memory->size += (size_t)size;
-    return WAL_OK;
+    return 0;
 }
 
-static enum wal_status read_segments(struct recovery *r) {
+static int read_segments(struct recovery *r) {
     uint64_t total = 0, number, size;
     char name[DISK_NAME_MAX + 1];
     for (size_t i = 0; i < r->names_count; i++) {
         if (!wal_file_number(WAL_SNAPSHOT_PREFIX, r->names[i], &number)) continue;
-        enum wal_status status = file_size(r, r->names[i], &size);
-        if (status) return status;
+        if (file_size(r, r->names[i], &size)) return -1;
         total += size;
     }
     for (size_t i = 0; i < r->segments_count; i++) {
         wal_file_name(WAL_SEGMENT_PREFIX, r->segments[i].number, name);
-        enum wal_status status = file_size(r, name, &r->segments[i].size);
-        if (status) return status;
+        if (file_size(r, name, &r->segments[i].size)) return -1;
         total += r->segments[i].size;
     }
     buffer_reserve(&r->out->memory, (size_t)total + 1); /* never NULL, also when all files are empty */
     for (size_t i = 0; i < r->segments_count; i++) {
         wal_file_name(WAL_SEGMENT_PREFIX, r->segments[i].number, name);
-        enum wal_status status = file_read(r, name, r->segments[i].size, &r->segments[i].data);
-        if (status) return status;
+        if (file_read(r, name, r->segments[i].size, &r->segments[i].data)) return -1;
     }
-    return WAL_OK;
+    return 0;
 }
 
 /* Drops entries that the log no longer holds, after a change of its bounds. */
@@ -212,8 +206,8 @@ static bool proven_durable(const struct recovery *r, const struct segment_file *
     return false;
 }
 
-static enum wal_status replay_batch(struct recovery *r, struct segment_file *segment, uint64_t offset,
-                                    const struct wal_batch_header *h) {
+static int replay_batch(struct recovery *r, struct segment_file *segment, uint64_t offset,
+                        const struct wal_batch_header *h) {
     uint64_t body_at = offset + WAL_BATCH_HEADER_BYTES;
     struct reader reader = {segment->data + body_at, h->body_size, 0, false};
     while (reader.offset < reader.size) {
@@ -227,20 +221,19 @@ static enum wal_status replay_batch(struct recovery *r, struct segment_file *seg
     }
     r->batch_number = h->number;
     r->last_batch_at = offset;
-    return WAL_OK;
+    return 0;
 }
 
-static enum wal_status replay_segment(struct recovery *r, struct segment_file *segment) {
+static int replay_segment(struct recovery *r, struct segment_file *segment) {
     bool oldest = segment == r->segments, newest = segment == r->segments + r->segments_count - 1;
     uint64_t offset = 0;
     struct wal_batch_header h;
     while (offset < segment->size && batch_at(r, segment, offset, &h)) {
-        enum wal_status status = replay_batch(r, segment, offset, &h);
-        if (status) return status;
+        if (replay_batch(r, segment, offset, &h)) return -1;
         offset += WAL_BATCH_HEADER_BYTES + h.body_size;
     }
     r->good_end = offset;
-    if (offset == segment->size && offset > 0) return WAL_OK;
+    if (offset == segment->size && offset > 0) return 0;
     if (!newest)
         return corrupt(r, WAL_SEGMENT_PREFIX, segment->number, offset, "bad batch, and a later segment exists");
     if (oldest && segment->number > 1 && offset == 0)
@@ -248,10 +241,10 @@ static enum wal_status replay_segment(struct recovery *r, struct segment_file *s
     if (offset < segment->size && proven_durable(r, segment, offset))
         return corrupt(r, WAL_SEGMENT_PREFIX, segment->number, offset, "bad batch, and a later batch exists");
     r->out->torn_bytes = segment->size - offset;
-    return WAL_OK;
+    return 0;
 }
 
-static enum wal_status finish_entries(struct recovery *r) {
+static int finish_entries(struct recovery *r) {
     const struct wal_state *s = &r->state;
     struct wal_recovered *out = r->out;
     uint64_t needed_from = s->log_first > s->keep_from ? s->log_first : s->keep_from;
@@ -262,12 +255,12 @@ static enum wal_status finish_entries(struct recovery *r) {
     while (drop < out->entries_count && out->entries[drop].index < s->keep_from) drop++;
     out->entries_count -= drop;
     if (drop) memmove(out->entries, out->entries + drop, out->entries_count * sizeof *out->entries);
-    return WAL_OK;
+    return 0;
 }
 
-static enum wal_status load_snapshot(struct recovery *r) {
+static int load_snapshot(struct recovery *r) {
     const struct wal_snapshot_reference *wanted = &r->state.snapshot;
-    if (wanted->id == 0) return WAL_OK;
+    if (wanted->id == 0) return 0;
     char name[DISK_NAME_MAX + 1];
     wal_file_name(WAL_SNAPSHOT_PREFIX, wanted->id, name);
     bool exists = false;
@@ -275,9 +268,7 @@ static enum wal_status load_snapshot(struct recovery *r) {
     if (!exists) return corrupt(r, WAL_SNAPSHOT_PREFIX, wanted->id, 0, "the snapshot's file is gone");
     uint64_t size;
     const uint8_t *data = NULL;
-    enum wal_status status = file_size(r, name, &size);
-    if (!status) status = file_read(r, name, size, &data);
-    if (status) return status;
+    if (file_size(r, name, &size) || file_read(r, name, size, &data)) return -1;
     struct wal_snapshot_reference found;
     if (!wal_snapshot_header_decode(bytes_of(data, (size_t)size), &found) || found.id != wanted->id ||
         found.index != wanted->index || found.term != wanted->term || found.size != wanted->size ||
@@ -289,11 +280,11 @@ static enum wal_status load_snapshot(struct recovery *r) {
     r->out->snapshot = body;
     r->out->snapshot_index = wanted->index;
     r->out->snapshot_term = wanted->term;
-    return WAL_OK;
+    return 0;
 }
 
 /* Removes files that the log no longer refers to, because a crash prevented or undid their removal. */
-static enum wal_status remove_strays(struct recovery *r) {
+static int remove_strays(struct recovery *r) {
     for (size_t i = 0; i < r->names_count; i++) {
         uint64_t number;
         bool stray = false;
@@ -304,12 +295,12 @@ static enum wal_status remove_strays(struct recovery *r) {
         if (error) return io_error(r, "remove", r->names[i], error);
     }
     int error = r->disk->ops->sync_dir(r->disk);
-    return error ? io_error(r, "sync", "directory", error) : WAL_OK;
+    return error ? io_error(r, "sync", "directory", error) : 0;
 }
 
 /* Removes the torn tail and makes the rest durable. The last batch is rewritten, because after a failed sync the cache
  * may mark unwritten pages as clean, and a sync alone would do nothing. */
-static enum wal_status repair_newest(struct recovery *r, struct wal *w) {
+static int repair_newest(struct recovery *r, struct wal *w) {
     const struct disk_ops *ops = r->disk->ops;
     const struct segment_file *newest = &r->segments[r->segments_count - 1];
     char name[DISK_NAME_MAX + 1];
@@ -321,27 +312,21 @@ static enum wal_status repair_newest(struct recovery *r, struct wal *w) {
         error = ops->truncate(r->disk, w->file, r->good_end);
         if (error) return io_error(r, "truncate", name, error);
     }
-    if (w->bugs.trusts_page_cache && r->good_end == newest->size) return WAL_OK;
+    if (w->bugs.trusts_page_cache && r->good_end == newest->size) return 0;
     if (r->good_end > 0) {
         error = ops->write(r->disk, w->file, r->last_batch_at, newest->data + r->last_batch_at,
                            (size_t)(r->good_end - r->last_batch_at));
         if (error) return io_error(r, "write", name, error);
     }
     error = ops->sync_now(r->disk, w->file);
-    return error ? io_error(r, "sync", name, error) : WAL_OK;
-}
-
-static enum wal_status repair(struct recovery *r, struct wal *w) {
-    if (r->segments_count) {
-        enum wal_status status = repair_newest(r, w);
-        if (status) return status;
-    }
-    return r->names_count ? remove_strays(r) : WAL_OK;
+    return error ? io_error(r, "sync", name, error) : 0;
 }
 
 static void continue_from(struct wal *w, const struct recovery *r) {
     for (size_t i = 0; i < r->segments_count; i++)
         wal_add_segment(w, r->segments[i].number)->entries_end = r->segments[i].entries_end;
+    memcpy(r->out->meta, r->state.meta, sizeof r->out->meta);
+    r->out->meta_size = (size_t)r->state.meta_size;
     w->segment_bytes = r->good_end;
     w->batch_number = r->batch_number;
     w->reset_segment = r->reset_segment;
@@ -350,27 +335,16 @@ static void continue_from(struct wal *w, const struct recovery *r) {
     w->durable_snapshot_id = r->state.snapshot.id;
 }
 
-static enum wal_status recover(struct recovery *r, struct wal *w) {
-    enum wal_status status = list_names(r);
-    if (!status && r->names_count) {
-        choose_segments(r);
-        status = read_segments(r);
-        for (size_t i = 0; !status && i < r->segments_count; i++) status = replay_segment(r, &r->segments[i]);
-        if (!status && r->out->torn_bytes && w->bugs.refuses_torn_tail)
-            status =
-                corrupt(r, WAL_SEGMENT_PREFIX, r->segments[r->segments_count - 1].number, r->good_end, "bad batch");
-        if (!status) status = finish_entries(r);
-        if (!status) status = load_snapshot(r);
-        if (!status) status = repair(r, w);
-    }
-    if (!status) {
-        memcpy(r->out->meta, r->state.meta, sizeof r->out->meta);
-        r->out->meta_size = (size_t)r->state.meta_size;
-        continue_from(w, r);
-    }
-    free(r->names);
-    free(r->segments);
-    return status;
+static int recover(struct recovery *r, struct wal *w) {
+    choose_segments(r);
+    if (read_segments(r)) return -1;
+    for (size_t i = 0; i < r->segments_count; i++)
+        if (replay_segment(r, &r->segments[i])) return -1;
+    if (r->out->torn_bytes && w->bugs.refuses_torn_tail)
+        return corrupt(r, WAL_SEGMENT_PREFIX, r->segments[r->segments_count - 1].number, r->good_end, "bad batch");
+    if (finish_entries(r) || load_snapshot(r)) return -1;
+    if (r->segments_count && repair_newest(r, w)) return -1;
+    return remove_strays(r);
 }
 
 enum wal_status wal_open(struct disk *disk, struct wal_options options, struct wal **opened, struct wal_recovered *out,
@@ -383,14 +357,17 @@ enum wal_status wal_open(struct disk *disk, struct wal_options options, struct w
     buffer_reserve(&w->out, 4 * WAL_FRONT_BYTES);
     w->out.size = WAL_FRONT_BYTES;
     struct recovery r = {.disk = disk, .out = out, .e = e};
-    enum wal_status status = recover(&r, w);
-    if (status) {
+    bool failed = list_names(&r) || (r.names_count && recover(&r, w));
+    if (failed) {
         wal_recovered_free(out);
         wal_close(w);
-        w = NULL;
+    } else {
+        continue_from(w, &r);
     }
-    *opened = w;
-    return status;
+    free(r.names);
+    free(r.segments);
+    *opened = failed ? NULL : w;
+    return !failed ? WAL_OK : r.is_corrupt ? WAL_CORRUPT : WAL_IO;
 }
 
 void wal_recovered_free(struct wal_recovered *r) {

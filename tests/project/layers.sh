@@ -21,7 +21,7 @@ harness_folders='cli search replay run script worlds kernel coverage'
 protocol_libc='assert.h stdbool.h stddef.h stdint.h string.h'
 # Offered by base/ but not to protocols: whatever allocates.
 protocol_forbidden='x?(malloc|calloc|realloc)|free|xstrdup|xformat|arena_[a-z]+|buffer_[a-z]+|map64_put|heap_push'
-# Invariants run in the simulator only, beside the replicas: these files may allocate and, as rules.c, know the store.
+# Invariants run in the simulator only, beside the replicas: these files may allocate and, as mutants.c, know the store.
 observers='targets/protocols/([a-z]+/)?([a-z]+_)?invariants[.][ch]'
 
 # Prints each quoted include in the tree $1 as "file line target", where target is resolved as the compiler does:

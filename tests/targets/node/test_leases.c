@@ -146,7 +146,7 @@ static bool carries(struct cluster *c) {
     struct mail m = c->mail[c->mail_first++];
     struct node *to = &c->node[m.to];
     if (m.from != c->isolated && m.to != c->isolated)
-        replica_message(to->replica, clock_of(to), m.from, bytes_of(m.bytes.data, m.bytes.size));
+        replica_message_of(to->replica, clock_of(to), m.from, 0, bytes_of(m.bytes.data, m.bytes.size));
     buffer_free(&m.bytes);
     return true;
 }

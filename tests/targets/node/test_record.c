@@ -102,7 +102,7 @@ static void boot(struct node *n) {
 }
 
 static void crash(struct node *n) {
-    recorder_stop(n->recorder);
+    recorder_input(n->recorder, (struct record){RECORD_STOP});
     if (prng_chance(&n->world->prng, 500000))
         sim_disk_power_loss(&n->disk, (struct disk_crash){.keep_ppm = 400000, .tear_ppm = 300000});
     else
@@ -163,7 +163,9 @@ static void request(struct world *w) {
                               .value = {.kind = KV_COUNTER, .counter = 1}};
     size_t size = kv_command_encode(&c, memory, sizeof memory);
     struct node *n = &w->nodes[prng_below(&w->prng, NODES)];
-    if (n->up) recorder_request(n->recorder, w->now_ns, ++w->token, bytes_of(memory, size));
+    if (n->up)
+        recorder_input(n->recorder, (struct record){RECORD_REQUEST, .now_ns = w->now_ns, .number = ++w->token,
+                                                    .bytes = bytes_of(memory, size)});
 }
 
 static void deliver(struct world *w) {
@@ -174,20 +176,22 @@ static void deliver(struct world *w) {
     w->queue_count--;
     struct node *to = &w->nodes[l.to];
     if (to->up && !prng_chance(&w->prng, 20000))
-        recorder_message_of(to->recorder, w->now_ns, l.from, 0, bytes_of(l.bytes, l.size));
+        recorder_input(to->recorder, (struct record){RECORD_MESSAGE, .now_ns = w->now_ns, .node = l.from,
+                                                     .bytes = bytes_of(l.bytes, l.size)});
 }
 
 static void step_node(struct world *w, struct node *n) {
     for (uint8_t id = 0; id < 4 && n->up; id++) {
         if (n->timer_ns[id] == 0 || n->timer_ns[id] > w->now_ns) continue;
         n->timer_ns[id] = 0;
-        recorder_timer(n->recorder, w->now_ns, id);
+        recorder_input(n->recorder, (struct record){RECORD_TIMER, .now_ns = w->now_ns, .node = id});
     }
     if (n->up && n->syncs_count) {
         uint32_t file = n->syncs[0].file;
         uint64_t cookie = n->syncs[0].cookie;
         memmove(n->syncs, n->syncs + 1, --n->syncs_count * sizeof *n->syncs);
-        recorder_synced(n->recorder, w->now_ns, cookie, sim_disk_sync_done(&n->disk, file, cookie));
+        recorder_input(n->recorder, (struct record){RECORD_SYNCED, .now_ns = w->now_ns, .number = cookie,
+                                                    .status = sim_disk_sync_done(&n->disk, file, cookie)});
     }
     if (!replica_running(recorder_replica(n->recorder)) || prng_chance(&w->prng, 100)) crash(n);
 }
@@ -204,7 +208,8 @@ static void run(struct world *w, uint32_t steps, bool bad_disks) {
         }
         for (int k = 0; k < 4; k++) deliver(w);
         if (i % 3 == 0) request(w);
-        if (i % 997 == 0 && w->nodes[0].up) recorder_transfer(w->nodes[0].recorder, w->now_ns, 1);
+        if (i % 997 == 0 && w->nodes[0].up)
+            recorder_input(w->nodes[0].recorder, (struct record){RECORD_TRANSFER, .now_ns = w->now_ns, .node = 1});
     }
 }
 

@@ -151,7 +151,7 @@ static void hears(struct host *h, struct raft_message m) {
     uint8_t bytes[2048];
     size_t size = raft_message_encode(&m, bytes, sizeof bytes);
     assert_true(size > 0);
-    replica_message(h->replica, h->now_ns, 1, bytes_of(bytes, size));
+    replica_message_of(h->replica, h->now_ns, 1, 0, bytes_of(bytes, size));
 }
 
 static struct probe probe_of(const struct host *h) {
