@@ -23,14 +23,17 @@ static bool leads(const struct toy *t) {
     return t->view % t->c.nodes == t->c.self;
 }
 
+static struct bytes command_at(const struct toy *t, uint64_t index) {
+    return bytes_of(t->bytes + t->items[index - 1].offset, t->items[index - 1].size);
+}
+
 static void send(const struct toy *t, uint8_t to, uint8_t kind, uint64_t index, struct effects *fx) {
     struct writer w = effects_scratch(fx);
     write_u8(&w, kind);
     write_u64(&w, t->view);
     write_u64(&w, index);
     write_u64(&w, t->applied);
-    if (kind == TOY_REPLICATE && index <= t->last)
-        write_bytes(&w, bytes_of(t->bytes + t->items[index - 1].offset, t->items[index - 1].size));
+    if (kind == TOY_REPLICATE && index <= t->last) write_bytes(&w, command_at(t, index));
     effect_send(to, kind, effects_keep(&w, fx), t->meta_written, fx);
 }
 
@@ -50,25 +53,14 @@ static bool keep(struct toy *t, uint64_t token, struct bytes command) {
 
 static bool append(struct toy *t, uint64_t token, struct bytes command, struct effects *fx) {
     if (!keep(t, token, command)) return false;
-    struct effect *e = effect_add(fx, EFFECT_APPEND);
-    e->index = t->last;
-    e->term = t->view + 1;
-    e->entry_kind = ENTRY_COMMAND;
-    e->bytes = bytes_of(t->bytes + t->items[t->last - 1].offset, command.size);
-    e->written = ++fx->written;
+    effect_append(t->last, t->view + 1, ENTRY_COMMAND, command_at(t, t->last), fx);
     return true;
 }
 
 static void apply_to(struct toy *t, uint64_t index, struct effects *fx) {
     for (; t->applied < index && t->applied < t->last; t->applied++) {
-        struct item *item = &t->items[t->applied];
-        struct effect *e = effect_add(fx, EFFECT_APPLY);
-        e->index = e->instance = t->applied + 1;
-        e->term = t->view + 1;
-        e->entry_kind = ENTRY_COMMAND;
-        e->bytes = bytes_of(t->bytes + item->offset, item->size);
-        e->token = item->token;
-        item->token = 0;
+        struct entry entry = {t->applied + 1, t->view + 1, ENTRY_COMMAND, command_at(t, t->applied + 1)};
+        effect_apply(&entry, t->items[t->applied].token, fx);
     }
 }
 
