@@ -13,7 +13,6 @@
 #include "base/file.h"
 #include "base/lua_bundle.h"
 #include "targets/image/image.h"
-#include "targets/node/catalogue.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 #define PROGRAM_COMPUTE_LIMIT_NS (5 * NS_PER_S) /* short, so that an endless loop soon ends the run */
@@ -74,11 +73,12 @@ static int describe_file(struct target *t, struct error *e) {
         free(t->settings);
         t->settings = longer;
     }
+    struct third_party_facts facts = third_party_facts(t->file);
     t->driver = DRIVER_TARGET_FILE;
-    t->program = third_party_program(t->file);
+    t->program = facts.program;
     t->image = third_party_image(t->file, t->spec);
     t->has_own_folder = is_path(t->spec);
-    t->folder = t->has_own_folder ? third_party_folder(t->file) : NULL;
+    t->folder = t->has_own_folder ? facts.folder : NULL;
     t->why_fixed = "its target file has no functions to list, add and remove members";
     t->third_party = t->has_data_folder = true;
     t->runs_as_nobody = third_party_has(t->file, "user");
@@ -94,9 +94,9 @@ static int describe_file(struct target *t, struct error *e) {
     t->has_digest = third_party_has(t->file, "digest");
     t->may_exit = third_party_has(t->file, "may_exit");
     t->stays_down = third_party_has(t->file, "stays_down");
-    t->failover_ns = third_party_failover_ns(t->file);
-    t->compute_limit_ns = third_party_compute_limit_ns(t->file);
-    t->start_limit_ns = third_party_start_limit_ns(t->file);
+    t->failover_ns = facts.failover_ns;
+    t->compute_limit_ns = facts.compute_limit_ns;
+    t->start_limit_ns = facts.start_limit_ns;
     return 0;
 }
 

@@ -13,8 +13,11 @@ int open_parent(int root, const char *path); /* opens the folder that holds it; 
 int file_digest(int fd, char out[IMAGE_DIGEST_BYTES]);
 
 enum archive_kind { ARCHIVE_PLAIN, ARCHIVE_LAYER /* its whiteouts remove files of earlier layers */ };
-/* Extracts the open archive into `root`. Subtracts what it writes from *room, and fails if that is not enough. */
-int archive_extract(int fd, int root, enum archive_kind kind, uint64_t *room, struct error *e);
+struct extraction {
+    uint64_t room;                           /* the bytes that may still be written */
+    uint64_t special_files, owners, set_ids; /* the entries that were left out, or lost their owner or set-id bits */
+};
+int archive_extract(int fd, int root, enum archive_kind kind, struct extraction *x, struct error *e);
 
 /* Fills the empty folder `entry` with root/ and config.json. `source` is an archive or a folder. */
 int image_unpack(const char *source, const char *entry, struct error *e);

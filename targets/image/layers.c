@@ -1,7 +1,7 @@
 /* Extracts the archives of an image with libarchive. Each entry is created in a folder that Linux has resolved within
  * the root, and replaces what has its name. So no link and no name can lead a write outside.
  *
- * Owners, set-id bits, extended attributes and devices are left out, so that all users get the same files. */
+ * Owners, set-id bits, extended attributes, devices and FIFOs are left out, so that all users get the same files. */
 #include "targets/image/internal.h"
 
 #include <archive.h>
@@ -118,7 +118,16 @@ static int take_room(struct archive_entry *entry, uint64_t *room, struct error *
     return 0;
 }
 
-static int extract_all(int fd, int root, bool whiteouts, uint64_t *room, struct error *e) {
+static void count_losses(struct archive_entry *entry, struct extraction *x) {
+    mode_t type = archive_entry_filetype(entry);
+    const char *path = archive_entry_pathname(entry);
+    if (!path || strstr(path, WHITEOUT) || archive_entry_hardlink(entry)) return;
+    x->special_files += type != AE_IFREG && type != AE_IFDIR && type != AE_IFLNK;
+    x->owners += archive_entry_uid(entry) || archive_entry_gid(entry);
+    x->set_ids += (archive_entry_perm(entry) & (S_ISUID | S_ISGID)) != 0;
+}
+
+static int extract_all(int fd, int root, bool whiteouts, struct extraction *x, struct error *e) {
     struct archive *a = archive_read_new();
     struct archive_entry *entry;
     archive_read_support_filter_gzip(a);
@@ -133,7 +142,8 @@ static int extract_all(int fd, int root, bool whiteouts, uint64_t *room, struct 
         status = archive_read_next_header(a, &entry);
         if (status != ARCHIVE_OK && status != ARCHIVE_WARN) break;
         archive_clear_error(a);
-        failed = take_room(entry, room, e) || extract_entry(a, entry, root, whiteouts, e);
+        count_losses(entry, x);
+        failed = take_room(entry, &x->room, e) || extract_entry(a, entry, root, whiteouts, e);
     }
     if (!failed && status != ARCHIVE_EOF)
         failed = error_set(e, "it is not a whole tar archive: %s", archive_errno(a) ? archive_error_string(a) : "");
@@ -142,7 +152,7 @@ static int extract_all(int fd, int root, bool whiteouts, uint64_t *room, struct 
 }
 
 /* Whiteouts go first, because they may stand anywhere in a layer, and must not remove its own files. */
-int archive_extract(int fd, int root, enum archive_kind kind, uint64_t *room, struct error *e) {
-    if (kind == ARCHIVE_LAYER && extract_all(fd, root, true, &(uint64_t){*room}, e)) return -1;
-    return extract_all(fd, root, false, room, e);
+int archive_extract(int fd, int root, enum archive_kind kind, struct extraction *x, struct error *e) {
+    if (kind == ARCHIVE_LAYER && extract_all(fd, root, true, &(struct extraction){x->room}, e)) return -1;
+    return extract_all(fd, root, false, x, e);
 }

@@ -120,6 +120,14 @@ static json_t *read_manifest(int layout, struct error *e) {
     return manifest;
 }
 
+static void report_losses(const struct extraction *x) {
+    if (x->special_files)
+        fprintf(stderr, "harrow: the image is unpacked without its devices and FIFOs (%lu)\n", x->special_files);
+    if (x->set_ids) fprintf(stderr, "harrow: the image is unpacked without its set-id bits (%lu)\n", x->set_ids);
+    if (x->owners)
+        fprintf(stderr, "harrow: the image is unpacked without its owners other than root (%lu)\n", x->owners);
+}
+
 static int apply_layers(int layout, const json_t *paths, const json_t *config, int root, uint64_t room,
                         struct error *e) {
     const json_t *digests = json_object_get(json_object_get(config, "rootfs"), "diff_ids");
@@ -127,14 +135,16 @@ static int apply_layers(int layout, const json_t *paths, const json_t *config, i
     if (!fits_machine(config))
         return error_set(e, "it is for %.40s/%.40s, and this machine is linux/%s", json_text_at(config, "os"),
                          json_text_at(config, "architecture"), own_architecture());
+    struct extraction x = {room};
     for (size_t i = 0; i < json_array_size(paths); i++) {
         struct error why;
         const char *path = json_string_value(json_array_get(paths, i));
         int fd = open_checked(layout, path ? path : "", json_string_value(json_array_get(digests, i)), &why);
-        int failed = fd < 0 || archive_extract(fd, root, i ? ARCHIVE_LAYER : ARCHIVE_PLAIN, &room, &why);
+        int failed = fd < 0 || archive_extract(fd, root, i ? ARCHIVE_LAYER : ARCHIVE_PLAIN, &x, &why);
         if (fd >= 0) close(fd);
         if (failed) return error_set(e, "layer %zu: %.700s", i + 1, why.text);
     }
+    report_losses(&x);
     char *inside = xformat("%s/.", json_text_at(json_object_get(config, "config"), "WorkingDir"));
     int directory = open_parent(root, inside); /* the layers need not have it */
     if (directory >= 0) close(directory);
@@ -178,7 +188,8 @@ int image_unpack(const char *source, const char *entry, struct error *e) {
     if (fd < 0) return error_set(e, "%s", strerror(errno));
     char *scratch = xformat("%s/layout", entry);
     int layout = is_folder(source) ? fd : make_folder(scratch, e);
-    int failed = layout < 0 || (layout != fd && archive_extract(fd, layout, ARCHIVE_PLAIN, &(uint64_t){limit}, e)) ||
+    int failed = layout < 0 ||
+                 (layout != fd && archive_extract(fd, layout, ARCHIVE_PLAIN, &(struct extraction){limit}, e)) ||
                  unpack_layout(layout, entry, limit, e);
     if (layout >= 0 && layout != fd) close(layout);
     close(fd);

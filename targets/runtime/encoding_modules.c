@@ -2,14 +2,15 @@
  * (RFC 4648, with padding). */
 #include "targets/runtime/internal.h"
 
-#include <jansson.h>
 #include <math.h>
+#include <openssl/evp.h>
 
 #include "base/json.h"
 
 #define JSON_OWNER_TYPE "json value"
 #define ARRAY_TYPE "json array" /* the metatable of decoded arrays, so that an empty one encodes as [] */
 #define DEPTH_MAX 100
+#define NOT_UTF8 "a string is not UTF-8 (use json.pack or base64), or there is not enough memory"
 
 /* Pushes a userdata that owns a jansson value, so that a Lua error does not leak it. */
 static json_t **push_json_owner(lua_State *L) {
@@ -76,41 +77,6 @@ int json_decode(lua_State *L) {
     return 1;
 }
 
-/* Converts the Lua value at `at` to JSON without raising a Lua error. Returns NULL and sets *why on failure. */
-static json_t *lua_to_json(lua_State *L, int at, unsigned depth, const char **why);
-
-static json_t *encode_array(lua_State *L, int at, unsigned depth, const char **why) {
-    size_t size = lua_rawlen(L, at);
-    if (!lua_list_is_whole(L, at, size, NULL)) {
-        lua_pop(L, 1);
-        *why = "a list cannot have named fields or gaps; use json.null to fill a gap";
-        return NULL;
-    }
-    json_t *array = json_array();
-    for (size_t i = 1; i <= size; i++) {
-        lua_rawgeti(L, at, (lua_Integer)i);
-        json_t *part = lua_to_json(L, lua_gettop(L), depth + 1, why);
-        lua_pop(L, 1);
-        if (!part || json_array_append_new(array, part)) return json_decref(array), NULL;
-    }
-    return array;
-}
-
-static json_t *encode_object(lua_State *L, int at, unsigned depth, const char **why) {
-    json_t *object = json_object();
-    for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) {
-        json_t *part = NULL;
-        if (lua_type(L, -2) == LUA_TSTRING)
-            part = lua_to_json(L, lua_gettop(L), depth + 1, why);
-        else
-            *why = "a table that is not a list can only have strings as keys";
-        if (part && json_object_set_new(object, lua_tostring(L, -2), part) == 0) continue;
-        lua_pop(L, 2);
-        return json_decref(object), NULL;
-    }
-    return object;
-}
-
 static bool is_array(lua_State *L, int at) {
     bool marked = false;
     if (lua_getmetatable(L, at)) {
@@ -121,32 +87,53 @@ static bool is_array(lua_State *L, int at) {
     return marked || lua_rawlen(L, at) > 0;
 }
 
-static json_t *lua_to_json(lua_State *L, int at, unsigned depth, const char **why) {
-    size_t size;
-    *why = "a string is not UTF-8 (use json.pack or base64), or there is not enough memory";
-    if (depth > DEPTH_MAX || !lua_checkstack(L, 6)) {
-        *why = "nested too deep";
-        return NULL;
+static int refuse_value(lua_State *L, const char *why) {
+    return luaL_error(L, "json.encode: %s", why);
+}
+
+/* Converts the value on top of the stack. A table stays empty, until fill_json. */
+static json_t *new_json(lua_State *L) {
+    json_t *value = NULL;
+    int type = lua_type(L, -1);
+    if (type == LUA_TNIL || (type == LUA_TLIGHTUSERDATA && !lua_touserdata(L, -1))) return json_null();
+    if (type == LUA_TBOOLEAN) return json_boolean(lua_toboolean(L, -1));
+    if (type == LUA_TTABLE)
+        value = is_array(L, -1) ? json_array() : json_object();
+    else if (type == LUA_TSTRING)
+        value = json_stringn(lua_tostring(L, -1), lua_rawlen(L, -1));
+    else if (type != LUA_TNUMBER)
+        refuse_value(L, "only nil, booleans, numbers, strings, tables and json.null can be written as JSON");
+    else if (!isfinite(lua_tonumber(L, -1)))
+        refuse_value(L, "a number is not finite");
+    else
+        value = lua_isinteger(L, -1) ? json_integer(lua_tointeger(L, -1)) : json_real(lua_tonumber(L, -1));
+    if (!value) refuse_value(L, NOT_UTF8);
+    return value;
+}
+
+/* Each part joins its container before it is filled, so that a Lua error leaks nothing. */
+static void fill_json(lua_State *L, json_t *container, unsigned depth) {
+    int at = lua_gettop(L);
+    if (depth > DEPTH_MAX || !lua_checkstack(L, 6)) refuse_value(L, "nested too deep");
+    if (json_is_array(container)) {
+        size_t size = lua_rawlen(L, at);
+        if (!lua_list_is_whole(L, at, size, NULL))
+            refuse_value(L, "a list cannot have named fields or gaps; use json.null to fill a gap");
+        for (size_t i = 1; i <= size; i++, lua_pop(L, 1)) {
+            lua_rawgeti(L, at, (lua_Integer)i);
+            json_t *part = new_json(L);
+            if (json_array_append_new(container, part)) refuse_value(L, NOT_UTF8);
+            fill_json(L, part, depth + 1);
+        }
+    } else if (json_is_object(container)) {
+        for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) {
+            if (lua_type(L, -2) != LUA_TSTRING)
+                refuse_value(L, "a table that is not a list can only have strings as keys");
+            json_t *part = new_json(L);
+            if (json_object_set_new(container, lua_tostring(L, -2), part)) refuse_value(L, NOT_UTF8);
+            fill_json(L, part, depth + 1);
+        }
     }
-    switch (lua_type(L, at)) {
-    case LUA_TNIL: return json_null();
-    case LUA_TBOOLEAN: return json_boolean(lua_toboolean(L, at));
-    case LUA_TNUMBER:
-        if (lua_isinteger(L, at)) return json_integer(lua_tointeger(L, at));
-        *why = "a number is not finite";
-        return isfinite(lua_tonumber(L, at)) ? json_real(lua_tonumber(L, at)) : NULL;
-    case LUA_TSTRING: {
-        const char *text = lua_tolstring(L, at, &size);
-        return json_stringn(text, size);
-    }
-    case LUA_TTABLE: return is_array(L, at) ? encode_array(L, at, depth, why) : encode_object(L, at, depth, why);
-    case LUA_TLIGHTUSERDATA:
-        if (!lua_touserdata(L, at)) return json_null();
-        break;
-    default: break;
-    }
-    *why = "only nil, booleans, numbers, strings, tables and json.null can be written as JSON";
-    return NULL;
 }
 
 /* json.encode(value) returns compact JSON text with sorted keys. */
@@ -154,9 +141,9 @@ int json_encode(lua_State *L) {
     luaL_checkany(L, 1);
     lua_settop(L, 1);
     json_t **box = push_json_owner(L);
-    const char *why = NULL;
-    *box = lua_to_json(L, 1, 0, &why);
-    if (!*box) return luaL_error(L, "json.encode: %s", why);
+    lua_pushvalue(L, 1);
+    *box = new_json(L);
+    fill_json(L, *box, 0);
     size_t flags = JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS, size = json_dumpb(*box, NULL, 0, flags);
     char *text = lua_newuserdatauv(L, size + 1, 0);
     text[json_dumpb(*box, text, size, flags)] = 0;
@@ -216,28 +203,16 @@ static int encode_base64(lua_State *L) {
 static int decode_base64(lua_State *L) {
     size_t size;
     const char *in = luaL_checklstring(L, 1, &size);
-    luaL_Buffer b;
-    luaL_buffinit(L, &b);
-    bool wrong = size % 4 != 0;
-    if (size && !wrong) {
-        size_t padding = in[size - 1] != '=' ? 0 : in[size - 2] != '=' ? 1 : 2;
-        for (size_t i = 0; i < size && !wrong; i += 4) {
-            size_t digits = i + 4 == size ? 4 - padding : 4;
-            uint32_t bits = 0;
-            for (size_t j = 0; j < 4; j++) {
-                const char *at =
-                    j < digits ? memchr(base64_alphabet, in[i + j], sizeof base64_alphabet - 1) : base64_alphabet;
-                wrong = wrong || !at;
-                bits = bits << 6 | (at ? (uint32_t)(at - base64_alphabet) : 0);
-            }
-            for (size_t j = 0; j + 1 < digits; j++) luaL_addchar(&b, (char)(bits >> (16 - 8 * j) & 255));
-        }
+    size_t digits = strspn(in, base64_alphabet), padding = strspn(in + digits, "=");
+    if (size % 4 || size > INT_MAX || digits + padding != size || padding > 2) {
+        lua_pushnil(L);
+        lua_pushliteral(L, "base64: the text has an invalid character, or its length is not a multiple of four");
+        return 2;
     }
-    luaL_pushresult(&b);
-    if (!wrong) return 1;
-    lua_pushnil(L);
-    lua_pushliteral(L, "base64: the text has an invalid character, or its length is not a multiple of four");
-    return 2;
+    luaL_Buffer b;
+    EVP_DecodeBlock((uint8_t *)luaL_buffinitsize(L, &b, size), (const uint8_t *)in, (int)size);
+    luaL_pushresultsize(&b, size / 4 * 3 - padding);
+    return 1;
 }
 
 int base64_open(lua_State *L) {

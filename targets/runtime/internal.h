@@ -152,8 +152,8 @@ extern const struct schema_field word_item, text_item; /* for a list of char *, 
 void target_warn(lua_State *L, const char *place, const char *text); /* `place` is "FILE:LINE: " */
 int definition_line(const struct definition *all, const char *name); /* 0 if it is unknown */
 
-/* Returns the variables as a list of NAME=value that ends with NULL. */
-void *join_variables(lua_State *L, struct arena *memory, const struct third_party_text *variables, size_t count);
+/* Returns the variables as a list of NAME=value that ends with NULL. A tolerant reader only warns of a bad name. */
+void *join_variables(const struct schema_reader *r, const struct third_party_text *variables, size_t count);
 
 #define SHORT_NAME_RULE "1 to 31 letters, digits, - and _"
 bool is_short_name(const char *name);

@@ -73,11 +73,15 @@ static struct schema_reader call_for_node(lua_State *L, const char *function, ui
     return r;
 }
 
-void *join_variables(lua_State *L, struct arena *memory, const struct third_party_text *variables, size_t count) {
-    char **env = arena_alloc(memory, (count + 1) * sizeof *env);
-    for (size_t i = 0; i < count; i++, lua_pop(L, 1)) {
-        const char *text = lua_pushfstring(L, "%s=%s", variables[i].name, (const char *)variables[i].text.data);
-        env[i] = arena_copy(memory, text, strlen(text) + 1);
+void *join_variables(const struct schema_reader *r, const struct third_party_text *variables, size_t count) {
+    char **env = arena_alloc(r->memory, (count + 1) * sizeof *env);
+    int top = lua_gettop(r->L);
+    for (size_t i = 0; i < count; i++, lua_settop(r->L, top)) {
+        const char *name = variables[i].name;
+        if (!*name || strchr(name, '='))
+            r->report(r, "env", "env: the name of a variable cannot be empty or contain '='", !r->tolerant);
+        const char *text = lua_pushfstring(r->L, "%s=%s", name, (const char *)variables[i].text.data);
+        env[i] = arena_copy(r->memory, text, strlen(text) + 1);
     }
     env[count] = NULL;
     return env;
@@ -153,7 +157,7 @@ static void take_program(const struct schema_reader *r, const struct result *fro
     if (!out->argv) schema_fail(r, NULL, "argv must be a list of the program and its arguments");
     out->name = from->name;
     out->has_ready = from->has_ready;
-    out->env = join_variables(r->L, r->memory, from->env, from->env_count);
+    out->env = join_variables(r, from->env, from->env_count);
     qsort(out->env, from->env_count, sizeof *out->env, compare_strings);
 }
 
@@ -289,8 +293,7 @@ static uint64_t hash_preparation(const struct result *result) {
     uint64_t hash = 0;
     for (size_t i = 0; i < result->commands_count; i++) {
         const struct third_party_step *step = &result->commands[i];
-        size_t count = 0;
-        while (step->argv[count]) count++;
+        size_t count = count_words(step->argv);
         hash = hash_mix(hash, count);
         for (size_t word = 0; word < count; word++) hash = hash_text(hash, bytes_str(step->argv[word]));
         if (step->input.data) hash = hash_text(hash, step->input);
@@ -323,7 +326,7 @@ static int read_preparations(lua_State *L) {
         p->given = true;
         p->copy = read_copy(&r, q);
         p->hash = hash_preparation(&result);
-        p->env = join_variables(L, r.memory, result.env, result.env_count);
+        p->env = join_variables(&r, result.env, result.env_count);
         p->commands = result.commands;
         p->commands_count = result.commands_count;
         make_paths_relative(&r, &result, q->node);

@@ -170,7 +170,7 @@ static struct child_process *push_child(lua_State *L, struct third_party_tool to
     return NULL;
 }
 
-struct run_options {
+struct process_options {
     struct bytes input;
     struct third_party_text *env;
     size_t env_count;
@@ -186,9 +186,9 @@ static void read_node(const struct schema_reader *r, void *node) {
 
 static const struct schema_field option_fields[] = {
     {"timeout", SCHEMA_NUMBER},
-    {"stdin", SCHEMA_TEXT, SCHEMA_AT(struct run_options, input)},
-    {"env", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct run_options, env), .item = &text_item},
-    {"node", SCHEMA_ANY, SCHEMA_AT(struct run_options, node), .read = read_node},
+    {"stdin", SCHEMA_TEXT, SCHEMA_AT(struct process_options, input)},
+    {"env", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct process_options, env), .item = &text_item},
+    {"node", SCHEMA_ANY, SCHEMA_AT(struct process_options, node), .read = read_node},
     {NULL},
 };
 
@@ -198,9 +198,10 @@ static int process_run(lua_State *L) {
     luaL_checktype(L, 1, LUA_TTABLE);
     lua_settop(L, 2);
     state_for_io(L);
-    struct run_options o = {.node = NODE_NONE};
+    struct process_options o = {.node = NODE_NONE};
+    struct schema_reader reader = argument_reader(L, "options");
     uint64_t deadline_ns = options_take(L, 2, option_fields, &o);
-    const char *const *env = join_variables(L, &state_of(L)->scratch, o.env, o.env_count);
+    const char *const *env = join_variables(&reader, o.env, o.env_count);
     struct child_process *r = push_child(L, (struct third_party_tool){.env = env, .node = o.node});
     if (!r) return 3;
     int status = 0;

@@ -321,24 +321,12 @@ struct bytes third_party_source(const struct third_party_target *t) {
     return bytes_of(t->text.data, t->text.size);
 }
 
-uint64_t third_party_failover_ns(const struct third_party_target *t) {
-    return t->failover_ns;
-}
-
-uint64_t third_party_compute_limit_ns(const struct third_party_target *t) {
-    return t->compute_limit_ns;
-}
-
-uint64_t third_party_start_limit_ns(const struct third_party_target *t) {
-    return t->start_limit_ns;
+struct third_party_facts third_party_facts(const struct third_party_target *t) {
+    return (struct third_party_facts){t->folder, t->command, t->failover_ns, t->compute_limit_ns, t->start_limit_ns};
 }
 
 const char *third_party_name(const struct third_party_target *t) {
     return t->name;
-}
-
-const char *third_party_folder(const struct third_party_target *t) {
-    return t->folder;
 }
 
 const char *third_party_doc(const struct third_party_target *t) {
@@ -378,10 +366,6 @@ bool third_party_may_assert(const struct third_party_target *t) {
 
 const struct own_code *third_party_own_code(const struct third_party_target *t) {
     return &t->own_code;
-}
-
-const char *third_party_program(const struct third_party_target *t) {
-    return t->command;
 }
 
 const char *third_party_missing(struct third_party_target *t) {

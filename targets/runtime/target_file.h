@@ -60,9 +60,8 @@ struct third_party_cluster {
     const char *const *settings;     /* NAME, value, NAME, value, ..., NULL; may be NULL; see third_party_settings */
     const struct third_party_io *io; /* NULL in real time; borrowed */
     struct third_party_commands commands;
-    uint64_t election_timeout_ns,
-        heartbeat_ns;                    /* the scenario's; 0 if it sets neither, or the file does not take them */
-    const struct container_image *image; /* of the node whose command is asked for, or NULL */
+    uint64_t election_timeout_ns, heartbeat_ns; /* the scenario's; 0 if it sets neither or the file takes none */
+    const struct container_image *image;        /* of the node whose command is asked for, or NULL */
 };
 
 struct third_party_target;
@@ -73,13 +72,14 @@ void third_party_free(struct third_party_target *t);
 struct bytes third_party_source(const struct third_party_target *t); /* its text, with all files that it requires */
 /* Returns a warning that this process has printed about the file, or NULL after the last. `t` may be NULL. */
 const char *third_party_warning(const struct third_party_target *t, size_t number);
-const char *third_party_name(const struct third_party_target *t);    /* the file's name without folder and .lua */
-const char *third_party_folder(const struct third_party_target *t);  /* the file's folder, as an absolute path */
-const char *third_party_program(const struct third_party_target *t); /* install.command, or NULL */
+const char *third_party_name(const struct third_party_target *t); /* the file's name without folder and .lua */
 const char *third_party_doc(const struct third_party_target *t);
-uint64_t third_party_failover_ns(const struct third_party_target *t);      /* time to replace a leader; 0: no promise */
-uint64_t third_party_compute_limit_ns(const struct third_party_target *t); /* 0 if the file sets none */
-uint64_t third_party_start_limit_ns(const struct third_party_target *t);
+struct third_party_facts {
+    const char *folder;                                     /* of the file, as an absolute path */
+    const char *program;                                    /* install.command, or NULL */
+    uint64_t failover_ns, compute_limit_ns, start_limit_ns; /* the first two are 0 if the file sets none */
+};
+struct third_party_facts third_party_facts(const struct third_party_target *t);
 /* Returns NULL if the system is installed, or else a line that says how to install it (valid until the next call). */
 const char *third_party_missing(struct third_party_target *t);
 /* Returns whether this field of the target file, such as "leader" or "may_exit", is a function or true. */

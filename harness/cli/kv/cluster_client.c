@@ -2,7 +2,6 @@
  * generator uses too, decide which node it asks next. */
 #include "harness/cli/kv/kv_internal.h"
 
-#include <stdlib.h>
 #include <time.h>
 
 #include "base/clock.h"

@@ -1,9 +1,4 @@
-/* kv: implements `harrow kv`, the command-line client for a running cluster of the bundled store.
- *
- *   cluster_client.c  sends one command at a time, finds the leader, and follows the members of the cluster
- *   load_generator.c  generates load from many clients
- *   verbs.c           runs single operations, and dispatches the other verbs (subcommands) to their own files
- *   print_results.c   prints values and errors */
+/* kv: implements `harrow kv`, the command-line client for a running cluster of the bundled store. */
 #pragma once
 
 #include <netinet/in.h>

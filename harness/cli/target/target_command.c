@@ -102,7 +102,7 @@ static void report(struct trial *t, const struct step *s, enum outcome outcome, 
     if (ran) print_failures(out, &t->result.failures, OP_INFO, t->result.ops_info);
     if (bad) fprintf(out, "\n%s\n", s->fix);
     if (ran && runner_folder(t->runner)) fprintf(out, "The logs are in %s\n", runner_folder(t->runner));
-    if (ran) fprintf(out, "To run this step again: %s\n\n", command);
+    if (ran) fprintf(out, "replay   %s\n\n", command);
     fflush(out);
     json_array_append_new(t->steps,
                           json_pack("{s:s, s:s, s:o, s:o, s:o}", "step", s->name, "outcome", outcome_names[outcome],

@@ -208,6 +208,7 @@ static void misspelt_calls_are_errors_with_their_line(void **state) {
         {"http.connect('http://127.0.0.1'):get('/a b')",
          "bad argument #1 to 'get' (a path cannot contain spaces; use http.escape"},
         {"process.run({ 'true' }, { input = 'x' })", "options: unknown field 'input'; the fields are: timeout, stdin"},
+        {"process.run({ 'true' }, { env = { ['A=B'] = 'x' } })", "env: the name of a variable cannot be empty or"},
         {"process.run({ 'true', {} })", "word 2 of the command is a table, not a string"},
         {"tcp.connect('localhost', 1)",
          "bad argument #1 to 'connect' (an IPv4 address in digits, such as node.address)"},
