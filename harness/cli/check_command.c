@@ -36,16 +36,16 @@ static char *find_history_in(const char *folder) {
     return history_is_etcd_report(folder) ? xstrdup(folder) : NULL;
 }
 
-/* Returns the sibling folder that the text file `latest` names, or NULL. */
-static char *folder_named_by_latest(const char *folder) {
-    char *link = join_path(folder, "latest"), *name = file_read_text(link);
+/* Returns the path that the link or text file `latest` in this folder stands for, or NULL. */
+static char *find_latest(const char *folder) {
+    char *link = join_path(folder, "latest");
+    if (is_folder(link)) return link;
+    char *name = file_read_text(link);
     name[strcspn(name, "\r\n")] = 0;
     char *path = *name ? join_path(folder, name) : NULL;
     free(link);
     free(name);
-    if (path && is_folder(path)) return path;
-    free(path);
-    return NULL;
+    return path;
 }
 
 static char *find_history_below(const char *folder, int depth, bool by_latest);
@@ -76,16 +76,12 @@ static char *find_newest_history(const char *folder, int depth, bool by_latest) 
 }
 
 static char *find_history_below(const char *folder, int depth, bool by_latest) {
-    char *found = find_history_in(folder), *latest = NULL;
+    char *found = find_history_in(folder);
     if (found || depth == SEARCH_DEPTH_MAX) return found;
-    if (!by_latest) return find_newest_history(folder, depth, false);
-    latest = join_path(folder, "latest");
-    if (is_folder(latest)) found = find_history_below(latest, depth + 1, true);
+    char *latest = by_latest ? find_latest(folder) : NULL;
+    if (latest && is_folder(latest)) found = find_history_below(latest, depth + 1, true);
     free(latest);
-    latest = found ? NULL : folder_named_by_latest(folder);
-    if (latest) found = find_history_below(latest, depth + 1, true);
-    free(latest);
-    return found ? found : find_newest_history(folder, depth, true);
+    return found ? found : find_newest_history(folder, depth, by_latest);
 }
 
 static bool is_of_aborted_run(const char *file) {
@@ -109,33 +105,6 @@ static void note_choice_of_file(const char *folder, const char *file, struct his
         history_caveat(h, "this is the run that `latest` names, but %s is later", dirname(newest));
     free(newest);
     free(real);
-}
-
-/* Sets *file to the path, or to the history file in that folder; the caller frees it. *file is NULL if the path does
- * not exist, since it may be the id of a run. Returns false for a folder without a history. */
-static bool find_history_file(const char *path, char **file, struct error *e) {
-    bool standard_input = strcmp(path, "-") == 0;
-    *file = NULL;
-    if (!standard_input && access(path, F_OK)) return true;
-    *file = standard_input || !is_folder(path) ? xstrdup(path) : find_history(path);
-    if (*file) return true;
-    error_set(e,
-              "found no history.edn, history.jsonl or history.txt in the folder %s or its latest run; name the history "
-              "file itself",
-              path);
-    return false;
-}
-
-/* Loads the stored run that the first argument names, and sets *name to its id. */
-static int load_stored_run(struct cli *c, struct history *h, struct run_info *info, char **name, struct error *e) {
-    struct error inner = {{0}};
-    struct rundb *s = cli_open_rundb(c, true, &inner);
-    if (!s) return error_set(e, "%s is neither a file nor a stored run (%.400s)", c->arguments[0], inner.text);
-    int failed = rundb_find(s, c->arguments[0], info, e);
-    if (!failed) failed = rundb_load(s, info->run, h, e);
-    if (!failed) *name = xstrdup(info->run);
-    rundb_close(s);
-    return failed;
 }
 
 /* Applies --map, then --rename and --ignore. Adds a caveat if `file` is a doubtful choice from a folder. */
@@ -167,13 +136,32 @@ static void check_state_free(struct check_state *k) {
     free(k->name);
 }
 
+static int load_stored_run(struct cli *c, struct check_state *k, struct error *e) {
+    struct error inner = {{0}};
+    struct rundb *s = cli_open_rundb(c, true, &inner);
+    if (!s) return error_set(e, "%s is neither a file nor a stored run (%.400s)", c->arguments[0], inner.text);
+    int failed =
+        rundb_find(s, c->arguments[0], &k->info, e) || rundb_load(s, k->info.run, library_history(k->history), e);
+    if (!failed) k->name = xstrdup(k->info.run);
+    rundb_close(s);
+    return failed;
+}
+
+/* Loads what the first argument names: standard input, a file, the history in a folder, or else a stored run. */
 static int load_input(struct cli *c, struct check_state *k, struct error *e) {
+    const char *path = c->arguments[0];
+    bool standard_input = strcmp(path, "-") == 0;
     progress_show("reading the history");
     k->history = harrow_history_new();
-    if (!find_history_file(c->arguments[0], &k->name, e)) return -1;
-    if (!k->name) return load_stored_run(c, library_history(k->history), &k->info, &k->name, e);
-    const char *format = c->given[OPTION_FORMAT];
-    if (harrow_history_import_file(k->history, k->name, format))
+    if (!standard_input && access(path, F_OK)) return load_stored_run(c, k, e);
+    k->name = standard_input || !is_folder(path) ? xstrdup(path) : find_history(path);
+    if (!k->name)
+        return error_set(
+            e,
+            "found no history.edn, history.jsonl or history.txt in the folder %s or its latest run; name the history "
+            "file itself",
+            path);
+    if (harrow_history_import_file(k->history, k->name, c->given[OPTION_FORMAT]))
         return error_set(e, "%s", harrow_history_error(k->history));
     return 0;
 }
@@ -382,36 +370,23 @@ static int export_to_file(const struct history *h, enum history_format format, c
     return rc;
 }
 
-/* Loads a file or a stored run, and sets *name to its path or id. */
-static int load_to_convert(struct cli *c, struct history *h, char **name, struct import_result *r, struct error *e) {
-    if (!find_history_file(c->arguments[0], name, e)) return -1;
-    if (*name)
-        return history_import_file(*name, (enum history_format)cli_number(c, OPTION_FORMAT, FORMAT_GUESS), h, r, e);
-    struct run_info info = {0};
-    int failed = load_stored_run(c, h, &info, name, e);
-    run_info_free(&info);
-    return failed;
-}
-
 int command_convert(struct cli *c) {
-    struct history *h = history_new();
-    struct import_result r = {0};
+    struct check_state k = {0};
     struct error e = {{0}};
     enum history_format to = (enum history_format)cli_number(c, OPTION_TO, FORMAT_JSONL);
     const char *output = c->given[OPTION_OUTPUT];
     int status = EXIT_VALID;
-    char *name = NULL;
-    if ((output && result_check_writable(output, &e)) || load_to_convert(c, h, &name, &r, &e) ||
-        apply_renamings(c, name, h, &e)) {
+    if ((output && result_check_writable(output, &e)) || load_input(c, &k, &e) ||
+        apply_renamings(c, k.name, library_history(k.history), &e)) {
         status = cli_fail(EXIT_USAGE, c, &e);
     } else {
+        const struct history *h = library_history(k.history);
         if (!c->quiet)
-            fprintf(stderr, "%s: %s, %u operations%s%s\n", name, r.lines ? history_format_name(r.format) : "store",
-                    h->count, h->caveats ? "; " : "", h->caveats ? h->caveats : "");
-        int rc = output ? export_to_file(h, to, output, &e) : history_export(h, to, stdout, &e);
-        if (rc) status = cli_write_failed(status, c, &e);
+            fprintf(stderr, "%s: %s, %u operations%s%s\n", k.name, format_name(&k), h->count, h->caveats ? "; " : "",
+                    h->caveats ? h->caveats : "");
+        if (output ? export_to_file(h, to, output, &e) : history_export(h, to, stdout, &e))
+            status = cli_write_failed(status, c, &e);
     }
-    free(name);
-    history_free(h);
+    check_state_free(&k);
     return status;
 }

@@ -61,6 +61,7 @@ int cli_main(int argc, char **argv); /* runs a command line, and returns the exi
 
 int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct error *e);
 const struct option_row *options_of(const struct command *k);
+int option_find(const struct command *k, const char *word); /* of -n or --name=value; -1 if k has no such option */
 int parse_seconds(const char *text, uint64_t *ns);
 int parse_u64(const char *text, uint64_t max, uint64_t *out, const char **end); /* reads the leading digits */
 int parse_choice(const char *text, const char *const *choices, size_t count, uint64_t *index);

@@ -172,8 +172,7 @@ static int synonym_of(int option) {
     return option;
 }
 
-/* Returns the option that a word such as -n or --name=value names, or -1 if the command has no such option. */
-static int find_option(const struct command *k, const char *word) {
+int option_find(const struct command *k, const char *word) {
     const struct option_row *table = options_of(k);
     bool is_long = word[1] == '-';
     size_t size = is_long ? strcspn(word + 2, "=") : 0;
@@ -224,7 +223,7 @@ static int parse_value(struct cli *c, int option, char *value) {
 static int parse_option(struct cli *c, int argc, char **argv, int *at, struct error *e) {
     char *word = argv[*at], *equals = strchr(word, '=');
     char *value = word[1] == '-' ? (equals ? equals + 1 : NULL) : word[2] ? word + 2 : NULL;
-    int option = find_option(c->command, word);
+    int option = option_find(c->command, word);
     if (option < 0) return refuse_option(c, word, e);
     const struct option_row *row = &options_of(c->command)[option];
     if (!row->value && value) return error_set(e, "--%s takes no value", row->name);

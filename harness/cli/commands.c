@@ -123,40 +123,44 @@ static void offer_models(const char *typed) {
         offer_word(typed, "%.*s:%s=", (int)(colon - typed), typed, checker_option(model, i)->name);
 }
 
+/* Offers the words in lower case of a usage, such as "new NAME|check FILE". */
+static void offer_literals(const char *typed, const char *usage) {
+    for (char *rest = strdupa(usage), *word; (word = strsep(&rest, " |[]"));)
+        if (*word >= 'a' && *word <= 'z') offer_word(typed, "%s", word);
+}
+
 /* Prints the completions of the last word. */
 static void print_completions(char **words, size_t count) {
     const char *typed = count ? words[count - 1] : "", *before = count > 1 ? words[count - 2] : "";
     const struct command *k = count > 1 ? command_find(words[0]) : NULL;
+    int option = k && *before == '-' && before[1] ? option_find(k, before) : -1;
+    const char *name = option < 0 ? "" : options_of(k)[option].name;
     if (!k || k->run == command_help) {
         for (k = commands; k->name; k++) offer_word(typed, "%s", k->name);
     } else if (*typed == '-') {
         for (size_t i = 0; options_of(k)[i].name; i++)
             if (k->options & OPTION_BIT(i)) offer_word(typed, "--%s", options_of(k)[i].name);
-    } else if (strcmp(before, "--mutant") == 0) {
+    } else if (strcmp(name, "mutant") == 0) {
         for (size_t i = 0; mutant_at(i); i++) offer_word(typed, "%s", mutant_at(i)->id);
-    } else if (strcmp(before, "--target") == 0 || strcmp(before, "--targets") == 0 || k->run == command_targets) {
+    } else if (word_is_among(name, "target targets") || k->run == command_targets) {
         for (size_t i = 0; protocol_at(i); i++) offer_word(typed, "%s", protocol_at(i)->name);
         offer_embedded_files(typed, "targets");
-    } else if (strcmp(before, "--model") == 0 || k->run == command_models) {
+    } else if (strcmp(name, "model") == 0 || k->run == command_models) {
         offer_models(typed);
-    } else if (strcmp(before, "--consistency") == 0) {
+    } else if (strcmp(name, "consistency") == 0) {
         for (size_t i = 0; consistency_name(i); i++) offer_word(typed, "%s", consistency_name(i));
-    } else if (strcmp(before, "--world") == 0) {
+    } else if (strcmp(name, "world") == 0) {
         for (const struct world_kind *kind = world_kinds; kind->name; kind++) offer_word(typed, "%s", kind->name);
-    } else if (strcmp(before, "--links") == 0) {
-        for (size_t i = 0; i < 3; i++) offer_word(typed, "%s", (const char *[]){"auto", "controller", "direct"}[i]);
-    } else if (count == 2 && strcmp(k->name, "target") == 0) {
-        offer_word(typed, "new");
-        offer_word(typed, "check");
-    } else if (count == 2 && k->run == command_maelstrom) {
-        offer_word(typed, "test");
-        offer_word(typed, "serve");
+    } else if (option >= 0 && options_of(k)[option].value) {
+        offer_literals(typed, options_of(k)[option].value);
     } else if (k->run == command_kv) {
         for (const char *const *verb = kv_verbs_after(before); *verb; verb++) offer_word(typed, "%s", *verb);
-    } else if (*before != '-' && strstr(k->arguments, "RUN")) {
+    } else if (strstr(k->arguments, "RUN")) {
         offer_runs(typed);
-    } else if (*before != '-' && word_is_among(k->name, "run test hunt draw compare scenarios")) {
+    } else if (word_is_among(k->name, "run test hunt draw compare scenarios")) {
         offer_embedded_files(typed, "scenarios");
+    } else if (count == 2) {
+        offer_literals(typed, k->arguments);
     }
 }
 

@@ -4,6 +4,7 @@
 #include "harness/cli/cli.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <lua.h>
 #include <poll.h>
 #include <sched.h>
@@ -11,7 +12,6 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -31,7 +31,6 @@
 #define PROBE_TRIES_MAX 300
 
 struct doctor {
-    struct cli *c;
     json_t *array;
     const char *host; /* that the next lines are about, or NULL */
     bool broken;
@@ -200,40 +199,26 @@ static void check_gnuplot(struct doctor *d) {
 }
 
 /* Returns the path or its nearest ancestor that exists. The first run creates the missing folders. */
-static char *existing_parent(const char *path) {
-    char *at = xstrdup(path);
-    struct stat st;
-    while (stat(at, &st) && errno == ENOENT) {
-        char *slash = strrchr(at, '/');
-        if (!slash || slash == at) {
-            free(at);
-            return xstrdup(slash ? "/" : ".");
-        }
-        *slash = 0;
-    }
-    return at;
+static const char *existing_parent(char *path) {
+    while (access(path, F_OK) && errno == ENOENT && strcmp(path, ".") != 0) path = dirname(path);
+    return path;
 }
 
-static void check_output_folder(struct doctor *d) {
-    const char *path = cli_rundb_path(d->c);
-    char *folder = existing_parent(path), detail[512];
+static void check_output_folder(struct doctor *d, const char *path) {
+    const char *folder = existing_parent(strdupa(path));
     struct statvfs fs;
-    if (access(folder, W_OK | X_OK)) {
-        snprintf(detail, sizeof detail, "cannot write to %s: %s", path, strerror(errno));
-        report_feature(d, "store", "broken", detail, "choose another folder with --out DIR");
-        d->broken = true;
-    } else {
-        snprintf(detail, sizeof detail, "%s is writable", path);
-        report_feature(d, "store", "ok", detail, NULL);
-    }
+    d->broken = access(folder, W_OK | X_OK);
+    if (d->broken)
+        report_feature(d, "store", "broken", text_printf("cannot write to %s: %s", path, strerror(errno)),
+                       "choose another folder with --out DIR");
+    else
+        report_need(d, "store", text_printf("%s is writable", path), NULL);
     if (statvfs(folder, &fs) == 0) {
         uint64_t free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
         bool low = free_bytes < LOW_DISK_SPACE_BYTES;
-        snprintf(detail, sizeof detail, "%lu MiB free", free_bytes >> 20);
-        report_feature(d, "disk", low ? "low" : "ok", detail,
+        report_feature(d, "disk", low ? "low" : "ok", text_printf("%lu MiB free", free_bytes >> 20),
                        low ? "free some disk space, or choose another folder with --out DIR" : NULL);
     }
-    free(folder);
 }
 
 /* Repeats what the host's own doctor says. Returns whether nodes can run there. */
@@ -267,22 +252,21 @@ int command_doctor(struct cli *c) {
     if (names) hosts = host_list_parse(names, connect, &e);
     if ((names || connect) && !hosts) return cli_fail(EXIT_USAGE, c, &e);
     if (hosts && launcher_start(hosts, &e)) return cli_fail(EXIT_INTERNAL, c, &e);
-    struct doctor d = {.c = c, .array = json_array()};
+    struct doctor d = {.array = json_array()};
     char machine[256];
     cli_machine(machine, sizeof machine);
-    report_feature(&d, "harrow", "ok", HARROW_VERSION, NULL);
-    report_feature(&d, "build", "ok", harrow_build, NULL);
-    report_feature(&d, "machine", "ok", machine, NULL);
-    report_feature(&d, "lua", "ok", LUA_RELEASE, NULL);
-    report_feature(&d, "sqlite", "ok", sqlite3_libversion(), NULL);
+    report_need(&d, "harrow", HARROW_VERSION, NULL);
+    report_need(&d, "build", harrow_build, NULL);
+    report_need(&d, "machine", machine, NULL);
+    report_need(&d, "lua", LUA_RELEASE, NULL);
+    report_need(&d, "sqlite", sqlite3_libversion(), NULL);
     check_gnuplot(&d);
-    check_output_folder(&d);
-    report_feature(&d, "terminal", "ok",
-                   isatty(STDOUT_FILENO) ? "output goes to a terminal: colours and progress are shown"
-                                         : "output does not go to a terminal: plain text without colours",
-                   NULL);
-    report_feature(&d, "sim", "ok",
-                   "simulated world; supports these faults: link, kill, pause, slow, clock, power, disk", NULL);
+    check_output_folder(&d, cli_rundb_path(c));
+    report_need(&d, "terminal",
+                isatty(STDOUT_FILENO) ? "output goes to a terminal: colours and progress are shown"
+                                      : "output does not go to a terminal: plain text without colours",
+                NULL);
+    report_need(&d, "sim", "simulated world; supports these faults: link, kill, pause, slow, clock, power, disk", NULL);
     check_limits(&d);
     bool local = check_local_world(&d);
     for (uint32_t i = 0; hosts && i < hosts->count; i++) local &= check_host(&d, hosts, i);

@@ -15,8 +15,13 @@ local USES = {
 
 local GROUPS = {
   { "run", "Run scenarios" }, { "debug", "Debug a failure" }, { "measure", "Measure" },
-  { "history", "Check histories" }, { "store", "Stored runs" }, { "list", "What there is" },
+  { "history", "Check histories" }, { "store", "Stored runs" }, { "list", "List" },
   { "own", "Your own system" }, { "kv", "The bundled store" }, { "setup", "Get started" },
+}
+
+local ARGUMENTS = {
+  RUN = 'RUN is a stored run: its folder, even from another machine, its id or a prefix of that, or "last".\n\n',
+  SCENARIO = "SCENARIO is a Lua file, or a name that `harrow scenarios` lists.\n\n",
 }
 
 local function usage(command)
@@ -48,7 +53,8 @@ end
 
 -- Calls print_line(kind, text, description) for each line of a command's help. commands.def describes the kinds.
 local function each_line(command, print_line)
-  for line in command.help:gmatch("(.-)\n") do
+  local argument = ARGUMENTS[command.arguments:match("RUN") or command.arguments:match("SCENARIO")] or ""
+  for line in (argument .. command.help):gmatch("(.-)\n") do
     local term, description = line:match("(.-)\t(.*)")
     print_line(term and "term" or line:find("^  ") and "example" or "paragraph", term or line, description)
   end

@@ -49,4 +49,8 @@ run --complete hunt --mutant raft/forget
 expect "a shell can complete what follows an option" [ "$out" = raft/forget-vote ]
 run --complete test --max
 expect "and options" [ "$out" = --max-unknown ]
+run --complete convert x --to ''
+expect "and the choices of an option" [ "$out" = $'jsonl\nedn' ]
+run --complete run calm -w lo
+expect "also after its short form" [ "$out" = local ]
 finish
