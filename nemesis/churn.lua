@@ -1,6 +1,7 @@
 -- churn {}: a nemesis that keeps changing the members. It draws each change from those that fit the current members,
 -- the pending changes and the vacant places.
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 local members = core.import("nemesis/members.lua")
 local without, idle = core.without, members.idle
@@ -24,7 +25,7 @@ local function places(cluster, count) return members.take_places("churn", cluste
 -- Returns `count` voters to remove: the leader in one of three cases, and otherwise first those that are down.
 local function victims(cluster, state, count)
   local leader = core.leader()
-  if not lib.contains(state.voters, leader) or not chance(1 / 3) then
+  if not core.contains(state.voters, leader) or not chance(1 / 3) then
     return members.least_needed(cluster, state.voters, count)
   end
   return members.union({ leader }, members.least_needed(cluster, without(state.voters, leader), count - 1))
@@ -91,12 +92,12 @@ end
 
 local function read_options(given)
   if type(given) == "table" and given.clients and given.active then core.fail("write churn {}, with the braces") end
-  local options = lib.options_of("churn", given, {
-    pause = { 1, 4 }, size = lib.none, changes = { "add", "remove", "replace", "learner" }, at_once = 1, concurrent = 1,
-    keep_running = 0, force = false, via = lib.none, timeout = lib.none, times = math.huge, after = 0,
-    before = math.huge },
+  local options = args.options_of("churn", given, {
+    pause = { 1, 4 }, size = args.none, changes = { "add", "remove", "replace", "learner" }, at_once = 1,
+    concurrent = 1, keep_running = 0, force = false, via = args.none, timeout = args.none, times = math.huge,
+    after = 0, before = math.huge },
     "churn { pause = 2, size = { 3, 7 } }")
-  lib.check_range("churn: pause", options.pause)
+  args.check_range("churn: pause", options.pause)
   local pause = type(options.pause) == "table" and options.pause or { options.pause, options.pause }
   if type(pause[1]) == "number" and (pause[1] < 0 or pause[1] > pause[2]) then
     core.fail("churn: pause must be seconds from 0, or { low, high }")
@@ -146,7 +147,7 @@ local function churn(given)
     local function keep_changing(own)
       sleep(math.max(0, options.after - now()))
       while true do
-        sleep(math.max(0.01, lib.draw("churn: pause", options.pause, own)))
+        sleep(math.max(0.01, args.draw("churn: pause", options.pause, own)))
         if count >= options.times or now() > options.before then return end
         count = count + 1
         change_once(own, options)
@@ -155,8 +156,8 @@ local function churn(given)
     for _ = 2, options.concurrent do spawn(keep_changing) end
     keep_changing(cluster)
   end
-  lib.churns[nemesis] = true
+  args.churns[nemesis] = true
   return nemesis
 end
 
-return { churn = lib.strict("churn", churn) }
+return { churn = args.strict("churn", churn) }

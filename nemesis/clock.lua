@@ -1,6 +1,7 @@
 -- Clock faults: offsets and jumps of the wall clock, drift of all clocks of a node, and a flickering wall clock. Each
 -- function returns a fault on the nodes that `who` selects when it starts.
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 local clock = {}
 
@@ -8,13 +9,13 @@ local function seconds_text(spec) return string.format("%+.3f s", spec.offset) e
 
 -- The wall clock is off by `offset` seconds: a number or { low, high }; by default up to 10 s either way.
 function clock.skew(who, options)
-  options = lib.options_of("clock.skew", options, { offset = { -10, 10 } })
+  options = args.options_of("clock.skew", options, { offset = { -10, 10 } })
   return lib.on_nodes("clock", "clock skew", who, options, seconds_text)
 end
 
 -- The wall clock jumps far: `by` seconds, by default a minute to an hour, forward or back.
 function clock.jump(who, options)
-  options = lib.options_of("clock.jump", options, { by = lib.none })
+  options = args.options_of("clock.jump", options, { by = args.none })
   local function far() return uniform(60, 3600) * choose { -1, 1 } end
   return lib.on_nodes("clock", "clock jump", who, { offset = options.by or far }, seconds_text)
 end
@@ -47,7 +48,7 @@ local function start_default_drift(cluster, who)
     return nil
   end
   local handle = cluster:inject { kind = "clock", name = "clock drift", nodes = nodes, drift_ppm = ppm,
-    detail = lib.names(nodes) .. " " .. ppm_text { drift_ppm = ppm } }
+    detail = core.names(nodes) .. " " .. ppm_text { drift_ppm = ppm } }
   default_drifts[#default_drifts + 1] = { cluster = cluster, handle = handle, ppm = ppm }
   return handle
 end
@@ -55,8 +56,8 @@ end
 -- All clocks of the node run fast or slow by `ppm` parts per million. The default is the bound that the cluster
 -- tolerates (cluster.clock_drift_ppm), with a random sign.
 function clock.drift(who, options)
-  options = lib.options_of("clock.drift", options, { ppm = lib.none })
-  local function drift() return math.tointeger(lib.draw("clock.drift: ppm", options.ppm) // 1) end
+  options = args.options_of("clock.drift", options, { ppm = args.none })
+  local function drift() return math.tointeger(args.draw("clock.drift: ppm", options.ppm) // 1) end
   local fault = lib.on_nodes("clock", "clock drift", who, { drift_ppm = drift }, ppm_text)
   if options.ppm then return fault end
   function fault.start(cluster) return start_default_drift(cluster, who) end
@@ -66,21 +67,21 @@ end
 
 -- The wall clock alternates: wrong by `offset` for `period` seconds, then right for as long.
 function clock.strobe(who, options)
-  options = lib.options_of("clock.strobe", options, { offset = { -5, 5 }, period = 0.5 })
+  options = args.options_of("clock.strobe", options, { offset = { -5, 5 }, period = 0.5 })
   lib.check_who(who)
   return {
     name = "clock strobe",
-    colour = lib.colours.clock,
+    colour = core.colours.clock,
     start = function(cluster)
       local nodes = cluster:pick(who)
       local state = { running = true }
-      local offset = lib.draw("clock.strobe: offset", options.offset)
-      local period = lib.draw("clock.strobe: period", options.period)
+      local offset = args.draw("clock.strobe: offset", options.offset)
+      local period = args.draw("clock.strobe: period", options.period)
       if period < 0.01 then core.fail("clock.strobe: the period must be at least 0.01 seconds") end
       spawn(function(flicker)
         while state.running do
           local handle = flicker:inject { kind = "clock", name = "clock strobe", nodes = nodes, offset = offset,
-            detail = lib.names(nodes) .. " " .. seconds_text { offset = offset }, colour = lib.colours.clock }
+            detail = core.names(nodes) .. " " .. seconds_text { offset = offset }, colour = core.colours.clock }
           sleep(period)
           flicker:lift(handle)
           sleep(period)
@@ -92,4 +93,4 @@ function clock.strobe(who, options)
   }
 end
 
-return lib.library("clock", clock)
+return args.library("clock", clock)

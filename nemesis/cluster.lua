@@ -1,7 +1,7 @@
--- The cluster object that a nemesis receives: its nodes, its leader, and methods that start and end faults. Also the
--- helpers of the other fault files: selecting nodes, link tables, options, and building a fault from one primitive.
--- Nodes are numbered from 1 and printed as n1, n2, ...
+-- The cluster object that a nemesis receives. It selects nodes and links, and starts and ends faults on them; the other
+-- fault files build on that. Nodes are numbered from 1 and printed as n1, n2, ...
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 
 local colours = core.colours -- by kind of fault
 local names, contains = core.names, core.contains
@@ -79,21 +79,8 @@ local function find_leader(cluster)
   return core.leader() or stand_in(cluster)
 end
 
-local missed_by, missed_at -- the last nemesis that got nil for the leader, and when
-
-local function note_if_missed(leader)
-  if not leader then missed_by, missed_at = coroutine.running(), now() end
-  return leader
-end
-
--- A field that is nil looks like one that is left out. So this warns if the nemesis has just got nil for the leader.
-local function warn_of_nil_field(what, given)
-  if missed_at ~= now() or missed_by ~= coroutine.running() or given.nodes or given.from and given.to then return end
-  core.warn_of_nil(what .. ": if nodes, from or to is nil here, harrow uses its default, such as all nodes")
-end
-
 function Cluster:leader()
-  return note_if_missed(find_leader(self))
+  return args.note_if_missed(find_leader(self))
 end
 
 function Cluster:leaders()
@@ -108,7 +95,7 @@ function Cluster:await_leader(timeout)
     sleep(0.01)
     leader = find_leader(self)
   end
-  return note_if_missed(leader)
+  return args.note_if_missed(leader)
 end
 
 -- Waits until the protocol reaches `moment` on one of the nodes `who` (by default any). Returns that node; from then
@@ -212,19 +199,12 @@ local selectors = {
   end,
 }
 
--- Catches `fault = partition.halves` without parentheses: the function then gets the cluster as its first argument.
-local function refuse_cluster(value)
-  if type(value) == "table" and getmetatable(value) == Cluster then
-    core.fail("expected a fault, not the function that creates it; call the function, as in partition.halves()")
-  end
-end
-
 -- Checks the form of a selection of nodes, and returns it. It needs no cluster, so the functions that make faults can
 -- report a mistake at the scenario's line.
 local function check_who(who)
   -- the common case
   if who == nil or selectors[who] or (number_type(who) == "integer" and who > 0) then return who end
-  refuse_cluster(who)
+  args.refuse_cluster(who)
   if type(who) == "string" then
     local number = who:match("^n?(%d+)$")
     if number then core.fail("nodes are numbers; write " .. number .. ", not '" .. who .. "'") end
@@ -385,26 +365,10 @@ local function lift_where(cluster, condition)
   end
 end
 
-local churns = {} -- the set of the functions that churn {} has returned
-
-local function check_fault(fault)
-  if type(fault) == "table" and type(fault.start) == "function" and type(fault[1]) ~= "table" then return fault end
-  if churns[fault] then
-    core.fail("churn {} is a nemesis, not a fault; list it beside the others: nemesis = { churn {}, every { ... } }")
-  end
-  if type(fault) == "function" then
-    core.fail("expected a fault, not the function that creates it; call the function, as in partition.halves()")
-  end
-  if type(fault) == "table" and type(fault[1]) == "table" then
-    core.fail("expected one fault, not a list; all_of(a, b) combines several faults into one")
-  end
-  core.fail("expected a fault (a table with start and stop, such as partition.halves()), not a " .. type(fault))
-end
-
 -- Starts any fault, and returns a handle for stop.
 function Cluster:start(fault)
-  if type(fault) == "number" then core.fail("start: expected a fault, not a number; start_node starts a node") end
-  check_fault(fault)
+  if type(fault) == "number" then core.fail("expected a fault, not a number; start_node starts a node") end
+  args.check_fault(fault)
   return { fault = fault, state = fault.start(self), stopped = false }
 end
 
@@ -420,7 +384,7 @@ end
 
 -- Runs a fault for some seconds. Returns the result of stop.
 function Cluster:during(fault, seconds)
-  check_fault(fault)
+  args.check_fault(fault)
   if type(seconds) ~= "number" then
     core.fail("during: expected a fault and a number of seconds, as in cluster:during(partition.halves(), 5)")
   end
@@ -508,85 +472,15 @@ local function primitive(name, colour, build)
   }
 end
 
-local function copy(given)
-  local out = {}
-  for key, value in pairs(given) do out[key] = value end
-  return out
-end
-
--- options_of returns a copy of the options with the defaults filled in. It refuses names that have no default, and
--- positional options; the message then shows `example`, or an example made from the defaults. A default of `none` means
--- nil.
-local none = {}
-local function example_of(key, value)
-  if type(value) == "table" and value[1] then value = "{ " .. table.concat(value, ", ") .. " }" end
-  if type(value) == "number" or type(value) == "string" then return "{ " .. key .. " = " .. value .. " }" end
-end
-
-local function keys_of(given)
-  local keys = {}
-  for key in pairs(given) do keys[#keys + 1] = key end
-  return table.concat(keys, ", ")
-end
-
-local function options_of(what, given, defaults, example)
-  refuse_cluster(given)
-  local out = {}
-  for key, value in pairs(defaults) do
-    if value ~= none then out[key] = value end
-  end
-  if given == nil then return out end
-  if type(given) ~= "table" or given[1] ~= nil or type(given.start) == "function" then
-    for key, value in pairs(defaults) do example = example or example_of(key, value) end
-    core.fail(what .. ": options need names" .. (example and ", as in " .. example or "")
-      .. "; there are: " .. keys_of(defaults))
-  end
-  if rawget(defaults, "nodes") then warn_of_nil_field(what, given) end
-  for key, value in pairs(given) do
-    if rawget(defaults, key) == nil then
-      core.fail(what .. ": unknown option '" .. tostring(key) .. "'; there are: " .. keys_of(defaults))
-    end
-    out[key] = value
-  end
-  return out
-end
-
--- Checks that `value` is valid for draw, and returns it.
-local function check_range(what, value)
-  if type(value) == "table" and (type(value[1]) ~= "number" or type(value[2]) ~= "number") then
-    core.fail(what .. ": expected a number or { low, high }")
-  end
-  if type(value) ~= "number" and type(value) ~= "table" and type(value) ~= "function" then
-    core.fail(what .. ": expected a number, not a " .. type(value))
-  end
-  return value
-end
-
--- Returns a number: `value` itself, a random one from { low, high }, or either of these from a function(cluster).
-local function draw(what, value, cluster)
-  if type(value) == "function" then value = value(cluster) end
-  check_range(what, value)
-  return type(value) == "table" and uniform(value[1], value[2]) or value
-end
-
--- For integer fields: returns a function that draws an integer when the fault starts.
-local function draw_whole(what, value)
-  check_range(what, value)
-  return function()
-    local drawn = draw(what, value)
-    return type(value) == "number" and drawn or math.tointeger(drawn // 1)
-  end
-end
-
 -- Returns a fault of this kind on the nodes that `who` selects when it starts. `strengths` has its fields, each in a
 -- form that draw accepts. The optional text(spec) describes the drawn values. `switches` has further fields.
 local function on_nodes(kind, name, who, strengths, text, switches)
   check_who(who)
-  for key, value in pairs(strengths) do check_range(name .. ": " .. key, value) end
+  for key, value in pairs(strengths) do args.check_range(name .. ": " .. key, value) end
   return primitive(name, colours[kind], function(cluster)
     local nodes = cluster:pick(who)
     local spec = { kind = kind, nodes = nodes, detail = names(nodes) }
-    for key, value in pairs(strengths) do spec[key] = draw(name .. ": " .. key, value, cluster) end
+    for key, value in pairs(strengths) do spec[key] = args.draw(name .. ": " .. key, value, cluster) end
     for key, value in pairs(switches or {}) do spec[key] = value end
     if spec.program then spec.detail = spec.detail .. " " .. tostring(spec.program) end
     if text then spec.detail = spec.detail .. " " .. text(spec) end
@@ -603,7 +497,7 @@ local function on_program(kind, name, who, options, strengths)
 end
 
 local function start_on_program(cluster, kind, name, who, options)
-  local strengths = copy(options or {})
+  local strengths = args.copy(options or {})
   strengths.program = nil
   return on_program(kind, name, who, options or {}, strengths).start(cluster)
 end
@@ -624,72 +518,19 @@ function Cluster:power_loss(who, options)
   return on_nodes("power", "power loss", who, { keep = options.keep or 0.3, tear = options.tear or 0.2 }).start(self)
 end
 
--- Fails if there are more arguments than `parameters`.
-local function refuse_surplus(name, parameters, ...)
-  if select(#parameters + 1, ...) ~= nil then
-    core.fail(name .. ": too many arguments; write " .. name .. "(" .. table.concat(parameters, ", ") .. ")")
-  end
-end
-
-local selects_nodes = { who = true, from = true, to = true } -- names of parameters
-local defaults_of_who = { -- where it is not a random node
-  ["cluster:without"] = "no node", ["cluster:await"] = "all nodes", ["cluster:start_node"] = "all nodes",
-  ["cluster:resume"] = "all nodes", ["partition.bridge"] = "a follower", ["partition.one_way"] = "the default",
-}
-
--- Warns if nil is passed for a selection of nodes. Leaving the argument out is no mistake.
-local function warn_of_nil(name, parameters, ...)
-  for i = 1, math.min(#parameters, select("#", ...)) do
-    if selects_nodes[parameters[i]] and select(i, ...) == nil then
-      core.warn_of_nil(("%s: got nil for a node, and selects %s instead")
-        :format(name, rawget(defaults_of_who, name) or "a random node"))
-    end
-  end
-end
-
--- Wraps f so that it refuses surplus arguments instead of ignoring them. `name` is its name in scenarios.
-local function strict(name, f, owner)
-  local parameters = core.parameters(f)
-  return core.guarded(f, function(...)
-    if owner and ... == owner then core.fail("write " .. name .. "(...), with a dot") end
-    local result = f(...) -- first, because its own errors are more specific
-    refuse_surplus(name, parameters, ...)
-    warn_of_nil(name, parameters, ...)
-    return result
-  end, #parameters, owner)
-end
-
--- Makes all functions of a library table strict.
-local function library(name, functions)
-  for key, f in pairs(functions) do functions[key] = strict(name .. "." .. key, f, functions) end
-  return { [name] = functions }
-end
-
--- Methods refuse surplus arguments, and calls without a colon, such as cluster.kill("leader").
-local function strict_method(name, method)
-  local parameters = core.parameters(method)
-  table.remove(parameters, 1) -- self
-  return core.guarded(method, function(self, ...)
-    if getmetatable(self) ~= Cluster then core.fail("write cluster:" .. name .. "(...), with a colon") end
-    refuse_surplus("cluster:" .. name, parameters, ...)
-    warn_of_nil("cluster:" .. name, parameters, ...)
-    return method(self, ...)
-  end, #parameters + 1, nil, Cluster)
-end
 for name, method in pairs(Cluster) do
-  if type(method) == "function" then Cluster[name] = strict_method(name, method) end
+  if type(method) == "function" then Cluster[name] = args.strict_method(Cluster, name, method) end
 end
 
 -- Most runs never need members.lua, so it is loaded at the first call.
 for _, name in ipairs { "members", "change", "add", "promote", "remove", "replace", "resize" } do
-  Cluster[name] = function(...) return strict_method(name, core.import("nemesis/members.lua").methods[name])(...) end
+  Cluster[name] = function(...)
+    return args.strict_method(Cluster, name, core.import("nemesis/members.lua").methods[name])(...)
+  end
 end
 
 return {
-  new = new, names = names, contains = contains, directed = directed, both_ways = both_ways, primitive = primitive,
-  options_of = options_of, none = none, draw = draw, draw_whole = draw_whole, colours = colours,
-  check_fault = check_fault, check_who = check_who, check_range = check_range, keep_leader = keep_leader,
-  strict = strict, library = library, copy = copy, on_nodes = on_nodes, on_program = on_program,
-  everyone = everyone, widen = widen, place_non_members = place_non_members, misfit = misfit, churns = churns,
-  warn_of_nil_field = warn_of_nil_field, founders = function() return founders end,
+  new = new, keep_leader = keep_leader, check_who = check_who, everyone = everyone, widen = widen, misfit = misfit,
+  directed = directed, both_ways = both_ways, place_non_members = place_non_members, primitive = primitive,
+  on_nodes = on_nodes, on_program = on_program, founders = function() return founders end,
 }

@@ -1,6 +1,7 @@
 -- Disk faults: power loss, syncs that stall, fail or lie, reads that fail or return wrong data, slow and full disks.
 -- Each function returns a fault on the nodes that `who` selects when it starts.
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 local disk = {}
 
@@ -9,18 +10,18 @@ local on_nodes = lib.on_nodes
 -- The nodes lose power, and restart at the end. Each unsynced write survives completely with probability `keep`, partly
 -- with `tear`, and is lost otherwise. `who` may select several or all nodes.
 function disk.power_loss(who, options)
-  options = lib.options_of("disk.power_loss", options, { keep = 0.3, tear = 0.2 })
+  options = args.options_of("disk.power_loss", options, { keep = 0.3, tear = 0.2 })
   return on_nodes("power", "power loss", who, options)
 end
 
 local function lose_power(name, nodes, field)
-  return { kind = "power", name = name, nodes = nodes, detail = lib.names(nodes), keep = 1, [field] = true }
+  return { kind = "power", name = name, nodes = nodes, detail = core.names(nodes), keep = 1, [field] = true }
 end
 
 -- The nodes go down, and one bit of the data on each disk is flipped permanently. They restart at the end.
 function disk.damage(who)
   lib.check_who(who)
-  return lib.primitive("disk damage", lib.colours.power, function(cluster)
+  return lib.primitive("disk damage", core.colours.power, function(cluster)
     return lose_power(nil, cluster:pick(who), "flip")
   end)
 end
@@ -29,11 +30,11 @@ end
 -- end they start from these images.
 function disk.restore(who, options)
   lib.check_who(who)
-  options = lib.options_of("disk.restore", options, { age = 3 })
-  return lib.primitive("disk restore", lib.colours.power, function(cluster)
+  options = args.options_of("disk.restore", options, { age = 3 })
+  return lib.primitive("disk restore", core.colours.power, function(cluster)
     local nodes = cluster:pick(who)
     cluster:lift(cluster:inject(lose_power("disk backup", nodes, "backup")))
-    sleep(lib.draw("disk.restore: age", options.age))
+    sleep(args.draw("disk.restore: age", options.age))
     return lose_power(nil, nodes, "restore")
   end)
 end
@@ -41,7 +42,7 @@ end
 -- Makes the function disk.<what>, whose only option `key` sets the fault's `field`.
 local function fault(what, key, default, field)
   return function(who, options)
-    options = lib.options_of("disk." .. what, options, { [key] = default })
+    options = args.options_of("disk." .. what, options, { [key] = default })
     return on_nodes("disk", "disk " .. what:gsub("_", " "), who, { [field] = options[key] })
   end
 end
@@ -55,14 +56,14 @@ disk.slow = fault("slow", "by", 0.01, "io_delay")
 
 -- Syncs and writes fail with an input/output error, each with its probability.
 function disk.error(who, options)
-  options = lib.options_of("disk.error", options, { sync = 0.05, write = 0 })
+  options = args.options_of("disk.error", options, { sync = 0.05, write = 0 })
   return on_nodes("disk", "disk error", who, { sync_error = options.sync, write_error = options.write })
 end
 
 -- The disk has room for only `bytes` bytes.
 function disk.full(who, options)
-  options = lib.options_of("disk.full", options, { bytes = 1 })
-  return on_nodes("disk", "disk full", who, { capacity = lib.draw_whole("disk.full: bytes", options.bytes) })
+  options = args.options_of("disk.full", options, { bytes = 1 })
+  return on_nodes("disk", "disk full", who, { capacity = args.draw_whole("disk.full: bytes", options.bytes) })
 end
 
-return lib.library("disk", disk)
+return args.library("disk", disk)

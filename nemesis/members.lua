@@ -1,8 +1,9 @@
 -- The methods of the cluster object that change the members. Each chooses nodes, starts faults of the kind "members",
 -- and waits for their outcome. harness/worlds/members/ carries a change out, and refuses one that would lose a quorum.
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
-local names, contains, without, none = lib.names, lib.contains, core.without, lib.none
+local names, contains, without, none = core.names, core.contains, core.without, args.none
 local methods = {}
 
 local POLL_SECONDS = 0.02
@@ -44,7 +45,7 @@ end
 -- Reads the options of a method: its own, and those of every change.
 local function options_of(what, given, defaults)
   defaults.via, defaults.timeout, defaults.force, defaults.keep_running = none, none, false, false
-  local options = lib.options_of(what, given, defaults, defaults.count and "{ count = 2 }" or "{ timeout = 5 }")
+  local options = args.options_of(what, given, defaults, defaults.count and "{ count = 2 }" or "{ timeout = 5 }")
   for key, default in pairs(defaults) do
     if default == false and type(options[key]) ~= "boolean" then
       core.fail(what .. ": " .. key .. " must be true or false")

@@ -9,6 +9,7 @@
 --   message =          only messages of this name, such as "vote"; with nth = 2, only the second one (simulator only)
 -- A strength is a number, or { low, high } for a random value at each start.
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 local network = {}
 local colour = "#e377c2" -- differs from the colour of partitions
@@ -20,18 +21,18 @@ local function links_of(cluster, options)
     local from, to = options.from and cluster:pick(options.from), options.to and cluster:pick(options.to)
     if not from and not to then
       selected = cluster:pick(options.nodes or "all")
-      return lib.both_ways(widen("nodes", selected), cluster.clients), lib.names(selected) .. " | clients"
+      return lib.both_ways(widen("nodes", selected), cluster.clients), core.names(selected) .. " | clients"
     end
     links = lib.directed(cluster.clients, to and widen("to", to) or {})
     return lib.directed(from and widen("from", from) or {}, cluster.clients, links),
-      (from and lib.names(from) .. " -> " or "") .. "clients" .. (to and " -> " .. lib.names(to) or "")
+      (from and core.names(from) .. " -> " or "") .. "clients" .. (to and " -> " .. core.names(to) or "")
   elseif options.from or options.to then
     local from, to = cluster:pick(options.from or "all"), cluster:pick(options.to or "all")
     selected = widen("from", from)
-    links, detail = lib.directed(selected, widen("to", to)), lib.names(from) .. " -> " .. lib.names(to)
+    links, detail = lib.directed(selected, widen("to", to)), core.names(from) .. " -> " .. core.names(to)
   elseif options.nodes then
     selected = cluster:pick(options.nodes)
-    selected, detail = widen("nodes", selected), lib.names(selected)
+    selected, detail = widen("nodes", selected), core.names(selected)
     links = lib.both_ways(selected, lib.everyone(cluster))
   else
     selected = lib.everyone(cluster)
@@ -46,20 +47,20 @@ end
 
 -- Makes the function network.<what>. `strengths` has the names of its options and their defaults.
 local function link_fault(what, name, strengths, corrupt_regardless)
-  local defaults = { nodes = lib.none, from = lib.none, to = lib.none, clients = false, filter = lib.none,
-    message = lib.none, nth = lib.none }
+  local defaults = { nodes = args.none, from = args.none, to = args.none, clients = false, filter = args.none,
+    message = args.none, nth = args.none }
   for key, value in pairs(strengths) do defaults[key] = value end
   return function(options)
-    options = lib.options_of("network." .. what, options, defaults)
+    options = args.options_of("network." .. what, options, defaults)
     core.need("link", options.message)
     for _, key in ipairs { "nodes", "from", "to" } do lib.check_who(options[key]) end
-    for key in pairs(strengths) do lib.check_range("network." .. what .. ": " .. key, options[key] or 0) end
+    for key in pairs(strengths) do args.check_range("network." .. what .. ": " .. key, options[key] or 0) end
     return lib.primitive(name, colour, function(cluster)
       local spec = { kind = "link", filter = options.filter, corrupt_regardless = corrupt_regardless,
         message = options.message, nth = options.nth }
       spec.links, spec.detail = links_of(cluster, options)
       for key in pairs(strengths) do
-        local strength = options[key] and lib.draw("network." .. what .. ": " .. key, options[key])
+        local strength = options[key] and args.draw("network." .. what .. ": " .. key, options[key])
         local field = key == "by" and "delay" or key == "p" and what or key == "bytes_per_s" and "rate" or key
         if field == "delay" and what == "late" then field = "late_by" end
         if field == "rate" then strength = strength and math.tointeger(strength // 1) end
@@ -83,7 +84,7 @@ local broken = link_fault("damage", "damaged frames", { p = 0.05 })
 function network.corrupt(options)
   if type(options) ~= "table" or options.checksums == nil then return corrupt_default(options) end
   local checksums = options.checksums
-  options = lib.copy(options)
+  options = args.copy(options)
   options.checksums = nil
   if checksums ~= "repaired" and checksums ~= "broken" then
     core.fail("network.corrupt: checksums must be \"repaired\" or \"broken\"")
@@ -95,7 +96,7 @@ network.rate = link_fault("rate", "low bandwidth", { bytes_per_s = 50000 })
 -- The TCP connections that exist when the fault starts are cut with RST; new ones can be made at once. nodes, clients
 -- and filter choose the links, as above.
 function network.reset(options)
-  options = lib.options_of("network.reset", options, { nodes = lib.none, clients = false, filter = lib.none })
+  options = args.options_of("network.reset", options, { nodes = args.none, clients = false, filter = args.none })
   lib.check_who(options.nodes)
   return lib.primitive("connection reset", colour, function(cluster)
     local links, detail = links_of(cluster, options)
@@ -105,14 +106,14 @@ end
 
 -- A delay that grows in steps of `step` seconds up to `by`, slowly enough that no heartbeat is missed.
 function network.lag(options)
-  options = lib.options_of("network.lag", options,
-    { nodes = lib.none, from = lib.none, to = lib.none, by = 3, step = 0.2 })
+  options = args.options_of("network.lag", options,
+    { nodes = args.none, from = args.none, to = args.none, by = 3, step = 0.2 })
   for _, key in ipairs { "nodes", "from", "to" } do lib.check_who(options[key]) end
   return {
     name = "lag",
     colour = colour,
     start = function(cluster)
-      local by, step = lib.draw("network.lag: by", options.by), lib.draw("network.lag: step", options.step)
+      local by, step = args.draw("network.lag: by", options.by), args.draw("network.lag: step", options.step)
       if step <= 0 or by / step > 100 then core.fail("network.lag: step must be at least by / 100") end
       local links, detail = links_of(cluster, options)
       local handle
@@ -131,10 +132,10 @@ end
 -- Holds all messages on the links of some nodes, one node after another, `step` seconds apart. At the end it releases
 -- them in reverse order, and the held messages arrive. FoundationDB calls this swizzle-clogging.
 function network.clog(options)
-  options = lib.options_of("network.clog", options, { nodes = "some", step = { 0.05, 0.5 } })
+  options = args.options_of("network.clog", options, { nodes = "some", step = { 0.05, 0.5 } })
   lib.check_who(options.nodes)
-  lib.check_range("network.clog: step", options.step)
-  local function step() sleep(lib.draw("network.clog: step", options.step)) end
+  args.check_range("network.clog: step", options.step)
+  local function step() sleep(args.draw("network.clog: step", options.step)) end
   return {
     name = "clog",
     colour = colour,
@@ -164,10 +165,10 @@ network.storm = link_fault("storm", "packet storm", {
 -- High latency and low bandwidth in both directions, by default for one follower.
 local slow = link_fault("slow_link", "slow link", { by = 0.05, jitter = 0.02, bytes_per_s = 100000 })
 function network.slow_link(options)
-  options = lib.copy(options or {})
-  lib.warn_of_nil_field("network.slow_link", options)
+  options = args.copy(options or {})
+  args.warn_of_nil_field("network.slow_link", options)
   if not options.from and not options.to and not options.nodes then options.nodes = "follower" end
   return slow(options)
 end
 
-return lib.library("network", network)
+return args.library("network", network)

@@ -1,9 +1,10 @@
 -- What operators do, as nemeses; see docs/reference/faults.md. A procedure waits for the cluster without a limit. If
 -- the run ends first, its verdict is unknown, and the check "recovers" finds the node that was waited for.
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 local members = core.import("nemesis/members.lua")
-local names, contains, without, none = lib.names, lib.contains, core.without, lib.none
+local names, contains, without, none = core.names, core.contains, core.without, args.none
 local operator = {}
 
 local POLL_SECONDS = 0.02
@@ -25,9 +26,9 @@ local function mark(text, complete) core.expect(text, complete, true) end
 -- Reads a procedure's own options, and those that all have.
 local function options_of(what, given, defaults)
   defaults.after, defaults.during, defaults.duration = 3, false, { 1, 3 }
-  local options = lib.options_of(what, given, defaults)
-  if options.during then lib.check_fault(options.during) end
-  lib.check_range(what .. ": duration", options.duration)
+  local options = args.options_of(what, given, defaults)
+  if options.during then args.check_fault(options.during) end
+  args.check_range(what .. ": duration", options.duration)
   for key, default in pairs(defaults) do
     if type(default) == "number" and (type(options[key]) ~= "number" or options[key] < 0) then
       core.fail(what .. ": " .. key .. " must be a number from 0")
@@ -41,7 +42,7 @@ local function disturb(options)
   if not options.during then return end
   spawn(function(cluster)
     sleep(uniform(0, 0.1))
-    cluster:during(options.during, lib.draw("duration", options.duration))
+    cluster:during(options.during, args.draw("duration", options.duration))
   end)
 end
 
@@ -392,4 +393,4 @@ end
 
 local function restored() return check("restored", check_restore) end
 
-return { operator = lib.library("operator", operator).operator, restored = lib.strict("restored", restored) }
+return { operator = args.library("operator", operator).operator, restored = args.strict("restored", restored) }

@@ -2,6 +2,7 @@
 -- every node, unless stated otherwise. The last argument of each function is a table of options; all accept
 --   filter =    cuts only frames that match this tcpdump expression, such as "tcp port 7400" (real networks only)
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 local partition = {}
 
@@ -9,13 +10,13 @@ local partition = {}
 local function options_of(what, given, defaults)
   if given == nil and not defaults then return {} end
   defaults = defaults or {}
-  defaults.filter = lib.none
-  return lib.options_of("partition." .. what, given, defaults)
+  defaults.filter = args.none
+  return args.options_of("partition." .. what, given, defaults)
 end
 
 -- plan(cluster) returns the links to cut, their description, and the nodes next to which new nodes are placed.
 local function cut(name, options, plan)
-  return lib.primitive(name, lib.colours.link, function(cluster)
+  return lib.primitive(name, core.colours.link, function(cluster)
     if cluster.size < 2 then return lib.misfit(name .. ": a cluster of one node cannot be partitioned") end
     local links, detail, side = plan(cluster)
     if not links then return nil end
@@ -29,7 +30,7 @@ local function split_off(cluster, inside, what)
   if #outside == 0 then
     return lib.misfit(what .. ": all nodes were selected; at least one must remain on the other side")
   end
-  return lib.both_ways(inside, outside), lib.names(inside) .. " | " .. lib.names(outside), outside
+  return lib.both_ways(inside, outside), core.names(inside) .. " | " .. core.names(outside), outside
 end
 
 -- Cuts the selected nodes off from all others. With clients = true, also from the clients.
@@ -53,7 +54,7 @@ function partition.region(name, options)
     if #inside == 0 or #inside == cluster.size then
       return lib.misfit("partition.region: " .. region .. " has " .. (#inside == 0 and "no node" or "all nodes"))
     end
-    local detail = region .. ": " .. lib.names(inside) .. " | " .. lib.names(cluster:without(inside))
+    local detail = region .. ": " .. core.names(inside) .. " | " .. core.names(cluster:without(inside))
     inside = cluster.region_nodes[region] -- with its vacant places
     local outside = core.without(lib.everyone(cluster), inside)
     local links = lib.both_ways(inside, outside)
@@ -86,7 +87,7 @@ end
 
 -- Separates a majority from the largest minority. leader = "minority" or "majority" chooses the leader's side.
 function partition.majority_minority(options)
-  options = options_of("majority_minority", options, { leader = lib.none })
+  options = options_of("majority_minority", options, { leader = args.none })
   local side = options.leader
   if side ~= nil and side ~= "minority" and side ~= "majority" then
     core.fail("partition.majority_minority: leader must be \"minority\" or \"majority\"")
@@ -120,7 +121,7 @@ function partition.ring(options)
         if distance > reach then lib.both_ways({ order[i] }, { order[j] }, links) end
       end
     end
-    return links, "ring " .. lib.names(order), order
+    return links, "ring " .. core.names(order), order
   end)
 end
 
@@ -135,7 +136,7 @@ function partition.bridge(who, options)
     local half = #order // 2
     local a = cluster:pick(table.pack(table.unpack(order, 1, half)))
     local b = cluster:pick(table.pack(table.unpack(order, half + 1)))
-    return lib.both_ways(a, b), lib.names(a) .. " | " .. lib.names { bridge } .. " | " .. lib.names(b), order
+    return lib.both_ways(a, b), core.names(a) .. " | " .. core.names { bridge } .. " | " .. core.names(b), order
   end)
 end
 
@@ -150,7 +151,7 @@ function partition.one_way(from, to, options)
     end
     local receivers = to and cluster:pick(to) or { choose(cluster:without(senders)) }
     local links = lib.directed(lib.widen(cluster, from, senders), lib.widen(cluster, to, receivers))
-    return links, lib.names(senders) .. " -> " .. lib.names(receivers)
+    return links, core.names(senders) .. " -> " .. core.names(receivers)
   end)
 end
 
@@ -162,10 +163,10 @@ function partition.groups(groups, options)
   options = options_of("groups", options)
   return {
     name = "partition",
-    colour = lib.colours.link,
+    colour = core.colours.link,
     start = function(cluster) return cluster:partition(groups, nil, options.filter) end,
     stop = function(cluster, handle) return cluster:lift(handle) end,
   }
 end
 
-return lib.library("partition", partition)
+return args.library("partition", partition)

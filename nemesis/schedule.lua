@@ -1,15 +1,16 @@
 -- Schedules of faults: every{} repeats one fault, swarm{} runs a random subset of many concurrently, and all_of() and
 -- staggered() combine several into one. every and swarm return a function that a scenario uses as its nemesis.
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 
 -- Several faults as one: started in order, and ended in reverse order. With a `step`, it waits for that long between
 -- them, and ends them in a random order.
 local function combine(what, step, faults)
   local names = {}
-  for i, fault in ipairs(faults) do names[i] = lib.check_fault(fault).name or "fault" end
+  for i, fault in ipairs(faults) do names[i] = args.check_fault(fault).name or "fault" end
   if #faults == 0 then core.fail(what .. ": at least one fault is needed") end
-  local function wait() return step and sleep(lib.draw(what .. ": step", step)) end
+  local function wait() return step and sleep(args.draw(what .. ": step", step)) end
   return {
     name = table.concat(names, " + "),
     colour = faults[1].colour,
@@ -42,14 +43,14 @@ local function staggered(step, ...)
   if type(low) ~= "number" or type(high) ~= "number" or low < 0 or high < low then
     core.fail("staggered: the seconds between the faults come first: a number from 0, or { low, high }")
   end
-  for i = 1, select("#", ...) do lib.check_fault((select(i, ...))) end
+  for i = 1, select("#", ...) do args.check_fault((select(i, ...))) end
   return combine("staggered", step, { ... })
 end
 
 -- Returns `fault`, or calls it if it is a function(cluster), which may return nil to skip this round.
 local function next_fault(fault, cluster)
   if type(fault) == "function" then fault = fault(cluster) end
-  return fault and lib.check_fault(fault)
+  return fault and args.check_fault(fault)
 end
 
 -- Repeats a fault: waits min to max seconds, then runs the fault for its duration.
@@ -65,11 +66,11 @@ local function every(options)
   if type(given) == "table" and given.faults then
     core.fail("every repeats a single fault: every { fault = ... }; for several faults, use swarm { faults = { ... } }")
   end
-  options = lib.options_of("every", given, {
-    fault = lib.none, min = 2, max = 8, mean = lib.none, duration = { 2, 6 }, times = math.huge, when = lib.none,
-    on = lib.none, after = lib.none, before = math.huge },
+  options = args.options_of("every", given, {
+    fault = args.none, min = 2, max = 8, mean = args.none, duration = { 2, 6 }, times = math.huge, when = args.none,
+    on = args.none, after = args.none, before = math.huge },
     'every { fault = process.kill("leader"), min = 3, max = 3 }')
-  lib.check_range("every: duration", options.duration)
+  args.check_range("every: duration", options.duration)
   for _, key in ipairs { "min", "max", "mean", "times", "after", "before" } do
     if options[key] and type(options[key]) ~= "number" then
       core.fail("every: " .. key .. ": expected a number, not a " .. type(options[key]))
@@ -78,7 +79,7 @@ local function every(options)
   lib.check_who(options.on)
   if options.when then core.need(nil, nil, true) end
   if not options.fault then core.fail("every: the fault is missing; write every { fault = partition.halves() }") end
-  if type(options.fault) ~= "function" or lib.churns[options.fault] then lib.check_fault(options.fault) end
+  if type(options.fault) ~= "function" or args.churns[options.fault] then args.check_fault(options.fault) end
   if given.min and not given.max then options.max = math.max(options.max, options.min) end
   if given.max and not given.min then options.min = math.min(options.min, options.max) end
   if options.min > options.max then core.fail("every: min is greater than max") end
@@ -95,7 +96,7 @@ local function every(options)
       end
       if now() > options.before then return end
       local fault = next_fault(options.fault, cluster)
-      if fault then cluster:during(fault, lib.draw("every: duration", options.duration)) end
+      if fault then cluster:during(fault, args.draw("every: duration", options.duration)) end
       count = count + 1
     end
   end
@@ -109,13 +110,13 @@ end
 --   storm = { 8, 15 }, calm = { 4, 8 }: seconds
 --   rest = 3: mean seconds between the faults of one kind; duration = { 1, 5 }: seconds that each lasts
 local function swarm(options)
-  options = lib.options_of("swarm", options, {
-    faults = lib.none, kinds = 6, most = 2, storm = { 8, 15 }, calm = { 4, 8 }, rest = 3, duration = { 1, 5 } },
+  options = args.options_of("swarm", options, {
+    faults = args.none, kinds = 6, most = 2, storm = { 8, 15 }, calm = { 4, 8 }, rest = 3, duration = { 1, 5 } },
     'swarm { faults = { process.kill("leader"), partition.halves() } }')
   local faults = options.faults
   if type(faults) ~= "table" or #faults == 0 then core.fail("swarm: faults must be a list of at least one fault") end
   for _, fault in ipairs(faults) do
-    if type(fault) ~= "function" or lib.churns[fault] then lib.check_fault(fault) end
+    if type(fault) ~= "function" or args.churns[fault] then args.check_fault(fault) end
   end
   return function()
     local state = { storm = false, active = 0 }
@@ -128,7 +129,7 @@ local function swarm(options)
             -- Waits for a leader, since there is little to disturb without one. Retries a fault that had no effect.
             for _ = 1, 5 do
               local chosen = cluster:await_leader(2) and next_fault(fault, cluster)
-              if chosen and cluster:during(chosen, lib.draw("swarm: duration", options.duration)) ~= 0 then break end
+              if chosen and cluster:during(chosen, args.draw("swarm: duration", options.duration)) ~= 0 then break end
             end
             state.active = state.active - 1
           end
@@ -136,13 +137,13 @@ local function swarm(options)
       end)
     end
     while true do
-      sleep(lib.draw("swarm: calm", options.calm))
+      sleep(args.draw("swarm: calm", options.calm))
       state.storm = true
-      sleep(lib.draw("swarm: storm", options.storm))
+      sleep(args.draw("swarm: storm", options.storm))
       state.storm = false
     end
   end
 end
 
-return { every = lib.strict("every", every), swarm = lib.strict("swarm", swarm), all_of = all_of,
+return { every = args.strict("every", every), swarm = args.strict("swarm", swarm), all_of = all_of,
   staggered = staggered }

@@ -1,6 +1,7 @@
 -- timeline {}: a nemesis that is a plain list of events, as `harrow hunt --write` saves them. If one of the events
 -- finds nothing to act on, the run's verdict is unknown.
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 
 local function take(spec, field)
@@ -18,7 +19,7 @@ local function describe_links(cluster, spec)
   if between then from, to = between[1], between[2] end
   from, to = endpoints(from), endpoints(to)
   spec.links = (between and lib.both_ways or lib.directed)(from, to)
-  spec.detail = lib.names(from) .. (between and " | " or " -> ") .. lib.names(to)
+  spec.detail = core.names(from) .. (between and " | " or " -> ") .. core.names(to)
 end
 
 -- For example: loss of "vote" 2
@@ -40,7 +41,7 @@ local function run(cluster, spec)
     describe_links(cluster, spec)
   elseif spec.kind ~= "members" then
     spec.nodes = cluster:pick(spec.nodes)
-    spec.detail = lib.names(spec.nodes) .. (spec.program and " " .. tostring(spec.program) or "")
+    spec.detail = core.names(spec.nodes) .. (spec.program and " " .. tostring(spec.program) or "")
   end
   local handle = cluster:inject(spec)
   core.expect(spec.name, true)
@@ -64,7 +65,7 @@ local function timeline(events)
   return function()
     local specs = {}
     for i, event in ipairs(events) do
-      local spec = lib.copy(event)
+      local spec = args.copy(event)
       spec.kind, spec.at = take(spec, 1), nil
       spec.name = (spec.name or name_of(spec)) .. " #" .. i
       core.expect(spec.name, false)

@@ -1,5 +1,6 @@
 -- Upkeep: what operators do to a healthy system, such as a compaction. The target file defines the tasks.
 local core = ...
+local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 
 -- Returns a fault that starts the task on the nodes that `who` selects. The task goes on after the fault has ended.
@@ -8,4 +9,4 @@ local function upkeep(task, who)
   return lib.on_nodes("upkeep", task, who, {}, nil, { task = task })
 end
 
-return { upkeep = lib.strict("upkeep", upkeep) }
+return { upkeep = args.strict("upkeep", upkeep) }
