@@ -2,6 +2,7 @@
  * and checks it, as `harrow check` would. The benchmark reports the median CPU times of reading and of checking, and
  * the peak memory. Each row of the table has its own goal. */
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -27,12 +28,6 @@ struct row {
     bool with_stale; /* adds the row NAME-stale, whose history is invalid */
     bool in_memory;  /* the history is too large for a file, so one process generates and checks it */
 };
-
-static struct history *generate_history(const struct row *row, bool stale) {
-    struct bench_shape shape = row->shape;
-    shape.stale = stale;
-    return (row->make ? row->make : bench_history)(&shape, HISTORY_SEED);
-}
 
 #define MILLION 1000000
 #define ROW(name, checker, goal_ms, kind, operations, client_count, key_count)                                         \
@@ -91,7 +86,10 @@ static const struct row rows[] = {
     {GENERATED("watch", bench_watches, 10), .shape.info_ppm = 10000},
 };
 
-struct row_figures { /* a child process sends this struct to its parent through a pipe */
+struct row_figures { /* child processes fill in this struct, in shared memory */
+    const struct row *row;
+    bool stale;
+    const char *path; /* of the history, or NULL if it stays in memory */
     bool measured;
     uint32_t operations;
     enum verdict verdict;
@@ -100,6 +98,12 @@ struct row_figures { /* a child process sends this struct to its parent through 
     uint64_t memory_bytes; /* peak memory use; 0 if it was not measured */
     char detail[200];
 };
+
+static struct history *generate_history(const struct row_figures *f) {
+    struct bench_shape shape = f->row->shape;
+    shape.stale = f->stale;
+    return (f->row->make ? f->row->make : bench_history)(&shape, HISTORY_SEED);
+}
 
 static double cpu_ms(void) {
     return (double)clock_ns(CLOCK_PROCESS_CPUTIME_ID) / 1e6;
@@ -111,14 +115,14 @@ static uint64_t peak_memory_bytes(void) {
     return (uint64_t)used.ru_maxrss * 1024;
 }
 
-static void measure_check(const struct row *row, const struct history *h, struct row_figures *f) {
+static void measure_check(const struct history *h, struct row_figures *f) {
     const struct check_options o = {.deadline_ms = DEADLINE_MS};
     double times_ms[REPETITIONS], all = 0;
     uint32_t checks = 0;
     while (checks < REPETITIONS && all < TOTAL_MS_MAX) {
         struct check_result r = {0};
         double begin = cpu_ms();
-        checker_check(checker_find(row->check), h, &o, &r);
+        checker_check(checker_find(f->row->check), h, &o, &r);
         all += times_ms[checks++] = cpu_ms() - begin;
         f->verdict = r.verdict;
         snprintf(f->detail, sizeof f->detail, "%s", r.detail);
@@ -128,11 +132,10 @@ static void measure_check(const struct row *row, const struct history *h, struct
     f->first_check_ms = times_ms[0];
     f->check_ms = spread_of(times_ms, checks).median;
     f->operations = h->count;
-    f->measured = true;
 }
 
 /* Returns the history, or NULL with the error in f->detail. */
-static struct history *measure_read(const char *path, struct row_figures *f) {
+static struct history *measure_read(struct row_figures *f) {
     double times_ms[REPETITIONS], all = 0;
     struct history *h = NULL;
     while (f->parses < REPETITIONS && all < TOTAL_MS_MAX) {
@@ -140,7 +143,7 @@ static struct history *measure_read(const char *path, struct row_figures *f) {
         history_free(h);
         h = history_new();
         double begin = cpu_ms();
-        if (history_import_file(path, FORMAT_JSONL, h, NULL, &e)) {
+        if (history_import_file(f->path, FORMAT_JSONL, h, NULL, &e)) {
             snprintf(f->detail, sizeof f->detail, "%.190s", e.text);
             history_free(h);
             return NULL;
@@ -151,56 +154,38 @@ static struct history *measure_read(const char *path, struct row_figures *f) {
     return h;
 }
 
-static void measure_file(const struct row *row, bool stale, const char *path, struct row_figures *f) {
-    struct history *h = measure_read(path, f);
-    if (!h) return;
-    measure_check(row, h, f);
-    f->memory_bytes = peak_memory_bytes();
-    history_free(h);
+static bool measure_history(struct row_figures *f) {
+    struct history *h = f->path ? measure_read(f) : generate_history(f);
+    if (!h) return false;
+    measure_check(h, f);
+    if (f->path) f->memory_bytes = peak_memory_bytes();
+    return true;
 }
 
-static void measure_in_memory(const struct row *row, bool stale, const char *path, struct row_figures *f) {
-    struct history *h = generate_history(row, stale);
-    measure_check(row, h, f);
-    history_free(h);
-}
-
-static void write_history_file(const struct row *row, bool stale, const char *path, struct row_figures *f) {
-    struct error e = {{0}};
-    struct history *h = generate_history(row, stale);
-    FILE *out = fopen(path, "w");
-    f->measured = out && history_export(h, FORMAT_JSONL, out, &e) == 0;
-    if (out && fclose(out)) f->measured = false;
-    if (!f->measured) snprintf(f->detail, sizeof f->detail, "cannot write the history to %.100s", path);
-    history_free(h);
+static bool write_history_file(struct row_figures *f) {
+    FILE *out = fopen(f->path, "w");
+    if (out && history_export(generate_history(f), FORMAT_JSONL, out, &(struct error){""}) == 0 && fclose(out) == 0)
+        return true;
+    snprintf(f->detail, sizeof f->detail, "cannot write the history to %.100s", f->path);
+    return false;
 }
 
 /* Calls `run` in a child process, so that each peak of memory is measured separately. Returns false on failure. */
-static bool run_in_child(void (*run)(const struct row *, bool, const char *, struct row_figures *),
-                         const struct row *row, bool stale, const char *path, struct row_figures *f) {
-    int ends[2], status = 0;
-    *f = (struct row_figures){0};
-    if (pipe(ends)) return false;
+static bool run_in_child(bool (*run)(struct row_figures *), struct row_figures *f) {
+    int status;
     fflush(NULL);
     pid_t child = fork();
-    if (child == 0) {
-        run(row, stale, path, f);
-        _exit(write(ends[1], f, sizeof *f) == (ssize_t)sizeof *f ? 0 : 1);
-    }
-    close(ends[1]);
-    bool done = child > 0 && read(ends[0], f, sizeof *f) == (ssize_t)sizeof *f;
-    close(ends[0]);
-    if (child > 0) waitpid(child, &status, 0);
-    return done && f->measured;
+    if (child == 0) _exit(!run(f));
+    return child > 0 && waitpid(child, &status, 0) == child && status == 0;
 }
 
-static bool measure_row(const struct row *row, bool stale, struct row_figures *f) {
-    if (row->in_memory) return run_in_child(measure_in_memory, row, stale, NULL, f);
+static bool measure_row(struct row_figures *f) {
+    if (f->row->in_memory) return run_in_child(measure_history, f);
     const char *folder = getenv("TMPDIR");
     char *path = xformat("%s/harrow-bench-XXXXXX", folder ? folder : "/tmp");
     int file = mkstemp(path);
-    bool done = file >= 0 && run_in_child(write_history_file, row, stale, path, f) &&
-                run_in_child(measure_file, row, stale, path, f);
+    f->path = path;
+    bool done = file >= 0 && run_in_child(write_history_file, f) && run_in_child(measure_history, f);
     if (file >= 0) {
         close(file);
         unlink(path);
@@ -209,31 +194,31 @@ static bool measure_row(const struct row *row, bool stale, struct row_figures *f
     return done;
 }
 
-static enum verdict expected_verdict(bool stale) {
-    return stale ? VERDICT_INVALID : VERDICT_VALID;
+static enum verdict expected_verdict(const struct row_figures *f) {
+    return f->stale ? VERDICT_INVALID : VERDICT_VALID;
 }
 
 static double memory_mib(const struct row_figures *f) {
     return (double)f->memory_bytes / (1 << 20);
 }
 
-static bool meets_goal(const struct row *row, bool stale, const struct row_figures *f) {
-    return f->measured && f->verdict == expected_verdict(stale) && f->check_ms <= row->check_ms_goal &&
+static bool meets_goal(const struct row *row, const struct row_figures *f) {
+    return f->measured && f->verdict == expected_verdict(f) && f->check_ms <= row->check_ms_goal &&
            (row->parse_ms_goal == 0 || f->parse_ms <= row->parse_ms_goal) &&
            (row->memory_mib_goal == 0 || memory_mib(f) <= row->memory_mib_goal);
 }
 
-static void print_row(FILE *out, const struct row *row, const char *name, bool stale, const struct row_figures *f) {
+static void print_row(FILE *out, const struct row *row, const char *name, const struct row_figures *f) {
     if (!f->measured) {
         fprintf(out, "%-26s not measured: %s\n", name, f->detail[0] ? f->detail : "the process that measured it died");
         return;
     }
-    bool correct = f->verdict == expected_verdict(stale);
+    bool correct = f->verdict == expected_verdict(f);
     fprintf(out, "%-26s %8u  check %7.1f of %5.0f ms", name, f->operations, f->check_ms, row->check_ms_goal);
     if (f->memory_bytes) fprintf(out, "  parse %6.1f ms  memory %4.0f MiB", f->parse_ms, memory_mib(f));
     fprintf(out, "  %s%s%s, goal %s", verdict_name(f->verdict),
             correct ? "" : ", but another verdict was expected: ", correct ? "" : f->detail,
-            meets_goal(row, stale, f) ? "met" : "missed");
+            meets_goal(row, f) ? "met" : "missed");
     if (f->check_ms > row->check_ms_goal) fprintf(out, "; the check is too slow");
     if (row->parse_ms_goal && f->parse_ms > row->parse_ms_goal)
         fprintf(out, "; parsing may take %.0f ms", row->parse_ms_goal);
@@ -247,10 +232,10 @@ static void add_goal_to_json(json_t *out, const char *name, double goal) {
     if (goal > 0) json_object_set_new(out, name, json_real(goal));
 }
 
-static json_t *row_json(const struct row *row, bool stale, const struct row_figures *f) {
+static json_t *row_json(const struct row *row, const struct row_figures *f) {
     if (!f->measured) return json_pack("{s:s, s:b}", "not_measured", f->detail, "goal_met", 0);
     json_t *out = json_pack("{s:I, s:s, s:s, s:f, s:f, s:i}", "operations", (json_int_t)f->operations, "verdict",
-                            verdict_name(f->verdict), "expected", verdict_name(expected_verdict(stale)), "check_ms",
+                            verdict_name(f->verdict), "expected", verdict_name(expected_verdict(f)), "check_ms",
                             f->check_ms, "first_check_ms", f->first_check_ms, "checks", (int)f->checks);
     if (f->memory_bytes) {
         json_object_set_new(out, "parse_ms", json_real(f->parse_ms));
@@ -260,7 +245,7 @@ static json_t *row_json(const struct row *row, bool stale, const struct row_figu
     add_goal_to_json(out, "check_ms_goal", row->check_ms_goal);
     add_goal_to_json(out, "parse_ms_goal", row->parse_ms_goal);
     add_goal_to_json(out, "memory_mib_goal", row->memory_mib_goal);
-    json_object_set_new(out, "goal_met", json_boolean(meets_goal(row, stale, f)));
+    json_object_set_new(out, "goal_met", json_boolean(meets_goal(row, f)));
     return out;
 }
 
@@ -277,14 +262,16 @@ static bool is_row_selected(const char *name, const char *wanted) {
 
 static void bench_row(struct cli *c, const struct row *row, bool stale, json_t *figures, struct row_counts *t) {
     char *name = xformat("%s%s", row->name, stale ? "-stale" : "");
-    struct row_figures f;
     if (is_row_selected(name, c->arguments_count > 1 ? c->arguments[1] : "") && !interrupt_count) {
-        measure_row(row, stale, &f);
-        print_row(cli_out(c), row, name, stale, &f);
-        json_object_set_new(figures, name, row_json(row, stale, &f));
+        struct row_figures *f = shared_calloc(sizeof *f);
+        *f = (struct row_figures){row, stale};
+        f->measured = measure_row(f);
+        print_row(cli_out(c), row, name, f);
+        json_object_set_new(figures, name, row_json(row, f));
         t->measured++;
-        t->correct += f.measured && f.verdict == expected_verdict(stale);
-        t->met += meets_goal(row, stale, &f);
+        t->correct += f->measured && f->verdict == expected_verdict(f);
+        t->met += meets_goal(row, f);
+        munmap(f, sizeof *f);
     }
     free(name);
 }

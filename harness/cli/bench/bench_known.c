@@ -1,6 +1,5 @@
 /* The part of `harrow bench hunt` for real systems: one hunt for each, until it has found all of its known bugs. */
 #include <stdatomic.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 
 #include "harness/cli/bench/bench.h"
@@ -75,7 +74,7 @@ static void count_seeds(struct bug_hunt *h) {
     for (; h->counted < SEEDS_MAX && (h->batch.ended || h->progress->seeds[h->counted].reported); h->counted++) {
         const struct seed_outcome *outcome = &h->progress->seeds[h->counted];
         h->seeds += outcome->reported;
-        h->cpu_seconds += (double)outcome->cpu_ns / 1e9;
+        h->cpu_seconds += ns_to_seconds(outcome->cpu_ns);
         json_t *row = outcome->bug ? bug_row(h, outcome->bug, true) : NULL;
         if (row) json_object_set_new(row, "finds", json_integer(json_integer_at(row, "finds") + 1));
     }

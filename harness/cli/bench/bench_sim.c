@@ -2,8 +2,6 @@
  * disks, history, invariants and checks. A second scenario measures events per second under a saturating load. */
 #include "harness/cli/bench/bench.h"
 
-#include <stdlib.h>
-
 #include "base/clock.h"
 
 #define DURATION_DEFAULT_NS (5 * NS_PER_S)

@@ -12,44 +12,40 @@
 #include "harness/cli/bench/bench.h"
 
 #define CASE_DEFAULT_NS (5 * NS_PER_S)
+#define ROUNDS 3
 
-struct load_case { /* the measurement of one target under one load */
-    const char *target, *mix;
-    uint32_t clients;
-    bool ran;
-    double per_second, cpu_us_per_op;
-    struct quantiles latency;
-    char why[200]; /* the error message, if `ran` is false */
+struct trial { /* one run of a scenario of this folder */
+    const char *scenario, *world, *target;
+    struct script_set sets[2];
+    uint64_t time_ns;           /* 0: as usual */
+    uint16_t f;                 /* the operation whose latency is measured */
+    struct quantiles latency;   /* run_trial sets this and the next two */
+    uint64_t nodes_ns, used_ns; /* the CPU time of the nodes under load, and of the whole run */
 };
 
-static const char *const mixes[] = {"put", "get"};
-static const uint32_t loads[] = {1, 16, 64};
+uint64_t total_cpu_ns(void) {
+    return clock_ns(CLOCK_PROCESS_CPUTIME_ID) + ended_children_ns();
+}
 
-static int measure_case(struct cli *c, struct runner *r, struct load_case *cell, struct error *e) {
+static int run_trial(struct cli *c, struct trial *t, struct error *e) {
     struct source source;
-    char clients[16];
-    snprintf(clients, sizeof clients, "%u", cell->clients);
-    if (cli_source_load(&source, "harness/cli/bench/local.lua", e)) return -1;
+    if (cli_source_load(&source, t->scenario, e)) return -1;
     struct run_options o = cli_source_options(&source, c);
-    source.sets[o.sets_count++] = (struct script_set){.key = "clients", .value = clients};
-    source.sets[o.sets_count++] = (struct script_set){.key = "mix", .value = cell->mix};
-    o.world = "local";
-    o.target = cell->target;
+    for (size_t i = 0; i < 2 && t->sets[i].key; i++) source.sets[o.sets_count++] = t->sets[i];
+    o.world = t->world;
+    o.target = t->target;
     o.seed = 1;
-    o.time_ns = cli_number(c, OPTION_FOR, CASE_DEFAULT_NS);
-    struct run_result result;
-    int failed = prepare_process(&o, e);
-    if (!failed && !(o.rundb = cli_open_rundb(c, false, e))) failed = -1;
-    if (!failed) failed = runner_run(r, &o, &result, e);
-    if (!failed) {
-        uint16_t f = strcmp(cell->mix, "put") == 0 ? OP_WRITE : OP_READ;
-        cell->latency = history_latency(runner_history(r), f);
-        cell->per_second = (double)cell->latency.count / ((double)o.time_ns / 1e9);
-        cell->cpu_us_per_op =
-            cell->latency.count ? (double)result.counters.cpu_ns / 1e3 / (double)cell->latency.count : 0;
-        cell->ran = true;
-        run_result_free(&result);
-    }
+    if (t->time_ns) o.time_ns = t->time_ns;
+    struct run_result result = {0};
+    int failed = prepare_process(&o, e) || !(o.rundb = cli_open_rundb(c, false, e));
+    struct runner *r = runner_new();
+    uint64_t before_ns = total_cpu_ns();
+    failed = failed || runner_run(r, &o, &result, e);
+    t->latency = history_latency(runner_history(r), t->f);
+    runner_free(r); /* ends the nodes, so that their CPU time is counted */
+    t->used_ns = total_cpu_ns() - before_ns;
+    t->nodes_ns = result.counters.cpu_ns;
+    run_result_free(&result);
     if (o.rundb) rundb_close(o.rundb);
     scenario_source_free(&source);
     return failed;
@@ -59,88 +55,69 @@ static double to_ms(uint64_t ns) {
     return (double)ns / 1e6;
 }
 
-static void print_case(FILE *out, const struct load_case *k) {
-    if (k->ran)
-        fprintf(out, "%-6s %-4s %3u clients  %8.0f /s  p50 %6.2f  p90 %6.2f  p99 %6.2f  p99.9 %6.2f ms  %6.1f us CPU\n",
-                k->target, k->mix, k->clients, k->per_second, to_ms(k->latency.p50_ns), to_ms(k->latency.p90_ns),
-                to_ms(k->latency.p99_ns), to_ms(k->latency.p999_ns), k->cpu_us_per_op);
-    else
-        fprintf(out, "%-6s %-4s %3u clients  not measured: %s\n", k->target, k->mix, k->clients, k->why);
-    fflush(out);
+/* Measures one target under one load, prints the figures, and adds them to `all`. */
+static void measure_load(struct cli *c, const char *target, const char *mix, const char *clients, json_t *all) {
+    struct trial t = {"harness/cli/bench/local.lua",
+                      "local",
+                      target,
+                      {{"clients", clients}, {"mix", mix}},
+                      cli_number(c, OPTION_FOR, CASE_DEFAULT_NS),
+                      strcmp(mix, "put") == 0 ? OP_WRITE : OP_READ};
+    const struct quantiles *q = &t.latency;
+    struct error e = {{0}};
+    char name[32];
+    snprintf(name, sizeof name, "%s_%s_%s", target, mix, clients);
+    if (run_trial(c, &t, &e)) {
+        fprintf(cli_out(c), "%-6s %-4s %3s clients  not measured: %s\n", target, mix, clients, e.text);
+        json_object_set_new(all, name, json_pack("{s:o}", "not_measured", json_text(e.text)));
+        return;
+    }
+    double per_second = (double)q->count / ns_to_seconds(t.time_ns);
+    double cpu_us = q->count ? (double)t.nodes_ns / 1e3 / (double)q->count : 0;
+    fprintf(cli_out(c),
+            "%-6s %-4s %3s clients  %8.0f /s  p50 %6.2f  p90 %6.2f  p99 %6.2f  p99.9 %6.2f ms  %6.1f us CPU\n", target,
+            mix, clients, per_second, to_ms(q->p50_ns), to_ms(q->p90_ns), to_ms(q->p99_ns), to_ms(q->p999_ns), cpu_us);
+    json_object_set_new(all, name,
+                        json_pack("{s:f, s:f, s:f, s:f, s:f, s:f}", "per_second", per_second, "p50_ms",
+                                  to_ms(q->p50_ns), "p90_ms", to_ms(q->p90_ns), "p99_ms", to_ms(q->p99_ns), "p999_ms",
+                                  to_ms(q->p999_ns), "cpu_us_per_op", cpu_us));
 }
 
-static json_t *case_json(const struct load_case *k) {
-    if (!k->ran) return json_pack("{s:s}", "not_measured", k->why);
-    return json_pack("{s:f, s:f, s:f, s:f, s:f, s:f}", "per_second", k->per_second, "p50_ms", to_ms(k->latency.p50_ns),
-                     "p90_ms", to_ms(k->latency.p90_ns), "p99_ms", to_ms(k->latency.p99_ns), "p999_ms",
-                     to_ms(k->latency.p999_ns), "cpu_us_per_op", k->cpu_us_per_op);
+/* Returns 0 unless both cases have the figure. */
+static double ratio(const json_t *all, const char *raft, const char *etcd, const char *figure) {
+    double divisor = json_number_at(json_object_get(all, etcd), figure);
+    return divisor > 0 ? json_number_at(json_object_get(all, raft), figure) / divisor : 0;
 }
 
 int bench_local(struct cli *c) {
-    static const char *const targets[] = {"raft", "etcd"};
-    struct error e = {{0}};
+    static const char *const targets[] = {"raft", "etcd"}, *const mixes[] = {"put", "get"};
+    static const char *const clients[] = {"1", "16", "64"};
     json_t *figures = json_object();
     FILE *out = cli_out(c);
-    struct runner *r = runner_new();
-    double puts[2] = {0}, gets[2] = {0}, cpu[2] = {0};
     fprintf(out, "three nodes that sync their disks; each client sends one put or linearizable get at a time;\n"
                  "CPU time per operation is the sum of the three nodes\n");
-    fflush(out);
     for (size_t m = 0; m < 2; m++) {
-        for (size_t n = 0; n < 3 && !interrupt_count; n++) {
+        for (size_t n = 0; n < 3; n++) {
             for (size_t t = 0; t < 2 && !interrupt_count; t++) { /* alternate targets, so noise affects both */
-                struct load_case k = {.target = targets[t], .mix = mixes[m], .clients = loads[n]};
-                if (measure_case(c, r, &k, &e)) snprintf(k.why, sizeof k.why, "%.190s", e.text);
-                print_case(out, &k);
-                if (loads[n] == 64) *(m == 0 ? &puts[t] : &gets[t]) = k.per_second;
-                if (loads[n] == 64 && m == 0) cpu[t] = k.cpu_us_per_op;
-                char *name = xformat("%s_%s_%u", k.target, k.mix, k.clients);
-                json_object_set_new(figures, name, case_json(&k));
-                free(name);
+                fflush(out);
+                measure_load(c, targets[t], mixes[m], clients[n], figures);
             }
         }
     }
-    runner_free(r);
-    bool both = puts[0] > 0 && puts[1] > 0 && gets[1] > 0 && cpu[0] > 0 && cpu[1] > 0;
+    double puts = ratio(figures, "raft_put_64", "etcd_put_64", "per_second");
+    double gets = ratio(figures, "raft_get_64", "etcd_get_64", "per_second");
+    double cpu = ratio(figures, "raft_put_64", "etcd_put_64", "cpu_us_per_op");
+    bool both = puts > 0 && gets > 0 && cpu > 0;
     if (both) {
         fprintf(out,
                 "raft compared with etcd, 64 clients: %.1f times the puts, %.1f times the gets, %.2f times the CPU "
                 "time per put\n",
-                puts[0] / puts[1], gets[0] / gets[1], cpu[0] / cpu[1]);
-        json_object_set_new(figures, "puts_ratio", json_real(puts[0] / puts[1]));
-        json_object_set_new(figures, "gets_ratio", json_real(gets[0] / gets[1]));
-        json_object_set_new(figures, "cpu_per_put_ratio", json_real(cpu[0] / cpu[1]));
+                puts, gets, cpu);
+        json_object_update_new(
+            figures, json_pack("{s:f, s:f, s:f}", "puts_ratio", puts, "gets_ratio", gets, "cpu_per_put_ratio", cpu));
     }
     bench_print_figures(c, "local", figures);
     return both ? EXIT_VALID : EXIT_UNKNOWN;
-}
-
-#define ROUNDS 3
-
-uint64_t total_cpu_ns(void) {
-    return clock_ns(CLOCK_PROCESS_CPUTIME_ID) + ended_children_ns();
-}
-
-static int time_run(struct cli *c, const char *world, const char *rate, uint64_t *used_ns, struct error *e) {
-    struct source source;
-    if (cli_source_load(&source, "harness/cli/bench/real.lua", e)) return -1;
-    struct run_options o = cli_source_options(&source, c);
-    source.sets[o.sets_count++] = (struct script_set){.key = "rate", .value = rate};
-    o.world = world;
-    o.target = cli_text(c, OPTION_TARGET, "etcd");
-    o.seed = 1;
-    struct run_result result;
-    int failed = prepare_process(&o, e);
-    if (!failed && !(o.rundb = cli_open_rundb(c, false, e))) failed = -1;
-    struct runner *r = runner_new();
-    uint64_t before_ns = total_cpu_ns();
-    if (!failed) failed = runner_run(r, &o, &result, e);
-    runner_free(r); /* ends the nodes, so that their CPU time is counted */
-    *used_ns = total_cpu_ns() - before_ns;
-    if (!failed) run_result_free(&result);
-    if (o.rundb) rundb_close(o.rundb);
-    scenario_source_free(&source);
-    return failed;
 }
 
 int bench_third_party(struct cli *c) {
@@ -150,15 +127,16 @@ int bench_third_party(struct cli *c) {
     FILE *out = cli_out(c);
     fprintf(out, "three nodes for ten seconds; CPU time of harrow and all nodes, median of %d runs\n", ROUNDS);
     for (size_t i = 0; i < 2; i++) {
-        uint64_t used_ns[2][ROUNDS];
-        for (size_t round = 0; round < ROUNDS; round++)
-            for (size_t w = 0; w < 2; w++)
-                if (time_run(c, worlds[w], rates[i], &used_ns[w][round], &e)) return cli_fail(EXIT_INTERNAL, c, &e);
-        double seconds[2];
-        for (size_t w = 0; w < 2; w++) {
-            qsort(used_ns[w], ROUNDS, sizeof **used_ns, order_u64);
-            seconds[w] = (double)used_ns[w][ROUNDS / 2] / 1e9;
+        double used_s[2][ROUNDS];
+        for (size_t round = 0; round < ROUNDS; round++) {
+            for (size_t w = 0; w < 2; w++) {
+                struct trial t = {
+                    "harness/cli/bench/real.lua", worlds[w], cli_text(c, OPTION_TARGET, "etcd"), {{"rate", rates[i]}}};
+                if (run_trial(c, &t, &e)) return cli_fail(EXIT_INTERNAL, c, &e);
+                used_s[w][round] = ns_to_seconds(t.used_ns);
+            }
         }
+        double seconds[] = {spread_of(used_s[0], ROUNDS).median, spread_of(used_s[1], ROUNDS).median};
         fprintf(out, "%3s operations a second: %.2f s in simulated time, %.2f s in real time\n", rates[i], seconds[0],
                 seconds[1]);
         fflush(out);

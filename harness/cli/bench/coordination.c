@@ -1,8 +1,6 @@
 /* Generates histories of locks, leases and task queues. */
 #include "harness/cli/bench/simulation_internal.h"
 
-#include <stdlib.h>
-
 #define NOBODY UINT32_MAX
 #define PERMITS_MAX 2u
 

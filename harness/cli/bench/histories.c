@@ -2,8 +2,6 @@
  * transaction patterns, such as write skew. */
 #include "harness/cli/bench/simulation_internal.h"
 
-#include <stdlib.h>
-
 #define STALE_DISTANCE 1000u /* operations between a stale value and its reader */
 
 struct registers {

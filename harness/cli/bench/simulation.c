@@ -2,7 +2,6 @@
 #include "harness/cli/bench/simulation_internal.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #define STEP_MEAN_NS (100 * NS_PER_US) /* the mean time between two consecutive events of one client */
 #define TIMEOUT_NS (2 * NS_PER_MS)     /* an operation with an unknown outcome ends after this time */

@@ -2,6 +2,8 @@
  * operation are three events on one heap, with random delays between them. */
 #pragma once
 
+#include <stdlib.h>
+
 #include "harness/cli/bench/histories.h"
 
 #define NO_KEY UINT32_MAX

@@ -1,8 +1,6 @@
 /* Generates histories of logs and watches. */
 #include "harness/cli/bench/simulation_internal.h"
 
-#include <stdlib.h>
-
 #define LOGS_PER_CLIENT 2u /* logs that each client polls; with as many logs as clients, each has two readers */
 
 struct log {
