@@ -14,7 +14,7 @@ local function text_of(path) return assert(io.open(path)):read("*a") end
 local function add_names(text, pattern)
   for name in text:gmatch(pattern) do scenario[#scenario + 1] = name end
 end
-for exports in text_of("harness/script/script.c"):gmatch('%.lua",%s*(%b{})') do add_names(exports, '"([%w_]+)"') end
+for exports in text_of("harness/script/globals.lua"):gmatch('%.lua",%s*(%b{})') do add_names(exports, '"([%w_]+)"') end
 add_names(text_of("harness/script/loader/read_checks.c"), '%] = {"([%w_]+)"')
 
 local target = { "answered_by", "base64", "fail", "http", "info", "json", "ok", "process", "redis", "retry",

@@ -5,7 +5,6 @@
 #include <ctype.h>
 #include <errno.h>
 #include <lauxlib.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 

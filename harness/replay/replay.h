@@ -53,8 +53,6 @@ char *run_build(const struct run_info *run);
 bool run_is_of_this_build(const struct run_info *run);
 void print_other_build(FILE *out, const struct run_info *run);           /* prints only if another build made the run */
 json_t *replay_command_json(const struct run_options *o, uint64_t seed); /* run_replay_command, for another seed */
-/* Like run_compare_command, but names the scenario as run_replay_command does. */
-char *compare_command(struct run_options o, const char *targets, uint64_t last_seed);
 
 struct replay {               /* a stored run, and the options that repeat it */
     const char *store, *name; /* as for store_find_run */

@@ -3,7 +3,6 @@
 #include "harness/replay/replay.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -91,14 +90,6 @@ json_t *replay_command_json(const struct run_options *o, uint64_t seed) {
     json_t *text = result_text(command);
     free(command);
     return text;
-}
-
-char *compare_command(struct run_options o, const char *targets, uint64_t last_seed) {
-    char *scenario = script_argument(o.scenario_name, o.scenario_text);
-    o.scenario_name = scenario;
-    char *command = run_compare_command(&o, targets, last_seed);
-    free(scenario);
-    return command;
 }
 
 int replay_open(struct replay *r, const char *store, const char *name, struct error *e) {

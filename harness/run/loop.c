@@ -4,8 +4,6 @@
  * that has ended when it decides what comes next. */
 #include "harness/run/internal.h"
 
-#include <stdlib.h>
-
 #include "base/clock.h"
 
 #define TAG_ISSUE_NOW 1u
@@ -43,17 +41,16 @@ static struct gen_context make_gen_context(const struct runner *r) {
     };
 }
 
-static bool notify_generator(struct runner *r, uint32_t op, uint32_t client, bool completion) {
+static bool notify_generator(struct runner *r, uint32_t op, uint32_t client) {
     const struct history *h = r->history;
     struct gen_context c = make_gen_context(r);
     struct gen_event ev = {
-        .completion = completion,
         .client = client,
         .process = h->process[op],
         .f = h->f[op],
         .key = h->key[op],
         .status = (enum op_status)h->status[op],
-        .value = completion && h->status[op] == OP_OK ? h->result[op] : h->argument[op],
+        .value = h->status[op] == OP_OK ? h->result[op] : h->argument[op],
     };
     if (!r->loop.generator || !r->loop.generator->ops->update) return true;
     if (r->loop.generator->ops->update(r->loop.generator, &c, &ev, &r->failure)) return halt_loop(r, HALT_SCRIPT);
@@ -103,7 +100,7 @@ static void end_operation(struct runner *r, const struct completion *c);
 static void trace_invocation(const struct runner *r, uint32_t op) {
     const struct history *h = r->history;
     struct buffer line = {0};
-    buffer_printf(&line, "%12.6f  client %u: operation %u begins: %s %s ", (double)now_ns(r) / 1e9, h->process[op], op,
+    buffer_printf(&line, "%12.6f  client %u: operation %u begins: %s %s ", ns_to_seconds(now_ns(r)), h->process[op], op,
                   history_function_name(h, h->f[op]), history_text(h, h->key[op]));
     history_value_print(h, h->argument[op], &line);
     for (size_t i = 0; i < line.size; i++)
@@ -180,14 +177,10 @@ static bool issue_op(struct runner *r) {
     r->seen.error_kinds[op] = ERROR_OTHER;
     r->loop.busy[g.client] = 1;
     r->loop.clients_free--;
-    if (!g.recipe) {
-        submit_op(r, g.client, op, g.f, g.key, g.argument);
-        stop_at_operation(r, op, false);
-        return notify_generator(r, op, g.client, false);
-    }
     r->loop.client[g.client].recipe = g.recipe;
+    if (!g.recipe) submit_op(r, g.client, op, g.f, g.key, g.argument);
     stop_at_operation(r, op, false);
-    return notify_generator(r, op, g.client, false) && recipe_step(r, g.client, op, NULL);
+    return !g.recipe || recipe_step(r, g.client, op, NULL);
 }
 
 static void set_timer(struct runner *r, uint64_t due_ns) {
@@ -241,7 +234,7 @@ static void end_operation(struct runner *r, const struct completion *c) {
     r->loop.clients_free++;
     /* After an unknown outcome, the client continues as a new process. */
     if (c->status == OP_INFO) r->loop.process[c->client] += r->loop.clients;
-    if (r->halt != HALT_NONE || !notify_generator(r, c->op, c->client, true)) return;
+    if (r->halt != HALT_NONE || !notify_generator(r, c->op, c->client)) return;
     schedule_issue(r);
     finish_if_idle(r);
 }
@@ -409,7 +402,7 @@ static void advance_world(struct runner *r, uint64_t until_ns) {
     case WORLD_TIME:
         if (now_ns(r) < until_ns && r->halt == HALT_NONE) {
             error_set(&r->failure, "the %s world stopped unexpectedly at %.3f s", r->options->world,
-                      (double)from_ns / 1e9);
+                      ns_to_seconds(from_ns));
             r->halt = HALT_BROKEN;
         }
         break;
@@ -418,7 +411,7 @@ static void advance_world(struct runner *r, uint64_t until_ns) {
         if (r->halt == HALT_NONE || r->halt == HALT_DONE) r->halt = HALT_VIOLATION;
         break;
     case WORLD_FAILED:
-        error_set(&r->failure, "the %s world failed at %.3f s", r->options->world, (double)now_ns(r) / 1e9);
+        error_set(&r->failure, "the %s world failed at %.3f s", r->options->world, ns_to_seconds(now_ns(r)));
         r->halt = HALT_BROKEN;
         break;
     }

@@ -3,8 +3,6 @@
  * adds no event to the world, so it cannot change a simulated run. */
 #include "harness/run/internal.h"
 
-#include <stdlib.h>
-
 #define SAMPLE_PERIOD_NS (100 * NS_PER_MS)
 #define SAMPLES_MAX 6000u /* a long run is sampled less often */
 

@@ -2,9 +2,6 @@
  * script or an interrupt ends them all, and harrow judges what it has recorded so far. */
 #include "harness/run/internal.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #define FINAL_PHASE_MAX_NS (120 * NS_PER_S)
 #define FINAL_READ_TRIES 5u            /* a final read gets these tries even if they outlast `settle`, */
 #define FINAL_RETRY_NS (30 * NS_PER_S) /* but only within this time */
@@ -16,7 +13,7 @@
 
 struct read_retries { /* a generator that repeats the failed final reads, with their recipes */
     struct generator base;
-    uint32_t *ops, count, next;
+    uint32_t *ops, count, capacity, next;
     const struct runner *runner;
     uint64_t due_ns;
 };
@@ -57,7 +54,7 @@ static void collect_failed_reads(struct read_retries *a, uint32_t first) {
     a->count = a->next = 0;
     for (uint32_t op = first; op < h->count; op++) {
         if (h->status[op] == OP_OK || !operation_is_read(h, op)) continue;
-        a->ops = xrealloc(a->ops, (a->count + 1) * sizeof *a->ops);
+        ARRAY_ROOM(a->ops, a->count, a->capacity);
         a->ops[a->count++] = op;
     }
 }
@@ -320,11 +317,10 @@ static void run_all_probes(struct runner *r) {
         if (name_is_in(name, parts, sizeof parts / sizeof *parts)) continue;
         enum probe_outcome outcome = should_probe(r, k, name) ? probe_kind(&p, k, name) : PROBE_SKIPPED;
         if (outcome == PROBE_FAILED || runner_stopped(r)) break;
-        size_t used = strlen(v->not_probed);
         if (outcome == PROBE_SERVED)
             v->probed++;
         else
-            snprintf(v->not_probed + used, sizeof v->not_probed - used, "%s%s", used ? ", " : "", name);
+            string_append(v->not_probed, sizeof v->not_probed, "%s%s", *v->not_probed ? ", " : "", name);
     }
 }
 

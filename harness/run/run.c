@@ -2,20 +2,15 @@
  * world and the history, since a hunt makes thousands of runs a minute. The Lua state is new each time. */
 #include "harness/run/judge/judge.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "base/clock.h"
 #include "base/file.h"
 #include "checkers/transactions/transactions.h"
+#include "harness/run/command.h"
 #include "harness/worlds/cluster/cluster_world.h"
 #include "harness/worlds/hosts/remote/remote.h"
 #include "reports/reports.h"
 #include "targets/node/catalogue.h"
 #include "targets/runtime/target_file.h"
-
-#define STATUS_BAD_SCENARIO 254
-#define STATUS_INTERNAL_ERROR 255
 
 static struct world *simulated_cluster(const struct world_config *c, struct world_caller caller, struct error *e) {
     return cluster_new(c, caller, simulated_host_new, e);
@@ -69,7 +64,7 @@ static uint32_t certain_needs(const struct runner *r) {
     return r->scenario->certain_needs & ~skipped & ~(skipped >> FAULT_DISK & 1 ? FAULT_WHOLE_DISKS : 0);
 }
 
-/* The simulator of the bundled protocols captures only while it traces. */
+/* The simulator of the bundled protocols captures packets and gives notes only while it traces. */
 static void ignore_line(void *ctx, const char *line) {
 }
 
@@ -88,7 +83,8 @@ static int prepare_world(struct runner *r, struct error *e) {
     c.output.pcap &= c.output.pcap_folder != NULL;
     struct world_caller caller = loop_caller(r);
     caller.observers = o->observers;
-    if (!o->observers.trace && o->output.pcap && r->maker == &sim_maker) caller.observers.trace = ignore_line;
+    bool needs_trace = r->maker == &sim_maker && (o->output.pcap || o->observers.note);
+    if (needs_trace && !o->observers.trace) caller.observers.trace = ignore_line;
     if (r->world) r->world->caller = caller;
     if (r->world && r->maker->reset(r->world, &c, e)) {
         free_world(r);
@@ -359,12 +355,12 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     r->folder = NULL;
     r->options = o;
     r->record.wall_start_ns = r->record.wall_stored_ns = monotonic_ns();
-    int status = STATUS_BAD_SCENARIO;
+    int status = EXIT_USAGE;
     if (prepare_run(r, e)) goto out;
     record_begin(r);
     phases_run(r);
     if (r->halt == HALT_SCRIPT || r->halt == HALT_BROKEN) {
-        status = r->halt == HALT_SCRIPT ? STATUS_BAD_SCENARIO : STATUS_INTERNAL_ERROR;
+        status = r->halt == HALT_SCRIPT ? EXIT_USAGE : EXIT_INTERNAL;
         error_set(e, "%s", r->failure.text);
         goto out;
     }
@@ -379,5 +375,14 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
 out:
     if (status) record_failed(r, e->text);
     clean_up_run(r, status || out->verdict == VERDICT_INVALID);
+    return status;
+}
+
+int run_once(const struct run_options *o, struct run_result *out, struct error *e) {
+    struct runner *r = runner_new();
+    struct run_result unused = {0};
+    int status = runner_run(r, o, out ? out : &unused, e ? e : &(struct error){""});
+    run_result_free(&unused);
+    runner_free(r);
     return status;
 }

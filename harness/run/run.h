@@ -5,9 +5,9 @@
  * reads and probes; (5) checks; (6) storing and reporting. */
 #pragma once
 
-#include <jansson.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/json.h"
 #include "base/version.h"
@@ -112,6 +112,8 @@ bool runner_has_sent(const struct runner *r, uint16_t f);     /* and whether it 
 /* Returns 0 if the run has a verdict. Otherwise sets e, and returns 254 for a bad scenario or option, or 255 for an
  * internal error. */
 int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e);
+/* Calls runner_run with a temporary runner. `out` and `e` may be NULL. */
+int run_once(const struct run_options *o, struct run_result *out, struct error *e);
 /* Loads the scenario as runner_run does. Returns NULL with e set on failure. */
 struct script *run_load_script(const struct run_options *o, struct error *e);
 /* Returns a warning if this number of nodes is a poor choice for a test with faults, or else NULL. */
@@ -132,9 +134,9 @@ void findings_print(FILE *out, const json_t *findings); /* prints indented lines
 /* Returns the command line that repeats the run. The caller frees it. */
 char *run_replay_command(const struct run_options *o);
 char *run_settings(const struct run_options *o); /* returns the options after --seed, such as " --set nodes=3" */
-/* Returns the command line that repeats a comparison for the seeds from o->seed to last_seed. */
-char *run_compare_command(const struct run_options *o, const char *targets, uint64_t last_seed);
-void run_add_option(struct buffer *out, const char *option, const char *value); /* quotes the value for a shell */
+/* Returns the command line that repeats a comparison for the seeds from o.seed to last_seed. */
+char *compare_command(struct run_options o, const char *targets, uint64_t last_seed);
+void run_add_option(struct buffer *out, const char *option, const char *word); /* quotes the word for a shell */
 /* Returns the first check with the worst verdict, or NULL if all checks are valid. */
 const struct check_result *run_deciding_check(const struct run_result *r);
 

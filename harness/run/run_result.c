@@ -1,9 +1,6 @@
 /* The result of a run: its counts, the simulated kernel's findings, its JSON, and the command that repeats it. */
 #include "harness/run/internal.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "history/member_samples.h"
 #include "reports/console.h"
 
@@ -13,7 +10,7 @@ json_t *lost_files_json(const struct history *h) {
         const struct sample *s = &h->samples[i];
         if (s->kind != SAMPLE_LOSS) continue;
         json_t *loss =
-            json_pack("{s:f, s:o}", "time", (double)s->time_ns / 1e9, "node", json_sprintf("n%u", s->node + 1u));
+            json_pack("{s:f, s:o}", "time", ns_to_seconds(s->time_ns), "node", json_sprintf("n%u", s->node + 1u));
         json_t *facts = json_loads(history_text(h, s->text), 0, NULL);
         json_object_update(loss, facts);
         json_decref(facts);
@@ -76,7 +73,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->world = r->scenario->world;
     out->warmup_ns = r->warmup_ns < UINT64_MAX ? r->warmup_ns : 0;
     out->trace_hash = r->seen.final.trace_hash;
-    out->virtual_seconds = (double)r->seen.final.time_ns / 1e9;
+    out->virtual_seconds = ns_to_seconds(r->seen.final.time_ns);
     out->main_ns = r->main_end_ns;
     out->counters = r->seen.counters;
     out->messages = r->seen.final.messages;
@@ -214,15 +211,14 @@ static bool prints_as_it_is(const char *word) {
     return same;
 }
 
-/* Appends a shell argument, with quotes only if it needs them. */
-static void add_argument(struct buffer *out, const char *word) {
+void run_add_option(struct buffer *out, const char *option, const char *word) {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./=:,+@%";
     if (*word && word[strspn(word, plain)] == 0) {
-        buffer_printf(out, " %s", word);
+        buffer_printf(out, " %s %s", option, word);
         return;
     }
     bool escapes = !prints_as_it_is(word);
-    buffer_printf(out, escapes ? " $'" : " '");
+    buffer_printf(out, escapes ? " %s $'" : " %s '", option);
     for (; *word; word++) {
         if (escapes && (*word < ' ' || *word > '~' || strchr("'\\#", *word)))
             buffer_printf(out, "\\%03o", (uint8_t)*word);
@@ -232,11 +228,6 @@ static void add_argument(struct buffer *out, const char *word) {
             buffer_append(out, word, 1);
     }
     buffer_printf(out, "'");
-}
-
-void run_add_option(struct buffer *out, const char *option, const char *value) {
-    buffer_printf(out, " %s", option);
-    add_argument(out, value);
 }
 
 /* Appends the options that follow the seed to `out`, and returns the buffer's whole text. */
@@ -265,29 +256,31 @@ char *run_settings(const struct run_options *o) {
     return add_settings(o, &(struct buffer){0});
 }
 
-char *run_replay_command(const struct run_options *o) {
+/* Returns a command line up to its seed. */
+static struct buffer begin_command(const char *command, const struct run_options *o, const char *option,
+                                   const char *targets) {
     struct buffer out = {0};
     char *scenario = script_argument(o->scenario_name, o->scenario_text);
-    buffer_printf(&out, "harrow run");
-    add_argument(&out, scenario);
+    buffer_printf(&out, "harrow");
+    run_add_option(&out, command, scenario);
     free(scenario);
-    run_add_option(&out, "--target", o->target);
+    run_add_option(&out, option, targets);
     if (world_kind_find(o->world) != world_kinds) run_add_option(&out, "--world", o->world);
+    return out;
+}
+
+char *run_replay_command(const struct run_options *o) {
+    struct buffer out = begin_command("run", o, "--target", o->target);
     buffer_printf(&out, " --seed %lu", o->seed);
     return add_settings(o, &out);
 }
 
-char *run_compare_command(const struct run_options *o, const char *targets, uint64_t last_seed) {
-    struct run_options all = *o;
-    struct buffer out = {0};
-    all.mutant = "";
-    buffer_printf(&out, "harrow compare");
-    add_argument(&out, o->scenario_name);
-    run_add_option(&out, "--targets", targets);
-    if (world_kind_find(o->world) != world_kinds) run_add_option(&out, "--world", o->world);
-    buffer_printf(&out, " --seeds %lu..%lu", o->seed, last_seed);
-    if (o->warmup_ns) buffer_seconds(&out, " --warmup ", o->warmup_ns);
-    return add_settings(&all, &out);
+char *compare_command(struct run_options o, const char *targets, uint64_t last_seed) {
+    struct buffer out = begin_command("compare", &o, "--targets", targets);
+    o.mutant = "";
+    buffer_printf(&out, " --seeds %lu..%lu", o.seed, last_seed);
+    if (o.warmup_ns) buffer_seconds(&out, " --warmup ", o.warmup_ns);
+    return add_settings(&o, &out);
 }
 
 void run_result_free(struct run_result *r) {

@@ -3,7 +3,6 @@
 #include "harness/run/judge/judge.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 
 #include "history/member_samples.h"
 
@@ -194,7 +193,7 @@ static uint64_t elapsed_on_time_ns(const struct runner *r, uint64_t from_ns, uin
     if (!r->world->real_time) return to_ns - from_ns;
     struct lateness late = find_late_windows(r);
     uint64_t late_ns = lateness_between(&late, from_ns, to_ns);
-    lateness_free(&late);
+    free(late.start_ns);
     return to_ns - from_ns - late_ns;
 }
 

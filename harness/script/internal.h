@@ -14,6 +14,8 @@
 #include <jansson.h>
 #include <lauxlib.h>
 #include <lua.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include "harness/worlds/members/membership.h"
 
@@ -125,6 +127,7 @@ struct script {
 
     int checks_ref;                        /* registry reference of the list of check functions and models */
     const struct history *checked_history; /* set while a Lua check runs */
+    struct check_result *check_result;     /* of that check */
     struct prng check_prng;
 };
 
@@ -138,8 +141,6 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
 /* Runs the script's text and pushes its first result. If the text returns nothing, pushes nil and returns false. */
 bool script_run_file(lua_State *L);
 
-bool modules_find(lua_State *L, const char *name); /* pushes a global of a module that is loaded on demand */
-const char *modules_nearest(const char *name);     /* returns the most similar on-demand global, or NULL */
 void modules_push(lua_State *L, const char *file); /* pushes the table of a module, and loads it on first use */
 void modules_push_field(lua_State *L, const char *file, const char *field); /* pushes only this field of the table */
 /* Checks and compiles the text of a scenario, and pushes its function. */

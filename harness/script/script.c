@@ -4,45 +4,11 @@
 #include "base/file.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/lua_bundle.h"
 #include "harness/script/loader/loader.h"
 #include "harness/script/runtime/runtime.h"
-
-/* A module that defines globals. Modules that define none are loaded through core.import. */
-struct module {
-    const char *file, *globals[5];
-};
-static const struct module modules[] = {
-    {"nemesis/schedule.lua", {"every", "swarm", "all_of", "staggered"}},
-    {"nemesis/partition.lua", {"partition"}},
-    {"nemesis/network.lua", {"network"}},
-    {"nemesis/process.lua", {"process"}},
-    {"nemesis/clock.lua", {"clock"}},
-    {"nemesis/disk.lua", {"disk"}},
-};
-/* These modules are loaded only when a scenario first uses one of their globals, which makes loading faster. */
-static const struct module modules_on_demand[] = {
-    {"nemesis/timeline.lua", {"timeline"}},
-    {"nemesis/churn.lua", {"churn"}},
-    {"nemesis/upkeep.lua", {"upkeep"}},
-    {"nemesis/operators.lua", {"operator", "restored"}},
-    {"harness/script/generators/generator.lua", {"gen", "generator"}},
-    {"harness/script/workloads/maelstrom_scenarios.lua", {"maelstrom"}},
-    {"harness/script/workloads/transactions.lua", {"bank", "config", "write_skew", "long_fork"}},
-    {"harness/script/workloads/queues.lua", {"queue", "jobs"}},
-    {"harness/script/workloads/logs.lua", {"log"}},
-    {"harness/script/workloads/locks.lua", {"lock", "election"}},
-    {"harness/script/workloads/leases.lua", {"leases", "heartbeats"}},
-    {"harness/script/workloads/revisions.lua", {"revisions"}},
-    {"harness/script/workloads/progress.lua", {"progress"}},
-    {"harness/script/workloads/watches.lua", {"watch", "registry", "history"}},
-};
-#define ON_DEMAND_MODULES (sizeof modules_on_demand / sizeof *modules_on_demand)
-#define MODULE_GLOBALS_MAX (sizeof modules->globals / sizeof *modules->globals)
 
 static struct { /* the scenario that was compiled last */
     char *chunk;
@@ -146,39 +112,6 @@ void modules_push_field(lua_State *L, const char *file, const char *field) {
     lua_remove(L, -2);
 }
 
-const char *modules_nearest(const char *name) {
-    const char *names[ON_DEMAND_MODULES * MODULE_GLOBALS_MAX];
-    size_t count = 0;
-    for (size_t i = 0; i < ON_DEMAND_MODULES; i++)
-        for (const char *const *global = modules_on_demand[i].globals; *global; global++) names[count++] = *global;
-    return nearest_name(name, names, count);
-}
-
-bool modules_find(lua_State *L, const char *name) {
-    for (size_t i = 0; i < ON_DEMAND_MODULES; i++) {
-        for (const char *const *global = modules_on_demand[i].globals; *global; global++) {
-            if (strcmp(*global, name) != 0) continue;
-            modules_push_field(L, modules_on_demand[i].file, name);
-            mistakes_guard(L, name);
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Adds the globals of the preloaded modules to the top table. */
-static void modules_open(lua_State *L) {
-    lua_pushcfunction(L, require_file);
-    lua_setfield(L, -2, "require");
-    for (const struct module *m = modules; m < modules + sizeof modules / sizeof *modules; m++) {
-        for (const char *const *global = m->globals; *global; global++) {
-            modules_push_field(L, m->file, *global);
-            mistakes_guard(L, *global);
-            lua_setfield(L, -2, *global);
-        }
-    }
-}
-
 /* Runs the file in a coroutine, because a coroutine keeps its stack after an error, so the line can be found. */
 bool script_run_file(lua_State *L) {
     struct error e;
@@ -220,7 +153,8 @@ static void open_globals(lua_State *L) {
     luaL_setfuncs(L, params_globals, 0);
     luaL_setfuncs(L, target_settings_globals, 0);
     luaL_setfuncs(L, nemesis_globals, 0);
-    modules_open(L);
+    lua_register(L, "require", require_file);
+    modules_push(L, "harness/script/globals.lua");
 }
 
 struct script *script_load_with(const char *name, struct bytes text, const struct script_options *o, lua_CFunction body,

@@ -215,5 +215,5 @@ struct leadership {                /* a time in which a node reported that it wa
     uint64_t from_ns, to_ns, term; /* to_ns is UINT64_MAX if it led to the end */
     uint8_t node;
 };
-/* Returns all leaderships in the history, sorted by from_ns. The caller frees the array. */
-struct leadership *leaderships_of(const struct history *h, size_t *count);
+/* Lists the leaderships, sorted by from_ns, and returns their number. `all` needs an item for each sample. */
+size_t leaderships_of(const struct history *h, struct leadership *all);

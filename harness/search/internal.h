@@ -83,5 +83,5 @@ uint32_t plan_founders(const struct plan *p); /* the number of nodes at the star
 
 /* Repeats the failed run, and adds "steps" and "trace" to the explanation. `certain_ns` is when the failure became
  * certain; if that time is unknown, it is when the failure became visible. */
-void story_write(const struct run_options *o, const struct run_result *failure, const struct history *h,
-                 uint64_t certain_ns, json_t *explanation);
+void story_write(struct run_options o, const struct run_result *failure, const struct history *h, uint64_t certain_ns,
+                 json_t *explanation);

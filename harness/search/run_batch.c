@@ -1,8 +1,6 @@
 /* Works out the options of runs, checks that they can run, and runs a batch of them. */
 #include "harness/search/run_batch.h"
 
-#include <stdlib.h>
-
 #include "base/clock.h"
 #include "base/resources.h"
 #include "harness/worlds/hosts/local/namespaces.h"
@@ -134,13 +132,13 @@ int batch_run(struct run_batch *b, struct pool p, struct error *e) {
     int failed = pool_run(&p, e);
     progress_show("summing up");
     b->ended = true;
-    b->wall_seconds = batch_seconds(b) + (b->shard ? (double)b->shard->spent_ns / 1e9 : 0);
+    b->wall_seconds = batch_seconds(b) + (b->shard ? ns_to_seconds(b->shard->spent_ns) : 0);
     return failed;
 }
 
 double batch_seconds_left(const struct run_batch *b, uint64_t runs) {
     double elapsed = batch_seconds(b);
-    if (b->for_ns) return (double)b->for_ns / 1e9 - elapsed;
+    if (b->for_ns) return ns_to_seconds(b->for_ns) - elapsed;
     return b->totals.done ? elapsed / (double)b->totals.done * (double)(runs - b->totals.done) : 0;
 }
 

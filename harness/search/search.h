@@ -81,8 +81,6 @@ void warnings_report(FILE *out, json_t *result);
 /* Returns the value of observers.interrupts for a run that repeats a failure. A bundled target's run is quick, so it
  * is finished; that of a third-party system may take minutes. */
 const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o);
-/* Calls runner_run with a temporary runner. */
-int run_once(const struct run_options *o, struct run_result *out, struct error *e);
 
 struct shrink_options {
     uint32_t jobs;

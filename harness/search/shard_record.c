@@ -4,8 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <math.h>
-#include <stddef.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -304,10 +302,9 @@ static bool read_line(FILE *in, json_t **out) {
 }
 
 static json_t *header_of(const struct shard *s) {
-    char inputs[17];
-    snprintf(inputs, sizeof inputs, "%016lx", s->inputs);
-    return json_pack("{s:i, s:I, s:I, s:s, s:s, s:O?}", "format", SHARD_FORMAT, "shard", (json_int_t)s->number,
-                     "shards", (json_int_t)s->count, "build", harrow_build, "inputs", inputs, "words", s->words);
+    return json_pack("{s:i, s:I, s:I, s:s, s:o, s:O?}", "format", SHARD_FORMAT, "shard", (json_int_t)s->number,
+                     "shards", (json_int_t)s->count, "build", harrow_build, "inputs", json_sprintf("%016lx", s->inputs),
+                     "words", s->words);
 }
 
 /* Returns what a record with this header has instead of this shard's work, or NULL if nothing differs. */
@@ -453,8 +450,7 @@ static int replay_record(struct shard *s, FILE *in, const char *name, bool timed
             damaged |= !json_is_null(line) && !json_object_get(line, "files");
             continue;
         }
-        size_t used = strlen(r.run);
-        if (s->merged_count && used) snprintf(r.run + used, sizeof r.run - used, SHARD_RUN_SUFFIX, number);
+        if (s->merged_count && *r.run) string_append(r.run, sizeof r.run, SHARD_RUN_SUFFIX, number);
         s->detail = json_object_get(line, "detail");
         if (!map64_get(&s->done, r.index) && shard_owns(s, r.index) && on_report(ctx, &r))
             map64_put(&s->done, r.index, &is_new);

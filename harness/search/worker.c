@@ -2,12 +2,10 @@
 #include "harness/search/internal.h"
 
 #include <math.h>
-#include <stdio.h>
-#include <stdlib.h>
 
-/* A worker reuses the runner and the run database for all its runs. */
 #define WARNINGS_MAX 40 /* the text of a warning may differ from run to run */
 
+/* A worker reuses the runner and the run database for all its runs. */
 static struct runner *runner;
 static struct rundb *rundb;
 
@@ -20,13 +18,6 @@ void worker_reset(void) {
 
 const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o) {
     return target_of(o->target)->runs_in_process ? NULL : &interrupt_count;
-}
-
-int run_once(const struct run_options *o, struct run_result *out, struct error *e) {
-    struct runner *r = runner_new();
-    int status = runner_run(r, o, out, e);
-    runner_free(r);
-    return status;
 }
 
 /* Packs into the report the simulated kernel's findings as arrays, then the warnings that fit as strings. */

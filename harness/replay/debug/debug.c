@@ -5,7 +5,6 @@
  * go on. */
 #include "harness/replay/debug/internal.h"
 
-#include <stdlib.h>
 #include <sys/ptrace.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -39,7 +38,7 @@ static void warn_if_different(const struct session *s) {
     if (!is_loaded) fprintf(stderr, "warning: cannot compare this replay with the stored run: %s\n", e.text);
     if (is_loaded && op < h->count)
         fprintf(stderr, "warning: this is not the stored run; they differ at operation %u, at %.6f s\n", op,
-                (double)h->invoke_ns[op] / 1e9);
+                ns_to_seconds(h->invoke_ns[op]));
     history_free(stored);
 }
 

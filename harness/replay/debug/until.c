@@ -2,8 +2,6 @@
  * harrow first runs up to there, and then repeats the run. */
 #include "harness/replay/debug/internal.h"
 
-#include <stdlib.h>
-
 #include "harness/replay/graph/graph.h"
 
 #define LOOK_BACK_NS (10 * NS_PER_S) /* an answer may be delayed for so long */
@@ -109,14 +107,12 @@ int until_find_step(const struct run_options *o, const struct until *m, struct f
     searching.observers.note = on_note;
     searching.observers.trace_ctx = &s;
     searching.observers.interrupts = &s.interrupts;
-    struct runner *runner = runner_new();
-    int failed = runner_run(runner, &searching, &r, e);
+    int failed = run_once(&searching, &r, e);
     if (s.has_come && !looks_ahead(m)) end_search(&s);
     *out = s.found;
     if (!failed && !out->number && s.has_come)
         failed = error_set(e, "the node takes no step %s that moment", looks_ahead(m) ? "after" : "before");
     if (!failed && !out->number) failed = error_set(e, NEVER_COMES, r.virtual_seconds);
     run_result_free(&r);
-    runner_free(runner);
     return failed ? -1 : 0;
 }

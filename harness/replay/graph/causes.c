@@ -2,8 +2,6 @@
  * dependency has a distance, and the steps that are closest to the failure are chosen. */
 #include "harness/replay/graph/graph.h"
 
-#include <stdlib.h>
-
 enum distance { SAME = 0, CLOSE = 1, NEAR = 2, FAR = 4, DISTANCE_MAX = 9, UNREACHED = 100, CHOSEN };
 enum { OPS_FOLLOWED = 6, INPUTS_SEARCHED = 64, ANSWERS_SHOWN = 4 };
 enum { CANDIDACIES_UNUSUAL = 5 }; /* so many without a leader between them are part of any story */

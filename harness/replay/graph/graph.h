@@ -7,6 +7,7 @@
 #include "targets/protocols/protocol.h"
 
 #define GRAPH_NONE UINT32_MAX
+#define GRAPH_LINES 60u
 
 struct graph_state { /* of a node, as in struct probe */
     bool known;      /* false if the replica did not run in the step */
@@ -59,10 +60,11 @@ struct graph_message { /* each request is one try of an operation */
 };
 
 struct graph {
-    uint64_t from_ns, until_ns; /* only this time is recorded */
-    uint64_t lines;             /* of the trace, up to until_ns */
-    bool opaque;                /* set by the caller for node programs, whose only known effects are their messages */
-    const char *term_name;      /* "term" or "round" */
+    uint64_t from_ns, until_ns;        /* only this time is recorded */
+    uint64_t lines;                    /* of the trace, up to until_ns */
+    char last_lines[GRAPH_LINES][200]; /* a ring */
+    bool opaque;           /* set by the caller for node programs, whose only known effects are their messages */
+    const char *term_name; /* "term" or "round" */
     struct graph_step *steps;
     struct graph_effect *effects;
     struct graph_message *messages;
@@ -72,16 +74,14 @@ struct graph {
 
 struct graph *graph_new(uint64_t from_ns, uint64_t until_ns);
 void graph_free(struct graph *g);
-/* Call these from observers.trace and observers.note, with the graph as ctx. */
-void graph_on_line(void *ctx, const char *line);
-void graph_on_note(void *ctx, const struct trace_note *n);
+void graph_on_note(void *ctx, const struct trace_note *n); /* for observers.note */
 /* Repeats a run without storing it, and records it. */
 void graph_record(struct graph *g, const struct run_options *o);
 
 /* Returns the answer that ended an operation. */
 uint32_t graph_answer(const struct graph *g, uint32_t op);
 /* Returns the operation of a counterexample that was answered last, or GRAPH_NONE. */
-uint32_t graph_last_op(const struct check_result *c, const struct history *h);
+uint32_t graph_last_op(const struct check_result *c, const struct history *h, bool with_final);
 /* Returns the step in which a failure showed: the one that broke an invariant, or that answered graph_last_op. */
 uint32_t graph_failure_step(const struct graph *g, const struct check_result *c, const struct history *h);
 /* Returns the time at which the failure of a run became visible. */

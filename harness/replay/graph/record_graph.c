@@ -1,8 +1,6 @@
 /* Records the graph of graph.h from the notes of a run. */
 #include "harness/replay/graph/graph.h"
 
-#include <stdlib.h>
-
 #include "targets/kv/kv.h"
 
 #define FOR_SESSION_BIT (UINT64_C(1) << 32) /* beside an operation's number */
@@ -220,10 +218,9 @@ void graph_on_note(void *ctx, const struct trace_note *n) {
         on_reaction(g, &g->recorder->nodes[n->node], n);
 }
 
-void graph_on_line(void *ctx, const char *line) {
+static void on_line(void *ctx, const char *line) {
     struct graph *g = ctx;
-    (void)line;
-    g->lines += !g->recorder->ended;
+    if (!g->recorder->ended) snprintf(g->last_lines[g->lines++ % GRAPH_LINES], sizeof *g->last_lines, "%s", line);
 }
 
 void graph_record(struct graph *g, const struct run_options *o) {
@@ -231,26 +228,22 @@ void graph_record(struct graph *g, const struct run_options *o) {
     traced.rundb = NULL;
     traced.report = false;
     traced.progress = NULL;
-    traced.observers.trace = graph_on_line;
+    traced.observers.trace = on_line;
     traced.observers.note = graph_on_note;
     traced.observers.trace_ctx = g;
-    struct run_result result = {0};
-    struct runner *runner = runner_new();
-    runner_run(runner, &traced, &result, &(struct error){""});
-    run_result_free(&result);
-    runner_free(runner);
+    run_once(&traced, NULL, NULL);
 }
 
 uint32_t graph_answer(const struct graph *g, uint32_t op) {
     return find(&g->recorder->answers, op);
 }
 
-uint32_t graph_last_op(const struct check_result *c, const struct history *h) {
+uint32_t graph_last_op(const struct check_result *c, const struct history *h, bool with_final) {
     uint32_t last = GRAPH_NONE;
     for (uint32_t i = 0; i < c->ops_count; i++) {
         uint32_t op = c->ops[i];
-        bool answered = h->status[op] == OP_OK || h->status[op] == OP_FAIL;
-        if (answered && (last == GRAPH_NONE || h->complete_ns[op] >= h->complete_ns[last])) last = op;
+        bool counts = (h->status[op] == OP_OK || h->status[op] == OP_FAIL) && (with_final || !h->final_phase[op]);
+        if (counts && (last == GRAPH_NONE || h->complete_ns[op] >= h->complete_ns[last])) last = op;
     }
     return last;
 }
@@ -260,13 +253,13 @@ uint32_t graph_failure_step(const struct graph *g, const struct check_result *c,
         for (uint32_t i = g->steps_count; i-- > 0;)
             if (g->steps[i].state.known) return i;
     }
-    uint32_t op = graph_last_op(c, h), answer = op == GRAPH_NONE ? GRAPH_NONE : graph_answer(g, op);
+    uint32_t op = graph_last_op(c, h, true), answer = op == GRAPH_NONE ? GRAPH_NONE : graph_answer(g, op);
     return answer == GRAPH_NONE ? GRAPH_NONE : g->messages[answer].sender;
 }
 
 uint64_t graph_failure_ns(const struct run_result *r, const struct history *h) {
     const struct check_result *c = run_deciding_check(r);
-    uint32_t op = graph_last_op(c, h);
+    uint32_t op = graph_last_op(c, h, true);
     return op != GRAPH_NONE                     ? h->complete_ns[op]
            : strcmp(c->name, "invariants") == 0 ? (uint64_t)(r->virtual_seconds * 1e9) + 1
                                                 : r->main_ns;

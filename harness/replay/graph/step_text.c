@@ -7,10 +7,6 @@
 
 enum { EFFECTS_SHOWN = 5, WRITES_SHOWN = 2, OP_TEXT_MAX = 60, APPLIES_COMPARED = 64 };
 
-static double seconds(uint64_t ns) {
-    return (double)ns / 1e9;
-}
-
 const struct graph_effect *step_effect(const struct graph *g, uint32_t step, uint8_t kind) {
     EACH_EFFECT(e, g, step) {
         if (e->kind == kind) return e;
@@ -74,7 +70,7 @@ void describe_input(const struct graph *g, const struct history *h, uint32_t ste
     if (s->message != GRAPH_NONE && !g->messages[s->message].for_session)
         name_operation(h, g->messages[s->message].op, out);
     if (s->time_ns - s->began_ns >= NS_PER_S / 10)
-        buffer_printf(out, ", sent %.2f s earlier", seconds(s->time_ns - s->began_ns));
+        buffer_printf(out, ", sent %.2f s earlier", ns_to_seconds(s->time_ns - s->began_ns));
 }
 
 /* A message to several nodes counts as one effect. Of a series of appends or applies, the first and last are named. */
@@ -175,7 +171,7 @@ static void remark_on_writes(const struct graph *g, uint32_t step, struct buffer
     }
     if (crash != GRAPH_NONE)
         add_clause(out, "it %s at %.4f s before it has synced this", replies ? "has replied, and crashes" : "crashes",
-                   seconds(g->steps[crash].time_ns));
+                   ns_to_seconds(g->steps[crash].time_ns));
 }
 
 /* Compares the step with what the other nodes had done by then. */
@@ -197,7 +193,7 @@ static void remark_on_others(const struct graph *g, uint32_t step, struct buffer
     }
     if (leader)
         add_clause(out, "n%u became leader in %s %lu at %.4f s", leader->node + 1u, g->term_name, leader->state.term,
-                   seconds(leader->time_ns));
+                   ns_to_seconds(leader->time_ns));
     const struct graph_effect *own = step_effect(g, step, EFFECT_APPEND); /* a new leader's first entry */
     uint64_t has = reads                                                  ? answer->index
                    : own && !own->is_record && own->term == s->state.term ? own->index - 1
@@ -205,7 +201,7 @@ static void remark_on_others(const struct graph *g, uint32_t step, struct buffer
     if (commit && (reads || elected) && commit->state.commit_index > has)
         add_clause(out, "its %s index %lu, but n%u had committed index %lu at %.4f s",
                    reads ? "answer reflects" : "log before this term ends at", has, commit->node + 1u,
-                   commit->state.commit_index, seconds(commit->time_ns));
+                   commit->state.commit_index, ns_to_seconds(commit->time_ns));
     if (!reads || !commit || commit->state.commit_index <= has) return;
     uint32_t arrival = g->messages[answer->request].receiver,
              question = s->peer != NODE_NONE ? question_of(g, step) : GRAPH_NONE;
@@ -259,7 +255,7 @@ static void remark_on_applied(const struct graph *g, const struct history *h, ui
         else
             continue;
         const struct graph_step *by = &g->steps[x.applied->step];
-        buffer_printf(out, " at %.4f s n%u ", seconds(by->time_ns), by->node + 1u);
+        buffer_printf(out, " at %.4f s n%u ", ns_to_seconds(by->time_ns), by->node + 1u);
         name_effect(h, x.applied, out);
         return;
     }

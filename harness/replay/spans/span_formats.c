@@ -7,7 +7,6 @@
 #include "harness/replay/spans/spans.h"
 
 #include <curl/curl.h>
-#include <stdlib.h>
 
 #include "harness/run/command.h"
 #include "history/span_ids.h"

@@ -1,7 +1,6 @@
 /* Collects the spans of a run from its history and its graph. */
 #include "harness/replay/spans/spans.h"
 
-#include <stdlib.h>
 #include <time.h>
 
 const char *const span_kind_names[SPAN_KINDS] = {"operation", "try", "message", "sync", "commit", "apply", "fault"};

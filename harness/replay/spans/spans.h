@@ -2,8 +2,6 @@
  * run has a graph, the messages, syncs, applies and the commit that it caused. See docs/guides/debugging.md. */
 #pragma once
 
-#include <stdio.h>
-
 #include "harness/replay/graph/graph.h"
 
 #define NO_SPAN UINT32_MAX

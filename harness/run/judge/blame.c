@@ -3,8 +3,6 @@
  * other checks, and the violations that it can explain become unknown. */
 #include "harness/run/judge/judge.h"
 
-#include <stdlib.h>
-
 #include "targets/kv/kv.h"
 
 void downgrade_to_unknown(struct check_result *c, const char *format, ...) {

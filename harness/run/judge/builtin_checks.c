@@ -4,7 +4,6 @@
 #include "harness/run/judge/judge.h"
 
 #include <fnmatch.h>
-#include <stdlib.h>
 
 #include "history/logs.h"
 #include "history/member_samples.h"
@@ -13,6 +12,7 @@
 #define CHANGE_START_NS NS_PER_S           /* a change that has timed out may have spent this long on its start */
 #define FAULTS_NAMED_MAX 3u                /* for each reason to leave faults out */
 #define EXITS_NAMED_MAX 3u
+#define LOG_LINE_KINDS (1u << FAILURE_LINE | 1u << FAILURE_PANIC)
 
 struct check_result invariants_check(const struct runner *r) {
     if (!r->options->invariants || !r->target->transparent) return NOTHING_TO_REPORT;
@@ -25,10 +25,6 @@ struct check_result invariants_check(const struct runner *r) {
     return check_result_new(
         "invariants", VERDICT_VALID,
         "no node crashed or failed an assertion; only the simulator checks invariants between nodes");
-}
-
-static bool is_log_line(const struct node_failure *f) {
-    return f->kind == FAILURE_LINE || f->kind == FAILURE_PANIC;
 }
 
 static void name_log_line(struct check_result *out, const char *event, const char *line) {
@@ -48,7 +44,7 @@ static void name_crash(const struct runner *r, const struct node_exit *x, const 
         if (earlier->node == x->node) since_ns = earlier->time_ns;
     for (size_t i = r->world->activity.failures_count; i-- > 0;) {
         const struct node_failure *f = &r->world->activity.failures[i];
-        if (is_log_line(f) && f->node == x->node && f->time_ns > since_ns && f->time_ns <= x->time_ns)
+        if (LOG_LINE_KINDS >> f->kind & 1 && f->node == x->node && f->time_ns > since_ns && f->time_ns <= x->time_ns)
             line = history_text(r->history, f->text);
     }
     name_log_line(out, event, line);
@@ -386,7 +382,7 @@ struct check_result exits_check(const struct runner *r) {
         const char *why = explain_exit(r, x);
         if (!why && failures++ == 0) first_failure = x;
         if (x >= r->seen.exits + EXITS_NAMED_MAX) continue;
-        buffer_printf(&all, "%sn%u at %.1f s", all.size ? ", " : "", x->node + 1u, (double)x->time_ns / 1e9);
+        buffer_printf(&all, "%sn%u at %.1f s", all.size ? ", " : "", x->node + 1u, ns_to_seconds(x->time_ns));
         if (why) buffer_printf(&all, " (%s)", why);
     }
     if (r->seen.exits_count > EXITS_NAMED_MAX)
@@ -414,22 +410,8 @@ static struct check_result describe_failure(const struct runner *r, const char *
     int summary = f->summary_size ? (int)f->summary_size : (int)strlen(text);
     struct check_result out = check_result_new(name, verdict, "%.*s (n%u at %.1f s)%s", summary, text, f->node + 1u,
                                                seconds(f->time_ns), text + summary);
-    if (is_log_line(f)) name_log_line(&out, "a node logged a failure", text);
+    if (LOG_LINE_KINDS >> f->kind & 1) name_log_line(&out, "a node logged a failure", text);
     return out;
-}
-
-static struct check_result describe_excused(const struct runner *r, const char *name, const struct node_failure *first,
-                                            const char *excuse, size_t count) {
-    struct check_result out = describe_failure(r, name, VERDICT_VALID, first);
-    detail_append(&out, ", which %s explains", excuse);
-    result_left_out(&out, count - 1, "failures after that", "also explained");
-    return out;
-}
-
-static const struct node_failure *first_of_kind(const struct world *w, enum failure_kind kind) {
-    for (size_t i = 0; i < w->activity.failures_count; i++)
-        if (w->activity.failures[i].kind == kind) return &w->activity.failures[i];
-    return NULL;
 }
 
 static bool is_sanitizer_report(const char *line) {
@@ -451,21 +433,6 @@ static const char *explain_line(const struct runner *r, const struct node_failur
     return f->stopping ? "SIGTERM" : r->target->may_exit ? "may_exit" : NULL;
 }
 
-struct check_result logs_check(const struct runner *r) {
-    const struct node_failure *excused = NULL, *wrong = first_of_kind(r->world, FAILURE_WRONG_PATTERN);
-    size_t excused_count = 0;
-    if (!r->options->invariants) return NOTHING_TO_REPORT;
-    for (size_t i = 0; i < r->world->activity.failures_count; i++) {
-        const struct node_failure *f = &r->world->activity.failures[i];
-        if (!is_log_line(f)) continue;
-        if (!explain_line(r, f)) return describe_failure(r, "logs", VERDICT_INVALID, f);
-        if (excused_count++ == 0) excused = f;
-    }
-    if (wrong) return describe_failure(r, "logs", VERDICT_UNKNOWN, wrong);
-    if (!excused) return NOTHING_TO_REPORT;
-    return describe_excused(r, "logs", excused, explain_line(r, excused), excused_count);
-}
-
 /* Some systems assert that their disk never fails. Such an assertion quotes the error, and is excused whenever an exit
  * would be. Any other assertion is about the system's own state, which must survive a bad disk. */
 static const char *explain_assertion(const struct runner *r, const struct node_failure *f) {
@@ -474,19 +441,35 @@ static const char *explain_assertion(const struct runner *r, const struct node_f
     return injector_explain_exit(&r->injector, &(struct node_exit){.time_ns = f->time_ns, .node = f->node});
 }
 
-struct check_result assertions_check(const struct runner *r) {
-    const struct node_failure *excused = NULL, *wrong = first_of_kind(r->world, FAILURE_WRONG_ASSERTION);
+/* Judges the failures whose kind is in the mask `kinds`. One of the kind `wrong` is a mistake of the target file. */
+static struct check_result judge_failures(const struct runner *r, const char *name, uint32_t kinds,
+                                          enum failure_kind wrong,
+                                          const char *(*explain)(const struct runner *, const struct node_failure *)) {
+    const struct node_failure *excused = NULL, *mistake = NULL;
     size_t excused_count = 0;
-    if (!r->options->invariants) return NOTHING_TO_REPORT;
-    for (size_t i = 0; i < r->world->activity.failures_count; i++) {
+    for (size_t i = 0; i < r->world->activity.failures_count && r->options->invariants; i++) {
         const struct node_failure *f = &r->world->activity.failures[i];
-        if (f->kind != FAILURE_ASSERTION) continue;
-        if (!explain_assertion(r, f)) return describe_failure(r, "assertions", VERDICT_INVALID, f);
+        if (f->kind == wrong && !mistake) mistake = f;
+        if (!(kinds >> f->kind & 1)) continue;
+        if (!explain(r, f)) return describe_failure(r, name, VERDICT_INVALID, f);
         if (excused_count++ == 0) excused = f;
     }
-    if (wrong) return describe_failure(r, "assertions", VERDICT_UNKNOWN, wrong);
-    if (excused) return describe_excused(r, "assertions", excused, explain_assertion(r, excused), excused_count);
-    if (!r->world->activity.has_assertions) return NOTHING_TO_REPORT;
+    if (mistake) return describe_failure(r, name, VERDICT_UNKNOWN, mistake);
+    if (!excused) return NOTHING_TO_REPORT;
+    struct check_result out = describe_failure(r, name, VERDICT_VALID, excused);
+    detail_append(&out, ", which %s explains", explain(r, excused));
+    result_left_out(&out, excused_count - 1, "failures after that", "also explained");
+    return out;
+}
+
+struct check_result logs_check(const struct runner *r) {
+    return judge_failures(r, "logs", LOG_LINE_KINDS, FAILURE_WRONG_PATTERN, explain_line);
+}
+
+struct check_result assertions_check(const struct runner *r) {
+    struct check_result out =
+        judge_failures(r, "assertions", 1u << FAILURE_ASSERTION, FAILURE_WRONG_ASSERTION, explain_assertion);
+    if (out.name || !r->options->invariants || !r->world->activity.has_assertions) return out;
     return check_result_new("assertions", VERDICT_VALID, "the nodes evaluated assertions, and none was broken");
 }
 

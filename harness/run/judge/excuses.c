@@ -8,8 +8,6 @@
  * client. The system is to blame for that wait if it answered slowly, and harrow if it had too few clients. */
 #include "harness/run/judge/judge.h"
 
-#include <stdlib.h>
-
 #include "base/clock.h"
 
 struct lateness find_late_windows(const struct runner *r) {
@@ -35,11 +33,6 @@ struct lateness find_late_windows(const struct runner *r) {
         if (i == 0 || l.start_ns[i] != l.start_ns[i - 1]) l.start_ns[kept++] = l.start_ns[i];
     l.count = kept;
     return l;
-}
-
-void lateness_free(struct lateness *l) {
-    free(l->start_ns);
-    *l = (struct lateness){0};
 }
 
 /* Returns the total length of the late windows before time_ns. */
@@ -159,8 +152,7 @@ static uint64_t *due_with_enough_clients(const struct runner *r) {
         all_ended_ns[op + 1] = h->complete_ns[op] > all_ended_ns[op] ? h->complete_ns[op] : all_ended_ns[op];
     for (uint32_t op = 0; op < h->count; op++) {
         uint64_t at_ns = h->intended_ns[op], end_ns = h->complete_ns[op];
-        if (at_ns < covered_ns)
-            at_ns = from_ns + (uint64_t)((unsigned __int128)at_ns * (r->main_end_ns - from_ns) / covered_ns);
+        if (at_ns < covered_ns) at_ns = from_ns + (uint64_t)((u128)at_ns * (r->main_end_ns - from_ns) / covered_ns);
         uint64_t wait_ns = remaining_ns(h, all_ended_ns, at_ns);
         due_ns[op] = wait_ns < end_ns ? end_ns - wait_ns : 0;
         if (due_ns[op] > h->invoke_ns[op]) due_ns[op] = h->invoke_ns[op];
@@ -222,7 +214,7 @@ static bool start_caused_delay(const struct runner *r, const struct scenario_che
     start.start_ns = xmalloc(start.count * sizeof *start.start_ns);
     for (size_t i = 0; i < start.count; i++) start.start_ns[i] = i * LATE_WINDOW_NS;
     bool excused = lateness_excuses(&start, record, k);
-    lateness_free(&start);
+    free(start.start_ns);
     return excused;
 }
 

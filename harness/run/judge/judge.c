@@ -4,8 +4,6 @@
 
 #include <ctype.h>
 #include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 struct check_result check_result_new(const char *name, enum verdict verdict, const char *format, ...) {
     va_list arguments;
@@ -118,9 +116,9 @@ void mark_if_cut(char *text, size_t size) {
 /* Appends text to out->cause with "a node" for each node and N for each number, which differ between similar runs. */
 static void cause_append(struct run_result *out, const char *text, size_t size) {
     for (const char *at = text; at < text + size;) {
-        size_t used = strlen(out->cause), digits = strspn(at + (*at == 'n'), "0123456789");
+        size_t digits = strspn(at + (*at == 'n'), "0123456789");
         bool node = *at == 'n' && digits && (at == text || at[-1] == ' '), number = isdigit((unsigned char)*at);
-        snprintf(out->cause + used, sizeof out->cause - used, "%s", node ? "a node" : number ? "N" : (char[]){*at, 0});
+        string_append(out->cause, sizeof out->cause, "%s", node ? "a node" : number ? "N" : (char[]){*at, 0});
         at += node ? 1 + digits : number ? digits : 1;
     }
 }
@@ -162,19 +160,14 @@ static void set_verdict_from(struct run_result *out, const struct check_result *
     out->verdict = decides->verdict;
 }
 
-static bool only_speed_failed(const struct check_list *list) {
-    for (const struct listed_check *c = list->items; c < list->items + list->count; c++)
-        if (c->result.verdict != VERDICT_VALID && !(c->traits & TRAIT_LOAD) &&
-            !(c->source && is_timed_check(c->source)))
-            return false;
-    return true;
-}
-
-static bool only_untested(const struct check_list *list) {
-    for (const struct listed_check *c = list->items; c < list->items + list->count; c++)
-        if (c->result.verdict != VERDICT_VALID && !(c->traits & TRAIT_JUDGES_TEST) && !lacks_evidence(&c->result))
-            return false;
-    return true;
+static void classify_failure(const struct check_list *list, struct run_result *out) {
+    out->only_speed = true;
+    out->only_untested = out->verdict == VERDICT_UNKNOWN;
+    for (const struct listed_check *c = list->items; c < list->items + list->count; c++) {
+        if (c->result.verdict == VERDICT_VALID) continue;
+        out->only_speed &= c->traits & TRAIT_LOAD || (c->source && is_timed_check(c->source));
+        out->only_untested &= c->traits & TRAIT_JUDGES_TEST || lacks_evidence(&c->result);
+    }
 }
 
 void judge_run(struct runner *r, struct run_result *out) {
@@ -186,7 +179,7 @@ void judge_run(struct runner *r, struct run_result *out) {
         run_checks(r, &late, &c);
     for (size_t i = 0; i < c.count; i++) result_require_evidence(&c.items[i].result);
     check_outside_causes(r, &late, &c);
-    lateness_free(&late);
+    free(late.start_ns);
     result_summarize(r, out);
     out->checks = xmalloc(c.count * sizeof *out->checks);
     out->checks_count = c.count;
@@ -194,8 +187,7 @@ void judge_run(struct runner *r, struct run_result *out) {
     const struct check_result *decides = run_deciding_check(out);
     if (decides) {
         set_verdict_from(out, decides);
-        out->only_speed = only_speed_failed(&c);
-        out->only_untested = out->verdict == VERDICT_UNKNOWN && only_untested(&c);
+        classify_failure(&c, out);
         set_cause(r, &c.items[decides - out->checks], out);
         mark_if_cut(out->cause, sizeof out->cause);
     } else {

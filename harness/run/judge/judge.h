@@ -22,8 +22,7 @@ struct lateness {
     const char *cause; /* describes the delay in messages, such as "harrow itself was late" */
     const char *cure;
 };
-struct lateness find_late_windows(const struct runner *r);
-void lateness_free(struct lateness *l);
+struct lateness find_late_windows(const struct runner *r); /* the caller frees start_ns */
 uint64_t lateness_between(const struct lateness *l, uint64_t from_ns, uint64_t to_ns);
 
 enum check_trait {

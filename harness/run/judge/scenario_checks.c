@@ -2,8 +2,6 @@
  * again against the actual promise. If the system violates its promise too, harrow reports that violation. */
 #include "harness/run/judge/judge.h"
 
-#include <stdlib.h>
-
 #include "checkers/work_clock.h"
 #include "reports/reports.h"
 
@@ -289,19 +287,8 @@ static void promises_review(const struct runner *r, const struct scenario_check 
 
 /* Names the violation of a check that has only one rule, or whose rules are the user's. */
 static void name_anomaly(const struct history *h, const struct scenario_check *k, struct check_result *out) {
-    static const char *const of_service[SERVICE_KINDS] = {
-        [SERVICE_NEW_LEADER] = "no new leader was elected in time",
-        [SERVICE_STABLE_LEADER] = "the leader changed without need",
-        [SERVICE_MAJORITY_SERVES] = "a healthy majority did not serve",
-        [SERVICE_MINORITY_REFUSES] = "a minority acknowledged a write",
-        [SERVICE_LAG] = "a replica lagged too far behind",
-        [SERVICE_CATCHES_UP] = "a replica did not catch up in time",
-        [SERVICE_LATENCY] = "operations took too long",
-        [SERVICE_THROUGHPUT] = "the throughput was too low",
-        [SERVICE_SUCCESS] = "too many operations failed",
-        [SERVICE_MESSAGES] = "the nodes sent too many messages"};
-    if (k->kind == CHECK_SERVICE || k->kind == CHECK_LATENCY) {
-        result_anomaly(out, "%s", of_service[k->kind == CHECK_SERVICE ? k->service.kind : SERVICE_LATENCY]);
+    if (k->kind == CHECK_LATENCY) {
+        result_anomaly(out, TOO_SLOW);
     } else if (k->kind == CHECK_AVAILABLE) {
         result_anomaly(out, "requests were not served in time");
     } else if (out->ops_count && !scenario_check_traits(k)) {

@@ -3,8 +3,6 @@
  * user wanted, and is unknown. */
 #include "harness/run/judge/judge.h"
 
-#include <stdlib.h>
-
 #include "targets/node/replica.h"
 
 /* A node process rounds times up to whole milliseconds. Above this time, the error is less than a tenth. */

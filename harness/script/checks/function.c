@@ -3,8 +3,6 @@
  * is converted to a table only when the check asks for it. */
 #include "harness/script/checks/checks.h"
 
-#include <stdlib.h>
-
 #include "history/member_samples.h"
 
 static const struct history *checked_history(lua_State *L) {
@@ -166,53 +164,39 @@ static int view_sides(lua_State *L) {
     return 1;
 }
 
-struct leadership *leaderships_of(const struct history *h, size_t *count) {
-    struct leadership *all = NULL;
-    size_t capacity = 0, open[NODES_MAX] = {0}; /* for each node that leads, its index in `all` plus one */
-    *count = 0;
+size_t leaderships_of(const struct history *h, struct leadership *all) {
+    struct leadership *open[NODES_MAX] = {NULL};
+    size_t count = 0;
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
         if (s->node >= NODES_MAX || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
-        if (open[s->node]) all[open[s->node] - 1].to_ns = s->time_ns;
-        open[s->node] = 0;
+        if (open[s->node]) open[s->node]->to_ns = s->time_ns;
+        open[s->node] = NULL;
         if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER) continue;
-        ARRAY_ROOM(all, *count, capacity);
-        all[*count] = (struct leadership){s->time_ns, UINT64_MAX, s->term, s->node};
-        open[s->node] = ++*count;
+        all[count] = (struct leadership){s->time_ns, UINT64_MAX, s->term, s->node};
+        open[s->node] = &all[count++];
     }
-    return all;
+    return count;
 }
 
-static int push_leaderships(lua_State *L) {
-    const struct leadership *all = lua_touserdata(L, 1);
-    lua_Integer count = lua_tointeger(L, 2);
+static int view_leaders(lua_State *L) {
+    const struct history *h = checked_history(L);
+    script_charge(L, h->samples_count);
+    struct leadership *all = lua_newuserdatauv(L, h->samples_count * sizeof *all, 0);
     lua_newtable(L);
-    for (lua_Integer i = 0; i < count; i++) {
+    for (size_t i = 0, count = leaderships_of(h, all); i < count; i++) {
         lua_createtable(L, 0, 4);
         set_integer(L, "node", all[i].node + 1);
         set_integer(L, "term", (lua_Integer)all[i].term);
         set_seconds(L, "started", all[i].from_ns);
         set_seconds(L, "ended", all[i].to_ns);
-        lua_rawseti(L, -2, i + 1);
+        append_top(L);
     }
     return 1;
 }
 
-static int view_leaders(lua_State *L) {
-    size_t count;
-    script_charge(L, checked_history(L)->samples_count);
-    struct leadership *all = leaderships_of(checked_history(L), &count);
-    lua_pushcfunction(L, push_leaderships);
-    lua_pushlightuserdata(L, all);
-    lua_pushinteger(L, (lua_Integer)count);
-    int status = lua_pcall(L, 2, 1, 0); /* protected, so that `all` is freed even if Lua runs out of memory */
-    free(all);
-    return status == LUA_OK ? 1 : lua_error(L);
-}
-
 static int view_roles(lua_State *L) {
     const struct history *h = checked_history(L);
-    lua_Integer count = 0;
     script_charge(L, h->samples_count);
     lua_newtable(L);
     for (uint32_t i = 0; i < h->samples_count; i++) {
@@ -223,7 +207,7 @@ static int view_roles(lua_State *L) {
         set_integer(L, "node", s->node + 1);
         set_string(L, "role", history_role_names[s->role]);
         set_integer(L, "term", (lua_Integer)s->term);
-        lua_rawseti(L, -2, ++count);
+        append_top(L);
     }
     return 1;
 }
@@ -252,14 +236,9 @@ static int view_faults(lua_State *L) {
 
 #define LEFT_OUT_KINDS_MAX 16u /* each one lengthens the reason */
 
-static const char result_key; /* its address is the registry's key for the result of the running check */
-
 static struct check_result *running_result(lua_State *L) {
     checked_history(L);
-    lua_rawgetp(L, LUA_REGISTRYINDEX, &result_key);
-    struct check_result *out = lua_touserdata(L, -1);
-    lua_pop(L, 1);
-    return out;
+    return script_of(L)->check_result;
 }
 
 static uint64_t count_argument(lua_State *L, const char *function) {
@@ -309,26 +288,18 @@ static void view_push(lua_State *L) {
                                        {"judged", view_judged},
                                        {"left_out", view_left_out},
                                        {NULL, NULL}};
+    static const luaL_Reg of_view[] = {{"__len", view_length}, {NULL, NULL}};
+    static const luaL_Reg of_methods[] = {{"__index", fail_unknown_view_key}, {NULL, NULL}};
     lua_newuserdatauv(L, 0, 0);
-    lua_createtable(L, 0, 4);
-    lua_createtable(L, 0, 3);
-    luaL_setfuncs(L, methods, 0);
-    lua_createtable(L, 0, 1);
-    lua_pushcfunction(L, fail_unknown_view_key);
-    lua_setfield(L, -2, "__index");
+    luaL_newlib(L, of_view);
+    luaL_newlib(L, methods);
+    luaL_newlib(L, of_methods);
     lua_setmetatable(L, -2);
     lua_setfield(L, -2, "__index");
-    lua_pushcfunction(L, view_length);
-    lua_setfield(L, -2, "__len");
     set_string(L, "__name", "history");
     set_boolean(L, "__metatable", false);
     lua_setmetatable(L, -2);
 }
-
-struct check_call {
-    int index;
-    struct check_result *out;
-};
 
 static const char *reason_or_default(lua_State *L, int at, const char *otherwise) {
     return lua_isnoneornil(L, at) ? otherwise : text_of(L, at);
@@ -368,12 +339,10 @@ static void count_answers(const struct history *h, struct check_result *out) {
 
 static int run_check_protected(lua_State *L) {
     struct script *s = script_of(L);
-    struct check_call *call = lua_touserdata(L, 1);
-    lua_settop(L, 0);
-    lua_pushlightuserdata(L, call->out);
-    lua_rawsetp(L, LUA_REGISTRYINDEX, &result_key);
+    struct check_result *out = s->check_result;
+    const int *index = lua_touserdata(L, 1);
     lua_rawgeti(L, LUA_REGISTRYINDEX, s->checks_ref);
-    lua_rawgeti(L, -1, call->index + 1);
+    lua_rawgeti(L, -1, *index + 1);
     view_push(L);
     int verdict = lua_gettop(L) - 1;
     lua_call(L, 1, LUA_MULTRET);
@@ -381,15 +350,15 @@ static int run_check_protected(lua_State *L) {
     lua_settop(L, verdict + 2);
     if (lua_isnil(L, verdict)) {
         set_verdict(
-            call->out, VERDICT_UNKNOWN,
+            out, VERDICT_UNKNOWN,
             reason_or_default(L, verdict + 1,
                               returned ? "the check returned neither true nor false"
                                        : "the check returned nothing; it must return true, or false and the reason"));
     } else if (lua_isboolean(L, verdict)) {
         bool valid = lua_toboolean(L, verdict);
         const char *text = reason_or_default(L, verdict + 1, valid ? "" : "the check returned false without a reason");
-        set_verdict(call->out, valid ? VERDICT_VALID : VERDICT_INVALID, text);
-        if (!valid) read_offending_ops(L, verdict + 2, s->checked_history, call->out);
+        set_verdict(out, valid ? VERDICT_VALID : VERDICT_INVALID, text);
+        if (!valid) read_offending_ops(L, verdict + 2, s->checked_history, out);
     } else {
         script_fail_at(L, 0, "the check returned %s; it must return true, or false or nil and the reason",
                        describe_value(L, verdict));
@@ -398,7 +367,6 @@ static int run_check_protected(lua_State *L) {
 }
 
 void script_check(struct script *s, int lua_index, const struct history *h, struct check_result *out) {
-    struct check_call call = {.index = lua_index, .out = out};
     struct error e = {""};
     *out = (struct check_result){.verdict = VERDICT_UNKNOWN};
     for (size_t i = 0; i < s->scenario.checks_count; i++) {
@@ -407,8 +375,10 @@ void script_check(struct script *s, int lua_index, const struct history *h, stru
     }
     assert(out->name);
     s->checked_history = h;
+    s->check_result = out;
     prng_seed(&s->check_prng, s->seed, STREAM_CHECK);
-    if (script_protect(s, &s->check_prng, run_check_protected, &call, &e)) set_verdict(out, VERDICT_UNKNOWN, e.text);
+    if (script_protect(s, &s->check_prng, run_check_protected, &lua_index, &e))
+        set_verdict(out, VERDICT_UNKNOWN, e.text);
     s->checked_history = NULL;
     if (out->verdict == VERDICT_VALID && !out->judged_what) count_answers(h, out);
     result_require_evidence(out);

@@ -9,9 +9,6 @@
  * makes the model deterministic (the power set construction, as in porcupine). */
 #include "harness/script/checks/checks.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #define MEMORY_DIVISOR 4      /* Lua may use at most a quarter of the check's memory limit */
 #define SET_STATES_MAX 10000u /* step is called for each of them */
 #define SET_PRINT_MAX 4u

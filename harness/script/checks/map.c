@@ -2,7 +2,6 @@
  * returns the operation, which it may have changed, or false to drop it. */
 #include "harness/script/checks/checks.h"
 
-#include "base/lua_schema.h"
 #include "history/adapt.h"
 
 struct map_call {

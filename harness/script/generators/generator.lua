@@ -564,12 +564,8 @@ end
 
 gen.update = update
 
-local internal = {
-  PENDING = PENDING, EMPTY_STEPS_MAX = EMPTY_STEPS_MAX, ask = ask, update = update, class = class, wrap = wrap,
-  with_inner = with_inner, is_object = is_object, is_operation = is_operation, nanoseconds = nanoseconds,
+return {
+  gen = gen, PENDING = PENDING, EMPTY_STEPS_MAX = EMPTY_STEPS_MAX, ask = ask, update = update, class = class,
+  wrap = wrap, with_inner = with_inner, is_object = is_object, is_operation = is_operation, nanoseconds = nanoseconds,
   count_arg = count_arg, function_arg = function_arg, copy_list = copy_list,
 }
-core.import("harness/script/generators/generator_clients.lua").add(gen, internal)
-local run = core.import("harness/script/generators/generator_run.lua").add(gen, internal)
-
-return { gen = gen, generator = run.generator, driver = run.driver, prepare = run.prepare }

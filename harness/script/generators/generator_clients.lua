@@ -1,5 +1,9 @@
 -- The functions of gen that divide the clients into groups, or work through keys. See generator.lua.
 local core = ...
+local internal = core.import("harness/script/generators/generator.lua")
+local gen, PENDING, EMPTY_STEPS_MAX = internal.gen, internal.PENDING, internal.EMPTY_STEPS_MAX
+local ask, update, class, wrap = internal.ask, internal.update, internal.class, internal.wrap
+local with_inner, count_arg, function_arg = internal.with_inner, internal.count_arg, internal.function_arg
 local NEVER, WIDTH = math.huge, 16
 local unpack = table.unpack
 
@@ -35,223 +39,216 @@ local function set_leaf(node, span, offset, leaf)
   return node
 end
 
-local function add(gen, internal)
-  local PENDING, EMPTY_STEPS_MAX = internal.PENDING, internal.EMPTY_STEPS_MAX
-  local ask, update, class = internal.ask, internal.update, internal.class
-  local wrap, with_inner = internal.wrap, internal.with_inner
-  local count_arg, function_arg = internal.count_arg, internal.function_arg
-
-  -- Returns a context that contains only these clients.
-  local function restrict(ctx, clients)
-    local free, count, is_free = {}, 0, ctx.is_free
-    for _, client in ipairs(clients) do
-      if is_free[client] then
-        count = count + 1
-        free[count] = client
-      end
+-- Returns a context that contains only these clients.
+local function restrict(ctx, clients)
+  local free, count, is_free = {}, 0, ctx.is_free
+  for _, client in ipairs(clients) do
+    if is_free[client] then
+      count = count + 1
+      free[count] = client
     end
-    return { now = ctx.now, time = ctx.time, process = ctx.process, is_free = is_free, clients = clients, free = free }
   end
-
-  -- Runs several generators, each on its own clients: part i has the clients lists[i] and starts as gens[i]. A part's
-  -- answer is cached until an event concerns it. The optional refill(state, i) is called when part i is exhausted, and
-  -- returns its next generator and the new state, or nil.
-  local Parts = class()
-
-  local function parts(lists, gens, refill, state)
-    local part_of = {}
-    for i, clients in ipairs(lists) do
-      for _, client in ipairs(clients) do part_of[client] = i end
-    end
-    local span = 1
-    while span * WIDTH < #lists do span = span * WIDTH end
-    local layout = { lists = lists, part_of = part_of, span = span, refill = refill }
-    return setmetatable({ layout = layout, tree = tree_of(gens, 1, #lists, span), state = state }, Parts)
-  end
-
-  function Parts:with_part(i, g)
-    local tree = set_leaf(uncached_copy(self.tree), self.layout.span, i - 1, { g = g })
-    return setmetatable({ layout = self.layout, tree = tree, state = self.state }, Parts)
-  end
-
-  -- Asks part i, and returns a leaf that caches the answer.
-  function Parts:ask_part(i, g, ctx)
-    local part, refill = restrict(ctx, self.layout.lists[i]), self.layout.refill
-    for _ = 1, EMPTY_STEPS_MAX do
-      local op, rest, wake = ask(g, part)
-      if op == PENDING then return { g = rest, expires = wake or NEVER, active = true } end
-      if op then return { g = g, op = op, rest = rest, expires = wake or NEVER } end
-      local successor, state
-      if refill then successor, state = refill(self.state, i) end
-      if successor == nil then return { g = g, expires = NEVER } end
-      g, self.state = successor, state
-    end
-    core.fail("gen.concurrent_keys: the generators of the keys have no operations")
-  end
-
-  -- Visits the parts in order, refreshes expired answers, and stores the earliest operation in `best`, breaking ties at
-  -- random. Skips subtrees that have neither. Returns the node with the refreshed answers.
-  function Parts:search(node, span, first, ctx, best)
-    local refreshed, now, due, expires, active = node, ctx.now, NEVER, NEVER, false
-    for at = 1, #node do
-      local known = node[at]
-      local child, i, expired = known, first + (at - 1) * span, (known.expires or now) <= now
-      local time
-      if span > 1 then
-        if expired or (child.due <= best.time and child.due < NEVER) then
-          child = self:search(child, span // WIDTH, i, ctx, best)
-        end
-        time = child.due
-      else
-        if expired then child = self:ask_part(i, child.g, ctx) end
-        time = child.op and child.op.time
-        if time and time <= best.time then
-          best.time, best.ties = time, time == best.time and best.ties + 1 or 1
-          if best.ties == 1 or random(best.ties) == 1 then best.part, best.leaf = i, child end
-        end
-      end
-      if child ~= known then
-        if refreshed == node and node ~= self.tree then refreshed = uncached_copy(node) end -- the root is never shared
-        refreshed[at] = child
-      end
-      if time and time < due then due = time end
-      if child.expires < expires then expires = child.expires end
-      active = active or child.active or child.op ~= nil
-    end
-    refreshed.due, refreshed.expires, refreshed.active = due, expires, active
-    return refreshed
-  end
-
-  function Parts:ask(ctx)
-    local best = { time = NEVER, ties = 0, part = false, leaf = false }
-    local tree = self:search(self.tree, self.layout.span, 1, ctx, best)
-    if best.leaf then return best.leaf.op, self:with_part(best.part, best.leaf.rest) end
-    if not tree.active then return nil end
-    return PENDING, self, tree.expires < NEVER and tree.expires or nil
-  end
-
-  function Parts:update(ctx, event)
-    local i, span = self.layout.part_of[event.client], self.layout.span
-    if not i then return self end
-    local leaf = leaf_at(self.tree, span, i - 1)
-    local g = update(leaf.g, ctx, event)
-    if g ~= leaf.g then return self:with_part(i, g) end
-    if leaf.expires then set_leaf(self.tree, span, i - 1, { g = g }) end
-    return self
-  end
-
-  -- Creates the parts when it is first asked, because only then are the clients known.
-  local LazyParts = class()
-
-  local function lazy_parts(make_parts)
-    return wrap(LazyParts, nil, make_parts)
-  end
-
-  function LazyParts:ask(ctx)
-    return self.config(ctx.clients):ask(ctx)
-  end
-
-  -- reserve(n1, g1, n2, g2, ..., rest): the first n1 clients run g1, the next n2 run g2, and so on. All other clients
-  -- run `rest`, if it is given.
-  function gen.reserve(...)
-    local arguments = table.pack(...)
-    for i = 1, arguments.n - 1, 2 do count_arg(arguments[i], "gen.reserve") end
-    return lazy_parts(function(clients)
-      local lists, gens, first = {}, {}, 1
-      for i = 1, arguments.n - 1, 2 do
-        local last = first + arguments[i] - 1
-        if last > #clients then
-          core.fail("gen.reserve: " .. last .. " clients are needed, but there are only " .. #clients)
-        end
-        lists[#lists + 1] = table.move(clients, first, last, 1, {})
-        gens[#lists] = arguments[i + 1]
-        first = last + 1
-      end
-      if arguments.n % 2 == 1 then
-        lists[#lists + 1] = table.move(clients, first, #clients, 1, {})
-        gens[#lists] = arguments[arguments.n]
-      end
-      return parts(lists, gens)
-    end)
-  end
-
-  -- Each client runs its own copy of g.
-  function gen.each_client(g)
-    return lazy_parts(function(clients)
-      local lists, gens = {}, {}
-      for i, client in ipairs(clients) do lists[i], gens[i] = { client }, g end
-      return parts(lists, gens)
-    end)
-  end
-
-  local function key_at(keys, i)
-    if type(keys) == "function" then return keys(i) end
-    if type(keys) == "number" then return i <= keys and "k" .. (i - 1) or nil end
-    return keys[i]
-  end
-
-  local function keys_arg(keys, what)
-    if type(keys) ~= "table" and type(keys) ~= "function" and math.type(keys) ~= "integer" then
-      core.fail(what .. ": the keys must be a list, a number or a function(i), not a " .. type(keys))
-    end
-    return keys
-  end
-
-  -- Sets the key of each operation of g.
-  local Keyed = class()
-
-  function Keyed:pass(op, rest)
-    if not op.log then op.key = self.config end
-    return op, with_inner(self, rest)
-  end
-
-  local function with_key(key, f)
-    return wrap(Keyed, f(key), key)
-  end
-
-  -- Runs the generator f(key) for one key after the other. keys is a list, a count ("k0", "k1", ...) or a function(i).
-  local SequentialKeys = class()
-
-  function gen.sequential_keys(keys, f)
-    function_arg(f, "gen.sequential_keys")
-    keys_arg(keys, "gen.sequential_keys")
-    return wrap(SequentialKeys, nil, { keys = keys, f = f }, 1)
-  end
-
-  function SequentialKeys:ask(ctx)
-    local head, n = self.g, self.state
-    for _ = 1, EMPTY_STEPS_MAX do
-      if head == nil then
-        local key = key_at(self.config.keys, n)
-        if key == nil then return nil end
-        head, n = with_key(key, self.config.f), n + 1
-      end
-      local op, rest, wake = ask(head, ctx)
-      if op then return op, wrap(SequentialKeys, rest, self.config, n), wake end
-      head = nil
-    end
-    core.fail("gen.sequential_keys: the generators of the keys have no operations")
-  end
-
-  -- Divides the clients into groups of n. Each group runs f(key) on its own key, and then takes the next key. This
-  -- limits the concurrency on each key, so that its history is cheap to check.
-  function gen.concurrent_keys(n, keys, f)
-    if count_arg(n, "gen.concurrent_keys") == 0 then core.fail("gen.concurrent_keys: a key needs a client or more") end
-    function_arg(f, "gen.concurrent_keys")
-    keys_arg(keys, "gen.concurrent_keys")
-    return lazy_parts(function(clients)
-      local lists = {}
-      for i = 1, #clients // n do lists[i] = table.move(clients, (i - 1) * n + 1, i * n, 1, {}) end
-      if #lists == 0 then
-        core.fail("gen.concurrent_keys: " .. n .. " clients per key are needed, but there are only " .. #clients)
-      end
-      return parts(lists, {}, function(next_key)
-        local key = key_at(keys, next_key)
-        if key == nil then return nil end
-        return with_key(key, f), next_key + 1
-      end, 1)
-    end)
-  end
+  return { now = ctx.now, time = ctx.time, process = ctx.process, is_free = is_free, clients = clients, free = free }
 end
 
-return { add = add }
+-- Runs several generators, each on its own clients: part i has the clients lists[i] and starts as gens[i]. A part's
+-- answer is cached until an event concerns it. The optional refill(state, i) is called when part i is exhausted, and
+-- returns its next generator and the new state, or nil.
+local Parts = class()
+
+local function parts(lists, gens, refill, state)
+  local part_of = {}
+  for i, clients in ipairs(lists) do
+    for _, client in ipairs(clients) do part_of[client] = i end
+  end
+  local span = 1
+  while span * WIDTH < #lists do span = span * WIDTH end
+  local layout = { lists = lists, part_of = part_of, span = span, refill = refill }
+  return setmetatable({ layout = layout, tree = tree_of(gens, 1, #lists, span), state = state }, Parts)
+end
+
+function Parts:with_part(i, g)
+  local tree = set_leaf(uncached_copy(self.tree), self.layout.span, i - 1, { g = g })
+  return setmetatable({ layout = self.layout, tree = tree, state = self.state }, Parts)
+end
+
+-- Asks part i, and returns a leaf that caches the answer.
+function Parts:ask_part(i, g, ctx)
+  local part, refill = restrict(ctx, self.layout.lists[i]), self.layout.refill
+  for _ = 1, EMPTY_STEPS_MAX do
+    local op, rest, wake = ask(g, part)
+    if op == PENDING then return { g = rest, expires = wake or NEVER, active = true } end
+    if op then return { g = g, op = op, rest = rest, expires = wake or NEVER } end
+    local successor, state
+    if refill then successor, state = refill(self.state, i) end
+    if successor == nil then return { g = g, expires = NEVER } end
+    g, self.state = successor, state
+  end
+  core.fail("gen.concurrent_keys: the generators of the keys have no operations")
+end
+
+-- Visits the parts in order, refreshes expired answers, and stores the earliest operation in `best`, breaking ties at
+-- random. Skips subtrees that have neither. Returns the node with the refreshed answers.
+function Parts:search(node, span, first, ctx, best)
+  local refreshed, now, due, expires, active = node, ctx.now, NEVER, NEVER, false
+  for at = 1, #node do
+    local known = node[at]
+    local child, i, expired = known, first + (at - 1) * span, (known.expires or now) <= now
+    local time
+    if span > 1 then
+      if expired or (child.due <= best.time and child.due < NEVER) then
+        child = self:search(child, span // WIDTH, i, ctx, best)
+      end
+      time = child.due
+    else
+      if expired then child = self:ask_part(i, child.g, ctx) end
+      time = child.op and child.op.time
+      if time and time <= best.time then
+        best.time, best.ties = time, time == best.time and best.ties + 1 or 1
+        if best.ties == 1 or random(best.ties) == 1 then best.part, best.leaf = i, child end
+      end
+    end
+    if child ~= known then
+      if refreshed == node and node ~= self.tree then refreshed = uncached_copy(node) end -- the root is never shared
+      refreshed[at] = child
+    end
+    if time and time < due then due = time end
+    if child.expires < expires then expires = child.expires end
+    active = active or child.active or child.op ~= nil
+  end
+  refreshed.due, refreshed.expires, refreshed.active = due, expires, active
+  return refreshed
+end
+
+function Parts:ask(ctx)
+  local best = { time = NEVER, ties = 0, part = false, leaf = false }
+  local tree = self:search(self.tree, self.layout.span, 1, ctx, best)
+  if best.leaf then return best.leaf.op, self:with_part(best.part, best.leaf.rest) end
+  if not tree.active then return nil end
+  return PENDING, self, tree.expires < NEVER and tree.expires or nil
+end
+
+function Parts:update(ctx, event)
+  local i, span = self.layout.part_of[event.client], self.layout.span
+  if not i then return self end
+  local leaf = leaf_at(self.tree, span, i - 1)
+  local g = update(leaf.g, ctx, event)
+  if g ~= leaf.g then return self:with_part(i, g) end
+  if leaf.expires then set_leaf(self.tree, span, i - 1, { g = g }) end
+  return self
+end
+
+-- Creates the parts when it is first asked, because only then are the clients known.
+local LazyParts = class()
+
+local function lazy_parts(make_parts)
+  return wrap(LazyParts, nil, make_parts)
+end
+
+function LazyParts:ask(ctx)
+  return self.config(ctx.clients):ask(ctx)
+end
+
+-- reserve(n1, g1, n2, g2, ..., rest): the first n1 clients run g1, the next n2 run g2, and so on. All other clients
+-- run `rest`, if it is given.
+function gen.reserve(...)
+  local arguments = table.pack(...)
+  for i = 1, arguments.n - 1, 2 do count_arg(arguments[i], "gen.reserve") end
+  return lazy_parts(function(clients)
+    local lists, gens, first = {}, {}, 1
+    for i = 1, arguments.n - 1, 2 do
+      local last = first + arguments[i] - 1
+      if last > #clients then
+        core.fail("gen.reserve: " .. last .. " clients are needed, but there are only " .. #clients)
+      end
+      lists[#lists + 1] = table.move(clients, first, last, 1, {})
+      gens[#lists] = arguments[i + 1]
+      first = last + 1
+    end
+    if arguments.n % 2 == 1 then
+      lists[#lists + 1] = table.move(clients, first, #clients, 1, {})
+      gens[#lists] = arguments[arguments.n]
+    end
+    return parts(lists, gens)
+  end)
+end
+
+-- Each client runs its own copy of g.
+function gen.each_client(g)
+  return lazy_parts(function(clients)
+    local lists, gens = {}, {}
+    for i, client in ipairs(clients) do lists[i], gens[i] = { client }, g end
+    return parts(lists, gens)
+  end)
+end
+
+local function key_at(keys, i)
+  if type(keys) == "function" then return keys(i) end
+  if type(keys) == "number" then return i <= keys and "k" .. (i - 1) or nil end
+  return keys[i]
+end
+
+local function keys_arg(keys, what)
+  if type(keys) ~= "table" and type(keys) ~= "function" and math.type(keys) ~= "integer" then
+    core.fail(what .. ": the keys must be a list, a number or a function(i), not a " .. type(keys))
+  end
+  return keys
+end
+
+-- Sets the key of each operation of g.
+local Keyed = class()
+
+function Keyed:pass(op, rest)
+  if not op.log then op.key = self.config end
+  return op, with_inner(self, rest)
+end
+
+local function with_key(key, f)
+  return wrap(Keyed, f(key), key)
+end
+
+-- Runs the generator f(key) for one key after the other. keys is a list, a count ("k0", "k1", ...) or a function(i).
+local SequentialKeys = class()
+
+function gen.sequential_keys(keys, f)
+  function_arg(f, "gen.sequential_keys")
+  keys_arg(keys, "gen.sequential_keys")
+  return wrap(SequentialKeys, nil, { keys = keys, f = f }, 1)
+end
+
+function SequentialKeys:ask(ctx)
+  local head, n = self.g, self.state
+  for _ = 1, EMPTY_STEPS_MAX do
+    if head == nil then
+      local key = key_at(self.config.keys, n)
+      if key == nil then return nil end
+      head, n = with_key(key, self.config.f), n + 1
+    end
+    local op, rest, wake = ask(head, ctx)
+    if op then return op, wrap(SequentialKeys, rest, self.config, n), wake end
+    head = nil
+  end
+  core.fail("gen.sequential_keys: the generators of the keys have no operations")
+end
+
+-- Divides the clients into groups of n. Each group runs f(key) on its own key, and then takes the next key. This
+-- limits the concurrency on each key, so that its history is cheap to check.
+function gen.concurrent_keys(n, keys, f)
+  if count_arg(n, "gen.concurrent_keys") == 0 then core.fail("gen.concurrent_keys: a key needs a client or more") end
+  function_arg(f, "gen.concurrent_keys")
+  keys_arg(keys, "gen.concurrent_keys")
+  return lazy_parts(function(clients)
+    local lists = {}
+    for i = 1, #clients // n do lists[i] = table.move(clients, (i - 1) * n + 1, i * n, 1, {}) end
+    if #lists == 0 then
+      core.fail("gen.concurrent_keys: " .. n .. " clients per key are needed, but there are only " .. #clients)
+    end
+    return parts(lists, {}, function(next_key)
+      local key = key_at(keys, next_key)
+      if key == nil then return nil end
+      return with_key(key, f), next_key + 1
+    end, 1)
+  end)
+end
+
+return gen

@@ -18,6 +18,8 @@ void world_settings_read(struct fields *scenario, struct world_config *w); /* al
 /* Checks the options after the name of an existing check, and returns a lasting copy with the check's main name. */
 const char *checks_keep_model(lua_State *L, const char *model, const char *consistency);
 
+/* Raises an error that names the function unless the scenario is being loaded. */
+const struct script_options *load_options(lua_State *L, const char *function);
 /* Returns the value of --set NAME and marks it as used. Returns NULL if it is absent or NAME is a param(). */
 const char *params_take_override(struct script *s, const char *name);
 void params_override_settings(lua_State *L, int table); /* writes the values of --set into the returned table */

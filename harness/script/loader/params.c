@@ -3,10 +3,14 @@
 #include "harness/script/loader/loader.h"
 
 #include <math.h>
-#include <stdlib.h>
 
 #include "base/json.h"
 #include "targets/runtime/target_file.h"
+
+const struct script_options *load_options(lua_State *L, const char *function) {
+    if (script_of(L)->loaded) script_fail(L, "%s: can only be called while the scenario is being loaded", function);
+    return script_of(L)->load.options;
+}
 
 static const char *take_set_option(struct script *s, const char *name) {
     const char *value = NULL;
@@ -71,42 +75,35 @@ static int declare_param(lua_State *L) {
 
 /* given(name): returns the text that --set has for a parameter, or nil. */
 static int given_text(lua_State *L) {
-    struct script *s = script_of(L);
-    if (s->loaded) script_fail(L, "given: can only be called while the scenario is being loaded");
-    lua_pushstring(L, take_set_option(s, luaL_checkstring(L, 1)));
+    load_options(L, "given");
+    lua_pushstring(L, take_set_option(script_of(L), luaL_checkstring(L, 1)));
     return 1;
 }
 
 /* supports(what): returns whether the target supports an operation or "order", so that a scenario can adapt. */
 static int target_supports(lua_State *L) {
-    struct script *s = script_of(L);
     const char *what = luaL_checkstring(L, 1);
-    if (s->loaded) script_fail(L, "supports: can only be called while the scenario is being loaded");
-    lua_pushboolean(L, !s->load.options->supports || s->load.options->supports(s->load.options->target, what));
+    const struct script_options *o = load_options(L, "supports");
+    lua_pushboolean(L, !o->supports || o->supports(o->target, what));
     return 1;
 }
 
 /* nodes_of(size): returns { kind =, programs = } for each node of a cluster, or nil if it cannot have that size. */
 static int describe_nodes(lua_State *L) {
-    struct script *s = script_of(L);
+    const struct script_options *o = load_options(L, "nodes_of");
     struct third_party_outline nodes[NODES_MAX] = {0};
-    if (s->loaded) script_fail(L, "nodes_of: can only be called while the scenario is being loaded");
     lua_Integer size = lua_tointeger(L, 1);
     lua_pushnil(L);
     if (size < 1 || size > MEMBERS_MAX) return 1;
-    if (s->load.options->outline && !s->load.options->outline(s->load.options->target, (uint32_t)size, nodes)) return 1;
+    if (o->outline && !o->outline(o->target, (uint32_t)size, nodes)) return 1;
     lua_newtable(L);
     for (const struct third_party_outline *n = nodes; n < nodes + size; n++) {
         lua_newtable(L);
-        lua_pushstring(L, *n->kind ? n->kind : NULL);
-        lua_setfield(L, -2, "kind");
+        if (*n->kind) set_string(L, "kind", n->kind);
         lua_newtable(L);
-        for (size_t i = 0; i < n->programs_count; i++) {
-            lua_pushstring(L, n->programs[i]);
-            lua_rawseti(L, -2, (lua_Integer)i + 1);
-        }
+        for (size_t i = 0; i < n->programs_count; i++) append_string(L, n->programs[i]);
         lua_setfield(L, -2, "programs");
-        lua_rawseti(L, -2, n - nodes + 1);
+        append_top(L);
     }
     return 1;
 }
@@ -265,7 +262,7 @@ char *script_drawn_text(const struct script *s, struct bytes text) {
     }
     buffer_append(&out, "", 1);
     if (next < s->load.betweens_count) buffer_free(&out); /* a call in a loop has no single value */
-    return next < s->load.betweens_count ? NULL : (char *)out.data;
+    return (char *)out.data;
 }
 
 const luaL_Reg params_globals[] = {

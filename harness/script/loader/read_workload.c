@@ -3,7 +3,6 @@
 #include "harness/script/runtime/runtime.h"
 
 #include <math.h>
-#include <stdio.h>
 
 #define RATE_MAX 1e6
 #define START_MAX_S 1e6
@@ -178,7 +177,7 @@ static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_State *L = f->L;
     struct script *s = script_of(L);
     int value = lua_gettop(L);
-    modules_push_field(L, "harness/script/generators/generator.lua", "prepare");
+    modules_push_field(L, "harness/script/generators/generator_run.lua", "prepare");
     lua_pushvalue(L, value);
     lua_pushinteger(L, clients);
     lua_pushboolean(L, clients_given);

@@ -1,14 +1,8 @@
 /* The target's own settings in a scenario: the field `settings`, and the functions with which a drawn scenario learns
- * which settings and which upkeep the target offers. */
+ * which settings, upkeep, moments and messages the target offers. */
 #include "harness/script/loader/loader.h"
 
-#include <stdlib.h>
-
 #include "targets/target.h"
-
-static int compare_names(const void *a, const void *b) {
-    return strcmp(((const struct script_set *)a)->key, ((const struct script_set *)b)->key);
-}
 
 /* Pops a table of settings. `f` is for errors. */
 static void pop_settings(const struct fields *f, struct target_settings *out) {
@@ -27,7 +21,7 @@ static void pop_settings(const struct fields *f, struct target_settings *out) {
             (struct script_set){script_keep(script_of(L), name), script_keep(script_of(L), value)};
     }
     lua_pop(L, 1);
-    qsort(out->items, out->count, sizeof *out->items, compare_names);
+    qsort(out->items, out->count, sizeof *out->items, order_strings);
 }
 
 /* Sets scenario.target. Returns -1 and sets e if the target refuses a setting. */
@@ -61,30 +55,14 @@ void target_settings_read(struct fields *scenario) {
         target_settings_forget(scenario->L);
 }
 
-static void need_loading(lua_State *L, const char *function) {
-    if (script_of(L)->loaded) script_fail(L, "%s: can only be called while the scenario is being loaded", function);
-}
-
 /* use_settings(settings): from now on, supports() and nodes_of() describe the target with these settings. */
 static int use_settings(lua_State *L) {
-    need_loading(L, "use_settings");
+    load_options(L, "use_settings");
     luaL_checktype(L, 1, LUA_TTABLE);
     lua_settop(L, 1);
     struct fields f = fields_of(L, 1, "use_settings");
     take_settings(&f, &(struct target_settings){0});
     return 0;
-}
-
-/* Returns the target as the command line names it, or NULL if that is unknown. */
-static const struct target *given_target(lua_State *L, const char *function) {
-    need_loading(L, function);
-    const struct script_options *o = script_of(L)->load.options;
-    return o->given_target;
-}
-
-static void append_string(lua_State *L, const char *text) {
-    lua_pushstring(L, text);
-    lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
 }
 
 static void append_setting(void *state, const char *name, const char *const *values, size_t count) {
@@ -94,12 +72,12 @@ static void append_setting(void *state, const char *name, const char *const *val
     lua_newtable(L);
     for (size_t i = 0; i < count; i++) append_string(L, values[i]);
     lua_setfield(L, -2, "values");
-    lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+    append_top(L);
 }
 
 /* varied_settings(): returns { name =, values = } for each setting that a hunt may draw. */
 static int list_varied_settings(lua_State *L) {
-    const struct target *t = given_target(L, "varied_settings");
+    const struct target *t = load_options(L, "varied_settings")->given_target;
     lua_newtable(L);
     if (t) target_each_varied_setting(t, append_setting, L);
     return 1;
@@ -107,13 +85,34 @@ static int list_varied_settings(lua_State *L) {
 
 /* upkeep_tasks(): returns the names that upkeep() accepts. */
 static int list_upkeep_tasks(lua_State *L) {
-    const struct target *t = given_target(L, "upkeep_tasks");
+    const struct target *t = load_options(L, "upkeep_tasks")->given_target;
     lua_newtable(L);
     for (size_t i = 0; t && target_task(t, i); i++) append_string(L, target_task(t, i));
     return 1;
 }
 
-const luaL_Reg target_settings_globals[] = {{"use_settings", use_settings},
-                                            {"varied_settings", list_varied_settings},
-                                            {"upkeep_tasks", list_upkeep_tasks},
-                                            {NULL, NULL}};
+/* Pushes the names that are not NULL. They are sorted, because the order of moments depends on the linker. */
+static int push_names(lua_State *L, const char *const *names, size_t size) {
+    const char **texts = lua_newuserdatauv(L, size * sizeof *texts, 0);
+    size_t count = 0;
+    for (size_t i = 0; i < size; i++)
+        if (names[i]) texts[count++] = names[i];
+    qsort(texts, count, sizeof *texts, order_strings);
+    lua_createtable(L, (int)count, 0);
+    for (size_t i = 0; i < count; i++) append_string(L, texts[i]);
+    return 1;
+}
+
+static int list_moments(lua_State *L) {
+    const struct script_options *o = load_options(L, "moments");
+    return push_names(L, o->moments, o->moments_count);
+}
+
+static int list_messages(lua_State *L) {
+    const struct script_options *o = load_options(L, "message_names");
+    return push_names(L, o->messages, o->messages_count);
+}
+
+const luaL_Reg target_settings_globals[] = {
+    {"use_settings", use_settings}, {"varied_settings", list_varied_settings}, {"upkeep_tasks", list_upkeep_tasks},
+    {"moments", list_moments},      {"message_names", list_messages},          {NULL, NULL}};

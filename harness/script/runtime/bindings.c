@@ -6,9 +6,6 @@
  * region. */
 #include "harness/script/runtime/runtime.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #define WARNINGS_MAX 8 /* a mistake in a loop may come with ever new texts */
 
 static const char nil_hint[] =
@@ -126,11 +123,11 @@ static int core_import(lua_State *L) {
 
 /* nearest(word, list): returns the most similar name in the list, or nil. */
 static int core_nearest_name(lua_State *L) {
-    const char *names[64], *word = luaL_checkstring(L, 1);
-    size_t count = 0;
-    lua_settop(L, 2);
-    luaL_checkstack(L, 64, NULL);
-    while (count < 64 && lua_rawgeti(L, 2, (lua_Integer)count + 1) == LUA_TSTRING) names[count++] = lua_tostring(L, -1);
+    const char *word = luaL_checkstring(L, 1);
+    size_t size = (size_t)list_size(L, 2), count = 0;
+    const char **names = lua_newuserdatauv(L, size * sizeof *names, 0);
+    for (; count < size && lua_rawgeti(L, 2, (lua_Integer)count + 1) == LUA_TSTRING; lua_pop(L, 1))
+        names[count++] = lua_tostring(L, -1);
     lua_pushstring(L, nearest_name(word, names, count));
     return 1;
 }
@@ -445,4 +442,7 @@ void core_open(lua_State *L) {
     lua_createtable(L, 0, FAULT_KINDS); /* core.colours maps each fault kind to its colour */
     for (size_t i = 0; i < FAULT_KINDS; i++) set_string(L, fault_kinds[i].name, fault_kinds[i].colour);
     lua_setfield(L, -2, "colours");
+    lua_newtable(L);
+    for (uint16_t f = 0; f < OP_CUSTOM; f++) append_string(L, known_operations[f].name);
+    lua_setfield(L, -2, "operations");
 }

@@ -2,8 +2,6 @@
  * operations. Clients are numbered from 1 in Lua and from 0 in C. */
 #include "harness/script/runtime/runtime.h"
 
-#include <stdlib.h>
-
 struct generator_call { /* arguments and results of one protected call */
     struct lua_generator *g;
     const struct gen_context *context;
@@ -220,7 +218,7 @@ static int driver_adopt(struct generator *g, const struct gen_context *c, struct
 static int driver_update(struct generator *g, const struct gen_context *c, const struct gen_event *ev,
                          struct error *e) {
     struct generator_call call = {.event = ev};
-    return ev->completion ? call_driver(g, c, &call, update_protected, e) : 0; /* take reports invocations */
+    return call_driver(g, c, &call, update_protected, e);
 }
 
 static int driver_step(struct generator *g, const struct gen_context *c, uint32_t client,
@@ -236,7 +234,7 @@ void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream s
     int value = lua_gettop(L) - 1;
     *g = (struct lua_generator){.base = {&ops}, .script = s};
     prng_seed(&g->prng, s->seed, stream);
-    modules_push_field(L, "harness/script/generators/generator.lua", "driver");
+    modules_push_field(L, "harness/script/generators/generator_run.lua", "driver");
     lua_pushvalue(L, value);
     lua_pushinteger(L, s->scenario.world.clients);
     lua_pushvalue(L, value + 1);

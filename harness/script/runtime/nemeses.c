@@ -2,9 +2,6 @@
  * yield, and the wake-up resumes the coroutine. Each nemesis has its own stream of random numbers. */
 #include "harness/script/runtime/runtime.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "targets/target.h"
 
 #define RESUMES_AT_ONE_TIME_MAX 10000u
@@ -220,7 +217,7 @@ static int start_expectation(lua_State *L) {
     struct script *s = script_of(L);
     if (lua_type(L, TEXT) != LUA_TSTRING || lua_isnone(L, CONDITION))
         script_fail(L, "expect: write a text and a condition, as in expect(\"n1 leads\", cluster:leader() == 1)");
-    if (!s->nemeses.running) script_fail(L, "expect can only be called while a nemesis runs");
+    running_nemesis(L, "expect");
     bool waits = !lua_isnoneornil(L, WITHIN);
     if (waits && !lua_isfunction(L, CONDITION))
         script_fail(L, "expect: to wait for a condition, give it as a function: function() return ... end");
@@ -247,36 +244,6 @@ static int record_moment(lua_State *L) {
                     SCENARIO_MOMENTS_MAX);
     history_moment(s->history, lua_tostring(L, 1), lua_isnone(L, 2) || lua_toboolean(L, 2));
     return 0;
-}
-
-static int compare_strings(const void *a, const void *b) {
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-/* Pushes the names that are not NULL. They are sorted, because the order of moments depends on the linker. */
-static int push_names(lua_State *L, const char *function, const char *const *names, size_t size) {
-    if (script_of(L)->loaded) script_fail(L, "%s: can only be called while the scenario is being loaded", function);
-    const char **texts = lua_newuserdatauv(L, size * sizeof *texts, 0);
-    size_t count = 0;
-    for (size_t i = 0; i < size; i++)
-        if (names[i]) texts[count++] = names[i];
-    qsort(texts, count, sizeof *texts, compare_strings);
-    lua_createtable(L, (int)count, 0);
-    for (size_t i = 0; i < count; i++) {
-        lua_pushstring(L, texts[i]);
-        lua_rawseti(L, -2, (lua_Integer)i + 1);
-    }
-    return 1;
-}
-
-static int list_moments(lua_State *L) {
-    const struct script_options *o = script_of(L)->load.options;
-    return push_names(L, "moments", o->moments, o->moments_count);
-}
-
-static int list_messages(lua_State *L) {
-    const struct script_options *o = script_of(L)->load.options;
-    return push_names(L, "message_names", o->messages, o->messages_count);
 }
 
 static int finish_await(lua_State *L, int status, lua_KContext context) {
@@ -372,7 +339,6 @@ const luaL_Reg nemesis_core[] = {{"await", core_await},
                                  {"parts_waiting", core_parts_waiting},
                                  {NULL, NULL}};
 
-const luaL_Reg nemesis_globals[] = {{"sleep", nemesis_sleep},         {"now", nemesis_now},
-                                    {"spawn", nemesis_spawn},         {"expect", start_expectation},
-                                    {"sometimes", record_moment},     {"moments", list_moments},
-                                    {"message_names", list_messages}, {NULL, NULL}};
+const luaL_Reg nemesis_globals[] = {{"sleep", nemesis_sleep},     {"now", nemesis_now},
+                                    {"spawn", nemesis_spawn},     {"expect", start_expectation},
+                                    {"sometimes", record_moment}, {NULL, NULL}};

@@ -3,7 +3,6 @@
  * state is also freed as a whole. This matters because a hunt needs thousands of states a minute. */
 #include "harness/script/sandbox/sandbox.h"
 
-#include <stdlib.h>
 #include <sys/mman.h>
 
 #define SIZE_CLASS_STEP 16u

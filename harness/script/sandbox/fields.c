@@ -2,8 +2,6 @@
  * fields. Messages name the line of the constructor's call; for the scenario's table, they name the field's line. */
 #include "harness/script/sandbox/sandbox.h"
 
-#include <stdio.h>
-
 #include "base/lua_text.h"
 
 #define CHOICES_MAX 32

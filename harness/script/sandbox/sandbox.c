@@ -1,10 +1,8 @@
-/* Creates the Lua state of a script, and enforces its rules: a budget of instructions, errors that name file and line,
- * and no undeclared globals. */
+/* Creates the Lua state of a script, and enforces its rules: a budget of instructions, and errors that name file and
+ * line. */
 #include "harness/script/sandbox/sandbox.h"
 
 #include <lualib.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "base/clock.h"
 
@@ -168,10 +166,6 @@ void script_enter(struct script *s, struct prng *random) {
                 INSTRUCTIONS_PER_HOOK);
 }
 
-static int refuse_global_write(lua_State *L) {
-    script_fail(L, "assignment to undeclared global '%s'; declare it with local", text_of(L, 2));
-}
-
 static int read_unknown_field(lua_State *L) {
     const struct record_type *type = lua_touserdata(L, lua_upvalueindex(1));
     if (lua_type(L, 2) != LUA_TSTRING) return 0;
@@ -289,25 +283,11 @@ static void open_base_library(lua_State *L) {
     luaL_setfuncs(L, guarded, 0);
 }
 
-static int read_missing_global(lua_State *L) {
-    if (lua_type(L, 2) != LUA_TSTRING || !modules_find(L, lua_tostring(L, 2))) return mistakes_undeclared(L);
-    lua_pushvalue(L, 2);
-    lua_pushvalue(L, -2);
-    lua_rawset(L, 1);
-    return 1;
-}
-
 static int open_all_libraries(lua_State *L) {
-    static const luaL_Reg guards[] = {
-        {"__index", read_missing_global}, {"__newindex", refuse_global_write}, {NULL, NULL}};
     void (**open_globals)(lua_State *) = lua_touserdata(L, 1);
     open_base_library(L);
     sandbox_open_libraries(L);
     (*open_globals)(L);
-    lua_createtable(L, 0, 3);
-    luaL_setfuncs(L, guards, 0);
-    set_boolean(L, "__metatable", false);
-    lua_setmetatable(L, -2);
     lua_settop(L, 0);
     lua_gc(L, LUA_GCCOLLECT);
     lua_gc(L, LUA_GCINC, GC_PAUSE_PERCENT, 0, 0);

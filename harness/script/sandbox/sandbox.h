@@ -70,10 +70,7 @@ const char *text_of(lua_State *L, int at);
 /* Describes the value for an error message: "the string \"5s\"", "a function", "nothing". May push a value. */
 const char *describe_value(lua_State *L, int at);
 const char *script_keep(struct script *s, const char *text); /* returns a copy that lasts as long as the script */
-bool script_is_fault(lua_State *L, int at); /* allocates nothing, so it is safe outside of a protected call */
-/* Guards the library table on top, such as `partition`: a call of the table or an unknown member raises a hint. */
-void mistakes_guard(lua_State *L, const char *name);
-int mistakes_undeclared(lua_State *L);        /* raises the error for reading an undeclared global */
+bool script_is_fault(lua_State *L, int at);   /* allocates nothing, so it is safe outside of a protected call */
 void mistakes_remember_methods(lua_State *L); /* saves the method names of the top cluster object, for hints */
 /* Appends a hint to one of Lua's own error messages. Allocates nothing. */
 void mistakes_explain(char *text, size_t size);
@@ -85,6 +82,8 @@ struct value value_from_lua(lua_State *L, int at, struct history *h, const char 
 void value_to_lua(lua_State *L, const struct history *h, struct value v);
 void text_to_lua(lua_State *L, const struct history *h, uint32_t id); /* pushes nil for NO_STRING */
 void nodes_to_lua(lua_State *L, uint32_t mask);                       /* pushes a list of node numbers, from 1 */
+void append_top(lua_State *L);                      /* pops a value, and appends it to the list below it */
+void append_string(lua_State *L, const char *text); /* to the top list */
 /* Each sets a field of the top table. */
 void set_integer(lua_State *L, const char *field, lua_Integer value);
 void set_boolean(lua_State *L, const char *field, bool value);

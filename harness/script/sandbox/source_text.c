@@ -1,9 +1,6 @@
 /* Searches the text of a scenario for forbidden features, and for the faults that it names. */
 #include "harness/script/sandbox/sandbox.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "base/lua_text.h"
 
 int source_check(const char *name, struct bytes text, struct error *e) {

@@ -2,8 +2,6 @@
  * times, and sets of nodes. */
 #include "harness/script/sandbox/sandbox.h"
 
-#include "base/lua_schema.h"
-
 #include <math.h>
 
 #define LIST_ELEMENTS_MAX 10000
@@ -80,6 +78,15 @@ void value_to_lua(lua_State *L, const struct history *h, struct value v) {
     case VALUE_NIL: break;
     }
     lua_pushnil(L);
+}
+
+void append_top(lua_State *L) {
+    lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+}
+
+void append_string(lua_State *L, const char *text) {
+    lua_pushstring(L, text);
+    append_top(L);
 }
 
 void set_integer(lua_State *L, const char *field, lua_Integer value) {

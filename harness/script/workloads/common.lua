@@ -1,6 +1,6 @@
 -- Helpers for the workloads: options, leases, retries.
 local core = ...
-local run = core.import("harness/script/generators/generator.lua")
+local run = core.import("harness/script/generators/generator_run.lua")
 local common = { gen = run.gen, generator = run.generator }
 
 local COUNT_MAX = 1000000

@@ -45,8 +45,7 @@ enum gen_state {
     GEN_DONE,
     GEN_FAILED, /* the script failed, and the error argument holds the message */
 };
-struct gen_event { /* an invocation or a completion, for generators that react */
-    bool completion;
+struct gen_event { /* a completion, for generators that react */
     uint32_t client, process;
     uint16_t f;
     uint32_t key;

@@ -256,7 +256,6 @@ static int workload_take(struct generator *g, const struct gen_context *c, struc
 static int workload_update(struct generator *g, const struct gen_context *c, const struct gen_event *ev,
                            struct error *e) {
     struct workload *w = (struct workload *)g;
-    if (!ev->completion) return 0;
     struct client *client = &w->clients[ev->client];
     /* An open loop needs no pause, but drawing one shifts its later arrivals. Existing seeds depend on that. */
     if (!w->interval_ns || !w->config.fixed_arrivals)

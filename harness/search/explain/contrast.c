@@ -4,10 +4,8 @@
  * docs/guides/hunt.md. */
 #include "harness/search/explain/contrast.h"
 
-#include <stdlib.h>
 #include <sys/mman.h>
 
-#include "harness/replay/graph/graph.h"
 #include "reports/reports.h"
 
 enum {
@@ -207,8 +205,8 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
     char *text = x->end - x->first > 1 ? xformat("the first %u faults", x->end - x->first)
                                        : xformat("%s%s%s%s%s", history_text(c->h, f->name), *detail ? ", " : "", detail,
                                                  *f->parameters ? "; " : "", f->parameters);
-    json_object_update_new(o, json_pack("{s:f, s:o, s:o}", "time", (double)x->start_ns / 1e9, "end",
-                                        end_ns == UINT64_MAX ? json_null() : json_real((double)end_ns / 1e9), "text",
+    json_object_update_new(o, json_pack("{s:f, s:o, s:o}", "time", ns_to_seconds(x->start_ns), "end",
+                                        end_ns == UINT64_MAX ? json_null() : json_real(ns_to_seconds(end_ns)), "text",
                                         json_text(text)));
     free(text);
     return o;
@@ -224,7 +222,7 @@ static json_t *contrast_json(const struct contrast *c, uint32_t later_faults) {
     for (uint32_t i = 0; i < c->count; i++) outcomes[c->neighbours[i].outcome]++;
     return json_pack("{s:o, s:o, s:i, s:i, s:i, s:i, s:f, s:b}", "faults", faults, "together", together, "later_faults",
                      (int)later_faults, "failing", outcomes[FAILS], "passing", outcomes[PASSES], "not_counted",
-                     outcomes[NOT_COUNTED], "until", (double)c->options.time_ns / 1e9, "stopped_early",
+                     outcomes[NOT_COUNTED], "until", ns_to_seconds(c->options.time_ns), "stopped_early",
                      c->stopped_early);
 }
 

@@ -2,6 +2,7 @@
  * to its branch. From there it lacks some faults, or has another timing of the network and the disks, or both. */
 #pragma once
 
+#include "harness/replay/graph/graph.h"
 #include "harness/search/internal.h"
 
 #define NEIGHBOURS_MAX 160u

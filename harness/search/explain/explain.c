@@ -1,11 +1,6 @@
 /* Finds when a simulated run went wrong. It repeats the run up to some time, continues it with other seeds, and counts
  * how many continuations fail for the same cause. It samples more times where that count changes most. */
-#include "harness/search/internal.h"
-
-#include <stdlib.h>
-
 #include "base/clock.h"
-#include "harness/replay/graph/graph.h"
 #include "harness/search/explain/contrast.h"
 #include "reports/reports.h"
 
@@ -73,7 +68,7 @@ static const struct point *first_point_failing(const struct failure_curve *c, ui
 }
 
 static json_t *time_json(const struct point *p) {
-    return p ? json_real((double)p->time_ns / 1e9) : json_null();
+    return p ? json_real(ns_to_seconds(p->time_ns)) : json_null();
 }
 
 /* Returns the explanation as JSON. Measuring the failure curve may take up to `runs` runs. */
@@ -83,10 +78,7 @@ static json_t *build_explanation(const struct run_options *o, const struct run_r
                               .cause = r->cause,
                               .seeds = runs / POINTS_MAX > SEEDS_MAX ? SEEDS_MAX : (uint32_t)(runs / POINTS_MAX)};
     uint64_t failure_ns = graph_failure_ns(r, h);
-    c.options.rundb = NULL;
     c.options.report = false;
-    c.options.progress = NULL;
-    struct run_options repeated = c.options;
     if (c.seeds < SEEDS_MIN) c.seeds = SEEDS_MIN;
     /* End the continuations soon after the failure. Otherwise they would mostly show how often the bug occurs again
      * later. */
@@ -100,10 +92,10 @@ static json_t *build_explanation(const struct run_options *o, const struct run_r
         json_array_append_new(points, json_pack("{s:o, s:i}", "time", time_json(p), "failed", (int)p->failed));
     const struct point *certain = first_point_failing(&c, c.seeds);
     json_t *x = json_pack("{s:s, s:o, s:i, s:f, s:o, s:o, s:i, s:o}", "version", HARROW_VERSION, "why",
-                          json_text(r->why), "nodes", (int)(r->nodes + r->spares), "visible", (double)failure_ns / 1e9,
+                          json_text(r->why), "nodes", (int)(r->nodes + r->spares), "visible", ns_to_seconds(failure_ns),
                           "likely", time_json(first_point_failing(&c, (c.seeds + 1) / 2)), "certain",
                           time_json(certain), "seeds", (int)c.seeds, "curve", points);
-    story_write(&repeated, r, h, certain ? certain->time_ns : failure_ns, x);
+    story_write(*o, r, h, certain ? certain->time_ns : failure_ns, x);
     return x;
 }
 

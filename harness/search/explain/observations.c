@@ -5,7 +5,6 @@
  * acts on old news, which no log may show. */
 #include "harness/search/explain/contrast.h"
 
-#include <stdlib.h>
 #include <sys/mman.h>
 
 #define WINDOW_MIN_NS NS_PER_S /* a quick operation may depend on what arrived just before it */
@@ -27,17 +26,6 @@ void observations_free(struct observations *seen) {
     free(seen->late);
 }
 
-/* The final reads come after all faults, so they only reveal what went wrong in an earlier operation. */
-static uint32_t last_offending_op(const struct check_result *c, const struct history *h) {
-    uint32_t last = UINT32_MAX;
-    for (uint32_t i = 0; i < c->ops_count; i++) {
-        uint32_t op = c->ops[i];
-        if (h->final_phase[op] || (h->status[op] != OP_OK && h->status[op] != OP_FAIL)) continue;
-        if (last == UINT32_MAX || h->complete_ns[op] >= h->complete_ns[last]) last = op;
-    }
-    return last;
-}
-
 struct late_link {
     uint64_t packets, first_sent_ns, last_sent_ns, delay_max_ns;
 };
@@ -50,8 +38,9 @@ static void count_packet(struct late_link *l, const struct late_packet *p) {
 
 json_t *late_packets_json(const struct observations *seen, const struct run_result *r, const struct history *h) {
     struct late_link links[NODES_MAX][NODES_MAX] = {0};
-    uint32_t op = last_offending_op(run_deciding_check(r), h);
-    if (op == UINT32_MAX) return json_null();
+    /* The final reads come after all faults, so they only reveal what went wrong in an earlier operation. */
+    uint32_t op = graph_last_op(run_deciding_check(r), h, false);
+    if (op == GRAPH_NONE) return json_null();
     uint64_t until_ns = h->complete_ns[op], from_ns = until_ns > WINDOW_MIN_NS ? until_ns - WINDOW_MIN_NS : 0;
     if (h->invoke_ns[op] < from_ns) from_ns = h->invoke_ns[op];
     for (size_t i = 0; i < seen->late_count; i++) {
@@ -65,11 +54,11 @@ json_t *late_packets_json(const struct observations *seen, const struct run_resu
             if (!l->packets) continue;
             json_array_append_new(
                 list, json_pack("{s:i, s:i, s:I, s:f, s:f, s:f}", "from", from + 1, "to", to + 1, "packets",
-                                (json_int_t)l->packets, "first_sent", (double)l->first_sent_ns / 1e9, "last_sent",
-                                (double)l->last_sent_ns / 1e9, "delay", (double)l->delay_max_ns / 1e9));
+                                (json_int_t)l->packets, "first_sent", ns_to_seconds(l->first_sent_ns), "last_sent",
+                                ns_to_seconds(l->last_sent_ns), "delay", ns_to_seconds(l->delay_max_ns)));
         }
     }
-    return json_pack("{s:f, s:f, s:o}", "time", (double)from_ns / 1e9, "end", (double)until_ns / 1e9, "links", list);
+    return json_pack("{s:f, s:f, s:o}", "time", ns_to_seconds(from_ns), "end", ns_to_seconds(until_ns), "links", list);
 }
 
 enum { LINES_SHOWN = 8 };
@@ -141,7 +130,7 @@ static int compare_scores(const void *a, const void *b) {
 }
 
 static json_t *candidate_json(const struct candidate *k) {
-    return json_pack("{s:f, s:i, s:o, s:o, s:i, s:i, s:i}", "time", (double)k->line->time_ns / 1e9, "node",
+    return json_pack("{s:f, s:i, s:o, s:o, s:i, s:i, s:i}", "time", ns_to_seconds(k->line->time_ns), "node",
                      k->line->node + 1, "program", json_text_or_null(k->line->program), "text",
                      json_text(k->line->text), "repeats", (int)k->repeats, "failing", (int)k->runs[FAILS], "passing",
                      (int)k->runs[PASSES]);

@@ -1,36 +1,16 @@
 /* Writes the story of a failure as JSON: the steps that it depended on, the last faults, and the end of the trace. */
-#include "base/json.h"
 #include "harness/search/internal.h"
-
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "harness/replay/graph/graph.h"
 
 #define LOOK_BACK_NS (15 * NS_PER_S) /* in a run with too many events to record them all */
-enum { WHOLE_RUN_EVENTS_MAX = 300000, TRACE_LINES = 60, FAULTS_SHOWN = 6, FINDINGS_MAX = 6 };
+enum { WHOLE_RUN_EVENTS_MAX = 300000, FAULTS_SHOWN = 6, FINDINGS_MAX = 6 };
 
 struct story {
     struct graph *graph;
     const struct history *history;
     uint32_t failure; /* the step in which it showed */
-    char trace[TRACE_LINES][200];
 };
-
-static void on_note(void *ctx, const struct trace_note *n) {
-    graph_on_note(((struct story *)ctx)->graph, n);
-}
-
-static void on_line(void *ctx, const char *line) {
-    struct story *s = ctx;
-    uint64_t number = s->graph->lines;
-    graph_on_line(s->graph, line);
-    if (s->graph->lines > number) snprintf(s->trace[number % TRACE_LINES], sizeof *s->trace, "%s", line);
-}
-
-static double to_seconds(uint64_t ns) {
-    return (double)ns / 1e9;
-}
 
 static json_t *description(const struct story *s, uint32_t step,
                            void (*describe)(const struct graph *, const struct history *, uint32_t, struct buffer *)) {
@@ -45,8 +25,8 @@ static json_t *step_json(const struct story *s, uint32_t i) {
     const struct graph_step *step = &s->graph->steps[i];
     const struct graph_state *after = &step->state;
     json_t *o =
-        json_pack("{s:f, s:i, s:I, s:o, s:o, s:o, s:b, s:b}", "time", to_seconds(step->time_ns), "node", step->node + 1,
-                  "line", (json_int_t)step->line, "text", description(s, i, describe_input), "effects",
+        json_pack("{s:f, s:i, s:I, s:o, s:o, s:o, s:b, s:b}", "time", ns_to_seconds(step->time_ns), "node",
+                  step->node + 1, "line", (json_int_t)step->line, "text", description(s, i, describe_input), "effects",
                   description(s, i, describe_effects), "remarks", description(s, i, describe_remarks), "down",
                   step->input == INPUT_DOWN, "offending", i == s->failure);
     if (step->peer != NODE_NONE) json_object_set_new(o, "from", json_integer(step->peer + 1));
@@ -61,6 +41,14 @@ static json_t *step_json(const struct story *s, uint32_t i) {
     return o;
 }
 
+static void insert_by_time(json_t *list, json_t *item) {
+    size_t at = 0;
+    while (at < json_array_size(list) &&
+           json_number_at(json_array_get(list, at), "time") < json_number_at(item, "time"))
+        at++;
+    json_array_insert_new(list, at, item);
+}
+
 /* Sums the story up with the step in which the failure showed, and the closest causes that have remarks. */
 static void add_finding(json_t *findings, const json_t *step) {
     const char *effects = json_string_at(step, "effects");
@@ -70,13 +58,8 @@ static void add_finding(json_t *findings, const json_t *step) {
     if (json_true_at(step, "down")) return; /* the steps that wrote have the same remark */
     char *text = xformat("%s%s%s%s%s%s.", showed ? "Where it showed: " : "", json_string_at(step, "text"),
                          *effects ? " \u2192 " : "", effects, *remarks ? ". Note: " : "", remarks);
-    size_t at = 0;
-    while (at < json_array_size(findings) && json_real_value(json_object_get(json_array_get(findings, at), "time")) <
-                                                 json_real_value(json_object_get(step, "time")))
-        at++;
-    json_array_insert_new(findings, at,
-                          json_pack("{s:o, s:O, s:O}", "text", json_text(text), "time", json_object_get(step, "time"),
-                                    "node", json_object_get(step, "node")));
+    insert_by_time(findings, json_pack("{s:o, s:O, s:O}", "text", json_text(text), "time",
+                                       json_object_get(step, "time"), "node", json_object_get(step, "node")));
     free(text);
 }
 
@@ -91,18 +74,14 @@ static void add_causes(const struct story *s, const struct causes *c, json_t *st
         json_array_insert_new(steps, at, step);
     }
     json_object_set_new(explanation, "findings", findings);
-    json_object_set_new(explanation, "recorded_from", json_real(to_seconds(s->graph->from_ns)));
+    json_object_set_new(explanation, "recorded_from", json_real(ns_to_seconds(s->graph->from_ns)));
 }
 
 static void insert_fault(json_t *steps, const struct history *h, const struct fault_record *f, uint64_t time_ns,
                          const char *verb) {
-    size_t at = 0;
-    while (at < json_array_size(steps) &&
-           json_real_value(json_object_get(json_array_get(steps, at), "time")) < to_seconds(time_ns))
-        at++;
     const char *detail = history_text(h, f->detail);
     char *text = xformat("fault %s: %s%s%s", verb, history_text(h, f->name), *detail ? ", " : "", detail);
-    json_array_insert_new(steps, at, json_pack("{s:f, s:o}", "time", to_seconds(time_ns), "text", json_text(text)));
+    insert_by_time(steps, json_pack("{s:f, s:o}", "time", ns_to_seconds(time_ns), "text", json_text(text)));
     free(text);
 }
 
@@ -119,25 +98,16 @@ static void insert_faults(json_t *steps, const struct history *h, uint64_t certa
     }
 }
 
-static void record_steps(struct story *s, struct run_options o) {
-    struct run_result result;
-    o.observers.trace = on_line;
-    o.observers.note = on_note;
-    o.observers.trace_ctx = s;
-    o.observers.interrupts = &interrupt_at_once;
-    run_once(&o, &result, &(struct error){""});
-    run_result_free(&result);
-}
-
-void story_write(const struct run_options *o, const struct run_result *failure, const struct history *h,
-                 uint64_t certain_ns, json_t *explanation) {
+void story_write(struct run_options o, const struct run_result *failure, const struct history *h, uint64_t certain_ns,
+                 json_t *explanation) {
     const struct check_result *check = run_deciding_check(failure);
     uint64_t failure_ns = graph_failure_ns(failure, h);
-    const struct target *target = target_of(o->target);
+    const struct target *target = target_of(o.target);
     bool whole = failure->events <= WHOLE_RUN_EVENTS_MAX || certain_ns < LOOK_BACK_NS || target->routed;
     struct story s = {.graph = graph_new(whole ? 0 : certain_ns - LOOK_BACK_NS, failure_ns), .history = h};
     s.graph->opaque = target->routed;
-    if (!interrupt_count && (target->runs_in_process || target->routed)) record_steps(&s, *o);
+    o.observers.interrupts = &interrupt_at_once;
+    if (!interrupt_count && (target->runs_in_process || target->routed)) graph_record(s.graph, &o);
     if (interrupt_count) { /* the last step of a run that was cut short is not the failure */
         graph_free(s.graph);
         s.graph = graph_new(0, failure_ns);
@@ -149,9 +119,9 @@ void story_write(const struct run_options *o, const struct run_result *failure, 
     json_t *steps = json_array(), *trace = json_array();
     add_causes(&s, &causes, steps, explanation);
     insert_faults(steps, h, certain_ns ? certain_ns : failure_ns, failure_ns);
-    uint64_t lines = s.graph->lines, first = lines > TRACE_LINES ? lines - TRACE_LINES : 0;
+    uint64_t lines = s.graph->lines, first = lines > GRAPH_LINES ? lines - GRAPH_LINES : 0;
     for (uint64_t line = first; line < lines; line++)
-        json_array_append_new(trace, json_text(s.trace[line % TRACE_LINES]));
+        json_array_append_new(trace, json_text(s.graph->last_lines[line % GRAPH_LINES]));
     json_object_set_new(explanation, "steps", steps);
     json_object_set_new(explanation, "trace",
                         json_pack("{s:I, s:o}", "first_line", (json_int_t)first + 1, "lines", trace));

@@ -1,9 +1,6 @@
 /* Connects a hunt with harness/coverage: opens its journal, lets it watch the runs, and saves the result. */
 #include "harness/search/hunt/hunt.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "base/file.h"
 #include "harness/coverage/coverage.h"
 #include "reports/coverage.h"

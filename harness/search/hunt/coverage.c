@@ -3,8 +3,6 @@
 #include "harness/search/hunt/hunt.h"
 
 #include <stdatomic.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 
 #include "base/lua_bundle.h"

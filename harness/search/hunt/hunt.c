@@ -2,8 +2,6 @@
  * each of Maelstrom's workloads first shows which one to hunt with. */
 #include "harness/search/hunt/hunt.h"
 
-#include <stdlib.h>
-
 #include "harness/coverage/coverage.h"
 #include "reports/progress.h"
 

@@ -1,8 +1,6 @@
 /* Defines the edits of a plan. Every removal or simplification makes progress, so that shrinking terminates. */
 #include "harness/search/internal.h"
 
-#include <stdlib.h>
-
 #define DECISECOND_NS (NS_PER_S / 10)
 #define PARTS_MAX 64u /* a long list is split into at most this many parts */
 

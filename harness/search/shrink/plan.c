@@ -1,9 +1,6 @@
 /* Records a plan: the faults and operations of a run, as lists that can be edited and run again. */
 #include "harness/search/internal.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #define MESSAGES_MAX 200u /* each message becomes a fault, and at most FAULTS_MAX faults can be active */
 
 /* Returns true if this check of the scenario may depend on when operations ran, and not only on their results. */
@@ -171,19 +168,14 @@ static void add_message_fault(void *ctx, const struct trace_note *n) {
     }
 }
 
-static void ignore_line(void *ctx, const char *line) {
-}
-
 bool plan_split_message_faults(struct plan *p) {
     if (!target_of(p->origin->options.target)->runs_in_process) return false;
     struct message_search x = {.plan = p};
     struct buffer text = {0};
-    struct run_result result;
     struct run_options o = plan_write(p, &text);
-    o.observers.trace = ignore_line;
     o.observers.note = add_message_fault;
     o.observers.trace_ctx = &x;
-    bool named = run_once(&o, &result, &(struct error){""}) == 0 && x.named.count && x.named.count <= MESSAGES_MAX;
+    bool named = run_once(&o, NULL, NULL) == 0 && x.named.count && x.named.count <= MESSAGES_MAX;
     for (uint32_t i = 0; i < p->events_count; i++) {
         ARRAY_ROOM(x.named.events, x.named.count, x.named.capacity);
         if (!hits_random_messages(&p->events[i])) x.named.events[x.named.count++] = p->events[i];
@@ -194,7 +186,6 @@ bool plan_split_message_faults(struct plan *p) {
         p->events_count = (uint32_t)x.named.count;
         plan_sort(p);
     }
-    run_result_free(&result);
     buffer_free(&text);
     map64_free(&x.seen);
     return named;

@@ -2,8 +2,6 @@
  * scenario and replaces some of its fields. */
 #include "harness/search/internal.h"
 
-#include <stdlib.h>
-
 #include "base/lua_bundle.h"
 
 #define ORIGINAL_BEGIN "local scenario = (function()\n"

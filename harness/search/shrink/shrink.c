@@ -5,9 +5,6 @@
  * wins, effort is counted in runs, and the checks count work instead of time. */
 #include "harness/search/internal.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "base/clock.h"
 #include "checkers/work_clock.h"
 

@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <libgen.h>
 #include <math.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #define FILE_FORMAT 3 /* the version of the baseline file; files of version 1 have no "format" key */

@@ -5,7 +5,6 @@
 #include <fnmatch.h>
 #include <fts.h>
 #include <stdatomic.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 

@@ -3,7 +3,6 @@
 #include "harness/search/suite/suite.h"
 
 #include <math.h>
-#include <stdlib.h>
 
 #include "reports/reports.h"
 

@@ -9,8 +9,6 @@
  * That of the suite has `runs` (their number), `notes` and `problem`. */
 #include "harness/search/suite/suite.h"
 
-#include <stdlib.h>
-
 #include "reports/reports.h"
 
 #define UNKNOWN_SHOWN_MAX 3u

@@ -35,10 +35,7 @@ static int steady_take(struct generator *g, const struct gen_context *c, struct 
 static int steady_update(struct generator *g, const struct gen_context *c, const struct gen_event *ev,
                          struct error *e) {
     struct steady *s = (struct steady *)g;
-    if (ev->completion)
-        s->completions++;
-    else
-        s->invocations++;
+    s->completions++;
     return 0;
 }
 

@@ -9,7 +9,7 @@ extern const struct world_maker fakes;
 struct steady { /* one operation every `every_ns` (0: as soon as a client is free), at most `limit` */
     struct generator base;
     uint64_t every_ns;
-    uint32_t limit, issued, invocations, completions;
+    uint32_t limit, issued, completions;
     uint16_t f;
     bool fails, picks_busy;
     uint32_t asked_with_none_free;

@@ -16,7 +16,7 @@ static void completions_are_taken_before_invocations_of_the_same_instant(void **
     assert_int_equal(b.fake->submits_before_completions, 0);
     assert_int_equal(b.fake->open_max, 8);
     assert_true(b.r->history->count >= 8 * 99);
-    assert_int_equal(g.invocations, b.r->history->count);
+    assert_int_equal(g.issued, b.r->history->count);
     bench_free(&b);
 }
 

@@ -50,12 +50,8 @@ static void run_free(struct run *r) {
 
 /* What a store of registers would answer. */
 static struct gen_event answer(struct run *r, const struct gen_op *op, enum op_status status) {
-    struct gen_event ev = {.completion = true,
-                           .client = op->client,
-                           .process = r->process[op->client],
-                           .f = op->f,
-                           .key = op->key,
-                           .status = status};
+    struct gen_event ev = {
+        .client = op->client, .process = r->process[op->client], .f = op->f, .key = op->key, .status = status};
     struct value *held = op->key < 1000 ? &r->kv[op->key] : &r->kv[0];
     if (op->f == OP_CAS) {
         r->cas_count++;
@@ -98,8 +94,6 @@ static void issue(struct run *r, uint64_t latency_ns) {
     r->busy[op.client] = 1;
     r->c.free_clients--;
     r->ends_ns[op.client] = r->c.now_ns + latency_ns;
-    struct gen_event ev = {.client = op.client, .process = r->process[op.client], .f = op.f, .key = op.key};
-    if (r->g->ops->update) assert_int_equal(r->g->ops->update(r->g, &r->c, &ev, &r->e), 0);
 }
 
 /* Runs until that time or the end of the generator. Every operation takes latency_ns. Returns the last state. */

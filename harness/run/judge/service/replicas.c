@@ -59,11 +59,10 @@ static void find_vacancies(struct vacancies *v, const struct period *p) {
 void judge_new_leader(const struct service_record *s, const struct service_check *k, struct check_result *out) {
     if (!has_leaders(s->history, out)) return;
     size_t count;
-    struct vacancies v = {0};
-    struct leadership *leaders = leaderships_of(s->history, &v.leaders_count);
+    struct leadership *leaders = xmalloc(s->history->samples_count * sizeof *leaders);
+    struct vacancies v = {leaders, leaderships_of(s->history, leaders)};
     struct period *periods = periods_of(s, s->end_ns, &count);
-    v.leaders = leaders;
-    for (size_t i = 0; i < count && leaders; i++)
+    for (size_t i = 0; i < count && v.leaders_count; i++)
         if (periods[i].healthy) find_vacancies(&v, &periods[i]);
     if (v.longest_ns > k->limit_ns) {
         service_result(out, VERDICT_INVALID,

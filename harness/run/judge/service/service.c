@@ -2,24 +2,26 @@
  * period lasts between two starts or ends of faults, and says which nodes can work together. */
 #include "harness/run/judge/service/internal.h"
 
-#include <stdarg.h>
 #include <stdlib.h>
 
 #include "history/member_samples.h"
 
 #define FAILOVER_DEFAULT_NS (5 * NS_PER_S) /* used if the target file does not set `failover` */
 
-static service_function *const judges[SERVICE_KINDS] = {
-    [SERVICE_NEW_LEADER] = judge_new_leader,
-    [SERVICE_STABLE_LEADER] = judge_stable_leader,
-    [SERVICE_MAJORITY_SERVES] = judge_majority_serves,
-    [SERVICE_MINORITY_REFUSES] = judge_minority_refuses,
-    [SERVICE_LAG] = judge_lag,
-    [SERVICE_CATCHES_UP] = judge_catches_up,
-    [SERVICE_LATENCY] = judge_latency,
-    [SERVICE_THROUGHPUT] = judge_throughput,
-    [SERVICE_SUCCESS] = judge_success,
-    [SERVICE_MESSAGES] = judge_messages,
+static const struct {
+    service_function *judge;
+    const char *anomaly;
+} kinds[SERVICE_KINDS] = {
+    [SERVICE_NEW_LEADER] = {judge_new_leader, "no new leader was elected in time"},
+    [SERVICE_STABLE_LEADER] = {judge_stable_leader, "the leader changed without need"},
+    [SERVICE_MAJORITY_SERVES] = {judge_majority_serves, "a healthy majority did not serve"},
+    [SERVICE_MINORITY_REFUSES] = {judge_minority_refuses, "a minority acknowledged a write"},
+    [SERVICE_LAG] = {judge_lag, "a replica lagged too far behind"},
+    [SERVICE_CATCHES_UP] = {judge_catches_up, "a replica did not catch up in time"},
+    [SERVICE_LATENCY] = {judge_latency, TOO_SLOW},
+    [SERVICE_THROUGHPUT] = {judge_throughput, "the throughput was too low"},
+    [SERVICE_SUCCESS] = {judge_success, "too many operations failed"},
+    [SERVICE_MESSAGES] = {judge_messages, "the nodes sent too many messages"},
 };
 
 void service_result(struct check_result *out, enum verdict verdict, const char *format, ...) {
@@ -54,7 +56,8 @@ void service_judge(const struct service_record *s, const struct service_check *k
         limited.limit_ns = s->failover_ns ? s->failover_ns : FAILOVER_DEFAULT_NS;
         if (k->kind == SERVICE_MAJORITY_SERVES) limited.limit_ns += s->retry_ns;
     }
-    judges[k->kind](s, &limited, out);
+    kinds[k->kind].judge(s, &limited, out);
+    if (out->verdict == VERDICT_INVALID) result_anomaly(out, "%s", kinds[k->kind].anomaly);
 }
 
 /* Returns the mask of the endpoints that have a link to or from the node in `links`. */

@@ -7,8 +7,10 @@
 
 #include "harness/script/script.h"
 
+#define TOO_SLOW "operations took too long" /* the anomaly of `latency` */
+
 static inline double seconds(uint64_t ns) {
-    return (double)ns / 1e9;
+    return ns_to_seconds(ns);
 }
 
 /* A request is an operation, or one transaction of a recipe. */
