@@ -25,10 +25,12 @@ local function round_number(n) return ({ 1, 2, 5 })[n % 3 + 1] * 10.0 ^ (n // 3)
 local function logarithmic(low, high, format)
   local a = { log = true, low = low / 1.6, high = high * 1.6, ticks = {} }
   local decades = math.log(a.high / a.low, 10)
-  local step = decades > TICKS_MAX and 6 or decades > 2.2 and 3 or 1
-  for n = 3 * math.floor(math.log(a.low, 10)), 3 * math.ceil(math.log(a.high, 10)), step do
-    local value = round_number(n)
-    if value >= a.low and value <= a.high then table.insert(a.ticks, { value, format(value) }) end
+  local factors = decades > 3.4 and { 1 } or decades > 2.2 and { 1, 3 } or { 1, 2, 5 }
+  for decade = math.floor(math.log(a.low, 10)), math.log(a.high, 10), decades > TICKS_MAX and 2 or 1 do
+    for _, factor in ipairs(factors) do
+      local value = factor * 10.0 ^ decade
+      if value >= a.low and value <= a.high then table.insert(a.ticks, { value, format(value) }) end
+    end
   end
   return a
 end

@@ -1,5 +1,5 @@
 /* Compares several targets under the same scenario and seeds. measure_run reduces a run to figures. The other functions
- * give their statistics over all runs, draw conclusions, and write the pages of comparisons, sweeps and tradeoffs.
+ * give their statistics over all runs. The modules in compare/ draw conclusions from those, and write the pages.
  *
  * Only the main phase after the warm-up is measured. An operation is committed if it was answered. All figures come
  * from the history and the world's counters, so in the simulator a seed always gives the same, except CPU time. */
@@ -54,8 +54,6 @@ enum measure {
 /* The operations whose parts are averaged: all, or those whose latency is near the median or the p99. */
 enum parts_band { BAND_ALL, BAND_P50, BAND_P99, BAND_WRITE_P50, BAND_READ_P50, PARTS_BANDS };
 
-#define LATENCY_UNSUPPORTED_NOTE "A percentile with * rests on fewer than 20 operations."
-#define LATENCY_AT_LEAST_NOTE "A figure with + is a lower bound: it counts operations that got no answer."
 struct percentile {
     uint64_t ns;
     bool at_least; /* it rests on operations that got no answer */
@@ -145,9 +143,7 @@ static inline uint32_t compare_not_valid(const struct compared_target *t) { /* s
 #define COMPARE_TARGETS_MAX 16u
 struct comparison { /* all borrowed */
     const char *scenario, *doc, *world, *command;
-    bool simulated_time; /* of all targets */
-    bool two_worlds;     /* each target has two neighbouring columns, one for each world */
-    const struct compared_target *targets;
+    const struct compared_target *targets; /* with two worlds, each is there twice in a row */
     uint32_t targets_count;
 };
 
@@ -160,6 +156,7 @@ struct compare_row {      /* one figure to compare the targets by */
 };
 #define KEY_FIGURES 4u /* the figures that baselines and trends track */
 struct compare_row compare_key_figure(size_t number);
+struct compare_row compare_row_of(enum measure measure);
 /* Returns the figures that some run of these comparisons has, in the order of the table. The caller frees them. */
 struct compare_row *compare_rows(const struct comparison *all, size_t all_count, uint32_t *count);
 double compare_value(const struct compare_row *row, const struct measured *m); /* NAN if the run lacks this figure */
@@ -175,6 +172,9 @@ struct spread compare_spread(const struct compare_row *row, const struct compare
 /* Returns the confidence, from 0 to 1, of the interval for this many runs. It leaves out *trimmed runs at each end. */
 double median_confidence(uint32_t runs, uint32_t *trimmed);
 
+/* Returns the figure of each run that has it. The caller frees the array. */
+double *compare_values(const struct compare_row *row, const struct compared_target *t, uint32_t *count);
+
 #define RANK_VALUES_MIN 8u /* in each sample; with fewer, rank_distance errs towards "no difference" */
 /* Returns the z-score of a rank test: by how many standard deviations the values of `a` rank above those of `b`. */
 double rank_distance(const double *a, uint32_t a_count, const double *b, uint32_t b_count);
@@ -183,16 +183,6 @@ double rank_distance(const double *a, uint32_t a_count, const double *b, uint32_
 const char *figure_text(double value); /* at least three significant digits; "-" for NAN */
 const char *compare_marks(const struct compare_row *row, const struct compared_target *t); /* '+' and '*', of any run */
 const char *compare_row_label(const struct compare_row *row);
-const char *compare_verdicts(const struct compared_target *t); /* "19 valid, 1 invalid" */
-const char *compare_conclusions(const struct comparison *c);   /* one on each line */
-
-/* compare_method.c. All runs must be done. */
-void compare_print_method(const struct comparison *c, struct buffer *out);
-void compare_print_remarks(const struct comparison *c, struct buffer *out); /* where targets differ from their papers */
-const char *compare_setting(const struct comparison *c, uint32_t target, enum compared_setting which);
-/* Returns "0.3 s for raft, 1 s for etcd", or NULL if the targets in the mask that have the setting agree. */
-const char *compare_differing(const struct comparison *c, enum compared_setting which, uint32_t targets);
-const char *compare_names(const struct comparison *c, uint32_t targets); /* lists those in the mask */
 
 #define AGREEMENT_PERCENT 20u /* two medians agree if the greater exceeds the smaller by at most this */
 #define AGREEMENT_FIGURES 4u  /* p50, p99, failover and messages */
@@ -213,89 +203,3 @@ struct agreement { /* of the two worlds of a comparison */
     uint32_t reversals_count;
 };
 void compare_agreement(const struct comparison *c, struct agreement *out);
-
-/* Writes FOLDER/compare.html, and its plots with their scripts and data. If plots are missing, it sets `warning` and
- * still returns 0. Returns -1 if the page cannot be written. */
-int compare_write_page(const struct comparison *c, const char *folder, struct error *warning, struct error *e);
-
-/* A sweep is a grid of comparisons: the same scenario, targets and seeds for each value of one or two parameters. The
- * first parameter is the x axis of the plots. Each value of the second has its own plots, called a panel. */
-#define SWEEP_AXES_MAX 2u
-#define SWEEP_VALUES_MAX 40u
-#define SWEEP_PANELS_MAX 12u
-
-struct sweep_axis {
-    const char *name;
-    const char *values[SWEEP_VALUES_MAX]; /* as for --set */
-    double numbers[SWEEP_VALUES_MAX];     /* ascending; the positions 0, 1, ... if the values are not `numeric` */
-    uint32_t count;
-    bool numeric;
-    bool is_load; /* the parameter is the rate or the number of clients, so the curves can have a knee */
-};
-struct sweep { /* all borrowed */
-    struct sweep_axis axes[SWEEP_AXES_MAX];
-    uint32_t axes_count;             /* 0 for a plain comparison, which has one point */
-    const struct comparison *points; /* panel after panel */
-    uint32_t points_count;
-    const char *command;
-    const char *method; /* sentences about the settings that harrow chose, one on each line */
-};
-static inline uint32_t sweep_panels(const struct sweep *s) {
-    return s->axes_count == 2 ? s->axes[1].count : 1;
-}
-static inline const struct comparison *sweep_point(const struct sweep *s, uint32_t panel, uint32_t value) {
-    return &s->points[panel * s->axes[0].count + value];
-}
-
-bool sweep_overloaded(const struct compared_target *t); /* in at least half of the runs */
-
-struct knee {        /* the point with the highest ratio of throughput to median latency */
-    bool found;      /* false if the curve does not bend, or if the target is overloaded from the start */
-    bool by_clients; /* the number of clients, not the target, limits the throughput */
-    uint32_t point;  /* the index of a value of the first axis */
-    double throughput, latency_ms;
-    double most; /* the highest throughput of all points; also set without a knee */
-};
-struct knee sweep_knee(const struct sweep *s, uint32_t panel, uint32_t target);
-
-struct compare_row *sweep_rows(const struct sweep *s, uint32_t *count); /* those of compare_rows that say something */
-bool sweep_is_key_figure(const struct compare_row *row);                /* it gets a table */
-const char *sweep_panel_name(const struct sweep *s, uint32_t panel);    /* "nodes=3"; "" if there is one axis */
-const char *sweep_mark(const struct compared_target *t); /* "!" if a run is not valid, "*" if overloaded, else " " */
-const char *sweep_knee_text(const struct sweep *s, uint32_t panel, uint32_t target);
-/* Like compare_write_page. */
-int sweep_write_page(const struct sweep *s, const char *folder, struct error *warning, struct error *e);
-
-/* Tradeoffs are the questions that one asks when choosing a protocol. A few figures from comparisons answer each. */
-enum { EVIDENCE_MAX = 4, EVIDENCE_SETS_MAX = 5 };
-
-struct tradeoff_evidence {      /* one figure of one comparison */
-    const char *label, *metric; /* `metric` is as in struct compare_row; a latency is that of all operations */
-    const char *scenario;       /* a shipped one */
-    const char *sets[EVIDENCE_SETS_MAX][2]; /* as for --set: name and value */
-    const char *change; /* if set, the answer also gives the ratio to the evidence before, after these words */
-    bool unranked;      /* the figure is shown without a sentence */
-    uint32_t warmup_s;  /* 0: leave out only the start */
-};
-struct tradeoff_question {
-    const char *topic, *text, *method;
-    bool with_session_reads; /* also measures the protocols' settings for sequential reads */
-    struct tradeoff_evidence evidence[EVIDENCE_MAX];
-};
-
-struct tradeoff {
-    const struct tradeoff_question *question;
-    /* One for each evidence, and NULL after the last. The protocols come first among the targets. Any further targets
-     * promise less, so they are shown but not ranked. */
-    const struct comparison *comparisons[EVIDENCE_MAX + 1];
-};
-struct tradeoffs { /* all borrowed */
-    const struct tradeoff *answers;
-    uint32_t answers_count, protocols_count;
-    const char *command;
-};
-
-const char *tradeoffs_remarks(const struct tradeoffs *t);
-const char *tradeoffs_answer(const struct tradeoffs *t, const struct tradeoff *a); /* sentences, one on each line */
-const char *tradeoffs_title(const struct tradeoff *a, size_t evidence);            /* its label and unit */
-int tradeoffs_write_page(const struct tradeoffs *t, const char *folder, struct error *e); /* FOLDER/tradeoffs.html */

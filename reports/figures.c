@@ -219,14 +219,3 @@ const char *compare_row_label(const struct compare_row *row) {
     return text_printf("%s%s%s %s, %s", text_or(row->operation, "latency"), *row->region ? " in " : "", row->region,
                        row->label, row->unit);
 }
-
-const char *compare_verdicts(const struct compared_target *t) {
-    const struct {
-        uint32_t count;
-        const char *name;
-    } parts[] = {{t->valid, "valid"}, {t->invalid, "invalid"}, {t->unknown, "unknown"}, {t->broken, "broken"}};
-    const char *text = "";
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
-        if (parts[i].count) text = text_printf("%s%s%u %s", text, *text ? ", " : "", parts[i].count, parts[i].name);
-    return text_or(text, "no run");
-}

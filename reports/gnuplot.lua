@@ -73,19 +73,18 @@ local function data_of(series)
 end
 
 local function curves_of(chart, series, index)
-  local style = (series.style or index) - 1
-  local curves = {
+  local curves = list.present {
     chart.bands and "1:3:4 with filledcurves fs transparent solid 0.2 noborder $colour notitle",
     not chart.scattered and '1:2 with lines lw 1.8 dt $dashes $colour title "$name"',
-    chart.markers and "1:($5 ? NaN : $2) with points pt 7 ps 0.6 $colour notitle",
-    chart.markers and "1:($5 ? $2 : NaN) with points pt 6 ps 0.6 $colour notitle",
-    chart.markers and "1:($6 ? $2 : NaN) with points pt 6 ps 1.9 $colour notitle",
+    chart.markers and "1:($5 > 0 ? NaN : $2) with points pt 7 ps 0.6 $colour notitle",
+    chart.markers and "1:($5 > 0 ? $2 : NaN) with points pt 6 ps 0.6 $colour notitle",
+    chart.markers and "1:($6 > 0 ? $2 : NaN) with points pt 6 ps 1.9 $colour notitle",
   }
   return table.concat(list.map(curves, function(curve)
-    return curve and ('"%s.dat" index %d using '):format(chart.name, index - 1) .. curve:gsub("$(%a+)", {
+    return ('"%s.dat" index %d using '):format(chart.name, index - 1) .. curve:gsub("$(%a+)", {
       name = gnuplot.label(series.name),
-      dashes = DASHES[style % #DASHES + 1],
-      colour = ('lc rgb "%s"'):format(gnuplot.colour("curve" .. style % COLOURS)),
+      dashes = DASHES[(index - 1) % #DASHES + 1],
+      colour = ('lc rgb "%s"'):format(gnuplot.colour("curve" .. ((series.colour or index) - 1) % COLOURS)),
     })
   end), ", \\\n     ")
 end

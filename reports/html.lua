@@ -27,11 +27,7 @@ local function append(out, child)
   if getmetatable(child) == Markup then
     out[#out + 1] = child.text
   elseif type(child) == "table" then
-    local last = 0 -- the length operator may stop at a nil
-    for key in pairs(child) do
-      if math.type(key) and key > last then last = key end
-    end
-    for i = 1, last do append(out, child[i]) end
+    for _, item in ipairs(list.present(child)) do append(out, item) end
   elseif child then
     out[#out + 1] = native.escape(tostring(child), TEXT_BYTES_MAX)
   end

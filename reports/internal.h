@@ -163,6 +163,10 @@ uint64_t latencies_up_to(const struct latencies *l, uint64_t ns);     /* counts 
 uint64_t latencies_at_rank(const struct latencies *l, uint64_t rank); /* from 1 to l->count */
 struct percentile latencies_percentile(const struct latencies *l, uint32_t permille);
 
+/* hdr_log.c. `sorted` has at least one latency; `tag` may be "". */
+void hdr_print_header(struct buffer *out, int64_t start_s);
+void hdr_print_interval(struct buffer *out, const char *tag, struct span when, const uint64_t *sorted, size_t count);
+
 /* latency_caveats.c */
 uint64_t report_main_ns(const struct report_input *in);
 bool latency_is_supported(uint64_t operations, uint32_t permille);
@@ -301,54 +305,6 @@ struct failover *failovers_find(const struct measure_input *in); /* one for each
 /* A leader that only begins another term is not new, unless it has restarted. */
 bool sample_is_new_leader(const struct history *h, const struct sample *s);
 
-/* measure.c, latency_parts.c and figures.c */
+/* measure.c and latency_parts.c */
 bool measure_is_committed(const struct measure_input *in, uint32_t op); /* answered, and in the measured time */
 void measure_parts(const struct measure_input *in, struct measured *out);
-/* Returns the median over the target's runs, in ms, or NAN. */
-double compare_part(const struct compared_target *t, enum parts_band band, enum latency_part part);
-/* Returns where `slow` spends more time than `fast`, such as "waiting for disks (2.10 ms against 1.05)". Returns NULL
- * if the parts are unknown, or if their sum is not greater. The text is temporary. */
-const char *compare_cause(const struct compared_target *slow, const struct compared_target *fast, enum parts_band band);
-
-struct compare_row compare_row_of(enum measure measure);
-double *compare_values(const struct compare_row *row, const struct compared_target *t,
-                       uint32_t *count); /* to be freed */
-
-/* compare_answer.c */
-struct conditions {      /* of a comparison; they decide which figures can tell the targets apart */
-    bool faults;         /* some began in the measured time */
-    bool saturated;      /* a node's processor may limit the throughput */
-    bool few_operations; /* too few for a p99 */
-    bool mixed;          /* simulated time, with bundled and third-party targets */
-};
-struct conditions compare_conditions(const struct comparison *c);
-bool compare_is_apt(const struct comparison *c, const struct compare_row *row);
-struct ranking {
-    uint32_t first; /* the target with the best median */
-    /* Masks of targets. One that is neither best nor worse has a worse median, but its runs vary too much. */
-    uint32_t measured, best, worse;
-};
-struct ranking compare_rank(const struct comparison *c, const struct compare_row *row, uint32_t among);
-
-#define COMPARE_RUNS_MIN 4u /* of each target; fewer cannot tell a difference from noise */
-const char *compare_list(const char *const *words, uint32_t count); /* "a, b and c" */
-/* "2.41 ms", or "2.41 to 2.50 ms" if the medians of the targets in the mask differ. */
-const char *compare_medians(const struct comparison *c, const struct compare_row *row, uint32_t targets);
-/* Says who has `best` ("the lowest p99"), who comes next, and who is worst. Some target must be worse. */
-void compare_print_claim(const struct comparison *c, const struct compare_row *row, const struct ranking *r,
-                         const char *best, struct buffer *out);
-
-/* compare_worlds.c. How well two worlds agree: as conclusions, and as a section of the page. */
-void compare_print_agreement(const struct comparison *c, struct buffer *out);
-void compare_print_agreement_section(const struct comparison *c, struct buffer *out);
-
-/* compare_page.c. Draws a bar for each target, and marks those in the mask as best. */
-void compare_print_bars(struct buffer *out, const struct comparison *c, const struct compare_row *row, uint32_t marked);
-enum verdict compare_worst(const struct comparison *c); /* runs that were not done are unknown */
-
-/* `setup` and `body` are HTML. The banner names the seeds of the target `t`. */
-void compare_print_banner(struct buffer *out, enum verdict verdict, const char *setup, const struct compared_target *t,
-                          const char *body, const char *command);
-/* Saves FOLDER/compare.html. Sets `warning` if `why` says that plots are missing. */
-int compare_page_save(struct buffer *page, const char *folder, const struct error *why, struct error *warning,
-                      struct error *e);

@@ -106,7 +106,7 @@ void latency_print_caveats(struct buffer *page, const struct report_input *in) {
     buffer_printf(page, "<p class=note>");
     for (size_t i = 0; i < json_array_size(notes); i++)
         buffer_printf(page, "%s ", html(json_string_value(json_array_get(notes, i))));
-    buffer_printf(page, LATENCY_UNSUPPORTED_NOTE "</p>\n");
+    buffer_printf(page, "A percentile with * rests on fewer than 20 operations.</p>\n");
     json_decref(notes);
 }
 

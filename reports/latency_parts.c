@@ -1,11 +1,9 @@
-/* Says why operations took as long as they did: the parts of their latencies in one run, and the part in which two
- * targets differ. The world splits each answered try; this file adds the time before that try. */
+/* Says why operations took as long as they did: the parts of their latencies in one run. The world splits each answered
+ * try; this file adds the time before that try. */
 #include <math.h>
 #include <stdlib.h>
 
 #include "reports/internal.h"
-
-#define SECOND_CAUSE_SHARE 0.25 /* of a difference; a smaller second part is not named */
 
 static const struct {
     uint16_t f;      /* the kind of operations, or FUNCTION_NONE for all */
@@ -83,55 +81,4 @@ void measure_parts(const struct measure_input *in, struct measured *out) {
     free(latest);
     free(all);
     free(answers);
-}
-
-double compare_part(const struct compared_target *t, enum parts_band band, enum latency_part part) {
-    double *values = xmalloc((t->runs_count + (size_t)1) * sizeof *values);
-    uint32_t count = 0;
-    for (const struct compared_run *run = t->runs; run < t->runs + t->runs_count; run++)
-        if (run->done && !isnan(run->measured->parts_ms[band][part]))
-            values[count++] = run->measured->parts_ms[band][part];
-    double median = count ? spread_of(values, count).median : NAN;
-    free(values);
-    return median;
-}
-
-/* Returns true if most of the time in queues is a wait for harrow's own clients. */
-static bool lacks_clients(const struct compared_target *t, enum parts_band band) {
-    double excess_ms = 0;
-    for (const struct compared_run *run = t->runs; run < t->runs + t->runs_count; run++)
-        if (run->done) excess_ms += 2 * run->measured->unsent_ms[band] - run->measured->parts_ms[band][PART_QUEUE];
-    return excess_ms > 0;
-}
-
-static const char *part_text(const struct compared_target *slow, const struct compared_target *fast,
-                             enum parts_band band, enum latency_part part) {
-    static const char *const places[LATENCY_PARTS] = {[PART_NETWORK] = "on the network",
-                                                      [PART_DISK] = "waiting for disks",
-                                                      [PART_QUEUE] = "queued for a processor or a round",
-                                                      [PART_LEADER] = "waiting for a leader or a retry"};
-    const char *place = places[part];
-    /* In a stall, any number of clients would be waiting. So they are too few only if typical operations wait, too. */
-    if (part == PART_QUEUE && lacks_clients(slow, band) && lacks_clients(slow, BAND_P50))
-        place = "waiting for a free client";
-    return text_printf("%s (%s ms against %s)", place, figure_text(compare_part(slow, band, part)),
-                       figure_text(compare_part(fast, band, part)));
-}
-
-const char *compare_cause(const struct compared_target *slow, const struct compared_target *fast,
-                          enum parts_band band) {
-    double more_ms[LATENCY_PARTS], difference_ms = 0;
-    enum latency_part first = 0;
-    for (enum latency_part part = 0; part < LATENCY_PARTS; part++) {
-        more_ms[part] = compare_part(slow, band, part) - compare_part(fast, band, part);
-        difference_ms += more_ms[part];
-        if (more_ms[part] > more_ms[first]) first = part;
-    }
-    if (!(difference_ms > 0)) return NULL;
-    enum latency_part second = (first + 1) % LATENCY_PARTS;
-    for (enum latency_part part = 0; part < LATENCY_PARTS; part++)
-        if (part != first && more_ms[part] > more_ms[second]) second = part;
-    const char *text = part_text(slow, fast, band, first);
-    if (more_ms[second] < SECOND_CAUSE_SHARE * difference_ms) return text;
-    return text_printf("%s and %s", text, part_text(slow, fast, band, second));
 }

@@ -34,6 +34,13 @@ function page.folded(content)
   return html.section { id = content.id, class = content.class, details }
 end
 
+-- Hides its content behind the word "more".
+function page.more(content) return html.details { class = "more", html.summary "more", content } end
+
+function page.notes(sentences)
+  return list.map(sentences, function(note) return note and note ~= "" and html.p { class = "note", note } end)
+end
+
 -- A column is its name, or { name, class = ... }: "r" for numbers, "k" for a key, "t" for text that does not wrap.
 -- A row is a list of cells, and may have a class.
 function page.table(columns, rows)
@@ -55,7 +62,7 @@ local function header(p)
     html.h1 { p.verdict and { page.chip(p.verdict, p.badge), " " }, p.headline },
     p.lead and html.p { class = "lead", p.lead },
     p.facts and page.facts(p.facts),
-    p.command and page.command(p.command_label or "Run again", p.command),
+    p.command and page.command(p.command_label or "Replay", p.command),
   } }
 end
 
@@ -69,7 +76,7 @@ end
 --   headline, lead   the answer, and an optional sentence below it
 --   verdict, badge   optional: "valid", "invalid" or "unknown", and another word for it
 --   facts            optional: as for page.facts
---   command          optional: it repeats the job; command_label may replace "Run again"
+--   command          optional: it repeats the job; command_label may replace "Replay"
 --   styles, scripts  optional: the paths of more embedded files
 function page.render(p)
   local subject = table.concat({ p.badge or p.verdict or p.kind, p.about[1] }, " · ")

@@ -9,19 +9,29 @@
 #include "base/embedded.h"
 #include "reports/internal.h"
 
+static void push_json(lua_State *L, json_t *value);
+
+static void set_members(lua_State *L, json_t *object) {
+    const char *key;
+    json_t *member;
+    json_object_foreach(object, key, member) {
+        if (strcmp(key, UNPRINTED) == 0) {
+            set_members(L, member);
+        } else if (!json_is_null(member)) {
+            push_json(L, member);
+            lua_setfield(L, -2, key);
+        }
+    }
+}
+
 static void push_json(lua_State *L, json_t *value) {
     size_t i;
-    const char *key;
     json_t *part;
     luaL_checkstack(L, 2, NULL);
     switch (value ? json_typeof(value) : JSON_NULL) {
     case JSON_OBJECT:
         lua_newtable(L);
-        json_object_foreach(value, key, part) {
-            if (json_is_null(part)) continue;
-            push_json(L, part);
-            lua_setfield(L, -2, key);
-        }
+        set_members(L, value);
         return;
     case JSON_ARRAY:
         lua_newtable(L);
@@ -92,6 +102,25 @@ static int native_gnuplot(lua_State *L) {
     return failed ? push_text(L, e.text) : 0;
 }
 
+static double *check_numbers(lua_State *L, int argument, uint32_t *count) {
+    *count = (uint32_t)luaL_len(L, argument);
+    double *numbers = lua_newuserdatauv(L, *count * sizeof *numbers, 0);
+    for (uint32_t i = 0; i < *count; i++) {
+        lua_geti(L, argument, i + 1);
+        numbers[i] = lua_tonumber(L, -1);
+        lua_pop(L, 1);
+    }
+    return numbers;
+}
+
+/* rank_distance(a, b) takes two lists of numbers. */
+static int native_rank_distance(lua_State *L) {
+    uint32_t a_count, b_count;
+    const double *a = check_numbers(L, 1, &a_count), *b = check_numbers(L, 2, &b_count);
+    lua_pushnumber(L, rank_distance(a, a_count, b, b_count));
+    return 1;
+}
+
 static int open_native(lua_State *L) {
     static const luaL_Reg functions[] = {
         {"escape", native_escape},
@@ -100,6 +129,7 @@ static int open_native(lua_State *L) {
         {"embedded", native_embedded},
         {"write", native_write},
         {"gnuplot", native_gnuplot},
+        {"rank_distance", native_rank_distance},
         {NULL, NULL},
     };
     luaL_newlib(L, functions);
@@ -126,6 +156,7 @@ static int require_embedded(lua_State *L) {
 struct call {
     const char *function;
     const json_t *data;
+    json_t *list; /* if it is set, the result is a list of strings */
     struct buffer text;
     struct error warning;
 };
@@ -141,9 +172,15 @@ static int call_protected(lua_State *L) {
     lua_getfield(L, -1, dot + 1);
     push_json(L, (json_t *)(uintptr_t)call->data);
     lua_call(L, 1, 2);
-    struct bytes text = check_bytes(L, -2);
-    buffer_append(&call->text, text.data, text.size);
     if (lua_isstring(L, -1)) error_set(&call->warning, "%s", lua_tostring(L, -1));
+    lua_pop(L, 1);
+    if (call->list) {
+        for (lua_Integer i = 1; lua_geti(L, -1, i) == LUA_TSTRING; i++, lua_pop(L, 1))
+            json_array_append_new(call->list, json_string_nocheck(lua_tostring(L, -1)));
+    } else {
+        struct bytes text = check_bytes(L, -1);
+        buffer_append(&call->text, text.data, text.size);
+    }
     return 0;
 }
 
@@ -162,6 +199,13 @@ const char *render_text(const char *function, const json_t *data) {
     struct error e;
     if (call_module(&call, &e)) buffer_printf(&call.text, "%s\n", e.text);
     return text_finish(&call.text);
+}
+
+json_t *render_list(const char *function, const json_t *data) {
+    struct call call = {.function = function, .data = data, .list = json_array()};
+    struct error e;
+    if (call_module(&call, &e)) json_array_append_new(call.list, json_string_nocheck(e.text));
+    return call.list;
 }
 
 int render_file(const char *function, const json_t *data, const char *path, struct error *warning, struct error *e) {

@@ -9,8 +9,14 @@
 
 #include "base/base.h"
 
+/* A command builds its result as JSON, and prints its text from that. Each object may have an unprinted part, for what
+ * only the text needs. The part's key is not UTF-8, so it differs from every name that a user can choose.
+ * In Lua, its members are members of the object itself. */
+#define UNPRINTED "\xff"
+
 /* Returns the function's text, which is temporary like that of text_printf. An error in the module becomes the text. */
 const char *render_text(const char *function, const json_t *data);
+json_t *render_list(const char *function, const json_t *data); /* the same for a list of texts; returns an array */
 
 /* Replaces the file with the function's text. The function may return a warning as its second result; `warning` may be
  * NULL. Returns -1 if there is no new file; an existing one is then left intact. */

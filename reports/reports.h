@@ -42,19 +42,18 @@ void report_contrast_findings(json_t *explanation); /* sums up its key "contrast
 int report_counterexample(const char *path, const char *name, const struct history *h, const struct check_result *r,
                           struct error *e);
 
-/* Writes latency.html, latency.csv, plots and HdrHistogram logs into the folder of the first input. */
-int report_latency(const struct report_input *runs, size_t count, struct error *warning, struct error *e);
+/* Writes latency.html, latency.csv, plots and HdrHistogram logs into the folder of the first input, whose
+ * replay_command writes this report again. `all_plots` saves a plot for each run and group, not only the first ones. */
+int report_latency(const struct report_input *runs, size_t count, bool all_plots, struct error *warning,
+                   struct error *e);
 /* Returns the main figures of a latency report of one run; docs/reference/runs.md describes the keys. */
 json_t *latency_summary(const struct report_input *in);
 /* If a run's folder has this file, it is the summary of the baseline that the run was compared with. */
 #define BASELINE_SUMMARY_FILE "baseline.json"
-void report_latency_text(const json_t *summaries, struct buffer *out); /* of an array, for a terminal */
 /* Returns why the latencies of a run say nothing about the system, as a temporary string; or NULL. */
 const char *latency_worthless(const struct history *h, uint64_t main_ns);
 /* Estimates how many operations became due but were never sent, because all clients were busy. */
 uint64_t latency_unsent(const struct history *h, uint64_t main_ns);
-/* Writes FOLDER/index.html. `results` are objects as in `harrow runs --json` and in the journal of results. */
-int report_index(const char *folder, const json_t *results, struct error *e);
 
 enum case_result { CASE_PASSED, CASE_FAILED, CASE_ERROR, CASE_SKIPPED, CASE_RESULTS };
 /* Returns a test case for the arrays below. `detail` says what happened and how to reproduce it, and may be NULL. The

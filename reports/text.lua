@@ -1,9 +1,16 @@
--- Numbers, durations and lists as plain text.
+-- Numbers, durations, lists and tables as plain text.
+local list = require "reports.list"
+
+local COLUMNS = 100
+
 local text = {}
 
--- At least three significant digits; "-" for nil.
+text.AT_LEAST_NOTE = "A figure with + is a lower bound: it counts operations that got no answer."
+text.UNSUPPORTED_NOTE = "A percentile with * rests on fewer than 20 operations."
+
+-- At least three significant digits; "-" for nil and NaN.
 function text.figure(value)
-  if not value then return "-" end
+  if not value or value ~= value then return "-" end
   local size = math.abs(value)
   local decimals = (size >= 99.95 or size == 0) and 0 or size >= 9.995 and 1 or size >= 0.9995 and 2 or 3
   return ("%." .. decimals .. "f"):format(value)
@@ -41,5 +48,43 @@ function text.list(words)
 end
 
 function text.capital(sentence) return (sentence:gsub("^%l", string.upper)) end
+
+-- Ends each line with a newline, and leaves out those that are false.
+function text.lines(lines)
+  return table.concat(list.map(lines, function(line) return line and line .. "\n" end))
+end
+
+-- Breaks a long line at spaces, and indents its continuations.
+function text.wrap(line)
+  local used = 0
+  return (line:gsub(" ?[^ ]+", function(word)
+    used = used + #word
+    if used <= COLUMNS or used == #word then return word end
+    used = #word + 1
+    return "\n " .. word
+  end))
+end
+
+function text.pad_right(cell, width) return cell .. (" "):rep(width - #cell) end
+function text.pad_left(cell, width) return (" "):rep(width - #cell) .. cell end
+
+-- Returns the lines of a table. The two functions align its first column and the others. The columns that do not fit go
+-- into further tables, which repeat the first column.
+function text.table(rows, pad_first, pad)
+  local widths = list.map(rows[1], function(_, column)
+    return select(3, list.spread(list.map(rows, function(row) return #row[column] end)))
+  end)
+  local lines, column = {}, 2
+  while widths[column] do
+    local part, used = list.map(rows, function(row) return pad_first(row[1], widths[1]) end), widths[1]
+    repeat
+      for i, row in ipairs(rows) do part[i] = part[i] .. "  " .. pad(row[column], widths[column]) end
+      used, column = used + 2 + widths[column], column + 1
+    until not widths[column] or used + 2 + widths[column] > COLUMNS
+    if #lines > 0 then table.insert(lines, "") end
+    for _, line in ipairs(part) do table.insert(lines, (line:gsub(" +$", ""))) end
+  end
+  return lines
+end
 
 return text

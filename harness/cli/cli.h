@@ -139,11 +139,7 @@ void print_checks(const struct cli *c, const struct check_result *checks, size_t
 /* Prints why `total` operations ended with this status; nothing if total is 0. */
 void print_failures(FILE *out, const struct failures *f, enum op_status status, uint64_t total);
 void print_lost_files(FILE *out, const json_t *files, size_t limit); /* `files` is from lost_files_json */
-/* These take the JSON of a comparison. The table breaks into several where it would be wider than width_max. */
-void print_comparison_table(const json_t *comparison, size_t width_max, struct buffer *out);
-void print_comparison_csv(const json_t *comparison, struct buffer *out); /* a row for each target, seed and figure */
-
-typedef int command_function(struct cli *c); /* returns the exit status */
+typedef int command_function(struct cli *c);                         /* returns the exit status */
 /* Calls `run`. With --shard, it first sets c->shard, and makes the shard's folder the store. */
 int cli_run_shard(struct cli *c, command_function *run);
 #define COMMAND(name, ...) command_function command_##name;

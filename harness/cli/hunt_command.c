@@ -9,7 +9,6 @@
 #include "base/file.h"
 #include "harness/search/hunt/hunt.h"
 #include "nemesis/filesystem/filesystem.h"
-#include "reports/coverage.h"
 
 /* Writes the trace of the stored failure into its folder. If it does not repeat, prints where two runs differ. */
 static void write_failure_trace(const struct cli *c, struct run_options o, const char *run, bool repeatable) {
@@ -135,8 +134,10 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
     if (!c->quiet && (!failed || c->given[OPTION_KEEP_GOING]))
         cli_print_text(c, "results.missed_moments", json_object_get(hunt, "moments"));
     const json_t *coverage = json_object_get(hunt, "coverage");
-    if (!c->quiet && json_is_object(coverage))
-        report_coverage_text(out, coverage, !failed || c->given[OPTION_KEEP_GOING]);
+    if (!c->quiet && json_is_object(coverage)) {
+        fputs(render_text("hunt.coverage", coverage), out);
+        if (!failed || c->given[OPTION_KEEP_GOING]) fputs(render_text("hunt.unreached", coverage), out);
+    }
     cli_print_text(c, "results.unknown_seeds", hunt);
     if (!failed) print_verdict(out, hunt);
     fflush(out); /* show the summary now: repeating and shrinking may take long, or fail */
@@ -162,6 +163,38 @@ static int write_junit(const char *path, json_t *hunt, struct error *e) {
     return failed;
 }
 
+static json_t *hunt_command_json(const struct cli *c, const struct hunt *h) {
+    const struct run_batch *b = &h->batch;
+    struct buffer out = {0};
+    char *settings = run_settings(&h->options);
+    buffer_printf(&out, c->arguments_count ? "harrow" : "harrow hunt");
+    if (c->arguments_count) run_add_option(&out, "hunt", c->arguments[0]);
+    run_add_option(&out, "--target", h->options.target);
+    buffer_printf(&out, " --seeds %lu..%lu%s%s", b->seeds.first,
+                  b->for_ns && b->totals.done ? b->seeds.first + b->totals.done - 1 : b->seeds.last, settings,
+                  h->keep_going ? " --keep-going" : "");
+    json_t *command = result_text((char *)out.data);
+    buffer_free(&out);
+    free(settings);
+    return command;
+}
+
+/* A hunt that has stored nothing creates no folder for its page. If it stopped at a failure, that run's page says more. */
+static void write_page(const struct cli *c, const struct hunt *h, json_t *hunt) {
+    struct error e;
+    const char *path = text_printf("%s/hunt.html", cli_rundb_path(c));
+    json_object_set_new(hunt, "page", json_null());
+    remove(path); /* it would be taken for the page of this hunt */
+    if (c->given[OPTION_NO_REPORT] || !is_folder(cli_rundb_path(c))) return;
+    json_object_set_new(json_object_get(hunt, UNPRINTED), "command", hunt_command_json(c, h));
+    if (render_file("hunt.write", hunt, path, NULL, &e)) {
+        fprintf(cli_out(c), "note     %s\n", e.text);
+        return;
+    }
+    json_object_set_new(hunt, "page", json_text(path));
+    if (!c->quiet && (!h->failed || h->keep_going)) fprintf(cli_out(c), "page     %s\n", path);
+}
+
 static int finish_hunt(const struct cli *c, struct hunt *h) {
     struct error e = {{0}};
     struct run_result stored = {0};
@@ -170,7 +203,7 @@ static int finish_hunt(const struct cli *c, struct hunt *h) {
     h->contradicts_record = merges && repeat_first_seed(c, h);
     json_t *shrunk = NULL, *hunt = hunt_json(h, &status);
     const struct pool_report *f = h->failures;
-    json_object_set_new(hunt, "coverage", hunt_code_result(h, !c->given[OPTION_NO_REPORT]));
+    json_object_set_new(hunt, "coverage", hunt_code_result(h));
     print_hunt(c, hunt);
     if (c->given[OPTION_JUNIT] && write_junit(c->given[OPTION_JUNIT], hunt, &e))
         status = cli_write_failed(status, c, &e);
@@ -201,6 +234,7 @@ static int finish_hunt(const struct cli *c, struct hunt *h) {
     json_object_set_new(hunt, "report", json_text_or_null(stored.report_path));
     json_object_set_new(hunt, "shrunk", json_text_or_null(json_string_at(shrunk, "replay")));
     json_object_set_new(hunt, "shrinking", shrunk ? shrunk : json_null());
+    write_page(c, h, hunt);
     cli_print_json(c, hunt);
     run_result_free(&stored);
     return status;

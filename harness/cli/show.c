@@ -196,11 +196,8 @@ static json_t *summary_with_baseline(const struct stored_run *r) {
 /* Prints the main figures of the runs, and returns them. */
 static json_t *print_latencies(const struct cli *c, const struct stored_run *runs) {
     json_t *summaries = json_array();
-    struct buffer text = {0};
     for (size_t i = 0; i < c->arguments_count; i++) json_array_append_new(summaries, summary_with_baseline(&runs[i]));
-    report_latency_text(summaries, &text);
-    fputs((char *)text.data, cli_out(c));
-    buffer_free(&text);
+    fputs(render_text("latency.text", summaries), cli_out(c));
     return summaries;
 }
 
@@ -210,16 +207,24 @@ static int write_extra_report(const struct cli *c, const struct stored_run *runs
     char folder[4000], *name = span.end_ns ? xformat("%s/span-%s", runs->info.run, c->given[OPTION_SPAN])
                                            : xformat("%s/latency", runs->info.run);
     struct report_input in[ARGUMENTS_MAX];
+    struct buffer command = {0};
+    buffer_printf(&command, "harrow report");
     for (size_t i = 0; i < c->arguments_count; i++) {
         in[i] = input_of(&runs[i]);
         in[i].folder = folder;
         in[i].span = span;
+        buffer_printf(&command, " %s", runs[i].info.run);
     }
+    if (c->given[OPTION_OUT]) run_add_option(&command, "--out", c->given[OPTION_OUT]);
+    buffer_printf(&command, " --latency");
+    if (!span.end_ns) in->replay_command = (char *)command.data;
     int failed = rundb_run_folder(runs->rundb, name, folder, sizeof folder, e);
-    free(name);
     snprintf(path, size, "%s/latency.html", folder);
-    return failed ||
-           (span.end_ns ? report_html(in, path, size, warning, e) : report_latency(in, c->arguments_count, warning, e));
+    failed = failed || (span.end_ns ? report_html(in, path, size, warning, e)
+                                    : report_latency(in, c->arguments_count, c->given[OPTION_PLOTS], warning, e));
+    buffer_free(&command);
+    free(name);
+    return failed;
 }
 
 int command_report(struct cli *c) {

@@ -187,8 +187,11 @@ static FILE *open_journal(const struct cli *c, const char *mode) {
 }
 
 void cli_log_result(const struct cli *c, const char *file, const struct run_options *o, json_t *row) {
+    static char job[48]; /* the same for all results of this command */
     char started[32], *settings = o ? run_settings(o) : NULL;
-    time_t start = time(NULL) - (time_t)json_number_at(row, "wall_seconds");
+    time_t now = time(NULL), start = now - (time_t)json_number_at(row, "wall_seconds");
+    if (!*job) sprintf(job + strftime(job, sizeof job, "%FT%TZ", gmtime(&now)), " %d", getpid());
+    json_object_set_new(row, "job", json_string(job));
     strftime(started, sizeof started, "%FT%TZ", gmtime(&start));
     json_object_update_new(row, json_pack("{s:s, s:s, s:s, s:o}", "version", HARROW_VERSION, "kind", c->command->name,
                                           "started_at", started, "file", json_text(file)));
@@ -273,9 +276,10 @@ int cli_write_index(const struct cli *c, struct error *e) {
             if (figures) json_object_set_new(row, "figures", figures);
             json_array_append_new(rows, row);
         }
-        failed = report_index(cli_rundb_path(c), rows, e);
+        json_t *store = json_pack("{s:o, s:o}", "folder", result_text(cli_rundb_path(c)), "results", rows);
+        failed = render_file("index.write", store, text_printf("%s/index.html", cli_rundb_path(c)), NULL, e);
         json_decref(linked);
-        json_decref(rows);
+        json_decref(store);
         run_infos_free(runs, count);
     }
     if (!failed) fprintf(cli_out(c), "index    %s/index.html\n", cli_rundb_path(c));

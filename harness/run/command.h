@@ -5,6 +5,7 @@
 #include <signal.h>
 
 #include "checkers/checkers.h"
+#include "reports/render.h"
 
 /* These exit statuses are the same as Jepsen's. */
 #define EXIT_VALID 0
@@ -23,9 +24,6 @@ extern volatile sig_atomic_t interrupt_count;
 extern volatile sig_atomic_t interrupt_at_once;
 void catch_interrupts(void);
 
-/* A command builds its result as JSON, and prints its text from that. Each object may have an unprinted part, for what
- * only the text needs. The part's key is not UTF-8, so it differs from every name that a user can choose. */
-#define UNPRINTED "\xff"
 /* Returns a string that keeps bytes that are not UTF-8 until it is printed as JSON; null for NULL. */
 json_t *result_text(const char *text);
 

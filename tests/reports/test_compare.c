@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "harness/cli/cli.h"
+#include "base/file.h"
 #include "harness/search/compare/comparison.h"
 #include "reports/internal.h"
 #include "tests/support.h"
@@ -584,8 +584,12 @@ static uint32_t lines_of(const char *text) {
 
 static json_t *pair_json(const struct pair *p) {
     struct shared_result *results = xcalloc(4, sizeof *results);
-    struct compare k = {
-        .sides = {{.mutant = ""}, {.mutant = ""}}, .sides_count = 2, .results = results, .comparison = p->c};
+    struct run_batch batch = {0};
+    struct compare k = {.batch = &batch,
+                        .sides = {{.mutant = ""}, {.mutant = ""}},
+                        .sides_count = 2,
+                        .results = results,
+                        .comparison = p->c};
     json_t *root = compare_json(&k, true);
     free(results);
     return root;
@@ -596,50 +600,51 @@ static void the_csv_is_a_line_per_target_seed_and_figure(void **state) {
     make_pair(&p);
     uint32_t rows = 0;
     free(compare_rows(&p.c, 1, &rows));
-    struct buffer out = {0};
     json_t *root = pair_json(&p);
-    print_comparison_csv(root, &out);
+    const char *text = render_text("compare.terminal.csv", root);
     json_decref(root);
-    buffer_append(&out, "", 1);
-    const char *text = (const char *)out.data;
     assert_int_equal(lines_of(text), 1 + 4 * rows);
     assert_non_null(strstr(text, "\nx.lua,sim,raft,2,valid,messages_per_op,,,1/op,1\n"));
     assert_non_null(strstr(text, ",\"<script>alert(1)</script>,\"\"quoted\"\"\",1,valid,throughput,,,ops/s,10\n"));
     assert_non_null(strstr(text, "\nx.lua,sim,raft,1,valid,latency_p99,read,,ms,10\n"));
-    buffer_free(&out);
     history_free(p.h);
+}
+
+static char *table_of(const struct pair *p) {
+    json_t *root = pair_json(p);
+    char *text = xstrdup(strstr(render_text("compare.terminal.whole", root), "all runs\n") + strlen("all runs\n"));
+    json_decref(root);
+    return text;
 }
 
 static void the_table_breaks_where_it_would_be_too_wide(void **state) {
     struct pair p;
     make_pair(&p);
-    struct buffer wide = {0}, narrow = {0};
-    json_t *root = pair_json(&p);
-    print_comparison_table(root, 100, &wide);
-    print_comparison_table(root, 50, &narrow);
-    json_decref(root);
-    buffer_append(&wide, "", 1);
-    buffer_append(&narrow, "", 1);
+    char *wide = table_of(&p);
+    p.targets[0].name = "raft:with=a-setting-that-is-so-long-that-it-needs-a-table";
+    char *narrow = table_of(&p);
     /* The narrow one has a blank line between its parts. Both have one line that explains the mark. */
-    assert_int_equal(lines_of((const char *)narrow.data) - 1, 2 * (lines_of((const char *)wide.data) - 1) + 1);
-    assert_non_null(strstr((const char *)wide.data, "\nmessages, 1/op "));
-    assert_non_null(strstr((const char *)wide.data, " 0.500  0..1.00  2.50  2.00..3.00\n"));
-    buffer_free(&wide);
-    buffer_free(&narrow);
+    assert_int_equal(lines_of(narrow) - 1, 2 * (lines_of(wide) - 1) + 1);
+    assert_non_null(strstr(wide, "\nmessages, 1/op "));
+    assert_non_null(strstr(wide, " 0.500  0..1.00  2.50  2.00..3.00\n"));
+    free(wide);
+    free(narrow);
     history_free(p.h);
 }
 
-static char *page_of(const struct comparison *c, const char *folder, struct error *warning) {
+static int write_page(const struct pair *p, const char *folder, struct error *warning, struct error *e) {
+    json_t *root = pair_json(p);
+    json_object_set_new(root, "folder", json_string(folder));
+    int failed = render_file("compare.page.write", root, text_printf("%s/compare.html", folder), warning, e);
+    json_decref(root);
+    return failed;
+}
+
+static char *page_of(const struct pair *p, const char *folder, struct error *warning) {
     struct error e;
-    assert_int_equal(compare_write_page(c, folder, warning, &e), 0);
-    char *path = xformat("%s/compare.html", folder);
-    FILE *in = fopen(path, "r");
     struct buffer text = {0};
-    assert_non_null(in);
-    for (int c1; (c1 = fgetc(in)) != EOF;) buffer_append(&text, &(char){(char)c1}, 1);
-    fclose(in);
-    free(path);
-    buffer_append(&text, "", 1);
+    if (write_page(p, folder, warning, &e)) fail_msg("%s", e.text);
+    assert_int_equal(file_read(text_printf("%s/compare.html", folder), SIZE_MAX, &text), 0);
     return (char *)text.data;
 }
 
@@ -654,24 +659,24 @@ static void the_page_is_self_contained_and_lists_runs_that_are_not_valid(void **
     p.runs[3].why = HOSTILE " is broken";
     p.targets[1].valid = p.targets[1].invalid = 1;
     setenv("PATH", folder, 1); /* where there is no gnuplot */
-    char *page = page_of(&p.c, folder, &warning);
+    char *page = page_of(&p, folder, &warning);
     assert_non_null(strstr(warning.text, "gnuplot is not installed"));
-    assert_non_null(strstr(page, "This plot could not be drawn: gnuplot is not installed"));
+    assert_non_null(strstr(page, "aria-label=\"compare_latency\""));
+    assert_non_null(strstr(page, "aria-label=\"compare_throughput_2\""));
     assert_non_null(strstr(page, "is broken"));
-    assert_non_null(strstr(page, "Some runs are not valid"));
+    assert_non_null(strstr(page, "1 of 4 runs are not valid"));
     assert_null(strstr(page, "<script>alert"));
     assert_null(strstr(page, "http://"));
     free(page);
     setenv("PATH", path, 1);
     if (system("gnuplot --version >/dev/null 2>&1") == 0) {
-        page = page_of(&p.c, folder, &warning);
+        page = page_of(&p, folder, &warning);
         assert_string_equal(warning.text, "");
-        assert_non_null(strstr(page, "aria-label=\"compare_latency\""));
-        assert_non_null(strstr(page, "aria-label=\"compare_throughput_2\""));
-        assert_non_null(strstr(page, "there were no faults to recover from"));
+        assert_true(folder_has(folder, "compare_latency.svg") && folder_has(folder, "compare_throughput_2.svg"));
+        assert_false(folder_has(folder, "compare_recovery.svg")); /* there were no faults */
         free(page);
     }
-    assert_int_equal(compare_write_page(&p.c, "/proc/harrow", &warning, &e), -1);
+    assert_int_equal(write_page(&p, "/proc/harrow", &warning, &e), -1);
     assert_non_null(strstr(e.text, "/proc/harrow/compare.html"));
     folder_remove(folder);
     free(path);

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "harness/search/compare/comparison.h"
 #include "reports/internal.h"
 
 enum { COLUMNS = 6 };
@@ -17,17 +18,25 @@ static const char *conclude(const double failovers_ms[COLUMNS], struct agreement
     static const char *const names[] = {"a", "b", "c"};
     static struct measured measured[COLUMNS];
     struct compared_run runs[COLUMNS];
-    struct compared_target targets[COLUMNS];
+    static struct shared_result results[COLUMNS];
+    struct run_batch batch = {0};
+    struct compare k = {.batch = &batch, .worlds = "sim,local", .sides_count = COLUMNS, .results = results};
     for (size_t i = 0; i < COLUMNS; i++) {
         for (size_t m = 0; m < MEASURES; m++) measured[i].values[m] = NAN;
         measured[i].values[MEASURE_FAILOVER_MEDIAN] = failovers_ms[i];
         runs[i] = (struct compared_run){.done = true, .measured = &measured[i]};
-        targets[i] =
-            (struct compared_target){.runs = &runs[i], .runs_count = 1, .valid = 1, .plain_name = names[i / 2]};
+        k.sides[i].mutant = "";
+        k.targets[i] = (struct compared_target){
+            names[i / 2], &runs[i], 1, .valid = 1, .plain_name = names[i / 2], .world = i % 2 ? "local" : "sim"};
     }
-    struct comparison c = {.two_worlds = true, .targets = targets, .targets_count = COLUMNS};
-    compare_agreement(&c, agreement);
-    return compare_conclusions(&c);
+    k.comparison = (struct comparison){.world = k.worlds, .targets = k.targets, .targets_count = COLUMNS};
+    compare_agreement(&k.comparison, agreement);
+    json_t *root = compare_json(&k, false), *lines = json_object_get(root, "conclusions");
+    const char *text = "";
+    for (size_t i = 0; i < json_array_size(lines); i++)
+        text = text_printf("%s%s\n", text, json_string_value(json_array_get(lines, i)));
+    json_decref(root);
+    return text;
 }
 
 static void a_cell_agrees_within_a_fifth_in_both_directions(void **state) {

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "reports/render.h"
 #include "reports/reports.h"
 
 #define MS NS_PER_MS
@@ -37,7 +38,7 @@ static const char *text_of(const struct history *h) {
     struct run_info run = {.run = name, .scenario = name, .target = name, .world = name};
     json_t *summaries = json_pack("[o]", latency_summary(&(struct report_input){&run, h, .main_ns = 10000 * MS}));
     text.size = 0;
-    report_latency_text(summaries, &text);
+    buffer_printf(&text, "%s", render_text("latency.text", summaries));
     json_decref(summaries);
     return (const char *)text.data;
 }

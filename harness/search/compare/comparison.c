@@ -5,6 +5,7 @@
 #include <math.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "reports/progress.h"
@@ -247,9 +248,7 @@ static void build_comparison(struct compare *k) {
     k->comparison = (struct comparison){.scenario = k->source->name,
                                         .doc = k->comparison.doc,
                                         .world = k->worlds ? k->worlds : k->common.world,
-                                        .two_worlds = k->worlds != NULL,
                                         .command = keep_text(&k->memory, repeating_command(k)),
-                                        .simulated_time = !k->batch->real_time,
                                         .targets = k->targets,
                                         .targets_count = k->sides_count};
 }
@@ -296,10 +295,25 @@ json_t *with_unprinted(json_t *object, json_t *unprinted) {
     return object;
 }
 
+bool target_is_overloaded(const struct compared_target *t) {
+    uint32_t done = 0, overloaded = 0;
+    for (uint32_t i = 0; i < t->runs_count; i++) {
+        done += t->runs[i].done;
+        overloaded += t->runs[i].done && t->runs[i].measured->overloaded;
+    }
+    return overloaded && 2 * overloaded >= done;
+}
+
 json_t *figure_json(const struct compare_row *row) {
     return json_pack("{s:s, s:o, s:o, s:s}", "metric", row->metric, "operation",
                      result_text(*row->operation ? row->operation : NULL), "region",
                      result_text(*row->region ? row->region : NULL), "unit", row->unit);
+}
+
+static json_t *numbers_json(const double *numbers, size_t count) {
+    json_t *array = json_array();
+    for (size_t i = 0; i < count; i++) json_array_append_new(array, json_real(numbers[i]));
+    return array;
 }
 
 static json_t *spread_json(const struct compare_row *row, const struct compared_target *t) {
@@ -311,8 +325,12 @@ static json_t *spread_json(const struct compare_row *row, const struct compared_
                                             "q3", s.q3, "max", s.max));
     const char *marks = compare_marks(row, t);
     if (*marks) json_object_set_new(o, "marks", json_string(marks));
-    return with_unprinted(o, json_pack("{s:o, s:o*, s:o*}", "label", result_text(compare_row_label(row)), "low",
-                                       json_real(s.low), "high", json_real(s.high)));
+    double *values = compare_values(row, t, &s.count);
+    json_t *more = json_pack("{s:o, s:b, s:o, s:o*, s:o*}", "label", result_text(compare_row_label(row)),
+                             "more_is_better", row->more_is_better, "values", numbers_json(values, s.count), "low",
+                             json_real(s.low), "high", json_real(s.high));
+    free(values);
+    return with_unprinted(o, more);
 }
 
 static json_t *time_json(uint64_t ns) {
@@ -331,36 +349,79 @@ static json_t *faults_json(const struct measured *m) {
     return array;
 }
 
+static json_t *parts_json(const struct measured *m) {
+    static const char *const names[PARTS_BANDS] = {
+        [BAND_P50] = "p50", [BAND_P99] = "p99", [BAND_WRITE_P50] = "write", [BAND_READ_P50] = "read"};
+    json_t *bands = json_object();
+    for (enum parts_band band = BAND_P50; band < PARTS_BANDS; band++) {
+        if (isnan(m->parts_ms[band][0])) continue;
+        json_t *parts = numbers_json(m->parts_ms[band], LATENCY_PARTS);
+        json_array_append_new(parts, json_real(m->unsent_ms[band]));
+        json_object_set_new(bands, names[band], parts);
+    }
+    return bands;
+}
+
+static json_t *rates_json(const struct measured *m) {
+    json_t *rates = json_array();
+    for (uint32_t bin = 0; bin < m->bins_count; bin++) {
+        uint64_t width_ns = MIN(m->bin_ns, m->main_ns - bin * m->bin_ns);
+        json_array_append_new(rates, json_real(m->bins[bin] * 1e9 / (double)width_ns));
+    }
+    return rates;
+}
+
+/* Without `rows`, it leaves out the figures and rates, which take most of the memory. */
 static json_t *run_json(const struct compared_run *run, const struct pool_report *r, const struct compare_row *rows,
                         uint32_t count) {
+    const struct measured *m = run->measured;
     json_t *o = json_pack("{s:I, s:s, s:o, s:o}", "seed", (json_int_t)run->seed, "verdict",
                           run->done ? verdict_name(run->verdict) : "none", "why", result_text(run->why), "replay",
                           result_text(run->replay));
     if (!run->done) return o;
-    json_object_set_new(o, "overloaded", json_boolean(run->measured->overloaded));
+    json_object_set_new(o, "overloaded", json_boolean(m->overloaded));
     if (run->slow) json_object_set_new(o, "slow", json_true());
-    if (!rows) return o;
-    json_t *figures = json_array();
-    for (uint32_t i = 0; i < count; i++) {
-        double value = compare_value(&rows[i], run->measured);
+    json_t *figures = json_array(), *settings = json_object();
+    for (uint32_t i = 0; rows && i < count; i++) {
+        double value = compare_value(&rows[i], m);
         if (isnan(value)) continue;
         json_t *figure = figure_json(&rows[i]);
         json_object_set_new(figure, "value", json_real(value));
         json_array_append_new(figures, figure);
     }
+    for (size_t i = 0; i < COMPARED_SETTINGS; i++)
+        if (*m->settings[i]) json_object_set_new(settings, compared_setting_names[i], json_text(m->settings[i]));
     json_object_set_new(o, "trace_hash", json_sprintf("%016lx", r->trace_hash));
     if (*r->run) json_object_set_new(o, "run", json_text(r->run));
-    json_object_set_new(o, "committed", json_integer((json_int_t)run->measured->committed));
-    json_object_set_new(o, "warmup_seconds", json_real((double)run->measured->warmup_ns / 1e9));
-    json_object_set_new(o, "main_seconds", json_real((double)run->measured->main_ns / 1e9));
-    json_t *settings = json_object();
-    for (size_t i = 0; i < COMPARED_SETTINGS; i++)
-        if (*run->measured->settings[i])
-            json_object_set_new(settings, compared_setting_names[i], json_text(run->measured->settings[i]));
+    json_object_set_new(o, "committed", json_integer((json_int_t)m->committed));
+    json_object_set_new(o, "warmup_seconds", json_real((double)m->warmup_ns / 1e9));
+    json_object_set_new(o, "main_seconds", json_real((double)m->main_ns / 1e9));
     json_object_set_new(o, "settings", settings);
     json_object_set_new(o, "figures", figures);
-    json_object_set_new(o, "faults", faults_json(run->measured));
-    return o;
+    json_object_set_new(o, "faults", faults_json(m));
+    return with_unprinted(o, json_pack("{s:o, s:b, s:I, s:o, s:o*, s:f}", "remark", json_text(m->remark), "third_party",
+                                       m->third_party, "schedule_hash", (json_int_t)m->schedule_hash, "parts",
+                                       parts_json(m), "rates", rows ? rates_json(m) : NULL, "bin_seconds",
+                                       (double)m->bin_ns / 1e9));
+}
+
+static json_t *latencies_json(const struct compared_target *t) {
+    uint64_t sums[LATENCY_BUCKETS] = {0}, all = 0, so_far = 0;
+    for (const struct compared_run *run = t->runs; run < t->runs + t->runs_count; run++) {
+        for (uint32_t b = 0; run->done && b < LATENCY_BUCKETS; b++) {
+            sums[b] += run->measured->buckets[b];
+            all += run->measured->buckets[b];
+        }
+    }
+    json_t *points = json_array();
+    for (uint32_t b = 0; b < LATENCY_BUCKETS; b++) {
+        if (sums[b] == 0) continue;
+        double ms = (double)MAX(latency_bucket_us(b), 1) / 1000;
+        if (so_far == 0) json_array_append_new(points, json_pack("[f, f]", ms, 0.0));
+        so_far += sums[b];
+        json_array_append_new(points, json_pack("[f, f]", ms, 100 * (double)so_far / (double)all));
+    }
+    return points;
 }
 
 static json_t *target_json(const struct compare *k, uint32_t number, const struct compare_row *rows, uint32_t count,
@@ -378,8 +439,8 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
                           "world", t->world, "target", json_text(s->target), "mutant", json_text_or_null(s->mutant),
                           "verdicts", "valid", t->valid, "invalid", t->invalid, "unknown", t->unknown, "none",
                           t->broken, "slow", t->slow ? json_integer(t->slow) : NULL, "figures", figures, "runs", runs);
-    return with_unprinted(o, json_pack("{s:s, s:i, s:b, s:s}", "verdicts", compare_verdicts(t), "not_valid",
-                                       compare_not_valid(t), "overloaded", sweep_overloaded(t), "mark", sweep_mark(t)));
+    return with_unprinted(o, json_pack("{s:i, s:b, s:o*}", "not_valid", compare_not_valid(t), "overloaded",
+                                       target_is_overloaded(t), "latencies", k->in_sweep ? NULL : latencies_json(t)));
 }
 
 static json_t *cell_json(const struct comparison *c, const struct agreement_cell *cell) {
@@ -395,28 +456,32 @@ static json_t *agreement_json(const struct comparison *c) {
     json_t *cells = json_array(), *reversals = json_array();
     compare_agreement(c, &a);
     for (uint32_t i = 0; i < a.cells_count; i++) json_array_append_new(cells, cell_json(c, &a.cells[i]));
-    for (const struct agreement_pair *pair = a.reversals; pair < a.reversals + a.reversals_count; pair++)
-        json_array_append_new(reversals, json_pack("{s:s, s:[o, o]}", "metric", pair->row.metric, "targets",
-                                                   result_text(pair->targets[0]), result_text(pair->targets[1])));
+    for (const struct agreement_pair *pair = a.reversals; pair < a.reversals + a.reversals_count; pair++) {
+        json_t *o = json_pack("{s:s, s:[o, o]}", "metric", pair->row.metric, "targets", result_text(pair->targets[0]),
+                              result_text(pair->targets[1]));
+        json_array_append_new(reversals, with_unprinted(o, json_pack("{s:s}", "name", pair->row.label)));
+    }
     return json_pack("{s:i, s:i, s:o, s:i, s:o}", "tolerance_percent", AGREEMENT_PERCENT, "agreeing", a.agreeing,
                      "cells", cells, "differing_pairs", a.pairs, "reversals", reversals);
 }
 
 json_t *compare_json(const struct compare *k, bool with_details) {
+    const struct comparison *c = &k->comparison;
     uint32_t count;
-    struct compare_row *rows = compare_rows(&k->comparison, 1, &count);
-    json_t *targets = json_array(), *conclusions = json_array();
+    struct compare_row *rows = compare_rows(c, 1, &count);
+    json_t *targets = json_array();
     for (uint32_t i = 0; i < k->sides_count; i++)
         json_array_append_new(targets, target_json(k, i, rows, count, with_details));
-    for (const char *line = compare_conclusions(&k->comparison), *end; (end = strchr(line, '\n')); line = end + 1)
-        json_array_append_new(conclusions, json_stringn_nocheck(line, (size_t)(end - line)));
-    json_t *agreement = k->worlds ? agreement_json(&k->comparison) : NULL;
     free(rows);
+    json_t *o = json_pack("{s:o, s:s, s:[I, I], s:b, s:b, s:f, s:o, s:n, s:o*, s:o}", "scenario",
+                          result_text(c->scenario), "world", c->world, "seeds", (json_int_t)k->seeds.first,
+                          (json_int_t)k->seeds.last, "all_valid", !compares_not_valid(k, 1), "interrupted",
+                          (int)interrupt_count, "availability_window_ms", 0.0, /* it has no windows */
+                          "again", json_text(c->command), "conclusions", "agreement",
+                          k->worlds ? agreement_json(c) : NULL, "targets", targets);
+    with_unprinted(o, json_pack("{s:o, s:b, s:i}", "doc", result_text(c->doc), "simulated_time", !k->batch->real_time,
+                                "seeds_count", c->targets->runs_count));
+    json_object_set_new(o, "conclusions", render_list("compare.answer.conclusions", o));
     texts_free();
-    return json_pack("{s:o, s:s, s:[I, I], s:b, s:b, s:f, s:o, s:o, s:o*, s:o}", "scenario",
-                     result_text(k->comparison.scenario), "world", k->comparison.world, "seeds",
-                     (json_int_t)k->seeds.first, (json_int_t)k->seeds.last, "all_valid", !compares_not_valid(k, 1),
-                     "interrupted", (int)interrupt_count, "availability_window_ms", 0.0, /* it has no windows */
-                     "again", json_text(k->comparison.command), "conclusions", conclusions, "agreement", agreement,
-                     "targets", targets);
+    return o;
 }

@@ -5,14 +5,17 @@
  *   grid.c        a sweep: parses its values, and makes a comparison with a fitted scenario for each point
  *   questions.c   the comparisons that `harrow tradeoffs` runs
  *
- * For the tables and for CSV, these objects of the JSON have an unprinted part:
- *   a figure  label; `low` and `high`, the confidence interval of its median
- *   a target  verdicts (as text), not_valid, overloaded, mark (see sweep_mark)
- *   a point   values (as they were typed, one for each parameter), panel (see sweep_panel_name)
- *   a sweep   panel_points (their number), knees (sentences), figures (see sweep_rows; `is_key` if it gets a table)
- *   a cell    label (a cell of the agreement of two worlds)
- *   evidence  title
- *   a study   protocols (their number; they are the first targets of each comparison) */
+ * For the modules in reports/compare/, these objects of the JSON have an unprinted part:
+ *   a figure      label, more_is_better, values (of the runs), and the confidence interval of its median: low, high
+ *   a run         remark, third_party, schedule_hash, parts (for each band those of enum latency_part and the wait for
+ *                 a free client, in ms), and with details its rates (ops/s in each bin) and bin_seconds
+ *   a target      not_valid, overloaded, latencies (pairs of ms and the percentage of operations up to there)
+ *   a comparison  doc, simulated_time, seeds_count
+ *   a cell        label (a cell of the agreement of two worlds); a reversal has the name of its figure
+ *   a point       values (as they were typed, one for each parameter)
+ *   a sweep       figures, confidence, curves (like knees, but one for each target and panel)
+ *   evidence      need, change (see struct evidence in questions.c)
+ *   a study       protocols (their number; they are the first targets of each comparison) */
 #pragma once
 
 #include "harness/search/run_batch.h"
@@ -63,6 +66,29 @@ int compares_run(struct compare *all, size_t count, struct error *e);
 uint32_t compares_not_valid(const struct compare *all, size_t count); /* counts the runs */
 int compares_status(const struct compare *all, size_t count);
 
+/* A sweep is a grid of comparisons: the same scenario, targets and seeds for each value of one or two parameters. The
+ * first parameter is the x axis of the plots. Each value of the second has its own plots, called a panel. */
+#define SWEEP_AXES_MAX 2u
+#define SWEEP_VALUES_MAX 40u
+#define SWEEP_PANELS_MAX 12u
+
+struct sweep_axis {
+    const char *name;
+    const char *values[SWEEP_VALUES_MAX]; /* as for --set */
+    double numbers[SWEEP_VALUES_MAX];     /* ascending; the positions 0, 1, ... if the values are not `numeric` */
+    uint32_t count;
+    bool numeric;
+    bool is_load; /* the parameter is the rate or the number of clients, so the curves can have a knee */
+};
+struct sweep {
+    struct sweep_axis axes[SWEEP_AXES_MAX];
+    uint32_t axes_count;   /* 0 for a plain comparison, which has one point */
+    uint32_t points_count; /* they are in order of their panels */
+    const char *command;
+    const char *method; /* sentences about the settings that harrow chose, one on each line */
+};
+bool target_is_overloaded(const struct compared_target *t); /* in at least half of the runs */
+
 struct choices { /* what harrow chose for the points of a sweep */
     struct chosen {
         double low, high; /* 0 if harrow chose nothing */
@@ -86,10 +112,9 @@ struct grid { /* a comparison for each point of the sweeps, or else a single one
     struct compare *points; /* sweep.points_count of them */
 };
 int grid_prepare(struct grid *s, struct error *e); /* call grid_free also after an error */
-int grid_run(struct grid *s, struct error *e);
 void grid_free(struct grid *s);
 
-/* These leave out the runs of other shards. Without `with_details`, a single run has only its verdict. */
+/* These leave out the runs of other shards. Without `with_details`, a single run has no figures. */
 json_t *compare_json(const struct compare *k, bool with_details);
 json_t *grid_json(const struct grid *s, bool with_details);
 json_t *figure_json(const struct compare_row *row);        /* says which figure it is */
@@ -99,13 +124,9 @@ struct study { /* answers the questions of `harrow tradeoffs` */
     struct run_batch batch;
     struct buffer protocols, with_session_reads; /* two lists of targets */
     struct compare *compares;
-    struct study_input {
-        const struct tradeoff_evidence *evidence; /* the first that needs this comparison */
-        struct source source;
-    } * inputs; /* of each comparison */
-    uint32_t count;
-    struct arena memory;
-    struct tradeoffs tradeoffs;
+    struct study_input *inputs; /* of each comparison */
+    uint32_t count, protocols_count;
+    json_t *questions; /* without their answers */
 };
 /* `names` lists protocols; NULL stands for all. Call study_free also after an error. */
 int study_prepare(struct study *s, const char *names, struct error *e);

@@ -17,6 +17,7 @@
 #define PATIENCE_MIN_S 0.02    /* see patience_s */
 #define FITTED_CLIENTS_MAX 800 /* the bundled store has 1,024 sessions, and a client that times out takes a new one */
 #define PROCESS_SECONDS_MIN 5  /* measured of nodes that are processes, whose speed varies more */
+#define BENT 0.75              /* of its highest ratio of throughput to latency, below which a curve has bent */
 #define FITTED_SETS_MAX 4u     /* that fit_point adds */
 
 static bool parse_decimal(const char *text, double *out) {
@@ -272,6 +273,10 @@ static char *choices_text(const struct choices *c) {
     return (char *)out.data;
 }
 
+static uint32_t sweep_panels(const struct sweep *w) {
+    return w->axes_count == 2 ? w->axes[1].count : 1;
+}
+
 static int parse_axes(struct grid *s, struct error *e) {
     struct sweep *w = &s->sweep;
     const struct run_request *r = &s->batch.request;
@@ -370,14 +375,6 @@ int grid_prepare(struct grid *s, struct error *e) {
     return shard_open(s->batch.shard, s->batch.out, e);
 }
 
-int grid_run(struct grid *s, struct error *e) {
-    if (compares_run(s->points, s->sweep.points_count, e)) return -1;
-    struct comparison *points = arena_alloc(&s->memory, s->sweep.points_count * sizeof *points);
-    for (uint32_t i = 0; i < s->sweep.points_count; i++) points[i] = s->points[i].comparison;
-    s->sweep.points = points;
-    return 0;
-}
-
 void grid_free(struct grid *s) {
     for (uint32_t i = 0; s->points && i < s->sweep.points_count; i++) compare_free(&s->points[i]);
     scenario_source_free(&s->source);
@@ -400,49 +397,85 @@ static json_t *point_json(const struct grid *s, uint32_t point, bool with_detail
     json_object_update_new(o, compare_json(&s->points[point], with_details));
     for (uint32_t a = 0; a < s->sweep.axes_count; a++)
         json_array_append_new(values, result_text(grid_value(s, point, a)));
-    const char *panel = sweep_panel_name(&s->sweep, point / s->sweep.axes[0].count);
-    return with_unprinted(o, json_pack("{s:o, s:o}", "values", values, "panel", result_text(panel)));
+    json_object_set_new(json_object_get(o, UNPRINTED), "values", values);
+    return o;
 }
 
-static void add_knee(const struct grid *s, uint32_t panel, uint32_t target, json_t *knees, json_t *sentences) {
-    const struct sweep *w = &s->sweep;
-    const char *name = w->points->targets[target].name;
-    const char *sentence = text_printf("%s%s%s: %s", name, w->axes_count == 2 ? " with " : "",
-                                       sweep_panel_name(w, panel), sweep_knee_text(w, panel, target));
-    json_array_append_new(sentences, result_text(sentence));
-    struct knee k = sweep_knee(w, panel, target);
-    if (!k.found) return;
-    json_array_append_new(knees, json_pack("{s:o, s:o, s:f, s:f, s:f, s:b}", "target", json_text(name), "parameters",
-                                           parameters_json(s, panel * w->axes[0].count + k.point), "throughput",
-                                           k.throughput, "latency_p50", k.latency_ms, "highest_throughput", k.most,
-                                           "limited_by_clients", k.by_clients));
+struct knee {        /* the point with the highest ratio of throughput to median latency */
+    bool found;      /* false if the curve does not bend, or if the target is overloaded from the start */
+    bool by_clients; /* the number of clients, not the target, limits the throughput */
+    bool not_valid;  /* some runs are */
+    uint32_t point;
+    double throughput, latency_ms;
+    double most; /* the highest throughput of all points; also set without a knee */
+};
+
+/* The ratio of throughput to latency is Kleinrock's "power". By Little's law, n clients complete at most n operations
+ * per latency. So a target that comes near this bound at its lowest latency was waiting for the clients. */
+static struct knee find_knee(const struct grid *s, uint32_t first_point, uint32_t target) {
+    const struct compare_row throughput = compare_row_of(MEASURE_THROUGHPUT), p50 = compare_key_figure(0);
+    struct knee k = {.point = first_point};
+    double best = 0, lowest_ms = INFINITY;
+    bool was_overloaded = false;
+    for (uint32_t i = first_point; i < first_point + s->sweep.axes[0].count; i++) {
+        const struct compared_target *t = &s->points[i].targets[target];
+        double x = compare_spread(&throughput, t).median, y = compare_spread(&p50, t).median;
+        bool overloaded = target_is_overloaded(t);
+        k.most = fmax(k.most, x);
+        k.not_valid |= compare_not_valid(t) > 0;
+        lowest_ms = fmin(lowest_ms, y);
+        if (overloaded && !was_overloaded && t->runs[0].done)
+            k.by_clients = x * lowest_ms / 1000 > t->runs[0].measured->clients / 2.0;
+        was_overloaded |= overloaded;
+        if (!overloaded && x / y > best) {
+            best = x / y;
+            k = (struct knee){false, k.by_clients, k.not_valid, i, x, y, k.most};
+        } else if (best > 0) {
+            k.found |= overloaded || x / y < BENT * best;
+        }
+    }
+    return k;
 }
 
-static json_t *figures_json(const struct sweep *w) {
+static void add_curve(const struct grid *s, uint32_t first_point, uint32_t target, json_t *curves, json_t *knees) {
+    struct knee k = find_knee(s, first_point, target);
+    json_t *o = json_pack("{s:o, s:o, s:f, s:f, s:f, s:b}", "target", result_text(s->points->targets[target].name),
+                          "parameters", parameters_json(s, k.point), "throughput", k.throughput, "latency_p50",
+                          k.latency_ms, "highest_throughput", k.most, "limited_by_clients", k.by_clients);
+    with_unprinted(o, json_pack("{s:b, s:b, s:i}", "has_knee", k.found, "all_valid", !k.not_valid, "point", k.point));
+    if (k.found) json_array_append(knees, o);
+    json_array_append_new(curves, o);
+}
+
+static json_t *figures_json(const struct grid *s) {
     uint32_t count;
-    struct compare_row *rows = sweep_rows(w, &count);
+    struct comparison *all = xcalloc(s->sweep.points_count, sizeof *all);
+    for (uint32_t i = 0; i < s->sweep.points_count; i++) all[i] = s->points[i].comparison;
+    struct compare_row *rows = compare_rows(all, s->sweep.points_count, &count);
     json_t *figures = json_array();
     for (uint32_t i = 0; i < count; i++) {
-        json_t *more = json_pack("{s:o, s:b}", "label", result_text(compare_row_label(&rows[i])), "is_key",
-                                 sweep_is_key_figure(&rows[i]));
-        json_array_append_new(figures, with_unprinted(figure_json(&rows[i]), more));
+        json_t *figure = figure_json(&rows[i]);
+        json_object_set_new(figure, "label", result_text(compare_row_label(&rows[i])));
+        json_array_append_new(figures, figure);
     }
     free(rows);
+    free(all);
     return figures;
 }
 
 json_t *grid_json(const struct grid *s, bool with_details) {
     const struct sweep *w = &s->sweep;
     if (w->axes_count == 0) return compare_json(s->points, with_details);
-    json_t *names = json_array(), *points = json_array(), *knees = json_array(), *sentences = json_array();
+    json_t *names = json_array(), *points = json_array(), *knees = json_array(), *curves = json_array();
     for (uint32_t a = 0; a < w->axes_count; a++) json_array_append_new(names, result_text(w->axes[a].name));
     for (uint32_t i = 0; i < w->points_count; i++) json_array_append_new(points, point_json(s, i, with_details));
-    for (uint32_t panel = 0; w->axes[0].is_load && panel < sweep_panels(w); panel++)
-        for (uint32_t t = 0; t < w->points->targets_count; t++) add_knee(s, panel, t, knees, sentences);
+    for (uint32_t first = 0; w->axes[0].is_load && first < w->points_count; first += w->axes[0].count)
+        for (uint32_t t = 0; t < s->points->sides_count; t++) add_curve(s, first, t, curves, knees);
     json_t *o =
         json_pack("{s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o}", "scenario", json_text(s->source.name), "sweep", names,
                   "all_valid", !compares_not_valid(s->points, w->points_count), "interrupted", (int)interrupt_count,
                   "again", json_text(w->command), "method", json_text(w->method), "knees", knees, "points", points);
-    return with_unprinted(o, json_pack("{s:i, s:o, s:o}", "panel_points", w->axes[0].count, "knees", sentences,
-                                       "figures", figures_json(w)));
+    double confidence = median_confidence(s->points->seeds_count, &(uint32_t){0});
+    return with_unprinted(
+        o, json_pack("{s:o, s:f, s:o}", "figures", figures_json(s), "confidence", confidence, "curves", curves));
 }

@@ -9,80 +9,99 @@
 #define DEFAULT_SEEDS 4u /* fewer seeds cannot tell a difference from noise */
 #define COMPARISONS_MAX 32u
 
+enum { EVIDENCE_MAX = 4, EVIDENCE_SETS_MAX = 5 };
+
+struct evidence {               /* one figure of one comparison */
+    const char *label, *metric; /* `metric` is as in struct compare_row; a latency is that of all operations */
+    const char *scenario;       /* a shipped one */
+    const char *sets[EVIDENCE_SETS_MAX][2]; /* as for --set: name and value */
+    const char *need;   /* completes "Choose it if you need"; without it, the protocols are not ranked */
+    const char *change; /* if set, the answer also gives the ratio to the evidence before, after these words */
+    uint32_t warmup_s;  /* 0: leave out only the start */
+};
+struct question {
+    const char *topic, *text, *method;
+    bool with_session_reads; /* also measures the protocols' settings for sequential reads */
+    struct evidence evidence[EVIDENCE_MAX];
+};
+struct study_input {
+    const struct evidence *evidence; /* the first that needs this comparison */
+    struct source source;
+};
+
 /* clang-format off */
 #define FULL_LOAD(clients) {"clients", clients}, {"time", "0.8"} /* with fewer, some protocols leave their nodes idle */
-#define STEADY_WRITES {"time", "27"}, {"clients", "64"}, {"read_share", "0"} /* the sessions open in the warm-up */
+#define WRITES {"read_share", "0"}
+#define MOSTLY_READS {"read_share", "0.95"}
+#define STEADY_WRITES {"time", "27"}, {"clients", "64"}, WRITES /* the sessions open in the warm-up */
 #define ONE_CLIENT {"clients", "1"}, {"time", "6"}, {"heartbeat", "0.2"}, {"election_timeout", "0.6"}
-/* clang-format on */
 
-static const struct tradeoff_question questions[] = {
+static const struct question questions[] = {
     {"Load on the leader", "How many writes can the cluster take, and how much falls on one node?",
      "Five nodes, and 512 clients that never pause. Each writes a key of its own, or all write the same one. With "
      "fewer clients, batches are smaller and the ranking can change. A node's messages include those of clients; "
      "harrow's chain has both at its head, where the paper's tail answers. "
      "Ordering dependencies costs nothing in the model.",
-     .evidence = {{"writes at full load", "throughput", "saturation", {FULL_LOAD("512")}},
-                  {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD("512"), {"conflict", "1"}}},
-                  {"busiest node, messages for a write", "busiest_node_messages", "saturation", {FULL_LOAD("512")}}}},
+     .evidence = {
+         {"writes at full load", "throughput", "saturation", {FULL_LOAD("512")}, "the most writes"},
+         {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD("512"), {"conflict", "1"}},
+          "the most writes to one key"},
+         {"busiest node, messages for a write", "busiest_node_messages", "saturation", {FULL_LOAD("512")},
+          "little load on any one node"}}},
     {"Scaling of reads", "Do more nodes serve more reads?",
      "1,024 clients that never pause; 95 % of their operations are linearizable reads, without leases. Only a protocol "
      "that answers reads on every node can gain. harrow's raft, multipaxos and vr answer them on the leader alone, "
      "although they could be extended, so the protocols are not ranked.",
      .with_session_reads = true,
-     .evidence = {{"mostly reads, 3 nodes",
-                   "throughput",
-                   "saturation",
-                   {{"read_share", "0.95"}, {"nodes", "3"}, FULL_LOAD("1024")},
-                   .unranked = true},
-                  {"mostly reads, 7 nodes",
-                   "throughput",
-                   "saturation",
-                   {{"read_share", "0.95"}, {"nodes", "7"}, FULL_LOAD("1024")},
-                   .change = "From 3 to 7 nodes, throughput changes by a factor of",
-                   .unranked = true}}},
+     .evidence = {
+         {"mostly reads, 3 nodes", "throughput", "saturation", {MOSTLY_READS, {"nodes", "3"}, FULL_LOAD("1024")}},
+         {"mostly reads, 7 nodes", "throughput", "saturation", {MOSTLY_READS, {"nodes", "7"}, FULL_LOAD("1024")},
+          .change = "From 3 to 7 nodes, throughput changes by a factor of"}}},
     {"Wide-area latency", "How long does a write take when nodes and clients are on three continents?",
      "Five regions with round trips of 21 to 278 ms, each with a node and three clients. 2 % of the writes are on one "
      "common key, or all are. A leader that can hand over is moved to Virginia (va). A chain is not ordered by "
      "distance, so its figures vary with the seed.",
-     .evidence =
-         {{"five regions, median", "latency_p50", "geo-5", {{"read_share", "0"}}},
-          {"five regions, p99", "latency_p99", "geo-5", {{"read_share", "0"}}},
-          {"five regions and one key, median", "latency_p50", "geo-5", {{"read_share", "0"}, {"conflict", "1"}}}}},
+     .evidence = {
+         {"five regions, median", "latency_p50", "geo-5", {WRITES}, "fast writes across regions"},
+         {"five regions, p99", "latency_p99", "geo-5", {WRITES}, "a low p99 across regions"},
+         {"five regions and one key, median", "latency_p50", "geo-5", {WRITES, {"conflict", "1"}},
+          "fast writes to one key across regions"}}},
     {"Failover", "How long does service stop when the most important node dies?",
      "The leader's process is killed every few seconds; without a leader, a random node's is. Failover is the time "
      "until some write is answered again. The election timeout is 0.3 s for all. For the outage, all clients write one "
      "key. epaxos then stops only if the dead node has left a command unfinished, which harrow recovers after one or "
      "two election timeouts. Its paxos waits only for three of its own phases. So the gap between these two comes from "
      "timers.",
-     .evidence = {{"failover", "failover_median", "leader-kill", {{"time", "30"}}},
-                  {"longest outage of writes to one key",
-                   "longest_outage",
-                   "leader-kill",
-                   {{"time", "30"}, {"keys", "1"}, {"read_share", "0"}}}}},
+     .evidence = {
+         {"failover", "failover_median", "leader-kill", {{"time", "30"}}, "a short failover"},
+         {"longest outage of writes to one key", "longest_outage", "leader-kill",
+          {{"time", "30"}, {"keys", "1"}, WRITES}, "short outages on a hot key"}}},
     {"A slow replica", "Do writing clients notice one slow node?",
      "One of five nodes has a slow processor, then a slow disk, then slow links, for 6 s each. A chain's leader is its "
      "head. Without a leader, a random node is slow in both cases; a fifth of the clients keep using it, and they set "
      "the p99.",
-     .evidence =
-         {{"no slow node, p99", "latency_p99", "calm", {STEADY_WRITES, {"rate", "150"}}, .warmup_s = 3},
-          {"slow follower, p99", "latency_p99", "slow-replica", {STEADY_WRITES, {"who", "follower"}}, .warmup_s = 3},
-          {"slow leader, p99", "latency_p99", "slow-replica", {STEADY_WRITES, {"who", "leader"}}, .warmup_s = 3}}},
+     .evidence = {
+         {"no slow node, p99", "latency_p99", "calm", {STEADY_WRITES, {"rate", "150"}}, "a low p99 in one data centre",
+          .warmup_s = 3},
+         {"slow follower, p99", "latency_p99", "slow-replica", {STEADY_WRITES, {"who", "follower"}},
+          "a low p99 with a slow follower", .warmup_s = 3},
+         {"slow leader, p99", "latency_p99", "slow-replica", {STEADY_WRITES, {"who", "leader"}},
+          "a low p99 with a slow leader", .warmup_s = 3}}},
     {"Messages for each operation", "How much do the nodes say to each other?",
      "Five nodes, one client and rare heartbeats, so that each message serves one operation. Reads use no lease; those "
      "of raft, multipaxos, vr and chain could, and would then need no message. At full load, the figure shows only the "
      "size of the batches.",
-     .evidence = {{"messages for a write", "messages_per_op", "saturation", {ONE_CLIENT}},
-                  {"messages for a read", "messages_per_op", "saturation", {ONE_CLIENT, {"read_share", "1"}}},
-                  {"messages for a write at full load",
-                   "messages_per_op",
-                   "saturation",
-                   {FULL_LOAD("512")},
-                   .unranked = true}}},
+     .evidence = {
+         {"messages for a write", "messages_per_op", "saturation", {ONE_CLIENT}, "few messages for a write"},
+         {"messages for a read", "messages_per_op", "saturation", {ONE_CLIENT, {"read_share", "1"}},
+          "few messages for a read"},
+         {"messages for a write at full load", "messages_per_op", "saturation", {FULL_LOAD("512")}}}},
 };
+/* clang-format on */
 enum { QUESTIONS = sizeof questions / sizeof *questions };
 
 static void add_protocol(struct study *s, const struct protocol *p, struct buffer *variants) {
-    buffer_printf(&s->protocols, "%s%s", s->tradeoffs.protocols_count++ ? "," : "", p->name);
+    buffer_printf(&s->protocols, "%s%s", s->protocols_count++ ? "," : "", p->name);
     for (const struct protocol_setting *row = p->settings; row < p->settings + PROTOCOL_SETTINGS_MAX; row++)
         for (const struct protocol_value *v = row->values; v < row->values + PROTOCOL_VALUES_MAX; v++)
             if (v->session_reads) buffer_printf(variants, ",%s:%s=%s", p->name, row->name, v->name);
@@ -108,7 +127,7 @@ static int list_protocols(struct study *s, const char *given, struct error *e) {
     return failed;
 }
 
-static bool same_runs(const struct tradeoff_evidence *a, const struct tradeoff_evidence *b) {
+static bool same_runs(const struct evidence *a, const struct evidence *b) {
     for (size_t i = 0; i < EVIDENCE_SETS_MAX && (a->sets[i][0] || b->sets[i][0]); i++)
         for (size_t part = 0; part < 2; part++)
             if (!a->sets[i][part] || !b->sets[i][part] || strcmp(a->sets[i][part], b->sets[i][part]) != 0) return false;
@@ -116,8 +135,7 @@ static bool same_runs(const struct tradeoff_evidence *a, const struct tradeoff_e
 }
 
 /* Finds or prepares the comparison that yields this evidence. Returns NULL after an error. */
-static struct compare *compare_for(struct study *s, const struct tradeoff_evidence *v, const char *targets,
-                                   struct error *e) {
+static struct compare *compare_for(struct study *s, const struct evidence *v, const char *targets, struct error *e) {
     for (uint32_t i = 0; i < s->count; i++)
         if (same_runs(s->inputs[i].evidence, v) && s->compares[i].names == targets) return &s->compares[i];
     assert(s->count < COMPARISONS_MAX);
@@ -131,6 +149,22 @@ static struct compare *compare_for(struct study *s, const struct tradeoff_eviden
     return s->batch.load_source(&in->source, v->scenario, e) || compare_prepare(k, e) ? NULL : k;
 }
 
+static int add_question(struct study *s, const struct question *q, struct error *e) {
+    const char *targets = (char *)(q->with_session_reads ? s->with_session_reads : s->protocols).data;
+    json_t *evidence = json_array();
+    json_array_append_new(s->questions, json_pack("{s:s, s:s, s:s, s:n, s:o}", "topic", q->topic, "question", q->text,
+                                                  "method", q->method, "answer", "evidence", evidence));
+    for (const struct evidence *v = q->evidence; v < q->evidence + EVIDENCE_MAX && v->label; v++) {
+        struct compare *k = compare_for(s, v, targets, e);
+        if (!k) return -1;
+        json_t *o =
+            json_pack("{s:s, s:s, s:i}", "label", v->label, "metric", v->metric, "comparison", (int)(k - s->compares));
+        json_array_append_new(evidence,
+                              with_unprinted(o, json_pack("{s:s*, s:s*}", "need", v->need, "change", v->change)));
+    }
+    return 0;
+}
+
 int study_prepare(struct study *s, const char *names, struct error *e) {
     struct run_batch *b = &s->batch;
     if (!b->has_seeds) b->seeds = (struct seed_range){1, DEFAULT_SEEDS};
@@ -138,44 +172,24 @@ int study_prepare(struct study *s, const char *names, struct error *e) {
     if (list_protocols(s, names, e)) return -1;
     s->compares = xcalloc(COMPARISONS_MAX, sizeof *s->compares);
     s->inputs = xcalloc(COMPARISONS_MAX, sizeof *s->inputs);
-    struct tradeoff *answers = arena_alloc(&s->memory, QUESTIONS * sizeof *answers);
-    for (uint32_t i = 0; i < QUESTIONS; i++) {
-        const struct tradeoff_question *q = &questions[i];
-        const char *targets = (char *)(q->with_session_reads ? s->with_session_reads : s->protocols).data;
-        answers[i] = (struct tradeoff){q};
-        for (size_t n = 0; n < EVIDENCE_MAX && q->evidence[n].label; n++) {
-            struct compare *k = compare_for(s, &q->evidence[n], targets, e);
-            if (!k) return -1;
-            answers[i].comparisons[n] = &k->comparison;
-        }
-    }
-    char *command = xformat("harrow tradeoffs --targets %s --seeds %lu..%lu", (char *)s->protocols.data, b->seeds.first,
-                            b->seeds.last);
-    s->tradeoffs = (struct tradeoffs){answers, QUESTIONS, s->tradeoffs.protocols_count, keep_text(&s->memory, command)};
+    s->questions = json_array();
+    for (uint32_t i = 0; i < QUESTIONS; i++)
+        if (add_question(s, &questions[i], e)) return -1;
     return 0;
 }
 
-static json_t *answer_json(const struct study *s, const struct tradeoff *a) {
-    const struct tradeoff_question *q = a->question;
-    json_t *evidence = json_array();
-    for (size_t n = 0; a->comparisons[n]; n++) {
-        int number = 0;
-        while (&s->compares[number].comparison != a->comparisons[n]) number++;
-        json_t *o = json_pack("{s:s, s:s, s:i}", "label", q->evidence[n].label, "metric", q->evidence[n].metric,
-                              "comparison", number);
-        json_array_append_new(evidence, with_unprinted(o, json_pack("{s:s}", "title", tradeoffs_title(a, n))));
-    }
-    return json_pack("{s:s, s:s, s:s, s:s, s:o}", "topic", q->topic, "question", q->text, "method", q->method, "answer",
-                     tradeoffs_answer(&s->tradeoffs, a), "evidence", evidence);
-}
-
 json_t *study_json(const struct study *s) {
-    const struct tradeoffs *t = &s->tradeoffs;
-    json_t *answers = json_array(), *comparisons = json_array();
-    for (uint32_t i = 0; i < t->answers_count; i++) json_array_append_new(answers, answer_json(s, &t->answers[i]));
+    json_t *comparisons = json_array();
     for (uint32_t i = 0; i < s->count; i++) json_array_append_new(comparisons, compare_json(&s->compares[i], true));
-    json_t *o = json_pack("{s:s, s:o, s:o}", "again", t->command, "questions", answers, "comparisons", comparisons);
-    return with_unprinted(o, json_pack("{s:i, s:s}", "protocols", t->protocols_count, "remarks", tradeoffs_remarks(t)));
+    json_t *command = json_sprintf("harrow tradeoffs --targets %s --seeds %lu..%lu", (char *)s->protocols.data,
+                                   s->batch.seeds.first, s->batch.seeds.last);
+    json_t *o = json_pack("{s:o, s:O, s:o}", "again", command, "questions", s->questions, "comparisons", comparisons);
+    with_unprinted(o, json_pack("{s:i}", "protocols", s->protocols_count));
+    json_t *answers = render_list("compare.tradeoffs.answers", o);
+    for (size_t i = 0; i < QUESTIONS; i++)
+        json_object_set(json_array_get(s->questions, i), "answer", json_array_get(answers, i));
+    json_decref(answers);
+    return o;
 }
 
 void study_free(struct study *s) {
@@ -187,5 +201,5 @@ void study_free(struct study *s) {
     free(s->inputs);
     buffer_free(&s->protocols);
     buffer_free(&s->with_session_reads);
-    arena_free(&s->memory);
+    json_decref(s->questions);
 }

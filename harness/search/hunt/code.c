@@ -3,7 +3,6 @@
 
 #include "base/file.h"
 #include "harness/coverage/coverage.h"
-#include "reports/coverage.h"
 #include "reports/reports.h"
 
 #define LISTED_MAX 50u /* items of each list in the hunt's own result; the saved JSON has all */
@@ -77,31 +76,29 @@ static const char *name_file(json_t *summary, const char *kind, bool is_wanted, 
     return is_wanted ? path : NULL;
 }
 
-static int save(const struct hunt *h, json_t *summary, const struct buffer *lcov, bool with_page, struct error *e) {
+static int save(const struct hunt *h, json_t *summary, const struct buffer *lcov, struct error *e) {
     const struct target *t = target_of(h->options.target);
     const char *target = t->file ? third_party_name(t->file) : basename(t->name);
     const char *stem = text_printf("%s/coverage/%s", h->batch.store, target);
-    char *json = xformat("%s.json", stem), *info = xformat("%s.info", stem), *page = xformat("%s.html", stem);
+    char *json = xformat("%s.json", stem), *info = xformat("%s.info", stem);
     char *text = json_dumps(summary, JSON_COMPACT);
     int failed =
         file_replace(name_file(summary, "json", true, json), &(struct buffer){(uint8_t *)text, strlen(text)}, e) ||
-        (name_file(summary, "lcov", lcov->size, info) && file_replace(info, lcov, e)) ||
-        (name_file(summary, "page", with_page, page) && report_coverage_page(page, target, summary, e));
+        (name_file(summary, "lcov", lcov->size, info) && file_replace(info, lcov, e));
     free(text);
     free(json);
     free(info);
-    free(page);
     return failed;
 }
 
-json_t *hunt_code_result(const struct hunt *h, bool with_page) {
-    static const char *const files[] = {"json", "lcov", "page"}, *const lists[] = {"packages", "files", "functions"};
+json_t *hunt_code_result(const struct hunt *h) {
+    static const char *const files[] = {"json", "lcov"}, *const lists[] = {"packages", "files", "functions"};
     struct buffer lcov = {0};
     struct error e;
     if (!h->code) return json_null();
     json_t *summary = summarize(h, &lcov), *notes = json_object_get(summary, "notes");
     if (h->batch.real_time) json_array_append_new(notes, json_string("harrow counts blocks only in simulated time"));
-    if (save(h, summary, &lcov, with_page, &e)) {
+    if (save(h, summary, &lcov, &e)) {
         json_array_append_new(notes, json_text(e.text));
         for (size_t i = 0; i < sizeof files / sizeof *files; i++) json_object_set_new(summary, files[i], json_null());
     }

@@ -36,7 +36,7 @@ int hunt_code_open(struct hunt *h, struct error *e); /* sets h->code */
 const struct history *hunt_code_run(const struct hunt *h, uint64_t seed, const volatile sig_atomic_t *interrupted,
                                     struct pool_report *out);
 /* Saves the code coverage in the store, and returns it with shorter lists; or JSON null if it was not measured. */
-json_t *hunt_code_result(const struct hunt *h, bool with_page);
+json_t *hunt_code_result(const struct hunt *h);
 
 /* Holds the coverage counters, in memory that is shared with processes that are forked later. */
 struct coverage;

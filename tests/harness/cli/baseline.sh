@@ -116,7 +116,7 @@ same=(end.lua --time 12 --set fixed_arrivals=true)
 run run "${same[@]}" --target zab --seed 1
 run report --latency last
 p99=$(awk '$1 == "all" { print $6 }' out.txt)
-run compare "${same[@]}" --targets zab,raft --seeds 1..1
+run compare "${same[@]}" --targets zab,raft --seeds 1..1 --verbose
 expect "a comparison has the report's p99" [ "$(awk '$1 $2 == "latencyp99," { print $4 }' out.txt)" = "$p99" ]
 expect_says "with the unsent operations, though no client was late before" "$p99" '^[12][0-9]{3}\+'
 finish

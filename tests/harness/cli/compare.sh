@@ -24,7 +24,7 @@ return {
 LUA
 two=(cut.lua --targets 'raft,epaxos' --seeds 3..4)
 
-run compare "${two[@]}" -j 1 --out one
+run compare "${two[@]}" -j 1 --out one --verbose
 expect "a comparison of valid runs ends with 0" [ "$status" -eq 0 ]
 expect "its table has a column per target" says "$out" '^ +raft +epaxos$'
 expect "its table counts the runs" says "$out" '^runs +2 valid +2 valid$'
@@ -32,7 +32,7 @@ expect "its table has figures" says "$out" '^committed, ops/s +[0-9.]+'
 expect "no line is wider than 100 columns" [ -z "$(grep -E '^.{101}' out.txt)" ]
 expect "it says where the page is" says "$out" '^page +one/compare.html$'
 first=$(grep -v '^CPU time\|^page' out.txt)
-run compare "${two[@]}" -j 2 --out two
+run compare "${two[@]}" -j 2 --out two --verbose
 expect "another number of workers gives the same table" [ "$first" = "$(grep -v '^CPU time\|^page' out.txt)" ]
 steady() { grep -v ',cpu_per_op,' "$1/compare.csv"; }
 expect "and the same CSV, but for CPU time" cmp -s <(steady one) <(steady two)
@@ -95,12 +95,12 @@ else
 fi
 
 if command -v gnuplot >/dev/null; then
-    expect "the page has its plots" [ "$(grep -c '<svg class="plot' one/compare.html)" -eq 4 ]
+    expect "the plots are saved" [ "$(grep -l '</svg>' one/compare_*.svg | wc -l)" -eq 4 ]
 fi
 mkdir nothing
 PATH=$temporary/nothing run compare "${two[@]}" --out three
 expect "without gnuplot a comparison is as valid" [ "$status" -eq 0 ]
-expect "there is a page without plots" grep -q 'This plot could not be drawn' three/compare.html
+expect "the page has all its charts" [ "$(grep -o '<svg [^>]*class="plot"' three/compare.html | wc -l)" -eq 4 ]
 expect "and a note says what is missing" says "$out" '^note .*gnuplot is not installed'
 
 run compare cut.lua --targets raft,raft/commit-old-term --seeds 3..3
@@ -112,7 +112,7 @@ expect "and how to run them again" says "$out" 'harrow run cut.lua --target epax
 
 run compare cut.lua --seeds 3
 expect "without targets it compares the bundled protocols" says "$out" '^ +raft +multipaxos +paxos +epaxos'
-run compare cut.lua --target raft,epaxos --seeds 3..4
+run compare cut.lua --target raft,epaxos --seeds 3..4 --verbose
 expect "--target says the same as --targets" [ "$first" = "$(grep -v '^CPU time\|^page' out.txt)" ]
 expect_refused "a single target is refused" 'at least two targets' compare cut.lua --targets raft
 expect_refused "a target twice is refused" 'raft twice' compare cut.lua --targets raft,raft
@@ -127,6 +127,7 @@ run compare leader-kill --targets raft,raft:reads=lease,epaxos --seeds 1..4 --ti
 expect "settings are compared like targets" says "$out" '^raft:reads=lease has the lowest median latency of reads'
 expect "the answer comes in sentences" says "$out" '^epaxos has the shortest failover'
 expect "the client's timeout does not dominate failover" says "$out" '^failover, median, ms +[345][0-9][0-9] '
+expect "the result fits one screen" [ "$(wc -l <out.txt)" -le 30 ]
 run compare cut.lua --targets raft,raft:message_bytes=16000 --seeds 1..4
 expect "noise is called noise" says "$out" '^These runs show no clear winner in median latency of writes, '
 expect_refused "too many runs are refused" 'at most' compare cut.lua --targets raft,epaxos --seeds 1..1000000
@@ -139,7 +140,7 @@ mkdir full
 if unshare --user --map-root-user --mount true 2>/dev/null; then
     capture unshare --user --map-root-user --mount sh -c 'mount -t tmpfs -o size=8k none full && exec "$@"' sh \
         "$harrow" compare "${two[@]}" --out full
-    expect "a full disk is reported after the figures" says "$out" '^committed, ops/s'
+    expect "a full disk is reported after the figures" says "$out" '^write p50, ms'
     expect "with the file and the reason" says "$err" 'cannot write full/compare\.[a-z]+: No space left'
     expect "and ends with 255" [ "$status" -eq 255 ]
 else

@@ -27,7 +27,7 @@ if can "two worlds" 'limits|local|network|libpcap'; then
     done
     expect "the command repeats both worlds" holds '.again | endswith("--worlds sim,local")'
     expect "each row of the CSV has its own world" grep -q ',local,raft@local,' page/compare.csv
-    expect "the page has the cells" grep -q '<th class=r>local / sim' page/compare.html
+    expect "the page has the cells" grep -q '>local/sim</th>' page/compare.html
 fi
 
 if ! command -v etcd >/dev/null; then

@@ -33,7 +33,7 @@ expect_says "and their own cause" "$said" 'epaxos spends more time than raft wai
 expect_says "the wait for the next write is not passed off as a failover" "$said" 'no leader to replace in epaxos'
 expect_says "the cause of a higher p99 is named" "$said" 'raft spends more time than epaxos waiting for a leader'
 expect_says "an election is named as one, with its spread" "$said" \
-    'raft needs that time .* seeds give [0-9]+ to [0-9]+ ms'
+    'failover of raft is the time to get a new leader.* seeds give [0-9]+ to [0-9]+ ms'
 expect_silent "a killed leader refuses connections, so the clients need no timeout" "p99 of raft depends on the clients"
 
 cat >silent.lua <<'EOF'
@@ -100,7 +100,10 @@ for target in raft epaxos; do run run leader-kill --target $target --seed 1 --ti
 mapfile -t ids < <(basename -a store/leader-kill-*)
 run report --latency "${ids[@]}"
 expect "a latency report puts its runs on one axis" \
-    [ "$(grep -c 'title "[12] \(raft\|epaxos\)"' "store/${ids[0]}/latency/runs_percentiles.gp")" -eq 2 ]
+    [ "$(grep -c 'title "run [12] on \(raft\|epaxos\)"' "store/${ids[0]}/latency/runs_percentiles.gp")" -eq 2 ]
+expect "and saves only those plots" [ "$(find "store/${ids[0]}/latency" -name '*.gp' | wc -l)" -eq 2 ]
+run report --latency "${ids[@]}" --plots
+expect "unless all are wanted" [ -s "store/${ids[0]}/latency/run2_1.gp" ]
 if command -v sqlite3 >/dev/null; then
     run run silent.lua --seed 1 --time 9 --no-report
     expect "a stored run has its tries" [ "$(sqlite3 store/harrow.db "SELECT DISTINCT outcome FROM tries ORDER BY 1" |

@@ -19,13 +19,17 @@ HARROW_STORE_LIMIT=10K run runs
 expect_says "a large store is pointed out" "$err" 'stored runs have grown.*runs prune'
 
 run index
-expect_says "the index has failures, then trends, then runs" "$(tr -d '\n' <store/index.html)" \
-    'Failures.*href="./calm-[^"]*/report.html".*Trends.*<polyline.*seed 5.*seed 2.*by harrow [0-9]'
+expect_says "the index has the latest job, trends, failures, and runs" "$(tr -d '\n' <store/index.html)" \
+    'The latest hunt passed.*Trends.*<polyline.*Other failures.*href="./calm-[^"]*/report.html".*seed 5.*seed 2'
+expect "and harrow's version" grep -q 'by harrow [0-9]' store/index.html
 expect "and hunts" grep -q 'hunt, 2 seeds' store/index.html
 
 run hunt calm --seeds 1..1 --time 2 --mutant raft/no-append-fsync --out hunted
 run index --out hunted
-expect_says "a hunt's failure counts once" "$(tr -d '\n' <hunted/index.html)" '<h1>1 failed, 0 unknown.*>shrunk</a>'
+expect_says "a hunt's failure counts once" "$(tr -d '\n' <hunted/index.html)" \
+    'The latest hunt failed.*>shrunk</a>.*</tbody></table></div></section><footer>'
+expect_says "the hunt's page has its cause and its run" "$(cat hunted/hunt.html)" \
+    'durable before acknowledged.*href="./calm-[^"]*/report.html"'
 
 run run calm --seed 1 --time 8 --set rate=1000 --set nodes=3 --set snapshot_entries=3000 --no-report --out long
 run replay last --out long
@@ -105,5 +109,5 @@ run run calm --seed 1 --time 3 --set rate=2000 --set clients=1
 expect_says "an overloaded run says that its latencies are worthless" "$out" '^note .* worthless: the clients were'
 run report --latency last
 expect_says "so does the first line of its latency report" "$(head -1 out.txt)" 'are worthless'
-expect "and the page" grep -q 'class=worthless>' "$(awk '$1 == "report" { print $2 }' out.txt)"
+expect "and the page" grep -q '>worthless</span>' "$(awk '$1 == "report" { print $2 }' out.txt)"
 finish

@@ -111,8 +111,9 @@ failing_test_ends_first() {
 }
 expect "the reports of a failing scenario do not count as its time" await failing_test_ends_first
 expect_says "it gets as many seeds as the others" "$out" '^always.lua +12 seeds'
-expect_says "the index counts ten stored failures and the syntax error once each" "$(cat timed/index.html)" \
-    '<h1>11 failed, 0 unknown, 1 valid'
+expect_says "the index counts the failing scenario and the syntax error once each" "$(cat timed/index.html)" \
+    'The latest test: 2 failed, 0 unknown, 1 valid'
+expect_says "the further failures of a scenario are listed" "$(cat timed/index.html)" 'Other failures<small> 9<'
 expect_says "and shows that error" "$(cat timed/index.html)" 'chaos/a/0-syntax.lua:2'
 
 # Messages and syncs take longer by the given factor.

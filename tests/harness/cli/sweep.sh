@@ -39,22 +39,22 @@ return {
   checks = { linearizable(), latency { p99 = 0.5 } },
 }
 LUA
-sweep queue.lua --targets raft --seeds 1..2 --sweep rate=100,500,2000,4000 --set clients=50 --time 4 --out queue
+sweep queue.lua --targets raft --seeds 1..2 --sweep rate=100,500,2000,4000 --set clients=50 --time 4 --out queue -v
 expect "overload is no unfair comparison" [ "$status" -eq 0 ]
 expect "the runs that missed the limit are counted" says "$out" '^note +4 runs missed'
 expect "the knee is the last point below the capacity" says "$out" '^raft: knee at (4[5-9]|5[0-4])[0-9] ops/s.* ops/s$'
-expect "the table marks overload" says "$out" '^ +4000 +[0-9]+\*$'
+expect "the table marks overload" says "$out" '^ *4000 +[0-9]+\*$'
 expect "and nothing else" says "$out" '^ +500 +[0-9]+$'
 expect "the throughput under overload is the capacity" between "$(median queue/compare.csv 4000 throughput)" 950 1010
 # The clients send for 2.8 s, and only get to the operations that were due in the first quarter of that time.
 expect "the latency includes operations that were never sent" \
     between "$(median queue/compare.csv 4000 latency_p99)" 1900 2200
-expect "and is marked as a lower bound" says "$out" '^ +4000 +[0-9]+\+\*$'
+expect "and is marked as a lower bound" says "$out" '^ *4000 +[0-9]+\+\*$'
 expect "the scenario's own costs stay" [ -z "$(grep -F costs=measured out.txt)" ]
 expect "the page repeats the command" grep -q -- "--set clients=50 --sweep '\?rate=100,500,2000,4000" queue/compare.html
 expect "JSON has the knee" grep -q '"highest_throughput"' queue/compare.json
 if command -v gnuplot >/dev/null; then
-    expect "no plot is missing" [ -z "$(grep 'class=missing' queue/compare.html)" ]
+    expect "no plot is missing" [ -z "$(grep 'are missing' out.txt)" ]
     expect "one point is the knee" [ "$(grep -c ' 0 1$' queue/sweep_latency_p50_throughput.dat)" -eq 1 ]
     rm queue/sweep_latency_p99.svg
     (cd queue && gnuplot sweep_latency_p99.gp)
@@ -70,7 +70,7 @@ sweep calm --targets raft --seeds 1 --set nodes=3 --set clients=2 --set costs=no
 expect "too few clients are not blamed on the target" says "$out" '^raft: .*the limit of the clients'
 sweep calm --targets raft --seeds 1 --set nodes=3 --sweep rate=2000,100000
 expect "a sweep of the rate adds the preset, and says so" says "$out" 'the preset costs=measured'
-expect "with it, the highest rate is too much" says "$out" '^ +100000 +[0-9]+\*$'
+expect "with it, the highest rate is too much" says "$out" '^ *100000 +[0-9]+\*$'
 
 sweep calm --targets raft --seeds 1 --set nodes=1 --time 3 --sweep clients=1,4 --csv
 expect "a sweep of the clients closes the loop" between "$(median out.txt 4 throughput)" 1000 10000
@@ -81,6 +81,10 @@ expect "read_share=0 has only updates, and 1 only reads" \
 sweep calm --targets epaxos --seeds 1 --time 6 --set rate=400 --sweep conflict=0,1 --csv
 expect "without conflicts, commands take the fast path" between "$(median out.txt 0 fast_path)" 97 100
 expect "with conflicts, many do not" between "$(median out.txt 1 fast_path)" 0 90
+sweep calm --targets raft --seeds 1 --time 4 --set min_ops=1 --sweep latency=0.001,0.02 --out far
+expect "a sweep names the figure that changes most, and why" says "$(xargs <out.txt)" \
+    'The (median latency|p99) changes most with latency\. .* the time on the network'
+expect "and so does its page" grep -q '<h1>The [a-z0-9 ]* changes most with latency</h1>' far/compare.html
 
 cat >wrong.lua <<'LUA'
 return {

@@ -37,7 +37,7 @@ check_against_gcov() {
         "SF:$servers/work.c .* DA:$(grep -n 'does not run' "$servers/work.c" | cut -d: -f1),0 "
     expect_says "the hunt names the largest function that no run reached" "${out//$'\n'/}" \
         'work: reached [0-9]+ of .*functions with the most code that no run reached: +[0-9]+ of [0-9]+ lines  choose'
-    expect_says "so does the page" "$(cat store/coverage/plain.html)" '<td>choose</td>'
+    expect_says "so does the page" "$(cat store/hunt.html)" '<td>choose</td>'
     expect_says "a thread that blocks all signals still blocks SIGTRAP" "$(saved plain .log_lines)" 'SIGTRAP is blocked'
 }
 

@@ -1,0 +1,217 @@
+-- The page of a comparison, and the parts that the pages of sweeps and tradeoffs share with it.
+local axis = require "reports.axis"
+local chart = require "reports.chart"
+local answer = require "reports.compare.answer"
+local figure = require "reports.compare.figure"
+local terminal = require "reports.compare.terminal"
+local gnuplot = require "reports.gnuplot"
+local html = require "reports.html"
+local list = require "reports.list"
+local page = require "reports.page"
+local text = require "reports.text"
+
+local RUNS_SHOWN_MAX = 50
+local TIMES_MAX = 600 -- points of one target in the chart of faults
+local LEAST_TIME_MS = 1
+
+local compare = {}
+
+-- Returns a row for each run that is not valid: either those that were only slow, or the others.
+function compare.failed_runs(comparisons, slow)
+  return list.flat(list.map(list.flat(list.pluck(comparisons, "targets")), function(t)
+    return list.map(t.runs, function(run)
+      local chip = run.verdict == "none" and page.chip("unknown", "no run") or page.chip(run.verdict)
+      return run.verdict ~= "valid" and run.slow == slow
+        and { t.name, run.seed, chip, { run.why, html.br {}, html.code(run.replay) }, verdict = run.verdict }
+    end)
+  end))
+end
+
+function compare.runs_table(rows)
+  local columns = { { "target", class = "k" }, { "seed", class = "r" }, { "", class = "t" }, "reason and command" }
+  return {
+    page.table(columns, list.slice(rows, 1, RUNS_SHOWN_MAX)),
+    #rows > RUNS_SHOWN_MAX and page.notes { ("And %d more."):format(#rows - RUNS_SHOWN_MAX) },
+  }
+end
+
+-- Like page.render, but adds the seeds and the verdict of the comparisons, and lists their runs that are not valid.
+function compare.render(comparisons, p)
+  local failed, runs = compare.failed_runs(comparisons), figure.runs(list.flat(list.pluck(comparisons, "targets")))
+  table.insert(p.about, ("seeds %d to %d"):format(table.unpack(comparisons[1].seeds)))
+  table.insert(p.about, text.plural(#runs, "checked run"))
+  if failed[1] then
+    p.verdict = list.has(list.pluck(failed, "verdict"), "invalid") and "invalid" or "unknown"
+    p.headline = ("%d of %d runs are not valid"):format(#failed, #runs)
+    p.lead = "This is not a fair comparison: the figures of these runs are not comparable."
+    table.insert(p, 1, page.section { id = "faulty", class = p.verdict, compare.runs_table(failed) })
+  end
+  return page.render(p)
+end
+
+function compare.columns(first, targets)
+  return { { first, class = "k" }, table.unpack(list.map(targets, function(t) return { t.name, class = "r" } end)) }
+end
+
+local function greatest(targets, row)
+  return select(3, list.spread(list.pluck(figure.all(targets, row), "max"))) or 0
+end
+
+local function card(c, topic, a)
+  local row, made = topic.row, topic.claim
+  local bars = list.map(figure.sorted(c.targets, row), function(t)
+    local f = figure.of(t, row)
+    local marked = made and list.has(made.ranking.best, t)
+    return { name = t.name, value = f.median, low = f.min, high = f.max, text = figure.text(f), marked = marked }
+  end)
+  local said = made and list.flat { list.slice(made.causes, made == a.main and 2 or 1), made.caveats }
+  return html.div {
+    html.h3(text.capital(row.label)),
+    chart.bars(bars, greatest(c.targets, row)),
+    made and page.notes(list.slice(said, 1, 1)),
+    made and (said[2] or made.price) and page.more(page.notes(list.flat { list.slice(said, 2), { made.price } })),
+  }
+end
+
+local function latency_chart(c)
+  local series = list.map(c.targets, function(t)
+    return { name = t.name, points = list.map(t.latencies, function(p) return { x = p[1], y = p[2] } end) }
+  end)
+  local latencies = list.pluck(list.flat(list.pluck(series, "points")), "x")
+  return #latencies > 0 and {
+    name = "compare_latency",
+    series = series,
+    x = axis.of(latencies, { log = true, format = axis.milliseconds }),
+    y = axis.of({ 0, 100 }, { format = function(share) return ("%g %%"):format(share) end }),
+  }
+end
+
+-- The darker a shade is, the more runs had a fault at that time.
+local function throughput_chart(target, number)
+  local runs = list.filter(target.runs, function(run) return run.rates end)
+  local points, shades = {}, {}
+  for bin in ipairs(runs[1] and runs[1].rates or {}) do
+    local from, to = (bin - 1) * runs[1].bin_seconds, bin * runs[1].bin_seconds
+    local low, median, high = list.spread(list.pluck(list.pluck(runs, "rates"), bin))
+    local faulty = #list.filter(runs, function(run)
+      return list.find(run.faults, function(f) return f.start_ms < 1000 * to and f.end_ms > 1000 * from end)
+    end)
+    table.insert(points, { x = (from + to) / 2, y = median, low = low, high = high })
+    if faulty > 0 then table.insert(shades, { from = from, to = to, colour = "late", opacity = faulty / #runs / 4 }) end
+  end
+  local series = { { name = target.name, colour = number, points = points } }
+  return { name = "compare_throughput_" .. number, title = target.name, series = series, shades = shades, bands = true }
+end
+
+local function throughput_charts(c)
+  local charts = list.map(c.targets, throughput_chart)
+  local points = list.flat(list.map(charts, function(one) return one.series[1].points end))
+  for _, one in ipairs(charts) do
+    one.x = axis.of(list.pluck(points, "x"), { log = false, format = axis.seconds })
+    one.y = axis.of(list.pluck(points, "high"), { log = false })
+  end
+  return charts
+end
+
+-- One point for each fault, beside each other so that equal times do not hide each other.
+local function recovery_chart(c)
+  local series = list.map(c.targets, function(t, place)
+    local faults, points = list.flat(list.pluck(t.runs, "faults")), {}
+    for n = 1, #faults, #faults // TIMES_MAX + 1 do
+      local x = place + 0.12 * (n * 7 % 11 / 5 - 1)
+      local failover, recovery = faults[n].failover_ms, faults[n].recovery_ms
+      if failover then table.insert(points, { x = x - 0.18, y = math.max(failover, LEAST_TIME_MS) }) end
+      if recovery then table.insert(points, { x = x + 0.18, y = math.max(recovery, LEAST_TIME_MS), hollow = true }) end
+    end
+    return { name = t.name, points = points }
+  end)
+  local times = list.pluck(list.flat(list.pluck(series, "points")), "y")
+  return #times > 0 and {
+    name = "compare_recovery", series = series, markers = true, scattered = true,
+    x = { low = 0.5, high = #series + 0.5, ticks = list.map(series, function(s, place) return { place, s.name } end) },
+    y = axis.of(times, { log = true, format = axis.milliseconds }),
+  }
+end
+
+local function other_figures(c, shown)
+  local rows, zeros = {}, {}
+  for _, row in ipairs(c.targets[1].figures) do
+    local cells = list.map(c.targets, function(t)
+      local f = figure.of(t, row)
+      local range = f.min ~= f.max and { html.br {}, html.small { text.figure(f.min), "–", text.figure(f.max) } }
+      return { figure.text(f), range }
+    end)
+    if greatest(c.targets, row) == 0 then
+      table.insert(zeros, row.label)
+    elseif not list.has(shown, figure.key(row)) then
+      table.insert(rows, { row.label, table.unpack(cells) })
+    end
+  end
+  return page.folded {
+    id = "figures", title = "Other figures", note = "the median of the runs, and their range",
+    page.table(compare.columns("", c.targets), rows),
+    page.notes(figure.explain_marks(list.pluck(c.targets, "figures"))),
+    page.notes { zeros[1] and "Always 0: " .. table.concat(zeros, "; ") .. "." },
+  }
+end
+
+local function method(c, a)
+  return page.folded {
+    id = "method", title = "How this was measured",
+    html.p(c.doc),
+    list.map(a.method, function(paragraph) return not paragraph.is_caveat and html.p(paragraph[1]) end),
+    html.p "The figures leave out the start of each run.",
+    (c.simulated_time or c.agreement) and html.p("In the simulator, messages and bytes are those of the protocol. CPU "
+      .. "time is that of the whole simulator, including clients, network and invariants; it is the only figure that "
+      .. "changes when you repeat the runs."),
+    not c.simulated_time and html.p("In the local world, messages and bytes are network frames between nodes, "
+      .. "including headers. CPU time is that of the node processes."),
+  }
+end
+
+local function worlds(c)
+  local heads, rows = terminal.agreement(c)
+  return page.table(list.map(heads, function(head, i) return { head, class = i < 3 and "k" or "r" } end), rows)
+end
+
+-- Also saves the charts in c.folder.
+function compare.write(c)
+  local a = answer.of(c)
+  local topics = c.agreement and {} or answer.shown_topics(c, a)
+  local latency, throughput, recovery = latency_chart(c), throughput_charts(c), recovery_chart(c)
+  local shown = list.map(topics, function(topic) return figure.all(c.targets, topic.row) end)
+  local notes = list.flat { a.notes, answer.caveats(a), figure.explain_marks(shown), c.warnings }
+  if not a.main then notes = list.without(notes, { a.summary }) end
+  return compare.render({ c }, {
+    kind = "comparison",
+    about = { c.scenario, c.world:gsub(",", " and ") .. (c.agreement and " worlds" or " world") },
+    headline = a.main and a.main.verdict or a.summary:gsub("%.$", ""),
+    lead = a.main and a.main.causes[1],
+    command = c.again,
+    page.section {
+      id = "glance", title = "At a glance",
+      note = c.agreement and "medians" or "medians, the best first; thin lines span all runs",
+      c.agreement and worlds(c),
+      html.div { class = "cards", list.map(topics, function(topic) return card(c, topic, a) end) },
+      #notes > 0 and html.aside(page.notes(notes)),
+    },
+    latency and page.section {
+      title = "Latency", note = "the share of the operations that took at most this time", chart.grid { latency },
+    },
+    page.folded {
+      title = "Throughput over time", open = a.conditions.faults,
+      note = "ops/s: the median and the range of the runs; the darker the shade, the more runs had a fault",
+      html.div { class = "cards small", list.map(throughput, chart.lines) },
+    },
+    recovery and page.folded {
+      title = "Each fault", note = "● failover, ○ recovery",
+      html.div { class = "wide roomy", chart.lines(recovery) },
+      page.notes { "Failover lasts from the start of a fault until the cluster can answer a write. Recovery lasts from "
+        .. "its end until throughput reaches half its normal level. Times below 1 ms are drawn at 1 ms." },
+    },
+    other_figures(c, list.map(topics, function(topic) return figure.key(topic.row) end)),
+    method(c, a),
+  }), gnuplot.save_charts(c.folder, latency and list.present { latency, recovery, table.unpack(throughput) } or {})
+end
+
+return compare

@@ -1,0 +1,209 @@
+-- What a sweep shows: the knees of a sweep of the load, or else the figures that change most. Also its text and CSV.
+local figure = require "reports.compare.figure"
+local terminal = require "reports.compare.terminal"
+local list = require "reports.list"
+local text = require "reports.text"
+
+local LEADING_MAX = 3
+local KEY_METRICS = { "throughput", "latency_p50", "latency_p99", "failover_median", "messages_per_op" }
+local NAMES = { -- of the figures that may lead
+  failover_median = "failover", latency_p50 = "the median latency", latency_p99 = "the p99", throughput = "throughput",
+  availability = "availability", fast_path = "the share of the fast path", unanswered = "the share without an answer",
+  messages_per_op = "the number of messages", syncs_per_op = "the number of disk syncs",
+}
+local PARTS = { time_network = "on the network", time_disk = "waiting for disks", time_queue = "in queues",
+  time_leader = "waiting for a leader or a retry" }
+
+local sweep = {}
+
+-- Returns a list of points for each value of the second parameter. Its `key` is "nodes=3", or "" with one parameter.
+function sweep.panels(s)
+  return list.groups(s.points, function(point) return s.sweep[2] and s.sweep[2] .. "=" .. point.values[2] or "" end)
+end
+
+-- Returns the figures that say something. Without faults, the runs may be shorter than a window of availability, and
+-- all latency is calm.
+function sweep.rows(s)
+  local faults = list.find(s.points, function(point) return figure.conditions(point).faults end)
+  return list.filter(s.figures, function(row)
+    return faults or (row.metric ~= "availability" and row.metric ~= "calm_latency_p50")
+  end)
+end
+
+local function overall_rows(s)
+  return list.filter(sweep.rows(s), function(row) return not row.operation and not row.region end)
+end
+
+function sweep.key_rows(s)
+  return list.filter(overall_rows(s), function(row) return list.has(KEY_METRICS, row.metric) end)
+end
+
+-- Returns the points of a panel at which a target has its lowest and its highest median, if they clearly differ.
+local function change_of(panel, target, row)
+  local points = list.filter(panel, function(p) return figure.of(p.targets[target], row).runs > 0 end)
+  local sorted = list.sorted(points, function(p) return figure.median(p.targets[target], row) end)
+  if not sorted[2] then return nil end
+  local low, high = sorted[1].targets[target], sorted[#sorted].targets[target]
+  local least, most = figure.of(low, row), figure.of(high, row)
+  local difference = most.median - least.median
+  return difference > figure.margin(row, least.median, high) and most.low > least.high and {
+    size = difference / (row.unit == "%" and 100 or most.median),
+    low = low, high = high, low_at = sorted[1].values[1], high_at = sorted[#sorted].values[1], panel = panel.key,
+  }
+end
+
+-- Returns the figures that change most with the first parameter. Each has its row and its greatest `change`.
+function sweep.leading(s)
+  local figures = list.map(overall_rows(s), function(row)
+    if not NAMES[row.metric] then return nil end
+    local changes, sum = {}, 0
+    for _, panel in ipairs(sweep.panels(s)) do
+      for target in ipairs(panel[1].targets) do changes[#changes + 1] = change_of(panel, target, row) or nil end
+    end
+    for _, change in ipairs(changes) do sum = sum + change.size end
+    return sum > 0 and { row = row, sum = sum, change = list.sorted(changes, function(c) return -c.size end)[1] }
+  end)
+  return list.slice(list.sorted(figures, function(f) return -f.sum end), 1, LEADING_MAX)
+end
+
+-- Names the part of the time that grows with a latency or a failover.
+local function cause_of(row, change)
+  local function growth(metric) return figure.median(change.high, metric) - figure.median(change.low, metric) end
+  if row.metric == "failover_median" and growth "new_leader_median" > growth(row) / 2 then
+    return "Most of the difference is the time until there is a new leader."
+  end
+  if not row.metric:find "latency" or figure.of(change.high, "time_network").runs == 0 then return nil end
+  local part = list.sorted(list.keys(PARTS), function(metric) return -growth(metric) end)[1]
+  return growth(part) > 0 and ("What grows most is the time %s."):format(PARTS[part]) or nil
+end
+
+local function answer_by_change(s)
+  local first = sweep.leading(s)[1]
+  if not first then return ("No main figure changes clearly with %s"):format(s.sweep[1]) end
+  local row, change = first.row, first.change
+  local function value_of(target)
+    return (figure.text(figure.of(target, row)):find "%+" and "at least " or "") .. figure.medians({ target }, row)
+  end
+  local sentence = ("For %s%s, it is %s with %s, and %s with %s."):format(
+    change.low.name, change.panel ~= "" and " with " .. change.panel or "",
+    value_of(change.low), change.low_at, value_of(change.high), change.high_at)
+  return ("%s changes most with %s"):format(text.capital(NAMES[row.metric]), s.sweep[1]),
+    table.concat({ sentence, cause_of(row, change) }, " ")
+end
+
+local function rate_text(per_second)
+  if per_second < 100 then return text.figure(per_second) end
+  return text.count(math.tointeger(tonumber(("%.3g"):format(per_second)))) -- three significant digits
+end
+
+local function knee_text(curve)
+  local said = curve.highest_throughput == 0 and "no figures"
+    or curve.throughput == 0 and "overloaded at every value; peak %s ops/s"
+    or curve.has_knee and ("knee at %s ops/s with a p50 of %s ms; peak %%s ops/s")
+      :format(rate_text(curve.throughput), text.figure(curve.latency_p50))
+    or "no knee up to %s ops/s"
+  return said:format(rate_text(curve.highest_throughput)) .. (not curve.all_valid and ", but some runs are not valid"
+    or curve.limited_by_clients and ", which is the limit of the clients: raise --set clients" or "")
+end
+
+local function curve_name(s, curve)
+  return curve.target .. (s.sweep[2] and (" with %s=%s"):format(s.sweep[2], s.points[curve.point + 1].values[2]) or "")
+end
+
+local function curves_by_peak(s) return list.sorted(s.curves, function(curve) return -curve.highest_throughput end) end
+
+-- Returns a sentence for each curve of a sweep of the load.
+function sweep.knees(s)
+  return list.map(curves_by_peak(s), function(curve) return curve_name(s, curve) .. ": " .. knee_text(curve) end)
+end
+
+-- A node's processor is the limit, so fewer messages at the busiest node are a cause of a higher peak.
+local function cause_of_peak(s, best, worst)
+  local function at_knee(curve)
+    return list.find(s.points[curve.point + 1].targets, function(t) return t.name == curve.target end)
+  end
+  local fewer, more = figure.median(at_knee(best), "busiest_node_messages"),
+    figure.median(at_knee(worst), "busiest_node_messages")
+  return best.has_knee and worst.has_knee and more > fewer * (1 + figure.ALIKE)
+    and ("At the knee, the busiest node of %s handles %s messages for each operation, against %s for %s.")
+      :format(curve_name(s, best), text.figure(fewer), text.figure(more), curve_name(s, worst)) or nil
+end
+
+local function answer_by_peak(s)
+  local curves = curves_by_peak(s)
+  local peak = curves[1].highest_throughput
+  local best = list.filter(curves, function(c) return c.highest_throughput >= (1 - figure.NEGLIGIBLE) * peak end)
+  local names = text.list(list.map(best, function(curve) return curve_name(s, curve) end))
+  local headline = ("%s %s %s ops/s"):format(names, best[2] and "reach about" or "reaches", rate_text(peak))
+  if curves[1].limited_by_clients then return headline, "That is the limit of the clients, not of the target." end
+  if not curves[1].has_knee then return headline, "The curve has no knee yet, so the limit may be higher." end
+  if #best == #curves then return headline end
+  return headline .. ", the highest throughput", cause_of_peak(s, curves[1], curves[#curves])
+end
+
+-- Returns the headline, and sentences about its cause or nil.
+function sweep.answer(s)
+  local headline, cause = (s.curves[1] and answer_by_peak or answer_by_change)(s)
+  local doubt = s.points[1].seeds_count < figure.RUNS_MIN
+    and ("With fewer than %d seeds, a difference may be noise."):format(figure.RUNS_MIN)
+  local lead = table.concat(list.present { cause, doubt }, " ")
+  return headline, lead ~= "" and lead or nil
+end
+
+-- Returns a row for each value of the first parameter. Each cell ends with its mark or a space.
+function sweep.cells(panel, row)
+  return list.map(panel, function(point)
+    return { point.values[1], table.unpack(list.map(point.targets, function(t)
+      local mark = t.not_valid > 0 and "!" or t.overloaded and "*" or " "
+      return figure.text(figure.of(t, row)):gsub("%*", "") .. mark
+    end)) }
+  end)
+end
+
+sweep.MARKS = "each figure: median of all runs; + a lower bound; * overloaded; ! a run is not valid"
+
+local function as_text(s, rows, last_line)
+  local headline, cause = sweep.answer(s)
+  local heads = { s.sweep[1], table.unpack(list.map(s.points[1].targets, function(t) return t.name .. " " end)) }
+  local parts = { { s.all_valid and text.wrap(table.concat({ headline .. ".", cause }, " ")) }, sweep.knees(s) }
+  for _, row in ipairs(rows) do
+    for _, panel in ipairs(sweep.panels(s)) do
+      table.insert(parts, { "", row.label .. (panel.key ~= "" and ", with " .. panel.key or "") })
+      table.insert(parts, text.table({ heads, table.unpack(sweep.cells(panel, row)) }, text.pad_left, text.pad_left))
+    end
+  end
+  table.insert(parts, { "", sweep.MARKS, last_line })
+  return text.lines(list.flat(parts))
+end
+
+function sweep.whole(s) return as_text(s, sweep.key_rows(s)) end
+
+function sweep.brief(s)
+  local first = not s.curves[1] and sweep.leading(s)[1]
+  return as_text(s, { first and first.row or sweep.key_rows(s)[1] }, "--verbose prints the tables of more figures.")
+end
+
+-- A line for each point, target and figure.
+function sweep.csv(s)
+  local lines = { "scenario,world," .. terminal.csv_line(s.sweep)
+    .. ",target,metric,operation,region,unit,median,low,high,runs,not_valid,overloaded" }
+  local rows = sweep.rows(s)
+  for _, point in ipairs(s.points) do
+    local values = list.map(s.sweep, function(name, i)
+      return math.type(point.parameters[name]) and point.values[i] or terminal.csv_line { point.values[i] }
+    end)
+    local start = terminal.csv_line { point.scenario, point.world } .. "," .. table.concat(values, ",") .. ","
+    for _, t in ipairs(point.targets) do
+      for _, row in ipairs(rows) do
+        local f = figure.of(t, row)
+        lines[#lines + 1] = f.runs > 0 and start .. terminal.csv_line {
+          t.name, f.metric, f.operation or "", f.region or "", f.unit, f.median, f.low, f.high, f.runs, t.not_valid,
+          t.overloaded and 1 or 0,
+        }
+      end
+    end
+  end
+  return text.lines(lines)
+end
+
+return sweep

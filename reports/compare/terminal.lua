@@ -1,0 +1,101 @@
+-- A comparison as text for a terminal, and as CSV.
+local native = require "native"
+local answer = require "reports.compare.answer"
+local figure = require "reports.compare.figure"
+local list = require "reports.list"
+local text = require "reports.text"
+
+local terminal = {}
+
+-- "19 valid, 1 invalid"
+function terminal.verdicts(target)
+  local counts = list.map({ "valid", "invalid", "unknown", "none" }, function(verdict)
+    local count = target.verdicts[verdict]
+    return count > 0 and ("%d %s"):format(count, verdict == "none" and "broken" or verdict)
+  end)
+  return counts[1] and table.concat(counts, ", ") or "no run"
+end
+
+local function with_range(f)
+  return figure.text(f) .. (f.min == f.max and "" or ("  %s..%s"):format(text.figure(f.min), text.figure(f.max)))
+end
+
+local function figures_table(c, rows, cell, pad)
+  local lines = { { "", table.unpack(list.pluck(c.targets, "name")) } }
+  local shown = {}
+  table.insert(lines, { "runs", table.unpack(list.map(c.targets, terminal.verdicts)) })
+  for _, row in ipairs(rows) do
+    local figures = figure.all(c.targets, row)
+    table.insert(lines, { row.label, table.unpack(list.map(figures, cell)) })
+    table.insert(shown, figures)
+  end
+  return list.flat { text.table(lines, text.pad_right, pad), figure.explain_marks(shown) }
+end
+
+-- Returns the heads and the rows of a table.
+function terminal.agreement(c)
+  local first, second = c.targets[1].world, c.targets[2].world
+  return { "", "", first, second, second .. "/" .. first, "" }, list.map(c.agreement.cells, function(cell)
+    return { cell.target, cell.label, text.figure(cell.medians[first]), text.figure(cell.medians[second]),
+      text.figure(cell.ratio), cell.agrees and "" or "differs" }
+  end)
+end
+
+local function agreement_table(c)
+  local heads, rows = terminal.agreement(c)
+  return text.table({ heads, table.unpack(rows) }, text.pad_right, text.pad_right)
+end
+
+function terminal.whole(c)
+  return text.lines(list.flat {
+    list.map(c.conclusions, text.wrap),
+    { "" },
+    c.agreement and list.flat { agreement_table(c), { "" } } or {},
+    { "each figure: median  minimum..maximum of all runs" },
+    figures_table(c, c.targets[1].figures, with_range, text.pad_right),
+  })
+end
+
+function terminal.brief(c)
+  local a = answer.of(c)
+  local claims = list.map(list.without(a.claims, { a.main }), function(made) return made.verdict .. "." end)
+  if a.main then
+    table.insert(claims, 1, table.concat(list.flat { { a.main.verdict .. "." }, list.slice(a.main.causes, 1, 1),
+      a.main.caveats }, " "))
+  end
+  local rows = list.pluck(answer.shown_topics(c, a), "row")
+  return text.lines(list.flat {
+    list.map(claims, text.wrap),
+    { claims[1] and "" or false },
+    c.agreement and agreement_table(c) or figures_table(c, rows, figure.text, text.pad_left),
+    { "" },
+    list.map(list.flat { a.notes, answer.caveats(a) }, text.wrap),
+    { "These are medians. --verbose prints the method, all causes and caveats, and all figures." },
+  })
+end
+
+-- A number is no formula, so only texts need protection.
+function terminal.csv_line(fields)
+  return table.concat(list.map(fields, function(field)
+    if math.type(field) then return (math.type(field) == "float" and "%.9g" or "%d"):format(field) end
+    return native.csv_field(field)
+  end), ",")
+end
+
+-- A line for each target, seed and figure.
+function terminal.csv(c)
+  local lines = { "scenario,world,target,seed,verdict,metric,operation,region,unit,value" }
+  for _, t in ipairs(c.targets) do
+    for _, run in ipairs(t.runs) do
+      for _, f in ipairs(run.figures or {}) do
+        table.insert(lines, terminal.csv_line {
+          c.scenario, t.world, t.name, run.seed, run.verdict, f.metric, f.operation or "", f.region or "", f.unit,
+          f.value,
+        })
+      end
+    end
+  end
+  return text.lines(lines)
+end
+
+return terminal

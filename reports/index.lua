@@ -1,0 +1,127 @@
+-- The index of a run database: the latest job, then trends, then the other results.
+--
+-- Its rows are as in `harrow runs --json` and in the journal of results. The rows that one command has written to the
+-- journal have the same `job`, which begins with the time of writing.
+local html = require "reports.html"
+local list = require "reports.list"
+local page = require "reports.page"
+local text = require "reports.text"
+
+local TREND_POINTS_MAX = 100
+local TIME_BYTES = #"2026-01-31T12:00:00Z"
+local TRENDS = { { "latency_p50", "latency p50, ms" }, { "latency_p99", "latency p99, ms" },
+  { "availability", "availability, %" } }
+local COLUMNS = { { "", class = "t" }, "scenario", "target", { "what", class = "t" }, { "started", class = "t" },
+  { "took", class = "r" } }
+
+local index = {}
+
+local function has_failed(row) return row.verdict == "invalid" or row.state == "failed" end
+local function is_valid(row) return row.verdict == "valid" end
+
+-- It is empty if the scenario did not load.
+local function setup_of(row)
+  return row.target and ("%s, %s%s"):format(row.target, row.world, row.settings or "") or ""
+end
+
+local function link(folder, path, label)
+  local file = io.open(folder .. "/" .. path)
+  return file and file:close() and html.a { href = "./" .. path, label }
+end
+
+local function report_link(folder, run, label)
+  return run and run ~= "" and link(folder, run .. "/report.html", label)
+end
+
+local function results_table(folder, rows)
+  return page.table(COLUMNS, list.map(rows, function(row)
+    local shrunk = report_link(folder, row.shrunk, "shrunk")
+    local why = not is_valid(row) and { html.br {}, html.small(html.value(row.why)) }
+    return {
+      page.chip(has_failed(row) and "invalid" or row.verdict or "unknown", row.verdict or row.state),
+      { report_link(folder, row.run, row.file) or row.file, shrunk and { ", ", shrunk }, why },
+      setup_of(row),
+      row.kind and row.kind .. ", " .. text.plural(row.seeds or 0, "seed") or ("run, seed %d"):format(row.seed or 0),
+      (row.started_at or ""):gsub("T(.*)Z", " %1 UTC"),
+      ("%.1f s"):format(row.wall_seconds or 0),
+    }
+  end))
+end
+
+-- The line starts from zero, so that noise looks small. `values` has the latest first.
+local function trend(label, values)
+  local least, _, most = list.spread(values)
+  local points = list.map(values, function(value, i)
+    return ("%.1f,%.1f"):format(100 - 100 * (i - 1) / (#values - 1), 29 - 26 * value / math.max(most, 1e-9))
+  end)
+  local line = html.polyline { class = "curve", points = table.concat(points, " ") }
+  return html.p {
+    html.span(label),
+    html.svg { class = "trend", viewBox = "0 0 100 30", preserveAspectRatio = "none", line },
+    html.span { html.b(text.figure(values[1])), " ", html.small { text.figure(least), "–", text.figure(most) } },
+  }
+end
+
+local function trends(rows)
+  local measured = list.filter(rows, function(row) return is_valid(row) and next(row.figures or {}) end)
+  local groups = list.groups(measured, function(row) return row.file .. "\0" .. setup_of(row) end)
+  local cards = list.map(groups, function(group)
+    local lines = list.map(TRENDS, function(figure)
+      local values = list.slice(list.pluck(list.pluck(group, "figures"), figure[1]), 1, TREND_POINTS_MAX)
+      return values[2] and trend(figure[2], values)
+    end)
+    local title = html.h3 { group[1].file, " ", html.small(setup_of(group[1])) }
+    return lines[1] and html.div { title, html.div { class = "bars", lines } }
+  end)
+  return cards[1] and page.section {
+    title = "Trends", note = "of valid results, from old to new; the latest value and the range",
+    html.div { class = "cards", cards },
+  }
+end
+
+-- Of the same second, a row of the journal counts as later than a run, which that job may have stored.
+local function latest_first(rows)
+  for number, row in ipairs(rows) do
+    local time = (row.job or row.started_at or ""):sub(1, TIME_BYTES)
+    row.order = ("%s %d %010d"):format(time, row.kind and 1 or 0, number)
+  end
+  table.sort(rows, function(a, b) return a.order > b.order end)
+  return rows
+end
+
+local function headline_of(job)
+  local failed, unknown = #list.filter(job, has_failed), #job - #list.filter(job, is_valid)
+  local verdict = failed > 0 and "invalid" or unknown > 0 and "unknown" or "valid"
+  local subject = "The latest " .. (job[1].kind or "run")
+  if not job[2] then
+    return verdict, subject .. ({ valid = " passed", invalid = " failed", unknown = " has no verdict" })[verdict]
+  elseif verdict == "valid" then
+    return verdict, ("%s passed all %d scenarios"):format(subject, #job)
+  end
+  return verdict, ("%s: %d failed, %d unknown, %d valid"):format(subject, failed, unknown - failed, #job - unknown)
+end
+
+local function folded_results(folder, title, rows)
+  return rows[1] and page.folded { title = title, note = #rows, page.filter(), results_table(folder, rows) }
+end
+
+function index.write(store)
+  local rows = latest_first(list.filter(store.results, function(row) return type(row) == "table" and row.file end))
+  local p = { kind = "index", about = { store.folder }, headline = "There are no results yet" }
+  if not rows[1] then return page.render(p) end
+  local function is_latest(row) return row == rows[1] or row.job and row.job == rows[1].job end
+  local job = list.sorted(list.filter(rows, is_latest), function(row)
+    return has_failed(row) and 1 or is_valid(row) and 3 or 2
+  end)
+  local others = list.filter(rows, function(row) return not is_latest(row) end)
+  local rest = list.filter(others, function(row) return not has_failed(row) end)
+  p.verdict, p.headline = headline_of(job)
+  p.lead = job[1].kind == "hunt" and link(store.folder, "hunt.html", "Its causes and its coverage")
+  p[1] = page.section { id = "latest", results_table(store.folder, job) }
+  p[2] = trends(rows)
+  p[3] = folded_results(store.folder, "Other failures", list.filter(others, has_failed))
+  p[4] = folded_results(store.folder, "Other results", rest)
+  return page.render(p)
+end
+
+return index

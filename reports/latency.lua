@@ -1,0 +1,257 @@
+-- The latency report as a page, as CSV and as text for a terminal. latency.c makes its data.
+local native = require "native"
+local axis = require "reports.axis"
+local chart = require "reports.chart"
+local gnuplot = require "reports.gnuplot"
+local html = require "reports.html"
+local list = require "reports.list"
+local page = require "reports.page"
+local text = require "reports.text"
+
+local RANKS = { "p50", "p90", "p99", "p99.9", "max" }
+local PHASES = { "before", "during", "after" }
+local FAULTS_SHOWN_MAX = 40 -- on the page; the CSV has all
+local PERCENTILE_TICKS = { { 2, "p50" }, { 10, "p90" }, { 100, "p99" }, { 1e3, "p99.9" }, { 1e4, "p99.99" },
+  { 1e5, "p99.999" } }
+local OTHER_FIGURES = { { "availability", "availability", "%" }, { "failover_median", "failover, median", "ms" },
+  { "first_answer", "first answer after", "ms" } }
+
+local latency = {}
+
+-- Here and below, a group may come from the baseline file of an older harrow, and then lack some keys.
+local function marks(group, rank)
+  return ((group.at_least or {})[rank] and "+" or "") .. ((group.unsupported or {})[rank] and "*" or "")
+end
+
+local function cell(group, rank)
+  return group.ms[rank] and text.duration(group.ms[rank] * 1e6) .. marks(group, rank) or "–"
+end
+
+local function explain_marks(groups)
+  local function has(mark) return list.find(groups, function(group) return next(group[mark] or {}) end) end
+  return list.present { has "at_least" and text.AT_LEAST_NOTE, has "unsupported" and text.UNSUPPORTED_NOTE }
+end
+
+local function group_line(name, group)
+  local cells = list.map(RANKS, function(rank)
+    return ("%8s%-2s"):format(text.figure((group.ms or {})[rank]), marks(group, rank))
+  end)
+  local answered, not_answered = text.count(group.answered or 0), text.count(group.not_answered or 0)
+  return (("%-18s %9s %12s %s"):format(name, answered, not_answered, table.concat(cells)):gsub(" +$", ""))
+end
+
+local function summary_text(run)
+  local baseline, shown = run.baseline or {}, {}
+  local lines = list.present {
+    run.run .. ": " .. run.title,
+    baseline.title and "baseline: " .. baseline.title,
+    ("%-18s %9s %12s %8s  %8s  %8s  %8s  %8s"):format("latency, ms", "answered", "not answered", table.unpack(RANKS)),
+  }
+  for _, group in ipairs(run.groups) do
+    local before = list.find(baseline.groups, function(other) return other.name == group.name end)
+    table.insert(lines, group_line(group.name, group))
+    table.insert(lines, before and group_line("  baseline", before) or false)
+    shown = list.flat { shown, { group, before } }
+  end
+  local figures = list.map(OTHER_FIGURES, function(f)
+    local now, before = run.figures[f[1]], (baseline.figures or {})[f[1]]
+    return now and ("%-18s %s %s"):format(f[2], text.figure(now), f[3])
+      .. (before and (" (baseline: %s %s)"):format(text.figure(before), f[3]) or "")
+  end)
+  return text.lines(list.flat { lines, explain_marks(shown), figures, run.notes })
+end
+
+local function worthless(run, name)
+  return run and run.worthless and ("The latencies of %s are worthless: %s."):format(name, run.worthless)
+end
+
+function latency.text(summaries)
+  local warnings = list.map(summaries, function(run)
+    return text.lines(list.present { worthless(run, run.run), worthless(run.baseline, "the baseline") })
+  end)
+  return table.concat(warnings) .. text.lines(list.map(summaries, summary_text))
+end
+
+function latency.csv(report)
+  local lines = {
+    "run,phase,fault,fault_name,start_s,end_s,operation,region,ok,not_ok,p50_ms,p90_ms,p99_ms,p999_ms,max_ms",
+  }
+  for _, run in ipairs(report.runs) do
+    local function add(phase, group, part, fault)
+      local ms = list.map(RANKS, function(rank) return part.ms[rank] and ("%.6f"):format(part.ms[rank]) or "" end)
+      table.insert(lines, ("%s,%s,%s,%s,%.6f,%.6f,%s,%s,%d,%d,%s"):format(
+        native.csv_field(run.run), phase, fault or "", fault and native.csv_field(run.faults[fault].name) or "",
+        part.from, part.to, native.csv_field(group.operation), native.csv_field(group.region), part.answered,
+        part.not_answered, table.concat(ms, ",")))
+    end
+    for _, group in ipairs(run.groups) do add("run", group, group) end
+    add("start", run.groups[1], run.start)
+    for _, group in ipairs(run.groups) do
+      for _, interval in ipairs(group.intervals) do add("interval", group, interval) end
+      for fault, around in ipairs(group.faults) do
+        for i, phase in ipairs(PHASES) do add(phase, group, around[i], fault) end
+      end
+    end
+  end
+  return text.lines(lines)
+end
+
+local function columns(...)
+  return { { "", class = "k" }, table.unpack(list.map({ ... }, function(name) return { name, class = "r" } end)) }
+end
+
+-- Returns the table of some groups, with a note that explains its marks. `names` may replace theirs.
+function latency.table(groups, names)
+  local rows = list.map(groups, function(group, i)
+    local cells = list.map(RANKS, function(rank) return cell(group, rank) end)
+    table.insert(cells, 1, names and names[i] or html.value(group.name))
+    return list.flat { cells, { text.count(group.answered), text.count(group.not_answered) } }
+  end)
+  local heads = list.flat { RANKS, { "answered", "not answered" } }
+  return { page.table(columns(table.unpack(heads)), rows), page.notes { table.concat(explain_marks(groups), " ") } }
+end
+
+-- A logarithmic axis has no zero.
+local function drawn(ms) return ms and math.max(ms, 1e-6) end
+
+local function over_time(group, rank, name)
+  return { name = name, points = list.map(group.intervals, function(interval)
+    return { x = (interval.from + interval.to) / 2, y = drawn(interval.ms[rank]) }
+  end) }
+end
+
+-- Adds the axes to a chart whose y values are latencies. Returns nil if there are none.
+local function with_axes(c)
+  local points = list.flat(list.pluck(c.series, "points"))
+  c.x = c.x or axis.of(list.pluck(points, "x"), { log = false, format = axis.seconds })
+  c.y = axis.of(list.pluck(points, "y"), { log = true, format = axis.milliseconds })
+  c.png = true
+  return list.pluck(points, "y")[1] and c
+end
+
+local function group_chart(run, group, name)
+  local faults = list.map(run.faults, function(f)
+    return { from = f.from, to = f.to, colour = "fail", opacity = 0.13, label = f.name }
+  end)
+  local late = list.map(list.groups(run.late_windows, function(window) return window end), function(same)
+    local from = same.key * run.window_seconds
+    return { from = from, to = from + run.window_seconds, colour = "late", opacity = 0.3 }
+  end)
+  return with_axes {
+    name = name, title = "Over time", shades = list.flat { faults, late },
+    note = text.list(list.present { faults[1] and "faults are pink", late[1] and "harrow was late where it is grey" }),
+    series = list.map(RANKS, function(rank) return over_time(group, rank, rank) end),
+  }
+end
+
+local function phase_cell(part)
+  local unanswered = part.not_answered > 0 and html.small { html.br {}, part.not_answered, " not answered" }
+  return { cell(part, "p50"), " / ", cell(part, "p99"), unanswered }
+end
+
+local function faults_table(run, group)
+  local rows = list.map(list.slice(run.faults, 1, FAULTS_SHOWN_MAX), function(fault, i)
+    local phases = list.map(group.faults[i], phase_cell)
+    return { html.value(fault.name), ("%.1f s"):format(fault.from), table.unpack(phases) }
+  end)
+  return rows[1] and {
+    html.h3 { "Around each fault ", html.small "p50 / p99" }, page.table(columns("at", table.unpack(PHASES)), rows),
+    page.notes { #run.faults > FAULTS_SHOWN_MAX and "The CSV has the later faults." },
+  }
+end
+
+-- Also adds to `saved` the charts that become files.
+local function run_section(report, run, number, saved)
+  local is_alone = not report.runs[2]
+  local charts = {}
+  for i, group in ipairs(run.groups) do
+    local name = ("run%d_%d"):format(number, i - 1)
+    charts[i] = (group.operation == "" or group.region == "") and group_chart(run, group, name) or false
+    if report.all_plots or is_alone and i == 1 then table.insert(saved, charts[i]) end
+  end
+  local others = list.map(run.groups, function(group, i)
+    return i > 1 and html.details {
+      html.summary { "Only ", html.value(group.name) }, chart.grid { charts[i] }, faults_table(run, group),
+    }
+  end)
+  run.start.name = "the start"
+  return (is_alone and page.section or page.folded) {
+    title = not is_alone and { "Run ", number, " ", page.chip(run.verdict) }, note = run.title,
+    chart.grid { charts[1] },
+    html.h3 "The run after its start",
+    latency.table(list.flat { list.slice(run.groups, is_alone and 1 or 2), { run.start } }),
+    page.notes(run.notes),
+    faults_table(run, run.groups[1]),
+    others,
+    page.notes { { run.run, ": ", html.a { href = ("run%d.hlog"):format(number), "HdrHistogram log" } } },
+  }
+end
+
+local function overlay_charts(runs, names)
+  local by_rank = list.map(runs, function(run, i)
+    return { name = names[i], points = list.map(run.curve, function(p) return { x = p[1], y = drawn(p[2]) } end) }
+  end)
+  local x = axis.of(list.pluck(list.flat(list.pluck(by_rank, "points")), "x"), { log = true })
+  x.low, x.ticks = 1, list.filter(PERCENTILE_TICKS, function(tick) return tick[1] <= x.high end)
+  local by_time = list.map(runs, function(run, i) return over_time(run.groups[1], "p99", names[i]) end)
+  return list.present {
+    with_axes { name = "runs_percentiles", title = "Latency by percentile", series = by_rank, x = x },
+    with_axes { name = "runs_p99", title = "p99 over time", series = by_time },
+  }
+end
+
+local function describe_worst_fault(run)
+  local during = list.map(run.groups[1].faults, function(around, i)
+    return around[2].ms.p99 and { part = around[2], fault = run.faults[i] }
+  end)
+  local worst = list.sorted(during, function(d) return -d.part.ms.p99 end)[1]
+  return worst and { "Of all faults, ", html.value(worst.fault.name), (" at %.1f s has the highest p99: %s.")
+    :format(worst.fault.from, cell(worst.part, "p99")) }
+end
+
+-- Sets the headline and the lead of the page. Anything that makes the figures doubtful comes first.
+local function add_answer(p, runs)
+  local spoilt = list.filter(runs, function(run) return run.worthless end)
+  local failed = list.find(runs, function(run) return run.verdict ~= "valid" end)
+  local measured = list.filter(runs, function(run) return run.groups[1].ms.p99 end)
+  local best = list.sorted(measured, function(run) return run.groups[1].ms.p99 end)[1]
+  if spoilt[1] then
+    p.verdict, p.badge, p.headline = "unknown", "worthless", "These latencies say nothing about the system"
+    p.lead = table.concat(list.map(spoilt, function(run) return worthless(run, run.run) end), " ")
+  elseif not best then
+    p.headline = "No operation was measured"
+  elseif runs[2] then
+    p.headline = ("%s has the lowest p99"):format(text.capital(best.name))
+    p.lead = "Each is a single run. harrow compare uses several seeds to tell a difference from noise."
+  else
+    p.headline = ("Half of the operations took at most %s, and 99 %% at most %s")
+      :format(cell(best.groups[1], "p50"), cell(best.groups[1], "p99"))
+    p.lead = describe_worst_fault(best)
+  end
+  if failed and not spoilt[1] then p.verdict, p.badge = failed.verdict, failed.verdict .. " run" end
+end
+
+-- Also saves charts in report.folder.
+function latency.write(report)
+  local runs = report.runs
+  for i, run in ipairs(runs) do run.name = ("run %d on %s"):format(i, run.target) end
+  local names = list.pluck(runs, "name")
+  local overlay = runs[2] and overlay_charts(runs, names) or {}
+  local saved = list.slice(overlay, 1)
+  local p = {
+    kind = "latency report",
+    about = { runs[2] and text.plural(#runs, "run") or runs[1].title },
+    command = report.command,
+    runs[2] and page.section {
+      id = "overlay", chart.grid(overlay, "cards fitted"), html.h3 "The runs after their starts",
+      latency.table(list.pluck(list.pluck(runs, "groups"), 1), names),
+    },
+    list.map(runs, function(run, number) return run_section(report, run, number, saved) end),
+    page.notes { { "Latency counts from the time at which an operation was due. All figures are in ",
+      html.a { href = "latency.csv", "latency.csv" }, "." } },
+  }
+  add_answer(p, runs)
+  return page.render(p), gnuplot.save_charts(report.folder, list.present(saved))
+end
+
+return latency
