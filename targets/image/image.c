@@ -10,15 +10,14 @@
 #include <spawn.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/program.h"
 
 #define REGISTRY_PREFIX "docker://"
-#define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 static const struct container_image *loaded;
 
@@ -35,20 +34,14 @@ static int hash_source(const char *name, uint64_t *hash, struct error *e) {
     if (image_is_in_registry(name)) return 0;
     const char *index = !is_folder(name) ? "" : folder_has(name, "manifest.json") ? "/manifest.json" : "/index.json";
     char *path = xformat("%s%s", name, index);
-    struct stat st;
-    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC), failed = 0;
+    int error = file_hash(path, hash) ? errno : 0;
     free(path);
-    if (fd < 0 && errno != ENOENT && *index) return error_set(e, "its file %s: %s", index + 1, strerror(errno));
-    if (fd < 0 && errno == ENOENT && *index) return error_set(e, "the folder has no index.json, so it is no image");
-    if (fd < 0 && errno == ENOENT)
+    if (!error) return 0;
+    if (error == EINVAL) return error_set(e, "it is empty, or no regular file");
+    if (error == ENOENT && *index) return error_set(e, "the folder has no index.json, so it is no image");
+    if (error == ENOENT)
         return error_set(e, "there is no such file; for an image in a registry, write " REGISTRY_PREFIX "NAME");
-    if (fd < 0 || fstat(fd, &st)) return error_set(e, "%s", strerror(errno));
-    void *data = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
-    if (data == MAP_FAILED) failed = error_set(e, "it is empty, or no regular file");
-    if (!failed) *hash = hash_bytes(bytes_of(data, (size_t)st.st_size), 0);
-    if (!failed) munmap(data, (size_t)st.st_size);
-    close(fd);
-    return failed;
+    return *index ? error_set(e, "its file %s: %s", index + 1, strerror(error)) : error_set(e, "%s", strerror(error));
 }
 
 static int pull(const char *name, const char *folder, struct error *e) {
@@ -165,7 +158,7 @@ static const struct container_image *load_entry(const char *name, const char *en
     image.entrypoint = strings_of(json_object_get(image.config, "Entrypoint"));
     image.command = strings_of(json_object_get(image.config, "Cmd"));
     image.env = strings_of(json_object_get(image.config, "Env"));
-    add_default(image.env, DEFAULT_PATH);
+    add_default(image.env, "PATH=" STANDARD_PATH);
     add_default(image.env, image.home = home);
     image.directory = *json_text_at(image.config, "WorkingDir") ? json_text_at(image.config, "WorkingDir") : "/";
     return loaded = memcpy(xmalloc(sizeof image), &image, sizeof image);

@@ -132,8 +132,7 @@ const char *variant_text(const struct protocol *p, const uint8_t settings[PROTOC
     snprintf(out, VARIANT_TEXT_MAX, "%s", p->name);
     for (size_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
         const struct protocol_setting *s = &p->settings[i];
-        size_t used = strlen(out);
-        if (settings[i]) snprintf(out + used, VARIANT_TEXT_MAX - used, ":%s=%s", s->name, s->values[settings[i]].name);
+        if (settings[i]) string_append(out, VARIANT_TEXT_MAX, ":%s=%s", s->name, s->values[settings[i]].name);
     }
     return out;
 }

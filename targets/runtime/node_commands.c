@@ -128,10 +128,6 @@ static void write_missing_files(const struct schema_reader *r, const struct resu
     }
 }
 
-static int compare_strings(const void *a, const void *b) {
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static size_t count_words(const char *const *words) {
     size_t count = 0;
     while (words[count]) count++;
@@ -158,7 +154,7 @@ static void take_program(const struct schema_reader *r, const struct result *fro
     out->name = from->name;
     out->has_ready = from->has_ready;
     out->env = join_variables(r, from->env, from->env_count);
-    qsort(out->env, from->env_count, sizeof *out->env, compare_strings);
+    qsort(out->env, from->env_count, sizeof *out->env, order_strings);
 }
 
 static void take_programs(const struct schema_reader *r, const struct result *from, struct third_party_command *out) {

@@ -1,6 +1,6 @@
 /* Both sides of AppendEntries (ATC'14 Figure 2) and InstallSnapshot (Figure 13). The leader appends to its followers in
  * a pipeline (5.3, thesis 10.2), repairs logs that differ, advances the commit index (5.4.2), and steps down when no
- * quorum answers (thesis 6.2). Its heartbeats also serve reads: ReadIndex with shared rounds, and leases (thesis 6.4). */
+ * quorum answers (thesis 6.2). Its heartbeats also serve reads, by ReadIndex or under a lease (thesis 6.4). */
 #include "targets/protocols/raft/raft_internal.h"
 
 /* Sends entries from the peer's `next` on. With `heartbeat`, sends an empty append if no entries may be sent. */
