@@ -149,7 +149,7 @@ static void print_completions(char **words, size_t count) {
         offer_models(typed);
     } else if (strcmp(name, "consistency") == 0) {
         for (size_t i = 0; consistency_name(i); i++) offer_word(typed, "%s", consistency_name(i));
-    } else if (strcmp(name, "world") == 0) {
+    } else if (word_is_among(name, "world worlds")) {
         for (const struct world_kind *kind = world_kinds; kind->name; kind++) offer_word(typed, "%s", kind->name);
     } else if (option >= 0 && options_of(k)[option].value) {
         offer_literals(typed, options_of(k)[option].value);

@@ -132,7 +132,7 @@ static int describe_model(const struct cli *c, const char *name) {
     const struct checker *model = checker_find(name);
     if (!model && refuse_check_name(name, &e)) return cli_fail(EXIT_USAGE, c, &e);
     checker_describe(model, &text);
-    if (!c->json) fwrite(text.data, 1, text.size, stdout);
+    if (!c->json) printf("%.*s", (int)text.size, (const char *)text.data);
     buffer_free(&text);
     cli_print_json(c, json_pack("[o]", model_json(model)));
     return EXIT_VALID;
