@@ -132,15 +132,6 @@ const char *html_string(const struct history *h, uint32_t id) {
     return html_clip(history_text_bytes(h, id), VALUE_BYTES_MAX);
 }
 
-const char *html_start(struct bytes text, size_t characters_max, size_t *characters) {
-    size_t cut = text.size;
-    *characters = 0;
-    for (size_t i = 0; i < text.size; i++)
-        if ((text.data[i] & 0xC0) != 0x80 && ++*characters == characters_max) cut = i;
-    if (*characters <= characters_max) return html_clip(text, SIZE_MAX);
-    return text_printf("%s\u2026", html_clip(bytes_of(text.data, cut), SIZE_MAX));
-}
-
 /* Quoted as in RFC 4180. A spreadsheet computes a cell that begins like a formula, even in quotes, unless an apostrophe
  * comes first. */
 const char *csv_field(const char *text) {
@@ -198,13 +189,12 @@ const char *node_name(uint8_t node) {
     return node == NODE_NONE ? "\u2014" : text_printf("n%u", node + 1u);
 }
 
-struct value op_micros(const struct history *h, uint32_t op) {
+/* The micro-operations of a transaction, with what was read if that is known; nil for any other operation. */
+static struct value op_micros(const struct history *h, uint32_t op) {
     bool read = h->status[op] == OP_OK && h->result[op].kind == VALUE_LIST;
     struct value list = read ? h->result[op] : h->argument[op];
     return h->f[op] == OP_TXN && list.kind == VALUE_LIST ? list : VALUE_OF_NIL;
 }
-
-typedef void value_printer(const struct history *h, struct value v, struct buffer *out);
 
 /* Reads of a growing list differ at their ends. Printing all of each would take quadratic time. */
 static void value_print_briefly(const struct history *h, struct value v, struct buffer *out) {
@@ -224,7 +214,7 @@ static void value_print_briefly(const struct history *h, struct value v, struct 
     buffer_printf(out, "]");
 }
 
-static void micro_print_with(value_printer *print, const struct history *h, struct value micro, struct buffer *out) {
+static void micro_print(const struct history *h, struct value micro, struct buffer *out) {
     for (uint32_t i = 0; micro.kind == VALUE_LIST && i < micro.size; i++) {
         struct value v = h->pool[micro.first + i];
         if (i) buffer_printf(out, " ");
@@ -232,23 +222,20 @@ static void micro_print_with(value_printer *print, const struct history *h, stru
             struct bytes text = history_text_bytes(h, v.string);
             buffer_append(out, text.data, text.size);
         } else {
-            print(h, v, out);
+            value_print_briefly(h, v, out);
         }
     }
 }
 
-void micro_print(const struct history *h, struct value micro, struct buffer *out) {
-    micro_print_with(history_value_print, h, micro, out);
-}
-
-static void op_print_with(value_printer *print, const struct history *h, uint32_t op, struct buffer *out) {
+void op_print_briefly(const struct history *h, uint32_t op, struct buffer *out) {
     struct value micros = op_micros(h, op), argument = h->argument[op], result = h->result[op];
     for (uint32_t i = 0; i < micros.size; i++) {
         if (i) buffer_printf(out, "; ");
-        micro_print_with(print, h, h->pool[micros.first + i], out);
+        micro_print(h, h->pool[micros.first + i], out);
     }
     if (micros.size) return;
-    buffer_printf(out, "%s", history_function_name(h, h->f[op]));
+    const char *name = history_function_name(h, h->f[op]);
+    buffer_printf(out, "%s", name);
     if (h->key[op] != NO_STRING) {
         struct bytes key = history_text_bytes(h, h->key[op]);
         buffer_printf(out, " ");
@@ -256,27 +243,16 @@ static void op_print_with(value_printer *print, const struct history *h, uint32_
     }
     if (argument.kind != VALUE_NIL) {
         buffer_printf(out, " ");
-        print(h, argument, out);
+        value_print_briefly(h, argument, out);
     }
-    bool read_nothing = h->status[op] == OP_OK && argument.kind == VALUE_NIL && h->f[op] != OP_DELETE;
-    if (result.kind != VALUE_NIL || read_nothing) {
+    bool only_changes = h->f[op] == OP_DELETE || strcmp(name, "acquire") == 0 || strcmp(name, "release") == 0;
+    bool read_nothing = h->status[op] == OP_OK && argument.kind == VALUE_NIL && !only_changes;
+    bool writes = h->f[op] == OP_WRITE || h->f[op] == OP_CAS || h->f[op] == OP_APPEND;
+    bool repeats_argument = writes && history_value_equal(h, result, argument);
+    if ((result.kind != VALUE_NIL && !repeats_argument) || read_nothing) {
         buffer_printf(out, " \u2192 ");
-        print(h, result, out);
+        value_print_briefly(h, result, out);
     }
-}
-
-void op_print(const struct history *h, uint32_t op, struct buffer *out) {
-    op_print_with(history_value_print, h, op, out);
-}
-
-void op_print_briefly(const struct history *h, uint32_t op, struct buffer *out) {
-    op_print_with(value_print_briefly, h, op, out);
-}
-
-struct bytes op_text(const struct history *h, uint32_t op) {
-    struct buffer text = {0};
-    op_print(h, op, &text);
-    return text_keep(&text);
 }
 
 int file_replace(const char *path, const struct buffer *content, struct error *e) {

@@ -59,6 +59,8 @@ function gnuplot.save(folder, plot)
   os.remove(path .. ".svg") -- a plot of an earlier report must not pass for this one
   local unwritten = native.write(path .. ".gp", script) or native.write(path .. ".dat", plot.data)
   failure = failure or unwritten or native.gnuplot(folder, plot.name .. ".gp", plot.timeout_ms or TIMEOUT_MS)
+  local drawn <close> = io.open(path .. ".svg")
+  failure = failure or not drawn and ("gnuplot left no usable %s.svg"):format(path) or nil
   return failure
 end
 

@@ -53,8 +53,6 @@ const char *html(const char *text);                            /* at most TEXT_B
 const char *html_value(const char *text);                      /* at most VALUE_BYTES_MAX */
 const char *html_string(const struct history *h, uint32_t id); /* html_value of an interned text */
 const char *html_duration(uint64_t ns);                        /* with a non-breaking space before the unit */
-/* Truncates to characters_max characters with an ellipsis. Sets *characters to the length of the whole text. */
-const char *html_start(struct bytes text, size_t characters_max, size_t *characters);
 /* Appends a JSON string that is safe inside a script element, and shows the same characters as html_clip. It ends with
  * an ellipsis after bytes_max bytes of output; then the result is true. */
 bool script_string(struct buffer *out, struct bytes text, size_t bytes_max);
@@ -65,11 +63,6 @@ bool character_misleads(uint32_t c); /* it is invisible or changes the direction
  * scripts. */
 const char *fault_colour(const struct history *h, const struct fault_record *f);
 
-/* The micro-operations of a transaction, with what was read if that is known; nil for any other operation. */
-struct value op_micros(const struct history *h, uint32_t op);
-void micro_print(const struct history *h, struct value micro, struct buffer *out); /* "append x 1" */
-void op_print(const struct history *h, uint32_t op, struct buffer *out);           /* plain text: "read k1 -> 3" */
-struct bytes op_text(const struct history *h, uint32_t op);
 const char *node_name(uint8_t node);
 
 uint64_t history_end_ns(const struct history *h); /* the last moment anything was observed; at least 1 ms */
@@ -81,29 +74,6 @@ static inline double seconds(uint64_t ns) {
 }
 /* The smallest 1, 2 or 5 times a power of ten nanoseconds that cuts span into at most `parts`. */
 uint64_t nice_step(uint64_t span, uint32_t parts);
-
-struct point { /* the latency of one completed operation */
-    uint64_t at_ns, latency_ns;
-    uint32_t bin;
-    uint32_t status; /* enum op_status */
-};
-struct bin {
-    uint64_t ok, fail, info; /* completed in it */
-    uint64_t p50_ns, p99_ns; /* of the ok operations invoked in it */
-    uint64_t latencies;      /* the number of those operations */
-};
-struct series {
-    uint64_t start_ns, end_ns, width_ns;
-    struct bin *bins;
-    uint32_t bins_count;
-    struct point *points; /* sorted by status, bin, latency */
-    size_t points_count;
-};
-void series_make(struct series *s, const struct history *h, struct span when, uint64_t width_ns);
-void series_free(struct series *s);
-/* Keeps at most `max` points of points[0..count) (one status, sorted as above): of each bin the fastest, the slowest
- * and evenly spaced ranks between. In place; returns how many are left. */
-size_t points_thin(struct point *points, size_t count, size_t max);
 
 struct late { /* a window of LATE_WINDOW_NS in which harrow itself was late */
     uint64_t start_ns, late_ns, dropped;
@@ -184,14 +154,6 @@ static inline bool is_shown(const struct view *v, uint64_t start_ns, uint64_t en
     return start_ns <= v->shown.end_ns && end_ns >= v->shown.start_ns;
 }
 
-/* plots.c: each plot is an <svg> ready for the page, or empty, and then `why` says what is missing. */
-struct plots {
-    struct buffer latency, throughput, quantiles, lag;
-    struct error why;
-};
-void plots_make(const struct view *v, struct plots *p);
-void plots_free(struct plots *p);
-
 /* gnuplot.c. All plots share one style, save their script and data, and follow the page's colour scheme. */
 struct plot {
     const char *name; /* of its files, without suffix: letters, digits and _ */
@@ -231,69 +193,6 @@ const char *palette_light(const char *name);
 const char *palette_curve(uint32_t curve);
 void page_open(struct buffer *out, const char *verdict, const char *name);
 int page_save(struct buffer *page, const char *path, struct error *e); /* closes and frees it, and calls texts_free */
-
-/* world_samples.c */
-void late_collect(struct view *v);
-void section_late(struct buffer *out, const struct view *v);
-void section_lost_files(struct buffer *out, const struct view *v);
-void section_findings(struct buffer *out, const struct view *v);
-void section_links(struct buffer *out, const struct view *v);
-
-/* counterexample.c */
-void section_failures(struct buffer *out, const struct view *v);
-/* If p is not NULL, the chart marks the operations that are not in its first order. */
-void lane_chart(struct buffer *out, const struct view *v, const uint32_t *ops, uint32_t count, const struct picture *p);
-
-/* timeline_bars.c */
-const char *fault_links_text(const struct view *v, const struct fault_record *f); /* plain text; "" without links */
-const char *nodes_text(uint32_t mask);                                            /* "n1 n3" */
-void fault_table(struct buffer *out, const struct view *v);
-/* These two print nothing if the members are fixed. */
-void change_table(struct buffer *out, const struct view *v);
-const char *members_range_text(const struct history *h); /* HTML that follows the number of nodes */
-
-/* The timeline. timeline.c, timeline_bars.c and timeline_lists.c write its frame as HTML and its data as one JSON
- * object, with times in microseconds; the scripts timeline_*.js draw it. Each part has a limit in bytes, so that a
- * page stays below 10 MB, and a note says what did not fit. */
-#define TIMELINE_OPS_MAX 110000u
-#define TIMELINE_OPS_BYTES_MAX 4800000u
-#define TIMELINE_TRIES_BYTES_MAX 400000u
-#define TIMELINE_LINES_BYTES_MAX 2000000u
-#define TIMELINE_BARS_BYTES_MAX 300000u /* of each of nodes, members and faults */
-
-struct timeline {
-    const struct view *v;
-    struct buffer *out;  /* the page */
-    struct buffer data;  /* the members of the JSON object, each followed by a comma */
-    struct buffer lists; /* the sections of the history and the logs */
-    bool cut;            /* something did not fit */
-};
-
-static inline unsigned long microseconds(uint64_t ns) {
-    return (unsigned long)(ns / NS_PER_US);
-}
-void section_timeline(struct buffer *out, const struct view *v, const struct plots *p); /* with history and logs */
-/* `title` and `legend` are HTML. */
-void timeline_panel(struct timeline *t, const char *name, const char *title, const char *legend);
-const char *timeline_key(const char *colour, const char *meaning); /* one entry of a legend */
-const char *timeline_outcomes(void);                               /* the legend of operations */
-void timeline_note_cut(struct timeline *t, struct buffer *out, const char *note);
-void timeline_array(struct timeline *t, const char *name, struct buffer *elements); /* each ends with a comma; frees */
-
-/* Each adds its panel, if the run has anything for it, and its data. */
-void timeline_nodes(struct timeline *t);
-void timeline_members(struct timeline *t);
-void timeline_faults(struct timeline *t);
-void timeline_ops(struct timeline *t);
-void timeline_logs(struct timeline *t);
-void timeline_lag(struct timeline *t);
-
-/* opening.c */
-void section_opening(struct buffer *out, const struct view *v);
-
-/* explanation.c */
-void explanation_load(struct view *v); /* also marks the time of the failure in the charts */
-void section_explanation(struct buffer *out, const struct view *v);
 
 /* failover.c */
 struct failover {           /* after one fault; MEASURE_NEVER for what did not happen in the main phase */

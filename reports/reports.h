@@ -66,6 +66,10 @@ void report_annotations(FILE *out, const json_t *cases);
 /* Draws throughput and p99 latency over time as UTF-8 text of at most 14 lines and 78 columns, without gnuplot. */
 void report_terminal_plot(const struct history *h, struct buffer *out);
 
+/* Names a fault as a person would: "n4 cut off", "n2 killed". `nodes` counts the spare places, too. The text is
+ * temporary, and may hold any bytes of the scenario's names. */
+const char *fault_title(const struct history *h, const struct fault_record *f, uint32_t nodes);
+
 /* Appends an operation as plain text, such as "read k1 -> 3". Of a long list, it prints only the ends. */
 void op_print_briefly(const struct history *h, uint32_t op, struct buffer *out);
 

@@ -1,5 +1,7 @@
 /* The look that all pages share: the colours for light and dark screens, and the start and end of a page with its
- * style sheet and scripts (page.css, page.js and picture.js, which are part of the program). */
+ * style sheet and scripts (page.css, page.js, which are part of the program). */
+#include <stdlib.h>
+
 #include "base/embedded.h"
 #include "reports/internal.h"
 
@@ -55,11 +57,19 @@ void page_open(struct buffer *out, const char *verdict, const char *name) {
 int page_save(struct buffer *page, const char *path, struct error *e) {
     buffer_printf(page, "<footer>Written by harrow %s. This page needs no network.</footer>\n</main>\n",
                   HARROW_VERSION);
-    buffer_printf(page, "<script>\nconst CHART = {left: %d, right: %d, width: %d};\n%s%s</script>\n</body>\n</html>\n",
-                  CHART_LEFT, CHART_RIGHT, CHART_WIDTH, embedded_find("reports/legacy.js")->text,
-                  embedded_find("reports/picture.js")->text);
+    buffer_printf(page, "<script>\nconst CHART = {left: %d, right: %d, width: %d};\n%s</script>\n</body>\n</html>\n",
+                  CHART_LEFT, CHART_RIGHT, CHART_WIDTH, embedded_find("reports/legacy.js")->text);
     int failed = file_replace(path, page, e);
     buffer_free(page);
     texts_free();
     return failed;
+}
+
+void view_init(struct view *v, const struct report_input *in) {
+    *v = (struct view){.in = in, .run = in->run, .h = in->history, .end_ns = history_end_ns(in->history)};
+    v->shown = (struct span){0, v->end_ns};
+}
+
+void view_free(struct view *v) {
+    free(v->late);
 }

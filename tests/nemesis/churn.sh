@@ -89,7 +89,7 @@ expect_status "churn reaches both limits of its size, and passes neither" 0
 echo 'return { time = 15, workload = register {}, nemesis = churn { times = 2, changes = "add" } }' >s.lua
 run run s.lua --seed 1
 expect_says "the summary counts the changes" "$out" 'members +valid +2 changes: 2 done; .* n5 n6 n7$'
-expect_says "the report shows the members" "$(grep '"members":' store/*/report.html)" '"n6",[0-9,]*"ok","voter"'
+expect_says "the report shows the members" "$(grep '"members":' store/*/report.html)" '"voter"\}\],"name":"n6"'
 
 refused "no vacant place" 'cluster:add: no place is vacant; raise .spares.' 'spares = 0,' \
     'function(cluster) cluster:add() end'

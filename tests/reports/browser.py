@@ -35,6 +35,10 @@ class Page:
     def type(self, selector, *keys):
         self.reach(selector).send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.DELETE, *keys)
 
+    def unfold(self, section):
+        if not self.texts(section + " > [open]"):
+            self.reach(section + " summary").click()
+
     def texts(self, selector):
         return self.value(f"[...document.querySelectorAll('{selector}')].map(it => it.textContent)")
 
@@ -43,7 +47,7 @@ class Page:
 
     def picture(self):
         return self.browser.execute_async_script("""requestAnimationFrame(() => requestAnimationFrame(() =>
-            arguments[0]([...document.querySelectorAll('canvas')].slice(1).map(it => it.toDataURL()))))""")
+            arguments[0]([...document.querySelectorAll('#timeline > canvas')].filter(it => it.height).map(it => it.toDataURL()))))""")
 
 
 def check_zoom(page):
@@ -53,12 +57,13 @@ def check_zoom(page):
     low, high = page.shown()
     page.expect("zooming halves the time shown", abs(2 * (high - low) - (end - start)) < 1e-6, (low, high))
     page.expect("and redraws every panel", before and all(a != b for a, b in zip(before, page.picture())))
-    canvas = page.reach("canvas:not([data-panel=overview])")
+    canvas = page.reach("#timeline > canvas")
     ActionChains(page.browser).click_and_hold(canvas).move_by_offset(-40, 0).release().perform()
     page.expect("dragging moves to a later time", page.shown()[0] > low, page.shown())
 
 
 def check_filter(page):
+    page.unfold("#history")
     for wanted, other in ("write", "read"), ("read", "write"):
         page.type("#history-filter", wanted)
         rows = page.texts("#history tbody code")
@@ -77,11 +82,14 @@ def check_failure(page):
     bottom = page.value("document.querySelector('#opening ol').getBoundingClientRect().bottom")
     if page.width == 1280:
         page.expect("the story is on the first screen", bottom <= 844, bottom)
+    page.expect("the picture is drawn", page.value("document.querySelector('#opening canvas').style.height"))
+    page.expect("the history and the logs are folded", not page.texts("#history > [open], #logs > [open]"))
     page.expect("the history opens at the offending operations", page.texts("#history tr.offending"))
     page.reach("#zoom-all").click()
     link = page.reach("#opening a[data-op]")
     link.click()
     check_jumped_to(page, "the story leads to an operation", link.get_attribute("data-op"))
+    page.unfold("#logs")
     page.type("#logs-filter", "onerror")
     for place in "#opening", "#history", "#logs":
         page.expect(f"markup is text in {place}", markup in page.texts(place)[0])

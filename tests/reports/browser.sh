@@ -51,9 +51,12 @@ expect_says "a line from before the run is marked" "$lines" '^ +start n[123] </s
 expect_says "a line has harrow's time, not its own" "$lines" '^ +1\.[0-9]{6} n1 1999-01-01'
 expect_says "a line in pieces has the time of its end" \
     "$(awk "BEGIN {print $(time_of 'in two pieces') - $(time_of 1999)}")" '^0\.2(5|49)'
-opening() { sed -n '/<section id=opening/,/<\/section>/{s/<[^>]*>//g;p}' "${1:-hostile}"/*/report.html; }
+opening() {
+    sed -n '/<ol class="events">/,/<\/ol>/{s/.*<ol class="events">//;s/<\/ol>.*//;s/<[^>]*>//g;p}' \
+        "${1:-hostile}"/*/report.html
+}
 first=$(opening)
-expect_says "the opening has a fault's links and strength" "$first" 'n2 n3 → n1 \(delay 0.3 s\)'
+expect_says "the opening has a fault's links and strength" "$first" 'from n2 n3 to n1 \(delay 0.3 s\)'
 expect_says "and a log line" "$first" 'n[123]1999.*the leader is late'
 expect_says "and the wrong read with its node" "$first" 'n[123]#[0-9]+ read &lt;/script.*&quot; ok'
 rm hostile/*/report.html
@@ -67,9 +70,9 @@ echo 'return { nodes = 3, time = 6, workload = register {}, checks = { check("no
   nemesis = function(c) sleep(2) c:during(partition.isolate("leader"), 2) c:during(process.kill(1), 0.5) end
 }' >roles.lua
 run run roles.lua --seed 1 --out roles
-expect_says "the opening has a cut in both directions" "$(opening roles)" 'n[123]( n[23])? ↔ n[23].*\(cut\)'
-expect_says "the next leader" "$(opening roles)" '^[23]\.[0-9]{3}n[123]is leader in term'
-expect_says "and a restart" "$(opening roles)" '^4\.5[0-9]{2}n1starts again'
+expect_says "the opening has a cut in both directions" "$(opening roles)" 'n[123] cut off until'
+expect_says "the next leader" "$(opening roles)" '^[23]\.[0-9]{3} sn[123]is leader in term'
+expect_says "and a restart" "$(opening roles)" '^4\.5[0-9]{2} sn1starts again'
 
 [ "${1:-}" = check-all ] || finish
 sed 's/^sleep 1.25/while sleep 0.1; do echo tick; done/' -i node.sh

@@ -13,8 +13,9 @@
 
 #include <cmocka.h>
 
+#include "base/json.h"
 #include "history/member_samples.h"
-#include "reports/internal.h"
+#include "reports/run/run.h"
 #include "tests/support.h"
 
 #define HOSTILE "<script>alert(1)</script>\"'&`touch owned`\x01\x1b[2J\xff\xe2\x80\xae"
@@ -164,13 +165,36 @@ static inline void report(struct fixture *f) {
     assert_non_null(f->page);
 }
 
-/* The length of an array in the data of the timeline, which must be JSON. */
+/* Returns the JSON in the first script element after `mark`. */
+static inline json_t *page_data(const struct fixture *f, const char *mark) {
+    assert_true(has(f->page, mark));
+    json_t *data = json_loads(strchr(strstr(f->page, mark), '{'), JSON_DISABLE_EOF_CHECK, NULL);
+    assert_non_null(data);
+    return data;
+}
+
+/* The length of an array in the data of the timeline. */
 static inline size_t timeline_count(const struct fixture *f, const char *name) {
-    json_t *data = json_loads(strchr(strstr(f->page, "id=timeline-data"), '{'), JSON_DISABLE_EOF_CHECK, NULL);
+    json_t *data = page_data(f, "id=\"timeline-data\"");
     assert_true(json_is_array(json_object_get(data, name)));
     size_t count = json_array_size(json_object_get(data, name));
     json_decref(data);
     return count;
+}
+
+/* The bars of a panel of the timeline, a line for each: "n3 21 25 leader, term 42". The text is temporary. */
+static inline const char *timeline_bars(const struct fixture *f, const char *panel) {
+    json_t *data = page_data(f, "id=\"timeline-data\""), *lane, *bar;
+    struct buffer text = {0};
+    size_t i, k;
+    json_array_foreach(json_object_get(json_object_get(data, "lanes"), panel), i, lane) {
+        json_array_foreach(json_object_get(lane, "bars"), k, bar) {
+            buffer_printf(&text, "%s %g %g %s\n", json_text_at(lane, "name"), json_number_at(bar, "start"),
+                          json_number_at(bar, "stop"), json_text_at(bar, "text"));
+        }
+    }
+    json_decref(data);
+    return text_finish(&text);
 }
 
 #define with_fixture(test) cmocka_unit_test_setup_teardown(test, setup, teardown)

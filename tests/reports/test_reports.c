@@ -3,6 +3,7 @@
 /* Tier: check */
 #include <poll.h>
 
+#include "base/file.h"
 #include "tests/reports/fixture.h"
 #include "tests/support.h"
 
@@ -81,7 +82,7 @@ static void the_page_of_a_failing_run_says_what_happened(void **state) {
     assert_balanced(f->page, true);
     assert_clean_utf8(f->page);
     static const char *const said[] = {"<h1>",
-                                       "Invalid</h1>",
+                                       "Broken promise: each operation sees what was acknowledged before it",
                                        "a read went back in time",
                                        "harrow replay split-20261123-a1b2",
                                        "8675309",
@@ -95,10 +96,10 @@ static void the_page_of_a_failing_run_says_what_happened(void **state) {
                                        "partition halves",
                                        "kill leader",
                                        "4,711 of 9,000",
-                                       "Why operations failed: no reason given (",
-                                       "Why results are unknown: timed out (",
+                                       "had no effect: no reason given (",
+                                       "with an unknown outcome: timed out (",
                                        "n1 n2 | n3 n4 n5",
-                                       "under: <b>partition halves, kill leader</b>",
+                                       "<dd>partition halves: n1 n2 | n3 n4 n5; kill leader: n3<",
                                        "term 42",
                                        "stepping down from term 42",
                                        "eu: n1 n3, 6 clients",
@@ -109,11 +110,14 @@ static void the_page_of_a_failing_run_says_what_happened(void **state) {
     struct buffer text = {0};
     for (uint32_t i = 0; i < 6; i++) {
         text.size = 0;
-        op_print(f->h, f->ops[i], &text);
+        op_print_briefly(f->h, f->ops[i], &text);
         buffer_append(&text, "", 1);
-        char *mark = xformat("data-op=%u>", f->ops[i]); /* once as a bar, once as a row */
-        assert_int_equal(times(strstr(f->page, "What went wrong"), mark), 2);
-        assert_true(strstr(f->page, mark) < strstr(f->page, "What went wrong")); /* and in the opening */
+        char *mark = xformat("data-op=\"%u\"", f->ops[i]), *bar = xformat("\"op\":%u,", f->ops[i]);
+        assert_int_equal(times(strstr(f->page, "operations as a table"), mark), 1);
+        assert_true(strstr(f->page, mark) < strstr(f->page, "operations as a table")); /* and among the events */
+        assert_int_equal(times(f->page, bar), 1);
+        assert_true(strstr(f->page, bar) < strstr(f->page, mark)); /* the picture comes first */
+        free(bar);
         if (!has(f->page, (char *)text.data)) fail_msg("the page does not show: %s", (char *)text.data);
         free(mark);
     }
@@ -128,9 +132,9 @@ static void a_valid_run_is_green_and_names_no_failure(void **state) {
     f->run.detail = "";
     f->in.checks_count = 1;
     report(f);
-    assert_true(has(f->page, "banner valid"));
-    assert_true(has(f->page, "Every check passed."));
-    assert_false(has(f->page, "What went wrong"));
+    assert_true(has(f->page, "<header class=\"valid\">"));
+    assert_true(has(f->page, "Every check passed"));
+    assert_false(has(f->page, "Broken promise"));
     assert_true(has(f->page, "\"marks\":[]"));
 }
 
@@ -151,20 +155,20 @@ static void an_unknown_run_never_looks_valid(void **state) {
     f->run.detail = "faults: one fault was idle";
     f->checks[1].verdict = VERDICT_UNKNOWN;
     report(f);
-    assert_true(has(f->page, "banner unknown"));
+    assert_true(has(f->page, "<header class=\"unknown\">"));
     assert_true(has(f->page, "What is undecided"));
-    assert_false(has(f->page, "banner valid"));
+    assert_false(has(f->page, "<header class=\"valid\">"));
     f->run.verdict = NULL; /* a run that was cut off */
     report(f);
-    assert_true(has(f->page, "banner unknown"));
+    assert_true(has(f->page, "<header class=\"unknown\">"));
 }
 
 static void the_page_shows_the_members_and_no_removed_node_as_down(void **state) {
     struct fixture *f = *state;
     ordinary_run(f, 1000);
     report(f);
-    assert_false(has(f->page, "data-panel=members"));
-    assert_true(has(f->page, "[\"n3\",25000000,59"));
+    assert_false(has(f->page, "data-panel=\"members\""));
+    assert_true(has(timeline_bars(f, "nodes"), "n3 25 59"));
     history_add_members(f->h, 26 * NS_PER_S, &(struct members){.voters = 0x07, .learners = 0x40});
     history_add_members(f->h, 30 * NS_PER_S, &(struct members){.voters = 0x43, .outgoing = 0x07});
     history_add_members(f->h, 31 * NS_PER_S, &(struct members){.voters = 0x43});
@@ -174,13 +178,14 @@ static void the_page_shows_the_members_and_no_removed_node_as_down(void **state)
                                          .node = NODE_NONE,
                                          .text = history_intern(f->h, change)});
     report(f);
-    assert_true(has(f->page, "[\"n7\",26000000,30000000,\"info\",\"learner\"]"));
-    assert_true(has(f->page, "[\"n3\",30000000,31000000,\"ink\",\"outgoing\"]"));
-    assert_true(has(f->page, "[\"n3\",25000000,31000000,\"ink\",\"down\"]"));
+    assert_true(has(timeline_bars(f, "members"), "n7 26 30 learner\n"));
+    assert_true(has(timeline_bars(f, "members"), "n3 30 31 outgoing\n"));
+    assert_true(has(timeline_bars(f, "nodes"), "n3 25 31 down\n"));
     assert_true(has(f->page, "1 change: 1 given up"));
-    assert_true(has(f->page, "40000000,42000000,\"muted\",\"\\u003cb>: given up\""));
+    assert_true(has(timeline_bars(f, "members"), "changes 40 42 <b>: given up\n"));
+    assert_true(has(f->page, "\\u003cb>: given up"));
     assert_true(has(f->page, "<td>&lt;i&gt;</td>"));
-    assert_false(has(f->page, "[\"n6\""));
+    assert_false(has(timeline_bars(f, "nodes"), "n6") || has(timeline_bars(f, "members"), "n6"));
 }
 
 static void the_page_loads_nothing(void **state) {
@@ -191,7 +196,7 @@ static void the_page_loads_nothing(void **state) {
     for (size_t i = 0; i < sizeof loads / sizeof *loads; i++)
         if (has(f->page, loads[i])) fail_msg("the page may load something: %s", loads[i]);
     assert_int_equal(times(f->page, "url("), times(f->page, "url(#"));
-    assert_true(has(f->page, "default-src 'none'"));
+    assert_true(has(f->page, "default-src &#39;none&#39;"));
 }
 
 static void hostile_text_stays_text(void **state) {
@@ -233,11 +238,11 @@ static void hostile_text_stays_text(void **state) {
     assert_balanced(f->page, true);
     assert_clean_utf8(f->page);
     assert_false(has(f->page, "<script>alert"));
-    assert_int_equal(times(f->page, "</script>"), 3);
+    assert_int_equal(times(f->page, "</script>"), 3); /* the picture, the timeline and the program */
     assert_int_equal(timeline_count(f, "ops"), 1002);
     assert_false(has(f->page, "\xe2\x80\xae"));
     assert_true(has(f->page, "&lt;script&gt;alert(1)&lt;/script&gt;&quot;&#39;&amp;`touch owned`"));
-    assert_true(has(f->page, "banner unknown"));
+    assert_true(has(f->page, "<header class=\"unknown\">"));
     static const char *const scripts[] = {"latency.gp", "throughput.gp", "quantiles.gp"};
     for (size_t i = 0; i < 3; i++) {
         char *script = folder_text(f, scripts[i]);
@@ -262,7 +267,7 @@ static void a_run_without_anything_still_gets_a_page(void **state) {
     f->in.checks_count = 1;
     report(f);
     assert_balanced(f->page, true);
-    assert_true(has(f->page, "data-op=0"));
+    assert_true(has(f->page, "data-op=\"0\""));
 }
 
 static void a_big_run_gives_a_small_page_that_says_what_it_leaves_out(void **state) {
@@ -291,9 +296,9 @@ static void a_big_run_gives_a_small_page_that_says_what_it_leaves_out(void **sta
     assert_balanced(f->page, true);
     assert_true(has(f->page, "and 99,900 more operations"));
     assert_true(has(f->page, "The first 60 of 100,000 operations are drawn."));
-    assert_true(has(f->page, "faults of further kinds"));
+    assert_true(has(f->page, "and 62 more kinds"));
     assert_true(has(f->page, "more nodes"));
-    assert_true(has(f->page, "This page has 110,000 of 200,000 operations"));
+    assert_true(has(f->page, "This page has 110,500 of 200,000 operations")); /* with 500 offending ones */
 }
 
 /* The bars of the lane chart keep the order of starts and ends, which is all a violation is about. */
@@ -310,27 +315,50 @@ static void lanes_keep_the_order_of_starts_and_ends(void **state) {
         ops[i] = history_invoke(f->h, now, now, i, 0, OP_WRITE, NO_STRING, VALUE_OF_INT(i));
         history_complete(f->h, ops[i], now + prng_below(&p, 3) * NS_PER_MS, OP_OK, VALUE_OF_NIL, NO_STRING);
     }
-    f->in.history = f->h;
-    struct view v = {.in = &f->in, .h = f->h, .end_ns = history_end_ns(f->h)};
-    struct buffer svg = {0};
-    lane_chart(&svg, &v, ops, 40, NULL);
-    buffer_append(&svg, "", 1);
-    const char *at = (char *)svg.data;
+    struct check_result r = {.name = "register", .verdict = VERDICT_INVALID, .ops = ops, .ops_count = 40};
+    snprintf(f->path, sizeof f->path, "%s/check.html", f->folder);
+    assert_int_equal(report_counterexample(f->path, "history", f->h, &r, &f->error), 0);
+    f->page = file_text(f->path);
+    assert_balanced(f->page, true);
+    json_t *picture = page_data(f, "<canvas"), *lanes = json_object_get(picture, "lanes");
+    assert_int_equal(json_array_size(lanes), 40);
     for (uint32_t i = 0; i < 40; i++) {
-        uint32_t op;
-        double y, width;
-        at = strstr(at, "data-op=");
-        assert_non_null(at);
-        assert_int_equal(sscanf(at++, "data-op=%u><rect x=\"%lf\" y=\"%lf\" width=\"%lf\"", &op, &x[2 * i], &y, &width),
-                         4);
-        x[2 * i + 1] = x[2 * i] + width;
-        ns[2 * i] = f->h->invoke_ns[op];
-        ns[2 * i + 1] = f->h->complete_ns[op];
+        const json_t *bar = json_array_get(json_object_get(json_array_get(lanes, i), "bars"), 0);
+        x[2 * i] = json_number_at(bar, "start");
+        x[2 * i + 1] = json_number_at(bar, "stop");
+        ns[2 * i] = f->h->invoke_ns[json_integer_at(bar, "op")];
+        ns[2 * i + 1] = f->h->complete_ns[json_integer_at(bar, "op")];
     }
     for (size_t a = 0; a < 80; a++)
         for (size_t b = 0; b < 80; b++)
-            if (ns[a] < ns[b]) assert_true(x[a] < x[b] + 0.11);
-    buffer_free(&svg);
+            if (ns[a] < ns[b]) assert_true(x[a] < x[b]);
+    json_decref(picture);
+}
+
+static void an_outage_is_shown_with_its_time_and_the_latest_fault(void **state) {
+    struct fixture *f = *state;
+    ordinary_run(f, 1000);
+    f->checks[1] = (struct check_result){.name = "available",
+                                         .verdict = VERDICT_INVALID,
+                                         .detail = "the cluster served no write from 30.000 s to 34.500 s; limit 3 s"};
+    report(f);
+    assert_true(has(f->page, "<dd>30.000 s to 34.500 s</dd>"));
+    assert_true(has(f->page, "faults at that time</dt><dd>none<"));
+    assert_true(has(f->page, "latest fault</dt><dd>partition halves"));
+    assert_true(has(f->page, "\"name\":\"broken here\"") && has(f->page, "\"name\":\"earlier fault\""));
+}
+
+static void notes_are_shown_and_a_damaged_explanation_costs_only_its_section(void **state) {
+    static const char *const damaged[] = {"[1]", "{\"visible\":\"x\",\"certain\":[]}", "{\"steps\":[1,{\"node\":1}]}",
+                                          "{\"contrast\":{},\"findings\":[{},2],\"curve\":[{}],\"lines\":[3]}"};
+    struct fixture *f = *state;
+    ordinary_run(f, 1000);
+    assert_int_equal(file_write(text_printf("%s/notes.json", f->folder), bytes_str("[\"no <client> stayed\"]")), 0);
+    for (size_t i = 0; i < sizeof damaged / sizeof *damaged; i++) {
+        assert_int_equal(file_write(text_printf("%s/" EXPLANATION_FILE, f->folder), bytes_str(damaged[i])), 0);
+        report(f);
+        assert_true(has(f->page, "no &lt;client&gt; stayed") && has(f->page, "Broken promise"));
+    }
 }
 
 static void gnuplot_draws_all_three_plots(void **state) {
@@ -339,12 +367,9 @@ static void gnuplot_draws_all_three_plots(void **state) {
     ordinary_run(f, 3000);
     report(f);
     assert_string_equal(f->warning.text, "");
-    assert_int_equal(times(f->page, "<svg class=\"plot"), 3);
-    assert_true(has(f->page, "var(--rateok)"));
-    assert_false(has(f->page, "rgb("
-                              " 47"));
-    assert_false(has(f->page, "This plot could not be drawn"));
-    static const char *const files[] = {"latency.gp", "latency.dat", "latency.svg", "throughput.gp", "quantiles.dat"};
+    assert_false(has(f->page, "plots are missing"));
+    static const char *const files[] = {"latency.gp",     "latency.dat",   "latency.svg",  "throughput.gp",
+                                        "throughput.svg", "quantiles.dat", "quantiles.svg"};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         char *text = folder_text(f, files[i]);
         assert_non_null(text);
@@ -396,8 +421,8 @@ static void a_missing_gnuplot_costs_the_plots_only(void **state) {
     char *folder = fake_gnuplot(f, NULL);
     report(f);
     assert_true(has(f->warning.text, "gnuplot is not installed"));
-    assert_int_equal(times(f->page, "<svg class=\"plot"), 0);
-    assert_true(has(f->page, "This plot could not be drawn: gnuplot is not installed"));
+    assert_int_equal(access(stale, F_OK), -1);
+    assert_true(has(f->page, "plots are missing: gnuplot is not installed"));
     assert_false(has(f->page, "OLD PLOT"));
     assert_true(has(f->page, "partition halves"));
     assert_balanced(f->page, true);
@@ -551,8 +576,8 @@ static void bins_count_every_completed_operation_once(void **state) {
     history_invoke(f->h, 60 * NS_PER_S, 60 * NS_PER_S, 99, 0, OP_READ, NO_STRING, VALUE_OF_NIL);
     struct series s;
     uint64_t end_ns = history_end_ns(f->h), counts[4] = {0}, binned[4] = {0};
-    series_make(&s, f->h, (struct span){0, end_ns}, nice_step(end_ns, BINS_MAX));
-    assert_true(s.bins_count <= BINS_MAX);
+    series_make(&s, f->h, (struct span){0, end_ns}, nice_step(end_ns, 240));
+    assert_true(s.bins_count <= 240);
     for (uint32_t i = 0; i < f->h->count; i++) counts[f->h->status[i]]++;
     for (uint32_t i = 0; i < s.bins_count; i++) {
         binned[OP_OK] += s.bins[i].ok;
@@ -609,6 +634,8 @@ int main(void) {
         with_fixture(a_run_without_anything_still_gets_a_page),
         with_fixture(a_big_run_gives_a_small_page_that_says_what_it_leaves_out),
         with_fixture(lanes_keep_the_order_of_starts_and_ends),
+        with_fixture(an_outage_is_shown_with_its_time_and_the_latest_fault),
+        with_fixture(notes_are_shown_and_a_damaged_explanation_costs_only_its_section),
         with_fixture(gnuplot_draws_all_three_plots),
         with_fixture(an_outage_does_not_shift_the_blocks_of_the_data),
         with_fixture(a_missing_gnuplot_costs_the_plots_only),

@@ -87,12 +87,13 @@ static void late_windows_are_counted_once_and_drawn_as_bands(void **state) {
     report(f);
     assert_true(has(f, "Was harrow or the machine slow?"));
     assert_true(has(f, "Yes, in <b>3</b> of "));
-    assert_true(has(f, "by up to <span class=n>140 ms</span>; the kernel dropped 7 frames"));
-    assert_true(has(f, "grey bands mark times when harrow or the machine was slow"));
+    assert_true(has(f, "by up to 140 ms; the kernel dropped 7 frames"));
+    assert_true(has(f, "Grey bands mark times when harrow or the machine was slow"));
     history_fault_end(f->h, history_fault_start(f->h, NS_PER_S, "cut", "n1", "#cc3344"), 2 * NS_PER_S, 1, 1);
     free(f->page);
     report(f);
-    assert_true(has(f, "\"late\":[[20000000,20200000],[40000000,40100000]]"));
+    assert_true(has(f, "\"late\":[{\"colour\":\"late\",\"start\":20,\"stop\":20.2},"
+                       "{\"colour\":\"late\",\"start\":40,\"stop\":40.1}]"));
 }
 
 static void a_run_in_time_says_so_and_a_simulated_one_says_nothing(void **state) {
@@ -113,13 +114,13 @@ static void the_lag_is_the_distance_to_the_highest_index(void **state) {
     history_add_applied(f->h, NS_PER_S, (uint64_t[]){7, APPLIED_UNKNOWN, APPLIED_UNKNOWN}, 3);
     report(f);
     assert_false(has(f, "<h3>Lag")); /* there is nothing to compare with */
-    if (!has(f, "aria-label=\"latency\"")) skip_because("gnuplot is not installed");
+    if (has(f, "gnuplot is not installed")) skip_because("gnuplot is not installed");
     history_add_applied(f->h, 2 * NS_PER_S, (uint64_t[]){10, 250, APPLIED_UNKNOWN}, 3);
     history_add_applied(f->h, 3 * NS_PER_S + NS_PER_MS, (uint64_t[]){300, 290, 299}, 3);
     history_add_applied(f->h, 3 * NS_PER_S + 2 * NS_PER_MS, (uint64_t[]){300, 300, 295}, 3); /* in the same row */
     free(f->page);
     report(f);
-    assert_true(has(f, "<h3>Lag") && has(f, "aria-label=\"lag\""));
+    assert_true(has(f, "<h3>Lag") && has(f, "lag.svg"));
     snprintf(path, sizeof path, "%s/lag.dat", f->folder);
     FILE *file = fopen(path, "r");
     assert_true(file && fread(data, 1, sizeof data - 1, file));
@@ -133,12 +134,13 @@ static void links_are_listed_with_the_columns_that_say_something(void **state) {
            "{\"from\":\"n1\",\"to\":\"n2\",\"offered\":1234567,\"delivered\":1000,\"cut\":42,\"bytes\":99}");
     sample(f, SAMPLE_LINK, NS_PER_S, "{\"from\":\"n2\",\"to\":\"clients\",\"offered\":5,\"delivered\":5,\"bytes\":6}");
     report(f);
-    assert_true(has(f, "n1 \u2192 n2</td><td class=r>1,234,567</td><td class=r>1,000</td><td class=r>42</td>"));
     assert_true(
-        has(f, "n2 \u2192 clients</td><td class=r>5</td><td class=r>5</td><td class=r>0</td><td class=r>6</td>"));
-    assert_false(has(f, "<th class=r>reordered</th>"));
-    assert_false(has(f, "id=logs")); /* these are no lines of a log, */
-    assert_false(has(f, "n256"));    /* and no node is made up for them */
+        has(f, "n1 \u2192 n2</td><td class=\"r\">1,234,567</td><td class=\"r\">1,000</td><td class=\"r\">42</td>"));
+    assert_true(has(f, "n2 \u2192 clients</td><td class=\"r\">5</td><td class=\"r\">5</td><td class=\"r\">0</td><td "
+                       "class=\"r\">6</td>"));
+    assert_false(has(f, "<th class=\"r\">reordered</th>"));
+    assert_false(has(f, "id=\"logs\"")); /* these are no lines of a log, */
+    assert_false(has(f, "n256"));        /* and no node is made up for them */
 }
 
 static void damaged_and_hostile_samples_stay_text(void **state) {
@@ -158,7 +160,7 @@ static void many_late_windows_give_few_bands_and_rows(void **state) {
     for (uint64_t i = 0; i < 5000; i++) late(f, 2 * i * LATE_WINDOW_NS, 30 + (unsigned)(i % 100), 0);
     report(f);
     assert_true(has(f, "Yes, in <b>5000</b> of "));
-    assert_true(has(f, "the worst 10 of 5000 windows"));
+    assert_true(has(f, "and 4,990 more windows"));
     assert_true(strlen(f->page) < 1000000);
 }
 

@@ -55,8 +55,8 @@ frames() { # capture filter
 check_artifacts() { # name folder store
     local who=$1 folder=$2 filter='src host 10.77.0.1' found node
     expect_none "$who: the report says what passed the links, and whether harrow was late" "$(
-        grep -q 'id=links' "$folder/report.html" || echo "no links"
-        grep -q 'id=late>' "$folder/report.html" || echo "no lateness"
+        grep -q 'id="links"' "$folder/report.html" || echo "no links"
+        grep -q 'id="late"' "$folder/report.html" || echo "no lateness"
     )"
     if command -v tcpdump >/dev/null || command -v tshark >/dev/null; then
         command -v tcpdump >/dev/null || filter='ip.src == 10.77.0.1'

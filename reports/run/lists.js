@@ -11,10 +11,12 @@ function element(name, className, ...children) {
 }
 
 function opCells(op) {
-  const notes = [op.error, ...op.tries || []].filter(Boolean).map(note => element('div', 'quiet', note));
-  return [['#' + op.id], [op.start.toFixed(6)], [op.status === 'pending' ? '' : duration(op.end - op.start)],
-    ['p' + op.process], [op.node], [element('span', 'chip ' + op.status, op.status)],
-    [element('code', '', op.text), op.offending ? element('b', '', ' offending') : '', ...notes]];
+  const tries = op.tries && element('details', '', element('summary', '', op.tries.length + ' tries'),
+    op.tries.join('\n'));
+  return [['#' + op.id], [op.start.toFixed(6)], [op.status === 'pending' ? '' : duration(op.stop - op.start)],
+    [op.client], [op.node], [element('span', 'chip ' + op.status, op.outcome)],
+    [element('code', '', op.text), op.offending ? element('b', '', ' offending') : '',
+      element('span', 'quiet', ' ', op.error), tries || '']];
 }
 
 const lineCells = line => [[line.start.toFixed(6)], [`${line.node} ${line.program}`], [element('code', '', line.text)]];
@@ -34,11 +36,11 @@ class List {
   constructor(id, items, cells, {onPick, onFilter}) {
     const section = document.getElementById(id), part = name => document.getElementById(`${id}-${name}`);
     Object.assign(this, {items, cells, onPick, part, first: 0, body: section.querySelector('tbody'),
-      box: section.querySelector('.rows'), columns: [...section.querySelectorAll('th')]});
-    for (const name of ['node', 'status'].filter(part))
+      box: section.querySelector('.wide'), columns: [...section.querySelectorAll('th')]});
+    for (const name of ['node', 'outcome'].filter(part))
       for (const value of [...new Set(items.map(item => item[name]))].filter(Boolean).sort())
         part(name).add(new Option(value, value));
-    this.filters = ['filter', 'node', 'status'].map(part).filter(Boolean);
+    this.filters = ['filter', 'node', 'outcome'].map(part).filter(Boolean);
     for (const input of this.filters) input.oninput = input.onchange = () => {
       if (this.query === this.filters.map(it => it.value).join()) return;
       if (part('scope').value === 'around') part('scope').value = 'all';
@@ -46,6 +48,8 @@ class List {
       this.open();
       onFilter();
     };
+    this.fold = section.querySelector('details');
+    this.fold.ontoggle = () => this.scrollToOpened();
     part('scope').onchange = () => this.open();
     part('earlier').onclick = () => this.turnTo(this.first - PAGE_ROWS);
     part('later').onclick = () => this.turnTo(this.first + PAGE_ROWS);
@@ -53,29 +57,35 @@ class List {
   }
 
   filter() {
-    const [query, node, status] = this.filters.map(input => input.value), matches = wordsFilter(query);
+    const [query, node, outcome] = this.filters.map(input => input.value), matches = wordsFilter(query);
     this.query = this.filters.map(it => it.value).join();
-    const words = it => it.status ? `#${it.id} p${it.process} ${it.node} ${it.status} ${it.text} ${it.error}` :
+    const words = it => it.status ? `#${it.id} client ${it.client} ${it.node} ${it.outcome} ${it.text} ${it.error}` :
       `${it.node} ${it.program} ${it.text}`;
     for (const it of this.items)
-      it.filteredOut = node && it.node !== node || status && it.status !== status || query && !matches(words(it));
+      it.filteredOut = node && it.node !== node || outcome && it.outcome !== outcome || query && !matches(words(it));
   }
 
   // Lists what the scope and the filters allow, and scrolls to an item, or else to a time.
   open(item, time = view.from) {
     const near = (_, i) => this.items.slice(Math.max(0, i - NEIGHBOURS), i + NEIGHBOURS + 1).some(it => it.offending);
-    const scopes = {around: near, shown: it => it.start <= view.to && it.end >= view.from, all: () => true};
+    const scopes = {around: near, shown: it => it.start <= view.to && it.stop >= view.from, all: () => true};
     const scope = this.part('scope').value;
     this.listed = this.items.filter(scopes[scope]).filter(it => !it.filteredOut);
     const atTime = scope === 'around' ? 0 : firstIndex(this.listed, it => it.start >= time);
     const index = item ? this.listed.indexOf(item) : Math.min(atTime, this.listed.length - 1);
     this.turnTo(Math.min(index - PAGE_ROWS / 2, this.listed.length - PAGE_ROWS));
-    const row = this.body.rows[index - this.first];
-    if (row && index) this.box.scrollTop = row.offsetTop - this.box.clientHeight / 3;
+    this.opened = index > 0 && this.body.rows[index - this.first];
+    this.scrollToOpened();
+  }
+
+  // A folded list cannot scroll.
+  scrollToOpened() {
+    if (this.opened) this.box.scrollTop = this.opened.offsetTop - this.box.clientHeight / 3;
   }
 
   // Widens the scope and clears the filters if they hide the item.
   reveal(item) {
+    this.fold.open = true;
     if (item.filteredOut) {
       for (const input of this.filters) input.value = '';
       this.filter();
@@ -105,6 +115,7 @@ class List {
     if (item.status) row.dataset.op = item.id;
     row.tabIndex = 0;
     row.onclick = row.onkeydown = e => {
+      if (e.target.closest('details') !== this.fold) return;
       if (e.key ? e.key !== 'Enter' : !getSelection().isCollapsed) return;
       for (const other of this.body.rows) other.classList.toggle('selected', other === row);
       this.onPick(item);

@@ -1,15 +1,20 @@
 // Connects the parts of the timeline: redraws the panels, describes what the pointer is on, and follows links into it.
 /* global data, ops, opsById, lines, moment, view, timeline, timeAt, showAround, showFailure, startControls */
-/* global lanePanels, plotPanels, List, opCells, lineCells */
+/* global lanePanels, plotPanels, List, opCells, lineCells, showTip, hideTip, onRedraw */
 const byId = id => document.getElementById(id);
-const panels = {...lanePanels, ...plotPanels}, pens = new Map(), tip = byId('tip'), cursor = byId('cursor');
+const panels = {...lanePanels, ...plotPanels}, pens = new Map(), cursor = byId('cursor');
 let frame = 0;
 
+function hidePointer() {
+  hideTip();
+  cursor.hidden = true;
+}
+
 function redraw() {
-  const decimals = Math.max(3, 2 - Math.floor(Math.log10(view.to - view.from)));
+  const decimals = Math.max(1, 2 - Math.floor(Math.log10(view.to - view.from)));
   byId('shown').textContent = `${view.from.toFixed(decimals)} to ${view.to.toFixed(decimals)} s`;
   if (byId('span')) byId('span').textContent = `${view.from.toFixed(3)}..${(view.to + 1e-3).toFixed(3)}`;
-  tip.hidden = cursor.hidden = true;
+  hidePointer();
   cancelAnimationFrame(frame);
   frame = requestAnimationFrame(drawPanels);
 }
@@ -22,14 +27,13 @@ function drawPanels() {
 // Returns the operation or log line under the pointer, if there is one.
 function point(e) {
   const pen = e.target.dataset.panel !== 'overview' && pens.get(e.target);
-  tip.hidden = cursor.hidden = !pen || e.offsetX < pen.left;
-  if (tip.hidden) return null;
-  const target = pen.targetAt(e.offsetX, e.offsetY), box = timeline.getBoundingClientRect(), x = e.clientX - box.left;
-  tip.textContent = target ? target.describe() : moment(timeAt(e.clientX));
-  cursor.style.left = x + 'px';
-  tip.style.left = Math.max(0, Math.min(x + 12, box.width - tip.offsetWidth)) + 'px';
-  tip.style.top = e.clientY - box.top + 18 + 'px';
-  return target && target.item;
+  hidePointer();
+  if (!pen || e.offsetX < pen.left) return null;
+  const target = pen.targetAt(e.offsetX, e.offsetY);
+  showTip(e, target ? target.describe() : moment(timeAt(e.clientX)));
+  cursor.hidden = false;
+  cursor.style.left = e.clientX - timeline.getBoundingClientRect().left + 'px';
+  return target && target.item && !target.item.look && target.item;
 }
 
 // Selects an item in its list, and scrolls the other list to its time.
@@ -43,7 +47,7 @@ function select(item) {
 }
 
 function jump(item) {
-  showAround(item.start, item.end, item.status ? 0.02 : 0.25);
+  showAround(item.start, item.stop, item.status ? 0.02 : 0.25);
   select(item);
 }
 
@@ -59,19 +63,18 @@ function jumpToOp(id) {
 addEventListener('click', e => {
   const {op, time} = (e.target.closest('a.jump') || {dataset: {}}).dataset;
   if (op) jumpToOp(+op);
-  else if (time) jump(lines.find(line => Math.abs(line.start - time) < 1.5e-6) || {start: +time, end: +time});
+  else if (time) jump(lines.find(line => Math.abs(line.start - time) < 1.5e-6) || {start: +time, stop: +time});
 });
 if (byId('history')) byId('history-goto').onchange = byId('history-goto').onkeydown = e => {
   if (e.target.value && (!e.key || e.key === 'Enter')) jumpToOp(+e.target.value);
 };
 timeline.addEventListener('pointermove', e => e.buttons || point(e));
-timeline.onpointerleave = e => { if (e.pointerType === 'mouse') tip.hidden = cursor.hidden = true; };
+timeline.onpointerleave = e => e.pointerType === 'mouse' && hidePointer();
 startControls(e => {
   const item = point(e);
   if (item) select(item);
 });
 view.listeners.push(redraw, () => lists.forEach(list => list.part('scope').value === 'shown' && list.open()));
-addEventListener('resize', redraw);
-matchMedia('(prefers-color-scheme: dark)').addEventListener('change', redraw);
 showFailure();
-for (const list of lists) list.open(null, data.marks.length ? data.marks[0][0] / 1e6 : data.start);
+onRedraw(timeline, drawPanels);
+for (const list of lists) list.open(null, data.marks.length ? data.marks[0].start : data.start);

@@ -1,18 +1,42 @@
 // The stretch of time that the timeline shows, and how the mouse, keys, touch and buttons change it.
 /* global data */
-/* exported view, timeline, gutter, timeAt, showAround, showFailure, startControls */
+/* exported view, timeline, niceStep, timeScale, veil, timeAt, showAround, showFailure, startControls */
 const SPAN_LEAST = 1e-5, DRAG_PIXELS_LEAST = 4;
+const GUTTER = 68; // the width of the lanes' names
 const timeline = document.getElementById('timeline');
-const view = {from: data.start, to: data.end, selected: null, listeners: []};
-const gutter = () => timeline.clientWidth < 600 ? 54 : 72; // the width of the rows' labels
-const secondsPerPixel = () => (view.to - view.from) / (timeline.clientWidth - gutter());
-const pixelsIn = clientX => clientX - timeline.getBoundingClientRect().left - gutter();
+const view = {from: data.start, to: data.stop, selected: null, listeners: []};
+const secondsPerPixel = () => (view.to - view.from) / Math.max(timeline.clientWidth - GUTTER, 85);
+const pixelsIn = clientX => clientX - timeline.getBoundingClientRect().left - GUTTER;
 const timeAt = clientX => view.from + pixelsIn(clientX) * secondsPerPixel();
 const clamp = (x, low, high) => Math.max(low, Math.min(x, high));
 
+// The smallest 1, 2 or 5 times a power of ten that is at least `least`.
+function niceStep(least) {
+  const power = 10 ** Math.floor(Math.log10(least));
+  return power * [1, 2, 5, 10].find(factor => power * factor >= least);
+}
+
+// The scale that all panels share, for a Pen.
+function timeScale() {
+  const step = niceStep(85 * secondsPerPixel()), decimals = Math.max(0, -Math.floor(Math.log10(step) + 1e-9));
+  const ticks = [];
+  for (let i = Math.ceil(view.from / step); i * step <= view.to; i++)
+    ticks.push({at: i * step, text: (i * step).toFixed(decimals) + ' s'});
+  return {from: view.from, to: view.to, left: GUTTER, ticks, bands: [...data.late, ...data.marks]};
+}
+
+// Covers the time outside `kept`, for which the page has no room.
+function veil(pen, kept) {
+  for (const span of [{start: data.start, stop: kept[0]}, {start: kept[1], stop: data.stop}]) {
+    if (span.stop - span.start < 1e-5 || !pen.shows(span)) continue;
+    const box = pen.bar(span, 0, pen.height, 'sunk', 0.9);
+    pen.textWithin('not in this page', box.x + 4, box.x + box.width, pen.height / 2, 'muted');
+  }
+}
+
 function show(from, to) {
-  const span = clamp(to - from, SPAN_LEAST, data.end - data.start);
-  view.from = clamp((from + to - span) / 2, data.start, data.end - span);
+  const span = clamp(to - from, SPAN_LEAST, data.stop - data.start);
+  view.from = clamp((from + to - span) / 2, data.start, data.stop - span);
   view.to = view.from + span;
   Object.assign(timeline.dataset, {from: view.from, to: view.to});
   for (const listener of view.listeners) listener();
@@ -25,10 +49,10 @@ function showAround(start, end, marginLeast) {
 
 // A cause comes before its effect, so there is more room before the failure than after it.
 function showFailure() {
-  if (!data.marks.length) return show(data.start, data.end);
-  const start = Math.min(...data.marks.map(mark => mark[0])) / 1e6;
-  const end = Math.max(...data.marks.map(mark => mark[1])) / 1e6;
-  const margin = Math.max((end - start) / 4, Math.min(1, (data.end - data.start) / 10));
+  if (!data.marks.length) return show(data.start, data.stop);
+  const start = Math.min(...data.marks.map(mark => mark.start));
+  const end = Math.max(...data.marks.map(mark => mark.stop));
+  const margin = Math.max((end - start) / 4, Math.min(1, (data.stop - data.start) / 10));
   show(start - 3 * margin, end + margin);
 }
 
@@ -44,7 +68,8 @@ function followPointers(onClick) {
   const down = new Map();
   let moved = 0;
   const centreAt = e => {
-    const at = data.start + pixelsIn(e.clientX) / (timeline.clientWidth - gutter()) * (data.end - data.start);
+    const {left, width} = e.target.getBoundingClientRect();
+    const at = data.start + (e.clientX - left) / width * (data.stop - data.start);
     pan(at - (view.from + view.to) / 2);
   };
   timeline.onpointerdown = e => {
@@ -81,11 +106,11 @@ function onWheel(e) {
 }
 
 function startControls(onClick) {
-  const zoomIn = () => zoom(0.5), zoomOut = () => zoom(2), all = () => show(data.start, data.end);
+  const zoomIn = () => zoom(0.5), zoomOut = () => zoom(2), all = () => show(data.start, data.stop);
   const keys = {'+': zoomIn, '=': zoomIn, '-': zoomOut, 0: all, f: showFailure,
     ArrowLeft: () => pan((view.from - view.to) / 5), ArrowRight: () => pan((view.to - view.from) / 5)};
-  for (const [name, action] of Object.entries({in: zoomIn, out: zoomOut, all, failure: showFailure}))
-    document.getElementById('zoom-' + name).onclick = action;
+  const buttons = {'zoom-in': zoomIn, 'zoom-out': zoomOut, 'zoom-all': all, 'zoom-failure': showFailure};
+  for (const button of timeline.querySelectorAll('button')) button.onclick = buttons[button.id];
   timeline.onkeydown = e => {
     if (!keys[e.key] || e.ctrlKey || e.altKey || e.metaKey) return;
     e.preventDefault();

@@ -1,4 +1,4 @@
-// The data of the timeline, as timeline.c and timeline_lists.c wrote them, with all times in seconds.
+// The data of the timeline, as timeline.lua and lists.c wrote them, with all times in seconds.
 /* exported data, ops, opsById, lines, faults, duration, moment, describeOp, firstIndex */
 const data = JSON.parse(document.getElementById('timeline-data').textContent);
 const STATUSES = ['pending', 'ok', 'fail', 'info'];
@@ -23,17 +23,18 @@ function firstIndex(items, test) {
 function readOps() {
   const offending = new Set(data.offending);
   let id = 0, us = 0;
-  return data.ops.map(([idStep, usStep, took, process, node, status, text, waited = 0, error = '']) => {
+  return data.ops.map(([idStep, usStep, took, client, node, status, text, waited = 0, error = '']) => {
     id += idStep;
     us += usStep;
-    return {id, start: us / 1e6, end: status ? (us + took) / 1e6 : data.end, latency: (took + waited) / 1e6, process,
-      node: nodeName(node), status: STATUSES[status], text, error, offending: offending.has(id), tries: null};
+    return {id, start: us / 1e6, stop: status ? (us + took) / 1e6 : data.stop, latency: (took + waited) / 1e6, client,
+      node: nodeName(node), status: STATUSES[status], outcome: data.outcomes[STATUSES[status]], text, error,
+      colour: status ? STATUSES[status] : 'late', offending: offending.has(id), tries: null};
   });
 }
 
 function describeOp(op) {
-  const end = op.status === 'pending' ? ', no answer' : ` to ${moment(op.end)} (${duration(op.end - op.start)})`;
-  return [`#${op.id} ${op.text}: ${op.status} ${op.error}`, `process ${op.process} ${op.node && 'on ' + op.node}`,
+  const end = op.status === 'pending' ? '' : ` to ${moment(op.stop)} (${duration(op.stop - op.start)})`;
+  return [`#${op.id} ${op.text}: ${op.outcome} ${op.error}`, `client ${op.client} ${op.node && 'on ' + op.node}`,
     moment(op.start) + end, ...op.tries || []].join('\n');
 }
 
@@ -43,7 +44,6 @@ for (const [id, node, start, took, outcome] of data.tries) {
   if (!op.tries) op.tries = [];
   op.tries.push(`try on ${nodeName(node)} at ${moment(start / 1e6)}: ${outcome} after ${duration(took / 1e6)}`);
 }
-const lines = data.lines.map(([us, node, program, text]) => ({start: us / 1e6, end: us / 1e6, node: nodeName(node),
-  program, text}));
-const faults = data.faults.map(([start, end, colour, nodes, name, text, effect]) => ({start: start / 1e6,
-  end: end / 1e6, colour, nodes, name, text, effect}));
+const lines = data.lines.map(([us, node, program, text]) => ({start: us / 1e6, stop: us / 1e6, node: nodeName(node),
+  program, text, colour: 'ink'}));
+const faults = data.lanes.faults.flatMap(lane => lane.bars);

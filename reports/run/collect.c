@@ -1,0 +1,341 @@
+/* Collects what the page of a run or of a checked history shows, and has page.lua write it. */
+#include <ctype.h>
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/json.h"
+#include "history/failures.h"
+#include "history/member_samples.h"
+#include "reports/render.h"
+#include "reports/run/run.h"
+
+#define CHECK_OPS_MAX 100u /* offending operations of one check */
+#define FUNCTIONS_MAX 24u  /* rows of the table of latencies */
+#define EXAMPLES_MAX 3u    /* operations that stand for an outage */
+#define SECONDS_MAX 1e9    /* a greater time in a file or a text is damaged */
+#define NO_SPAN ((struct span){UINT64_MAX, 0})
+
+static void put(json_t *object, const char *key, json_t *value) {
+    json_object_set_new(object, key, value);
+}
+
+static json_t *interned_text(const struct history *h, uint32_t id) {
+    struct bytes text = history_text_bytes(h, id);
+    return text.size ? json_stringn_nocheck((const char *)text.data, text.size) : json_null();
+}
+
+static void span_widen(struct span *s, double time_s) {
+    if (!(time_s >= 0 && time_s < SECONDS_MAX)) return;
+    uint64_t ns = (uint64_t)(time_s * 1e9 + 0.5);
+    if (ns < s->start_ns) s->start_ns = ns;
+    if (ns > s->end_ns) s->end_ns = ns;
+}
+
+/* A stored check of service has its times only in its reason, as in "from 1.2 s to 3.4 s". They only choose what the
+ * page shows first. */
+static struct span span_of_reason(const struct check_result *c) {
+    struct span s = NO_SPAN;
+    static const char *const words[] = {"from ", " to ", " at "};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        for (const char *at = text_or(c->detail, ""); (at = strstr(at, words[i])); at++) {
+            char *unit;
+            double time_s = strtod(at + strlen(words[i]), &unit);
+            if (isdigit((unsigned char)unit[-1]) && strncmp(unit, " s", 2) == 0 && !isalpha((unsigned char)unit[2]))
+                span_widen(&s, time_s);
+        }
+    }
+    return s;
+}
+
+/* The operations of an outage are mere examples. An invariant names neither operations nor times, and ends the run at
+ * once. */
+static struct span failure_span(const struct run_view *v, double visible_s) {
+    const struct check_result *c = v->culprit;
+    struct span s = c && (v->is_outage || !c->ops_count) ? span_of_reason(c) : NO_SPAN;
+    for (uint32_t i = 0; c && !v->is_outage && i < c->ops_count; i++) {
+        if (c->ops[i] >= v->h->count) continue;
+        uint64_t complete_ns = v->h->complete_ns[c->ops[i]];
+        span_widen(&s, seconds(v->h->invoke_ns[c->ops[i]]));
+        if (complete_ns != UINT64_MAX) span_widen(&s, seconds(complete_ns));
+    }
+    if (s.start_ns == UINT64_MAX && visible_s > 0) span_widen(&s, visible_s);
+    if (s.end_ns > v->end_ns) s.end_ns = v->end_ns;
+    return s.start_ns <= s.end_ns ? s : (struct span){v->end_ns, v->end_ns};
+}
+
+static struct run_view view_of(const struct report_input *in, const json_t *explanation) {
+    struct run_view v = {.in = in, .h = in->history};
+    for (size_t i = 0; i < in->checks_count; i++) {
+        const struct check_result *c = &in->checks[i];
+        if (c->verdict != VERDICT_VALID && (!v.culprit || c->verdict > v.culprit->verdict)) v.culprit = c;
+    }
+    struct span all = {0, history_end_ns(v.h)};
+    span_widen(&all, json_number_at(explanation, "visible"));
+    v.end_ns = all.end_ns;
+    v.shown = in->span.end_ns ? in->span : all;
+    struct span named = v.culprit && in->run ? span_of_reason(v.culprit) : NO_SPAN;
+    v.is_outage = named.start_ns < named.end_ns;
+    v.failure = failure_span(&v, json_number_at(explanation, "visible"));
+    return v;
+}
+
+/* Returns a reference to the operation's object in `ops`, which has one for each number; or NULL if there is no such
+ * operation. */
+static json_t *op_json(json_t *ops, const struct history *h, uint32_t op) {
+    if (op >= h->count) return NULL;
+    const char *key = text_printf("%u", op);
+    if (json_object_get(ops, key)) return json_incref(json_object_get(ops, key));
+    struct buffer text = {0};
+    op_print_briefly(h, op, &text);
+    struct bytes kept = text_keep(&text);
+    json_t *o =
+        json_pack("{sI sI si ss so so sb sf s[]}", "id", (json_int_t)op, "client", (json_int_t)h->process[op], "node",
+                  node_number(h->node[op]), "status", history_status_names[h->status[op]], "text",
+                  json_stringn_nocheck((const char *)kept.data, kept.size), "error", interned_text(h, h->error[op]),
+                  "final", h->final_phase[op], "start", seconds(h->invoke_ns[op]), "tries");
+    if (h->complete_ns[op] != UINT64_MAX) put(o, "stop", json_real(seconds(h->complete_ns[op])));
+    json_object_set(ops, key, o);
+    return o;
+}
+
+static void tries_add(json_t *ops, const struct history *h) {
+    for (uint32_t i = 0; json_object_size(ops) && i < h->tries_count; i++) {
+        const struct try_record *t = &h->tries[i];
+        char key[16];
+        snprintf(key, sizeof key, "%u", t->op);
+        json_t *o = json_object_get(ops, key);
+        if (!o || t->outcome == TRY_SESSION) continue;
+        json_array_append_new(json_object_get(o, "tries"),
+                              json_sprintf("n%d %s", node_number(t->node), history_try_names[t->outcome]));
+        /* Earlier releases stored the first node that was asked, and not the last. */
+        if (json_integer_at(o, "node")) put(o, "node", json_integer(node_number(t->node)));
+    }
+}
+
+static json_t *steps_json(json_t *ops, const struct history *h, const struct picture_step *steps, uint32_t count) {
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < count; i++)
+        json_array_append_new(
+            list, json_pack("{so so}", "op", op_json(ops, h, steps[i].op), "text", raw_text(steps[i].text)));
+    return list;
+}
+
+static json_t *picture_json(json_t *ops, const struct history *h, const struct picture *p) {
+    json_t *orders = json_array(), *edges = json_array();
+    for (uint32_t i = 0; i < p->orders_count; i++) {
+        const struct picture_order *o = &p->orders[i];
+        json_array_append_new(orders, json_pack("{so so}", "steps", steps_json(ops, h, o->steps, o->steps_count),
+                                                "left", steps_json(ops, h, o->left, o->left_count)));
+    }
+    for (uint32_t i = 0; i < p->edges_count; i++) {
+        const struct picture_edge *e = &p->edges[i];
+        json_array_append_new(edges, json_pack("{so sI ss so}", "from", op_json(ops, h, e->from), "to",
+                                               (json_int_t)e->to, "kind", e->kind, "text", raw_text(e->text)));
+    }
+    return json_pack("{so so sb so}", "initial", raw_text(p->initial), "orders", orders, "orders_cut", p->orders_cut,
+                     "edges", edges);
+}
+
+static json_t *check_json(json_t *ops, const struct history *h, const struct check_result *c) {
+    const struct checker *checker = c->name ? checker_find(c->name) : NULL;
+    json_t *offending = json_array();
+    for (uint32_t i = 0; i < c->ops_count && json_array_size(offending) < CHECK_OPS_MAX; i++)
+        json_array_append_new(offending, op_json(ops, h, c->ops[i]));
+    return json_pack("{so ss so so so so sI so*}", "name", raw_text(text_or(c->name, "unnamed")), "verdict",
+                     verdict_name(c->verdict), "detail", raw_text(text_or(c->detail, "")), "explanation",
+                     raw_text(text_or(c->explanation, NULL)), "doc", raw_text(checker ? checker->doc : NULL), "ops",
+                     offending, "ops_count", (json_int_t)c->ops_count, "picture",
+                     c->picture ? picture_json(ops, h, c->picture) : NULL);
+}
+
+/* Returns a few operations without success, spread over the time of the failure. */
+static json_t *examples_json(json_t *ops, const struct run_view *v) {
+    const struct history *h = v->h;
+    json_t *examples = json_array();
+    uint64_t next_ns = v->failure.start_ns, step_ns = (v->failure.end_ns - next_ns) / EXAMPLES_MAX + 1;
+    for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < v->failure.end_ns; op++) {
+        if (h->status[op] == OP_OK || h->invoke_ns[op] < next_ns) continue;
+        json_array_append_new(examples, op_json(ops, h, op));
+        next_ns = h->invoke_ns[op] + step_ns;
+    }
+    return examples;
+}
+
+/* The nodes' states, and what the worlds noted. lists.c has the log lines, and series.c the applied indexes. */
+static json_t *samples_json(const struct history *h) {
+    json_t *samples = json_array();
+    for (uint32_t i = 0; i < h->samples_count; i++) {
+        const struct sample *s = &h->samples[i];
+        if (s->kind == SAMPLE_LOG || s->kind == SAMPLE_APPLIED) continue;
+        struct bytes text = history_text_bytes(h, s->text);
+        struct members m;
+        json_t *value = history_sample_members(h, s, &m)
+                            ? json_pack("{si si si}", "voter", m.voters, "outgoing", m.outgoing, "learner", m.learners)
+                            : json_loadb((const char *)text.data, text.size, 0, NULL);
+        json_array_append_new(samples,
+                              json_pack("{ss sf si ss* sI so so*}", "kind", history_sample_names[s->kind], "time",
+                                        seconds(s->time_ns), "node", node_number(s->node), "role",
+                                        s->kind == SAMPLE_ROLE ? history_role_names[s->role] : NULL, "term",
+                                        (json_int_t)s->term, "text", interned_text(h, s->text), "value", value));
+    }
+    return samples;
+}
+
+/* What both kinds of page need. */
+static json_t *common_json(const struct run_view *v, uint32_t places) {
+    const struct report_input *in = v->in;
+    json_t *ops = json_object(), *checks = json_array();
+    for (size_t i = 0; i < in->checks_count; i++) json_array_append_new(checks, check_json(ops, v->h, &in->checks[i]));
+    json_t *data =
+        json_pack("{so so so sI sI sb sf sf sf s{sf sf sb}}", "checks", checks, "samples", samples_json(v->h), "faults",
+                  faults_json(v->h, places, v->end_ns), "nodes", (json_int_t)in->nodes, "ops_count",
+                  (json_int_t)v->h->count, "untimed", v->h->untimed, "duration", seconds(v->end_ns), "start",
+                  seconds(v->shown.start_ns), "stop", seconds(v->shown.end_ns), "failure", "start",
+                  seconds(v->failure.start_ns), "stop", seconds(v->failure.end_ns), "is_outage", v->is_outage);
+    if (v->culprit) put(data, "culprit", json_integer(v->culprit - in->checks + 1));
+    if (v->is_outage && !v->culprit->ops_count) put(data, "examples", examples_json(ops, v));
+    tries_add(ops, v->h);
+    json_decref(ops);
+    return data;
+}
+
+static json_t *run_json(const struct report_input *in) {
+    const struct run_info *r = in->run;
+    const char *const texts[][2] = {
+        {"id", r->run},
+        {"scenario", r->scenario},
+        {"path", r->scenario_path},
+        {"source", r->scenario_text},
+        {"doc", in->doc},
+        {"target", r->target},
+        {"world", r->world},
+        {"mutant", r->mutant},
+        {"seed", text_printf("%" PRIu64, r->seed)},
+        {"trace_hash", text_printf("%016" PRIx64, r->trace_hash)},
+        {"verdict", r->verdict},
+        {"detail", r->detail},
+        {"started", r->started_at},
+        {"command", in->replay_command},
+    };
+    json_t *run = json_pack("{sf sf sI sb}", "wall_seconds", r->wall_seconds, "seconds", r->virtual_seconds, "events",
+                            (json_int_t)r->events, "real_time", world_is_real_time(r->world));
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        put(run, texts[i][0], raw_text(text_or(texts[i][1], NULL)));
+    return run;
+}
+
+static json_t *reasons_json(const struct failures *f, enum op_status status, uint64_t total) {
+    struct buffer text = {0};
+    if (total) failures_print(f, status, total, &text);
+    return json_pack("{sI so}", "count", (json_int_t)total, "why", raw_text(total ? text_finish(&text) : NULL));
+}
+
+static json_t *outcomes_json(const struct history *h) {
+    uint64_t counts[4] = {0};
+    for (uint32_t i = 0; i < h->count; i++) counts[h->status[i]]++;
+    struct failures why;
+    failures_find(h, FUNCTION_NONE, &why);
+    json_t *outcomes = json_pack("{sI sI so so}", "ok", (json_int_t)counts[OP_OK], "pending",
+                                 (json_int_t)counts[OP_PENDING], "fail", reasons_json(&why, OP_FAIL, counts[OP_FAIL]),
+                                 "info", reasons_json(&why, OP_INFO, counts[OP_INFO] + counts[OP_PENDING]));
+    failures_free(&why);
+    return outcomes;
+}
+
+static json_t *latency_row(const char *name, struct quantiles q) {
+    static const uint32_t permilles[] = {1000, 500, 900, 990, 999, 1000}; /* any count supports a mean */
+    const uint64_t figures[] = {q.mean_ns, q.p50_ns, q.p90_ns, q.p99_ns, q.p999_ns, q.max_ns};
+    json_t *cells = json_array();
+    for (size_t i = 0; i < sizeof figures / sizeof *figures; i++)
+        json_array_append_new(cells, json_pack("{sf sb}", "time", seconds(figures[i]), "supported",
+                                               latency_is_supported(q.count, permilles[i])));
+    return json_pack("{so sI so}", "name", raw_text(name), "count", (json_int_t)q.count, "figures", cells);
+}
+
+static json_t *latency_json(const struct report_input *in) {
+    const struct history *h = in->history;
+    uint64_t main_ns = report_main_ns(in), start_ns = history_start_ns(h, main_ns);
+    json_t *rows = json_array();
+    for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count && json_array_size(rows) < FUNCTIONS_MAX; f++) {
+        struct quantiles q = history_latency_from(h, f, start_ns);
+        if (q.count) json_array_append_new(rows, latency_row(history_function_name(h, f), q));
+    }
+    return json_pack("{so so so so}", "rows", rows, "all",
+                     latency_row("all", history_latency_from(h, UINT16_MAX, start_ns)), "notes",
+                     latency_notes(h, main_ns), "worthless", raw_text(latency_worthless(h, main_ns)));
+}
+
+static json_t *files_json(const char *folder) {
+    struct dirent **entries = NULL;
+    json_t *files = json_array();
+    int count = scandir(folder, &entries, NULL, alphasort);
+    for (int i = 0; i < count; i++) {
+        struct stat about;
+        const char *name = entries[i]->d_name;
+        if (stat(text_printf("%s/%s", folder, name), &about) == 0 && (S_ISREG(about.st_mode) || S_ISDIR(about.st_mode)))
+            json_array_append_new(files, json_pack("{so so*}", "name", raw_text(name), "size",
+                                                   S_ISREG(about.st_mode) ? json_integer(about.st_size) : NULL));
+        free(entries[i]);
+    }
+    free(entries);
+    return files;
+}
+
+static json_t *page_json(const struct report_input *in) {
+    json_t *explanation = json_load_file(text_printf("%s/" EXPLANATION_FILE, in->folder), 0, NULL);
+    json_t *options = json_loads(text_or(in->run->options_json, "{}"), 0, NULL);
+    struct run_view v = view_of(in, explanation);
+    struct logs logs = {0};
+    /* The page of a span is in a subfolder of the run's. */
+    logs_load(&logs, text_printf(in->span.end_ns ? "%s/.." : "%s", in->folder), v.h);
+    uint32_t places = in->nodes + (uint32_t)json_integer_at(options, "spares");
+    json_t *data = common_json(&v, places < FAULT_ENDPOINTS_MAX ? places : FAULT_ENDPOINTS_MAX);
+    if (v.culprit) put(data, "hints", log_hints_json(&v, &logs, explanation));
+    put(data, "lists", lists_json(&v, &logs));
+    put(data, "run", run_json(in));
+    put(data, "options", options);
+    put(data, "explanation", explanation);
+    put(data, "notes", json_load_file(text_printf("%s/notes.json", in->folder), 0, NULL));
+    put(data, "changes", history_changes(v.h));
+    put(data, "outcomes", outcomes_json(v.h));
+    put(data, "latency", latency_json(in));
+    put(data, "plots", plots_json(&v));
+    put(data, "plot_timeout_ms", in->plot_timeout_ms ? json_integer(in->plot_timeout_ms) : NULL);
+    put(data, "is_span", json_boolean(in->span.end_ns));
+    put(data, "folder", raw_text(in->folder));
+    logs_free(&logs);
+    return data;
+}
+
+int report_html(const struct report_input *in, char *path, size_t path_size, struct error *warning, struct error *e) {
+    assert(in->run && in->history && in->folder && path_size > 0);
+    if (warning) warning->text[0] = 0;
+    if ((size_t)snprintf(path, path_size, "%s/report.html", in->folder) >= path_size) {
+        path[0] = 0;
+        return error_set(e, "the path %s/report.html is too long", in->folder);
+    }
+    json_t *data = page_json(in);
+    const char *why = text_or(render_text("run.plots.save", data), NULL);
+    if (why) error_set(warning, "plots are missing from %s: %.300s", path, why);
+    put(data, "plots_missing", raw_text(why));
+    put(data, "files", files_json(in->folder));
+    int failed = render_file("run.page.of_run", data, path, NULL, e);
+    if (failed) path[0] = 0;
+    json_decref(data);
+    texts_free();
+    return failed;
+}
+
+int report_counterexample(const char *path, const char *name, const struct history *h, const struct check_result *r,
+                          struct error *e) {
+    const struct report_input in = {.history = h, .checks = r, .checks_count = 1};
+    struct run_view v = view_of(&in, NULL);
+    json_t *data = common_json(&v, FAULT_ENDPOINTS_MAX);
+    put(data, "name", raw_text(name));
+    int failed = render_file("run.page.of_history", data, path, NULL, e);
+    json_decref(data);
+    texts_free();
+    return failed;
+}

@@ -1,0 +1,304 @@
+-- When and how a run went wrong, for the page and for the terminal; `x` is the content of explanation.json.
+--
+-- Of a bundled protocol, it shows the steps that led to the failure. Of a third-party system, it shows how the failing
+-- run differs from similar ones: the faults that it needs, and the log lines that the passing runs lack.
+local html = require "reports.html"
+local list = require "reports.list"
+local page = require "reports.page"
+local text = require "reports.text"
+local common = require "reports.run.common"
+
+local FINDINGS_MAX, LINKS_MAX, LINE_BYTES_MAX, NODES_MAX, LANE_WIDTH = 3, 4, 400, 32, 64
+local LINES_TITLE = "Log lines that the passing runs lack, or mostly lack"
+local ANSWERS = {
+  { "yes", "chance gives such counts at most once in 50 times" },
+  { "probably", "chance gives such counts at most once in 5 times" },
+  { "no", "a run without this one fault failed, too" },
+  { "unknown", "too few runs failed with it, or passed without it" },
+}
+
+local explanation = {}
+
+local function is_positive(count) return (count or 0) > 0 end
+
+local function share(t) return t and is_positive(t.runs) and ("%d of %d"):format(t.failed, t.runs) or "-" end
+
+local function evidence(experiment, it)
+  return ("%s runs fail without %s, and %s with %s"):format(share(experiment.without), it, share(experiment.with), it)
+end
+
+local function period(fault)
+  return fault["end"] and ("%.2f to %.2f s"):format(fault.time, fault["end"]) or ("from %.2f s"):format(fault.time)
+end
+
+local function count_needed(c, answer) return #list.filter(c.faults, function(f) return f.needed == answer end) end
+
+local function together(c)
+  local t, spare = c.together, count_needed(c, "no")
+  if not t then return nil end
+  if t.needed == "no" then return ("The run still fails if %d faults are left out together."):format(spare) end
+  if t.needed == "unknown" then
+    return ("Each of %d faults can be left out alone. Whether all of them can is unknown."):format(spare)
+  end
+  return ("Each of %d faults can be left out alone, but %snot all of them: %s."):format(spare,
+    t.needed == "yes" and "" or "probably ", evidence(t, "them"))
+end
+
+local function runs(c)
+  local s = ("harrow made %s of %.1f s, without some faults or with other timing: %d failed, %d passed."):format(
+    text.plural(c.failing + c.passing, "similar run"), c["until"], c.failing, c.passing)
+  if is_positive(c.not_counted) then
+    s = s .. (" Not counted: %d that did not finish, had another result, or repeated a run."):format(c.not_counted)
+  end
+  if is_positive(c.later_faults) then
+    s = s .. (" %s began after the failure."):format(text.plural(c.later_faults, "more fault"))
+  end
+  return s .. (c.stopped_early and " It stopped early; a longer --for may decide more." or "")
+end
+
+local function legend(c)
+  return table.concat(list.map(ANSWERS, function(answer)
+    return count_needed(c, answer[1]) > 0 and ("%s: %s."):format(table.unpack(answer))
+  end), " ")
+end
+
+local function lines_note(x)
+  if x.contrast.passing == 0 then return "No similar run passed, so there are no logs to compare." end
+  if #(x.lines or {}) == 0 then return "No log line sets this run apart from the passing ones." end
+  return "Lines are compared without their numbers and ids. They are hints, and may be mere effects." ..
+    (is_positive(x.lines_left_out) and
+      (" %s left out."):format(text.plural(x.lines_left_out, "weaker line is", "weaker lines are")) or "")
+end
+
+-- Returns where a line came from, in how many passing and failing runs it is, and how often it repeats.
+local function line_facts(c, line)
+  return "n" .. line.node .. ((line.program or "") ~= "" and "/" .. line.program or ""),
+    ("%d of %d"):format(line.passing, c.passing), ("%d of %d"):format(line.failing, c.failing),
+    is_positive(line.repeats) and (" (and %d more like it)"):format(line.repeats) or ""
+end
+
+local function late_packets(late)
+  if not late or #(late.links or {}) == 0 then return nil end
+  local links = list.map(list.slice(late.links, 1, LINKS_MAX), function(link)
+    return (" n%d got %d that n%d had sent from %.2f to %.2f s, up to %.2f s earlier."):format(link.to, link.packets,
+      link.from, link.first_sent, link.last_sent, link.delay)
+  end)
+  local all = #late.links > LINKS_MAX and (" In all, %d links had some."):format(#late.links) or ""
+  return ("From %.2f s until an offending operation ended at %.2f s, packets arrived late.%s%s"):format(late.time,
+    late["end"], table.concat(links), all)
+end
+
+-- Sums up the contrast. Returns a JSON array of findings.
+function explanation.findings(x)
+  local c = x.contrast or {}
+  local needed = list.filter(c.faults, function(fault) return fault.needed == "yes" or fault.needed == "probably" end)
+  local texts = list.map(common.last(needed, FINDINGS_MAX), function(fault)
+    return ("The failure %sneeds this fault, %s: %s. %s."):format(fault.needed == "yes" and "" or "probably ",
+      period(fault), fault.text, evidence(fault, "it"))
+  end)
+  if #needed > FINDINGS_MAX then
+    local more = text.plural(#needed - FINDINGS_MAX, "earlier fault")
+    table.insert(texts, ("It also needs %s; see the table below."):format(more))
+  end
+  texts[#texts + 1] = together(c)
+  texts[#texts + 1] = late_packets(x.late_packets)
+  return common.json(list.map(texts, function(finding) return { text = finding } end))
+end
+
+local function summary(x)
+  local visible = ("became visible at %.3f s."):format(x.visible or 0)
+  if not x.certain then return "The failure " .. visible end
+  if x.certain == 0 then
+    return ("The failure does not depend on chance: all %d other seeds failed, too. It %s"):format(x.seeds, visible)
+  end
+  local likely = is_positive(x.likely) and ("became likely at %.3f s and"):format(x.likely) or
+    "was likely from the start and became"
+  return ("The failure %s certain at %.3f s. It %s"):format(likely, x.certain, visible)
+end
+
+local function selection(x)
+  return x.recorded_from and
+    ("These are the closest causes%s, not all steps. The mistake may be earlier than where it showed."):format(
+      x.recorded_from > 0 and (" since %.3f s"):format(x.recorded_from) or "")
+end
+
+local function state_text(s)
+  local role = s.role ~= "peer" and ("%s in %s %d, "):format(s.role, s.term_name or "term", s.term) or ""
+  return ("%slog to %d, durable to %d, committed to %d"):format(role, s.last, s.durable, s.commit)
+end
+
+-- Of a third-party system, harrow sees no steps. A node program has both steps and a contrast.
+local function steps_of(x)
+  local steps = (not x.contrast or x.recorded_from) and x.steps or {}
+  for _, step in ipairs(steps) do step.effects, step.remarks = step.effects or "", step.remarks or "" end
+  return steps
+end
+
+-- Returns the steps that the findings are about.
+local function noted_steps(x)
+  return list.filter(steps_of(x), function(step)
+    return step.node and (step.offending or
+      list.find(x.findings, function(finding) return finding.time == step.time and finding.node == step.node end))
+  end)
+end
+
+local function one_line(line)
+  local cut = #line > LINE_BYTES_MAX and utf8.offset(line, 0, LINE_BYTES_MAX + 1)
+  return (cut and line:sub(1, cut - 1) .. "..." or line):gsub("\n", " ")
+end
+
+local function print_steps(x, say)
+  local curve = x.curve or {}
+  if #curve > 0 then say("Of %d continuations with other seeds, this many fail:", x.seeds) end
+  for i, point in ipairs(curve) do
+    if i == 1 or point.failed ~= curve[i - 1].failed then
+      say("  from %8.4f s %3d  %s", point.time, point.failed, ("#"):rep(20 * point.failed // x.seeds))
+    end
+  end
+  say(selection(x) and "\n%s" or "", selection(x))
+  for _, step in ipairs(steps_of(x)) do
+    say("%2s %8.4f s  %s", step.offending and "=>" or "", step.time, step.text)
+    if step.effects ~= "" then say("%18s%s", "", step.effects) end
+    if step.remarks ~= "" then say("%18sNote: %s", "", step.remarks) end
+    if step.offending and step.state then say("%18snow %s", "", state_text(step.state)) end
+    if step.offending then say("%18sThis is where it showed: line %d of the trace.", "", step.line or 0) end
+  end
+end
+
+local function print_contrast(x, say)
+  local c, late = x.contrast, late_packets(x.late_packets)
+  say("%s%s\n", late and late .. "\n\n" or "", runs(c))
+  if #c.faults > 0 then say "Which faults the failure needs:\n  needed    fail without  fail with  fault" end
+  for _, fault in ipairs(c.faults) do
+    say("  %-8s  %12s  %9s  %s: %s", fault.needed, share(fault.without), share(fault.with), period(fault),
+      one_line(fault.text))
+  end
+  if #c.faults > 0 then say("%s", legend(c)) end
+  if together(c) then say("%s", together(c)) end
+  for i, line in ipairs(x.lines or {}) do
+    local source, passing, failing, repeats = line_facts(c, line)
+    if i == 1 then say("\n%s:", LINES_TITLE) end
+    say("  %8.3f s  %s  in %s passing and %s failing runs%s\n      %s", line.time, one_line(source), passing, failing,
+      repeats, one_line(line.text))
+  end
+  say("%s", lines_note(x))
+end
+
+function explanation.as_text(x)
+  local lines = {}
+  local function say(format, ...) table.insert(lines, format:format(...) .. "\n") end
+  local has_steps = not x.contrast or x.recorded_from
+  say("%s\n\n%s", x.why, summary(x))
+  if has_steps then print_steps(x, say) end
+  if has_steps and x.contrast then say "" end
+  if x.contrast then print_contrast(x, say) end
+  return table.concat(lines)
+end
+
+local function contrast(x)
+  local c = x.contrast
+  local faults = list.map(c.faults, function(fault)
+    return { period(fault), html.value(fault.text), html.b(fault.needed), share(fault.without), share(fault.with) }
+  end)
+  local lines = list.map(x.lines, function(line)
+    local source, passing, failing, repeats = line_facts(c, line)
+    return { common.time_link(line.time), html.value(source),
+      { html.code(html.clip(line.text, LINE_BYTES_MAX)), repeats }, passing, failing }
+  end)
+  return {
+    common.note(runs(c)),
+    #faults > 0 and { html.h3 "Which faults the failure needs",
+      page.table({ { "time", class = "t" }, "fault", { "needed", class = "t" }, { "fail without it", class = "r" },
+        { "fail with it", class = "r" } }, faults),
+      common.note { together(c), " ", legend(c) } },
+    #lines > 0 and { html.h3(LINES_TITLE),
+      page.table({ { "time", class = "t" }, { "node", class = "t" }, "line", { "in passing runs", class = "r" },
+        { "in failing runs", class = "r" } }, lines) },
+    common.note(lines_note(x)),
+  }
+end
+
+-- The diagram stands beside the rows of text, which all have one height; so its coordinates are percentages.
+local function diagram(x, steps)
+  local function left(node) return ("%.2f%%"):format(100 * (node - 0.5) / x.nodes) end
+  local function top(row) return ("%.2f%%"):format(100 * (row - 0.5) / #steps) end
+  local lives, arrows, circles = {}, {}, {}
+  for node = 1, math.min(x.nodes, NODES_MAX) do
+    lives[node] = { html.line { class = "life", x1 = left(node), x2 = left(node), y1 = 0, y2 = "100%" },
+      html.text { x = left(node), y = -8, common.node(node) } }
+  end
+  for row, step in ipairs(steps) do
+    local wrong, state = step.offending and " wrong" or "", step.state or {}
+    local from = row - 0.5 -- the step that sent the message, or between the rows where that step would stand
+    for i = row - 1, 1, -1 do
+      local line, sent = steps[i].line or 0, step.sent_line or 0
+      if line > 0 and line >= sent then from = line == sent and i or i - 0.5 end
+    end
+    arrows[row] = step.from and
+      html.line { class = "message" .. wrong, x1 = left(step.from), y1 = top(from), x2 = left(step.node),
+        y2 = top(row) }
+    circles[row] = step.node and html.g { class = "is-" .. (step.down and "down" or state.role or "") .. wrong,
+      html.circle { cx = left(step.node), cy = top(row), r = 10 },
+      html.text { x = left(step.node), y = top(row), dy = 4,
+        step.down and "✕" or is_positive(state.term) and state.term } }
+  end
+  local tip = html.marker { id = "arrowhead", viewBox = "0 0 8 8", refX = 19, refY = 4, markerUnits = "userSpaceOnUse",
+    markerWidth = 8, markerHeight = 8, orient = "auto", html.path { d = "M0 0L8 4L0 8z" } }
+  return html.svg { role = "img", aria_label = "Nodes and messages", tip, lives, arrows, circles }
+end
+
+local function story(x, steps)
+  local rows = list.map(steps, function(step)
+    return { html.p { class = step.offending and "wrong" or not step.node and "cause", html.span {
+      html.time(("%.4f s"):format(step.time)), " ", html.b(step.text), step.effects ~= "" and " → " .. step.effects,
+      step.remarks ~= "" and { " ", html.mark(step.remarks) },
+      html.small { step.state and state_text(step.state),
+        step.offending and { " · ", html.a { href = "#line" .. (step.line or 0), "where it showed, in the trace" } } },
+    } }, "\n" }
+  end)
+  local key = x.contrast and "" or "a circle shows the term or round, and is filled for a leader; "
+  return {
+    html.h3 { "The steps that matter", html.small { " time runs down; ", key, "arrows are messages" } },
+    html.div { class = "story", style = ("--lanes:min(%dpx,38%%)"):format(LANE_WIDTH * x.nodes), rows,
+      diagram(x, steps) },
+    common.note(selection(x)),
+  }
+end
+
+local function content(x)
+  local steps, trace = steps_of(x), x.trace or {}
+  local lines = list.map(trace.lines, function(line, i)
+    return { html.span { id = "line" .. trace.first_line + i - 1, line }, "\n" }
+  end)
+  return {
+    html.p(summary(x)), x.contrast and contrast(x), #steps > 0 and story(x, steps),
+    #lines > 0 and { html.h3 { "The trace up to the failure", html.small { " from line ", trace.first_line, "; ",
+      html.code "harrow replay", " writes all of it to trace.txt" } }, html.pre { class = "trace", lines } },
+  }
+end
+
+-- Writes the section, and tries all that other parts of the page read. A damaged file then counts as missing.
+function explanation.prepare(data)
+  local x = data.explanation
+  data.steps = {}
+  if not x then return end
+  local is_readable, shown = pcall(function()
+    for _, point in ipairs(x.curve or {}) do point.share = point.failed / x.seeds end
+    for _, finding in ipairs(x.findings or {}) do assert(finding.text and math.type(finding.time or 0)) end
+    data.steps = noted_steps(x)
+    return content(x)
+  end)
+  data.story = is_readable and shown or html.p { "explanation.json is damaged: ", shown }
+  if not is_readable then data.explanation, data.steps = nil, {} end
+end
+
+function explanation.section(data)
+  local x = data.explanation
+  local hint = not (x and (x.contrast or #(x.curve or {}) > 0)) and
+    { html.code { "harrow explain ", data.run.id }, " finds out when the failure became certain." }
+  if not x then return { data.story, common.note(hint) } end
+  return page.folded { id = "story", title = "How it went wrong, step by step", open = x.contrast ~= nil,
+    data.story, hint and common.note(hint) }
+end
+
+return explanation

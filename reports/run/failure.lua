@@ -1,0 +1,251 @@
+-- What the page says about a check that did not pass: its picture, the notes and events around it, and its evidence.
+local html = require "reports.html"
+local list = require "reports.list"
+local page = require "reports.page"
+local text = require "reports.text"
+local common = require "reports.run.common"
+local lanes = require "reports.run.lanes"
+local promise = require "reports.run.promises"
+local scene = require "reports.run.scene"
+
+local CHECKS_MAX = 5 -- that get a section
+local NOTES_MAX, OPS_MAX, TRIES_MAX, FAULTS_MAX, CHANGES_MAX = 6, 6, 4, 7, 8 -- in the list of events
+local CONTEXT_OPEN, LINES_OPEN = 5, 2 -- of faults and roles, and of log lines; the others show on request
+local OP_BYTES_MAX, LINE_BYTES_MAX = 120, 600
+local LEAD_IN = 15 -- seconds: the events begin at most this long before the failure
+local LONG_OP = 0.1 -- seconds: the start of such an operation is an event, too
+local STATUS_LAG = 0.5 -- seconds: harrow may learn this late of a third-party node's role
+
+local failure = {}
+
+local function quiet(content) return { " ", html.span { class = "quiet", content } } end
+
+local function titles(faults) return table.concat(common.distinct(list.pluck(faults, "title")), "; ") end
+
+-- The key facts for the header: when, where, and under which faults.
+function failure.facts(data)
+  local span, nodes = data.failure, scene.nodes(data.culprit, data.failure)
+  local active, earlier = scene.faults(data, span)
+  local when = common.moment(span.start) .. (span.stop > span.start and " to " .. common.moment(span.stop) or "")
+  local facts = { not data.untimed and { "when", when } or nil }
+  local function add(...) table.insert(facts, { ... }) end
+  if #nodes > 0 or span.is_outage then
+    add(#nodes == 1 and "node" or "nodes", #nodes > 0 and table.concat(nodes, " ") or "the whole cluster")
+  end
+  local latest = earlier[#earlier]
+  if #active > 0 then
+    add("faults at that time", html.value(titles(active)))
+  elseif latest then
+    add("faults at that time", "none")
+    add("latest fault", html.value(latest.title), { "ended ", common.duration(span.start - latest.stop), " before" })
+  elseif data.run then -- a file need not record its faults
+    add("faults at that time", "none", "and none before")
+  end
+  return facts
+end
+
+-- A note on a node's step leads with its remark, and folds what the node got and sent.
+local function notes(data)
+  local findings = data.explanation and data.explanation.findings or {}
+  local items = list.map(list.slice(findings, 1, NOTES_MAX), function(finding)
+    local step = list.find(data.steps, function(s) return s.time == finding.time and s.node == finding.node end)
+    if not step then return html.li { finding.text, finding.time and { " (", common.time_link(finding.time), ")" } } end
+    local summary = { common.time_link(step.time), " ", html.b(common.node(step.node)), " ",
+      step.remarks ~= "" and "— " .. step.remarks or "— here the failure showed" }
+    return html.li(html.details { html.summary(summary), html.code(finding.text) })
+  end)
+  local more = #findings > NOTES_MAX and html.li { "and ", #findings - NOTES_MAX, " more in explanation.json" }
+  return #items > 0 and { html.h3 "Notes", html.ul { class = "notes", items, more } }
+end
+
+local function op_events(add, check)
+  for i, op in ipairs(check.ops) do
+    if i <= OPS_MAX / 2 or i > #check.ops - OPS_MAX / 2 then
+      local tries = #op.tries > 1 and ("; %d tries: %s%s"):format(#op.tries, #op.tries > TRIES_MAX and "… " or "",
+        table.concat(common.last(op.tries, TRIES_MAX), ", "))
+      local remark = quiet { op.error and { html.value(op.error), "; " }, "client ", op.client, tries }
+      if op.stop and op.stop - op.start >= LONG_OP then
+        add(op.start, 0, { common.op_link(op), " client ", op.client, " begins" }, "op")
+      end
+      add(op.stop or op.start, op.node, { common.op_link(op), " ", html.code(html.clip(op.text, OP_BYTES_MAX)), " ",
+        common.outcome(op.status), remark }, "op")
+    end
+  end
+  return check.ops_count - OPS_MAX
+end
+
+local function fault_events(add, data)
+  local faults = scene.faults_until(data, data.failure)
+  local recent = list.filter(faults, function(fault) return fault.stop >= data.failure.start - LEAD_IN end)
+  for _, fault in ipairs(common.last(recent, FAULTS_MAX)) do
+    add(fault.start, 0, { common.dot(lanes.fault_colour(fault)), html.b(html.value(lanes.fault_text(fault))), quiet {
+      fault.count > 1 and fault.count .. " times on top of each other, ",
+      fault.healed and "until " .. common.moment(fault.stop) or "to the end",
+      fault.stop >= data.failure.stop - 1e-6 and ", still active at the failure",
+    } })
+  end
+  return #faults - math.min(#recent, FAULTS_MAX)
+end
+
+-- Returns nil for a change that the story does without, such as a follower's next term.
+local function change_text(cluster, lane, before, bar)
+  if bar.short == "down" then return { "goes down", bar.tip and quiet(html.value(bar.tip)) } end
+  if bar.short == "leader" then
+    local others = list.map(cluster.lanes, function(other)
+      local function leads(b) return b.short == "leader" and b.start <= bar.start and b.stop > bar.start end
+      return other ~= lane and list.find(other.bars, leads) and other.name
+    end)
+    return { "is ", html.b((bar.text:gsub(", term", " in term"))),
+      #others > 0 and "; not yet seen to step down: " .. table.concat(others, " ") }
+  end
+  return before.short == "down" and "starts again" or before.short == "leader" and "no longer leads: " .. bar.text
+end
+
+local function role_events(add, data)
+  local changes, notable = {}, { leader = true, down = true }
+  for _, lane in ipairs(data.cluster.lanes) do
+    for i, bar in ipairs(lane.bars) do
+      local before = lane.bars[i - 1] or {}
+      local is_known = bar.start <= data.failure.stop + (bar.short == "down" and 0 or STATUS_LAG)
+      if is_known and (notable[bar.short] or notable[before.short]) then
+        table.insert(changes, { lane, before, bar })
+      end
+    end
+  end
+  for _, change in ipairs(common.last(list.sorted(changes, function(c) return c[3].start end), CHANGES_MAX)) do
+    add(change[3].start, change[1].number, change_text(data.cluster, table.unpack(change)))
+  end
+  return #changes - CHANGES_MAX
+end
+
+-- The most telling log lines come first.
+local function line_events(add, hints)
+  for i, line in ipairs(hints) do
+    local remark = line.rare and "rare in passing runs" or
+      { html.value(line.program), line.count > 1 and (" +%s like it"):format(text.count(line.count - 1)) }
+    local content = { html.code { tabindex = 0, html.clip(line.text, LINE_BYTES_MAX) }, quiet(remark) }
+    add(line.time, line.node, content, (line.rare or i <= LINES_OPEN) and "line" or "line extra")
+  end
+end
+
+local function story(data)
+  local events = {}
+  local function add(time, node, content, class)
+    table.insert(events, { time = time, node = node, content = content, class = class })
+  end
+  local left_out = list.map({
+    { fault_events(add, data), "earlier fault" },
+    { role_events(add, data), "earlier change of a role", "earlier changes of roles" },
+    { op_events(add, data.culprit), "offending operation" },
+  }, function(part) return part[1] > 0 and text.plural(table.unpack(part)) end)
+  line_events(add, data.hints)
+  events = list.sorted(events, function(event) return event.time end)
+  local context = list.filter(events, function(event) return not event.class end)
+  for i = 1, #context - CONTEXT_OPEN do context[i].class = "extra" end
+  local extra = #list.filter(events, function(event) return (event.class or ""):find("extra") end)
+  return #events > 0 and {
+    html.h3 { "Events", html.small " a time or a number leads to the timeline" },
+    extra > 0 and common.fold(text.plural(extra, "more event"), nil),
+    html.ol { class = "events", list.map(events, function(event)
+      local cells = { common.time_link(event.time), html.b(common.node(event.node)), html.div(event.content) }
+      return { html.li { class = event.class, cells }, "\n" }
+    end) },
+    common.note {
+      #left_out > 0 and "Not shown: " .. text.list(left_out) .. ". ",
+      list.find(data.hints, function(line) return not line.rare end) and
+        "Which log lines matter is a guess, from their words and times.",
+    },
+  }
+end
+
+local function order_table(picture, order)
+  local rows = { { "", "", quiet "at first", html.code(html.value(picture.initial)) } }
+  local function add(step, mark, class, state)
+    table.insert(rows, { html.span { data_op = step.op.id, mark }, step.op.client, html.code(html.value(step.op.text)),
+      state, class = class })
+  end
+  for i, step in ipairs(order.steps) do add(step, i, "step", html.code(html.value(step.text))) end
+  for _, step in ipairs(order.left) do add(step, "✗", "rest", { "not in this order: it ", html.value(step.text) }) end
+  local columns = { { "", class = "r" }, { "client", class = "t" }, "operation", "state after it" }
+  return html.div { class = "order", page.table(columns, rows) }
+end
+
+local function orders(picture)
+  local count = #picture.orders
+  local function button(label, steps, others, sign)
+    return html.button { data_steps = steps, data_orders = others, aria_label = label, sign }
+  end
+  local rank = count == 1 and not picture.orders_cut and "no valid order is longer" or
+    ("one of %s%d of this length"):format(picture.orders_cut and "at least " or "", count)
+  return count > 0 and common.fold({ "Longest valid order ", html.small(rank) }, {
+    html.div { class = "controls", role = "toolbar",
+      button("one operation back", -1, 0, "←"), button("one operation on", 1, 0, "→"),
+      count > 1 and { button("the order before", 0, -1, "↑"), button("the next order", 0, 1, "↓") },
+      html.output { aria_live = "polite" } },
+    list.map(picture.orders, function(order) return order_table(picture, order) end),
+  })
+end
+
+local function cycle(edges)
+  local function arrow(edge, i)
+    return { html.b("T" .. i), html.span { class = "arrow " .. edge.kind, edge.kind } }
+  end
+  return #edges > 0 and {
+    html.h3 "The cycle: T1 would have to come before itself",
+    html.p { class = "cycle", list.map(edges, arrow), html.b "T1" },
+    html.ul { class = "notes", list.map(edges, function(edge, i)
+      return html.li { html.b(("T%d before T%d"):format(i, i % #edges + 1)), ": ", edge.text }
+    end) },
+    common.note("ww: the second transaction overwrites the first; wr: it reads what the first wrote; rw: it " ..
+      "overwrites what the first read; process, realtime: it started after the first ended."),
+  }
+end
+
+local function op_table(data, check)
+  local columns = { { "#", class = "r" }, { "invoked, s", class = "r" }, { "completed, s", class = "r" },
+    { "took", class = "r" }, { "client", class = "t" }, { "node", class = "t" }, { "outcome", class = "t" },
+    "operation" }
+  local function time(seconds) return seconds and not data.untimed and ("%.6f"):format(seconds) end
+  local rows = list.map(check.ops, function(op)
+    return { data.run and common.op_link(op) or op.id, time(op.start), time(op.stop),
+      time(op.stop) and common.duration(op.stop - op.start), op.client, common.node(op.node), common.outcome(op.status),
+      { html.code(html.value(op.text)), op.error and quiet(html.value(op.error)), op.final and quiet "(final phase)" } }
+  end)
+  local more = check.ops_count - #rows
+  return common.fold("The offending operations as a table",
+    { page.table(columns, rows), more > 0 and common.note { "and ", text.plural(more, "more operation") } })
+end
+
+local function evidence(data, check, has_story)
+  local has_picture = #check.ops > 0 or has_story
+  local words = check.explanation and html.pre(check.explanation)
+  return html.div {
+    class = has_picture and "scene",
+    has_picture and scene.picture(data, check),
+    check.picture and { orders(check.picture), cycle(check.picture.edges) },
+    has_story and { notes(data), story(data) },
+    #check.ops > 0 and op_table(data, check),
+    words and (has_picture and common.fold("As the terminal shows it", words) or words),
+  }
+end
+
+-- The first failure is open. The others have a section if they name operations or have an explanation.
+function failure.sections(data)
+  local first = data.culprit and data.culprit.verdict == "invalid" and data.culprit
+  local others = list.filter(data.checks, function(check)
+    return check ~= first and check.verdict ~= "valid" and (#check.ops > 0 or check.explanation)
+  end)
+  others = list.sorted(others, function(check) return check.verdict == "invalid" and 0 or 1 end)
+  local more = #others - (CHECKS_MAX - 1)
+  return {
+    first and page.section { id = "opening", evidence(data, first, data.run ~= nil) },
+    list.map(list.slice(others, 1, CHECKS_MAX - 1), function(check)
+      local title = check.verdict == "invalid" and "Also broken: " .. promise(check) or "What is undecided"
+      return page.folded { class = check.verdict, title = html.value(title), note = html.value(check.name),
+        open = not first, html.p(check.detail), evidence(data, check) }
+    end),
+    more > 0 and common.note { text.plural(more, "more check"), " did not pass; see the table." },
+  }
+end
+
+return failure

@@ -1,0 +1,106 @@
+/* Chooses the few log lines that the page shows beside a failure. `harrow explain` knows which lines only the failing
+ * run has. Beyond those it is a guess, which prefers rare kinds of lines that speak of leaders, leases or trouble. */
+#include <stdlib.h>
+
+#include "base/json.h"
+#include "reports/run/run.h"
+
+enum { LINES_MAX = 8, CONTRASTED_MAX = 5, RARE_COUNT_MAX = 5 };
+#define LEAD_IN_NS (15 * NS_PER_S) /* a line is at most this long before the failure */
+#define AFTER_NS (NS_PER_S / 2)    /* a node often notices just after the failure what went wrong */
+
+struct kind {                       /* the lines of one node that have the same pattern */
+    const struct log_line *nearest; /* to the failure; NULL if none is near enough */
+    size_t count;
+    bool is_routine; /* it also occurs before the first fault */
+    double score;
+};
+
+static double score_of(const struct run_view *v, const struct kind *k) {
+    static const char *const telling[] = {"leader", "primary", "master",  "elect",    "stepp",   "quorum",   "lease",
+                                          "expire", "revok",   "truncat", "conflict", "corrupt", "slow",     "stall",
+                                          "warn",   "error",   "fatal",   "panic",    "timeout", "timed out"};
+    const struct check_result *c = v->culprit;
+    if (!k->nearest) return 0;
+    double score = 1, distance = seconds(v->failure.end_ns) - seconds(k->nearest->time_ns);
+    for (size_t i = 0; i < sizeof telling / sizeof *telling && score < 5; i++)
+        if (strcasestr(k->nearest->text, telling[i])) score += 2;
+    if (k->count <= RARE_COUNT_MAX) score *= 1.5;
+    bool is_involved = false;
+    for (uint32_t i = 0; i < c->ops_count; i++)
+        is_involved |= c->ops[i] < v->h->count && v->h->node[c->ops[i]] == k->nearest->node;
+    return score * (is_involved ? 1.3 : 1) / (k->is_routine ? 4 : 1) / (2 + (distance < 0 ? -distance : distance));
+}
+
+static int order_by_score(const void *left, const void *right) {
+    const struct kind *a = left, *b = right;
+    return a->score != b->score ? (a->score < b->score) - (a->score > b->score)
+                                : (a->nearest > b->nearest) - (a->nearest < b->nearest);
+}
+
+/* Returns the kinds of lines, the most telling first. The caller frees them. */
+static struct kind *rank_kinds(const struct run_view *v, const struct logs *logs, size_t *count) {
+    const struct history *h = v->h;
+    struct kind *kinds = xcalloc(logs->count + 1, sizeof *kinds);
+    struct map64 numbers = {0};
+    for (size_t i = 0; i < logs->count && logs->lines[i].time_ns <= v->failure.end_ns + AFTER_NS; i++) {
+        const struct log_line *line = &logs->lines[i];
+        bool is_new;
+        uint64_t *number = map64_put(&numbers, hash_mix(log_pattern(line), line->node) >> 1 | 1, &is_new);
+        if (is_new) *number = (*count)++;
+        struct kind *k = &kinds[*number];
+        k->is_routine |= !line->time_ns || (h->faults_count && line->time_ns < h->faults[0].start_ns);
+        if (!line->time_ns || line->time_ns + LEAD_IN_NS <= v->failure.start_ns) continue;
+        k->count++;
+        if (!k->nearest || line->time_ns <= v->failure.end_ns) k->nearest = line;
+    }
+    for (size_t i = 0; i < *count; i++) kinds[i].score = score_of(v, &kinds[i]);
+    qsort(kinds, *count, sizeof *kinds, order_by_score);
+    map64_free(&numbers);
+    return kinds;
+}
+
+/* Shortens a line in JSON to its message and fields. The node's timestamp would only mislead. */
+static json_t *line_text(const char *text) {
+    static const char omitted[] = " ts time timestamp @timestamp caller logger level stacktrace ";
+    json_t *object = json_loads(text, 0, NULL), *value;
+    const char *key, *fields = "";
+    json_object_foreach(object, key, value) {
+        if (strstr(omitted, text_printf(" %s ", key))) continue;
+        char *dumped = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+        bool is_message = strcmp(key, "msg") == 0 || strcmp(key, "message") == 0;
+        fields = text_printf("%s%s%s ", fields, is_message ? "" : text_printf("%s=", key),
+                             text_or(json_string_value(value), text_or(dumped, "")));
+        free(dumped);
+    }
+    json_decref(object);
+    return raw_text(text_or(fields, text));
+}
+
+json_t *log_hints_json(const struct run_view *v, const struct logs *logs, const json_t *explanation) {
+    const json_t *item, *contrasted = json_object_get(explanation, "lines");
+    json_t *hints = json_array();
+    struct map64 shown = {0};
+    size_t i, count = 0;
+    json_array_foreach(contrasted, i, item) {
+        if (i + CONTRASTED_MAX < json_array_size(contrasted)) continue;
+        const struct log_line line = {.program = json_text_at(item, "program"), .text = json_text_at(item, "text")};
+        map64_put(&shown, log_pattern(&line), NULL);
+        json_array_append_new(hints,
+                              json_pack("{sf sI so sb}", "time", json_number_at(item, "time"), "node",
+                                        json_integer_at(item, "node"), "text", line_text(line.text), "rare", true));
+    }
+    struct kind *kinds = rank_kinds(v, logs, &count);
+    for (const struct kind *k = kinds; k < kinds + count && k->nearest && json_array_size(hints) < LINES_MAX; k++) {
+        bool is_new;
+        map64_put(&shown, log_pattern(k->nearest), &is_new);
+        if (!is_new) continue;
+        json_array_append_new(hints,
+                              json_pack("{sf si so so sI}", "time", seconds(k->nearest->time_ns), "node",
+                                        node_number(k->nearest->node), "text", line_text(k->nearest->text), "program",
+                                        raw_text(k->nearest->program), "count", (json_int_t)k->count));
+    }
+    free(kinds);
+    map64_free(&shown);
+    return hints;
+}

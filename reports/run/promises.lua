@@ -1,0 +1,62 @@
+-- What each check promises, in words for someone who does not know the check.
+
+local PROMISES = {
+  ["linearizable register cas-register kv list multi-register"] =
+    "each operation sees what was acknowledged before it",
+  ["append"] = "a read has all acknowledged appends, in one order",
+  ["counter g-counter pn-counter"] = "a counter has all acknowledged additions",
+  ["set set-full linearizable-set g-set broadcast"] = "an acknowledged element is never lost, and none is made up",
+  ["queue total-queue"] = "what is put into a queue comes out, and nothing else does",
+  ["fifo fifo-at-least-once"] = "what is put into a queue comes out, in the same order",
+  ["list-append rw-register"] = "transactions are properly isolated from each other",
+  ["bank"] = "money is never lost or made, and no balance is negative",
+  ["mutex owned-mutex reentrant-mutex"] = "a lock has one holder at a time",
+  ["fenced-lock fenced-mutex reentrant-fenced-mutex fencing"] = "each new holder of a lock gets a higher token",
+  ["leases"] = "keys live as long as their lease, and vanish together",
+  ["watch watchers"] = "a watch reports every change, once and in order",
+  ["sessions"] = "no client sees a key go back in time",
+  ["available"] = "the cluster serves its clients soon after each fault",
+  ["majority_serves"] = "a healthy majority goes on serving during faults",
+  ["minority_refuses"] = "a minority acknowledges no write",
+  ["new_leader"] = "a healthy majority soon has a leader",
+  ["stable_leader"] = "there are no needless elections",
+  ["lag"] = "no node falls far behind the others",
+  ["catches_up"] = "a healthy node soon catches up with the others",
+  ["latency"] = "operations are answered in time",
+  ["throughput"] = "the cluster serves enough operations each second",
+  ["success"] = "enough of the requests succeed",
+  ["messages"] = "an operation needs only so many messages",
+  ["recovers"] = "after the faults, all nodes are up, agree, and serve again",
+  ["exits crashes"] = "no node crashes unless a fault explains it",
+  ["logs assertions"] = "no node reports a failure of its own",
+  ["terms"] = "a term has at most one leader",
+  ["members"] = "changes of the members finish, and all members agree on them",
+  ["expectations"] = "the cluster does what the scenario expects of it",
+}
+
+-- The names of the other invariants are plain enough.
+local INVARIANTS = {
+  ["assertion"] = "no node finds an error in its own state",
+  ["election safety"] = "a term has at most one leader",
+  ["election quorum"] = "a leader has the votes of a majority",
+  ["leader completeness"] = "a new leader has every committed entry",
+  ["leader append-only"] = "a leader removes nothing from its log",
+  ["log matching"] = "logs that share an entry are equal up to it",
+  ["state machine safety"] = "no two nodes commit different entries at one index",
+  ["committed means recoverable"] = "a committed entry is stored by a majority",
+  ["durable before acknowledged"] = "a node acknowledges only what is on its disk",
+  ["durable before voting"] = "a vote is on the disk before it is sent",
+  ["reads are current"] = "a read sees all that was committed before it began",
+}
+
+return function(check)
+  if check.name == "invariants" then
+    local name = check.detail:match("^(.-): ") or "no node fails"
+    return INVARIANTS[name] or ("the protocol keeps its rule “%s”"):format(name)
+  end
+  local name = check.name:match("^[^:]*") -- options may follow
+  for names, promise in pairs(PROMISES) do
+    if (" " .. names .. " "):find(" " .. name .. " ", 1, true) then return promise end
+  end
+  return check.doc or ("the scenario's check “%s” holds"):format(check.name)
+end

@@ -1,0 +1,235 @@
+-- The picture of a failure: the operations that break the promise, and below them the faults and the nodes' roles.
+--
+-- Operations may be microseconds or minutes apart, so time is not to scale. The axis keeps the order of all moments,
+-- gives each gap between two of them a width that grows with its logarithm, and adds room for each operation. What
+-- precedes what, and what overlaps, is exact; that is what a violation is about.
+local html = require "reports.html"
+local list = require "reports.list"
+local text = require "reports.text"
+local common = require "reports.run.common"
+local lanes = require "reports.run.lanes"
+
+local OPS_MAX = 60
+local HIGH_LANES_MAX, OWN_LANES_MAX = 7, 14 -- of operations; more share the lane of their client
+local FAULTS_LEAST, FAULTS_MAX = 3, 5
+local LEADERS_MAX = 3 -- changes of the leader that get a place on the axis
+local OP_ROOM, MARGIN_LEFT, MARGIN_RIGHT = 5, 0.9, 1 -- the shortest gap has the width 1
+local LABEL_BYTES_USUAL, LABEL_BYTES_MAX = 22, 50 -- a longer label gets more room
+local ROUNDING = 1e-3 -- of the times in a reason; an outage often ends because the next fault begins
+local HEIGHT, GAP = 30, 12 -- pixels: of an operation's lane, and between the groups of lanes
+
+local scene = {}
+
+-- Returns the faults that began by the end of `span`. Equal faults that overlap become one, with a count.
+function scene.faults_until(data, span)
+  local faults = {}
+  for _, fault in ipairs(data.faults) do
+    local last = faults[#faults]
+    if fault.start > span.stop then break end
+    if last and last.title == fault.title and last.parameters == fault.parameters and last.stop > fault.start then
+      last.stop, last.healed, last.count = math.max(last.stop, fault.stop), fault.healed, last.count + 1
+    else
+      table.insert(faults, setmetatable({ count = 1 }, { __index = fault }))
+    end
+  end
+  return faults
+end
+
+-- Returns the faults that were active in `span`, and the earlier ones in the order of their ends.
+function scene.faults(data, span)
+  if span.is_outage then span = { start = span.start + ROUNDING, stop = span.stop - ROUNDING } end
+  local faults = scene.faults_until(data, span)
+  local earlier = list.filter(faults, function(fault) return fault.stop < span.start end)
+  local active = list.filter(faults, function(fault) return fault.stop >= span.start end)
+  earlier = list.sorted(earlier, function(fault) return fault.stop end)
+  return active, common.last(earlier, math.max(0, FAULTS_LEAST - #active))
+end
+
+-- Returns the names of the nodes that served the check's operations, or else of those that its reason names.
+function scene.nodes(check, span)
+  local names = list.map(check.ops, function(op) return not span.is_outage and op.node > 0 and common.node(op.node) end)
+  if #names > 0 then return common.distinct(names) end
+  for name in check.detail:gmatch("%f[%w]n%d%d?%f[%W]") do table.insert(names, name) end
+  return common.distinct(names)
+end
+
+-- Returns the set of operations at which the violation showed: those that fit no order, or a cycle, or the last.
+local function wrong_ops(check)
+  local picture, wrong = check.picture or { orders = {}, edges = {} }, {}
+  for _, step in ipairs(picture.orders[1] and picture.orders[1].left or {}) do wrong[step.op.id] = true end
+  for _, edge in ipairs(picture.edges) do wrong[edge.to] = true end
+  local last = common.last(list.sorted(check.ops, function(op) return op.stop or op.start end), 1)[1]
+  if last and not next(wrong) then wrong[last.id] = true end
+  return wrong
+end
+
+local function op_lanes(check, ops, wrong, duration)
+  local all, by_client, transactions = {}, {}, {}
+  for i, edge in ipairs(check.picture and check.picture.edges or {}) do
+    transactions[edge.from.id] = "T" .. i .. ": "
+  end
+  for _, op in ipairs(ops) do
+    local who = "client " .. op.client .. (op.node > 0 and " on " .. common.node(op.node) or "")
+    local lane = #ops > OWN_LANES_MAX and by_client[who]
+    if not lane then
+      lane = { name = who, bars = {}, height = #ops <= HIGH_LANES_MAX and HEIGHT or nil, stressed = true }
+      by_client[who] = lane
+      table.insert(all, lane)
+    end
+    local outcome = common.outcomes[op.status] .. (op.error and ": " .. op.error or "")
+    local colour = wrong[op.id] and "bad" or op.status == "pending" and "info" or op.status
+    table.insert(lane.bars, { start = op.start, stop = op.stop or duration, colour = colour, look = "boxed", op = op.id,
+      text = ("%s%s  (%s)"):format(transactions[op.id] or "", op.text, outcome), tip = "operation #" .. op.id })
+    if op.status == "info" then -- it may take effect at any later time
+      table.insert(lane.bars, { start = op.stop, stop = math.huge, colour = "info", look = "trail" })
+    end
+  end
+  return all
+end
+
+-- A failure without operations: the steps of the nodes that have notes, or else only its time.
+local function event_lanes(data, check, span)
+  local steps = check == data.culprit and span.start == span.stop and data.steps or {}
+  local all = list.map(common.last(steps, FAULTS_LEAST), function(step)
+    local what = step.offending and step.effects ~= "" and step.text .. " → " .. step.effects or step.text
+    local bar = { start = step.time, stop = step.time, colour = step.offending and "bad" or "ok", look = "point",
+      text = what:gsub(" %(operation %d+: .-%)( →)", "%1") }
+    return { name = step.offending and "broken here" or "before that", bars = { bar }, height = HEIGHT,
+      stressed = true }
+  end)
+  if list.find(steps, function(step) return step.offending end) then return all end
+  local bar = { start = span.start, stop = span.stop, colour = "bad", text = check.detail:match("^[^;]*"),
+    look = span.start == span.stop and "point" or "boxed" }
+  table.insert(all, { name = "broken here", bars = { bar }, height = HEIGHT, stressed = true })
+  return all
+end
+
+-- `main` are the bars that need room, and `moments` more times. Returns a function from a time to a share of the width,
+-- the span that is shown, and the moments in the order of time.
+local function axis_of(main, moments, duration)
+  for _, bar in ipairs(main) do
+    table.insert(moments, bar.start)
+    table.insert(moments, bar.stop)
+  end
+  moments = common.distinct(moments)
+  table.sort(moments)
+  local margin = math.max((moments[#moments] - moments[1]) / 20, 1e-3)
+  local times = { moments[1] - margin, table.unpack(moments) }
+  table.insert(times, moments[#moments] + margin)
+  local widths = { [1] = MARGIN_LEFT, [#moments + 1] = MARGIN_RIGHT }
+  for i = 2, #moments do widths[i] = 1 + 0.4 * math.log(1 + (times[i + 1] - times[i]) / 1e-4, 10) end
+  for _, bar in ipairs(main) do
+    local gaps = list.map(times, function(time, i) -- the label of a point stands before it
+      return (time >= bar.start and time < bar.stop or bar.look == "point" and times[i + 1] == bar.start) and i
+    end)
+    local room = OP_ROOM * math.max(1, math.min(#bar.text, LABEL_BYTES_MAX) / LABEL_BYTES_USUAL) ^ 1.5
+    for _, i in ipairs(gaps) do widths[i] = math.max(widths[i], 1 + room / #gaps) end
+  end
+  local edges = { 0 }
+  for i, width in ipairs(widths) do edges[i + 1] = edges[i] + width end
+  local function share(time)
+    local i = 1
+    while i < #widths and times[i + 1] <= time do i = i + 1 end
+    local part = math.max(0, math.min((time - times[i]) / (times[i + 1] - times[i]), 1))
+    return (edges[i] + part * widths[i]) / edges[#edges]
+  end
+  return share, { start = times[1], stop = math.min(times[#times], duration) }, moments
+end
+
+-- Times have as many digits as their neighbours need. Those in `span` come first, in case there is no room for all.
+local function ticks_of(moments, share, span)
+  local ticks = list.map(moments, function(time, i)
+    local nearest = math.min(time - (moments[i - 1] or -1), (moments[i + 1] or math.huge) - time)
+    return { at = share(time), text = (nearest < 1e-3 and "%.6f s" or "%.3f s"):format(time), time = time }
+  end)
+  return list.sorted(ticks, function(tick) return tick.time >= span.start and 0 or 1 end)
+end
+
+local function append(all, group)
+  for i, lane in ipairs(group) do
+    lane.gap = i == 1 and #all > 0 and GAP or nil
+    table.insert(all, lane)
+  end
+end
+
+-- Adds the lanes of faults and nodes to `all`. Returns the moments that they need on the axis.
+local function add_context(all, data, check, span, first)
+  local active, earlier = scene.faults(data, span)
+  local faults, moments = table.move(common.last(active, FAULTS_MAX), 1, FAULTS_MAX, #earlier + 1, earlier), {}
+  append(all, list.map(faults, function(fault)
+    table.insert(moments, fault.start)
+    table.insert(moments, math.min(fault.stop, span.stop))
+    first = math.min(first, fault.start)
+    return { name = fault.stop < span.start and "earlier fault" or "fault", bars = { lanes.fault_bar(fault) } }
+  end))
+  local nodes, involved, elected = lanes.nodes(data.cluster, faults), scene.nodes(check, span), {}
+  for _, lane in ipairs(nodes) do
+    lane.stressed = list.find(involved, function(name) return name == lane.name end) ~= nil
+    for _, bar in ipairs(lane.bars) do
+      if bar.short == "leader" and bar.start > first and bar.start < span.stop then table.insert(elected, bar.start) end
+    end
+  end
+  append(all, nodes)
+  table.sort(elected)
+  return table.move(common.last(elected, LEADERS_MAX), 1, LEADERS_MAX, #moments + 1, moments), #active - FAULTS_MAX
+end
+
+local function span_of(ops)
+  local span = { start = math.huge, stop = 0 }
+  for _, op in ipairs(ops) do
+    span.start, span.stop = math.min(span.start, op.start), math.max(span.stop, op.stop or op.start)
+  end
+  return span
+end
+
+-- Returns an outage with the exact times of the operations or faults at its ends.
+local function exact(outage, ops, faults)
+  local span = { start = outage.start, stop = outage.stop, is_outage = outage.is_outage }
+  for _, other in ipairs(table.move(ops, 1, #ops, #faults + 1, list.slice(faults, 1))) do
+    for _, time in ipairs { other.start, other.stop } do
+      if math.abs(time - outage.start) < ROUNDING / 2 then span.start = time end
+      if math.abs(time - outage.stop) < ROUNDING / 2 then span.stop = time end
+    end
+  end
+  return span
+end
+
+function scene.picture(data, check)
+  local ops = #check.ops > 0 and list.slice(check.ops, 1, OPS_MAX) or data.examples or {}
+  local is_proof = #check.ops > 0 and not (check == data.culprit and data.failure.is_outage)
+  local span = is_proof and span_of(ops) or data.failure
+  if span.is_outage then span = exact(span, ops, data.faults) end
+  local all, main = is_proof and {} or event_lanes(data, check, span), {}
+  append(all, op_lanes(check, ops, is_proof and wrong_ops(check) or {}, data.duration))
+  for _, lane in ipairs(all) do
+    for _, bar in ipairs(lane.bars) do
+      if bar.look ~= "trail" then table.insert(main, bar) end
+    end
+  end
+  local context, faults_left_out = add_context(all, data, check, span, span_of(main).start)
+  local share, shown, moments = axis_of(main, context, data.duration)
+  local drawn, cut = lanes.within(all, shown, function(bar)
+    local placed = { colour = bar.colour, look = bar.look, text = bar.text, short = bar.short, op = bar.op,
+      start = share(bar.start), stop = share(bar.stop), tip = bar.tip }
+    if data.untimed or not bar.text then return placed end
+    placed.tip = ("%s%.6f s to %.6f s"):format(bar.tip and bar.tip .. "\n" or "", bar.start, bar.stop)
+    return placed
+  end)
+  local band = { start = share(span.start), stop = share(span.stop), colour = "bad" }
+  local picture = { lanes = drawn, ticks = data.untimed and {} or ticks_of(moments, share, span),
+    bands = { not is_proof and band or nil } }
+  return {
+    html.canvas { role = "img", aria_label = "the failure over time" },
+    common.script_data(nil, picture),
+    common.note {
+      is_proof and "Red: where the violation showed. " or #ops > 0 and "The operations are examples. ",
+      "The order of all starts and ends is exact, but the distances are not to scale.",
+      check.ops_count > OPS_MAX and
+        (" The first %d of %s operations are drawn."):format(#ops, text.count(check.ops_count)),
+      faults_left_out > 0 and { " Not drawn: ", text.plural(faults_left_out, "more fault"), "." },
+    },
+    cut,
+  }
+end
+
+return scene

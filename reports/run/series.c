@@ -1,0 +1,236 @@
+/* The data of a run's plots: throughput and latency over time, latency by quantile, and lag, which is how far each
+ * node's applied index is behind the highest one. */
+#include <math.h>
+#include <stdlib.h>
+
+#include "history/member_samples.h"
+#include "reports/run/run.h"
+
+#define LAG_ROWS_MAX 3000u /* each has the worst lag of the samples in its time */
+#define LAG_NODES_MAX 32u
+#define POINTS_MAX 4000u /* in the plot of latencies */
+#define BINS_LEAST 30u
+#define BINS_MOST 240u
+#define OPS_PER_BIN 10u                /* on average, between these limits */
+#define QUANTILE_CURVES_MAX 8u         /* as many as there are colours */
+#define STEPS_PER_DECADE 16u           /* of a quantile curve */
+#define STEP_FACTOR 0.8659643233600653 /* 10^(-1/16) */
+
+static void later(uint64_t *end_ns, uint64_t ns) {
+    if (ns != UINT64_MAX && ns > *end_ns) *end_ns = ns;
+}
+
+uint64_t history_end_ns(const struct history *h) {
+    uint64_t end_ns = NS_PER_MS;
+    for (uint32_t i = 0; i < h->count; i++) {
+        later(&end_ns, h->invoke_ns[i]);
+        later(&end_ns, h->complete_ns[i]);
+    }
+    for (uint32_t i = 0; i < h->faults_count; i++) {
+        later(&end_ns, h->faults[i].start_ns);
+        later(&end_ns, h->faults[i].end_ns);
+    }
+    for (uint32_t i = 0; i < h->samples_count; i++) later(&end_ns, h->samples[i].time_ns);
+    return end_ns;
+}
+
+uint64_t nice_step(uint64_t span, uint32_t parts) {
+    assert(parts > 0);
+    uint64_t least = span / parts + (span % parts != 0);
+    for (uint64_t power = 1;; power *= 10) {
+        if (power >= least) return power;
+        if (power > UINT64_MAX / 10) return UINT64_MAX;
+        if (2 * power >= least) return 2 * power;
+        if (5 * power >= least) return 5 * power;
+    }
+}
+
+static int by_status_bin_latency(const void *left, const void *right) {
+    const struct point *a = left, *b = right;
+    if (a->status != b->status) return a->status < b->status ? -1 : 1;
+    if (a->bin != b->bin) return a->bin < b->bin ? -1 : 1;
+    return a->latency_ns < b->latency_ns ? -1 : a->latency_ns > b->latency_ns;
+}
+
+static uint32_t bin_at(const struct series *s, uint64_t ns) {
+    uint64_t bin = (ns - s->start_ns) / s->width_ns;
+    return bin < s->bins_count ? (uint32_t)bin : s->bins_count - 1;
+}
+
+static void bin_quantiles(struct series *s) {
+    for (size_t i = 0; i < s->points_count && s->points[i].status == OP_OK;) {
+        size_t first = i;
+        struct bin *bin = &s->bins[s->points[first].bin];
+        while (i < s->points_count && s->points[i].status == OP_OK && s->points[i].bin == s->points[first].bin) i++;
+        size_t n = i - first;
+        bin->latencies = n;
+        bin->p50_ns = s->points[first + (n - 1) / 2].latency_ns;
+        bin->p99_ns = s->points[first + (n * 99 + 99) / 100 - 1].latency_ns; /* nearest rank */
+    }
+}
+
+void series_make(struct series *s, const struct history *h, struct span when, uint64_t width_ns) {
+    assert(when.end_ns > when.start_ns && width_ns > 0 && (when.end_ns - when.start_ns) / width_ns < 100000);
+    *s = (struct series){.start_ns = when.start_ns, .end_ns = when.end_ns, .width_ns = width_ns};
+    s->bins_count = (uint32_t)((when.end_ns - when.start_ns - 1) / width_ns + 1);
+    s->bins = xcalloc(s->bins_count, sizeof *s->bins);
+    s->points = xmalloc((h->count + (size_t)1) * sizeof *s->points);
+    for (uint32_t i = 0; i < h->count; i++) {
+        if (h->status[i] == OP_PENDING) continue;
+        if (when.start_ns <= h->complete_ns[i] && h->complete_ns[i] <= when.end_ns) {
+            struct bin *bin = &s->bins[bin_at(s, h->complete_ns[i])];
+            bin->ok += h->status[i] == OP_OK;
+            bin->fail += h->status[i] == OP_FAIL;
+            bin->info += h->status[i] == OP_INFO;
+        }
+        if (h->invoke_ns[i] < when.start_ns || h->invoke_ns[i] > when.end_ns) continue;
+        s->points[s->points_count++] = (struct point){
+            .at_ns = h->invoke_ns[i],
+            .latency_ns = h->complete_ns[i] - h->intended_ns[i],
+            .bin = bin_at(s, h->invoke_ns[i]),
+            .status = h->status[i],
+        };
+    }
+    qsort(s->points, s->points_count, sizeof *s->points, by_status_bin_latency);
+    bin_quantiles(s);
+}
+
+void series_free(struct series *s) {
+    free(s->bins);
+    free(s->points);
+    *s = (struct series){0};
+}
+
+size_t points_thin(struct point *points, size_t count, size_t max) {
+    if (count <= max) return count;
+    size_t kept = 0;
+    for (size_t first = 0, next; first < count; first = next) {
+        for (next = first; next < count && points[next].bin == points[first].bin;) next++;
+        size_t n = next - first;
+        size_t share = (size_t)((double)n * (double)max / (double)count);
+        if (share < 2) share = 2;
+        if (share > n) share = n;
+        for (size_t i = 0; i < share; i++)
+            points[kept++] = points[share > 1 ? first + i * (n - 1) / (share - 1) : first];
+    }
+    return kept;
+}
+
+json_t *bins_json(const struct series *s) {
+    json_t *bins = json_array();
+    for (uint32_t i = 0; i < s->bins_count; i++) {
+        const struct bin *b = &s->bins[i];
+        json_array_append_new(bins,
+                              json_pack("{sf sI sI sI so* so*}", "start", seconds(s->start_ns + i * s->width_ns), "ok",
+                                        (json_int_t)b->ok, "fail", (json_int_t)b->fail, "info", (json_int_t)b->info,
+                                        "p50", b->latencies ? json_real(seconds(b->p50_ns)) : NULL, "p99",
+                                        b->latencies ? json_real(seconds(b->p99_ns)) : NULL));
+    }
+    return bins;
+}
+
+/* Returns a block for each status that occurs. */
+static json_t *points_json(struct series *s) {
+    json_t *blocks = json_array();
+    for (size_t first = 0, next; first < s->points_count; first = next) {
+        struct point *p = s->points + first;
+        for (next = first; next < s->points_count && s->points[next].status == p->status;) next++;
+        size_t kept = points_thin(p, next - first, p->status == OP_OK ? POINTS_MAX / 2 : POINTS_MAX / 4);
+        json_t *points = json_array();
+        for (size_t i = 0; i < kept; i++)
+            json_array_append_new(points, json_pack("[ff]", seconds(p[i].at_ns), seconds(p[i].latency_ns)));
+        json_array_append_new(blocks, json_pack("{ss sI so}", "status", history_status_names[p->status], "count",
+                                                (json_int_t)(next - first), "points", points));
+    }
+    return blocks;
+}
+
+/* Quantile q stands at x = -log10(1 - q), so that each nine more is as wide as the one before; the curve ends at the
+ * slowest. */
+static json_t *quantile_curve(const uint64_t *sorted, size_t count) {
+    json_t *points = json_array();
+    double above = 1;
+    for (uint32_t step = 0;; step++, above *= STEP_FACTOR) {
+        bool is_last = above * (double)count < 1;
+        uint64_t ns = sorted[is_last ? count - 1 : (size_t)((1 - above) * (double)count)];
+        json_array_append_new(points, json_pack("[ff]", (double)step / STEPS_PER_DECADE, seconds(ns)));
+        if (is_last) return points;
+    }
+}
+
+static json_t *quantiles_json(const struct history *h) {
+    json_t *curves = json_array();
+    uint64_t *latencies = xmalloc((h->count + (size_t)1) * sizeof *latencies);
+    for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count && json_array_size(curves) < QUANTILE_CURVES_MAX; f++) {
+        size_t count = 0;
+        for (uint32_t i = 0; i < h->count; i++)
+            if (h->f[i] == f && h->status[i] == OP_OK) latencies[count++] = h->complete_ns[i] - h->intended_ns[i];
+        if (count == 0) continue;
+        qsort(latencies, count, sizeof *latencies, order_u64);
+        json_array_append_new(curves, json_pack("{so so}", "name", raw_text(history_function_name(h, f)), "points",
+                                                quantile_curve(latencies, count)));
+    }
+    free(latencies);
+    return curves;
+}
+
+struct lags {
+    double of[LAG_NODES_MAX]; /* NAN: the node did not tell its index */
+    uint64_t time_ns;
+    bool any;
+};
+
+/* Returns the number of nodes, or 0 if fewer than two told their index. */
+static uint32_t add_sample(struct lags *row, const struct history *h, const struct sample *s, uint32_t members) {
+    uint64_t applied[LAG_NODES_MAX], highest = 0;
+    uint32_t nodes = history_sample_applied(h, s, applied, LAG_NODES_MAX), known = 0;
+    for (uint32_t i = 0; i < LAG_NODES_MAX; i++) {
+        if (!row->any) row->of[i] = NAN;
+        if (!(members >> i & 1)) applied[i] = APPLIED_UNKNOWN;
+        if (applied[i] == APPLIED_UNKNOWN) continue;
+        known++;
+        if (applied[i] > highest) highest = applied[i];
+    }
+    for (uint32_t i = 0; i < LAG_NODES_MAX; i++)
+        if (applied[i] != APPLIED_UNKNOWN) row->of[i] = fmax(row->of[i], (double)(highest - applied[i]));
+    row->time_ns = s->time_ns;
+    row->any = true;
+    return known < 2 ? 0 : nodes < LAG_NODES_MAX ? nodes : LAG_NODES_MAX;
+}
+
+/* Each row has a time and then each node's lag, or null. There are none if fewer than two nodes told their index. */
+static json_t *lag_json(const struct run_view *v) {
+    struct lags *rows = xcalloc(LAG_ROWS_MAX, sizeof *rows);
+    uint64_t width_ns = (v->shown.end_ns - v->shown.start_ns) / LAG_ROWS_MAX + 1;
+    uint32_t nodes = 0, members = UINT32_MAX;
+    for (uint32_t i = 0; i < v->h->samples_count; i++) {
+        const struct sample *s = &v->h->samples[i];
+        struct members m;
+        if (history_sample_members(v->h, s, &m)) members = members_all(&m);
+        if (s->kind != SAMPLE_APPLIED || !run_shows(v, s->time_ns, s->time_ns)) continue;
+        uint32_t sample_nodes = add_sample(&rows[(s->time_ns - v->shown.start_ns) / width_ns], v->h, s, members);
+        if (sample_nodes > nodes) nodes = sample_nodes;
+    }
+    json_t *lag = json_array();
+    for (const struct lags *row = rows; nodes && row < rows + LAG_ROWS_MAX; row++) {
+        if (!row->any) continue;
+        json_t *cells = json_pack("[f]", seconds(row->time_ns));
+        for (uint32_t i = 0; i < nodes; i++)
+            json_array_append_new(cells, isnan(row->of[i]) ? json_null() : json_real(row->of[i]));
+        json_array_append_new(lag, cells);
+    }
+    free(rows);
+    return lag;
+}
+
+json_t *plots_json(const struct run_view *v) {
+    uint64_t shown_ns = v->shown.end_ns - v->shown.start_ns;
+    double bins = v->h->count * seconds(shown_ns) / seconds(v->end_ns) / OPS_PER_BIN;
+    struct series s;
+    series_make(&s, v->h, v->shown, nice_step(shown_ns, (uint32_t)fmax(BINS_LEAST, fmin(BINS_MOST, bins))));
+    json_t *plots =
+        json_pack("{so sf so so so sf}", "bins", bins_json(&s), "width", seconds(s.width_ns), "blocks", points_json(&s),
+                  "quantiles", quantiles_json(v->h), "lag", lag_json(v), "lag_width", seconds(shown_ns) / LAG_ROWS_MAX);
+    series_free(&s);
+    return plots;
+}

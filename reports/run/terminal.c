@@ -1,0 +1,52 @@
+/* What the terminal shows of a run besides its verdict: a small plot, the explanation, and changes of the members. */
+#include "base/json.h"
+#include "reports/render.h"
+#include "reports/run/run.h"
+
+#define PLOT_COLUMNS 64u
+
+/* A server's line must not send commands to the terminal. */
+static void rendered_print(const char *function, const json_t *data, struct buffer *out) {
+    for (struct bytes rest = bytes_str(render_text(function, data)); rest.size;) {
+        uint32_t c = utf8_take(&rest);
+        utf8_put(out, (c < ' ' && c != '\n') || character_misleads(c) ? ' ' : c);
+    }
+    buffer_printf(out, "%s", "");
+    texts_free();
+}
+
+void report_terminal_plot(const struct history *h, struct buffer *out) {
+    uint64_t end_ns = history_end_ns(h);
+    struct series s;
+    series_make(&s, h, (struct span){0, end_ns}, (end_ns + PLOT_COLUMNS - 1) / PLOT_COLUMNS);
+    json_t *data =
+        json_pack("{so so sb sf sf}", "bins", bins_json(&s), "faults", faults_json(h, FAULT_ENDPOINTS_MAX, end_ns),
+                  "any", s.points_count > 0, "width", seconds(s.width_ns), "stop", seconds(end_ns));
+    rendered_print("run.plots.as_text", data, out);
+    json_decref(data);
+    series_free(&s);
+}
+
+void report_explanation_text(const json_t *explanation, struct buffer *out) {
+    rendered_print("run.explanation.as_text", explanation, out);
+}
+
+void report_contrast_findings(json_t *explanation) {
+    if (!json_object_get(explanation, "findings")) json_object_set_new(explanation, "findings", json_array());
+    json_t *findings = json_loads(render_text("run.explanation.findings", explanation), 0, NULL);
+    json_array_extend(json_object_get(explanation, "findings"), findings);
+    json_decref(findings);
+    texts_free();
+}
+
+void report_changes(FILE *out, const json_t *changes, size_t limit) {
+    size_t not_done = 0;
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *c = json_array_get(changes, i);
+        if (strcmp(json_text_at(c, "outcome"), "done") != 0 && not_done++ < limit)
+            fprintf(out, "    %s at %.3f s: %s: %s\n", json_text_at(c, "what"), json_number_at(c, "start"),
+                    json_text_at(c, "outcome"), json_text_at(c, "reason"));
+    }
+    if (not_done > limit)
+        fprintf(out, "    and %zu more changes that were not done; harrow show lists them\n", not_done - limit);
+}

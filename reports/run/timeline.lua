@@ -1,0 +1,195 @@
+-- The timeline of a run and the lists of its operations and log lines. This file writes their frames and their data;
+-- the scripts draw them.
+local html = require "reports.html"
+local list = require "reports.list"
+local page = require "reports.page"
+local text = require "reports.text"
+local common = require "reports.run.common"
+local lanes = require "reports.run.lanes"
+
+local WINDOW_SHARE_MAX = 0.4 -- of the run; a wider mark would mark everything, and so nothing
+local MARKS_MAX = 60
+local OUTCOMES = { { "ok", "ok" }, { "fail", "failed" }, { "info", "no answer" } }
+
+local timeline = {}
+
+-- Returns the bands that mark the failure: its time, or each operation if they are far apart. An explanation adds when
+-- it became certain and visible.
+function timeline.marks(data)
+  local check, spans, x = data.culprit, {}, data.explanation or {}
+  if check and #check.ops > 0 and data.failure.stop - data.failure.start > WINDOW_SHARE_MAX * data.duration then
+    spans = list.slice(check.ops, 1, MARKS_MAX)
+  elseif check and (#check.ops > 0 or check.verdict == "invalid") then
+    spans = { data.failure }
+  end
+  for _, key in ipairs { "certain", "visible" } do
+    if type(x[key]) == "number" and x[key] > 0 and not data.failure.is_outage then
+      table.insert(spans, { start = x[key] })
+    end
+  end
+  return list.map(spans, function(span)
+    local mark = { start = span.start, stop = span.stop or span.start, colour = "bad" }
+    return common.overlap(mark, data) and mark
+  end)
+end
+
+local function canvas(name, label) return html.canvas { data_panel = name, role = "img", aria_label = label } end
+
+local function panel(name, title, note)
+  return { html.h3 { title, " ", html.small(note) }, canvas(name, title), "\n" }
+end
+
+local function elections(cluster)
+  if not cluster.has_roles then return "no leader was reported" end
+  local total, longest = 0, 0
+  for _, gap in ipairs(cluster.leaderless) do
+    total, longest = total + gap.stop - gap.start, math.max(longest, gap.stop - gap.start)
+  end
+  return ("%s, %d won; without a leader for %s in all, %s at most"):format(text.plural(cluster.elections, "election"),
+    cluster.won, common.duration(total), common.duration(longest))
+end
+
+-- "7 changes: 6 done, 1 refused"
+local function changes(all)
+  local outcomes = list.pluck(all, "outcome")
+  local counts = list.map(common.distinct(outcomes), function(outcome)
+    return #list.filter(outcomes, function(other) return other == outcome end) .. " " .. outcome
+  end)
+  return text.plural(#all, "change") .. (#all > 0 and ": " or "") .. table.concat(counts, ", ")
+end
+
+-- Adds the lanes of each panel to `drawn`.
+local function lane_panels(data, drawn)
+  local cluster, is_change = data.cluster, {} -- changes are in the panel of the members
+  for _, change in ipairs(data.changes) do is_change[change.fault or -1] = true end
+  local faults = list.filter(data.faults, function(f, i) return common.overlap(f, data) and not is_change[i - 1] end)
+  local nodes = lanes.nodes(cluster, faults)
+  if cluster.has_roles then table.insert(nodes, { name = "no leader", height = 14, bars = cluster.leaderless }) end
+  local more = cluster.left_out > 0 and "; and " .. text.plural(cluster.left_out, "more node")
+  local panels = {
+    { "faults", "Faults", nil, lanes.faults(faults) },
+    { "nodes", "Nodes", { elections(cluster), more }, nodes },
+    { "members", "Members", changes(data.changes), lanes.members(data) },
+  }
+  return list.map(panels, function(p)
+    local name, title, note, all = table.unpack(p, 1, 4)
+    local cut
+    drawn[name], cut = lanes.within(all, data)
+    drawn.is_cut = drawn.is_cut or cut and true
+    return #all > 0 and { panel(name, title, note), cut }
+  end)
+end
+
+local function plot_panels(data, x)
+  local latency = { { "p50", "p50" }, { "p99", "p99" } }
+  return {
+    x.curve and x.curve[1] and panel("risk", "Continuations that fail",
+      { "the run is repeated up to a time, and continued with ", x.seeds, " other seeds" }),
+    #data.plots.blocks > 0 and {
+      panel("throughput", "Throughput", common.legend(OUTCOMES)),
+      panel("latency", "Latency", common.legend(latency)),
+    },
+    #data.plots.lag > 0 and panel("lag", "Lag",
+      { "entries behind the most advanced node, the worst of each ", common.duration(data.plots.lag_width) }),
+    data.lists.ops.count > 0 and panel("ops", "Operations"),
+    data.lists.lines.count > 0 and panel("logs", "Log lines", "those that pass the filter below"),
+  }
+end
+
+-- `scope` and `controls` are one more option, and more elements.
+local function list_section(l)
+  local function option(value, label) return html.option { value = value, label } end
+  return page.folded {
+    id = l.id, title = l.title, note = l.note,
+    html.div { class = "controls",
+      html.input { type = "search", id = l.id .. "-filter", placeholder = 'Filter: words, "a phrase", -not' },
+      html.select { id = l.id .. "-scope", aria_label = "scope",
+        l.scope, option("all", "all the time"), option("shown", "the time shown") },
+      html.select { id = l.id .. "-node", aria_label = "node", option("", "any node") },
+      l.controls },
+    html.div { class = "rows", page.table(l.columns, {}) },
+    html.div { class = "controls", html.button { id = l.id .. "-earlier", "Earlier" },
+      html.button { id = l.id .. "-later", "Later" }, html.output { id = l.id .. "-count" } },
+    list.map(l.cuts, common.note),
+  }
+end
+
+-- Says what of the operations and of the log lines is not in the page.
+local function cuts_of(lists)
+  local ops, tries, lines, count = lists.ops, lists.tries, lists.lines, text.count
+  local of_ops = list.filter({
+    ops.count < ops.all and ("This page has %s of %s operations, from %.3f s to %.3f s."):format(count(ops.count),
+      count(ops.all), ops.start, ops.stop),
+    ops.cut > 0 and ("The texts of %s operations are cut after %d bytes; filters see only that part."):format(
+      count(ops.cut), ops.bytes_max),
+    tries.left_out > 0 and ("The tries of %s operations did not fit."):format(count(tries.left_out)),
+  }, function(cut) return cut end)
+  if lines.count == lines.all then return of_ops, {} end
+  return of_ops, { ("This page has %s of %s lines."):format(count(lines.count), count(lines.all)) }
+end
+
+function timeline.lists(data)
+  local ops, lines, op_cuts, line_cuts = data.lists.ops, data.lists.lines, cuts_of(data.lists)
+  if data.culprit and data.culprit.ops_count > ops.offending_max then
+    table.insert(op_cuts, ("The first %d offending operations are marked."):format(ops.offending_max))
+  end
+  return {
+    ops.count > 0 and list_section {
+      id = "history", title = "History", note = text.plural(ops.all, "operation"), cuts = op_cuts,
+      scope = ops.offending ~= "[]" and html.option { value = "around", "around the offending operations" },
+      controls = {
+        html.select { id = "history-outcome", aria_label = "outcome", html.option { value = "", "any outcome" } },
+        html.input { type = "number", min = 0, id = "history-goto", placeholder = "Go to #" },
+      },
+      columns = { { "#", class = "r" }, { "invoked, s", class = "r" }, { "took", class = "r" },
+        { "client", class = "t" }, { "node", class = "t" }, { "outcome", class = "t" }, "operation" },
+    },
+    lines.count > 0 and list_section {
+      id = "logs", title = "Node logs", note = text.plural(lines.all, "line") .. ", in harrow's time", cuts = line_cuts,
+      columns = { { "time, s", class = "r" }, { "node", class = "t" }, "line" },
+    },
+  }
+end
+
+local function script_data(data, x, drawn, marks)
+  local lists = data.lists
+  return common.script_data("timeline-data", {
+    start = data.start, stop = data.stop, lanes = drawn, marks = marks, late = data.late_bands, lag = data.plots.lag,
+    outcomes = common.outcomes,
+    risk = list.map(x.curve, function(point) return { point.time, point.share } end),
+    ops = html.raw(lists.ops.text), offending = html.raw(lists.ops.offending), tries = html.raw(lists.tries.text),
+    lines = html.raw(lists.lines.text), opsKept = { lists.ops.start, lists.ops.stop },
+    linesKept = { lists.lines.start, lists.lines.stop },
+  })
+end
+
+function timeline.section(data)
+  local x, drawn, marks, op_cuts, line_cuts = data.explanation or {}, {}, timeline.marks(data), cuts_of(data.lists)
+  local panels = lane_panels(data, drawn)
+  local function button(name, label, sign) return html.button { id = "zoom-" .. name, aria_label = label, sign } end
+  return page.section {
+    id = "time",
+    html.noscript(common.note "The pictures, the history and the logs need JavaScript."),
+    html.div { id = "timeline", tabindex = 0,
+      html.div { class = "top",
+        html.div { class = "controls", html.h2 "Timeline", canvas("overview", "the part that is shown"),
+          html.output { id = "shown" }, button("in", "zoom in", "+"), button("out", "zoom out", "−"),
+          button("all", nil, "All"), #marks > 0 and button("failure", nil, "Failure") },
+        canvas("axis", "time") },
+      panels, plot_panels(data, x), html.div { id = "cursor", hidden = true } },
+    common.note {
+      #data.faults == 0 and "No fault was injected in this run. " or "A stripe below a node is a fault on it. ",
+      #marks > 0 and "Red bands mark the failure. ",
+      #data.late_bands > 0 and "Grey bands mark times when harrow or the machine was slow. ",
+      "Drag to move. To zoom, pinch, double-click, or turn the wheel with Ctrl. Keys: + − ← → 0 f.",
+    },
+    (drawn.is_cut or #op_cuts + #line_cuts > 0) and common.note {
+      op_cuts[1], " For a page with more detail of the time shown, run ",
+      html.code { "harrow report ", data.run.id, " --span ", html.b { id = "span", "FROM..TO" } },
+      ". The plots that are saved as files cover all operations.",
+    },
+    script_data(data, x, drawn, marks),
+  }
+end
+
+return timeline
