@@ -18,6 +18,7 @@
 #include "reports/internal.h"
 
 #define REPLACEMENT 0xFFFDu
+#define TEXT_BYTES_MAX (32u << 10) /* one explanation or detail */
 
 static struct arena texts;
 
@@ -124,14 +125,6 @@ const char *html(const char *text) {
     return html_clip(bytes_str(text_or(text, "")), TEXT_BYTES_MAX);
 }
 
-const char *html_value(const char *text) {
-    return html_clip(bytes_str(text_or(text, "")), VALUE_BYTES_MAX);
-}
-
-const char *html_string(const struct history *h, uint32_t id) {
-    return html_clip(history_text_bytes(h, id), VALUE_BYTES_MAX);
-}
-
 /* Quoted as in RFC 4180. A spreadsheet computes a cell that begins like a formula, even in quotes, unless an apostrophe
  * comes first. */
 const char *csv_field(const char *text) {
@@ -151,42 +144,16 @@ const char *figure_text(double value) {
     return isnan(value) ? "-" : text_printf("%.*f", decimals, value);
 }
 
-struct time_unit time_unit_of(uint64_t ns) {
-    if (ns >= NS_PER_S) return (struct time_unit){NS_PER_S, "s"};
-    if (ns >= NS_PER_MS) return (struct time_unit){NS_PER_MS, "ms"};
-    return ns >= NS_PER_US ? (struct time_unit){NS_PER_US, "\u00b5s"} : (struct time_unit){1, "ns"};
-}
-
 const char *duration_text(uint64_t ns) {
-    struct time_unit unit = time_unit_of(ns);
-    if (unit.ns == 1) return text_printf("%" PRIu64 " ns", ns);
-    return text_printf("%s %s", figure_text((double)ns / (double)unit.ns), unit.name);
-}
-
-const char *time_label(uint64_t ns, uint64_t step_ns) {
-    struct time_unit unit = time_unit_of(step_ns < NS_PER_US ? NS_PER_US : 10 * step_ns);
-    int decimals = step_ns >= unit.ns ? 0 : step_ns * 10 < unit.ns ? 2 : 1;
-    return text_printf("%.*f %s", decimals, (double)ns / (double)unit.ns, unit.name);
-}
-
-const char *html_duration(uint64_t ns) {
-    return text_printf("<span class=n>%s</span>", duration_text(ns));
+    if (ns >= NS_PER_S) return text_printf("%s s", figure_text((double)ns / 1e9));
+    if (ns >= NS_PER_MS) return text_printf("%s ms", figure_text((double)ns / 1e6));
+    if (ns >= NS_PER_US) return text_printf("%s \u00b5s", figure_text((double)ns / 1e3));
+    return text_printf("%" PRIu64 " ns", ns);
 }
 
 const char *count_text(uint64_t count) {
     if (count < 1000) return text_printf("%" PRIu64, count);
     return text_printf("%s,%03" PRIu64, count_text(count / 1000), count % 1000);
-}
-
-const char *fault_colour(const struct history *h, const struct fault_record *f) {
-    struct bytes text = history_text_bytes(h, f->colour);
-    bool good = text.size == 7 && text.data[0] == '#';
-    for (size_t i = 1; good && i < 7; i++) good = strchr("0123456789abcdefABCDEF", text.data[i]) && text.data[i];
-    return good ? (const char *)text.data : "#8a94a3";
-}
-
-const char *node_name(uint8_t node) {
-    return node == NODE_NONE ? "\u2014" : text_printf("n%u", node + 1u);
 }
 
 /* The micro-operations of a transaction, with what was read if that is known; nil for any other operation. */

@@ -101,22 +101,6 @@ const char *latency_marks(bool at_least, bool unsupported) {
     return at_least ? (unsupported ? "+*" : "+") : unsupported ? "*" : "";
 }
 
-void latency_print_caveats(struct buffer *page, const struct report_input *in) {
-    json_t *notes = latency_notes(in->history, report_main_ns(in));
-    buffer_printf(page, "<p class=note>");
-    for (size_t i = 0; i < json_array_size(notes); i++)
-        buffer_printf(page, "%s ", html(json_string_value(json_array_get(notes, i))));
-    buffer_printf(page, "A percentile with * rests on fewer than 20 operations.</p>\n");
-    json_decref(notes);
-}
-
-void latency_print_worthless(struct buffer *page, const struct report_input *in) {
-    const char *why = latency_worthless(in->history, report_main_ns(in));
-    if (why)
-        buffer_printf(page, "<p class=worthless>The latencies of %s are worthless: %s.</p>\n", html(in->run->run),
-                      html(why));
-}
-
 uint64_t report_main_ns(const struct report_input *in) {
     size_t sent = count_sent(in->history, UINT64_MAX);
     return in->main_ns ? in->main_ns : sent ? in->history->invoke_ns[sent - 1] + 1 : 1;

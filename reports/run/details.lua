@@ -1,4 +1,6 @@
 -- The folded sections at the end of a run's page: what was run, what the faults did, what the world saw, and files.
+local axis = require "reports.axis"
+local chart = require "reports.chart"
 local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
@@ -12,6 +14,7 @@ local SHOWN_ELSEWHERE = { nodes = true, time = true, sets = true, without = true
 local CHANGE_CHIPS = { done = "valid", refused = "fail", ["given up"] = "quiet" }
 local LINK_COLUMNS = { "offered", "delivered", "cut", "lost", "over_rate", "delayed", "duplicated", "reordered",
   "corrupted", "damaged", "bytes" }
+local QUANTILE_TICKS = { { 0.30103, "p50" }, { 1, "p90" }, { 2, "p99" }, { 3, "p99.9" }, { 4, "p99.99" } }
 local LINK_TITLES = { over_rate = "over rate", damaged = "bad checksum" }
 
 local ON_TIME = [[No. harrow issued all operations and forwarded all frames on time, the kernel dropped none, and no
@@ -64,7 +67,7 @@ function details.run(data, figures)
     { "wall time", ("%.3g s"):format(run.wall_seconds) },
     not run.real_time and { "trace hash", html.code(run.trace_hash) } or nil,
   }
-  table.move(add_options(figures, data.options), 1, OPTIONS_MAX, #facts + 1, facts)
+  facts = list.flat { facts, figures, list.slice(add_options({}, data.options), 1, OPTIONS_MAX) }
   local source, lines = run.source or "", {}
   for line in source:sub(1, SOURCE_BYTES_MAX):gmatch("([^\n]*)\n?") do table.insert(lines, html.span { line, "\n" }) end
   return page.folded {
@@ -76,23 +79,20 @@ end
 
 -- A fault that touched nothing is called idle: it proves nothing.
 function details.faults(data)
-  local kinds, by_name = {}, {}
-  for _, fault in ipairs(data.faults) do
-    local kind = by_name[fault.name] or { first = fault, time = 0, affected = 0, offered = 0, titles = {} }
-    if not by_name[fault.name] then table.insert(kinds, kind) end
-    by_name[fault.name] = kind
-    kind.time = kind.time + fault.stop - fault.start
-    kind.affected, kind.offered = kind.affected + fault.affected, kind.offered + fault.offered
-    table.insert(kind.titles, fault.title)
-  end
+  local kinds = list.groups(data.faults, function(fault) return fault.name end)
   local columns = { { "fault", class = "k" }, number "times", number "in all", number "affected", "for example" }
   return #kinds > 0 and page.folded {
     id = "faults", title = "What the faults did",
     common.table(columns, kinds, FAULT_KINDS_MAX, "kind", function(kind)
-      return { { common.dot(lanes.fault_colour(kind.first)), html.value(kind.first.name) }, #kind.titles,
-        common.duration(kind.time),
-        { lanes.evidence(kind), kind.affected == 0 and { " ", page.chip("unknown", "idle") } },
-        html.value(table.concat(list.slice(common.distinct(kind.titles), 1, EXAMPLES_MAX), "; ")) }
+      local sum = { time = 0, affected = 0, offered = 0 }
+      for _, fault in ipairs(kind) do
+        sum.time = sum.time + fault.stop - fault.start
+        sum.affected, sum.offered = sum.affected + fault.affected, sum.offered + fault.offered
+      end
+      local examples = list.slice(common.distinct(list.pluck(kind, "title")), 1, EXAMPLES_MAX)
+      return { { common.dot(lanes.fault_colour(kind[1])), html.value(kind.key) }, #kind, common.duration(sum.time),
+        { lanes.evidence(sum), sum.affected == 0 and { " ", page.chip("unknown", "idle") } },
+        html.value(table.concat(examples, "; ")) }
     end),
   }
 end
@@ -106,6 +106,19 @@ function details.changes(data)
         page.chip(CHANGE_CHIPS[change.outcome] or "unknown", change.outcome), html.value(change.reason) }
     end),
   }
+end
+
+local function quantile_chart(curves)
+  local series = list.map(curves, function(curve)
+    return { name = curve.name, points = list.map(curve.points, function(point)
+      return { x = point[1], y = math.max(point[2] * 1e3, 1e-6) }
+    end) }
+  end)
+  local points = list.flat(list.pluck(series, "points"))
+  local x = { low = 0, high = select(3, list.spread(list.pluck(points, "x"))) }
+  x.ticks = list.filter(QUANTILE_TICKS, function(tick) return tick[1] <= x.high end)
+  local y = axis.of(list.pluck(points, "y"), { log = true, format = axis.milliseconds })
+  return { html.h3 "By quantile", chart.grid { { x = x, y = y, series = series } } }
 end
 
 function details.latency(data)
@@ -130,7 +143,7 @@ function details.latency(data)
     },
     #rows == 0 and common.note { "No operation succeeded", outcomes.ok > 0 and " after the start", "." },
     #rows > 0 and { page.table(columns, rows), common.note { "Only successful operations count. ",
-      table.concat(latency.notes, " "), " A percentile with * rests on fewer than 20 operations." } },
+      table.concat(latency.notes, " "), " ", text.UNSUPPORTED_NOTE }, quantile_chart(data.plots.quantiles) },
   }
 end
 

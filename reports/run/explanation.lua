@@ -88,7 +88,7 @@ local function late_packets(late)
     late["end"], table.concat(links), all)
 end
 
--- Sums up the contrast. Returns a JSON array of findings.
+-- Sums up the contrast in a list of sentences.
 function explanation.findings(x)
   local c = x.contrast or {}
   local needed = list.filter(c.faults, function(fault) return fault.needed == "yes" or fault.needed == "probably" end)
@@ -102,7 +102,7 @@ function explanation.findings(x)
   end
   texts[#texts + 1] = together(c)
   texts[#texts + 1] = late_packets(x.late_packets)
-  return common.json(list.map(texts, function(finding) return { text = finding } end))
+  return texts
 end
 
 local function summary(x)

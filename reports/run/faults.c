@@ -88,6 +88,13 @@ const char *fault_title(const struct history *h, const struct fault_record *f, u
     return text_printf(names_nodes ? "%s on %s" : "%s: %s", name, detail);
 }
 
+/* Only a colour of the form "#rrggbb" is safe in styles and scripts. */
+static const char *fault_colour(const struct history *h, const struct fault_record *f) {
+    const char *colour = history_text(h, f->colour);
+    bool is_safe = colour[0] == '#' && strspn(colour + 1, "0123456789abcdefABCDEF") == 6 && !colour[7];
+    return is_safe ? colour : "#8a94a3";
+}
+
 /* A cut between two sides counts as a fault of the smaller one. */
 static uint32_t nodes_hit(const struct fault_record *f, uint32_t nodes) {
     struct group groups[FAULT_ENDPOINTS_MAX];

@@ -93,7 +93,7 @@ function run_page.of_run(data)
     headline = headline(verdict, culprit, "Every check passed"),
     lead = detail(verdict == "valid" and (run.doc or reason or "") or reason or "No reason was recorded."),
     facts = is_broken and failure.facts(data) or key_figures(data),
-    command = run.command, command_label = run.real_time and "Replay (in real time, so it will differ)" or "Replay",
+    command = run.command, command_label = run.real_time and "Replay (in real time, so it will differ)",
     styles = STYLES, scripts = scripts { "pen", "scene", "data", "view", "lanes", "plots", "lists", "start" },
     data.is_span and { timeline.section(data), timeline.lists(data) } or {
       not is_broken and warnings(data), failure.sections(data), is_broken and warnings(data),

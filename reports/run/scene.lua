@@ -155,7 +155,7 @@ end
 -- Adds the lanes of faults and nodes to `all`. Returns the moments that they need on the axis.
 local function add_context(all, data, check, span, first)
   local active, earlier = scene.faults(data, span)
-  local faults, moments = table.move(common.last(active, FAULTS_MAX), 1, FAULTS_MAX, #earlier + 1, earlier), {}
+  local faults, moments = list.flat { earlier, common.last(active, FAULTS_MAX) }, {}
   append(all, list.map(faults, function(fault)
     table.insert(moments, fault.start)
     table.insert(moments, math.min(fault.stop, span.stop))
@@ -164,14 +164,14 @@ local function add_context(all, data, check, span, first)
   end))
   local nodes, involved, elected = lanes.nodes(data.cluster, faults), scene.nodes(check, span), {}
   for _, lane in ipairs(nodes) do
-    lane.stressed = list.find(involved, function(name) return name == lane.name end) ~= nil
+    lane.stressed = list.has(involved, lane.name)
     for _, bar in ipairs(lane.bars) do
       if bar.short == "leader" and bar.start > first and bar.start < span.stop then table.insert(elected, bar.start) end
     end
   end
   append(all, nodes)
   table.sort(elected)
-  return table.move(common.last(elected, LEADERS_MAX), 1, LEADERS_MAX, #moments + 1, moments), #active - FAULTS_MAX
+  return list.flat { moments, common.last(elected, LEADERS_MAX) }, #active - FAULTS_MAX
 end
 
 local function span_of(ops)
@@ -185,7 +185,7 @@ end
 -- Returns an outage with the exact times of the operations or faults at its ends.
 local function exact(outage, ops, faults)
   local span = { start = outage.start, stop = outage.stop, is_outage = outage.is_outage }
-  for _, other in ipairs(table.move(ops, 1, #ops, #faults + 1, list.slice(faults, 1))) do
+  for _, other in ipairs(list.flat { faults, ops }) do
     for _, time in ipairs { other.start, other.stop } do
       if math.abs(time - outage.start) < ROUNDING / 2 then span.start = time end
       if math.abs(time - outage.stop) < ROUNDING / 2 then span.stop = time end

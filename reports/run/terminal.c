@@ -33,9 +33,11 @@ void report_explanation_text(const json_t *explanation, struct buffer *out) {
 
 void report_contrast_findings(json_t *explanation) {
     if (!json_object_get(explanation, "findings")) json_object_set_new(explanation, "findings", json_array());
-    json_t *findings = json_loads(render_text("run.explanation.findings", explanation), 0, NULL);
-    json_array_extend(json_object_get(explanation, "findings"), findings);
-    json_decref(findings);
+    json_t *texts = render_list("run.explanation.findings", explanation);
+    for (size_t i = 0; i < json_array_size(texts); i++)
+        json_array_append_new(json_object_get(explanation, "findings"),
+                              json_pack("{sO}", "text", json_array_get(texts, i)));
+    json_decref(texts);
     texts_free();
 }
 

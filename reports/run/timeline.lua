@@ -51,10 +51,8 @@ end
 
 -- "7 changes: 6 done, 1 refused"
 local function changes(all)
-  local outcomes = list.pluck(all, "outcome")
-  local counts = list.map(common.distinct(outcomes), function(outcome)
-    return #list.filter(outcomes, function(other) return other == outcome end) .. " " .. outcome
-  end)
+  local groups = list.groups(all, function(change) return tostring(change.outcome) end)
+  local counts = list.map(groups, function(group) return #group .. " " .. group.key end)
   return text.plural(#all, "change") .. (#all > 0 and ": " or "") .. table.concat(counts, ", ")
 end
 
@@ -117,13 +115,13 @@ end
 -- Says what of the operations and of the log lines is not in the page.
 local function cuts_of(lists)
   local ops, tries, lines, count = lists.ops, lists.tries, lists.lines, text.count
-  local of_ops = list.filter({
+  local of_ops = list.present {
     ops.count < ops.all and ("This page has %s of %s operations, from %.3f s to %.3f s."):format(count(ops.count),
       count(ops.all), ops.start, ops.stop),
     ops.cut > 0 and ("The texts of %s operations are cut after %d bytes; filters see only that part."):format(
       count(ops.cut), ops.bytes_max),
     tries.left_out > 0 and ("The tries of %s operations did not fit."):format(count(tries.left_out)),
-  }, function(cut) return cut end)
+  }
   if lines.count == lines.all then return of_ops, {} end
   return of_ops, { ("This page has %s of %s lines."):format(count(lines.count), count(lines.all)) }
 end
