@@ -2,6 +2,8 @@
  * each change, so that an ended fault leaves no stale effect, in whatever order faults begin and end. */
 #include "nemesis/active.h"
 
+#include "base/members.h"
+
 void faults_reset(struct faults *all, const struct fault_ops *ops, void *world) {
     while (all->slots) all->list[--all->slots].id = 0;
     all->ops = ops;
@@ -77,9 +79,9 @@ bool faults_fail_start(struct faults *all, uint8_t node, const char *program) {
 
 static struct fault_evidence sum_node_evidence(const struct faults *all, const struct fault_spec *spec, bool at_end) {
     struct fault_evidence sum = {0};
-    for (uint8_t i = 0; i < all->nodes && spec->kind != FAULT_LINK; i++) {
-        if (!(spec->nodes >> i & 1)) continue;
-        struct fault_evidence one = all->ops->count(all->world, i, spec, at_end && !(vacant_places(all) >> i & 1));
+    EACH_PLACE(i, spec->kind == FAULT_LINK ? 0 : spec->nodes) {
+        struct fault_evidence one =
+            all->ops->count(all->world, (uint8_t)i, spec, at_end && !(vacant_places(all) >> i & 1));
         sum.affected += one.affected;
         sum.offered += one.offered;
     }
@@ -128,8 +130,7 @@ static int kill_nodes(struct faults *all, struct active_fault *f, struct error *
     if (all->ops->kill(all->world, &present, &f->reached, e)) return -1;
     if (f->spec.crash.backup) f->reached = f->spec.nodes; /* the image is taken even if the node is down */
     if (!f->spec.kill.grace_ns) f->evidence.affected += (uint64_t)__builtin_popcount(f->reached);
-    for (uint8_t i = 0; i < all->nodes && f->spec.kill.failed_starts; i++)
-        if (present.nodes >> i & 1) all->ops->start(all->world, i);
+    EACH_PLACE(i, f->spec.kill.failed_starts ? present.nodes : 0) all->ops->start(all->world, (uint8_t)i);
     return 0;
 }
 
@@ -183,18 +184,14 @@ void faults_vacate(struct faults *all, uint8_t node) {
     all->changing = 0;
 }
 
-static void gather_evidence(struct faults *all, struct active_fault *f) {
-    gather_counts(all, f);
-    for (uint8_t i = 0; i < all->nodes && f->spec.kill.grace_ns; i++)
-        if (f->reached >> i & 1) f->evidence.affected += all->ops->end_grace(all->world, i, &f->spec);
-}
-
 struct fault_evidence faults_end(struct faults *all, uint32_t id) {
     struct active_fault *f = all->list;
     while (f < all->list + all->slots && f->id != id) f++;
     if (id == 0 || f == all->list + all->slots) return (struct fault_evidence){0};
     all->changing = id;
-    gather_evidence(all, f);
+    gather_counts(all, f);
+    EACH_PLACE(i, f->spec.kill.grace_ns ? f->reached : 0)
+        f->evidence.affected += all->ops->end_grace(all->world, (uint8_t)i, &f->spec);
     f->id = 0;
     while (all->slots && all->list[all->slots - 1].id == 0) all->slots--;
     if (f->spec.kind == FAULT_LINK) all->ops->link(all->world, f, false, NULL);

@@ -30,34 +30,44 @@ struct capture {
     struct map64 sequences; /* the next sequence number, by file and direction of a connection */
 };
 
+pcap_dumper_t *capture_file_open(const char *folder, uint32_t nodes, uint32_t endpoint, uint32_t snap_bytes,
+                                 char *buffer, struct error *e) {
+    char *path = endpoint < nodes    ? xformat("%s/n%u.pcap", folder, endpoint + 1)
+                 : endpoint == nodes ? xformat("%s/clients.pcap", folder)
+                                     : xformat("%s/clients-%u.pcap", folder, endpoint - nodes + 1);
+    pcap_t *handle = pcap_open_dead_with_tstamp_precision(DLT_EN10MB, (int)snap_bytes, PCAP_TSTAMP_PRECISION_NANO);
+    FILE *file = handle ? fopen(path, "we") : NULL;
+    if (file && buffer) setvbuf(file, buffer, _IOFBF, CAPTURE_BUFFER_BYTES);
+    pcap_dumper_t *dumper = file ? pcap_dump_fopen(handle, file) : NULL;
+    if (!dumper) error_set(e, "%s: %s; captures need a writable folder", path, strerror(errno));
+    if (handle) pcap_close(handle);
+    free(path);
+    return dumper;
+}
+
+void capture_file_write(pcap_dumper_t *file, uint32_t snap_bytes, uint64_t wall_ns, struct bytes frame) {
+    uint32_t size = (uint32_t)frame.size;
+    struct timeval time = {(time_t)(wall_ns / NS_PER_S), (suseconds_t)(wall_ns % NS_PER_S)};
+    pcap_dump((u_char *)file, &(struct pcap_pkthdr){time, size < snap_bytes ? size : snap_bytes, size}, frame.data);
+}
+
 struct capture *capture_new(const char *folder, uint32_t nodes, uint32_t endpoints, uint32_t snap_bytes,
                             struct error *e) {
     struct capture *c = xcalloc(1, sizeof *c);
     c->snap_bytes = snap_bytes ? snap_bytes : WHOLE_FRAME_BYTES;
-    pcap_t *handle = pcap_open_dead_with_tstamp_precision(DLT_EN10MB, (int)c->snap_bytes, PCAP_TSTAMP_PRECISION_NANO);
-    int failed = handle ? 0 : error_set(e, "out of memory in libpcap");
-    for (uint32_t i = 0; !failed && i < endpoints; i++) {
-        char *path = i < nodes    ? xformat("%s/n%u.pcap", folder, i + 1)
-                     : i == nodes ? xformat("%s/clients.pcap", folder)
-                                  : xformat("%s/clients-%u.pcap", folder, i - nodes + 1);
-        FILE *file = fopen(path, "we");
-        if (!file || !(c->files[i] = pcap_dump_fopen(handle, file)))
-            failed = error_set(e, "%s: %s; captures need a writable folder", path, strerror(errno));
-        free(path);
+    for (uint32_t i = 0; i < endpoints; i++) {
+        if ((c->files[i] = capture_file_open(folder, nodes, i, c->snap_bytes, NULL, e))) continue;
+        capture_free(c);
+        return NULL;
     }
-    if (handle) pcap_close(handle);
-    if (failed) capture_free(c);
-    return failed ? NULL : c;
+    return c;
 }
 
 static void write_pending(struct capture *c) {
     for (size_t i = 0; i < c->pending_count; i++) {
         struct record *r = &c->pending[i];
-        uint64_t ns = EPOCH_NS + r->time_ns - c->start_ns;
-        uint32_t size = (uint32_t)r->frame.size;
-        struct pcap_pkthdr header = {
-            {(time_t)(ns / NS_PER_S), (suseconds_t)(ns % NS_PER_S)}, size < c->snap_bytes ? size : c->snap_bytes, size};
-        pcap_dump((u_char *)c->files[r->endpoint], &header, r->frame.data);
+        capture_file_write(c->files[r->endpoint], c->snap_bytes, EPOCH_NS + r->time_ns - c->start_ns,
+                           bytes_of(r->frame.data, r->frame.size));
         buffer_free(&r->frame);
     }
     c->pending_count = 0;

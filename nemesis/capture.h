@@ -19,6 +19,12 @@ struct segment {              /* a TCP segment of any size */
 struct capture *capture_new(const char *folder, uint32_t nodes, uint32_t endpoints, uint32_t snap_bytes,
                             struct error *e);
 void capture_free(struct capture *c); /* accepts NULL; prints an error if a file is incomplete */
+/* These two also serve the switch. The first creates the file of one endpoint, and returns NULL with e set if it
+ * cannot. `buffer` is for setvbuf, or NULL. */
+#define CAPTURE_BUFFER_BYTES (1u << 20)
+struct pcap_dumper *capture_file_open(const char *folder, uint32_t nodes, uint32_t endpoint, uint32_t snap_bytes,
+                                      char *buffer, struct error *e);
+void capture_file_write(struct pcap_dumper *file, uint32_t snap_bytes, uint64_t wall_ns, struct bytes frame);
 /* Declares time 0 of the run. Earlier frames stay in memory until then. */
 void capture_begin(struct capture *c, uint64_t now_ns);
 void capture_ipv4(struct capture *c, uint8_t endpoint, uint64_t now_ns, struct bytes packet);

@@ -234,6 +234,13 @@ static bool name_valid(const char *name) {
     return length > 0 && length <= DISK_NAME_MAX && !strchr(name, '/');
 }
 
+/* Like prng_chance, but draws no random number for 0, so that inactive faults do not change a run. */
+static bool fault_occurs(struct sim_disk *d, uint32_t ppm, uint64_t *counter) {
+    bool occurs = ppm && prng_chance(d->prng, ppm);
+    *counter += occurs;
+    return occurs;
+}
+
 static int disk_open(struct disk *d, const char *name, bool create, uint32_t *file) {
     struct sim_disk_state *s = state_of(d);
     if (!name_valid(name)) return -EINVAL;
@@ -263,11 +270,6 @@ static int disk_size(struct disk *d, uint32_t file, uint64_t *size) {
     return 0;
 }
 
-/* Like prng_chance, but draws no random number for 0, so that inactive faults do not change a run. */
-static bool fault_occurs(struct sim_disk *d, uint32_t ppm) {
-    return ppm && prng_chance(d->prng, ppm);
-}
-
 static bool count_if(bool occurred, uint64_t *counter) {
     *counter += occurred;
     return occurred;
@@ -279,9 +281,9 @@ static int disk_read(struct disk *disk, uint32_t file, uint64_t offset, void *da
     if (!inode) return -EBADF;
     if (offset > inode->visible.size || size > inode->visible.size - offset) return -EIO;
     d->counters.reads++;
-    if (count_if(fault_occurs(d, d->condition.read_error_ppm), &d->counters.read_errors)) return -EIO;
+    if (fault_occurs(d, d->condition.read_error_ppm, &d->counters.read_errors)) return -EIO;
     if (size) memcpy(data, inode->visible.data + offset, size);
-    if (size && count_if(fault_occurs(d, d->condition.read_rot_ppm), &d->counters.bits_rotted)) {
+    if (size && fault_occurs(d, d->condition.read_rot_ppm, &d->counters.bits_rotted)) {
         uint64_t bit = prng_below(d->prng, (uint64_t)size * 8);
         ((uint8_t *)data)[bit / 8] ^= (uint8_t)(1U << bit % 8);
     }
@@ -308,7 +310,6 @@ static int disk_write(struct disk *disk, uint32_t file, uint64_t offset, const v
     int error = size ? check_space(d, inode, offset + size) : 0;
     if (count_if(error != 0, &d->counters.write_errors)) return error;
     d->counters.writes++;
-    d->counters.bytes_written += size;
     change_add(inode, (struct change){CHANGE_WRITE, offset, size, inode->pending.size});
     buffer_append(&inode->pending, data, size);
     contents_write(&inode->visible, offset, data, size);
@@ -329,8 +330,7 @@ static int disk_truncate(struct disk *disk, uint32_t file, uint64_t size) {
 static struct sync_request sync_request(const struct sim_disk *d, uint32_t file, uint64_t cookie,
                                         const struct inode *inode) {
     uint32_t at = (uint32_t)(inode - d->state->inodes);
-    uint64_t end = inode->changes_settled + inode->changes_count;
-    return (struct sync_request){file, at, cookie, end};
+    return (struct sync_request){file, at, cookie, inode->changes_settled + inode->changes_count};
 }
 
 static int sync_finish(struct sim_disk *d, const struct sync_request *r) {
@@ -338,7 +338,7 @@ static int sync_finish(struct sim_disk *d, const struct sync_request *r) {
     size_t covered = r->changes_end > inode->changes_settled ? (size_t)(r->changes_end - inode->changes_settled) : 0;
     d->counters.syncs++;
     bool failed = count_if(prng_chance(d->prng, d->condition.sync_error_ppm), &d->counters.sync_errors);
-    if (!failed && count_if(fault_occurs(d, d->condition.sync_lie_ppm), &d->counters.syncs_lied)) return 0;
+    if (!failed && fault_occurs(d, d->condition.sync_lie_ppm, &d->counters.syncs_lied)) return 0;
     for (size_t i = 0; i < covered; i++) {
         bool lost = failed && prng_chance(d->prng, LOST_BY_FAILED_SYNC_PPM);
         if (!lost) change_apply(inode, &inode->changes[i]);
@@ -399,7 +399,7 @@ static int disk_sync_dir(struct disk *disk) {
     d->counters.syncs++;
     bool failed = count_if(prng_chance(d->prng, d->condition.sync_error_ppm), &d->counters.sync_errors);
     if (failed) return -EIO; /* the changes stay unsynced */
-    if (count_if(fault_occurs(d, d->condition.sync_lie_ppm), &d->counters.syncs_lied)) return 0;
+    if (fault_occurs(d, d->condition.sync_lie_ppm, &d->counters.syncs_lied)) return 0;
     for (size_t i = 0; i < s->name_changes_count; i++) name_change_apply(s, &s->name_changes[i]);
     s->name_changes_count = 0;
     return 0;
@@ -555,4 +555,59 @@ void sim_disk_free(struct sim_disk *d) {
     buffer_free(&s->image);
     free(s);
     d->state = NULL;
+}
+
+struct fault_evidence disk_evidence(const struct disk_counters *c) {
+    return (struct fault_evidence){c->syncs_stalled + c->sync_errors + c->write_errors + c->syncs_lied +
+                                       c->read_errors + c->bits_rotted,
+                                   c->syncs + c->writes + c->reads};
+}
+
+size_t disk_choose_byte(struct bytes file, uint64_t *seen, struct prng *p) {
+    size_t chosen = SIZE_MAX;
+    for (size_t i = 0; i < file.size; i++)
+        if (file.data[i] && prng_below(p, ++*seen) == 0) chosen = i;
+    return chosen;
+}
+
+enum disk_fate disk_draw_fate(struct prng *p, struct disk_crash chances) {
+    uint64_t draw = prng_below(p, PPM);
+    if (draw < chances.keep_ppm) return DISK_KEPT;
+    return draw - chances.keep_ppm < chances.tear_ppm ? DISK_TORN : DISK_DROPPED;
+}
+
+void disk_count_fate(struct disk_counters *c, enum disk_fate fate) {
+    *(fate == DISK_KEPT ? &c->writes_kept : fate == DISK_TORN ? &c->writes_torn : &c->writes_dropped) += 1;
+}
+
+static uint64_t next_sector(struct disk_write w, uint64_t at) {
+    uint64_t next = (at / DISK_SECTOR_BYTES + 1) * DISK_SECTOR_BYTES;
+    return next < w.offset + w.size ? next : w.offset + w.size;
+}
+
+bool disk_draw_sectors(struct disk_write w, enum disk_fate drawn, struct prng *p) {
+    bool lost = false; /* a torn write must lose a sector */
+    for (uint64_t at = w.offset, end = at + w.size; drawn != DISK_DROPPED && at < end; at = next_sector(w, at)) {
+        if (drawn == DISK_KEPT || (prng_next(p) >> 63 && (lost || next_sector(w, at) < end)))
+            *map64_put(w.newest, at / DISK_SECTOR_BYTES, NULL) = w.number;
+        else
+            lost = true;
+    }
+    return drawn == DISK_TORN && prng_next(p) >> 63;
+}
+
+uint64_t disk_next_stored(struct disk_write w, uint64_t *at) {
+    uint64_t end = *at;
+    for (; end < w.offset + w.size; end = next_sector(w, end)) {
+        const uint64_t *newest = map64_get(w.newest, end / DISK_SECTOR_BYTES);
+        if (newest && *newest >= w.number) continue;
+        if (end > *at) break;
+        *at = next_sector(w, end);
+    }
+    return end - *at;
+}
+
+enum disk_fate disk_final_fate(struct disk_write w, enum disk_fate drawn) {
+    uint64_t at = w.offset, stored = disk_next_stored(w, &at);
+    return stored == 0 ? drawn : stored == w.size ? DISK_KEPT : DISK_TORN;
 }

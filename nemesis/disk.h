@@ -14,8 +14,8 @@
 #define LOST_BY_FAILED_SYNC_PPM 500000 /* the share of its writes that a failed sync loses */
 
 struct disk_counters {
-    uint64_t writes, syncs, bytes_written, sync_errors, write_errors, writes_dropped, writes_torn, writes_kept,
-        bits_rotted, reads, read_errors, syncs_lied, syncs_stalled;
+    uint64_t writes, syncs, sync_errors, write_errors, writes_dropped, writes_torn, writes_kept, bits_rotted, reads,
+        read_errors, syncs_lied, syncs_stalled;
 };
 struct fault_evidence disk_evidence(const struct disk_counters *c); /* counts affected calls and all calls */
 

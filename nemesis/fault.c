@@ -1,8 +1,6 @@
 /* Builds tables from the rows of faults.def, finds what a fault affects, and combines overlapping faults. */
 #include "nemesis/fault.h"
 
-#include <stdio.h>
-
 const struct fault_kind_row fault_kinds[FAULT_KINDS] = {
 #define FAULT_KIND(constant, name, colour, sentence) {name, colour, sentence},
 #include "nemesis/faults.def"
@@ -32,9 +30,8 @@ void fault_field_set(const struct fault_field *row, struct fault_spec *spec, int
 
 struct node_names node_names_of(uint32_t mask) {
     struct node_names names = {""};
-    for (size_t size = 0; mask; mask &= mask - 1)
-        size += (size_t)snprintf(names.text + size, sizeof names.text - size, "%sn%d", size ? " " : "",
-                                 __builtin_ctz(mask) + 1);
+    for (; mask; mask &= mask - 1)
+        string_append(names.text, sizeof names.text, "%sn%d", *names.text ? " " : "", __builtin_ctz(mask) + 1);
     return names;
 }
 

@@ -170,16 +170,11 @@ static void copy_range(const struct node *n, uint64_t from, uint64_t to, const u
     }
 }
 
-/* Applies an ordinary change of [from, to) to the pages. NULL stands for zeros. Needs n->lock. */
-static void mapped_update(struct node *n, uint64_t from, uint64_t to, const void *data) {
-    copy_range(n, from, to, data, NULL);
-}
-
 int data_write(struct filesystem *f, struct node *n, struct write_request w) {
     if (w.size == 0) return 0;
     pthread_mutex_lock(&n->lock);
     int error = write_locked(f, n, &w);
-    if (!error) mapped_update(n, w.offset, w.offset + w.size, w.data);
+    if (!error) copy_range(n, w.offset, w.offset + w.size, w.data, NULL);
     pthread_mutex_unlock(&n->lock);
     return error;
 }
@@ -209,7 +204,7 @@ static int resize_locked(struct filesystem *f, struct node *n, uint64_t size) {
         return error;
     }
     change_add(f, n, &c);
-    mapped_update(n, smaller_of(size, old_size), UINT64_MAX, NULL);
+    copy_range(n, smaller_of(size, old_size), UINT64_MAX, NULL, NULL);
     return 0;
 }
 
@@ -222,7 +217,7 @@ int data_resize(struct filesystem *f, struct node *n, uint64_t size) {
 
 /* Zeroes [offset, end) in a file of the given size, with one change for each run of data. Needs n->lock. */
 static int punch_hole(struct filesystem *f, struct node *n, uint64_t offset, uint64_t end, uint64_t size) {
-    mapped_update(n, offset, end, NULL);
+    copy_range(n, offset, end, NULL, NULL);
     int error = 0;
     for (uint64_t length; !error && (length = next_data(n->data, &offset, smaller_of(end, size))); offset += length) {
         struct change c = {.hole = true, .offset = offset, .size = length, .old_size = size, .new_size = size};
@@ -385,7 +380,7 @@ void mapped_write(struct node *n, const void *data, size_t size, uint64_t offset
         memmove(n->pages + i + 1, n->pages + i, (n->pages_count++ - i) * sizeof *n->pages);
         n->pages[i] = (struct page){at, xcalloc(1, PAGE_BYTES)};
     }
-    mapped_update(n, offset, offset + size, data);
+    copy_range(n, offset, offset + size, data, NULL);
     pthread_mutex_unlock(&n->lock);
 }
 

@@ -144,29 +144,13 @@ bool filesystem_used(struct filesystem *f) {
     return d.writes > 0 || filesystem_unsynced(f) > 0;
 }
 
-void trash_empty(struct filesystem *f) {
-    char *path = xformat("%s/%s", f->backing, TRASH_NAME);
-    folder_empty(path);
-    free(path);
-}
-
 /* Creates and opens the trash folder. Deletes any files that a killed harrow process left in it. */
 static int open_trash(struct filesystem *f) {
-    char *path = xformat("%s/%s", f->backing, TRASH_NAME);
-    int error = mkdir(path, 0700) && errno != EEXIST ? errno : 0;
-    if (!error) trash_empty(f);
-    if (!error) f->trash = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (!error && f->trash < 0) error = errno;
-    free(path);
-    return error;
-}
-
-static void remove_trash(struct filesystem *f) {
-    if (f->trash < 0) return;
-    char *path = xformat("%s/%s", f->backing, TRASH_NAME);
-    close(f->trash);
-    rmdir(path);
-    free(path);
+    f->trash_path = xformat("%s/%s", f->backing, TRASH_NAME);
+    if (mkdir(f->trash_path, 0700) && errno != EEXIST) return errno;
+    folder_empty(f->trash_path);
+    f->trash = open(f->trash_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return f->trash < 0 ? errno : 0;
 }
 
 /* Raises the limit to its maximum, because we hold a descriptor for each file that the kernel has looked up. */
@@ -270,14 +254,8 @@ void session_close(struct filesystem *f) {
 
 struct filesystem *filesystem_mount(const char *mountpoint, const char *backing, uint64_t seed, struct error *e) {
     struct filesystem *f = xcalloc(1, sizeof *f);
-    pthread_condattr_t monotonic;
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&f->woken, &monotonic);
-    pthread_condattr_destroy(&monotonic);
-    pthread_mutex_init(&f->state, NULL);
-    pthread_mutex_init(&f->table, NULL);
-    pthread_mutex_init(&f->names, NULL);
+    f->woken = (pthread_cond_t)PTHREAD_COND_INITIALIZER;
+    f->state = f->table = f->names = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     prng_seed(&f->prng, seed, 0);
     f->trash = -1;
     f->mountpoint = realpath(mountpoint, NULL);
@@ -304,17 +282,15 @@ void filesystem_free(struct filesystem *f) {
     session_close(f);
     names_discard_log(f);
     nodes_free(f);
-    remove_trash(f);
+    if (f->trash >= 0) close(f->trash);
+    if (f->trash >= 0) rmdir(f->trash_path);
+    free(f->trash_path);
     losses_clear(f);
     map64_free(&f->reserved);
     free(f->losses);
     free(f->name_changes);
     free(f->mountpoint);
     free(f->backing);
-    pthread_cond_destroy(&f->woken);
-    pthread_mutex_destroy(&f->state);
-    pthread_mutex_destroy(&f->table);
-    pthread_mutex_destroy(&f->names);
     free(f);
 }
 

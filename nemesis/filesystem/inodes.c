@@ -33,7 +33,6 @@ static void node_free(struct filesystem *f, struct node *n) {
     if (n->next) n->next->previous = n->previous;
     if (n->data >= 0) close(n->data);
     close(n->fd);
-    pthread_mutex_destroy(&n->lock);
     while (n->pages_count) free(n->pages[--n->pages_count].data);
     free(n->pages);
     free(n->changes);
@@ -51,11 +50,8 @@ static void free_if_unused(struct filesystem *f, struct node *n) {
 int node_open_root(struct filesystem *f) {
     struct stat st;
     int fd = open(f->backing, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || fstat(fd, &st)) {
-        int error = errno;
-        if (fd >= 0) close(fd);
-        return error;
-    }
+    if (fd < 0) return errno;
+    fstat(fd, &st);
     f->device = st.st_dev;
     f->root = node_new(f, fd, &st);
     return 0;
@@ -96,10 +92,6 @@ int node_create_unnamed(struct filesystem *f, struct node *folder, const struct 
     int error = node_adopt(f, fd, out);
     if (!error) space_set_reserved(f, (*out)->number, 0); /* a deleted file may have had this number */
     return error;
-}
-
-struct node *node_of(struct filesystem *f, fuse_ino_t number) {
-    return number == FUSE_ROOT_ID ? f->root : (struct node *)(uintptr_t)number;
 }
 
 fuse_ino_t node_number(const struct filesystem *f, const struct node *n) {

@@ -114,7 +114,7 @@ struct worker {
 };
 
 struct filesystem {
-    char *mountpoint, *backing;
+    char *mountpoint, *backing, *trash_path;
     int trash;             /* a descriptor of the trash folder */
     bool volatile_backing; /* the backing folder is on tmpfs, so it needs no syncs */
     uint64_t device;
@@ -169,7 +169,6 @@ int filesystem_record_error(struct filesystem *f, int error);
 uint64_t space_reserved(struct filesystem *f, ino_t number);
 void space_set_reserved(struct filesystem *f, ino_t number, uint64_t bytes);
 uint64_t space_left(struct filesystem *f); /* UINT64_MAX unless the condition limits the capacity */
-void trash_empty(struct filesystem *f);
 int session_open(struct filesystem *f, struct error *e);
 void session_close(struct filesystem *f); /* works even if processes have open files */
 
@@ -180,7 +179,6 @@ int node_lookup(struct filesystem *f, struct node *folder, const char *name, str
 /* Like node_lookup, for a new file without a name (O_TMPFILE). */
 int node_create_unnamed(struct filesystem *f, struct node *folder, const struct new_entry *m, struct node **out);
 int node_open_root(struct filesystem *f);
-struct node *node_of(struct filesystem *f, fuse_ino_t number);
 fuse_ino_t node_number(const struct filesystem *f, const struct node *n);
 void node_forget(struct filesystem *f, struct node *n, uint64_t lookups);
 void node_hold(struct filesystem *f, struct node *n);

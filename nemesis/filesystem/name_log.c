@@ -76,32 +76,25 @@ int names_add(struct filesystem *f, struct node *folder, const char *name, const
         error = node_lookup(f, folder, name, out);
     }
     if (!error && m->kind != MAKE_LINK) space_set_reserved(f, (*out)->number, 0); /* inode numbers are reused */
-    if (!error)
-        record_name_change(f,
-                           (struct name_change){
-                               .kind = NAME_CREATE, .folder = folder, .child = *out, .name = (char *)(uintptr_t)name});
+    struct name_change c = {NAME_CREATE, .folder = folder, .child = *out, .name = (char *)(uintptr_t)name};
+    if (!error) record_name_change(f, c);
     pthread_mutex_unlock(&f->names);
     return error;
 }
 
-static bool folder_is_empty(struct node *folder, const char *name) {
-    int fd = openat(folder->fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *d = fd < 0 ? NULL : fdopendir(fd);
-    if (!d) {
-        if (fd >= 0) close(fd);
-        return true;
-    }
+static bool folder_is_empty(const struct node *folder) {
+    DIR *d = opendir(node_path(folder).text);
     int entries = 0;
-    for (struct dirent *e = readdir(d); e; e = readdir(d))
+    for (const struct dirent *e; d && (e = readdir(d));)
         entries += strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
-    closedir(d);
+    if (d) closedir(d);
     return entries == 0;
 }
 
 /* Moves an entry to the trash, and sets *trash to its number there. */
 static int move_to_trash(struct filesystem *f, struct node *folder, const char *name, struct node *n, uint64_t *trash) {
     *trash = ++f->trash_next;
-    if (n->folder && !folder_is_empty(folder, name)) return ENOTEMPTY;
+    if (n->folder && !folder_is_empty(n)) return ENOTEMPTY;
     if (renameat(folder->fd, name, f->trash, trash_path(*trash).text)) return errno;
     adjust_trashed_count(f, n, 1);
     return 0;

@@ -10,10 +10,10 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <fts.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "nemesis/filesystem/internal.h"
 
 static int compare_names(const FTSENT **a, const FTSENT **b) {
@@ -216,29 +216,30 @@ bool filesystem_is_off(struct filesystem *f) {
     return off;
 }
 
+/* Forgets all nodes and their unsynced changes. The session must be closed. */
+static void forget_state(struct filesystem *f) {
+    names_discard_log(f);
+    nodes_free(f);
+    folder_empty(f->trash_path);
+}
+
 int filesystem_power_loss(struct filesystem *f, struct disk_crash fate, struct error *e) {
     filesystem_power_off(f);
     mapped_store_all(f);
     session_close(f);
     losses_clear(f);
     int error = roll_back(f, fate);
-    names_discard_log(f);
-    nodes_free(f);
-    trash_empty(f);
+    forget_state(f);
     if (!error) error = change_while_off(f, fate);
     if (!error) error = node_open_root(f);
-    if (error)
-        return error_set(e, "%s: cannot discard the writes that the power loss did not keep: %s", f->backing,
-                         strerror(error));
-    return session_open(f, e);
+    if (!error) return session_open(f, e);
+    return error_set(e, "%s: cannot discard the writes that the power loss did not keep: %s", f->backing,
+                     strerror(error));
 }
 
 int filesystem_erase(struct filesystem *f, struct error *e) {
-    filesystem_power_off(f);
     session_close(f);
-    names_discard_log(f);
-    nodes_free(f);
-    trash_empty(f);
+    forget_state(f);
     int error = empty_folder(f->backing);
     if (!error) error = node_open_root(f);
     return error ? error_set(e, "cannot erase the disk %s: %s", f->backing, strerror(error)) : session_open(f, e);

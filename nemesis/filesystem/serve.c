@@ -20,6 +20,16 @@ static struct filesystem *filesystem_of(fuse_req_t request) {
     return fuse_req_userdata(request);
 }
 
+static struct node *node_in(fuse_req_t request, fuse_ino_t number) {
+    return number == FUSE_ROOT_ID ? filesystem_of(request)->root : (struct node *)(uintptr_t)number;
+}
+
+/* Answers with the errno value unless it is 0, and returns whether it did. */
+static bool reply_if_error(fuse_req_t request, int error) {
+    if (error) fuse_reply_err(request, error);
+    return error != 0;
+}
+
 /* Returns whether SIGKILL is pending for a thread. Other signals (Go sends many) must not end a stall. */
 static bool is_killed(pid_t thread) {
     char path[40], line[128];
@@ -49,7 +59,7 @@ static bool wait_until(struct filesystem *f, fuse_req_t request, uint64_t due_ns
             if (aborted) break;
         }
         struct timespec t = {(time_t)(until / NS_PER_S), (long)(until % NS_PER_S)};
-        pthread_cond_timedwait(&f->woken, &f->state, &t);
+        pthread_cond_clockwait(&f->woken, &f->state, CLOCK_MONOTONIC, &t);
     }
     pthread_mutex_unlock(&f->state);
     return !aborted;
@@ -79,22 +89,17 @@ static int describe_entry(struct filesystem *f, struct node *n, struct fuse_entr
 static void reply_entry(fuse_req_t request, struct node *n, int error) {
     struct fuse_entry_param e;
     if (!error) error = describe_entry(filesystem_of(request), n, &e);
-    if (error)
-        fuse_reply_err(request, error);
-    else
-        fuse_reply_entry(request, &e);
+    if (!reply_if_error(request, error)) fuse_reply_entry(request, &e);
 }
 
 static void on_lookup(fuse_req_t request, fuse_ino_t parent, const char *name) {
-    struct filesystem *f = filesystem_of(request);
     struct node *n = NULL;
-    int error = node_lookup(f, node_of(f, parent), name, &n);
+    int error = node_lookup(filesystem_of(request), node_in(request, parent), name, &n);
     reply_entry(request, n, error);
 }
 
 static void on_forget(fuse_req_t request, fuse_ino_t number, uint64_t lookups) {
-    struct filesystem *f = filesystem_of(request);
-    node_forget(f, node_of(f, number), lookups);
+    node_forget(filesystem_of(request), node_in(request, number), lookups);
     fuse_reply_none(request);
 }
 
@@ -110,8 +115,8 @@ static void set_owner(fuse_req_t request, const struct node *folder, struct new_
 static void make_entry(fuse_req_t request, fuse_ino_t parent, const char *name, struct new_entry m) {
     struct filesystem *f = filesystem_of(request);
     struct node *n = NULL;
-    set_owner(request, node_of(f, parent), &m);
-    int error = names_add(f, node_of(f, parent), name, &m, &n);
+    set_owner(request, node_in(request, parent), &m);
+    int error = names_add(f, node_in(request, parent), name, &m, &n);
     reply_entry(request, n, error);
 }
 
@@ -128,32 +133,27 @@ static void on_symlink(fuse_req_t request, const char *target, fuse_ino_t parent
 }
 
 static void on_link(fuse_req_t request, fuse_ino_t of, fuse_ino_t parent, const char *name) {
-    make_entry(request, parent, name, (struct new_entry){.kind = MAKE_LINK, .of = node_of(filesystem_of(request), of)});
+    make_entry(request, parent, name, (struct new_entry){.kind = MAKE_LINK, .of = node_in(request, of)});
 }
 
 static void on_unlink(fuse_req_t request, fuse_ino_t parent, const char *name) {
-    struct filesystem *f = filesystem_of(request);
-    fuse_reply_err(request, names_remove(f, node_of(f, parent), name, false));
+    fuse_reply_err(request, names_remove(filesystem_of(request), node_in(request, parent), name, false));
 }
 
 static void on_rmdir(fuse_req_t request, fuse_ino_t parent, const char *name) {
-    struct filesystem *f = filesystem_of(request);
-    fuse_reply_err(request, names_remove(f, node_of(f, parent), name, true));
+    fuse_reply_err(request, names_remove(filesystem_of(request), node_in(request, parent), name, true));
 }
 
 static void on_rename(fuse_req_t request, fuse_ino_t parent, const char *name, fuse_ino_t to_parent, const char *to,
                       unsigned flags) {
-    struct filesystem *f = filesystem_of(request);
-    fuse_reply_err(request, names_rename(f, node_of(f, parent), name, node_of(f, to_parent), to, flags));
+    fuse_reply_err(request, names_rename(filesystem_of(request), node_in(request, parent), name,
+                                         node_in(request, to_parent), to, flags));
 }
 
 static void on_readlink(fuse_req_t request, fuse_ino_t number) {
     char target[4097];
-    ssize_t size = readlinkat(node_of(filesystem_of(request), number)->fd, "", target, sizeof target - 1);
-    if (size < 0) {
-        fuse_reply_err(request, errno);
-        return;
-    }
+    ssize_t size = readlinkat(node_in(request, number)->fd, "", target, sizeof target - 1);
+    if (reply_if_error(request, size < 0 ? errno : 0)) return;
     target[size] = 0;
     fuse_reply_readlink(request, target);
 }
@@ -161,14 +161,11 @@ static void on_readlink(fuse_req_t request, fuse_ino_t number) {
 static void reply_attributes(fuse_req_t request, struct node *n, int error) {
     struct stat st;
     if (!error) error = node_stat(filesystem_of(request), n, &st);
-    if (error)
-        fuse_reply_err(request, error);
-    else
-        fuse_reply_attr(request, &st, CACHE_TIMEOUT_S);
+    if (!reply_if_error(request, error)) fuse_reply_attr(request, &st, CACHE_TIMEOUT_S);
 }
 
 static void on_getattr(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file) {
-    reply_attributes(request, node_of(filesystem_of(request), number), 0);
+    reply_attributes(request, node_in(request, number), 0);
 }
 
 static struct timespec time_to_set(struct timespec given, int what, int set, int now) {
@@ -197,18 +194,14 @@ static int change_attributes(struct filesystem *f, struct node *n, const struct 
 }
 
 static void on_setattr(fuse_req_t request, fuse_ino_t number, struct stat *st, int what, struct fuse_file_info *file) {
-    struct filesystem *f = filesystem_of(request);
-    struct node *n = node_of(f, number);
-    reply_attributes(request, n, change_attributes(f, n, st, what));
+    struct node *n = node_in(request, number);
+    reply_attributes(request, n, change_attributes(filesystem_of(request), n, st, what));
 }
 
 static void on_statfs(fuse_req_t request, fuse_ino_t number) {
     struct filesystem *f = filesystem_of(request);
     struct statvfs st;
-    if (fstatvfs(f->trash, &st)) {
-        fuse_reply_err(request, errno);
-        return;
-    }
+    if (reply_if_error(request, fstatvfs(f->trash, &st) ? errno : 0)) return;
     if (f->settings.simulated) st.f_bavail = st.f_bfree = UINT32_MAX; /* the machine's free memory must not show */
     uint64_t left = space_left(f) / st.f_frsize;
     if (left < st.f_bavail) st.f_bavail = st.f_bfree = left;
@@ -245,11 +238,10 @@ static void close_node(struct filesystem *f, struct node *n) {
 
 static void on_open(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    struct node *n = node_of(f, number);
+    struct node *n = node_in(request, number);
     int error = open_node(f, n, file);
-    if (error)
-        fuse_reply_err(request, error);
-    else if (fuse_reply_open(request, file) == -ENOENT) /* the open was interrupted, so no release will follow */
+    if (reply_if_error(request, error)) return;
+    if (fuse_reply_open(request, file) == -ENOENT) /* the open was interrupted, so no release will follow */
         close_node(f, n);
 }
 
@@ -257,22 +249,19 @@ static void on_open(fuse_req_t request, fuse_ino_t number, struct fuse_file_info
 static void on_create(fuse_req_t request, fuse_ino_t parent, const char *name, mode_t mode,
                       struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    struct node *folder = node_of(f, parent), *n = NULL;
+    struct node *folder = node_in(request, parent), *n = NULL;
     struct new_entry m = {.kind = MAKE_FILE, .mode = mode};
     set_owner(request, folder, &m);
     struct fuse_entry_param e;
     int error = *name == '/' ? node_create_unnamed(f, folder, &m, &n) : names_add(f, folder, name, &m, &n);
     if (!error) error = describe_entry(f, n, &e);
     if (!error && (error = open_node(f, n, file))) node_forget(f, n, 1);
-    if (error)
-        fuse_reply_err(request, error);
-    else if (fuse_reply_create(request, &e, file) == -ENOENT)
-        close_node(f, n);
+    if (reply_if_error(request, error)) return;
+    if (fuse_reply_create(request, &e, file) == -ENOENT) close_node(f, n);
 }
 
 static void on_release(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file) {
-    struct filesystem *f = filesystem_of(request);
-    close_node(f, node_of(f, number));
+    close_node(filesystem_of(request), node_in(request, number));
     fuse_reply_err(request, 0);
 }
 
@@ -285,9 +274,7 @@ static void flip_random_bit(struct filesystem *f, uint8_t *data, size_t size) {
 
 /* Replies with EINVAL, as ext4 does, to a request with O_DIRECT for something other than whole sectors. */
 static bool refuse_unaligned(fuse_req_t request, const struct fuse_file_info *file, size_t size, off_t offset) {
-    bool unaligned = file->flags & O_DIRECT && (size | (size_t)offset) % DISK_SECTOR_BYTES;
-    if (unaligned) fuse_reply_err(request, EINVAL);
-    return unaligned;
+    return reply_if_error(request, file->flags & O_DIRECT && (size | (size_t)offset) % DISK_SECTOR_BYTES ? EINVAL : 0);
 }
 
 static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t offset, struct fuse_file_info *file) {
@@ -295,20 +282,17 @@ static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t of
     struct disk_condition c = filesystem_condition_now(f);
     if (refuse_unaligned(request, file, size, offset)) return;
     filesystem_count(f, &f->counters.reads, 1);
-    if (!wait_io_delay(f, request, &c) || filesystem_fault_occurs(f, c.read_error_ppm, &f->counters.read_errors)) {
-        fuse_reply_err(request, EIO);
-        return;
-    }
+    bool fails =
+        !wait_io_delay(f, request, &c) || filesystem_fault_occurs(f, c.read_error_ppm, &f->counters.read_errors);
+    if (reply_if_error(request, fails ? EIO : 0)) return;
     if (size > READ_BYTES_MAX) size = READ_BYTES_MAX;
     uint8_t *data = xmalloc(size);
-    struct node *n = node_of(f, number);
+    struct node *n = node_in(request, number);
     ssize_t got = mapped_read(n, data, size, (uint64_t)offset);
     if (reads_are_faulty(&c)) n->was_read = true;
     if (got > 0 && filesystem_fault_occurs(f, c.read_rot_ppm, &f->counters.bits_rotted))
         flip_random_bit(f, data, (size_t)got);
-    if (got < 0)
-        fuse_reply_err(request, filesystem_record_error(f, errno));
-    else
+    if (!reply_if_error(request, got < 0 ? filesystem_record_error(f, errno) : 0))
         fuse_reply_buf(request, (char *)data, (size_t)got);
     free(data);
     if (reads_are_faulty(&c) && !f->settings.simulated)
@@ -318,7 +302,7 @@ static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t of
 static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, size_t size, off_t offset,
                      struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    struct node *n = node_of(f, number);
+    struct node *n = node_in(request, number);
     struct disk_condition c = filesystem_condition_now(f);
     if (file->writepage) {
         wait_io_delay(f, request, &c);
@@ -331,21 +315,15 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
     int error = EIO;
     if (wait_io_delay(f, request, &c) && !filesystem_fault_occurs(f, c.write_error_ppm, &f->counters.write_errors)) {
         error = data_write(f, n, (struct write_request){data, size, (uint64_t)offset, file->flags & O_APPEND, writer});
-        if (error) filesystem_count(f, &f->counters.write_errors, 1);
+        filesystem_count(f, error ? &f->counters.write_errors : &f->counters.writes, 1);
     }
-    if (error) {
-        fuse_reply_err(request, error);
-        return;
-    }
-    filesystem_count(f, &f->counters.writes, 1);
-    filesystem_count(f, &f->counters.bytes_written, size);
-    fuse_reply_write(request, size);
+    if (!reply_if_error(request, error)) fuse_reply_write(request, size);
 }
 
 static void on_fallocate(fuse_req_t request, fuse_ino_t number, int mode, off_t offset, off_t length,
                          struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    int error = data_allocate(f, node_of(f, number), mode, (uint64_t)offset, (uint64_t)length);
+    int error = data_allocate(f, node_in(request, number), mode, (uint64_t)offset, (uint64_t)length);
     filesystem_count(f, &f->counters.write_errors, error == ENOSPC);
     fuse_reply_err(request, error);
 }
@@ -353,13 +331,10 @@ static void on_fallocate(fuse_req_t request, fuse_ino_t number, int mode, off_t 
 /* Serves SEEK_DATA and SEEK_HOLE. */
 static void on_lseek(fuse_req_t request, fuse_ino_t number, off_t offset, int whence, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    struct node *n = node_of(f, number);
+    struct node *n = node_in(request, number);
     mapped_fetch(f, n); /* a page that was changed through mmap may fill a hole */
     off_t found = lseek(n->data, offset, whence);
-    if (found < 0)
-        fuse_reply_err(request, errno);
-    else
-        fuse_reply_lseek(request, found);
+    if (!reply_if_error(request, found < 0 ? errno : 0)) fuse_reply_lseek(request, found);
 }
 
 static int sync_backing(struct filesystem *f, struct node *n) {
@@ -373,7 +348,7 @@ static int sync_backing(struct filesystem *f, struct node *n) {
 
 static void on_fsync(fuse_req_t request, fuse_ino_t number, int data_only, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    struct node *n = node_of(f, number);
+    struct node *n = node_in(request, number);
     uint64_t start_ns = monotonic_ns();
     struct disk_sync s;
     int error = 0;
@@ -399,13 +374,8 @@ static void folder_handle_close(struct filesystem *f, struct folder_handle *h) {
 
 static void on_opendir(fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    int fd = openat(node_of(f, number)->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *stream = fd < 0 ? NULL : fdopendir(fd);
-    if (!stream) {
-        fuse_reply_err(request, errno);
-        if (fd >= 0) close(fd);
-        return;
-    }
+    DIR *stream = opendir(node_path(node_in(request, number)).text);
+    if (reply_if_error(request, stream ? 0 : errno)) return;
     struct folder_handle *h = xcalloc(1, sizeof *h);
     h->stream = stream;
     pthread_mutex_lock(&f->table);
@@ -420,7 +390,7 @@ static void on_opendir(fuse_req_t request, fuse_ino_t number, struct fuse_file_i
 static void on_readdir(fuse_req_t request, fuse_ino_t number, size_t size, off_t offset, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
     struct folder_handle *h = folder_handle_of(file);
-    bool at_root = node_of(f, number) == f->root;
+    bool at_root = node_in(request, number) == f->root;
     char *answer = xmalloc(size);
     size_t used = 0;
     if (offset == 0)
@@ -441,10 +411,7 @@ static void on_readdir(fuse_req_t request, fuse_ino_t number, size_t size, off_t
         }
         used += need;
     }
-    if (errno && used == 0)
-        fuse_reply_err(request, errno);
-    else
-        fuse_reply_buf(request, answer, used);
+    if (!reply_if_error(request, used ? 0 : errno)) fuse_reply_buf(request, answer, used);
     free(answer);
 }
 

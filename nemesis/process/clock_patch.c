@@ -199,7 +199,7 @@ static bool write_stub(int memory, const struct vdso *v, const struct clock_slot
 int clock_patch(const struct process *p, pid_t pid, struct error *e) {
     int folder = open_process_folder(pid), memory = openat(folder, "mem", O_RDWR | O_CLOEXEC), failed = 0;
     if (memory < 0) failed = error_set(e, "cannot open /proc/%d/mem: %s", pid, strerror(errno));
-    struct vdso v = {.address = read_auxv(folder, AT_SYSINFO_EHDR)};
+    struct vdso v = {.address = read_auxv(folder, "auxv", AT_SYSINFO_EHDR)};
     if (!failed && !(v.address && find_vdso_entries(&v, memory) && write_stub(memory, &v, &p->slot)))
         failed = error_set(e, "it has executed a program without a suitable 64-bit vDSO; remove the clock faults");
     if (memory >= 0) close(memory);
@@ -253,7 +253,7 @@ static void update_process(void *ctx, int folder, pid_t id) {
     struct clock_block block;
     int memory = openat(folder, "mem", O_RDWR | O_CLOEXEC);
     if (memory < 0) return;
-    uint64_t address = read_auxv(folder, AT_SYSINFO_EHDR) + block_offset();
+    uint64_t address = read_auxv(folder, "auxv", AT_SYSINFO_EHDR) + block_offset();
     if (pread(memory, &block, sizeof block, (off_t)address) == (ssize_t)sizeof block &&
         memcmp(block.line_of, first_block.line_of, sizeof block.line_of) == 0) {
         uint8_t next = (uint8_t)(block.generation + 1);

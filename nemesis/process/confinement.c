@@ -1,4 +1,5 @@
-/* Starts and ends the guard of a confinement, sends it requests, and moves programs into its namespaces. */
+/* Runs the guard of a confinement, sends it requests, and moves programs into its namespaces. The guard is cloned from
+ * a multithreaded process, so guard_run must not allocate memory or take locks. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -18,10 +19,10 @@
 #include <unistd.h>
 
 #include "base/program.h"
-#include "base/thread.h"
 #include "nemesis/process/internal.h"
 
 #define NAMESPACE_FLAGS (CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC)
+#define CHANNEL_FD 0 /* in the guard */
 
 /* Instructions of a seccomp filter. A comparison skips as many instructions as `then` or `otherwise` says. */
 #define LOAD(member) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)offsetof(struct seccomp_data, member))
@@ -36,6 +37,12 @@ static const int kept_capabilities[] = {CAP_CHOWN,    CAP_DAC_OVERRIDE, CAP_FOWN
 /* Indexes of descriptors: the caller's PID namespace, and the guard's namespaces, root and working folder. */
 enum handle { OWN_PIDS, PIDS, IPC, HOST, MOUNTS, ROOT, FOLDER, HANDLES };
 
+struct guard_request {
+    enum { GUARD_SIGNAL, GUARD_SHOW, GUARD_AWAIT_EXITS, GUARD_ANSWER } kind;
+    int number;      /* the signal, or the index of the private folder */
+    char name[1024]; /* a path in that folder */
+};
+
 struct confinement {
     char *host_name, *hosts, *image;
     int network;
@@ -48,6 +55,53 @@ struct confinement {
     struct guard_request *shown; /* what confinement_show has requested; a reboot requests it again */
     size_t shown_count;
 };
+
+static void show_named_entries(struct confinement *c, const char *text, bool follow);
+
+/* Programs can read the command line of process 1, and harrow's must not change a run. If its last byte is not NUL,
+ * Linux shows only its first word. */
+static void hide_command_line(void) {
+    static const char name[] = "init";
+    char part[4096];
+    size_t size = 0;
+    int file = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+    for (ssize_t got; (got = read(file, part, sizeof part)) > 0;) size += (size_t)got;
+    close(file);
+    if (size <= sizeof name) return;
+    memcpy(program_invocation_name, name, sizeof name);
+    program_invocation_name[size - 1] = ' ';
+}
+
+static void serve_requests(const int hidden[COVERED_FOLDERS]) {
+    struct guard_request q;
+    while (recv(CHANNEL_FD, &q, sizeof q, 0) == (ssize_t)sizeof q) {
+        switch (q.kind) {
+        case GUARD_SIGNAL: kill(-1, q.number); break;
+        case GUARD_SHOW: mount_hidden_entry(hidden[q.number], private_folders[q.number], q.name); break;
+        case GUARD_AWAIT_EXITS: wait(NULL); break; /* with SIGCHLD ignored, it returns when no child is left */
+        case GUARD_ANSWER: send(CHANNEL_FD, "", 1, MSG_NOSIGNAL); break;
+        }
+    }
+}
+
+/* The guard reaps orphans by ignoring SIGCHLD. It closes all descriptors, so that it keeps no socket or disk open. */
+static _Noreturn void guard_run(const struct confinement_options *o, int channel) {
+    struct setup_result r = {0};
+    int hidden[COVERED_FOLDERS] = {0};
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
+    signal(SIGCHLD, SIG_IGN);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    umask(0);
+    if (o->network >= 0 && setns(o->network, CLONE_NEWNET)) record_failure(&r, "their network");
+    if (dup2(channel, CHANNEL_FD) < 0) _exit(1);
+    close_descriptors_from(CHANNEL_FD + 1, false);
+    if (!r.error && mounts_prepare(o, hidden, &r) == 0) hide_command_line();
+    /* Sending fails if the parent died before the prctl. */
+    if (send(CHANNEL_FD, &r, sizeof r, MSG_NOSIGNAL) >= 0 && !r.error) serve_requests(hidden);
+    _exit(1);
+}
 
 static int start_guard(struct confinement *c, struct setup_result *r) {
     int channel[2];
@@ -142,15 +196,12 @@ uint32_t confinement_reboots(const struct confinement *c) {
 void confinement_free(struct confinement *c) {
     if (!c) return;
     shut_down(c);
-    pthread_mutex_destroy(&c->lock);
     free(c->shown);
     free(c->image);
     free(c->hosts);
     free(c->host_name);
     free(c);
 }
-
-static void show_named_entries(struct confinement *c, const char *text, bool follow);
 
 /* Shows an entry of a private folder, and what it links to. Returns false if the machine has no such entry. */
 static bool show_entry(struct confinement *c, int folder, const char *name, size_t size, bool follow) {
@@ -193,32 +244,30 @@ void confinement_show(struct confinement *c, const char *text) {
     pthread_mutex_unlock(&c->lock);
 }
 
-void confinement_show_folder(struct confinement *c, const char *path) {
-    confinement_show(c, path);
-    for (int i = 0; i < TEMPORARY_FOLDERS; i++) {
-        DIR *d = strcmp(path, private_folders[i]) == 0 ? opendir(path) : NULL;
-        if (!d) continue;
-        pthread_mutex_lock(&c->lock);
-        for (const struct dirent *entry; (entry = readdir(d));)
-            show_entry(c, i, entry->d_name, strlen(entry->d_name), true);
-        await_guard(c);
-        pthread_mutex_unlock(&c->lock);
-        closedir(d);
-    }
+static void show_all_entries(struct confinement *c, int folder) {
+    DIR *d = opendir(private_folders[folder]);
+    if (!d) return;
+    for (const struct dirent *entry; (entry = readdir(d));)
+        show_entry(c, folder, entry->d_name, strlen(entry->d_name), true);
+    closedir(d);
 }
 
 void confinement_share(struct confinement *c, const char *path) {
     char real[PATH_MAX];
+    bool is_temporary = false;
     if (!realpath(path, real)) return;
-    confinement_show(c, real);
+    pthread_mutex_lock(&c->lock);
+    show_named_entries(c, path, true);
+    show_named_entries(c, real, true);
     for (int i = 0; i < TEMPORARY_FOLDERS; i++) {
         size_t size = strlen(private_folders[i]);
-        if (strncmp(real, private_folders[i], size) == 0 && (!real[size] || real[size] == '/')) return;
+        if (strcmp(path, private_folders[i]) == 0) show_all_entries(c, i);
+        is_temporary |= strncmp(real, private_folders[i], size) == 0 && (!real[size] || real[size] == '/');
     }
     int folder = strncmp(real, "/run/", strlen("/run/")) == 0 ? RUN_FOLDER : ROOT_FOLDER;
     const char *name = real + strlen(private_folders[folder]) + 1;
-    pthread_mutex_lock(&c->lock);
-    if (*name && show_entry(c, folder, name, strlen(name), false)) await_guard(c);
+    if (!is_temporary && *name) show_entry(c, folder, name, strlen(name), false);
+    await_guard(c);
     pthread_mutex_unlock(&c->lock);
 }
 

@@ -42,14 +42,13 @@ void confinement_run_as(struct confinement *c, uint32_t user);
 int confinement_use_image(struct confinement *c, const char *folder, struct error *e);
 bool confinement_is_empty(const struct confinement *c); /* no program runs in it */
 
-/* Makes a folder of the machine visible at its absolute path, even below /run or in an image. */
+/* Makes a folder of the machine visible at its absolute path, even below /run or in an image. If it is /tmp itself,
+ * shows all that it holds now. */
 void confinement_share(struct confinement *c, const char *path);
 
 /* For each path below /tmp or /dev/shm that occurs in `text`, makes the machine's entry of that name visible, if there
  * is one: /tmp/a/bin/b shows all of /tmp/a. Any thread may call it. */
 void confinement_show(struct confinement *c, const char *text);
-/* The same for a folder. If that is /tmp itself, shows all that it holds now. */
-void confinement_show_folder(struct confinement *c, const char *path);
 
 /* Has the guard signal all processes at once. Returns before it has done so. */
 void confinement_signal(struct confinement *c, int signal);

@@ -72,24 +72,22 @@ void syncs_build_filter(void) {
     pthread_once(&once, build_filter_program);
 }
 
-static int install_filter(const struct sock_fprog *program, unsigned flags) {
-    return (int)syscall(__NR_seccomp, SECCOMP_SET_MODE_FILTER, flags | SECCOMP_FILTER_FLAG_NEW_LISTENER, program);
-}
-
 /* Installs the filter, if possible (Linux 5.19) with a flag that keeps non-fatal signals from restarting a call. */
-static int install_killable_filter(const struct sock_fprog *program) {
+static int install_filter(const struct sock_fprog *program) {
+    unsigned flags = SECCOMP_FILTER_FLAG_NEW_LISTENER;
 #ifdef SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
-    int listener = install_filter(program, SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV);
-    if (listener >= 0 || errno != EINVAL) return listener;
+    long listener =
+        syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV, program);
+    if (listener >= 0 || errno != EINVAL) return (int)listener;
 #endif
-    return install_filter(program, 0);
+    return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags, program);
 }
 
 int syncs_install_filter(bool has_filesystem) {
-    int listener = install_killable_filter(&programs[has_filesystem]);
+    int listener = install_filter(&programs[has_filesystem]);
     if (listener >= 0 || errno != EACCES) return listener;
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) return -1; /* required for an unprivileged user */
-    return install_killable_filter(&programs[has_filesystem]);
+    return install_filter(&programs[has_filesystem]);
 }
 
 enum answer { ANSWER_CONTINUE, ANSWER_FAIL, ANSWER_SUCCEED };
@@ -247,17 +245,13 @@ static void syncs_free(struct syncs *s) {
     while (heap_top(&s->due)) free(pop_call(s));
     heap_free(&s->due);
     seccomp_notify_free(NULL, s->response);
-    pthread_mutex_destroy(&s->lock);
     free(s);
 }
 
 struct syncs *syncs_start(int listener, struct filesystem *filesystem, struct process *p, struct error *e) {
-    struct syncs *s = xcalloc(1, sizeof *s);
-    s->process = p;
-    s->listener = listener;
-    s->filesystem = filesystem;
-    s->wake = eventfd(0, EFD_CLOEXEC);
-    pthread_mutex_init(&s->lock, NULL);
+    struct syncs *s = xmalloc(sizeof *s);
+    *s = (struct syncs){p, listener, eventfd(0, EFD_CLOEXEC), .filesystem = filesystem,
+                        .lock = PTHREAD_MUTEX_INITIALIZER};
     prng_seed(&s->prng, 0, 0);
     int error = s->wake < 0 ? errno : -seccomp_notify_alloc(NULL, &s->response);
     if (!error) error = thread_start(&s->thread, serve_sync_calls, s);
@@ -287,8 +281,7 @@ struct disk_counters process_sync_counters(const struct process *p) {
 }
 
 void syncs_stop(struct syncs *s) {
-    uint64_t one = 1;
-    if (write(s->wake, &one, sizeof one) != sizeof one) abort(); /* cannot fail on an eventfd */
+    eventfd_write(s->wake, 1);
     pthread_join(s->thread, NULL);
     syncs_free(s);
 }

@@ -1,14 +1,12 @@
-/* Private to nemesis/process. process.c starts, kills and watches children; intercept.c intercepts their syncs and
- * execs; clock_patch.c patches their clocks; slow.c limits their processor time; confinement.c and
- * confinement_guard.c confine them. */
+/* Private to nemesis/process. process.c starts, kills, slows down and watches children; intercept.c intercepts their
+ * syncs and execs; clock_patch.c patches their clocks; confinement.c and confinement_mounts.c confine them. */
 #pragma once
 
-#include <limits.h>
 #include <pthread.h>
 
 #include "nemesis/process/process.h"
 
-/* confinement_guard.c */
+/* confinement_mounts.c */
 enum {
     TEMPORARY_FOLDERS = 2, /* /tmp and /dev/shm, whose entries are shown if a command names them */
     PRIVATE_FOLDERS = 3,   /* with /run */
@@ -21,22 +19,17 @@ struct setup_result {
     int error;         /* 0: the guard is ready */
     char subject[320]; /* what could not be set up */
 };
-struct guard_request {
-    enum { GUARD_SIGNAL, GUARD_SHOW, GUARD_AWAIT_EXITS, GUARD_ANSWER } kind;
-    int number;      /* the signal, or the index of the private folder */
-    char name[1024]; /* a path in that folder */
-};
 int record_failure(struct setup_result *r, const char *subject); /* records errno; returns -1 */
-/* Sends a setup_result over `channel`, and then serves the requests that arrive there. */
-_Noreturn void guard_run(const struct confinement_options *o, int channel);
+/* Builds the files that programs see. Sets `hidden` to descriptors of the machine's folders that others cover, or to
+ * -1. */
+int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r);
 
 /* process.c */
-void process_close_descriptors(unsigned int first);   /* closes the descriptors of this process from `first` on */
-void signal_all(const struct process *p, int signal); /* signals p's confinement, or else its process group */
+int close_descriptors_from(unsigned int first, bool at_exec); /* all of this process, now or at exec */
 /* Visits all processes of p's confinement, or else p alone. */
 void each_process(const struct process *p, folder_visitor *visit, void *ctx);
 int open_process_folder(pid_t pid);
-uint64_t read_auxv(int folder, uint64_t type);
+uint64_t read_auxv(int folder, const char *name, uint64_t type);
 
 /* intercept.c: builds the seccomp filters. Call it in the parent, because libseccomp allocates memory. */
 void syncs_build_filter(void);
@@ -59,11 +52,11 @@ struct clock_slot {
     struct clock_adjustment lines[ADJUSTED_CLOCKS];
 };
 
-/* One child process. The lock in slow.c protects paused, slow_percent and slow_stops. */
+/* One child process. slow_lock in process.c protects paused, slow_percent and slow_stops. */
 struct process {
     char *name;                      /* argv[0], for messages; owned */
     struct confinement *confinement; /* or NULL */
-    int family;                      /* see send_family; -1 if it has its confinement to itself */
+    int family;                      /* see open_family; -1 if it has its confinement to itself */
     pid_t pid;
     int pidfd;
     int status;            /* the status from waitpid; valid if `ended` */
@@ -71,7 +64,7 @@ struct process {
     uint64_t ended_cpu_ns; /* its total processor time; valid if `ended` */
     bool paused;
     uint32_t slow_percent; /* 0 for full speed; only the owner's thread changes it */
-    uint64_t slow_stops;   /* how often slow.c has stopped the process */
+    uint64_t slow_stops;   /* how often process_slow has stopped the process */
     struct syncs *syncs;   /* NULL if neither syncs nor execs are watched */
     bool patch_clock;
     void (*on_exec)(void *ctx, pid_t pid);
@@ -82,10 +75,6 @@ struct process {
     bool exited_traced;           /* p exited during an exec, and stays the tracee until it is reaped */
     struct error unpatched;       /* why a program has kept the machine's clock, or "" */
 };
-
-/* slow.c. slow_set_percent takes 0 or 100 for full speed; slow_set_paused stops or continues all processes. */
-void slow_set_percent(struct process *p, uint32_t percent);
-void slow_set_paused(struct process *p, bool paused);
 
 /* clock_patch.c: installs the clock stub in a process that is stopped at exec. Returns 0, or -1 with e set. */
 int clock_patch(const struct process *p, pid_t pid, struct error *e);

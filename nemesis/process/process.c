@@ -1,4 +1,4 @@
-/* Starts, kills, pauses and watches one child process. harrow has threads, so the child may make only
+/* Starts, kills, pauses, slows down and watches one child process. harrow has threads, so the child may make only
  * async-signal-safe calls between fork and exec, and all allocation happens before. The child sends errors, and the
  * seccomp listener for its syncs and execs, over a socket pair. End of file on that socket means that exec
  * succeeded. */
@@ -21,6 +21,7 @@
 #include "base/clock.h"
 #include "base/program.h"
 #include "base/resources.h"
+#include "base/thread.h"
 #include "nemesis/process/internal.h"
 
 #define PASS_FD 3
@@ -36,7 +37,51 @@
 #define CLOSE_RANGE_CLOEXEC (1u << 2)
 #endif
 
-extern char **environ;
+enum step { STEP_PARENT, STEP_NETWORK, STEP_CONFINE, STEP_DIRECTORY, STEP_OUTPUT, STEP_SYNCS, STEP_EXEC };
+
+struct launch_failure { /* what the child sends when a step fails */
+    enum step step;
+    int error;
+};
+
+struct launch {
+    const struct process_options *options;
+    char *program;
+    const char **environment;
+    pid_t parent;
+    int channel; /* the child's end of the socket pair */
+};
+
+union rights { /* the control data of a message with one or two descriptors */
+    struct cmsghdr header;
+    char room[CMSG_SPACE(2 * sizeof(int))];
+};
+
+struct family_walk {
+    ino_t family, found;
+    folder_visitor *visit;
+    void *ctx;
+};
+
+struct delivery {
+    int signal;
+    bool sent;
+};
+
+struct thread_walk {
+    folder_visitor *visit;
+    void *ctx;
+};
+
+#define DUTY_CYCLE_NS (10 * NS_PER_MS)
+#define SLOWED_PROCESSES_MAX (NODES_MAX * PROGRAMS_MAX)
+
+/* One thread stops and continues all slowed processes, and exists only while there are any. The lock protects the list
+ * and every SIGSTOP and SIGCONT, so the thread never continues a process that is paused or has left the list. */
+static pthread_mutex_t slow_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct process *slowed[SLOWED_PROCESSES_MAX];
+static uint32_t slowed_count;
+static pthread_t slow_thread;
 
 char *process_find(const char *name, struct error *e) {
     if (strchr(name, '/')) return xstrdup(name);
@@ -69,34 +114,41 @@ const char **environment_join(const char *const *base, const char *const *more) 
     return joined;
 }
 
-enum step { STEP_PARENT, STEP_NETWORK, STEP_CONFINE, STEP_DIRECTORY, STEP_OUTPUT, STEP_SYNCS, STEP_EXEC };
-
-struct launch_failure { /* what the child sends when a step fails */
-    enum step step;
-    int error;
-};
-
-struct launch {
-    const struct process_options *options;
-    char *program;
-    const char **environment;
-    pid_t parent;
-    int channel; /* the child's end of the socket pair */
-};
-
-static int send_descriptor(int channel, int fd) {
-    char byte = 0, control[CMSG_SPACE(sizeof(int))] = {0};
-    struct iovec data = {&byte, 1};
-    struct msghdr message = {
-        .msg_iov = &data, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};
-    struct cmsghdr *header = CMSG_FIRSTHDR(&message);
-    *header = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof(int)), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
-    memcpy(CMSG_DATA(header), &fd, sizeof fd);
-    return sendmsg(channel, &message, MSG_NOSIGNAL) == 1 ? 0 : -1;
+int descriptors_send(int socket, struct bytes data, const int *fds, size_t count) {
+    union rights r = {.room = ""};
+    struct iovec part = {(void *)(uintptr_t)data.data, data.size};
+    struct msghdr m = {NULL, 0, &part, 1, &r, CMSG_SPACE(count * sizeof *fds)};
+    r.header = (struct cmsghdr){CMSG_LEN(count * sizeof *fds), SOL_SOCKET, SCM_RIGHTS};
+    memcpy(r.room + CMSG_LEN(0), fds, count * sizeof *fds);
+    return TEMP_FAILURE_RETRY(sendmsg(socket, &m, MSG_NOSIGNAL)) < 0 ? -1 : 0;
 }
 
-/* Closes all descriptors from `first` on, now or at exec. Loops if close_range fails (before Linux 5.11; sandboxes). */
-static int close_descriptors_from(unsigned int first, bool at_exec) {
+ssize_t descriptors_receive(int socket, void *data, size_t size, int *fds, size_t count) {
+    union rights r = {.room = ""};
+    struct iovec part = {data, size};
+    struct msghdr m = {NULL, 0, &part, 1, &r, sizeof r};
+    ssize_t got = TEMP_FAILURE_RETRY(recvmsg(socket, &m, MSG_CMSG_CLOEXEC));
+    for (size_t i = 0; i < count; i++) fds[i] = -1;
+    if (r.header.cmsg_len == CMSG_LEN(count * sizeof *fds)) memcpy(fds, r.room + CMSG_LEN(0), count * sizeof *fds);
+    return got;
+}
+
+size_t read_file_at(int folder, const char *name, char *out, size_t size) {
+    int file = openat(folder, name, O_RDONLY | O_CLOEXEC);
+    ssize_t got = file < 0 ? 0 : read(file, out, size - 1);
+    if (file >= 0) close(file);
+    out[got > 0 ? got : 0] = 0;
+    return got > 0 ? (size_t)got : 0;
+}
+
+bool read_link_at(int folder, const char *name, char out[PATH_MAX]) {
+    ssize_t size = readlinkat(folder, name, out, PATH_MAX - 1);
+    out[size > 0 ? size : 0] = 0;
+    return size > 0;
+}
+
+/* Loops if close_range fails (before Linux 5.11; sandboxes). */
+int close_descriptors_from(unsigned int first, bool at_exec) {
     if (syscall(SYS_close_range, first, ~0U, at_exec ? CLOSE_RANGE_CLOEXEC : 0) == 0) return 0;
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit)) return -1;
@@ -104,10 +156,6 @@ static int close_descriptors_from(unsigned int first, bool at_exec) {
     for (rlim_t fd = first; fd < limit.rlim_cur; fd++)
         (void)(at_exec ? fcntl((int)fd, F_SETFD, FD_CLOEXEC) : close((int)fd));
     return 0;
-}
-
-void process_close_descriptors(unsigned int first) {
-    close_descriptors_from(first, false);
 }
 
 int process_set_descriptors(int output, const int *given, int pass) {
@@ -140,20 +188,18 @@ static bool is_watched(const struct process_options *o) {
     return o->watch_syncs || o->patch_clock || o->on_exec;
 }
 
-static int watch_own_calls(int channel, bool has_filesystem) {
-    int listener = syncs_install_filter(has_filesystem);
-    if (listener < 0) return -1;
-    int failed = send_descriptor(channel, listener);
-    close(listener);
+/* Sends the parent a descriptor, and closes it. Fails for -1. */
+static int hand_over(int channel, int fd) {
+    int failed = fd < 0 ? -1 : descriptors_send(channel, bytes_of("", 1), &fd, 1);
+    if (!failed) close(fd);
     return failed;
 }
 
 /* A process that shares its confinement with others has a family: its descendants. Process groups and parents do not
  * tell, because servers call setsid and leave orphans. So the process gets its own copy of the host name's
  * namespace, which all descendants inherit and none may leave. */
-static int send_family(int channel) {
-    int family = unshare(CLONE_NEWUTS) ? -1 : open("/proc/self/ns/uts", O_RDONLY | O_CLOEXEC);
-    return family < 0 ? -1 : send_descriptor(channel, family);
+static int open_family(void) {
+    return unshare(CLONE_NEWUTS) ? -1 : open("/proc/self/ns/uts", O_RDONLY | O_CLOEXEC);
 }
 
 /* Sets up the child and executes the program. Returns only on failure: the step that failed, with errno set. */
@@ -164,11 +210,11 @@ static enum step exec_program(const struct launch *l) {
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) || (!o->confinement && getppid() != l->parent)) return STEP_PARENT;
     if (o->network >= 0 && setns(o->network, CLONE_NEWNET)) return STEP_NETWORK;
     if (o->confinement && confinement_enter(o->confinement)) return STEP_CONFINE;
-    if (o->shares && send_family(l->channel)) return STEP_CONFINE;
+    if (o->shares && hand_over(l->channel, open_family())) return STEP_CONFINE;
     if (o->directory && chdir(o->directory)) return STEP_DIRECTORY;
     if (process_set_descriptors(o->output, o->streams, o->pass)) return STEP_OUTPUT;
     reset_signals();
-    if (is_watched(o) && watch_own_calls(l->channel, o->filesystem != NULL)) return STEP_SYNCS;
+    if (is_watched(o) && hand_over(l->channel, syncs_install_filter(o->filesystem != NULL))) return STEP_SYNCS;
     if (o->confinement && (resources_set_for_node(false) || confinement_drop_capabilities())) return STEP_CONFINE;
     execve(l->program, (char *const *)(uintptr_t)o->argv, (char *const *)(uintptr_t)l->environment);
     return STEP_EXEC;
@@ -198,22 +244,15 @@ static int describe_failure(const struct launch *l, struct launch_failure r, str
 static int await_exec(struct process *p, const struct launch *l, int channel, struct error *e) {
     for (;;) {
         struct launch_failure r;
-        char control[CMSG_SPACE(sizeof(int))] = {0};
-        struct iovec data = {&r, sizeof r};
-        struct msghdr message = {
-            .msg_iov = &data, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};
-        ssize_t got = recvmsg(channel, &message, MSG_CMSG_CLOEXEC);
-        if (got < 0 && errno == EINTR) continue;
+        int fd; /* first the family, if there is one, and then the listener */
+        ssize_t got = descriptors_receive(channel, &r, sizeof r, &fd, 1);
         if (got < 0) return error_set(e, "%s: %s", l->options->argv[0], strerror(errno));
         if (got == 0) return 0;
-        struct cmsghdr *header = CMSG_FIRSTHDR(&message);
-        if (!header || header->cmsg_type != SCM_RIGHTS) {
+        if (fd < 0) {
             describe_failure(l, r, e);
             errno = r.error;
             return -1;
         }
-        int fd; /* first the family, if there is one, and then the listener */
-        memcpy(&fd, CMSG_DATA(header), sizeof fd);
         if (l->options->shares && p->family < 0)
             p->family = fd;
         else if (!(p->syncs = syncs_start(fd, l->options->filesystem, p, e)))
@@ -248,14 +287,9 @@ static int launch_child(struct process *p, struct launch *l, struct error *e) {
     l->channel = fcntl(ends[1], F_DUPFD_CLOEXEC, SPARE_FD_MIN);
     close(ends[1]);
     p->pid = l->channel < 0 ? -1 : fork_child(l);
-    if (p->pid < 0) {
-        error_set(e, "%s: cannot start it: %s", o->argv[0], strerror(errno));
-        if (l->channel >= 0) close(l->channel);
-        close(ends[0]);
-        return -1;
-    }
-    close(l->channel);
-    int failed = await_exec(p, l, ends[0], e);
+    if (l->channel >= 0) close(l->channel);
+    int failed = p->pid < 0 ? error_set(e, "%s: cannot start it: %s", o->argv[0], strerror(errno))
+                            : await_exec(p, l, ends[0], e);
     close(ends[0]);
     if (failed) return -1;
     pthread_mutex_lock(&p->exec_lock); /* waits until the exec is handled */
@@ -274,8 +308,8 @@ struct process *process_start(const struct process_options *o, struct error *e) 
                           .family = -1,
                           .patch_clock = o->patch_clock,
                           .on_exec = o->on_exec,
-                          .ctx = o->ctx};
-    pthread_mutex_init(&p->exec_lock, NULL);
+                          .ctx = o->ctx,
+                          .exec_lock = PTHREAD_MUTEX_INITIALIZER};
     if (launch_child(p, &l, e)) {
         int error = errno;
         process_free(p);
@@ -305,7 +339,6 @@ void process_free(struct process *p) {
     if (p->syncs) syncs_stop(p->syncs);
     if (p->pidfd >= 0) close(p->pidfd);
     if (p->family >= 0) close(p->family);
-    pthread_mutex_destroy(&p->exec_lock);
     free(p->name);
     free(p);
 }
@@ -314,11 +347,9 @@ static uint64_t duration_ns(struct timeval t) {
     return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_usec * NS_PER_US;
 }
 
-struct family_walk {
-    ino_t family, found;
-    folder_visitor *visit;
-    void *ctx;
-};
+static void visit_tasks(int process, folder_visitor *visit, void *ctx) {
+    visit_numbered_folders(openat(process, "task", O_RDONLY | O_DIRECTORY | O_CLOEXEC), 1, visit, ctx);
+}
 
 static void read_namespace(void *walk, int folder, pid_t id) {
     struct family_walk *w = walk;
@@ -331,21 +362,9 @@ static void visit_if_member(void *walk, int folder, pid_t id) {
     struct family_walk *w = walk;
     w->found = 0;
     read_namespace(w, folder, id);
-    if (!w->found)
-        visit_numbered_folders(openat(folder, "task", O_RDONLY | O_DIRECTORY | O_CLOEXEC), 1, read_namespace, w);
+    if (!w->found) visit_tasks(folder, read_namespace, w);
     if (w->found == w->family) w->visit(w->ctx, folder, id);
 }
-
-static void family_each_process(const struct process *p, folder_visitor *visit, void *ctx) {
-    struct stat st;
-    if (fstat(p->family, &st)) return;
-    confinement_each_process(p->confinement, visit_if_member, &(struct family_walk){st.st_ino, 0, visit, ctx});
-}
-
-struct delivery {
-    int signal;
-    bool sent;
-};
 
 static void deliver(void *delivery, int folder, pid_t id) {
     struct delivery *d = delivery;
@@ -354,7 +373,7 @@ static void deliver(void *delivery, int folder, pid_t id) {
 
 static bool family_signal(const struct process *p, int signal) { /* returns whether any process was left */
     struct delivery d = {signal, false};
-    family_each_process(p, deliver, &d);
+    each_process(p, deliver, &d);
     return d.sent;
 }
 
@@ -362,7 +381,8 @@ static bool shares_confinement(const struct process *p) {
     return p->confinement && p->family >= 0;
 }
 
-void signal_all(const struct process *p, int signal) {
+/* Signals p's confinement, or else its process group. */
+static void signal_all(const struct process *p, int signal) {
     if (shares_confinement(p))
         family_signal(p, signal);
     else if (p->confinement)
@@ -378,17 +398,82 @@ int open_process_folder(pid_t pid) {
 }
 
 void each_process(const struct process *p, folder_visitor *visit, void *ctx) {
-    if (p->confinement) {
-        if (shares_confinement(p))
-            family_each_process(p, visit, ctx);
-        else
-            confinement_each_process(p->confinement, visit, ctx);
-        return;
+    struct stat st;
+    int folder;
+    if (shares_confinement(p)) {
+        if (fstat(p->family, &st)) return;
+        confinement_each_process(p->confinement, visit_if_member, &(struct family_walk){st.st_ino, 0, visit, ctx});
+    } else if (p->confinement) {
+        confinement_each_process(p->confinement, visit, ctx);
+    } else if ((folder = open_process_folder(p->pid)) >= 0) {
+        visit(ctx, folder, p->pid);
+        close(folder);
     }
-    int folder = open_process_folder(p->pid);
-    if (folder < 0) return;
-    visit(ctx, folder, p->pid);
-    close(folder);
+}
+
+static void sleep_until(uint64_t time_ns) {
+    struct timespec t = {(time_t)(time_ns / NS_PER_S), (long)(time_ns % NS_PER_S)};
+    while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL)) continue;
+}
+
+/* Signals the unpaused processes whose share is `percent`, or all unpaused ones for 0. */
+static void signal_slowed_processes(int number, uint32_t percent) {
+    for (uint32_t i = 0; i < slowed_count; i++)
+        if (!slowed[i]->paused && (percent == 0 || slowed[i]->slow_percent == percent)) {
+            signal_all(slowed[i], number);
+            slowed[i]->slow_stops += number == SIGSTOP;
+        }
+}
+
+/* Returns the smallest slow_percent above `percent` among the slowed processes, or 100 if there is none. */
+static uint32_t next_slow_percent(uint32_t percent) {
+    uint32_t next = 100;
+    for (uint32_t i = 0; i < slowed_count; i++)
+        if (slowed[i]->slow_percent > percent && slowed[i]->slow_percent < next) next = slowed[i]->slow_percent;
+    return next;
+}
+
+static void *run_duty_cycle(void *unused) {
+    uint64_t period_start_ns = monotonic_ns();
+    pthread_mutex_lock(&slow_lock);
+    while (slowed_count) {
+        signal_slowed_processes(SIGCONT, 0);
+        for (uint32_t at = next_slow_percent(0);; at = next_slow_percent(at)) {
+            pthread_mutex_unlock(&slow_lock);
+            sleep_until(period_start_ns + at * DUTY_CYCLE_NS / 100);
+            pthread_mutex_lock(&slow_lock);
+            if (at == 100) break;
+            signal_slowed_processes(SIGSTOP, at);
+        }
+        period_start_ns += DUTY_CYCLE_NS;
+        if (monotonic_ns() > period_start_ns + DUTY_CYCLE_NS)
+            period_start_ns = monotonic_ns(); /* skip the missed periods */
+    }
+    pthread_mutex_unlock(&slow_lock);
+    return unused;
+}
+
+/* 0 or 100 is full speed. */
+static void slow_set_percent(struct process *p, uint32_t percent) {
+    bool on = percent > 0 && percent < 100;
+    pthread_mutex_lock(&slow_lock);
+    uint32_t before = slowed_count;
+    bool was_on = p->slow_percent != 0;
+    for (uint32_t i = 0; i < slowed_count; i++)
+        if (slowed[i] == p) slowed[i] = slowed[--slowed_count];
+    p->slow_percent = on ? percent : 0;
+    if (on) {
+        assert(slowed_count < SLOWED_PROCESSES_MAX);
+        slowed[slowed_count++] = p;
+    }
+    if (was_on && !on && !p->paused) signal_all(p, SIGCONT);
+    bool last = before > 0 && slowed_count == 0;
+    if (before == 0 && slowed_count == 1) {
+        int failed = thread_start(&slow_thread, run_duty_cycle, NULL);
+        assert(!failed);
+    }
+    pthread_mutex_unlock(&slow_lock);
+    if (last) pthread_join(slow_thread, NULL);
 }
 
 /* Returns whether the process has exited; blocks if `wait`. Kills the other processes before reaping, while the group's
@@ -448,23 +533,14 @@ bool process_kill(struct process *p) {
 
 /* Returns the fields of a /proc stat file from the state on, or NULL if the process or thread is gone. */
 static const char *read_proc_stat(int folder, char *line, size_t line_size) {
-    int file = openat(folder, "stat", O_RDONLY | O_CLOEXEC);
-    if (file < 0) return NULL;
-    ssize_t size = read(file, line, line_size - 1);
-    close(file);
-    line[size > 0 ? size : 0] = 0;
+    read_file_at(folder, "stat", line, line_size);
     const char *name_end = strrchr(line, ')');
     return name_end && name_end[1] ? name_end + 2 : NULL;
 }
 
-struct thread_walk {
-    folder_visitor *visit;
-    void *ctx;
-};
-
 static void visit_threads(void *ctx, int folder, pid_t id) {
     const struct thread_walk *w = ctx;
-    visit_numbered_folders(openat(folder, "task", O_RDONLY | O_DIRECTORY | O_CLOEXEC), 1, w->visit, w->ctx);
+    visit_tasks(folder, w->visit, w->ctx);
 }
 
 void process_each_thread(const struct process *p, folder_visitor *visit, void *ctx) {
@@ -476,6 +552,13 @@ static void note_if_running(void *running, int folder, pid_t id) {
     char line[512];
     const char *state = read_proc_stat(folder, line, sizeof line);
     *(bool *)running |= state && !strchr("TtDZX", *state);
+}
+
+static void slow_set_paused(struct process *p, bool paused) {
+    pthread_mutex_lock(&slow_lock);
+    p->paused = paused;
+    signal_all(p, paused ? SIGSTOP : SIGCONT);
+    pthread_mutex_unlock(&slow_lock);
 }
 
 bool process_pause(struct process *p) {
@@ -519,21 +602,23 @@ uint64_t process_cpu_ns(const struct process *p) {
     return cpu_ns > p->ended_cpu_ns ? cpu_ns : p->ended_cpu_ns;
 }
 
-uint64_t read_auxv(int folder, uint64_t type) {
+uint64_t read_auxv(int folder, const char *name, uint64_t type) {
     Elf64_auxv_t entries[64];
-    int file = openat(folder, "auxv", O_RDONLY | O_CLOEXEC);
-    if (file < 0) return 0;
-    ssize_t size = read(file, entries, sizeof entries);
-    close(file);
-    for (ssize_t i = 0; i < size / (ssize_t)sizeof *entries; i++)
+    size_t count = read_file_at(folder, name, (char *)entries, sizeof entries) / sizeof *entries;
+    for (size_t i = 0; i < count; i++)
         if (entries[i].a_type == type) return entries[i].a_un.a_val;
     return 0;
 }
 
 uint64_t process_auxv(pid_t pid, uint64_t type) {
-    int folder = open_process_folder(pid);
-    if (folder < 0) return 0;
-    uint64_t value = read_auxv(folder, type);
-    close(folder);
-    return value;
+    char path[32];
+    snprintf(path, sizeof path, "/proc/%d/auxv", pid);
+    return read_auxv(AT_FDCWD, path, type);
+}
+
+uint64_t process_slow_stops(const struct process *p) {
+    pthread_mutex_lock(&slow_lock);
+    uint64_t stops = p->slow_stops;
+    pthread_mutex_unlock(&slow_lock);
+    return stops;
 }

@@ -15,7 +15,7 @@
  */
 #pragma once
 
-#include <sys/types.h>
+#include <limits.h>
 
 #include "nemesis/disk.h"
 #include "nemesis/process/confinement.h"
@@ -99,6 +99,13 @@ void process_export_filter(void *filter, struct sock_fprog *out);
 
 /* Returns an entry of the auxiliary vector of a process, such as AT_SYSINFO_EHDR, or 0. */
 uint64_t process_auxv(pid_t pid, uint64_t type);
+/* These two read a small file, such as one of /proc, or a link. They end the text with a NUL, so it is empty if they
+ * fail. The first returns its size. */
+size_t read_file_at(int folder, const char *name, char *out, size_t size);
+bool read_link_at(int folder, const char *name, char out[PATH_MAX]);
+/* These pass data and one or two descriptors over a Unix socket. If a message lacks them, the receiver gets -1. */
+int descriptors_send(int socket, struct bytes data, const int *fds, size_t count);
+ssize_t descriptors_receive(int socket, void *data, size_t size, int *fds, size_t count);
 
 /* Each returns NULL if its feature works on this machine, and otherwise one line with the reason and the remedy. */
 const char *process_clock_unavailable(void);

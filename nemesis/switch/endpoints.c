@@ -11,8 +11,10 @@
 #include <libmnl/libmnl.h>
 #include <linux/ethtool.h>
 #include <linux/if_link.h>
+#include <linux/inet_diag.h>
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
+#include <linux/sock_diag.h>
 #include <linux/sockios.h>
 #include <linux/veth.h>
 #include <net/if.h>
@@ -23,6 +25,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/members.h"
 #include "nemesis/switch/switch.h"
 
 #define ADDRESS_BASE UINT32_C(0x0a4d0001) /* 10.77.0.1 */
@@ -30,68 +33,62 @@
 #define ENDPOINT_INTERFACE "eth0"
 #define BRIDGE_INTERFACE "bridge0"
 #define REQUEST_BYTES 1024
+#define ANSWER_BYTES 32768
 #define INTERFACE_STATE_UP 6 /* IF_OPER_UP; <linux/if.h> conflicts with <net/if.h> */
 #define INTERFACE_UP_WAIT_NS (60 * NS_PER_S)
 
-/* A netlink socket. It acts on the network namespace of the thread that opened it. */
-struct netlink {
-    struct mnl_socket *socket;
-    uint32_t sequence;
-    char request[REQUEST_BYTES];
+struct request {
+    _Alignas(struct nlmsghdr) char room[REQUEST_BYTES];
 };
 
-static int netlink_open(struct netlink *l, struct error *e) {
-    l->sequence = 0;
-    l->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
-    if (l->socket && mnl_socket_bind(l->socket, 0, MNL_SOCKET_AUTOPID) == 0) return 0;
-    error_set(e, "network: netlink: %s", strerror(errno));
-    if (l->socket) mnl_socket_close(l->socket);
-    return -1;
+/* Sends a request in the thread's network namespace, and passes each answer to `parse`, which may be NULL. Returns 0,
+ * or -1 with errno set. */
+static int ask(int protocol, const struct nlmsghdr *header, mnl_cb_t parse, void *ctx) {
+    _Alignas(struct nlmsghdr) char answer[ANSWER_BYTES];
+    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol);
+    if (fd < 0) return -1;
+    int state = send(fd, header, header->nlmsg_len, 0) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
+    while (state == MNL_CB_OK) {
+        ssize_t size = recv(fd, answer, sizeof answer, 0);
+        state = size < 0 ? MNL_CB_ERROR : mnl_cb_run(answer, (size_t)size, 0, 0, parse, ctx);
+    }
+    close(fd);
+    return state == MNL_CB_STOP ? 0 : -1;
 }
 
-static struct nlmsghdr *begin_request(struct netlink *l, uint16_t type, uint16_t flags) {
-    struct nlmsghdr *header = mnl_nlmsg_put_header(l->request);
+/* `what` and `about` go into the error message. */
+static int configure(const struct nlmsghdr *header, const char *what, const char *about, struct error *e) {
+    return ask(NETLINK_ROUTE, header, NULL, NULL) ? error_set(e, "network: %s %s: %s", what, about, strerror(errno))
+                                                  : 0;
+}
+
+/* Starts a netlink request with its fixed part. The caller adds the attributes. */
+static struct nlmsghdr *begin_request(struct request *r, uint16_t type, uint16_t flags, const void *fixed,
+                                      size_t size) {
+    struct nlmsghdr *header = mnl_nlmsg_put_header(r->room);
     header->nlmsg_type = type;
     header->nlmsg_flags = (uint16_t)(NLM_F_REQUEST | NLM_F_ACK | flags);
-    header->nlmsg_seq = ++l->sequence;
+    memcpy(mnl_nlmsg_put_extra_header(header, size), fixed, size);
     return header;
 }
 
-/* Sends a request and passes the answer to `parse`, which may be NULL. Returns 0, or -1 with errno set. */
-static int round_trip(struct netlink *l, struct nlmsghdr *header, mnl_cb_t parse, void *ctx) {
-    char answer[REQUEST_BYTES * 8];
-    ssize_t got = mnl_socket_sendto(l->socket, header, header->nlmsg_len);
-    if (got >= 0) got = mnl_socket_recvfrom(l->socket, answer, sizeof answer);
-    if (got < 0) return -1;
-    return mnl_cb_run(answer, (size_t)got, l->sequence, mnl_socket_get_portid(l->socket), parse, ctx) < 0 ? -1 : 0;
-}
-
-/* Sends the request and waits for its acknowledgement. `what` and `about` go into the error message. */
-static int netlink_request(struct netlink *l, struct nlmsghdr *header, const char *what, const char *about,
-                           struct error *e) {
-    return round_trip(l, header, NULL, NULL) ? error_set(e, "network: %s %s: %s", what, about, strerror(errno)) : 0;
-}
-
-static struct ifinfomsg *begin_interface_request(struct netlink *l, uint16_t flags, struct nlmsghdr **header) {
-    *header = begin_request(l, RTM_NEWLINK, flags);
-    struct ifinfomsg *i = mnl_nlmsg_put_extra_header(*header, sizeof *i);
-    i->ifi_family = AF_UNSPEC;
-    return i;
-}
-
-static int bring_interface_up(struct netlink *l, const char *name, uint32_t bridge, struct error *e) {
-    struct nlmsghdr *header;
-    struct ifinfomsg *i = begin_interface_request(l, 0, &header);
-    i->ifi_change = i->ifi_flags = IFF_UP;
+static struct nlmsghdr *begin_interface_request(struct request *r, uint16_t type, uint16_t flags, const char *name,
+                                                unsigned set_flags) {
+    struct ifinfomsg fixed = {.ifi_flags = set_flags, .ifi_change = set_flags};
+    struct nlmsghdr *header = begin_request(r, type, flags, &fixed, sizeof fixed);
     mnl_attr_put_strz(header, IFLA_IFNAME, name);
-    if (bridge) mnl_attr_put_u32(header, IFLA_MASTER, bridge);
-    return netlink_request(l, header, "enabling", name, e);
+    return header;
 }
 
-static int add_veth(struct netlink *l, const struct network *n, uint32_t endpoint, struct error *e) {
-    struct nlmsghdr *header;
-    begin_interface_request(l, NLM_F_CREATE | NLM_F_EXCL, &header);
-    mnl_attr_put_strz(header, IFLA_IFNAME, ENDPOINT_INTERFACE);
+static int bring_interface_up(const char *name, uint32_t bridge, struct error *e) {
+    struct nlmsghdr *header = begin_interface_request(&(struct request){0}, RTM_NEWLINK, 0, name, IFF_UP);
+    if (bridge) mnl_attr_put_u32(header, IFLA_MASTER, bridge);
+    return configure(header, "enabling", name, e);
+}
+
+static int add_veth(const struct network *n, uint32_t endpoint, struct error *e) {
+    struct nlmsghdr *header =
+        begin_interface_request(&(struct request){0}, RTM_NEWLINK, NLM_F_CREATE, ENDPOINT_INTERFACE, 0);
     mnl_attr_put(header, IFLA_ADDRESS, sizeof n->mac[endpoint], n->mac[endpoint]);
     struct nlattr *info = mnl_attr_nest_start(header, IFLA_LINKINFO);
     mnl_attr_put_strz(header, IFLA_INFO_KIND, "veth");
@@ -103,49 +100,40 @@ static int add_veth(struct netlink *l, const struct network *n, uint32_t endpoin
     mnl_attr_nest_end(header, peer);
     mnl_attr_nest_end(header, data);
     mnl_attr_nest_end(header, info);
-    return netlink_request(l, header, "creating the veth pair of", n->interface[endpoint], e);
+    return configure(header, "creating the veth pair of", n->interface[endpoint], e);
 }
 
-static int add_bridge(struct netlink *l, struct error *e) {
-    struct nlmsghdr *header;
-    begin_interface_request(l, NLM_F_CREATE | NLM_F_EXCL, &header);
-    mnl_attr_put_strz(header, IFLA_IFNAME, BRIDGE_INTERFACE);
+static int add_bridge(struct error *e) {
+    struct nlmsghdr *header =
+        begin_interface_request(&(struct request){0}, RTM_NEWLINK, NLM_F_CREATE, BRIDGE_INTERFACE, 0);
     struct nlattr *info = mnl_attr_nest_start(header, IFLA_LINKINFO);
     mnl_attr_put_strz(header, IFLA_INFO_KIND, "bridge");
     struct nlattr *data = mnl_attr_nest_start(header, IFLA_INFO_DATA);
     mnl_attr_put_u8(header, IFLA_BR_MCAST_SNOOPING, 0); /* otherwise the bridge would send multicast queries */
     mnl_attr_nest_end(header, data);
     mnl_attr_nest_end(header, info);
-    if (netlink_request(l, header, "creating the bridge", BRIDGE_INTERFACE, e)) return -1;
-    return bring_interface_up(l, BRIDGE_INTERFACE, 0, e);
+    if (configure(header, "creating the bridge", BRIDGE_INTERFACE, e)) return -1;
+    return bring_interface_up(BRIDGE_INTERFACE, 0, e);
 }
 
 static uint32_t address_of(uint32_t endpoint) {
     return htonl(ADDRESS_BASE + endpoint);
 }
 
-static int add_address(struct netlink *l, const struct network *n, uint32_t endpoint, uint32_t interface,
-                       struct error *e) {
-    struct nlmsghdr *header = begin_request(l, RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL);
-    struct ifaddrmsg *a = mnl_nlmsg_put_extra_header(header, sizeof *a);
-    a->ifa_family = AF_INET;
-    a->ifa_prefixlen = ADDRESS_PREFIX;
-    a->ifa_index = interface;
+static int add_address(const struct network *n, uint32_t endpoint, uint32_t interface, struct error *e) {
+    struct ifaddrmsg fixed = {.ifa_family = AF_INET, .ifa_prefixlen = ADDRESS_PREFIX, .ifa_index = interface};
+    struct nlmsghdr *header = begin_request(&(struct request){0}, RTM_NEWADDR, NLM_F_CREATE, &fixed, sizeof fixed);
     mnl_attr_put_u32(header, IFA_LOCAL, address_of(endpoint));
     mnl_attr_put_u32(header, IFA_ADDRESS, address_of(endpoint));
-    return netlink_request(l, header, "assigning the address", n->address[endpoint], e);
+    return configure(header, "assigning the address", n->address[endpoint], e);
 }
 
-static int add_neighbour(struct netlink *l, const struct network *n, uint32_t other, uint32_t interface,
-                         struct error *e) {
-    struct nlmsghdr *header = begin_request(l, RTM_NEWNEIGH, NLM_F_CREATE | NLM_F_REPLACE);
-    struct ndmsg *neighbour = mnl_nlmsg_put_extra_header(header, sizeof *neighbour);
-    neighbour->ndm_family = AF_INET;
-    neighbour->ndm_ifindex = (int)interface;
-    neighbour->ndm_state = NUD_PERMANENT;
+static int add_neighbour(const struct network *n, uint32_t other, uint32_t interface, struct error *e) {
+    struct ndmsg fixed = {.ndm_family = AF_INET, .ndm_ifindex = (int)interface, .ndm_state = NUD_PERMANENT};
+    struct nlmsghdr *header = begin_request(&(struct request){0}, RTM_NEWNEIGH, NLM_F_CREATE, &fixed, sizeof fixed);
     mnl_attr_put_u32(header, NDA_DST, address_of(other));
     mnl_attr_put(header, NDA_LLADDR, sizeof n->mac[other], n->mac[other]);
-    return netlink_request(l, header, "adding the neighbour entry of", n->address[other], e);
+    return configure(header, "adding the neighbour entry of", n->address[other], e);
 }
 
 static int write_sysctl(const char *path, const char *value, struct error *e) {
@@ -185,30 +173,19 @@ static int on_link_message(const struct nlmsghdr *header, void *state) {
     return mnl_attr_parse(header, sizeof(struct ifinfomsg), on_attribute, state);
 }
 
-/* Reads the operational state (RFC 2863). IFF_RUNNING is no use: it is also set while the state is still unknown. */
-static int read_operational_state(struct netlink *l, const char *interface, uint8_t *state, struct error *e) {
-    struct nlmsghdr *header = begin_request(l, RTM_GETLINK, 0);
-    mnl_nlmsg_put_extra_header(header, sizeof(struct ifinfomsg));
-    mnl_attr_put_strz(header, IFLA_IFNAME, interface);
-    header->nlmsg_flags = NLM_F_REQUEST;
-    if (round_trip(l, header, on_link_message, state) == 0) return 0;
-    return error_set(e, "network: cannot read the state of %s: %s", interface, strerror(errno));
-}
-
 /* Waits until a kernel worker has activated the veth, which silently drops frames until then. The worker holds the lock
- * that our query takes, so the query cannot report the state too early. */
+ * that our query takes, so the query cannot report the state too early. This reads the operational state (RFC 2863),
+ * because IFF_RUNNING is also set while the state is still unknown. */
 static int await_interface_up(const char *interface, struct error *e) {
-    struct netlink l;
-    uint8_t state = 0;
-    uint64_t end_ns = monotonic_ns() + INTERFACE_UP_WAIT_NS;
-    if (netlink_open(&l, e)) return -1;
-    int failed;
-    while ((failed = read_operational_state(&l, interface, &state, e)) == 0 && state != INTERFACE_STATE_UP &&
-           monotonic_ns() < end_ns)
+    struct nlmsghdr *header = begin_interface_request(&(struct request){0}, RTM_GETLINK, 0, interface, 0);
+    for (uint64_t end_ns = monotonic_ns() + INTERFACE_UP_WAIT_NS; monotonic_ns() < end_ns;) {
+        uint8_t state = 0;
+        if (ask(NETLINK_ROUTE, header, on_link_message, &state))
+            return error_set(e, "network: cannot read the state of %s: %s", interface, strerror(errno));
+        if (state == INTERFACE_STATE_UP) return 0;
         nanosleep(&(struct timespec){.tv_nsec = (long)NS_PER_MS}, NULL);
-    mnl_socket_close(l.socket);
-    if (failed) return -1;
-    return state == INTERFACE_STATE_UP ? 0 : error_set(e, "network: the interface %s did not come up", interface);
+    }
+    return error_set(e, "network: the interface %s did not come up", interface);
 }
 
 static int open_current_namespace(void) {
@@ -223,22 +200,6 @@ static int enter_new_namespace(struct error *e) {
     return fd >= 0 ? fd : error_set(e, "network: /proc/thread-self/ns/net: %s", strerror(errno));
 }
 
-static int make_fabric(struct network *n, struct error *e) {
-    n->fabric = enter_new_namespace(e);
-    return n->fabric < 0 ? -1 : disable_ipv6(e);
-}
-
-static int configure_endpoint(struct netlink *l, struct network *n, uint32_t endpoint, struct error *e) {
-    if (add_veth(l, n, endpoint, e) || disable_offloads(ENDPOINT_INTERFACE, e) || bring_interface_up(l, "lo", 0, e) ||
-        bring_interface_up(l, ENDPOINT_INTERFACE, 0, e))
-        return -1;
-    uint32_t interface = if_nametoindex(ENDPOINT_INTERFACE);
-    if (add_address(l, n, endpoint, interface, e)) return -1;
-    for (uint32_t other = 0; other < n->endpoints; other++)
-        if (other != endpoint && add_neighbour(l, n, other, interface, e)) return -1;
-    return 0;
-}
-
 /* Keeps ::1. Lifts two limits in real time that would reach UDP sockets in simulated time: on ICMP errors, and on the
  * wait for fragments. */
 static int set_endpoint_sysctls(struct error *e) {
@@ -248,33 +209,32 @@ static int set_endpoint_sysctls(struct error *e) {
 }
 
 static int make_endpoint(struct network *n, uint32_t endpoint, struct error *e) {
-    struct netlink l;
     n->endpoint[endpoint] = enter_new_namespace(e);
-    if (n->endpoint[endpoint] < 0 || set_endpoint_sysctls(e) || netlink_open(&l, e)) return -1;
-    int failed = configure_endpoint(&l, n, endpoint, e);
-    mnl_socket_close(l.socket);
-    return failed;
+    if (n->endpoint[endpoint] < 0 || set_endpoint_sysctls(e) || add_veth(n, endpoint, e) ||
+        disable_offloads(ENDPOINT_INTERFACE, e) || bring_interface_up("lo", 0, e) ||
+        bring_interface_up(ENDPOINT_INTERFACE, 0, e))
+        return -1;
+    uint32_t interface = if_nametoindex(ENDPOINT_INTERFACE);
+    if (add_address(n, endpoint, interface, e)) return -1;
+    for (uint32_t other = 0; other < n->endpoints; other++)
+        if (other != endpoint && add_neighbour(n, other, interface, e)) return -1;
+    return 0;
 }
 
-static int configure_fabric_ports(struct network *n, bool bridge, struct error *e) {
-    struct netlink l;
-    if (network_enter(n->fabric, e) || netlink_open(&l, e)) return -1;
-    int failed = bridge ? add_bridge(&l, e) : 0;
+static int connect_endpoints(struct network *n, bool bridge, struct error *e) {
+    uint32_t here = first_nodes(n->endpoints) & ~n->remote;
+    n->fabric = enter_new_namespace(e);
+    if (n->fabric < 0 || disable_ipv6(e)) return -1;
+    EACH_PLACE(i, here)
+        if (make_endpoint(n, i, e)) return -1;
+    if (network_enter(n->fabric, e) || (bridge && add_bridge(e))) return -1;
     uint32_t master = bridge ? if_nametoindex(BRIDGE_INTERFACE) : 0;
-    for (uint32_t i = 0; i < n->endpoints && failed == 0; i++)
-        if (n->endpoint[i] >= 0)
-            failed = disable_offloads(n->interface[i], e) ? -1 : bring_interface_up(&l, n->interface[i], master, e);
-    mnl_socket_close(l.socket);
-    return failed;
-}
-
-static int await_all_interfaces(const struct network *n, struct error *e) {
-    for (uint32_t i = 0; i < n->endpoints; i++) {
-        if (n->endpoint[i] < 0) continue;
+    EACH_PLACE(i, here)
+        if (disable_offloads(n->interface[i], e) || bring_interface_up(n->interface[i], master, e)) return -1;
+    EACH_PLACE(i, here)
         if (network_enter(n->fabric, e) || await_interface_up(n->interface[i], e) || network_enter(n->endpoint[i], e) ||
             await_interface_up(ENDPOINT_INTERFACE, e))
             return -1;
-    }
     return 0;
 }
 
@@ -294,10 +254,7 @@ int network_make(struct network *n, const struct network_options *o, struct erro
     n->remote = o->remote;
     int original = open_current_namespace();
     if (original < 0) return error_set(e, "network: /proc/thread-self/ns/net: %s", strerror(errno));
-    int failed = make_fabric(n, e);
-    for (uint32_t i = 0; i < n->endpoints && failed == 0; i++)
-        if (!(n->remote >> i & 1)) failed = make_endpoint(n, i, e);
-    if (failed == 0) failed = configure_fabric_ports(n, o->bridge, e) || await_all_interfaces(n, e) ? -1 : 0;
+    int failed = connect_endpoints(n, o->bridge, e);
     if (network_enter(original, failed ? NULL : e)) failed = -1;
     close(original);
     if (failed) network_free(n);
@@ -353,4 +310,30 @@ struct confinement *network_confine(const struct network *n, uint32_t nodes, uin
     struct confinement *c = confinement_new(&o, e);
     buffer_free(&hosts);
     return c;
+}
+
+static int ask_about_sockets(uint16_t type, uint16_t flags, struct inet_diag_req_v2 about, mnl_cb_t parse) {
+    about.sdiag_protocol = IPPROTO_TCP;
+    about.idiag_states = UINT32_MAX;
+    return ask(NETLINK_SOCK_DIAG, begin_request(&(struct request){0}, type, flags, &about, sizeof about), parse, NULL);
+}
+
+/* Older versions of Linux cannot destroy a socket in TIME_WAIT, but that sends nothing by itself. */
+static int destroy_socket(const struct nlmsghdr *header, void *unused) {
+    const struct inet_diag_msg *found = mnl_nlmsg_get_payload(header);
+    struct inet_diag_req_v2 about = {.sdiag_family = found->idiag_family, .id = found->id};
+    bool is_gone = ask_about_sockets(SOCK_DESTROY, 0, about, NULL) == 0 || errno == ENOENT || errno == ESTALE;
+    return is_gone || !found->idiag_wqueue ? MNL_CB_OK : MNL_CB_ERROR;
+}
+
+bool network_forget_connections(const struct network *n, uint32_t endpoint) {
+    int home = open_current_namespace();
+    if (home < 0) return false;
+    int failed = network_enter(n->endpoint[endpoint], NULL);
+    for (int i = 0; i < 2 && !failed; i++)
+        failed = ask_about_sockets(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, (struct inet_diag_req_v2){i ? AF_INET6 : AF_INET},
+                                   destroy_socket);
+    failed |= network_enter(home, NULL);
+    close(home);
+    return !failed;
 }

@@ -16,19 +16,13 @@ struct port_reader { /* the context of on_frame */
     uint8_t from;
 };
 
-static uint64_t read_mac(const uint8_t *at) {
-    uint64_t mac = 0;
-    for (int i = 0; i < 6; i++) mac = mac << 8 | at[i];
-    return mac;
-}
-
 /* Returns the endpoint to which a frame from this port goes, or ENDPOINTS_MAX if there is none. */
 static uint8_t find_destination(const struct net_switch *s, uint8_t from, const uint8_t *frame, size_t size) {
-    if (size < 34 || frame[12] != 0x08 || frame[13] != 0x00 || read_mac(frame + 6) != s->ports[from].mac)
+    const struct switch_port *ports = s->options.ports;
+    if (size < 34 || frame[12] != 0x08 || frame[13] != 0x00 || memcmp(frame + 6, ports[from].mac, 6) != 0)
         return ENDPOINTS_MAX;
-    uint64_t mac = read_mac(frame);
     for (uint8_t to = 0; to < s->options.endpoints; to++)
-        if (s->ports[to].mac == mac) return to == from ? ENDPOINTS_MAX : to;
+        if (memcmp(frame, ports[to].mac, 6) == 0) return to == from ? ENDPOINTS_MAX : to;
     return ENDPOINTS_MAX;
 }
 
@@ -47,17 +41,12 @@ static void enqueue_frame(struct net_switch *s, uint8_t from, uint8_t to, struct
 /* Sends one copy of a frame at once if it has no delay and its lane is empty, and otherwise queues it. */
 static void send_or_queue(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t arrival_ns,
                           uint64_t delay_ns, struct link_queue *lane) {
+    struct frame_fate fate = {.copies = 1, .delay_ns = {delay_ns}};
     if (delay_ns) s->links[from][to].counters.delayed++;
-    if (delay_ns == 0 && (!lane || lane->last_arrival_ns <= s->released_ns)) {
+    if (delay_ns == 0 && (!lane || lane->last_arrival_ns <= s->released_ns))
         inject_frame(s, to, frame, (struct send_info){.from = from, .due_ns = arrival_ns});
-        return;
-    }
-    uint64_t due_ns = arrival_ns + delay_ns;
-    if (lane) {
-        if (due_ns < lane->last_arrival_ns) due_ns = lane->last_arrival_ns;
-        lane->last_arrival_ns = due_ns;
-    }
-    enqueue_frame(s, from, to, frame, due_ns);
+    else
+        enqueue_frame(s, from, to, frame, lane ? link_queue_order(lane, arrival_ns, &fate) : arrival_ns + delay_ns);
 }
 
 /* Returns a changed copy of the frame if `fate` asks for one. Clears the flags in `fate` that could not be applied. */
@@ -121,7 +110,7 @@ void forward_from_port(struct net_switch *s, uint8_t from, int frames_max) {
     struct port_reader in = {s, from};
     pcap_t *handle = s->ports[from].handle;
     if (!handle || pcap_dispatch(handle, frames_max, on_frame, (u_char *)(void *)&in) >= 0) return;
-    log_event(s, "port_lost", "{s:i, s:s}", "endpoint", (int)from, "why", pcap_geterr(handle));
+    log_event(s, "port_lost", json_pack("{s:i, s:s}", "endpoint", (int)from, "why", pcap_geterr(handle)));
     port_close(s, from);
 }
 

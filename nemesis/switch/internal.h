@@ -19,6 +19,8 @@
 #include <stdio.h>
 #include <sys/epoll.h>
 
+#include "base/json.h"
+
 #define FRAME_BYTES_MAX 2048u           /* also the slot size of a port's ring, so keep it small */
 #define RULES_MAX 64u                   /* a set of rules is a 64-bit mask */
 #define QUEUED_BYTES_MAX (256ull << 20) /* further frames are dropped, which is reported as a late window */
@@ -68,8 +70,6 @@ struct frame_batch { /* frames for one port, in order */
 };
 
 struct port {
-    char interface[16];
-    uint64_t mac;   /* the six bytes as a big-endian number */
     pcap_t *handle; /* NULL if the port is closed */
     uint64_t dropped_seen;
     pcap_dumper_t *capture;
@@ -126,7 +126,6 @@ struct net_switch {
 
     uint64_t capture_flushed_ns;
     int64_t capture_offset_ns;
-    bool capture_failed;
 };
 
 static inline bool is_remote(const struct net_switch *s, uint32_t endpoint) {
@@ -153,16 +152,14 @@ void forward_pending_frames(struct net_switch *s);
 void forward_free(struct net_switch *s);
 
 /* link_rules.c */
-void rules_refresh_link(struct net_switch *s, uint8_t from, uint8_t to);
 /* Returns the mask of rules that apply to the frame. Adds the matching filter rules to *c; the first one sets *lane. */
 uint64_t rules_match(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, struct link_condition *c,
                      struct link_queue **lane);
 /* Counts what happened to a frame as evidence for the rules in the mask `slots`. */
 void rules_count_evidence(struct net_switch *s, uint64_t slots, const struct frame_fate *fate, bool late);
 void rules_free(struct net_switch *s);
-int log_open(struct net_switch *s, struct error *e);
-/* Writes an event to the switch's log. `format` and the arguments describe a JSON object, as for json_pack. */
-void log_event(struct net_switch *s, const char *event, const char *format, ...);
+/* Writes a line with the time, the event and the members of `more` to the switch's log. Takes over `more`. */
+void log_event(struct net_switch *s, const char *event, json_t *more);
 
 #define ETHERNET_HEADER_BYTES 14u
 

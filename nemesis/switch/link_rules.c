@@ -4,14 +4,10 @@
  */
 #include "nemesis/switch/internal.h"
 
-#include <jansson.h>
-
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/json.h"
-
-void rules_refresh_link(struct net_switch *s, uint8_t from, uint8_t to) {
+static void refresh_link(struct net_switch *s, uint8_t from, uint8_t to) {
     struct link *l = &s->links[from][to];
     l->condition = (struct link_condition){.jitter_ns = l->jitter_ns, .rate_bytes_per_s = l->bandwidth};
     l->plain = l->filtered = 0;
@@ -29,7 +25,7 @@ void rules_refresh_link(struct net_switch *s, uint8_t from, uint8_t to) {
 
 static void refresh_all_links(struct net_switch *s) {
     for (uint8_t from = 0; from < s->options.endpoints; from++)
-        for (uint8_t to = 0; to < s->options.endpoints; to++) rules_refresh_link(s, from, to);
+        for (uint8_t to = 0; to < s->options.endpoints; to++) refresh_link(s, from, to);
 }
 
 uint64_t rules_match(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, struct link_condition *c,
@@ -56,33 +52,14 @@ void rules_count_evidence(struct net_switch *s, uint64_t slots, const struct fra
     }
 }
 
-int log_open(struct net_switch *s, struct error *e) {
-    const char *path = s->options.log_path;
-    if (!path) return 0;
-    s->log = fopen(path, "we");
-    return s->log ? 0 : error_set(e, "%s: %s; the log of the switch needs a writable folder", path, strerror(errno));
-}
-
-/* Logs one JSON line with the time, the event and the members of `more`. Takes ownership of `more`. */
-static void log_line(struct net_switch *s, const char *event, json_t *more) {
+void log_event(struct net_switch *s, const char *event, json_t *more) {
     json_t *line =
         json_pack("{s:I, s:s}", "t_ns", (json_int_t)(switch_read_clock(s) - s->options.start_ns), "event", event);
-    json_object_update(line, more);
-    char *text = shorten_json_numbers(json_dumps(line, JSON_COMPACT));
-    if (text) fprintf(s->log, "%s\n", text);
-    if (fflush(s->log) && !s->write_error) s->write_error = errno;
+    json_object_update_new(line, more);
+    char *text = s->log ? shorten_json_numbers(json_dumps(line, JSON_COMPACT)) : NULL;
+    if (text && (fprintf(s->log, "%s\n", text) < 0 || fflush(s->log)) && !s->write_error) s->write_error = errno;
     free(text);
     json_decref(line);
-    json_decref(more);
-}
-
-void log_event(struct net_switch *s, const char *event, const char *format, ...) {
-    if (!s->log) return;
-    va_list args;
-    va_start(args, format);
-    json_t *more = json_vpack_ex(NULL, 0, format, args);
-    va_end(args);
-    log_line(s, event, more);
 }
 
 #define JSON_SWITCH(value) json_boolean(value)
@@ -153,7 +130,7 @@ uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MA
     uint32_t id = added.id = ++s->rules_added;
     s->rules[slot] = added;
     refresh_all_links(s);
-    if (s->log) log_line(s, "rule_add", rule_json(&added));
+    log_event(s, "rule_add", rule_json(&added));
     switch_unlock(s);
     return id;
 }
@@ -166,12 +143,10 @@ struct fault_evidence switch_rule_remove(struct net_switch *s, uint32_t rule) {
         if (r->id != rule) continue;
         forward_pending_frames(s);
         evidence = r->evidence;
-        if (s->log) {
-            json_t *line = rule_json(r);
-            json_object_set_new(line, "offered", json_integer((json_int_t)evidence.offered));
-            json_object_set_new(line, "affected", json_integer((json_int_t)evidence.affected));
-            log_line(s, "rule_remove", line);
-        }
+        json_t *line = rule_json(r);
+        json_object_set_new(line, "offered", json_integer((json_int_t)evidence.offered));
+        json_object_set_new(line, "affected", json_integer((json_int_t)evidence.affected));
+        log_event(s, "rule_remove", line);
         rule_clear(r);
         refresh_all_links(s);
     }
@@ -182,4 +157,15 @@ struct fault_evidence switch_rule_remove(struct net_switch *s, uint32_t rule) {
 void rules_free(struct net_switch *s) {
     for (uint32_t slot = 0; slot < RULES_MAX; slot++) rule_clear(&s->rules[slot]);
     if (s->log) fclose(s->log);
+}
+
+void switch_link(struct net_switch *s, uint8_t from, uint8_t to, uint64_t latency_ns, uint64_t jitter_ns,
+                 uint64_t bytes_per_s) {
+    assert(from < s->options.endpoints && to < s->options.endpoints);
+    switch_lock(s);
+    s->links[from][to].base_ns = latency_ns;
+    s->links[from][to].jitter_ns = jitter_ns;
+    s->links[from][to].bandwidth = bytes_per_s;
+    refresh_link(s, from, to);
+    switch_unlock(s);
 }

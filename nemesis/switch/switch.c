@@ -61,14 +61,7 @@ static void set_high_priority(void) {
     if (!set_ordinary_policy(NICE_VALUE)) (void)!set_ordinary_policy(0);
 }
 
-static void wait_init_priority(struct net_switch *s) {
-    cpu_set_t usable;
-    s->processors = sched_getaffinity(0, sizeof usable, &usable) == 0 ? (uint32_t)CPU_COUNT(&usable) : 1;
-    atomic_store(&s->realtime, set_realtime_policy());
-    set_high_priority();
-}
-
-static void wait_adapt_priority(struct net_switch *s) { /* adapts the priority to the traffic; needs the lock */
+static void adapt_priority(struct net_switch *s) { /* adapts the priority to the traffic; needs the lock */
     if (s->queue.count) s->last_delayed_ns = s->now_ns;
     bool wants_realtime = s->last_delayed_ns && s->now_ns - s->last_delayed_ns < REALTIME_HOLD_NS;
     if (wants_realtime == s->wants_realtime) return;
@@ -88,27 +81,20 @@ static bool any_processor_idle(const struct net_switch *s) {
     return sscanf(text, "%*s %*s %*s %u", &runnable) == 1 && runnable <= s->processors;
 }
 
-static int sleep_until_events(struct net_switch *s, struct epoll_event *events, int max) {
-    int count = epoll_wait(s->epoll, events, max, -1);
-    uint64_t now_ns = monotonic_ns();
-    if (now_ns - s->spin_start_ns >= SPIN_PERIOD_NS) {
+/* Waits for events and returns their number. Call it without the lock. last_frame_ns is when the last frame arrived. */
+static size_t wait_events(struct net_switch *s, uint64_t last_frame_ns, struct epoll_event events[EVENTS_MAX]) {
+    bool spin = s->has_idle_processor && !s->wants_realtime; /* a real-time thread cannot yield to ordinary ones */
+    uint64_t now_ns;
+    while (spin && (now_ns = monotonic_ns()) - last_frame_ns < SPIN_NS && now_ns - s->spin_start_ns < SPIN_PERIOD_NS) {
+        sched_yield();
+        int count = epoll_wait(s->epoll, events, EVENTS_MAX, 0);
+        if (count > 0) return (size_t)count;
+    }
+    int count = epoll_wait(s->epoll, events, EVENTS_MAX, -1);
+    if ((now_ns = monotonic_ns()) - s->spin_start_ns >= SPIN_PERIOD_NS) {
         s->spin_start_ns = now_ns;
         s->has_idle_processor = any_processor_idle(s);
     }
-    return count;
-}
-
-/* Waits for events and returns their number. Call it without the lock. last_frame_ns is when the last frame arrived. */
-static size_t wait_events(struct net_switch *s, uint64_t last_frame_ns, struct epoll_event *events, size_t max) {
-    int count = 0;
-    bool spin = s->has_idle_processor && !s->wants_realtime; /* a real-time thread cannot yield to ordinary ones */
-    uint64_t now_ns = spin ? monotonic_ns() : 0;
-    while (spin && count == 0 && now_ns - last_frame_ns < SPIN_NS && now_ns - s->spin_start_ns < SPIN_PERIOD_NS) {
-        sched_yield();
-        count = epoll_wait(s->epoll, events, (int)max, 0);
-        now_ns = monotonic_ns();
-    }
-    if (count == 0) count = sleep_until_events(s, events, (int)max);
     return count > 0 ? (size_t)count : 0;
 }
 
@@ -129,8 +115,7 @@ void switch_lock(struct net_switch *s) {
 }
 
 void switch_unlock(struct net_switch *s) {
-    uint64_t one = 1;
-    if (s->window_open || s->queue.count) (void)!write(s->wake, &one, sizeof one);
+    if (s->window_open || s->queue.count) eventfd_write(s->wake, 1);
     atomic_fetch_sub(&s->waiting, 1);
     pthread_cond_signal(&s->owner_done);
     pthread_mutex_unlock(&s->lock);
@@ -182,21 +167,14 @@ static pcap_t *open_pcap_handle(const char *interface, struct error *e) {
 }
 
 static int port_open(struct net_switch *s, uint8_t endpoint, struct error *e) {
-    struct port *port = &s->ports[endpoint];
-    pcap_t *handle = open_pcap_handle(port->interface, e);
+    pcap_t *handle = s->ports[endpoint].handle = open_pcap_handle(s->options.ports[endpoint].interface, e);
     if (!handle) return -1;
     int fd = pcap_get_selectable_fd(handle), yes = 1;
     (void)fcntl(fd, F_SETFD, FD_CLOEXEC); /* the nodes, started later, must not see each other's frames */
     /* libpcap filters the direction in user space; this saves the kernel from copying the switch's own frames. */
     (void)setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &yes, sizeof yes);
     (void)setsockopt(fd, SOL_PACKET, PACKET_QDISC_BYPASS, &yes, sizeof yes); /* a veth needs no queueing discipline */
-    if (add_to_epoll(s, fd, endpoint, e)) {
-        pcap_close(handle);
-        return -1;
-    }
-    port->handle = handle;
-    port->dropped_seen = 0;
-    return 0;
+    return add_to_epoll(s, fd, endpoint, e);
 }
 
 static void update_window_and_captures(struct net_switch *s) {
@@ -224,9 +202,12 @@ static void *run_switch_thread(void *argument) {
     struct net_switch *s = argument;
     struct epoll_event events[EVENTS_MAX];
     uint64_t last_frame_ns = 0;
-    wait_init_priority(s);
+    cpu_set_t usable;
+    s->processors = sched_getaffinity(0, sizeof usable, &usable) == 0 ? (uint32_t)CPU_COUNT(&usable) : 1;
+    s->realtime = set_realtime_policy(); /* only tries whether it is allowed */
+    set_high_priority();
     while (!atomic_load(&s->stopping)) {
-        size_t count = wait_events(s, last_frame_ns, events, EVENTS_MAX);
+        size_t count = wait_events(s, last_frame_ns, events);
         pthread_mutex_lock(&s->lock);
         while (atomic_load(&s->waiting)) pthread_cond_wait(&s->owner_done, &s->lock);
         read_clocks(s);
@@ -236,7 +217,7 @@ static void *run_switch_thread(void *argument) {
         forward_due_frames(s);
         inject_flush(s);
         update_window_and_captures(s);
-        wait_adapt_priority(s);
+        adapt_priority(s);
         forward_set_timer(s);
         last_frame_ns = s->last_frame_ns;
         pthread_mutex_unlock(&s->lock);
@@ -254,24 +235,18 @@ static void free_switch_state(struct net_switch *s) {
     if (s->wake >= 0) close(s->wake);
     if (s->epoll >= 0) close(s->epoll);
     if (s->loadavg_fd >= 0) close(s->loadavg_fd);
-    pthread_mutex_destroy(&s->lock);
-    pthread_cond_destroy(&s->owner_done);
     free(s);
 }
 
-static int open_ports_and_files(struct net_switch *s, struct error *e) {
+static int start_switch(struct net_switch *s, struct error *e) {
+    const char *log = s->options.log_path;
     if (s->epoll < 0) return error_set(e, "the switch cannot wait for frames: %s", strerror(errno));
     if (add_to_epoll(s, s->timer, EVENT_TIMER, e) || add_to_epoll(s, s->wake, EVENT_WAKE, e)) return -1;
-    for (uint8_t i = 0; i < s->options.endpoints; i++) {
-        const struct switch_port *given = &s->options.ports[i];
-        memcpy(s->ports[i].interface, given->interface, sizeof given->interface);
-        for (int byte = 0; byte < 6; byte++) s->ports[i].mac = s->ports[i].mac << 8 | given->mac[byte];
+    for (uint8_t i = 0; i < s->options.endpoints; i++)
         if (!is_remote(s, i) && port_open(s, i, e)) return -1;
-    }
-    return log_open(s, e) || capture_open(s, e) ? -1 : 0;
-}
-
-static int start_thread(struct net_switch *s, struct error *e) {
+    if (log && !(s->log = fopen(log, "we")))
+        return error_set(e, "%s: %s; the log of the switch needs a writable folder", log, strerror(errno));
+    if (capture_open(s, e)) return -1;
     int status = thread_start(&s->thread, run_switch_thread, s);
     if (status) return error_set(e, "cannot start the thread of the switch: %s", strerror(status));
     pthread_setname_np(s->thread, "harrow-switch");
@@ -298,35 +273,17 @@ struct net_switch *switch_new(const struct switch_options *o, struct error *e) {
     s->wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     read_clocks(s);
     s->capture_flushed_ns = s->now_ns;
-    if (open_ports_and_files(s, e) == 0 && start_thread(s, e) == 0) return s;
+    if (start_switch(s, e) == 0) return s;
     free_switch_state(s);
     return NULL;
 }
 
 void switch_free(struct net_switch *s) {
     if (!s) return;
-    uint64_t one = 1;
     atomic_store(&s->stopping, true);
-    (void)!write(s->wake, &one, sizeof one);
+    eventfd_write(s->wake, 1);
     pthread_join(s->thread, NULL);
     free_switch_state(s);
-}
-
-void switch_link(struct net_switch *s, uint8_t from, uint8_t to, uint64_t latency_ns, uint64_t jitter_ns) {
-    assert(from < s->options.endpoints && to < s->options.endpoints);
-    switch_lock(s);
-    s->links[from][to].base_ns = latency_ns;
-    s->links[from][to].jitter_ns = jitter_ns;
-    rules_refresh_link(s, from, to);
-    switch_unlock(s);
-}
-
-void switch_bandwidth(struct net_switch *s, uint8_t from, uint8_t to, uint64_t bytes_per_s) {
-    assert(from < s->options.endpoints && to < s->options.endpoints);
-    switch_lock(s);
-    s->links[from][to].bandwidth = bytes_per_s;
-    rules_refresh_link(s, from, to);
-    switch_unlock(s);
 }
 
 int switch_write_error(struct net_switch *s) {

@@ -54,9 +54,9 @@ struct late_window { /* a window of SWITCH_WINDOW_NS in which frames were late o
 struct net_switch *switch_new(const struct switch_options *o, struct error *e);
 void switch_free(struct net_switch *s); /* ends the thread, closes ports and files */
 
-/* Sets the link's normal one-way latency and uniform jitter, to which faults add. */
-void switch_link(struct net_switch *s, uint8_t from, uint8_t to, uint64_t latency_ns, uint64_t jitter_ns);
-void switch_bandwidth(struct net_switch *s, uint8_t from, uint8_t to, uint64_t bytes_per_s); /* 0: no limit */
+/* Sets the link's normal one-way latency, uniform jitter and bandwidth (0: no limit), to which faults add. */
+void switch_link(struct net_switch *s, uint8_t from, uint8_t to, uint64_t latency_ns, uint64_t jitter_ns,
+                 uint64_t bytes_per_s);
 /* Adds a rule: `condition` applies to links[from] -> to, to frames that match `filter` (a tcpdump expression; NULL or
  * "": all). Rules compose as link_condition_add says. Returns an id > 0, or 0 with e set (a filter that does not
  * compile). Frames already in flight on a link that is cut now are dropped. */

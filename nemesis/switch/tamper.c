@@ -143,9 +143,8 @@ static bool read_tcp_header(struct bytes frame, struct tcphdr *tcp) {
 
 void reset_note_opening(struct net_switch *s, struct bytes frame) {
     struct tcphdr tcp;
-    bool fresh;
     if (read_tcp_header(frame, &tcp) && tcp.syn && !tcp.ack)
-        *map64_put(&s->connections, connection_hash(frame.data, &tcp), &fresh) = s->now_ns;
+        *map64_put(&s->connections, connection_hash(frame.data, &tcp), NULL) = s->now_ns;
 }
 
 bool reset_if_old(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t reset_ns) {

@@ -231,7 +231,7 @@ static void a_cut_drops_what_is_in_flight(void **state) {
     struct stage t;
     struct message m;
     stage_open(&t, &(struct switch_options){0});
-    switch_link(t.s, 0, 1, 2 * NS_PER_S, 0);
+    switch_link(t.s, 0, 1, 2 * NS_PER_S, 0, 0);
     for (uint32_t i = 0; i < 10; i++) send_to(&t, 0, 1, PORT, i);
     await_offered(&t, 0, 1, 10);
     uint32_t cut = rule(&t, 0, 1, (struct link_condition){.cut = true}, NULL);

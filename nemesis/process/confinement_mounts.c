@@ -1,15 +1,11 @@
-/*
- * The guard is process 1 of a confinement. It prepares the mounts, and then serves harrow's requests. It is cloned from
- * a multithreaded process, so it must not allocate memory or take locks.
- */
+/* Builds the tree of files that the programs of a confinement see, on the machine's root folder or on that of an image.
+ * This code runs in the guard, so it must not allocate memory or take locks. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/mount.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -20,8 +16,7 @@
 #include "nemesis/process/internal.h"
 
 #define MOUNT_LIST_BYTES_MAX (4u << 20) /* enough for about 30,000 mounts */
-#define CHANNEL_FD 0
-#define STAGE "/dev/shm" /* the guard builds mounts here, before a private folder hides them */
+#define STAGE "/dev/shm"                /* the guard builds mounts here, before a private folder hides them */
 
 #ifndef SYS_mount_setattr /* the number is the same on every architecture */
 #define SYS_mount_setattr 442
@@ -94,29 +89,34 @@ static int remount(const char *path, uint64_t set, uint64_t clear, struct setup_
     return change_mount_tree(path, set, clear, r);
 }
 
-/* Returns whether an entry of /proc belongs to the kernel. The folders of processes, and links into them, must stay
- * writable. */
-static bool is_kernel_entry(const struct dirent64 *entry) {
-    char first = entry->d_name[0];
-    return entry->d_type != DT_LNK && first != '.' && (first < '0' || first > '9');
+struct listing { /* reads a folder without opendir, which allocates memory */
+    int folder;
+    ssize_t at, size;
+    _Alignas(struct dirent64) char entries[4096];
+};
+
+/* Returns NULL at the end of the folder, or with a negative l->size after an error. */
+static const struct dirent64 *next_entry(struct listing *l) {
+    if (l->at == l->size) {
+        l->at = 0;
+        if ((l->size = getdents64(l->folder, l->entries, sizeof l->entries)) <= 0) return NULL;
+    }
+    const struct dirent64 *entry = (const void *)(l->entries + l->at);
+    l->at += entry->d_reclen;
+    return entry;
 }
 
+/* The folders of processes, and links into them, must stay writable. */
 static int protect_proc(struct setup_result *r) {
     if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL)) return record_failure(r, "/proc");
-    int proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (proc < 0) return record_failure(r, "/proc");
-    _Alignas(struct dirent64) char entries[4096];
-    ssize_t size;
-    while ((size = getdents64(proc, entries, sizeof entries)) > 0) {
-        for (ssize_t at = 0; at < size;) {
-            const struct dirent64 *entry = (const void *)(entries + at);
-            char path[sizeof r->subject];
-            at += entry->d_reclen;
-            snprintf(path, sizeof path, "/proc/%s", entry->d_name);
-            if (is_kernel_entry(entry) && remount(path, MS_RDONLY, 0, r)) return -1;
-        }
+    struct listing l = {open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    for (const struct dirent64 *entry; (entry = next_entry(&l));) {
+        char path[sizeof r->subject];
+        snprintf(path, sizeof path, "/proc/%s", entry->d_name);
+        bool is_of_kernel = entry->d_type != DT_LNK && !strchr(".0123456789", entry->d_name[0]);
+        if (is_of_kernel && remount(path, MS_RDONLY, 0, r)) return -1;
     }
-    return size < 0 ? record_failure(r, "/proc") : 0;
+    return l.size < 0 ? record_failure(r, "/proc") : 0;
 }
 
 /* Device files can be anywhere, so all mounts get MS_NODEV. /dev/shm stays writable. Programs get
@@ -162,22 +162,13 @@ static int set_names(const struct confinement_options *o, struct setup_result *r
     return replace_file("/etc/hosts", STAGE "/hosts", o->hosts, r);
 }
 
-/* Creates the folders that lead to `path`. */
-static void make_parents(char *path) {
-    for (char *slash = path; (slash = strchr(slash + 1, '/'));) {
-        *slash = 0;
-        mkdir(path, 0755);
-        *slash = '/';
-    }
-}
-
 void mount_hidden_entry(int hidden, const char *folder, const char *name) {
     char from[PATH_MAX], to[PATH_MAX];
     struct stat st;
     snprintf(from, sizeof from, "/proc/self/fd/%d/%s", hidden, name);
     snprintf(to, sizeof to, "%s/%s", folder, name);
     if (lstat(from, &st)) return;
-    make_parents(to);
+    folder_make_parents(to);
     if (S_ISLNK(st.st_mode)) {
         char target[PATH_MAX] = "";
         if (readlink(from, target, sizeof target - 1) > 0 && symlink(target, to)) return;
@@ -189,22 +180,17 @@ void mount_hidden_entry(int hidden, const char *folder, const char *name) {
 /* Gives a private folder the entries of the one that it covers. Unless they are `whole`, it gets only links and empty
  * folders, since servers expect theirs to exist. */
 static void fill_private_folder(int covered, const char *path, bool whole) {
-    int folder = openat(covered, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    _Alignas(struct dirent64) char entries[4096];
-    for (ssize_t size; (size = getdents64(folder, entries, sizeof entries)) > 0;) {
-        for (ssize_t at = 0; at < size;) {
-            const struct dirent64 *entry = (const void *)(entries + at);
-            char below[NAME_MAX + 16];
-            at += entry->d_reclen;
-            snprintf(below, sizeof below, "%s/%s", path, entry->d_name);
-            if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) continue;
-            if (whole || entry->d_type == DT_LNK)
-                mount_hidden_entry(covered, path, entry->d_name);
-            else if (entry->d_type == DT_DIR)
-                mkdir(below, 01777);
-        }
+    struct listing l = {openat(covered, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    for (const struct dirent64 *entry; (entry = next_entry(&l));) {
+        char below[NAME_MAX + 16];
+        snprintf(below, sizeof below, "%s/%s", path, entry->d_name);
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) continue;
+        if (whole || entry->d_type == DT_LNK)
+            mount_hidden_entry(covered, path, entry->d_name);
+        else if (entry->d_type == DT_DIR)
+            mkdir(below, 01777);
     }
-    close(folder);
+    close(l.folder);
 }
 
 static int make_private_folders(bool in_image, const int hidden[COVERED_FOLDERS], struct setup_result *r) {
@@ -247,9 +233,7 @@ static int enter_image(int image, int machine, struct setup_result *r) {
     return chdir("/") ? record_failure(r, "/") : 0;
 }
 
-/* Sets `hidden` to descriptors of the machine's folders that others cover, or to -1. */
-static int prepare_namespaces(const struct confinement_options *o, int hidden[COVERED_FOLDERS],
-                              struct setup_result *r) {
+int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r) {
     if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL)) return record_failure(r, "/");
     if (protect_proc(r) || remount("/sys", MS_RDONLY, 0, r) || protect_devices(r)) return -1;
     for (int i = 0; i < PRIVATE_FOLDERS; i++) hidden[i] = open(private_folders[i], O_PATH | O_CLOEXEC);
@@ -259,49 +243,4 @@ static int prepare_namespaces(const struct confinement_options *o, int hidden[CO
     if (mount_memory(STAGE, r) || (o->image && enter_image(image, hidden[ROOT_FOLDER], r)) || set_names(o, r))
         return -1;
     return make_private_folders(o->image != NULL, hidden, r);
-}
-
-/* Programs can read the command line of process 1, and harrow's must not change a run. If its last byte is not NUL,
- * Linux shows only its first word. */
-static void hide_command_line(void) {
-    static const char name[] = "init";
-    char part[4096];
-    size_t size = 0;
-    int file = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
-    for (ssize_t got; (got = read(file, part, sizeof part)) > 0;) size += (size_t)got;
-    close(file);
-    if (size <= sizeof name) return;
-    memcpy(program_invocation_name, name, sizeof name);
-    program_invocation_name[size - 1] = ' ';
-}
-
-static void serve_requests(const int hidden[COVERED_FOLDERS]) {
-    struct guard_request q;
-    while (recv(CHANNEL_FD, &q, sizeof q, 0) == (ssize_t)sizeof q) {
-        switch (q.kind) {
-        case GUARD_SIGNAL: kill(-1, q.number); break;
-        case GUARD_SHOW: mount_hidden_entry(hidden[q.number], private_folders[q.number], q.name); break;
-        case GUARD_AWAIT_EXITS: wait(NULL); break; /* with SIGCHLD ignored, it returns when no child is left */
-        case GUARD_ANSWER: send(CHANNEL_FD, "", 1, MSG_NOSIGNAL); break;
-        }
-    }
-}
-
-/* The guard reaps orphans by ignoring SIGCHLD. It closes all descriptors, so that it keeps no socket or disk open. */
-_Noreturn void guard_run(const struct confinement_options *o, int channel) {
-    struct setup_result r = {0};
-    int hidden[COVERED_FOLDERS] = {0};
-    sigset_t all;
-    sigfillset(&all);
-    sigprocmask(SIG_SETMASK, &all, NULL);
-    signal(SIGCHLD, SIG_IGN);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    umask(0);
-    if (o->network >= 0 && setns(o->network, CLONE_NEWNET)) record_failure(&r, "their network");
-    if (dup2(channel, CHANNEL_FD) < 0) _exit(1);
-    process_close_descriptors(CHANNEL_FD + 1);
-    if (!r.error && prepare_namespaces(o, hidden, &r) == 0) hide_command_line();
-    /* Sending fails if the parent died before the prctl. */
-    if (send(CHANNEL_FD, &r, sizeof r, MSG_NOSIGNAL) >= 0 && !r.error) serve_requests(hidden);
-    _exit(1);
 }
