@@ -6,7 +6,6 @@
 #include <linux/aio_abi.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 
 #include "harness/kernel/internal.h"
 

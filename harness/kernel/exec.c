@@ -15,18 +15,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
-#include <signal.h>
 #include <stdio.h>
 #include <sys/auxv.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
-
-#include "nemesis/process/process.h"
 
 #define JUMP_BYTES 12
 #define TICKS_STEP 1000           /* a reading of the time stamp counter costs a stop, so a loop should need few */
@@ -219,9 +215,9 @@ static int give_descriptor(struct thread *t, int fd) {
         return -1;
     descriptor_send(descriptor_copy(t, pair[0]), fd, 0);
     thread_close_copies(t);
-    syscall_execute_as(t, CALL_close, (uint64_t[6]){pair[0]});
+    close_in_program(t, (int)pair[0]);
     fd = descriptor_receive(t, pair[1], 0, &id);
-    syscall_execute_as(t, CALL_close, (uint64_t[6]){pair[1]});
+    close_in_program(t, (int)pair[1]);
     return fd;
 }
 
@@ -239,8 +235,7 @@ static bool add_pages(struct thread *t) {
         syscall_execute_as(t, CALL_mprotect, (uint64_t[6]){CODE_PAGE, PAGE_BYTES, PROT_READ | PROT_EXEC}))
         return false;
     int fd = give_descriptor(t, t->k->clock_pages_fd);
-    return fd >= 0 && map_pages(t, CLOCK_PAGE, 1, fd) &&
-           syscall_execute_as(t, CALL_close, (uint64_t[6]){(uint64_t)fd}) == 0;
+    return fd >= 0 && map_pages(t, CLOCK_PAGE, 1, fd) && close_in_program(t, fd) == 0;
 }
 
 struct image { /* an ELF file, which may be damaged */

@@ -9,10 +9,9 @@
  *   tracer.c        runs one thread under ptrace until it waits; follows fork and exec
  *   syscalls.c      selects the calls that stop a thread, and dispatches them by syscalls.def
  *   pace.c          makes time pass for threads that do not wait
- *   go.c            spares Go programs useless wake-ups
+ *   runtimes.c      spares Go programs useless wake-ups, and lets the compiler threads of Java finish
  *   watchdog.c      waits for the running thread, and ends a run in which simulated time stands still
  *   spin.c          holds threads that wait in a loop without system calls
- *   java.c          lets the compiler threads of Java finish
  *   symbols.c       names the function at an address
  *   preempt.c       the preemption fault
  *   breakpoints.c   notes which basic blocks run, for the coverage of a hunt
@@ -26,6 +25,7 @@
  */
 #pragma once
 
+#include <dirent.h>
 #include <poll.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -33,6 +33,7 @@
 #include "harness/kernel/kernel.h"
 #include "harness/kernel/spin.h"
 #include "nemesis/filesystem/filesystem.h"
+#include "nemesis/process/process.h"
 #include "nemesis/switch/endpoints.h"
 
 #define NEVER UINT64_MAX
@@ -352,7 +353,8 @@ struct program *program_with_pid(const struct kernel *k, uint8_t host, pid_t inn
 struct thread *thread_with_tid(const struct program *p, pid_t inner_tid);
 /* Reads /proc/TID/NAME as a string, which is empty on failure. */
 void proc_read(pid_t tid, const char *name, char *text, size_t text_size);
-char proc_state(pid_t tid); /* the letter in /proc/TID/stat, or 0 if the thread is gone */
+DIR *proc_open_folder(pid_t tid, const char *name); /* NULL on failure */
+char proc_state(pid_t tid);                         /* the letter in /proc/TID/stat, or 0 if the thread is gone */
 bool thread_on_deadline(struct kernel *k, uint64_t payload); /* returns false if that wait has ended already */
 void thread_change_deadline(struct thread *t, struct deadline deadline);
 void thread_close_copies(struct thread *t);
@@ -364,6 +366,9 @@ void syscall_return(struct thread *t, int64_t result); /* answers the call; an e
 /* Executes a call that cannot block, and makes its result the answer. A handler may execute several calls. */
 int64_t syscall_execute(struct thread *t);
 int64_t syscall_execute_as(struct thread *t, enum syscall_number call, const uint64_t args[6]);
+static inline int64_t close_in_program(struct thread *t, int fd) {
+    return syscall_execute_as(t, CALL_close, (uint64_t[6]){(uint64_t)fd});
+}
 /* Executes the thread's call with these arguments, unless it would block. Returns true if the call is answered: it has
  * returned, or a signal has interrupted it. The arguments must not include a timeout, which would be in real time. */
 bool syscall_try(struct thread *t, const uint64_t args[6]);
@@ -403,12 +408,14 @@ void pace_note_wait(struct thread *t);      /* the thread begins a wait of its o
 void pace_note_skip(struct thread *t, uint64_t skip_ns);
 bool pace_is_polling(const struct thread *t);
 
-/* go.c */
+/* runtimes.c */
 void go_adjust_sleep(struct thread *t); /* may change t->deadline */
 void go_wake_monitor(const struct thread *t);
 bool go_wait_for_network(struct thread *t); /* returns false if the call is not the runtime's */
 void go_forget_epoll(struct program *p);
 uint64_t go_epoll_timeout_ms(const struct thread *t, uint64_t ms);
+bool java_handle_futex(struct thread *t);    /* returns false for other calls and programs */
+void java_await_compilers(struct thread *t); /* holds the thread if one of them can run */
 
 /* preempt.c */
 bool preempt_at_call(struct thread *t); /* returns true if the thread must wait before its call */
@@ -529,6 +536,8 @@ struct descriptor_path {
     char text[32];
 };
 struct descriptor_path descriptor_path(int fd); /* in /proc/self/fd */
+struct statx file_status(int fd);               /* all zero on failure; never waits for a node's disk */
+bool is_program_log(const struct thread *t, const struct statx *st);
 
 /* proc.c */
 /* Replaces the descriptor `fd`, which the thread has just opened, if it is a file of /proc or /sys that we
@@ -546,6 +555,7 @@ void io_block_on(struct thread *t, int copy, short events);
  * buffers cannot be read. */
 bool io_each_buffer(struct thread *t, bool (*visit)(struct thread *t, uint64_t at, uint64_t size, void *ctx),
                     void *ctx);
+uint64_t io_size(struct thread *t); /* of all those buffers */
 
 /* syncs.c */
 void sync_finish(struct thread *t);

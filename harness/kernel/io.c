@@ -6,8 +6,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -64,6 +62,17 @@ bool io_each_buffer(struct thread *t, bool (*visit)(struct thread *t, uint64_t a
     if (count > IOV_MAX || !memory_read(t, at, buffers, count * sizeof *buffers)) return false;
     for (size_t i = 0; i < count && visit(t, (uintptr_t)buffers[i].iov_base, buffers[i].iov_len, ctx); i++) continue;
     return true;
+}
+
+static bool add_size(struct thread *t, uint64_t at, uint64_t size, void *total) {
+    *(uint64_t *)total += size;
+    return true;
+}
+
+uint64_t io_size(struct thread *t) {
+    uint64_t total = 0;
+    io_each_buffer(t, add_size, &total);
+    return total;
 }
 
 static bool trace_output(struct thread *t, uint64_t at, uint64_t size, void *ctx) {
@@ -199,12 +208,6 @@ static void handle_stream(struct thread *t, struct io_call call, int copy, mode_
         io_block_on(t, copy, POLLIN);
 }
 
-static struct statx file_status(int copy) {
-    struct statx status = {0};
-    statx(copy, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &status);
-    return status;
-}
-
 static bool is_on_disk(mode_t type) {
     return S_ISREG(type) || S_ISDIR(type) || S_ISBLK(type);
 }
@@ -224,9 +227,7 @@ void handle_io(struct thread *t) {
         return;
     call.drops_address = t->call == CALL_sendto && t->args[4] && is_tcp_socket(t->k, status.stx_ino);
     if (is_on_disk(type)) pace_note_work(t);
-    if (S_ISREG(type) && call.writes && status.stx_ino == t->program->log.inode &&
-        makedev(status.stx_dev_major, status.stx_dev_minor) == t->program->log.device)
-        inode_on_log_write(t, &status);
+    if (S_ISREG(type) && call.writes && is_program_log(t, &status)) inode_on_log_write(t, &status);
     if (S_ISREG(type) && call.writes)
         file_on_write(t, copy);
     else if (is_random_device(&status) && !call.writes && call.works != ON_SOCKETS)

@@ -1,9 +1,7 @@
 /* The event loop. Each step takes the earliest event from a heap, and runs threads until all of them wait again.
  * This file also keeps the trace, and the findings: what the simulation could not do. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "harness/kernel/internal.h"

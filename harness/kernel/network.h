@@ -158,6 +158,7 @@ void socket_attach(struct socket *s, int program_fd, int our_fd); /* the two end
 void socket_detach(struct socket *s);                             /* closes our end, and releases the port */
 void socket_wake(struct socket *s); /* the program's end has changed, so a thread that waits for it may go on */
 int socket_take_error(struct socket *s, int copy);
+size_t unread_bytes(int fd);
 
 /* options.c */
 int shadow_open(const struct socket *s); /* returns a new shadow with the socket's options, or -1 */

@@ -7,7 +7,6 @@
 #include <limits.h>
 #include <linux/openat2.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -34,17 +33,12 @@ static bool read_open_call(const struct thread *t, struct open_call *call) {
     }
 }
 
-static bool is_log(const struct thread *t, const struct statx *st) {
-    return st->stx_ino == t->program->log.inode &&
-           makedev(st->stx_dev_major, st->stx_dev_minor) == t->program->log.device;
-}
-
 /* The thread itself must resolve the path, which leads through /proc/self. */
 static bool names_log(struct thread *t, const struct open_call *call) {
     struct statx st;
     const uint64_t args[6] = {call->folder, call->path, AT_STATX_DONT_SYNC, STATX_INO, SCRATCH_PAGE};
     return syscall_execute_as(t, CALL_statx, args) == 0 && memory_read(t, SCRATCH_PAGE, &st, sizeof st) &&
-           is_log(t, &st);
+           is_program_log(t, &st);
 }
 
 static int64_t open_without_blocking(struct thread *t, struct open_call call) {
@@ -84,7 +78,7 @@ static void await_writer(struct thread *t) {
         syscall_return(t, (int64_t)fd);
         return;
     }
-    if (signal_interrupts(t)) syscall_execute_as(t, CALL_close, (uint64_t[6]){fd});
+    if (signal_interrupts(t)) close_in_program(t, (int)fd);
     syscall_block(t, WAIT_FIFO, 0);
 }
 
@@ -111,30 +105,28 @@ static void report_read(const struct thread *t, const struct open_call *call, in
     char given[PATH_MAX] = "", real[PATH_MAX] = "", path[PATH_MAX + 48];
     events->on_read(events->ctx, copy);
     memory_read(t, call->path, given, sizeof given - 1); /* may end early, with the thread's memory */
-    if (readlink(descriptor_path(copy).text, real, sizeof real - 1) < 0) return;
+    if (!read_link_at(AT_FDCWD, descriptor_path(copy).text, real)) return;
     if (strcmp(given, real) == 0 || strncmp(given, "/proc/", 6) == 0 || strncmp(given, "/dev/", 5) == 0) return;
     int start = *given == '/'                   ? sprintf(path, "/proc/%d/root", t->tid)
                 : (int)call->folder == AT_FDCWD ? sprintf(path, "/proc/%d/cwd/", t->tid)
                                                 : sprintf(path, "/proc/%d/fd/%d/", t->tid, (int)call->folder);
     for (const char *end = given; *end;) {
-        struct statx st;
         end = strchrnul(end + 1, '/');
         sprintf(path + start, "%.*s", (int)(end - given), given);
         int link = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
         if (link < 0) return;
-        if (!statx(link, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &st) && S_ISLNK(st.stx_mode))
-            events->on_read(events->ctx, link);
+        if (S_ISLNK(file_status(link).stx_mode)) events->on_read(events->ctx, link);
         close(link);
     }
 }
 
 static void on_opened(struct thread *t, const struct open_call *call, int64_t fd) {
-    struct statx st;
     int flags = (int)call->how.flags;
     int copy = descriptor_copy(t, (uint64_t)fd);
     if (copy < 0) return;
     if (!(flags & O_NONBLOCK)) fcntl(copy, F_SETFL, fcntl(copy, F_GETFL) & ~O_NONBLOCK);
-    if (statx(copy, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st)) return;
+    struct statx st = file_status(copy);
+    if (!st.stx_mask) return;
     if (needs_watching(flags, &st)) program_watch_io(t);
     syscall_return(t, fd);
     if (S_ISFIFO(st.stx_mode)) on_fifo_opened(t, flags, copy, &st);
@@ -143,7 +135,7 @@ static void on_opened(struct thread *t, const struct open_call *call, int64_t fd
         report_finding(t, FINDING_NOT_REPEATABLE, "it opens a pseudo-terminal, whose data Linux moves in real time");
     }
     if (!S_ISREG(st.stx_mode)) return;
-    if (is_log(t, &st)) fcntl(copy, F_SETFL, fcntl(copy, F_GETFL) | O_APPEND);
+    if (is_program_log(t, &st)) fcntl(copy, F_SETFL, fcntl(copy, F_GETFL) | O_APPEND);
     const struct kernel_events *events = t->k->events;
     if (flags & O_ACCMODE && events->on_open) events->on_open(events->ctx, t->program->host, copy);
     if (flags & (O_ACCMODE | O_CREAT))

@@ -146,7 +146,7 @@ static int try_option(const struct socket *s, const struct socket_option *o) {
     if (map64_get(valid, key)) return 0;
     int shadow = shadow_open(s), error = apply(shadow, o);
     close(shadow);
-    if (!error) map64_put(valid, key, &(bool){false});
+    if (!error) map64_put(valid, key, NULL);
     return error;
 }
 

@@ -2,7 +2,6 @@
  * Emulates the waiting in poll, select and epoll. We poll duplicates of the descriptors, and let Linux execute the call
  * once one is ready. Where signals matter, the thread tries the call itself.
  */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "harness/kernel/network.h"

@@ -409,9 +409,8 @@ static const struct row {
 };
 
 /* Reads the path of an open file, with PID in place of the folder of a process or thread. */
-static bool read_name(int copy, struct proc_file *f, char *name, size_t name_size) {
-    ssize_t size = readlink(descriptor_path(copy).text, name, name_size - 1);
-    name[size > 0 ? size : 0] = 0;
+static bool read_name(int copy, struct proc_file *f, char name[PATH_MAX]) {
+    read_link_at(AT_FDCWD, descriptor_path(copy).text, name);
     if (strncmp(name, "/proc/", 6)) return strncmp(name, "/sys/", 5) == 0;
     char *rest = name + 6;
     if (!(f->pid = (pid_t)strtol(rest, &rest, 10))) return true;
@@ -456,15 +455,15 @@ static int64_t open_text(struct thread *t, const struct buffer *text, int flags)
 
 int64_t proc_on_open(struct thread *t, int64_t fd, int copy, int flags) {
     struct proc_file f = {.reader = t};
-    char name[256];
-    const struct row *row = read_name(copy, &f, name, sizeof name) ? find_row(name) : NULL;
+    char name[PATH_MAX];
+    const struct row *row = read_name(copy, &f, name) ? find_row(name) : NULL;
     if (!row) return fd;
     if (row->write == proc_environ && (!t->program->has_leak_sanitizer || program_of(&f) != t->program)) return fd;
     if (row->write == not_simulated) {
         report_finding(t, FINDING_NOT_REPEATABLE, "it reads %s%s", f.pid ? "/proc/" : "", name);
         return fd;
     }
-    syscall_execute_as(t, CALL_close, (uint64_t[6]){(uint64_t)fd});
+    close_in_program(t, (int)fd);
     if (row->write == absent) return -ENOENT;
     generate(row, copy, &f);
     fd = open_text(t, &f.text, flags);

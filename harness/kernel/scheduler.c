@@ -115,7 +115,10 @@ static bool poll_host(struct kernel *k, uint8_t host) {
     return descriptors_ready(k->polled, count);
 }
 
+/* Wakes the threads whose calls may now return. */
 static void check_host(struct kernel *k, uint8_t host) {
+    if (!k->hosts[host].needs_poll || k->hosts[host].paused) return;
+    k->hosts[host].needs_poll = false;
     signals_check(k, host);
     bool any_ready = poll_host(k, host);
     for (size_t i = 0, next = 0; i < k->threads_count; i++) {
@@ -127,15 +130,6 @@ static void check_host(struct kernel *k, uint8_t host) {
         for (size_t j = 0; any_ready && t->wait == WAIT_DESCRIPTORS && j < t->descriptors_count; j++)
             ready |= k->polled[next++].revents != 0;
         if (ready) thread_wake(t, WAKE_EVENT);
-    }
-}
-
-static void waits_check(struct kernel *k) { /* wakes the threads whose calls may now return */
-    for (uint8_t host = 0; host < k->options.hosts; host++) {
-        struct host_state *h = &k->hosts[host];
-        if (!h->needs_poll || h->paused) continue;
-        h->needs_poll = false;
-        check_host(k, host);
     }
 }
 
@@ -152,7 +146,7 @@ void threads_run(struct kernel *k) {
             thread_run(t);
             inodes_update(k, host);
         }
-        waits_check(k);
+        for (uint8_t host = 0; host < k->options.hosts; host++) check_host(k, host);
     } while (k->queue_first < k->queue_count);
 }
 
@@ -189,13 +183,10 @@ struct stopped_thread *kernel_threads(const struct kernel *k, uint8_t host, size
         const struct thread *t = k->threads[i];
         const struct program *p = t->program;
         if (!p || p->host != host) continue;
-        all[(*count)++] = (struct stopped_thread){p->pid,
-                                                  t->tid,
-                                                  inner_id(p->pid),
-                                                  inner_id(t->tid),
-                                                  p->name,
-                                                  t->state == THREAD_RUNNING,
-                                                  t->in_call ? &t->registers : NULL};
+        struct stopped_thread *s = &all[(*count)++];
+        *s = (struct stopped_thread){p->pid, t->tid, inner_id(p->pid), inner_id(t->tid), p->name};
+        s->is_running = t->state == THREAD_RUNNING;
+        s->registers = t->in_call ? &t->registers : NULL;
     }
     return all;
 }
@@ -217,10 +208,13 @@ struct thread *thread_with_tid(const struct program *p, pid_t inner_tid) {
 void proc_read(pid_t tid, const char *name, char *text, size_t text_size) {
     char path[96];
     snprintf(path, sizeof path, "/proc/%d/%s", tid, name);
-    int file = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = file < 0 ? -1 : read(file, text, text_size - 1);
-    if (file >= 0) close(file);
-    text[size > 0 ? size : 0] = 0;
+    read_file_at(AT_FDCWD, path, text, text_size);
+}
+
+DIR *proc_open_folder(pid_t tid, const char *name) {
+    char path[96];
+    snprintf(path, sizeof path, "/proc/%d/%s", tid, name);
+    return opendir(path);
 }
 
 char proc_state(pid_t tid) {

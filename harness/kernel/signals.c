@@ -4,7 +4,6 @@
  *
  * Linux itself sends signals for terminals and to the owners of files. On a host that has either, we always look.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -114,8 +113,7 @@ static bool await_terminals(const struct program *p) {
     static const char prefix[] = "/dev/pt"; /* ptmx and pts/N */
     char path[32];
     bool found = false;
-    snprintf(path, sizeof path, "/proc/%d/fd", p->pid);
-    DIR *d = opendir(path);
+    DIR *d = proc_open_folder(p->pid, "fd");
     for (const struct dirent *entry; d && (entry = readdir(d));) {
         if (readlinkat(dirfd(d), entry->d_name, path, sizeof path) < (ssize_t)sizeof prefix ||
             memcmp(path, prefix, strlen(prefix)))

@@ -2,7 +2,6 @@
  * Creates sockets, and dispatches the calls on them. We know a TCP socket by its inode, so we need not track
  * descriptors across dup and fork.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/netlink.h>
@@ -11,7 +10,6 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -53,10 +51,9 @@ struct socket *socket_add(struct kernel *k, uint8_t host, int family) {
 }
 
 void socket_attach(struct socket *s, int program_fd, int our_fd) {
-    bool inserted;
     s->inode = inode_of(program_fd);
     s->number = file_number(s->k, s->host, program_fd);
-    *map64_put(&s->k->net->ids, s->inode, &inserted) = s->id;
+    *map64_put(&s->k->net->ids, s->inode, NULL) = s->id;
     options_apply(s, program_fd);
     s->our_fd = our_fd;
     if (our_fd >= 0) net_watch(s->k, EPOLL_CTL_ADD, our_fd, 0, NET_SOCKET, s->id);
@@ -87,10 +84,6 @@ int socket_take_error(struct socket *s, int copy) {
     if (s->error) error = s->error;
     s->error = 0;
     return error;
-}
-
-static int64_t close_in_program(struct thread *t, int fd) {
-    return syscall_execute_as(t, CALL_close, (uint64_t[6]){(uint64_t)fd});
 }
 
 /* The second descriptor of the pair is only for a moment, but it counts against the limit. */
@@ -137,9 +130,8 @@ static void create_tcp_socket(struct thread *t, int family, uint64_t flags) {
 static int find_epoll(const struct thread *t, int fd, struct epoll_event *event) {
     char path[64], text[PAGE_BYTES], start[32];
     int found = -1;
-    snprintf(path, sizeof path, "/proc/%d/fdinfo", t->tid);
     snprintf(start, sizeof start, "tfd: %8d events:", fd);
-    DIR *d = opendir(path);
+    DIR *d = proc_open_folder(t->tid, "fdinfo");
     for (struct dirent *entry; d && found < 0 && (entry = readdir(d));) {
         snprintf(path, sizeof path, "fdinfo/%d", atoi(entry->d_name));
         proc_read(t->tid, path, text, sizeof text);
@@ -199,10 +191,6 @@ void handle_socket(struct thread *t) {
     }
 }
 
-static void get_peer_name(struct thread *t, const struct socket *s) {
-    syscall_return(t, s->state == SOCKET_CONNECTED ? -address_write(t, s->remote, s->family) : -ENOTCONN);
-}
-
 static void handle_tcp_call(struct thread *t, struct socket *s, int copy) {
     bool starts_use = t->call == CALL_bind || t->call == CALL_listen || t->call == CALL_connect;
     if (starts_use && s->state == SOCKET_IDLE && s->our_fd < 0) {
@@ -221,7 +209,9 @@ static void handle_tcp_call(struct thread *t, struct socket *s, int copy) {
     case CALL_setsockopt: socket_set_option(t, s, copy); break;
     case CALL_getsockopt: socket_get_option(t, s, copy); break;
     case CALL_getsockname: syscall_return(t, -address_write(t, s->local, s->family)); break;
-    case CALL_getpeername: get_peer_name(t, s); break;
+    case CALL_getpeername:
+        syscall_return(t, s->state == SOCKET_CONNECTED ? -address_write(t, s->remote, s->family) : -ENOTCONN);
+        break;
     default: socket_accept(t, s, copy);
     }
 }
@@ -250,9 +240,10 @@ void handle_socket_call(struct thread *t) {
         handle_native_call(t, copy);
 }
 
-static bool has_unread(int copy) {
+size_t unread_bytes(int fd) {
     int unread = 0;
-    return ioctl(copy, FIONREAD, &unread) == 0 && unread;
+    ioctl(fd, FIONREAD, &unread);
+    return (size_t)unread;
 }
 
 /* The two ends of a joined connection close like UNIX sockets. So we work out what TCP would have done. */
@@ -271,7 +262,7 @@ static int transfer_error(struct thread *t, struct socket *s, int copy, bool wri
     }
     if (flags & MSG_ERRQUEUE && !writes) return EAGAIN;
     if (s->joined) follow_joined(s, copy);
-    if (s->error && (writes || !has_unread(copy))) return socket_take_error(s, copy);
+    if (s->error && (writes || !unread_bytes(copy))) return socket_take_error(s, copy);
     if (s->state == SOCKET_IDLE || s->state == SOCKET_LISTENING) return writes ? EPIPE : ENOTCONN;
     return s->state != SOCKET_CONNECTING || io_may_block(copy, flags) ? 0 : EAGAIN;
 }
@@ -297,19 +288,11 @@ static void write_to_stream(struct thread *t, struct socket *s, int copy, uint64
         fail_transfer(t, error, flags);
 }
 
-static bool add_size(struct thread *t, uint64_t at, uint64_t size, void *total) {
-    *(uint64_t *)total += size;
-    return true;
-}
-
 /* The descriptor is readable after the first byte, so the thread waits for the socket to change instead. */
 static void await_whole_peek(struct thread *t, struct socket *s, int copy) {
-    uint64_t wanted = 0;
-    int unread = 0;
-    io_each_buffer(t, add_size, &wanted);
-    ioctl(copy, FIONREAD, &unread);
+    uint64_t wanted = io_size(t), unread = unread_bytes(copy);
     if (!t->wake) t->deadline = socket_deadline(t, copy, SO_RCVTIMEO);
-    if (!unread || (uint64_t)unread >= wanted || s->our_fd < 0 || s->fin_delivered || deadline_has_passed(t)) return;
+    if (!unread || unread >= wanted || s->our_fd < 0 || s->fin_delivered || deadline_has_passed(t)) return;
     if (signal_interrupts(t)) return;
     s->has_waiter = true;
     t->key = s->id;
@@ -323,14 +306,13 @@ static void read_from_stream(struct thread *t, struct socket *s, int copy, uint6
         await_whole_peek(t, s, copy);
     if (s->shut_read && tcp_received(&s->tcp).size)
         report_finding(t, FINDING_WRONG_ANSWER, "it reads data that came after SHUT_RD, and harrow gives it none");
-    if (flags & MSG_TRUNC && !(flags & MSG_PEEK) && t->call == CALL_recvfrom && has_unread(copy)) {
+    if (flags & MSG_TRUNC && !(flags & MSG_PEEK) && t->call == CALL_recvfrom && unread_bytes(copy)) {
         char scrap[PAGE_BYTES];
-        ssize_t count;
-        while (t->progress < t->args[2] &&
-               (count =
-                    recv(copy, scrap, t->args[2] - t->progress < sizeof scrap ? t->args[2] - t->progress : sizeof scrap,
-                         MSG_DONTWAIT)) > 0)
+        for (uint64_t left; (left = t->args[2] - t->progress);) {
+            ssize_t count = recv(copy, scrap, left < sizeof scrap ? left : sizeof scrap, MSG_DONTWAIT);
+            if (count <= 0) break;
             t->progress += (uint64_t)count;
+        }
         syscall_return(t, (int64_t)t->progress);
     }
 }
@@ -341,7 +323,7 @@ bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, 
         if (writes && is_udp_socket(copy)) udp_send(t, copy);
         return t->answered;
     }
-    if (!writes && s->error && s->fin_delivered && !has_unread(copy)) { /* the reader sees the FIN, not the error */
+    if (!writes && s->error && s->fin_delivered && !unread_bytes(copy)) { /* the reader sees the FIN, not the error */
         syscall_return(t, (int64_t)t->progress);
         return true;
     }
@@ -359,11 +341,6 @@ bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, 
     return t->answered || t->state == THREAD_WAITING;
 }
 
-static bool has_pair_error(int copy) {
-    struct pollfd p = {.fd = copy};
-    return descriptors_ready(&p, 1) && p.revents & POLLERR;
-}
-
 /* A Go program writes without us, and so gets EPIPE from the pair whenever the other end is gone. TCP reports the
  * reason first, and takes one more write after an ordinary close. */
 bool socket_corrects_broken_pipe(struct thread *t) {
@@ -372,7 +349,8 @@ bool socket_corrects_broken_pipe(struct thread *t) {
     if (r.orig_rax != CALL_write && r.orig_rax != CALL_writev) return false;
     int copy = descriptor_copy(t, r.rdi);
     struct socket *s = socket_of(t->k, copy);
-    if (s && !has_pair_error(copy)) s->error = 0; /* a read has reported it */
+    struct pollfd pair = {.fd = copy};
+    if (s && !(descriptors_ready(&pair, 1) && pair.revents & POLLERR)) s->error = 0; /* a read has reported it */
     int error = s ? socket_take_error(s, copy) : EPIPE;
     thread_close_copies(t);
     bool is_taken = !error && s->state == SOCKET_CONNECTED && !s->fin_sent && r.orig_rax == CALL_write;

@@ -14,7 +14,7 @@ struct spin {
     uint32_t holds, growths;
     bool counts_rounds;    /* it has been held in a loop that changes in each round */
     bool is_preemptible;   /* it has reached the compute_limit */
-    char java_name[17];    /* as java.c last read it */
+    char java_name[17];    /* as runtimes.c last read it */
     struct spin_stretch {  /* since its last stop */
         uint64_t at, loop; /* of the last walk: an address in its outermost function, and a hash of its loop or 0 */
         uint64_t began_ns; /* when it was first preempted */
@@ -40,10 +40,6 @@ enum spin_evidence { SPIN_PROVEN, SPIN_LIKELY, SPIN_ASSUMED };
 void spin_hold_if_found(struct thread *t, size_t steps_max, enum spin_evidence needed);
 void spin_on_stop(struct thread *t);       /* the thread has stopped by itself */
 bool spin_may_end(const struct thread *t); /* whether the memory that a held thread reads has changed */
-
-/* java.c */
-bool java_handle_futex(struct thread *t);    /* returns false for other calls and programs */
-void java_await_compilers(struct thread *t); /* holds the thread if one of them can run */
 
 /* symbols.c */
 struct thread_text {

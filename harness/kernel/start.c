@@ -8,19 +8,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <sys/personality.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/resources.h"
 #include "harness/kernel/internal.h"
-#include "nemesis/process/process.h"
 
 #define CONFINE_STEP "confinement"
 
@@ -75,24 +72,17 @@ static const char *exec_program(const struct kernel *k, uint8_t host, const stru
 
 /* A child that cannot start sends this to its parent. */
 struct start_failure {
+    const char *step; /* a constant, which has the same address in the parent */
     int error;
-    char step[32];
 };
 
-/* Forks into the host's PID namespace. The child waits until it is traced. */
-static pid_t fork_child(struct kernel *k, uint8_t host, const struct kernel_program *p, int channel[2]) {
-    pid_t pid = confinement_fork(kernel_confinement(k, host));
-    if (pid == 0) {
-        char byte;
-        struct start_failure failure = {0};
-        setpgid(0, 0); /* leaves harrow's process group, which Ctrl-C and `timeout` signal as a whole */
-        if (recv(channel[1], &byte, 1, 0) != 1) _exit(1);
-        const char *step = exec_program(k, host, p);
-        failure.error = errno;
-        snprintf(failure.step, sizeof failure.step, "%s", step);
-        _exit(send(channel[1], &failure, sizeof failure, MSG_NOSIGNAL) < 0 ? 2 : 1);
-    }
-    return pid;
+/* Waits until it is traced, and then executes the program. */
+static _Noreturn void run_child(struct kernel *k, uint8_t host, const struct kernel_program *p, int channel) {
+    setpgid(0, 0); /* leaves harrow's process group, which Ctrl-C and `timeout` signal as a whole */
+    if (recv(channel, &(char){0}, 1, 0) != 1) _exit(1);
+    struct start_failure failure = {exec_program(k, host, p)};
+    failure.error = errno;
+    _exit(send(channel, &failure, sizeof failure, MSG_NOSIGNAL) < 0 ? 2 : 1);
 }
 
 /* Starts a program under ptrace and returns it. On failure, returns NULL and sets e. */
@@ -103,7 +93,8 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
         return NULL;
     }
     confinement_show(kernel_confinement(k, host), p->path);
-    pid_t pid = fork_child(k, host, p, channel);
+    pid_t pid = confinement_fork(kernel_confinement(k, host));
+    if (pid == 0) run_child(k, host, p, channel[1]);
     if (pid < 0 || ptrace(PTRACE_SEIZE, pid, NULL, TRACE_OPTIONS)) {
         error_set(e, "%s: cannot trace it: %s; allow ptrace (CAP_SYS_PTRACE)", p->path, strerror(errno));
         if (pid > 0) kill(pid, SIGKILL), waitpid(pid, NULL, __WALL);
@@ -173,18 +164,6 @@ struct probe {
     bool over;
 };
 
-static void start_sleep(void *ctx, uint64_t payload) {
-    static const char *const argv[] = {"sleep", "3600", NULL}, *const environment[] = {NULL};
-    struct probe *t = ctx;
-    struct kernel_program p = {
-        .path = "/bin/sleep", .argv = argv, .environment = environment, .directory = "/", .output = STDERR_FILENO};
-    if (kernel_start(t->k, 0, &p, &t->why)) t->over = true;
-}
-
-static bool ignore_idle(void *ctx) {
-    return false;
-}
-
 static void on_sleep_exit(void *ctx, uint8_t host, uint8_t number, int status) {
     struct probe *t = ctx;
     t->over = true;
@@ -195,15 +174,13 @@ static void on_sleep_exit(void *ctx, uint8_t host, uint8_t number, int status) {
 
 /* Tests this machine with a program that sleeps for an hour. */
 const char *kernel_unavailable(void) {
+    static const char *const argv[] = {"sleep", "3600", NULL}, *const environment[] = {NULL};
     static struct probe t;
+    struct kernel_program sleeper = {"/bin/sleep", argv, environment, "/", .output = STDERR_FILENO};
+    struct kernel_events events = {.ctx = &t, .on_exit = on_sleep_exit};
     t = (struct probe){0};
-    struct kernel_events events = {.ctx = &t, .on_time = start_sleep, .on_idle = ignore_idle, .on_exit = on_sleep_exit};
-    struct kernel_options o = {.hosts = 1, .folder = "", .events = &events};
-    t.k = kernel_new(&o, &t.why);
-    if (t.k) {
-        kernel_set_timer(t.k, 0, 0);
-        kernel_run(t.k, 2 * PROBE_SLEEP_S * NS_PER_S, &t.over);
-    }
+    t.k = kernel_new(&(struct kernel_options){.hosts = 1, .folder = "", .events = &events}, &t.why);
+    if (t.k && kernel_start(t.k, 0, &sleeper, &t.why) == 0) kernel_run(t.k, 2 * PROBE_SLEEP_S * NS_PER_S, &t.over);
     kernel_free(t.k);
     return t.why.text[0] ? t.why.text : NULL;
 }

@@ -104,6 +104,16 @@ static dev_t device_of(const struct statx *st) {
     return makedev(st->stx_dev_major, st->stx_dev_minor);
 }
 
+struct statx file_status(int fd) {
+    struct statx st = {0};
+    statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st);
+    return st;
+}
+
+bool is_program_log(const struct thread *t, const struct statx *st) {
+    return st->stx_ino == t->program->log.inode && device_of(st) == t->program->log.device;
+}
+
 static const struct place *place_of(const struct inodes *s, uint8_t host, const struct statx *real) {
     for (size_t i = 0; i < PLACES; i++)
         if (s->devices[host][i] == device_of(real)) return &places[i];
@@ -144,9 +154,8 @@ static struct inode *inode_get(struct kernel *k, uint8_t host, const struct stat
 }
 
 uint64_t file_number(struct kernel *k, uint8_t host, int fd) {
-    struct statx st;
-    if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st)) return 0;
-    return inode_get(k, host, &st)->number;
+    struct statx st = file_status(fd);
+    return st.stx_mask ? inode_get(k, host, &st)->number : 0;
 }
 
 void inode_watch(const struct thread *t, const char *path, const struct statx *real, bool may_be_new) {
@@ -335,7 +344,8 @@ static int copy_of_path(struct thread *t, uint64_t folder, uint64_t path, uint64
     int64_t fd = path ? execute_aside(t, CALL_openat, (uint64_t[6]){folder, path, O_PATH | flags}) : -1;
     int copy = fd >= 0 || !path ? descriptor_copy(t, path ? (uint64_t)fd : folder) : -1;
     if (fd >= 0) execute_aside(t, CALL_close, (uint64_t[6]){(uint64_t)fd});
-    return copy < 0 || statx(copy, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, real) ? -1 : copy;
+    *real = file_status(copy);
+    return real->stx_mask ? copy : -1;
 }
 
 void handle_mkdir(struct thread *t) {

@@ -2,7 +2,6 @@
  * Moves the bytes of a connection between its TCP and the program's end of the pair, and makes that end readable,
  * writable or failed exactly when a TCP socket would be.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -19,20 +18,17 @@
 #define PIECE_BYTES_MAX (128u << 10) /* so much fits into the pair as one piece, with room to spare */
 
 static int copy_if_socket(const struct socket *s, const struct program *p, int fd) {
-    struct statx status = {0};
     int copy = (int)syscall(SYS_pidfd_getfd, p->pidfd, fd, 0);
     if (copy < 0) return -1;
-    statx(copy, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &status);
+    struct statx status = file_status(copy);
     if (S_ISSOCK(status.stx_mode) && status.stx_ino == s->inode) return copy;
     close(copy);
     return -1;
 }
 
 static int search_program(struct socket *s, const struct program *p) {
-    char path[64];
     int copy = -1;
-    snprintf(path, sizeof path, "/proc/%d/fd", p->pid);
-    DIR *d = opendir(path);
+    DIR *d = proc_open_folder(p->pid, "fd");
     for (struct dirent *entry; d && copy < 0 && (entry = readdir(d));)
         if (entry->d_name[0] != '.') copy = copy_if_socket(s, p, s->holder_fd = atoi(entry->d_name));
     if (d) closedir(d);
@@ -127,11 +123,11 @@ static void on_closed_before_data(struct socket *s) {
 
 /* Takes the unread data out of the program's end again, if it is less than `below` bytes. Returns whether it did. */
 static bool take_back(struct socket *s, size_t below) {
-    int copy = s->fin_delivered ? -1 : borrow(s), unread = 0;
+    int copy = s->fin_delivered ? -1 : borrow(s);
     if (copy < 0) return false;
-    ioctl(copy, FIONREAD, &unread);
-    uint8_t *data = unread && (size_t)unread < below ? xmalloc((size_t)unread) : NULL;
-    ssize_t count = data ? recv(copy, data, (size_t)unread, MSG_DONTWAIT) : 0;
+    size_t unread = unread_bytes(copy);
+    uint8_t *data = unread && unread < below ? xmalloc(unread) : NULL;
+    ssize_t count = data ? recv(copy, data, unread, MSG_DONTWAIT) : 0;
     if (count > 0) tcp_give_back(&s->tcp, bytes_of(data, (size_t)count));
     free(data);
     close(copy);
@@ -264,9 +260,8 @@ void stream_on_ready(struct socket *s, uint32_t events) {
 
 static bool join_pieces(int writer, int reader) {
     static uint8_t data[PIECE_BYTES_MAX];
-    int unread = 0;
-    if (descriptors_ready(&(struct pollfd){writer, POLLOUT}, 1) || ioctl(reader, FIONREAD, &unread)) return false;
-    ssize_t count = (size_t)unread <= sizeof data ? recv(reader, data, sizeof data, MSG_DONTWAIT) : 0;
+    if (descriptors_ready(&(struct pollfd){writer, POLLOUT}, 1) || unread_bytes(reader) > sizeof data) return false;
+    ssize_t count = recv(reader, data, sizeof data, MSG_DONTWAIT);
     return count > 0 && send(writer, data, (size_t)count, MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
 }
 

@@ -21,7 +21,6 @@
 
 #include "base/resources.h"
 #include "harness/kernel/internal.h"
-#include "nemesis/process/process.h"
 
 #define REASON_MEMORY "changes or reads only memory"
 #define REASON_PROCESS "changes or reads only the settings of a process"

@@ -12,7 +12,6 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/ptrace.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
@@ -334,7 +333,7 @@ void handle_timerfd_create(struct thread *t) {
         !memory_read(t, SCRATCH_PAGE, ends, sizeof ends))
         return;
     int pipe_fd = fcntl(descriptor_copy(t, ends[1]), F_DUPFD_CLOEXEC, 0);
-    syscall_execute_as(t, CALL_close, (uint64_t[6]){ends[1]});
+    close_in_program(t, (int)ends[1]);
     if (pipe_fd < 0) {
         report_finding(t, FINDING_WRONG_ANSWER, "harrow has no descriptor left for a timer");
     } else {
@@ -368,11 +367,6 @@ struct result { /* the part of a count that has not been written to the program'
     uint64_t size;
 };
 
-static bool add_size(struct thread *t, uint64_t at, uint64_t size, void *ctx) {
-    *(uint64_t *)ctx += size;
-    return true;
-}
-
 static bool write_part(struct thread *t, uint64_t at, uint64_t size, void *ctx) {
     struct result *rest = ctx;
     if (size > rest->size) size = rest->size;
@@ -394,10 +388,8 @@ static int64_t read_expiries(struct thread *t, struct timer *timer, int copy) {
 
 bool timerfd_answer_io(struct thread *t, int copy, bool writes) {
     struct timer *timer = find_timerfd(t->k, copy);
-    uint64_t size = 0;
     if (!timer) return false;
-    io_each_buffer(t, add_size, &size);
-    bool is_valid = !writes && size >= sizeof timer->expiries;
+    bool is_valid = !writes && io_size(t) >= sizeof timer->expiries;
     if (is_valid && !timer->is_readable) return false;
     syscall_return(t, is_valid ? read_expiries(t, timer, copy) : -EINVAL);
     return true;
