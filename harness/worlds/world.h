@@ -7,7 +7,6 @@
 #pragma once
 
 #include <signal.h>
-#include <stdarg.h>
 
 #include "base/members.h"
 #include "harness/worlds/config.h"

@@ -52,7 +52,7 @@ external_reads='^checkers/transactions/[^:]*:[0-9]+:.*external'
     # Code asks what a target can do (targets/target.h). Only the cluster picks a driver.
     target_kinds() {
         grep -EnH '\bDRIVER_[A-Z]|target(_of\(.*\))?->(protocol|driver)\b' "$@" |
-            grep -Ev '^harness/worlds/cluster/(cluster_world\.c|bundled/)'
+            grep -Ev '^harness/worlds/cluster/(cluster_world\.c|bundled\.c)'
     }
     small_arrays() {
         grep -EnH '\[[^]]*\bMEMBERS_MAX\b' "$@"

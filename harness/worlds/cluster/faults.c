@@ -62,16 +62,14 @@ static int begin_or_end_link_fault(void *cluster, struct active_fault *f, bool b
 /* All disks lose power before any node dies: otherwise one node could sync while another one dies. */
 static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t running, uint32_t *reached,
                       struct error *e) {
-    for (uint8_t node = 0; node < c->config.nodes; node++) {
-        if (!(spec->nodes >> node & 1)) continue;
-        if (host_disk(c->host, node, (struct disk_request){DISK_POWER_OFF, .node_runs = running >> node & 1}, NULL))
-            *reached &= ~(1u << node);
-        if (node_set_power(c, node, false, e)) return -1;
+    EACH_PLACE(node, spec->nodes) {
+        struct disk_request off = {DISK_POWER_OFF, .node_runs = running >> node & 1};
+        if (host_disk(c->host, (uint8_t)node, off, NULL)) *reached &= ~(1u << node);
+        if (node_set_power(c, (uint8_t)node, false, e)) return -1;
     }
     nodes_kill(c, running, ALL_PROGRAMS);
-    for (uint8_t node = 0; node < c->config.nodes; node++)
-        if (spec->nodes >> node & 1 &&
-            host_disk(c->host, node, (struct disk_request){DISK_POWER_LOSS, .fate = spec->crash}, e))
+    EACH_PLACE(node, spec->nodes)
+        if (host_disk(c->host, (uint8_t)node, (struct disk_request){DISK_POWER_LOSS, .fate = spec->crash}, e))
             return -1;
     return 0;
 }
@@ -81,19 +79,16 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
     uint32_t running = 0;
     if (spec->settings[0] && nodes_change_settings(c, spec->nodes, spec->settings, e)) return -1;
     if (spec->crash.restore_from && nodes_copy_backup(c, (uint8_t)(spec->crash.restore_from - 1), e)) return -1;
-    for (uint8_t node = 0; node < c->config.nodes; node++)
-        if (spec->nodes >> node & 1 && node_still_runs(c, node) & programs_named(&c->node[node], spec->program))
-            running |= 1u << node;
+    EACH_PLACE(node, spec->nodes)
+        if (node_still_runs(c, (uint8_t)node) & programs_named(&c->node[node], spec->program)) running |= 1u << node;
     *reached |= running;
-    for (uint8_t node = 0; node < c->config.nodes; node++)
-        if (running >> node & 1) host_disk(c->host, node, (struct disk_request){DISK_INSPECT}, NULL);
+    EACH_PLACE(node, running) host_disk(c->host, (uint8_t)node, (struct disk_request){DISK_INSPECT}, NULL);
     if (spec->kind == FAULT_POWER) return lose_power(c, spec, running, reached, e);
     if (!spec->kill.grace_ns && !spec->program[0]) nodes_kill(c, running, ALL_PROGRAMS);
-    for (uint8_t node = 0; node < c->config.nodes; node++) {
-        if (!(running >> node & 1)) continue;
+    EACH_PLACE(node, running) {
         uint32_t programs = programs_named(&c->node[node], spec->program);
         if (spec->kill.grace_ns)
-            node_begin_grace(c, node, programs, spec->kill.grace_ns);
+            node_begin_grace(c, (uint8_t)node, programs, spec->kill.grace_ns);
         else if (spec->program[0])
             nodes_kill(c, 1u << node, programs);
     }

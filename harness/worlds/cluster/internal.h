@@ -5,7 +5,7 @@
  *   clients.c        the clients of third-party nodes
  *   inside.c         follows the logs and assertions of third-party nodes
  *   log_times.c      gives the lines of all logs their times
- *   bundled/         the driver for the bundled protocols, whose nodes speak harrow's wire protocol
+ *   bundled.c        the driver for the bundled protocols, whose nodes speak harrow's wire protocol
  *   target_file/     the driver for nodes that a target file describes
  *   node_program/    the driver for node programs */
 #pragma once
@@ -173,7 +173,8 @@ void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64
 /* Kills those of the programs whose grace period ends by until_ns. */
 void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t until_ns);
 size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size); /* returns the count of bytes read */
-void format_log_tail(const char *log, uint64_t from, char *out, size_t size); /* joins its last lines */
+#define TAIL_LINES 3 /* the most that the next function joins */
+void format_last_lines(const char *log, uint64_t from, size_t lines, char *out, size_t size);
 void node_admit(struct cluster *c, uint8_t node); /* starts a node that waited to be added */
 extern const struct membership_ops cluster_membership_ops;
 
@@ -208,29 +209,6 @@ void inside_on_moment(struct cluster *c, uint8_t node, const char *moment);
 #define EVENT_LOGS "it logs "
 void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct bytes text);
 void inside_poll(struct cluster *c); /* handles TIMER_LOGS, and each step of simulated time */
-
-/* bundled/change_members.c */
-#define BUNDLED_CHANGES_TIMER UINT32_MAX /* in place of a client's number */
-struct channel;
-struct bundled_changes {
-    struct bundled_change *open;
-    uint64_t token;
-};
-void bundled_changes_ask(struct cluster *c, struct bundled_changes *all, struct channel *control,
-                         const struct member_change *change, uint64_t tag);
-/* Gives this answer soon, without asking a node. */
-void bundled_changes_answer(struct cluster *c, struct bundled_changes *all, uint64_t tag, enum change_answer answer,
-                            const char *text);
-void bundled_changes_on_reply(struct cluster *c, struct bundled_changes *all, struct bytes payload);
-void bundled_changes_on_timer(struct cluster *c, struct bundled_changes *all);
-void bundled_changes_free(struct bundled_changes *all);
-
-/* bundled/clients.c */
-struct bundled_clients;
-struct bundled_clients *bundled_clients_new(struct cluster *c);
-void bundled_clients_free(struct bundled_clients *all);
-uint8_t bundled_clients_submit(struct bundled_clients *all, uint32_t client, const struct world_op *op);
-void bundled_clients_on_timer(struct bundled_clients *all, uint32_t client, bool send);
 
 /* log_times.c */
 int log_times_open(struct cluster *c, struct error *e);

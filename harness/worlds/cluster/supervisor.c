@@ -14,7 +14,6 @@
 #include "targets/node/node.h"
 
 #define TAIL_BYTES 65536 /* enough for the reason before a long stack trace */
-#define TAIL_LINES 3
 #define LINE_BYTES_MAX 140
 #define LEAVING_NS (15 * NS_PER_S) /* a node may learn of its removal before the members' views show it */
 #define RESTART_DELAY_NS NS_PER_S
@@ -43,7 +42,7 @@ size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size) {
 
 /* Joins the last lines of the log, shortened and oldest first; "" when there are none. Lines that begin with a blank
  * are left out: in the stack traces of most languages they are the frames, and the reason stands before them. */
-static void format_last_lines(const char *log, uint64_t from, size_t lines, char *out, size_t size) {
+void format_last_lines(const char *log, uint64_t from, size_t lines, char *out, size_t size) {
     char text[TAIL_BYTES];
     const size_t got = read_log_tail(log, from, text, sizeof text);
     size_t end = got, used = 0;
@@ -65,17 +64,13 @@ static void format_last_lines(const char *log, uint64_t from, size_t lines, char
         used += (size_t)snprintf(out + used, size - used, "%s%.*s", used ? " | " : "", (int)sizes[i], text + starts[i]);
 }
 
-void format_log_tail(const char *log, uint64_t from, char *out, size_t size) {
-    format_last_lines(log, from, TAIL_LINES, out, size);
-}
-
 /* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
 static void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered) {
     struct node *n = &c->node[node];
     const struct program_state p = n->program[program];
     const char *log_path = c->host->node[node].log[program].path;
     char how[96], again[48] = "", tail[TAIL_LINES * (LINE_BYTES_MAX + 4)] = "";
-    if (!ordered) format_log_tail(log_path, p.log_start, tail, sizeof tail);
+    if (!ordered) format_last_lines(log_path, p.log_start, TAIL_LINES, tail, sizeof tail);
     if (WIFEXITED(status))
         snprintf(how, sizeof how, "exited %s with status %d", ordered ? "on SIGTERM" : "by itself",
                  WEXITSTATUS(status));
@@ -284,14 +279,11 @@ uint32_t node_still_runs(struct cluster *c, uint8_t node) {
 
 void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs) {
     c->host->ops->kill(c->host, nodes, programs);
-    for (uint8_t node = 0; node < c->config.nodes; node++) {
-        struct node *n = &c->node[node];
-        for (uint8_t i = 0; nodes >> node & 1 && n->runs >> i; i++) {
-            if (!((n->runs & programs) >> i & 1)) continue;
-            if (c->driver->report(c, node).status.up) n->program[i].restarts = 0;
-            mark_stopped(c, node, i);
+    EACH_PLACE(node, nodes)
+        EACH_PLACE(i, c->node[node].runs & programs) {
+            if (c->driver->report(c, (uint8_t)node).status.up) c->node[node].program[i].restarts = 0;
+            mark_stopped(c, (uint8_t)node, (uint8_t)i);
         }
-    }
 }
 
 void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns) {

@@ -21,11 +21,6 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
     h->layout.heartbeat_ns = user->config->heartbeat_ns;
 }
 
-enum host_preparation host_preparation(host_maker *make_host) {
-    if (make_host == simulated_host_new) return PREPARE_IMAGES;
-    return make_host == local_host_new ? PREPARE_IN_PLACE : PREPARE_ON_HOST;
-}
-
 int host_make_folder(const char *path, struct error *e) {
     if (mkdir(path, 0755) == 0 || errno == EEXIST) return 0;
     return error_set(e, "cannot create the folder %s: %s", path, strerror(errno));
@@ -86,10 +81,9 @@ void host_show_folders(const struct host *h) {
     for (uint32_t i = 0; i <= h->layout.size; i++) {
         struct confinement *c = h->confinement[i];
         if (!host_has(h, i)) continue;
-        if (h->user.config->output.folder) confinement_show(c, h->user.config->output.folder);
-        if (h->real_time) confinement_share(c, h->user.config->output.folder);
+        if (h->user.config->output.folder)
+            (h->real_time ? confinement_share : confinement_show)(c, h->user.config->output.folder);
         if (!t->third_party) continue;
-        if (t->folder) confinement_show_folder(c, t->folder);
         if (t->folder) confinement_share(c, t->folder);
         confinement_show(c, t->spec);
         if (h->real_time) show_search_paths(c);

@@ -174,14 +174,6 @@ static inline bool host_has(const struct host *h, uint32_t endpoint) {
     return !(h->user.elsewhere >> endpoint & 1);
 }
 
-/* Where the commands of a target file's `prepare` run. */
-enum host_preparation {
-    PREPARE_IMAGES,   /* on a host of their own, whose disks are cached */
-    PREPARE_IN_PLACE, /* on a host of their own, whose disks the run's host takes over */
-    PREPARE_ON_HOST,  /* on the run's host */
-};
-enum host_preparation host_preparation(host_maker *make_host);
-
 /* What the remote host needs from a host that local_host_new has made. */
 #define LATE_NS (20 * NS_PER_MS)                        /* a longer delay in harrow marks the time window as late */
 void local_begin_at(struct host *h, uint64_t start_ns); /* like host_ops.begin, with a past time 0; 0 means now */

@@ -65,15 +65,14 @@ static void free_pipe(struct log_pipe *p) {
     if (p->ends[0] >= 0) close(p->ends[0]);
     if (p->ends[1] >= 0) close(p->ends[1]);
     if (p->stop >= 0) close(p->stop);
-    pthread_mutex_destroy(&p->lock);
     free(p);
 }
 
 int host_log_pipe(struct host_log *log, struct error *e) {
     if (log->pipe) return log->pipe->ends[1];
     struct log_pipe *p = xmalloc(sizeof *p);
-    *p = (struct log_pipe){.ends = {-1, -1}, .file = log->fd, .stop = eventfd(0, EFD_CLOEXEC)};
-    pthread_mutex_init(&p->lock, NULL);
+    *p = (struct log_pipe){
+        .ends = {-1, -1}, .file = log->fd, .stop = eventfd(0, EFD_CLOEXEC), .lock = PTHREAD_MUTEX_INITIALIZER};
     bool failed = p->stop < 0 || pipe2(p->ends, O_CLOEXEC) || fcntl(p->ends[0], F_SETFL, O_NONBLOCK);
     int error = failed ? errno : thread_start(&p->thread, copy_output, p);
     if (error) {

@@ -19,8 +19,7 @@
 static struct programs *collected;
 
 void programs_init(struct programs *all) {
-    *all = (struct programs){0};
-    pthread_mutex_init(&all->lock, NULL);
+    *all = (struct programs){PTHREAD_MUTEX_INITIALIZER};
 }
 
 static size_t index_of(const struct programs *all, const char *path) {
@@ -81,15 +80,12 @@ void programs_free(struct programs *all) {
         free(all->paths[i]);
     }
     free(all->paths);
-    pthread_mutex_destroy(&all->lock);
 }
 
 static bool read_process_link(pid_t pid, const char *name, char out[PATH_MAX]) {
     char link[48];
     snprintf(link, sizeof link, "/proc/%d/%s", pid, name);
-    ssize_t size = readlink(link, out, PATH_MAX - 1);
-    out[size > 0 ? size : 0] = 0;
-    return size > 0;
+    return read_link_at(AT_FDCWD, link, out);
 }
 
 void programs_add(struct programs *all, pid_t pid) {
@@ -134,17 +130,8 @@ void programs_add_file(struct programs *all, int fd, const char *folder) {
 
 /* Returns 0 for a file that cannot be read, such as one that a node made for itself. Accepts NULL. */
 static uint64_t hash_file(const char *path) {
-    struct stat st;
-    uint64_t hash = 0;
-    int file = path ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
-    if (file < 0) return 0;
-    if (fstat(file, &st) == 0 && st.st_size > 0) {
-        void *image = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, file, 0);
-        if (image != MAP_FAILED) hash = hash_bytes(bytes_of(image, (size_t)st.st_size), 0);
-        if (image != MAP_FAILED) munmap(image, (size_t)st.st_size);
-    }
-    close(file);
-    return hash;
+    uint64_t hash;
+    return path && file_hash(path, &hash) == 0 ? hash : 0;
 }
 
 /* Returns the path without links, which the caller frees. Frees `path`. */

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "harness/worlds/hosts/host.h"
+#include "nemesis/process/process.h"
 
 #define FOLDER_DEPTH_MAX 8
 
@@ -83,8 +84,7 @@ static void inspect_descriptors(void *ctx, int process, pid_t id) {
     for (const struct dirent *entry; (entry = readdir(d));) {
         char path[PATH_MAX];
         struct stat st;
-        ssize_t size = readlinkat(folder, entry->d_name, path, sizeof path - 1);
-        path[size > 0 ? size : 0] = 0;
+        read_link_at(folder, entry->d_name, path);
         /* The mode of the link shows whether the file is open for writing. */
         if (may_be_stray(ctx, path) && fstatat(folder, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
             st.st_mode & S_IWUSR && fstatat(folder, entry->d_name, &st, 0) == 0)
@@ -117,8 +117,7 @@ void host_note_open_file(struct host *h, uint8_t node, int fd) {
     struct host_node *n = &h->node[node];
     char link[32], path[PATH_MAX];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    ssize_t size = readlink(link, path, sizeof path - 1);
-    path[size > 0 ? size : 0] = 0;
+    read_link_at(AT_FDCWD, link, path);
     if (!may_be_stray(&(struct inspection){h, node}, path)) return;
     char **slot = &n->opened[n->opened_count++ % HOST_OPENED_FILES_MAX];
     free(*slot);

@@ -1,7 +1,6 @@
 /* Takes each change from its start to its outcome, and then to its end, and records both in the history. */
 #include "harness/worlds/members/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -16,13 +15,11 @@ const char *const change_outcome_names[OUTCOMES] = {"pending", "done", "refused"
 const char *change_text(const struct change_condition *wanted, char out[MEMBERS_TEXT_MAX]) {
     static const char *const verbs[] = {"add", "learner", "remove"};
     const uint32_t lists[] = {wanted->add, wanted->learners, wanted->remove};
-    size_t size = 0;
-    snprintf(out, MEMBERS_TEXT_MAX, "nothing");
-    for (size_t i = 0; i < 3; i++) {
-        if (lists[i]) size += (size_t)snprintf(out + size, MEMBERS_TEXT_MAX - size, "%s%s", size ? ", " : "", verbs[i]);
-        EACH_PLACE(place, lists[i]) size += (size_t)snprintf(out + size, MEMBERS_TEXT_MAX - size, " n%u", place + 1);
-    }
-    return out;
+    *out = 0;
+    for (size_t i = 0; i < 3; i++)
+        if (lists[i])
+            string_append(out, MEMBERS_TEXT_MAX, "%s%s %s", *out ? ", " : "", verbs[i], node_names_of(lists[i]).text);
+    return *out ? out : strcpy(out, "nothing");
 }
 
 static void record_outcome(const struct membership *m, const struct change *c) {

@@ -65,14 +65,7 @@ static void ask(struct world *w, uint8_t via, const struct member_change *change
     uint8_t bytes[MEMBERS_BYTES_MAX];
     struct writer out = {.data = bytes, .capacity = sizeof bytes};
     member_change_write(&out, change);
-    uint32_t id = frame_new(s, bytes_of(bytes, out.size));
-    struct frame *f = &s->frames[id];
-    f->from = client_endpoint(s, 0);
-    f->to = via;
-    f->kind = 0;
-    f->client = OPERATOR;
-    f->token = r.token;
-    network_send(s, id);
+    clients_send(s, OPERATOR, via, r.token, bytes_of(bytes, out.size));
 }
 
 const struct membership_ops sim_membership = {.view = view_of, .enlist = enlist, .retire = retire, .ask = ask};
@@ -142,10 +135,7 @@ void members_request_text(const struct frame *f, char *out, size_t size) {
         const char *verb;
         uint16_t places;
     } parts[] = {{"add", c.voters}, {"learners", c.learners}, {"remove", c.remove}};
-    size_t used = (size_t)snprintf(out, size, "change");
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-        if (parts[i].places && used < size) used += (size_t)snprintf(out + used, size - used, " %s", parts[i].verb);
-        EACH_PLACE(place, parts[i].places)
-            if (used < size) used += (size_t)snprintf(out + used, size - used, " n%u", place + 1);
-    }
+    snprintf(out, size, "change");
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+        if (parts[i].places) string_append(out, size, " %s %s", parts[i].verb, node_names_of(parts[i].places).text);
 }

@@ -3,17 +3,35 @@
 
 #include "harness/worlds/sim/sim_internal.h"
 
-static bool send_request(struct client_slot *c) {
-    struct sim *s = (struct sim *)c->all->world;
-    uint32_t id = frame_new(s, bytes_of(c->client.command.data, c->client.command.size));
+void clients_send(struct sim *s, uint32_t client, uint8_t node, uint64_t token, struct bytes request) {
+    uint32_t id = frame_new(s, request);
     struct frame *f = &s->frames[id];
-    f->from = client_endpoint(s, c->number);
-    f->to = c->client.node;
+    f->from = client_endpoint(s, client == OPERATOR ? 0 : client);
+    f->to = node;
     f->kind = 0;
-    f->client = c->number;
-    f->token = c->token;
+    f->client = client;
+    f->token = token;
     network_send(s, id);
+}
+
+static bool send_request(struct client_slot *c) {
+    clients_send((struct sim *)c->all->world, c->number, c->client.node, c->token,
+                 bytes_of(c->client.command.data, c->client.command.size));
     return true;
+}
+
+uint32_t answer_new(struct sim *s, uint8_t node, uint64_t token, enum status status, struct bytes result) {
+    uint32_t id = frame_new(s, result);
+    struct frame *f = s->frames + id;
+    f->client = client_of_token(token);
+    f->from = node;
+    f->to = client_endpoint(s, f->client == OPERATOR ? 0 : f->client);
+    f->kind = 0;
+    f->token = token;
+    f->status = (uint8_t)status;
+    f->leader = NODE_NONE;
+    f->index = NO_INDEX;
+    return id;
 }
 
 static uint64_t schedule_client_event(struct world *w, uint64_t time_ns, bool send, uint32_t slot) {
@@ -53,31 +71,18 @@ uint8_t clients_submit(struct world *w, uint32_t slot, const struct world_op *op
     return slot_submit(&s->clients[slot].slot, op);
 }
 
-/* Sends what the machine of a dead process answers in its place. */
-static void send_connection_error(struct sim *s, uint8_t node, uint32_t client, uint64_t token, enum status status) {
-    uint32_t id = frame_new(s, bytes_str(status == STATUS_BUSY ? "connection refused" : "connection closed"));
-    struct frame *f = s->frames + id;
-    f->from = node;
-    f->to = client_endpoint(s, client == OPERATOR ? 0 : client);
-    f->kind = 0;
-    f->client = client;
-    f->token = token;
-    f->status = (uint8_t)status;
-    f->leader = NODE_NONE;
-    f->index = NO_INDEX;
-    network_send(s, id);
-}
-
-/* The node has not taken the request, so the client treats the refusal like the answer of a busy node. */
+/* The machine of a dead process answers in its place. The node has not taken the request, so the client treats the
+ * refusal like the answer of a busy node. */
 void clients_refuse(struct sim *s, const struct frame *request) {
-    send_connection_error(s, request->to, request->client, request->token, STATUS_BUSY);
+    network_send(s, answer_new(s, request->to, request->token, STATUS_BUSY, bytes_str("connection refused")));
 }
 
 /* The node may have taken the requests, so their outcome is unknown. */
 void clients_disconnect(struct sim *s, uint8_t node) {
     for (uint32_t i = 0; i < s->config.clients; i++) {
         const struct client_slot *c = &s->clients[i].slot;
-        if (c->waiting && c->try.node == node) send_connection_error(s, node, i, c->token, STATUS_UNKNOWN);
+        if (c->waiting && c->try.node == node)
+            network_send(s, answer_new(s, node, c->token, STATUS_UNKNOWN, bytes_str("connection closed")));
     }
 }
 

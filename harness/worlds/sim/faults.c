@@ -24,8 +24,7 @@ static int prepare_new_cluster(struct sim *s, uint32_t source, struct error *e) 
 static int kill_nodes(void *world, const struct fault_spec *spec, uint32_t *reached, struct error *e) {
     struct sim *s = world;
     if (spec->crash.restore_from && prepare_new_cluster(s, spec->crash.restore_from - 1, e)) return -1;
-    for (uint32_t i = 0; i < s->nodes; i++) {
-        if (!(spec->nodes >> i & 1)) continue;
+    EACH_PLACE(i, spec->nodes) {
         if (spec->kill.grace_ns)
             node_terminate(&s->node[i], spec->kill.grace_ns);
         else
@@ -52,7 +51,7 @@ static bool apply_condition(void *world, uint8_t node, enum fault_kind kind, con
     if (kind == FAULT_SLOW) n->slow_percent = c->slow_percent;
     if (kind == FAULT_CLOCK &&
         (c->clock.drift_ppm != n->clock.drift_ppm || c->clock.wall_offset_ns != n->clock.wall_offset_ns))
-        node_set_clock(n, c->clock.drift_ppm, c->clock.wall_offset_ns);
+        n->clock = (struct sim_clock){s->now_ns, node_clock(n), c->clock.drift_ppm, c->clock.wall_offset_ns};
     if (kind != FAULT_PAUSE || c->paused == n->paused) return false;
     n->paused = c->paused;
     if (world_is_traced(&s->world)) trace_node(s, NOTE_STEP, n->id, "%s", n->paused ? "is stopped" : "continues");
@@ -69,7 +68,7 @@ static struct fault_evidence collect_evidence(void *world, uint8_t node, const s
     case FAULT_SLOW: return (struct fault_evidence){n->inputs_waited, n->inputs};
     case FAULT_CLOCK: {
         bool asked = at_end && spec->clock.wall_offset_ns; /* no replica reads the wall clock, so read it here */
-        bool off = asked && node_wall_clock(n) != SIM_EPOCH_NS + s->now_ns;
+        bool off = asked && n->clock.wall_offset_ns;
         return (struct fault_evidence){n->clock_readings_off + off, n->clock_readings + asked};
     }
     case FAULT_DISK: return disk_evidence(d);

@@ -52,18 +52,6 @@ static struct config replica_config(const struct sim *s, uint8_t id) {
     return config;
 }
 
-uint64_t node_wall_clock(struct sim_node *n) {
-    return (uint64_t)((int64_t)(SIM_EPOCH_NS + n->sim->now_ns) + n->clock.wall_offset_ns);
-}
-
-void node_set_clock(struct sim_node *n, int64_t drift_ppm, int64_t wall_offset_ns) {
-    uint64_t local = node_clock(n);
-    n->clock = (struct sim_clock){.base_true_ns = n->sim->now_ns,
-                                  .base_local_ns = local,
-                                  .drift_ppm = drift_ppm,
-                                  .wall_offset_ns = wall_offset_ns};
-}
-
 static ALWAYS_INLINE void send_frame(struct sim_node *n, uint32_t frame) {
     if (n->has_costs)
         processor_send(n, frame);
@@ -102,7 +90,7 @@ static void env_respond(void *ctx, uint64_t token, enum status status, uint8_t l
                         uint64_t index) {
     struct sim_node *n = ctx;
     struct sim *s = n->sim;
-    uint32_t slot = (uint32_t)(token >> 32) - 1;
+    uint32_t slot = client_of_token(token);
     if (status == STATUS_OK && index != NO_INDEX && s->config.invariants && slot != OPERATOR) {
         const struct client_slot *c = &s->clients[slot].slot;
         bool current = c->token == token && c->client.state == CLIENT_BUSY;
@@ -112,18 +100,17 @@ static void env_respond(void *ctx, uint64_t token, enum status status, uint8_t l
         else if (current && c->client.reads_only && s->config.reads != READ_LOCAL)
             oracle_read(s->oracle, n->id, s->clients[slot].read_floor, index);
     }
-    uint32_t id = frame_new(s, result);
-    struct frame *f = &s->frames[id];
-    f->from = n->id;
-    f->to = client_endpoint(s, slot == OPERATOR ? 0 : slot);
-    f->kind = 0;
-    f->client = slot;
-    f->token = token;
-    f->status = (uint8_t)status;
-    f->leader = leader;
-    f->index = index;
+    uint32_t id = answer_new(s, n->id, token, status, result);
+    s->frames[id].leader = leader;
+    s->frames[id].index = index;
     count_message(s, n->id, result.size);
     send_frame(n, id);
+}
+
+/* A process that ends by itself has finished its last step. */
+static void node_exit(struct sim_node *n) {
+    processor_flush(n);
+    node_crash(n, NULL);
 }
 
 static void env_fatal(void *ctx, bool assertion, const char *reason) {
@@ -222,6 +209,10 @@ void node_free(struct sim_node *n) {
     memset(n, 0, sizeof *n); /* a later reset may initialise the node again */
 }
 
+static void node_schedule_boot(struct sim_node *n, uint64_t delay_ns) {
+    sim_schedule(n->sim, n->sim->now_ns + delay_ns, event_payload(EV_BOOT, n->id, n->generation));
+}
+
 void node_reset(struct sim *s, uint8_t id) {
     struct sim_node *n = &s->node[id];
     replica_stop(n->replica);
@@ -242,10 +233,6 @@ void node_reset(struct sim *s, uint8_t id) {
     /* Each monotonic clock starts at a random value. */
     n->clock = (struct sim_clock){.base_local_ns = prng_below(&s->boot_prng, 1000 * NS_PER_S)};
     if (!(s->world.activity.vacant >> id & 1)) node_schedule_boot(n, prng_below(&s->boot_prng, 10 * NS_PER_MS));
-}
-
-void node_schedule_boot(struct sim_node *n, uint64_t delay_ns) {
-    sim_schedule(n->sim, n->sim->now_ns + delay_ns, event_payload(EV_BOOT, n->id, n->generation));
 }
 
 void node_start_soon(struct sim_node *n) {
@@ -347,16 +334,6 @@ void node_terminate(struct sim_node *n, uint64_t grace_ns) {
     if (!handles_signal) return;
     replica_transfer(n->replica, node_clock(n), NODE_NONE);
     node_after_step(n);
-}
-
-void node_on_terminate(struct sim_node *n, uint32_t generation) {
-    if (n->stopping && n->generation == generation) node_crash(n, NULL);
-}
-
-/* A process that ends by itself has finished its last step. */
-static void node_exit(struct sim_node *n) {
-    processor_flush(n);
-    node_crash(n, NULL);
 }
 
 /* Handles a replica that stopped itself like a process that exited: restarts it after a second. */

@@ -115,7 +115,9 @@ static void run_event(struct sim *s, const struct heap_item *item) {
     case EV_BOOT:
         if (n->generation == detail) node_boot(n);
         break;
-    case EV_STOP: node_on_terminate(n, (uint32_t)detail); break;
+    case EV_STOP:
+        if (n->stopping && n->generation == detail) node_crash(n, NULL);
+        break;
     case EV_CHANGE_END: members_on_no_answer(s, detail); break;
     case EV_CLIENT_TIMER: slot_on_timer(&s->clients[detail].slot); break;
     case EV_CLIENT_SEND: slot_on_send(&s->clients[detail].slot, item->sequence); break;

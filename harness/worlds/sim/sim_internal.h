@@ -32,8 +32,6 @@ enum {
     FRAME_HEADER_BYTES = 64,
     QUEUE_BYTES_MAX = 8 << 20 /* what may wait for a processor, like large socket buffers */
 };
-/* The simulated wall clock starts at 2020-01-01 UTC in every run. */
-#define SIM_EPOCH_NS (UINT64_C(1577836800) * NS_PER_S)
 enum stream { STREAM_NETWORK = 1, STREAM_CLIENTS, STREAM_BOOT, STREAM_NODE = 16, STREAM_DISK = 48, STREAM_SYNC = 80 };
 
 #define OPERATOR UINT32_MAX /* the `client` that asks for changes of the members; its tokens are below 2^32 */
@@ -199,6 +197,9 @@ static inline bool is_client(const struct sim *s, uint8_t endpoint) {
 static inline uint8_t client_endpoint(const struct sim *s, uint32_t client) {
     return regions_client_endpoint(&s->config.regions, s->nodes, client);
 }
+static inline uint32_t client_of_token(uint64_t token) {
+    return (uint32_t)(token >> 32) - 1;
+}
 static inline uint16_t sim_founders(const struct sim *s) {
     return mask_of_first(s->nodes - s->config.spares);
 }
@@ -234,8 +235,6 @@ void node_boot(struct sim_node *n);
 void node_crash(struct sim_node *n, const struct disk_crash *power_loss); /* with NULL, only the process dies */
 /* Simulates SIGTERM. A leader first tries to transfer its leadership; then the process exits. */
 void node_terminate(struct sim_node *n, uint64_t grace_ns);
-void node_on_terminate(struct sim_node *n, uint32_t generation);
-void node_schedule_boot(struct sim_node *n, uint64_t delay_ns);
 void node_start_soon(struct sim_node *n); /* after the time that a process takes to start */
 /* Returns false if the node is paused or slowed, or has costs. The input has then been passed on. */
 bool node_may_run(struct sim_node *n, const struct heap_item *item);
@@ -249,8 +248,6 @@ static inline uint64_t node_clock(struct sim_node *n) { /* reads the node's mono
     n->clock_readings_off++;
     return c->base_local_ns + elapsed + (uint64_t)extra;
 }
-uint64_t node_wall_clock(struct sim_node *n); /* returns nanoseconds since 1970; no bundled target uses this clock */
-void node_set_clock(struct sim_node *n, int64_t drift_ppm, int64_t wall_offset_ns);
 void node_after_step(struct sim_node *n);
 void node_start_sync(struct sim_node *n, uint64_t duration_ns, uint64_t payload); /* the disk begins its work */
 void node_on_timer(struct sim_node *n, uint8_t id, uint64_t sequence);
@@ -285,6 +282,9 @@ static inline void frame_release(struct sim *s, uint32_t id) {
 /* clients.c */
 void clients_reset(struct sim *s);
 void clients_free(struct sim *s);
+void clients_send(struct sim *s, uint32_t client, uint8_t node, uint64_t token, struct bytes request);
+/* Returns a frame for the client that the token names, without a leader or an index. */
+uint32_t answer_new(struct sim *s, uint8_t node, uint64_t token, enum status status, struct bytes result);
 uint8_t clients_submit(struct world *w, uint32_t slot, const struct world_op *op);
 void clients_on_answer(struct sim *s, const struct frame *f);
 void clients_refuse(struct sim *s, const struct frame *request); /* its receiver's process has ended */

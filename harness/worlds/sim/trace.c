@@ -95,16 +95,22 @@ void trace_durable(const struct sim_node *n, uint64_t written) {
 }
 
 struct frame_description {
-    char from[16], to[16], text[200];
+    char from[24], to[24], text[200];
 };
 
-static void endpoint_name(const struct sim *s, uint8_t endpoint, uint32_t client, char out[16]) {
+/* Returns the number by which the history knows the client of an operation. */
+static uint32_t process_of(const struct sim *s, uint32_t op, uint32_t slot) {
+    const struct history *h = s->world.caller.history;
+    return op < h->count ? (uint32_t)h->process[op] : slot;
+}
+
+static void endpoint_name(const struct sim *s, uint8_t endpoint, uint32_t client, char out[24]) {
     if (is_client(s, endpoint) && client == OPERATOR)
-        snprintf(out, 16, "operator");
+        snprintf(out, 24, "operator");
     else if (is_client(s, endpoint))
-        snprintf(out, 16, "c%u", client);
+        snprintf(out, 24, "client %u", process_of(s, s->clients[client].slot.client.op, client));
     else
-        snprintf(out, 16, "n%u", endpoint + 1u);
+        snprintf(out, 24, "n%u", endpoint + 1u);
 }
 
 static void frame_text(const struct sim *s, const struct frame *f, char *out, size_t size) {
@@ -219,6 +225,7 @@ void trace_state(struct sim_node *n) {
 }
 
 void trace_completion(struct sim *s, const struct completion *c) {
-    print_line(s, "client %u: operation %u ends %s", c->client, c->op, history_status_names[c->status]);
+    print_line(s, "client %u: operation %u ends %s", process_of(s, c->op, c->client), c->op,
+               history_status_names[c->status]);
     emit_note(s, (struct trace_note){.kind = NOTE_ENDED, .message = c->op});
 }

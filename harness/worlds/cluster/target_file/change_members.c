@@ -2,7 +2,6 @@
  * request takes the next step from the newest list of members towards the change. */
 #include "harness/worlds/cluster/target_file/internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #define STEP_TIMEOUT_NS (5 * NS_PER_S)

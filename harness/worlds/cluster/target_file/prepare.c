@@ -1,11 +1,11 @@
 /* Runs the commands of a target file's `prepare`, which fill the nodes' disks before their first start.
  *
- * In simulated time they fill images in a cache, which each run copies. An entry of the cache is a folder, named after
+ * In simulated time they fill disks in a cache, which each run copies. An entry of the cache is a folder, named after
  * the hash of what `prepare` returned. It holds:
- *   disk/        the image
+ *   disk/        the prepared disk
  *   program.txt  each file that the commands executed or read, with its hash (harness/worlds/hosts/programs.h)
  *   findings     what the simulation could not do for them, as one line of JSON each
- *   stamp        harrow's build and the image's checksum; written last
+ *   stamp        harrow's build and the disk's checksum; written last
  * Nothing is synced: an entry that a crash or an interrupt has left incomplete does not match its stamp.
  * The file ENTRY.lock is locked while a run uses the entry. Its modification time is that of the last use. */
 #include "harness/worlds/cluster/target_file/internal.h"
@@ -31,20 +31,20 @@
 #define COMMAND_NS_MAX (600 * NS_PER_S)
 #define INTERRUPT_POLL_NS (100 * NS_PER_MS)
 
-struct image {
-    char *entry; /* its folder in the cache; NULL if the node has no image */
-    int lock;    /* held from image_open to images_close, so that no other run replaces the entry meanwhile */
+struct cached_disk {
+    char *entry; /* its folder in the cache; NULL if the node has no cached disk */
+    int lock;    /* held from entry_open to cache_close, so that no other run replaces the entry meanwhile */
     uint64_t key, checksum;
     bool is_new; /* this run has made the entry, or tried to */
 };
 
-static int cache_error(const struct image *i, struct error *e) {
+static int cache_error(const struct cached_disk *d, struct error *e) {
     return error_set(e, "cannot use the cache of prepared disks at %s: %s; XDG_CACHE_HOME can name another folder",
-                     i->entry, strerror(errno));
+                     d->entry, strerror(errno));
 }
 
-static FILE *open_part(const struct image *i, const char *name, const char *mode) {
-    char *path = xformat("%s/%s", i->entry, name);
+static FILE *open_part(const struct cached_disk *d, const char *name, const char *mode) {
+    char *path = xformat("%s/%s", d->entry, name);
     FILE *file = fopen(path, mode);
     free(path);
     return file;
@@ -77,89 +77,89 @@ static void unlock_file(int fd) {
 }
 
 /* Finds and locks the entry for this key, which may not exist yet. */
-static int image_open(struct image *i, uint64_t key, struct error *e) {
+static int entry_open(struct cached_disk *d, uint64_t key, struct error *e) {
     char *cache = read_limit(&(uint64_t){0}, e) ? NULL : cache_path("disks", e);
     if (!cache) return -1;
-    i->key = key;
-    i->entry = xformat("%s/%016lx", cache, key);
+    d->key = key;
+    d->entry = xformat("%s/%016lx", cache, key);
     free(cache);
-    char *path = xformat("%s.lock", i->entry);
-    i->lock = folder_make_parents(path) ? -1 : lock_file(path, O_CREAT, LOCK_EX);
+    char *path = xformat("%s.lock", d->entry);
+    d->lock = folder_make_parents(path) ? -1 : lock_file(path, O_CREAT, LOCK_EX);
     free(path);
-    return i->lock < 0 || futimens(i->lock, NULL) ? cache_error(i, e) : 0;
+    return d->lock < 0 || futimens(d->lock, NULL) ? cache_error(d, e) : 0;
 }
 
-static int copy_disk(const struct image *i, const char *to, uint64_t *checksum) {
-    char *from = xformat("%s/disk", i->entry);
+static int copy_disk(const struct cached_disk *d, const char *to, uint64_t *checksum) {
+    char *from = xformat("%s/disk", d->entry);
     int failed = folder_copy(from, to, checksum);
     free(from);
     return failed;
 }
 
-static void format_stamp(const struct image *i, uint64_t source, char out[STAMP_BYTES_MAX]) {
-    snprintf(out, STAMP_BYTES_MAX, "%016lx from %016lx by %s\n", i->checksum, source, harrow_build);
+static void format_stamp(const struct cached_disk *d, uint64_t source, char out[STAMP_BYTES_MAX]) {
+    snprintf(out, STAMP_BYTES_MAX, "%016lx from %016lx by %s\n", d->checksum, source, harrow_build);
 }
 
 /* Returns whether the entry is complete, and was made by this build from today's programs and files. `source` is the
- * checksum of the image that it began with, or 0. */
-static bool image_is_current(struct image *i, uint64_t source) {
+ * checksum of the disk that it began with, or 0. */
+static bool entry_is_current(struct cached_disk *d, uint64_t source) {
     char found[STAMP_BYTES_MAX] = "", expected[STAMP_BYTES_MAX], changed[PATH_MAX];
-    FILE *in = open_part(i, "stamp", "re");
+    FILE *in = open_part(d, "stamp", "re");
     bool stamped = in && fgets(found, sizeof found, in);
     if (in) fclose(in);
-    if (!stamped || copy_disk(i, NULL, &i->checksum)) return false;
-    format_stamp(i, source, expected);
-    return strcmp(found, expected) == 0 && !programs_changed(i->entry, changed);
+    if (!stamped || copy_disk(d, NULL, &d->checksum)) return false;
+    format_stamp(d, source, expected);
+    return strcmp(found, expected) == 0 && !programs_changed(d->entry, changed);
 }
 
 /* Makes the entry empty. */
-static int image_clear(struct image *i, struct error *e) {
-    i->is_new = true;
-    return (folder_remove(i->entry) && errno != ENOENT) || mkdir(i->entry, 0700) ? cache_error(i, e) : 0;
+static int entry_clear(struct cached_disk *d, struct error *e) {
+    d->is_new = true;
+    return (folder_remove(d->entry) && errno != ENOENT) || mkdir(d->entry, 0700) ? cache_error(d, e) : 0;
 }
 
 /* Adds a copy of `disk` to the entry, and the findings in `h`. */
-static int image_save(struct image *i, const char *disk, const struct history *h, struct error *e) {
-    char *to = xformat("%s/disk", i->entry);
-    FILE *out = mkdir(to, 0755) || folder_copy(disk, to, &i->checksum) ? NULL : open_part(i, "findings", "we");
+static int entry_save(struct cached_disk *d, const char *disk, const struct history *h, struct error *e) {
+    char *to = xformat("%s/disk", d->entry);
+    FILE *out = mkdir(to, 0755) || folder_copy(disk, to, &d->checksum) ? NULL : open_part(d, "findings", "we");
     free(to);
     for (uint32_t n = 0; out && n < h->samples_count; n++)
         if (h->samples[n].kind == SAMPLE_FINDING) fprintf(out, "%s\n", history_text(h, h->samples[n].text));
-    return file_close(out) ? cache_error(i, e) : 0;
+    return file_close(out) ? cache_error(d, e) : 0;
 }
 
 /* Marks the entry as complete. */
-static int image_stamp(const struct image *i, uint64_t source, struct error *e) {
+static int entry_stamp(const struct cached_disk *d, uint64_t source, struct error *e) {
     char stamp[STAMP_BYTES_MAX];
-    format_stamp(i, source, stamp);
-    FILE *out = open_part(i, "stamp", "we");
+    format_stamp(d, source, stamp);
+    FILE *out = open_part(d, "stamp", "we");
     if (out) fputs(stamp, out);
-    return file_close(out) ? cache_error(i, e) : 0;
+    return file_close(out) ? cache_error(d, e) : 0;
 }
 
-static int image_copy(const struct image *i, const char *disk, struct error *e) {
+static int entry_copy(const struct cached_disk *d, const char *disk, struct error *e) {
     uint64_t checksum;
-    if (copy_disk(i, disk, &checksum))
-        return error_set(e, "cannot copy the prepared disk %s to %s: %s", i->entry, disk, strerror(errno));
-    return checksum == i->checksum ? 0 : error_set(e, "the prepared disk %s changed while it was copied", i->entry);
+    if (copy_disk(d, disk, &checksum))
+        return error_set(e, "cannot copy the prepared disk %s to %s: %s", d->entry, disk, strerror(errno));
+    return checksum == d->checksum ? 0 : error_set(e, "the prepared disk %s changed while it was copied", d->entry);
 }
 
-static void report_findings(const struct image *i, const struct world *w, uint8_t node) {
+static void report_findings(const struct cached_disk *d, const struct world *w, uint8_t node) {
     char *line = NULL;
     size_t size = 0;
-    FILE *in = open_part(i, "findings", "re");
+    FILE *in = open_part(d, "findings", "re");
     while (in && getline(&line, &size, in) > 0)
         world_sample(w, (struct sample){.kind = SAMPLE_FINDING, .node = node}, line);
     if (in) fclose(in);
     free(line);
 }
 
-/* Copies the images to the nodes' disks, and adds the findings of their commands to the host's world. */
-static int images_install(const struct image images[NODES_MAX], const struct host *h, struct error *e) {
+/* Copies the cached disks to the nodes' disks, and adds the findings of their commands to the host's world. */
+static int cache_install(const struct cached_disk cached[NODES_MAX], const struct host *h, struct error *e) {
     for (uint8_t node = 0; node < h->layout.size; node++) {
-        if (!images[node].entry) continue;
-        if (image_copy(&images[node], disk_of(h, node), e)) return -1;
-        report_findings(&images[node], h->user.world, node);
+        if (!cached[node].entry) continue;
+        if (entry_copy(&cached[node], disk_of(h, node), e)) return -1;
+        report_findings(&cached[node], h->user.world, node);
     }
     return 0;
 }
@@ -179,12 +179,12 @@ static bool remove_entry(const char *entry) {
     return removed;
 }
 
-/* Removes the entries that were used least recently, until the cache with this image is within its limit. */
-static void trim_cache(const struct image *image) {
+/* Removes the entries that were used least recently, until the cache with this entry is within its limit. */
+static void trim_cache(const struct cached_disk *disk) {
     struct cache_entry *all = NULL;
     size_t count = 0, capacity = 0;
     uint64_t limit, total = 0;
-    char *folder = xformat("%.*s", (int)strlen(image->entry) - KEY_DIGITS, image->entry);
+    char *folder = xformat("%.*s", (int)strlen(disk->entry) - KEY_DIGITS, disk->entry);
     DIR *listing = read_limit(&limit, &(struct error){""}) ? NULL : opendir(folder);
     for (const struct dirent *file; listing && (file = readdir(listing));) {
         struct stat st;
@@ -208,13 +208,13 @@ static void trim_cache(const struct image *image) {
 }
 
 /* Unlocks the entries. If one is new, first removes others until the cache is within its limit. */
-static void images_close(struct image images[NODES_MAX]) {
-    const struct image *made = images;
-    while (made < images + NODES_MAX && !made->is_new) made++;
-    if (made < images + NODES_MAX) trim_cache(made); /* first, so that the locks protect this run's images */
-    for (struct image *i = images; i < images + NODES_MAX; i++) {
-        if (i->entry && i->lock >= 0) unlock_file(i->lock);
-        free(i->entry);
+static void cache_close(struct cached_disk cached[NODES_MAX]) {
+    const struct cached_disk *made = cached;
+    while (made < cached + NODES_MAX && !made->is_new) made++;
+    if (made < cached + NODES_MAX) trim_cache(made); /* first, so that the locks protect this run's entries */
+    for (struct cached_disk *d = cached; d < cached + NODES_MAX; d++) {
+        if (d->entry && d->lock >= 0) unlock_file(d->lock);
+        free(d->entry);
     }
 }
 
@@ -286,7 +286,7 @@ static int run_command(struct preparer *w, uint8_t node, const struct third_part
     }
     if (w->status == 0) return 0;
     char tail[432];
-    format_log_tail(h->node[node].log[0].path, 0, tail, sizeof tail);
+    format_last_lines(h->node[node].log[0].path, 0, TAIL_LINES, tail, sizeof tail);
     return error_set(e, "%s %s %d; %s %s%s%s", argv[0], WIFEXITED(w->status) ? "exited with status" : "died of signal",
                      WIFEXITED(w->status) ? WEXITSTATUS(w->status) : WTERMSIG(w->status), *tail ? "the end of" : "see",
                      h->node[node].log[0].path, *tail ? ": " : "", tail);
@@ -305,29 +305,29 @@ static int prepare_in_place(struct preparer *w, uint8_t node, const struct third
     return fill_disk(w, node, p, e);
 }
 
-/* Each image gets a new host, so that it does not depend on which other images were in the cache. */
-static int make_image(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
-                      const struct image *source, struct image *image, struct error *e) {
-    if (image_clear(image, e)) return -1;
-    w->config.output.folder = image->entry;
+/* Each disk gets a new host, so that it does not depend on which other disks were in the cache. */
+static int make_cached_disk(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
+                            const struct cached_disk *source, struct cached_disk *disk, struct error *e) {
+    if (entry_clear(disk, e)) return -1;
+    w->config.output.folder = disk->entry;
     int failed = open_host(w, e);
     if (!failed) w->host->reads_below = "";
-    failed = failed || (source && image_copy(source, disk_of(w->host, node), e)) || fill_disk(w, node, p, e);
+    failed = failed || (source && entry_copy(source, disk_of(w->host, node), e)) || fill_disk(w, node, p, e);
     if (!failed) w->host->ops->add_final_samples(w->host);
-    failed = failed || image_save(image, disk_of(w->host, node), w->world.caller.history, e);
+    failed = failed || entry_save(disk, disk_of(w->host, node), w->world.caller.history, e);
     close_host(w); /* writes the list of programs */
-    return failed ? -1 : image_stamp(image, source ? source->checksum : 0, e);
+    return failed ? -1 : entry_stamp(disk, source ? source->checksum : 0, e);
 }
 
-static int prepare_image(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
-                         struct image images[NODES_MAX], struct error *e) {
-    const struct image *source = p->copy == NODE_NONE ? NULL : &images[p->copy];
+static int prepare_in_cache(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
+                            struct cached_disk cached[NODES_MAX], struct error *e) {
+    const struct cached_disk *source = p->copy == NODE_NONE ? NULL : &cached[p->copy];
     const uint64_t inputs[] = {p->hash,         source ? source->key : 0, node,
                                w->config.nodes, w->config.processors,     w->target->runs_as_nobody};
     uint64_t container = w->target->image ? hash_bytes(bytes_str(w->target->image), 0) : 0;
-    if (image_open(&images[node], hash_bytes(bytes_of(inputs, sizeof inputs), container), e)) return -1;
-    if (image_is_current(&images[node], source ? source->checksum : 0)) return 0;
-    return make_image(w, node, p, source, &images[node], e);
+    if (entry_open(&cached[node], hash_bytes(bytes_of(inputs, sizeof inputs), container), e)) return -1;
+    if (entry_is_current(&cached[node], source ? source->checksum : 0)) return 0;
+    return make_cached_disk(w, node, p, source, &cached[node], e);
 }
 
 static int ask_target(struct preparer *w, struct third_party_preparation all[NODES_MAX], struct error *e) {
@@ -341,16 +341,16 @@ static int ask_target(struct preparer *w, struct third_party_preparation all[NOD
     return failed ? -1 : 0;
 }
 
-/* With `images`, closes the host before it makes them. */
-static int prepare_founders(struct preparer *w, struct image *images, struct error *e) {
+/* With `cached`, closes the host before it makes them. */
+static int prepare_founders(struct preparer *w, struct cached_disk *cached, struct error *e) {
     struct third_party_preparation all[NODES_MAX] = {0};
     int failed = ask_target(w, all, e);
-    if (images) close_host(w);
+    if (cached) close_host(w);
     for (uint8_t node = 0; node < w->config.nodes && !failed; node++) {
         struct error why;
         if (!all[node].given) continue;
         failed =
-            images ? prepare_image(w, node, &all[node], images, &why) : prepare_in_place(w, node, &all[node], &why);
+            cached ? prepare_in_cache(w, node, &all[node], cached, &why) : prepare_in_place(w, node, &all[node], &why);
         if (failed) error_set(e, "cannot prepare n%u: %s", node + 1u, why.text);
     }
     for (uint8_t node = 0; node < w->config.nodes; node++) arena_free(&all[node].memory);
@@ -371,12 +371,13 @@ static struct preparer *preparer_new(const struct world *world, const struct wor
     return w;
 }
 
-/* Runs the commands before the cluster's host exists. With `images` they fill those, and otherwise the nodes' disks. */
-static int prepare_on_own_host(const struct cluster *c, host_maker *make_host, struct image *images, struct error *e) {
+/* Runs the commands before the cluster's host exists. With `cached` they fill those, and otherwise the nodes' disks. */
+static int prepare_on_own_host(const struct cluster *c, host_maker *make_host, struct cached_disk *cached,
+                               struct error *e) {
     struct preparer *w = preparer_new(&c->world, &c->config, c->target);
     w->make_host = make_host;
-    w->config.output.folder = images ? NULL : c->config.output.folder;
-    int failed = open_host(w, e) || prepare_founders(w, images, e);
+    w->config.output.folder = cached ? NULL : c->config.output.folder;
+    int failed = open_host(w, e) || prepare_founders(w, cached, e);
     close_host(w);
     free(w);
     return failed ? -1 : 0;
@@ -406,15 +407,18 @@ static int prepare_on_host(struct host *h, struct error *e) {
     return failed ? -1 : h->files->flush(h, e);
 }
 
+/* In simulated time, the commands fill the cache. On this machine, they run on a host of their own, whose disks the
+ * run's host takes over. On other machines, they run on the run's host. */
 int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error *e) {
-    struct image images[NODES_MAX] = {0};
-    enum host_preparation where = host_preparation(make_host);
+    struct cached_disk cached[NODES_MAX] = {0};
+    bool caches = make_host == simulated_host_new;
     if (!third_party_has(c->target->file, "prepare")) return cluster_open_host(c, make_host, e);
-    if (where == PREPARE_ON_HOST) return cluster_open_host(c, make_host, e) ? -1 : prepare_on_host(c->host, e);
+    if (!caches && make_host != local_host_new)
+        return cluster_open_host(c, make_host, e) ? -1 : prepare_on_host(c->host, e);
     if (target_missing(c->target)) return cluster_open_host(c, make_host, e); /* which reports that */
-    int failed = prepare_on_own_host(c, make_host, where == PREPARE_IMAGES ? images : NULL, e) ||
-                 cluster_open_host(c, make_host, e) || images_install(images, c->host, e);
-    images_close(images);
+    int failed = prepare_on_own_host(c, make_host, caches ? cached : NULL, e) || cluster_open_host(c, make_host, e) ||
+                 cache_install(cached, c->host, e);
+    cache_close(cached);
     return failed ? -1 : 0;
 }
 

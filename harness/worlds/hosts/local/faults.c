@@ -44,30 +44,22 @@ struct disk_counters local_sync_counters(const struct local_node *n) {
     return sum;
 }
 
-static uint64_t slow_stops(const struct local_node *n) {
-    uint64_t stops = 0;
-    for (struct local_program *p = NULL; (p = next_program(n, p));) stops += process_slow_stops(p->process);
-    return stops;
-}
-
-static uint64_t absolute_difference(uint64_t a, uint64_t b) {
-    return a > b ? a - b : b - a;
-}
-
 static bool clock_is_skewed(const struct local_node *n, const struct clock_condition *c) {
     uint64_t wall, monotonic;
     const struct local_program *p = next_program(n, NULL);
     if (!p || process_clock_read(p->process, &wall, &monotonic) != 0) return false;
-    uint64_t ours = clock_ns(CLOCK_REALTIME);
-    if (c->wall_offset_ns) return absolute_difference(wall, ours) > NS_PER_MS;
-    return absolute_difference(monotonic, monotonic_ns()) > 20 * NS_PER_US;
+    if (c->wall_offset_ns) return (uint64_t)labs((int64_t)(wall - clock_ns(CLOCK_REALTIME))) > NS_PER_MS;
+    return (uint64_t)labs((int64_t)(monotonic - monotonic_ns())) > 20 * NS_PER_US;
 }
 
 struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end) {
     const struct local_node *n = &local_of(h)->node[node];
     struct disk_counters d;
+    uint64_t stops = 0;
     switch (spec->kind) {
-    case FAULT_SLOW: return (struct fault_evidence){slow_stops(n), at_end};
+    case FAULT_SLOW:
+        for (struct local_program *p = NULL; (p = next_program(n, p));) stops += process_slow_stops(p->process);
+        return (struct fault_evidence){stops, at_end};
     case FAULT_CLOCK: return (struct fault_evidence){at_end && clock_is_skewed(n, &spec->clock), at_end};
     case FAULT_DISK:
         d = local_sync_counters(n);

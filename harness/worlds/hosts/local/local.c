@@ -1,9 +1,11 @@
-/* Runs the nodes on this machine in real time. The event loop handles replies, status reports and exits before timers,
- * so that completions come before invocations, as in the simulator. */
+/* Runs the nodes on this machine in real time: their disks and processes, their network, and the event loop. The loop
+ * handles replies, status reports and exits before timers, so that completions come before invocations, as in the
+ * simulator. */
 #include "harness/worlds/hosts/local/local_internal.h"
 
 #include <errno.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/timerfd.h>
 #include <time.h>
@@ -26,9 +28,7 @@ static void set_timer(struct host *h, uint64_t time_ns, uint64_t tag) {
 
 static void on_timer_fd(uv_poll_t *poll, int status, int events) {
     struct local *l = poll->data;
-    uint64_t expirations;
-    while (read(l->timer_fd, &expirations, sizeof expirations) == -1 && errno == EINTR) {
-    }
+    (void)!read(l->timer_fd, &(uint64_t){0}, sizeof(uint64_t));
 }
 
 /* Handles the pending events. If there are none, waits for an event until due_ns. */
@@ -70,6 +70,15 @@ static void enter_endpoint(struct host *h, uint8_t endpoint) {
     assert(!failed && "a namespace that is held can be entered");
 }
 
+/* Calls `on_readable`, with `data` in the handle, whenever fd is readable. The handle must be zeroed. */
+static int watch_descriptor(struct local *l, uv_poll_t *poll, int fd, uv_poll_cb on_readable, void *data,
+                            struct error *e) {
+    int rc = uv_poll_init(&l->loop, poll, fd);
+    poll->data = data;
+    if (rc == 0) rc = uv_poll_start(poll, UV_READABLE, on_readable);
+    return rc == 0 ? 0 : error_set(e, "cannot watch a descriptor in the event loop: %s", uv_strerror(rc));
+}
+
 static void on_calls(uv_poll_t *poll, int status, int events) {
     struct local *l = poll->data;
     l->world->activity.events++;
@@ -78,12 +87,8 @@ static void on_calls(uv_poll_t *poll, int status, int events) {
 
 static int watch_calls(struct host *h, int fd, struct error *e) {
     struct local *l = local_of(h);
-    if (fd < 0) return l->watches_calls ? uv_poll_stop(&l->calls) : 0;
-    int rc = uv_poll_init(&l->loop, &l->calls, fd);
-    l->watches_calls = rc == 0;
-    l->calls.data = l;
-    if (rc == 0) rc = uv_poll_start(&l->calls, UV_READABLE, on_calls);
-    return rc == 0 ? 0 : error_set(e, "cannot watch the calls of the target in the event loop: %s", uv_strerror(rc));
+    if (fd >= 0) return watch_descriptor(l, &l->calls, fd, on_calls, l, e);
+    return uv_is_active((uv_handle_t *)&l->calls) ? uv_poll_stop(&l->calls) : 0;
 }
 
 static void check_machine(struct host *h) {
@@ -101,8 +106,7 @@ static void set_link_latencies(struct local *l) {
             uint64_t latency_ns =
                 regions_latency_ns(&c->regions, l->nodes, from, to, c->network_given ? c->latency_ns : 0);
             uint64_t jitter_ns = c->network_given ? c->jitter_ns : 0;
-            if (latency_ns || jitter_ns) switch_link(l->host.net_switch, from, to, latency_ns, jitter_ns);
-            if (c->bandwidth) switch_bandwidth(l->host.net_switch, from, to, c->bandwidth);
+            switch_link(l->host.net_switch, from, to, latency_ns, jitter_ns, c->bandwidth);
         }
     }
 }
@@ -122,24 +126,120 @@ static void close_handle(uv_handle_t *h, void *unused) {
     if (!uv_is_closing(h)) uv_close(h, NULL);
 }
 
+static void free_handle(uv_handle_t *handle) {
+    free(handle);
+}
+
+static void free_process(struct local_node *n, struct local_program *p) {
+    if (p->exit_watch->loop)
+        uv_close((uv_handle_t *)p->exit_watch, free_handle);
+    else
+        free(p->exit_watch);
+    process_kill(p->process);
+    n->ended_cpu_ns += process_cpu_ns(p->process);
+    n->ended_syncs += process_sync_counters(p->process).syncs;
+    process_free(p->process);
+    host_flush_logs(&n->local->host, n->id);
+    *p = (struct local_program){0};
+}
+
+static void local_kill(struct host *h, uint32_t nodes, uint32_t programs) {
+    struct local *l = local_of(h);
+    nodes &= first_nodes(l->nodes);
+    EACH_PLACE(node, nodes)
+        for (struct local_program *p = NULL; (p = next_program(&l->node[node], p));)
+            if (programs >> (p - l->node[node].program) & 1) process_begin_kill(p->process);
+    EACH_PLACE(node, nodes)
+        for (struct local_program *p = NULL; (p = next_program(&l->node[node], p));)
+            if (programs >> (p - l->node[node].program) & 1) free_process(&l->node[node], p);
+}
+
 static void free_host(struct host *h) {
     struct local *l = local_of(h);
     local_kill(h, UINT32_MAX, ALL_PROGRAMS);
     host_close_nodes(h, NULL);
     for (uint32_t i = 0; i <= l->nodes; i++) confinement_free(h->confinement[i]);
     if (l->host.net_switch) switch_free(l->host.net_switch);
-    if (l->network_made) network_free(&l->network);
+    network_free(&l->network);
     channel_hub_close(&l->hub);
     uv_run(&l->loop, UV_RUN_NOWAIT);
     uv_walk(&l->loop, close_handle, NULL);
-    while (uv_run(&l->loop, UV_RUN_NOWAIT)) {
-    }
+    while (uv_run(&l->loop, UV_RUN_NOWAIT)) continue;
     uv_loop_close(&l->loop);
     if (l->timer_fd >= 0) close(l->timer_fd);
     heap_free(&l->timers);
     map64_free(&l->waited_ns);
     free(l->path);
     free(l);
+}
+
+static void local_reap(struct host *h, uint8_t node) {
+    struct local_node *n = &local_of(h)->node[node];
+    for (struct local_program *p = NULL; (p = next_program(n, p));) {
+        int status;
+        if (!process_ended(p->process, &status)) continue;
+        free_process(n, p);
+        h->user.on_exit(h->user.ctx, node, (uint8_t)(p - n->program), status);
+    }
+}
+
+static void on_process_exit(uv_poll_t *poll, int poll_status, int events) {
+    struct local_node *n = poll->data;
+    local_reap(&n->local->host, n->id);
+}
+
+/* Sets the environment and the image of a program that is to run in a confinement. Without an image, it adds to the
+ * user's environment, whose TMPDIR may be hidden, and whose PATH may lack the folders of servers. */
+static int complete_options(const struct local *l, const struct container_image *image, struct process_options *o,
+                            struct error *e) {
+    const char *const usual[] = {l->path, getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL};
+    host_show_command(o->confinement, o->argv, o->env);
+    o->env = environment_join(image ? image->env : usual, o->env);
+    return image && !(o->in_image = image_find_program(image, o->argv[0], o->env, e)) ? -1 : 0;
+}
+
+static void free_options(struct process_options *o) {
+    free((void *)(uintptr_t)o->env);
+    free((void *)(uintptr_t)o->in_image);
+}
+
+static void record_program(void *programs, pid_t pid) {
+    programs_add(programs, pid);
+}
+
+static int local_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
+    struct local *l = local_of(h);
+    struct host_log *log = &h->node[node].log[p->program];
+    int output = h->user.target->third_party ? host_log_pipe(log, e) : log->fd, streams[3];
+    if (output < 0 || host_use_image(h, node, p->image, e)) return -1;
+    for (int i = 0; p->streams && i < 3; i++) streams[i] = p->streams[i] == log->fd ? output : p->streams[i];
+    struct process_options o = {.argv = p->argv,
+                                .env = p->env,
+                                .directory = p->directory,
+                                .output = output,
+                                .streams = p->streams ? streams : NULL,
+                                .network = l->network.endpoint[node],
+                                .pass = p->control,
+                                .confinement = h->confinement[node],
+                                .shares = p->program > 0,
+                                .patch_clock = l->has_clock,
+                                .watch_syncs = l->has_syncs,
+                                .filesystem = h->node[node].filesystem,
+                                .on_exec = l->has_syncs ? record_program : NULL,
+                                .ctx = &h->programs};
+    struct local_program *started = &l->node[node].program[p->program];
+    started->process = complete_options(l, p->image, &o, e) ? NULL : process_start(&o, e);
+    free_options(&o);
+    if (!started->process) return -1;
+    started->exit_watch = xcalloc(1, sizeof *started->exit_watch);
+    if (watch_descriptor(l, started->exit_watch, process_fd(started->process), on_process_exit, &l->node[node], e) == 0)
+        return 0;
+    free_process(&l->node[node], started);
+    return -1;
+}
+
+static void local_signal(struct host *h, uint8_t node, uint8_t program, int signal) {
+    process_signal(local_of(h)->node[node].program[program].process, signal);
 }
 
 static const struct host_ops local_ops = {
@@ -168,10 +268,7 @@ static int make_event_loop(struct local *l, struct error *e) {
     channel_hub_init(&l->hub, &l->loop);
     l->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     if (l->timer_fd < 0) return error_set(e, "timerfd_create: %s", strerror(errno));
-    int rc = uv_poll_init(&l->loop, &l->timer, l->timer_fd);
-    l->timer.data = l;
-    if (rc == 0) rc = uv_poll_start(&l->timer, UV_READABLE, on_timer_fd);
-    return rc == 0 ? 0 : error_set(e, "cannot watch the timer in the event loop: %s", uv_strerror(rc));
+    return watch_descriptor(l, &l->timer, l->timer_fd, on_timer_fd, l, e);
 }
 
 /* Creates the network and the switch, and leaves this thread in the clients' network namespace. */
@@ -179,7 +276,6 @@ static int make_network(struct local *l, struct error *e) {
     struct network_options o = {.endpoints = regions_endpoints(&l->config->regions, l->nodes),
                                 .remote = l->host.user.elsewhere};
     if (network_make(&l->network, &o, e) != 0) return -1;
-    l->network_made = true;
     char *log = xformat("%s/switch.jsonl", l->config->output.folder);
     struct switch_options so = {.nodes = l->nodes,
                                 .seed = l->config->seed,
@@ -218,6 +314,41 @@ static int make_confinements(struct local *l, struct error *e) {
     return 0;
 }
 
+/* Creates the node's log and folders. nN/data (node.folder in a target file) is the node's disk, mounted from nN/disk;
+ * it may get a subfolder `data`. The log is outside the disk, so a power loss does not affect it. */
+static int local_prepare_node(struct local *l, uint8_t node, struct error *e) {
+    struct host *h = &l->host;
+    struct third_party_node *place = &h->layout.nodes[node];
+    const char *folder = l->config->output.folder;
+    l->node[node] = (struct local_node){.local = l, .id = node};
+    memcpy(place->address, l->network.address[node], sizeof l->network.address[node]);
+    if ((size_t)snprintf(place->folder, sizeof place->folder, "%s/n%u/data", folder, node + 1u) >= sizeof place->folder)
+        return error_set(e, "the path %s is too long; choose a shorter one with --out", folder);
+    if (host_open_log(h, node, folder, e)) return -1;
+    if (!host_has(h, node)) return 0;
+    if (host_make_folder(place->folder, e)) return -1;
+    if (l->has_filesystem) snprintf(place->disk, sizeof place->disk, "%s/n%u/disk", folder, node + 1u);
+    return l->has_filesystem && host_make_folder(place->disk, e) ? -1 : host_make_disk(h, node, e);
+}
+
+static int local_spawn_command(void *local, const struct third_party_tool *tool, struct error *e) {
+    struct local *l = local;
+    struct host *h = &l->host;
+    bool on_node = tool->node != NODE_NONE;
+    struct process_options o = {.argv = tool->argv,
+                                .env = tool->env,
+                                .directory = on_node ? h->layout.nodes[tool->node].folder : NULL,
+                                .streams = tool->streams,
+                                .network = on_node ? l->network.endpoint[tool->node] : -1,
+                                .pass = -1,
+                                .confinement = h->confinement[on_node ? tool->node : l->nodes]};
+    if (on_node && confinement_is_empty(o.confinement)) return error_set(e, TOOL_NODE_IS_DOWN);
+    pid_t pid = complete_options(l, on_node ? h->node[tool->node].image : NULL, &o, e) ? -1 : process_spawn(&o, e);
+    if (pid > 0) programs_add_name(&h->programs, tool->argv[0]);
+    free_options(&o);
+    return pid;
+}
+
 struct host *local_host_new(const struct host_user *user, struct error *e) {
     assert(namespaces_inside() && user->config->output.folder);
     struct local *l = xcalloc(1, sizeof *l);
@@ -241,4 +372,12 @@ struct host *local_host_new(const struct host_user *user, struct error *e) {
     check_machine(h);
     free_host(h);
     return NULL;
+}
+
+/* Inspects one node at a time, since reading many descriptors delays the event loop. */
+void local_poll_nodes(struct local *l) {
+    for (uint8_t node = 0; node < l->nodes; node++)
+        for (struct local_program *p = NULL; (p = next_program(&l->node[node], p));) process_clock_refresh(p->process);
+    uint8_t next = (uint8_t)(l->polls++ % l->nodes);
+    if (host_has(&l->host, next)) host_inspect_open_files(&l->host, next);
 }

@@ -1,6 +1,5 @@
 /* Private to harness/worlds/hosts/local: the host that runs nodes on this machine, in real time.
- *   local.c         the host: its event loop, timers and network
- *   nodes.c         the nodes' disks and processes
+ *   local.c         the host: its event loop, network, disks and processes
  *   faults.c        conditions of links, processes, clocks and disks
  *   measurements.c  traffic, syncs, processor time, and the windows in which harrow was late or a node starved
  *   namespaces.c    the mount, PID and network namespaces that enclose the run */
@@ -10,7 +9,6 @@
 
 #include "harness/worlds/hosts/host.h"
 #include "harness/worlds/hosts/local/namespaces.h"
-#include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
 #include "nemesis/switch/switch.h"
 #include "targets/node/channel.h"
@@ -22,7 +20,7 @@ struct local_node {
     uint8_t id;
     struct local_program {
         struct process *process; /* NULL if the program is down */
-        uv_poll_t *exit_watch;   /* watches for the process's exit; owned, or NULL */
+        uv_poll_t *exit_watch;   /* watches for the process's exit; owned */
         bool paused;
     } program[PROGRAMS_MAX];
     uint32_t silence_rule;              /* cuts its links while it has no power; otherwise 0 */
@@ -40,11 +38,9 @@ struct local {
     struct channel_hub hub;
     int timer_fd;
     uv_poll_t timer, calls;
-    bool watches_calls;
     struct heap timers;
     uint64_t sequence;
     struct network network;
-    bool network_made;
     struct local_node node[NODES_MAX];
     uint32_t polls; /* counts the calls of local_poll_nodes */
     bool has_filesystem, has_syncs, has_clock;
@@ -68,14 +64,8 @@ static inline struct local_program *next_program(const struct local_node *n, con
     return NULL;
 }
 
-/* nodes.c */
-int local_prepare_node(struct local *l, uint8_t node, struct error *e);
-int local_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
-int local_spawn_command(void *local, const struct third_party_tool *tool, struct error *e);
+/* local.c */
 void local_poll_nodes(struct local *l); /* call it several times a second */
-void local_signal(struct host *h, uint8_t node, uint8_t program, int signal);
-void local_kill(struct host *h, uint32_t nodes, uint32_t programs);
-void local_reap(struct host *h, uint8_t node);
 
 /* faults.c */
 struct disk_counters local_sync_counters(const struct local_node *n); /* the sum of its running programs */

@@ -63,20 +63,6 @@ void counters_record_links(struct host *h) {
     }
 }
 
-/* Reads a thread's total wait for a processor. Returns false if the thread has ended or Linux does not report it. */
-static bool read_waited_ns(int thread, uint64_t *waited_ns) {
-    char line[96];
-    unsigned long long waited = 0;
-    int fd = openat(thread, "schedstat", O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return false;
-    ssize_t size = read(fd, line, sizeof line - 1);
-    close(fd);
-    line[size > 0 ? size : 0] = 0;
-    bool counted = sscanf(line, "%*u %llu", &waited) == 1;
-    *waited_ns = waited;
-    return counted;
-}
-
 struct measurement {
     const struct local *local;
     uint8_t node;
@@ -87,11 +73,12 @@ struct measurement {
 static void measure_thread(void *ctx, int folder, pid_t id) {
     struct measurement *m = ctx;
     uint64_t key = (uint64_t)m->node << 32 | (uint64_t)id, total_ns;
-    if (!read_waited_ns(folder, &total_ns)) return;
+    char line[96];
+    read_file_at(folder, "schedstat", line, sizeof line);
+    if (sscanf(line, "%*u %lu", &total_ns) != 1) return; /* the thread has ended, or Linux does not count this */
     const uint64_t *before = map64_get(&m->local->waited_ns, key);
     uint64_t waited_ns = before && *before <= total_ns ? total_ns - *before : total_ns;
-    bool fresh;
-    *map64_put(&m->totals, key, &fresh) = total_ns;
+    *map64_put(&m->totals, key, NULL) = total_ns;
     if (waited_ns > m->worst.waited_ns) m->worst = (struct starvation){m->node, waited_ns};
 }
 

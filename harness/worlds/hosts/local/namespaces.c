@@ -70,7 +70,10 @@ int namespaces_share_mounts(struct error *e) {
     return 0;
 }
 
-static int set_up_mounts(struct error *e) {
+static int set_up_namespaces(bool map, uid_t uid, gid_t gid, struct error *e) {
+    if (map && user_namespace_map(uid, gid, 0))
+        return error_set(e, "cannot map user %u to root in the user namespace: %s; %s", uid, strerror(errno),
+                         privilege_advice(uid));
     int failed = mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL);
     if (failed && errno == EINVAL)
         return error_set(e, "the root folder of this process is not a mount point; before the chroot, make it one "
@@ -88,13 +91,6 @@ static int set_up_mounts(struct error *e) {
                          "/proc (docker --security-opt systempaths=unconfined) or privileged",
                          strerror(errno));
     return 0;
-}
-
-static int set_up_namespaces(bool map, uid_t uid, gid_t gid, struct error *e) {
-    if (map && user_namespace_map(uid, gid, 0))
-        return error_set(e, "cannot map user %u to root in the user namespace: %s; %s", uid, strerror(errno),
-                         privilege_advice(uid));
-    return set_up_mounts(e);
 }
 
 /* Runs init, which forks the inner process. Returns only in the inner process. */
@@ -170,11 +166,8 @@ int namespaces_enter(struct error *e) {
     struct error report = {{0}};
     if (init < 0) {
         describe_clone_error(error, &report);
-    } else {
-        ssize_t got;
-        while ((got = recv(channel[0], &report, sizeof report, 0)) < 0 && errno == EINTR) continue;
-        if (got != (ssize_t)sizeof report)
-            error_set(&report, "the first process of the new namespaces died; try again");
+    } else if (TEMP_FAILURE_RETRY(recv(channel[0], &report, sizeof report, 0)) != (ssize_t)sizeof report) {
+        error_set(&report, "the first process of the new namespaces died; try again");
     }
     if (report.text[0]) {
         if (init > 0) waitpid(init, NULL, 0);

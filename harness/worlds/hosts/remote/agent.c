@@ -10,7 +10,6 @@
 #include <glob.h>
 #include <limits.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -279,10 +278,6 @@ static void on_no_effect(void *ctx, uint8_t node, const char *why) {
     agent_send(ctx, FROM_AGENT_NO_EFFECT, json_pack("{s:i}", "node", node), bytes_str(why));
 }
 
-static bool message_flag(const struct link_message *m, const char *key) {
-    return json_true_at(m->json, key);
-}
-
 static void begin_run(struct agent *a, const struct link_message *m) {
     uint64_t start_ns = (uint64_t)message_number(m, "time"), now_ns = monotonic_ns();
     a->start_ns = start_ns < now_ns ? start_ns : now_ns;
@@ -321,8 +316,8 @@ static void spawn(struct agent *a, const struct link_message *m) {
     a->node[node].process[p.program] = (uint32_t)message_number(m, "process");
     char *entry = image_entry(a, m);
     if ((entry && !(p.image = image_get_unpacked(entry, &why))) ||
-        (message_flag(m, "control") ? spawn_with_control(a, node, &p, &why)
-                                    : a->host->files->spawn(a->host, node, p, &why))) {
+        (json_true_at(m->json, "control") ? spawn_with_control(a, node, &p, &why)
+                                          : a->host->files->spawn(a->host, node, p, &why))) {
         error_set(&e, "cannot start n%u: %s", node + 1u, why.text);
         send_problem(a, e.text);
         on_node_exit(a, node, p.program, NOT_STARTED_STATUS);
@@ -340,16 +335,14 @@ static void send_signal(struct agent *a, const struct link_message *m) {
 
 static void kill_nodes(struct agent *a, const struct link_message *m) {
     uint32_t nodes = (uint32_t)message_number(m, "nodes"), programs = (uint32_t)message_number(m, "programs");
-    for (uint8_t node = 0; node < a->config.nodes; node++) {
-        if (!(nodes >> node & 1)) continue;
+    EACH_PLACE(node, nodes) {
         bool runs = false;
-        a->host->ops->reap(a->host, node);
-        for (uint32_t i = 0; i < PROGRAMS_MAX; i++) {
-            if (!(programs >> i & 1)) continue;
+        a->host->ops->reap(a->host, (uint8_t)node);
+        EACH_PLACE(i, programs & first_nodes(PROGRAMS_MAX)) {
             runs |= a->node[node].process[i] != 0;
             a->node[node].process[i] = 0;
         }
-        a->affected += runs && message_flag(m, "begins");
+        a->affected += runs && json_true_at(m->json, "begins");
     }
     a->host->ops->kill(a->host, nodes, programs);
     send_output(a, nodes);
@@ -358,14 +351,15 @@ static void kill_nodes(struct agent *a, const struct link_message *m) {
 static void set_power(struct agent *a, const struct link_message *m) {
     struct error e;
     uint8_t node = (uint8_t)message_number(m, "node"); /* may be on another machine */
-    if (a->host->ops->power(a->host, node, message_flag(m, "on"), &e)) send_problem(a, e.text);
+    if (a->host->ops->power(a->host, node, json_true_at(m->json, "on"), &e)) send_problem(a, e.text);
 }
 
 static void link_fault(struct agent *a, const struct link_message *m) {
-    uint64_t *rule = map64_put(&a->rules, (uint64_t)message_number(m, "fault"), &(bool){false});
+    uint64_t *rule = map64_put(&a->rules, (uint64_t)message_number(m, "fault"), NULL);
     struct active_fault f = {.rule = (uint32_t)*rule};
     struct error e = {"cannot apply a fault to a link"};
-    if (!message_struct(m, &f.spec, sizeof f.spec) || a->host->ops->link(a->host, &f, message_flag(m, "begins"), &e))
+    if (!message_struct(m, &f.spec, sizeof f.spec) ||
+        a->host->ops->link(a->host, &f, json_true_at(m->json, "begins"), &e))
         send_problem(a, e.text);
     *rule = f.rule;
     a->affected += (int64_t)f.evidence.affected;
@@ -377,7 +371,7 @@ static void apply_condition(struct agent *a, const struct link_message *m) {
     if (!message_struct(m, &c, sizeof c)) return;
     c.program = NULL;
     bool observed = a->host->ops->apply(a->host, node_of(a, m), (enum fault_kind)message_number(m, "kind"), &c);
-    a->affected += observed && message_flag(m, "begins");
+    a->affected += observed && json_true_at(m->json, "begins");
 }
 
 /* Returns by how much a total has grown since the last call with this key, or 0 at the first call. */
@@ -391,7 +385,7 @@ static int64_t growth(struct agent *a, uint64_t key, uint64_t total) {
 static void count_evidence(struct agent *a, const struct link_message *m) {
     struct fault_spec spec;
     if (!message_struct(m, &spec, sizeof spec)) return;
-    struct fault_evidence total = a->host->ops->count(a->host, node_of(a, m), &spec, message_flag(m, "at_end"));
+    struct fault_evidence total = a->host->ops->count(a->host, node_of(a, m), &spec, json_true_at(m->json, "at_end"));
     uint64_t key = ((uint64_t)message_number(m, "fault") * NODES_MAX + node_of(a, m)) * 2;
     a->affected += growth(a, key, total.affected);
     a->offered += growth(a, key + 1, total.offered);
@@ -446,22 +440,6 @@ static uint64_t now_ns(const struct world *w) {
     return a->start_ns ? monotonic_ns() - a->start_ns : 0;
 }
 
-/* Takes what the local host reads of the controller's settings. Their pointers mean nothing here. */
-static void take_config(struct agent *a, const struct world_config *c, const char *folder) {
-    a->config = (struct world_config){.nodes = c->nodes,
-                                      .spares = c->spares,
-                                      .seed = c->seed,
-                                      .network_given = c->network_given,
-                                      .latency_ns = c->latency_ns,
-                                      .jitter_ns = c->jitter_ns,
-                                      .bandwidth = c->bandwidth,
-                                      .regions = c->regions,
-                                      .output.pcap = c->output.pcap,
-                                      .output.pcap_snap_bytes = c->output.pcap_snap_bytes,
-                                      .output.record = c->output.record,
-                                      .output.folder = folder};
-}
-
 static int start_host(struct agent *a, const char *folder, int udp, struct error *e) {
     static const struct world_ops ops = {.now_ns = now_ns};
     struct link_message m;
@@ -473,11 +451,15 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     struct error shortage = {""};
     resources_are_low(&shortage);
     umask(NODE_UMASK); /* only this user can enter the run's folder */
-    take_config(a, &config, folder);
+    a->config = config;
+    a->config.target = a->config.mutant = ""; /* the controller's pointers mean nothing here */
+    a->config.hosts = (struct hosts_options){0};
+    a->config.output.folder = folder;
+    a->config.output.disks_folder = a->config.output.pcap_folder = NULL;
     a->target = (struct target){.spec = "",
-                                .has_data_folder = message_flag(&m, "has_data_folder"),
-                                .third_party = message_flag(&m, "third_party"),
-                                .runs_as_nobody = message_flag(&m, "runs_as_nobody")};
+                                .has_data_folder = json_true_at(m.json, "has_data_folder"),
+                                .third_party = json_true_at(m.json, "third_party"),
+                                .runs_as_nobody = json_true_at(m.json, "runs_as_nobody")};
     a->world = (struct world){.ops = &ops, .caller = {a, history_new(), .on_no_effect = on_no_effect}};
     machine_begin(&a->machine, &a->world);
     for (uint32_t i = 0; i < config.nodes; i++) a->nodes |= (uint32_t)(agent_of_node(i, agents) == self) << i;

@@ -85,8 +85,7 @@ void link_describe_errors(int errors, struct error *e) {
     char *first = end > ERRORS_BYTES ? strchr(text, '\n') : NULL; /* skips a partial line */
     if (!first || !first[1]) first = text;
     for (char *rest, *line = strtok_r(first, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest)) {
-        size_t used = strlen(e->text);
-        snprintf(e->text + used, sizeof e->text - used, "%s%s", separator, line);
+        string_append(e->text, sizeof e->text, "%s%s", separator, line);
         separator = "; ";
     }
 }

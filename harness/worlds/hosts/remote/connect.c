@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -21,42 +20,27 @@
 #include "base/embedded.h"
 #include "base/thread.h"
 #include "base/version.h"
+#include "nemesis/process/process.h"
 
 #define GRACE_MS 2000                 /* for the command to end by itself */
 #define MAKE_SOCKET HOSTS_MAX         /* in place of a host */
 #define PATIENCE_S 60                 /* for each step of the start, such as a login or the next part of the copy */
 #define LOGIN_TEXT_BYTES (256u << 10) /* what login scripts may print */
 
-struct request {
-    uint32_t host;
-    struct iovec part;
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))];
-};
-
-static struct msghdr message_of(struct request *r) {
-    r->part = (struct iovec){&r->host, sizeof r->host};
-    return (struct msghdr){
-        .msg_iov = &r->part, .msg_iovlen = 1, .msg_control = r->control, .msg_controllen = sizeof r->control};
+/* Has the launcher run a host's command with these descriptors for its stream and its errors. The command is ended when
+ * the other end of the stream is closed. Returns 0, or -1 with errno set. */
+static int ask_launcher(const struct host_list *list, uint32_t host, int stream, int errors) {
+    return descriptors_send(list->launcher, bytes_of(&host, sizeof host), (const int[]){stream, errors}, 2);
 }
 
-/* Sends a number and two descriptors. */
-static int send_pair(int to, uint32_t host, const int fds[2]) {
-    struct request r = {.host = host};
-    struct msghdr m = message_of(&r);
-    struct cmsghdr *header = (struct cmsghdr *)(void *)r.control;
-    *header =
-        (struct cmsghdr){.cmsg_len = CMSG_LEN(2 * sizeof *fds), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
-    memcpy(CMSG_DATA(header), fds, 2 * sizeof *fds);
-    return TEMP_FAILURE_RETRY(sendmsg(to, &m, MSG_NOSIGNAL)) < 0 ? -1 : 0;
-}
-
-static bool receive_pair(int from, uint32_t *host, int fds[2]) {
-    struct request r;
-    struct msghdr m = message_of(&r);
-    if (TEMP_FAILURE_RETRY(recvmsg(from, &m, MSG_CMSG_CLOEXEC)) <= 0 || m.msg_flags & MSG_CTRUNC) return false;
-    memcpy(fds, CMSG_DATA((struct cmsghdr *)(void *)r.control), 2 * sizeof *fds);
-    *host = r.host;
-    return true;
+int launcher_socket(const struct host_list *list) {
+    int reply[2], made;
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, reply)) return -1;
+    ask_launcher(list, MAKE_SOCKET, reply[1], reply[1]);
+    close(reply[1]);
+    descriptors_receive(reply[0], &(char){0}, 1, &made, 1);
+    close(reply[0]);
+    return made;
 }
 
 /* Holds the stream until the command has ended, so that its last words are in `errors` when the link closes. */
@@ -93,11 +77,12 @@ static _Noreturn void serve(const struct host_list *list, int requests) {
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     for (int fd = 0; fd <= 2; fd++) dup2(null, fd);
     uint32_t host;
-    for (int fds[2]; receive_pair(requests, &host, fds); close(fds[0]), close(fds[1])) {
+    for (int fds[2]; descriptors_receive(requests, &host, sizeof host, fds, 2) > 0 && fds[0] >= 0;
+         close(fds[0]), close(fds[1])) {
         if (host == MAKE_SOCKET) {
             int made = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
             if (made < 0) continue;
-            send_pair(fds[0], host, (const int[]){made, made});
+            descriptors_send(fds[0], bytes_of("", 1), &made, 1);
             close(made);
             continue;
         }
@@ -121,23 +106,6 @@ int launcher_start(struct host_list *list, struct error *e) {
     close(pair[1]);
     list->launcher = pair[0];
     return pid < 0 ? -1 : 0;
-}
-
-/* Runs a host's command with `stream` as its input and output. The command is ended when the other end of that
- * socket is closed. Returns 0, or -1 with errno set. */
-static int launcher_run(const struct host_list *list, uint32_t host, int stream, int errors) {
-    return send_pair(list->launcher, host, (const int[]){stream, errors});
-}
-
-int launcher_socket(const struct host_list *list) {
-    int reply[2], made[2];
-    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, reply)) return -1;
-    send_pair(list->launcher, MAKE_SOCKET, (const int[]){reply[1], reply[1]});
-    close(reply[1]);
-    bool received = receive_pair(reply[0], &(uint32_t){0}, made);
-    close(reply[0]);
-    if (received) close(made[1]);
-    return received ? made[0] : -1;
 }
 
 struct session {
@@ -229,7 +197,7 @@ static int start_harrow(struct session *s, const char *arguments) {
     s->errors = memfd_create("errors", MFD_CLOEXEC);
     if (program == MAP_FAILED || fcntl(s->errors, F_SETFL, O_APPEND) ||
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) ||
-        launcher_run(s->list, s->host, pair[1], s->errors)) {
+        ask_launcher(s->list, s->host, pair[1], s->errors)) {
         dprintf(s->errors, "%s", strerror(errno));
         why = "was not started";
     }

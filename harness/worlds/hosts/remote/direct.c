@@ -269,11 +269,8 @@ void direct_make_secret(uint8_t secret[DIRECT_SECRET_BYTES]) {
 }
 
 struct direct *direct_new(uint8_t self, int socket, struct net_switch *net_switch) {
-    struct direct *d = xcalloc(1, sizeof *d);
-    d->self = self;
-    d->socket = socket;
-    d->net_switch = net_switch;
-    pthread_mutex_init(&d->lock, NULL);
+    struct direct *d = xmalloc(sizeof *d);
+    *d = (struct direct){self, socket, net_switch, .lock = PTHREAD_MUTEX_INITIALIZER};
     return d;
 }
 
@@ -286,7 +283,6 @@ void direct_free(struct direct *d) {
         pthread_join(d->thread, NULL);
     }
     if (d->socket >= 0) close(d->socket);
-    pthread_mutex_destroy(&d->lock);
     sodium_memzero(d->secret, sizeof d->secret);
     free(d);
 }

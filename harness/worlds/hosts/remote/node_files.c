@@ -26,15 +26,9 @@ struct files {
     bool closing;
 };
 
-static void send_to(const struct host *h, uint8_t node, enum message_type type, json_t *json, struct bytes data) {
-    json_object_set_new(json, "node", json_integer(node));
-    link_send(remote_of(h)->node[node].peer->link, LINK_CONTROL, (uint8_t)type, json, data);
-}
-
 static int request_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e) {
     if (request.kind == DISK_ERASE) folder_empty(h->layout.nodes[node].disk);
-    remote_request(remote_of(h)->node[node].peer, TO_AGENT_DISK, json_pack("{s:i}", "node", node),
-                   bytes_of(&request, sizeof request));
+    request_for_node(h, node, TO_AGENT_DISK, json_object(), bytes_of(&request, sizeof request));
     return 0;
 }
 
@@ -42,13 +36,15 @@ static void send_target_piece(void *link, struct bytes piece) {
     link_send(link, LINK_CONTROL, TO_AGENT_PIECE, NULL, piece);
 }
 
+/* Returns true the first time that it is asked about this host and name. */
+static bool is_new_for(const struct peer *p, const char *name) {
+    return !(*map64_put(&p->remote->files->supplied, hash_bytes(bytes_str(name), p->nodes) >> 1 | 1, NULL))++;
+}
+
 /* An empty name stands for the whole folder, without its hidden entries. */
 static void supply_entry(struct peer *p, const char *name) {
-    struct files *f = p->remote->files;
     const char *here = p->remote->host->user.target->folder;
-    bool is_new;
-    map64_put(&f->supplied, hash_bytes(bytes_str(name), p->nodes) >> 1 | 1, &is_new);
-    if (!is_new) return;
+    if (!is_new_for(p, name)) return;
     struct error e;
     char *path = xformat("%s/%s", here, name);
     if (strcmp(name, "..") == 0)
@@ -79,14 +75,15 @@ static void supply(struct host *h, uint8_t node, struct bytes text) {
 struct delivery {
     struct host *host;
     uint8_t node;
-    bool replace, waits;
+    bool replace, waits, of_image;
     uint32_t pieces;
 };
 
 static void send_piece(void *delivery, struct bytes piece) {
     struct delivery *d = delivery;
     if (!d->waits) supply(d->host, d->node, piece);
-    send_to(d->host, d->node, TO_AGENT_PIECE, json_pack("{s:i}", "replace", d->replace), piece);
+    request_for_node(d->host, d->node, TO_AGENT_PIECE,
+                     json_pack("{s:i, s:b}", "replace", d->replace, "of_image", d->of_image), piece);
     if (d->waits && ++d->pieces % PIECES_PER_WAIT == 0) remote_sync(remote_of(d->host));
 }
 
@@ -97,25 +94,18 @@ static int move_files(struct delivery d, struct error *e) {
     return folder_empty(folder) ? error_set(e, "cannot empty the folder %s: %s", folder, strerror(errno)) : 0;
 }
 
-static void send_image_piece(void *delivery, struct bytes piece) {
-    struct delivery *d = delivery;
-    send_to(d->host, d->node, TO_AGENT_PIECE, json_pack("{s:b}", "of_image", true), piece);
-    if (++d->pieces % PIECES_PER_WAIT == 0) remote_sync(remote_of(d->host));
-}
-
 /* Sends the node's machine an image, unless it has kept it from an earlier run. Waits. */
 static int supply_image(struct host *h, uint8_t node, const struct container_image *image, struct error *e) {
     struct remote *r = remote_of(h);
     struct peer *p = r->node[node].peer;
-    bool is_new = false;
-    if (image) map64_put(&r->files->supplied, hash_bytes(bytes_str(image->entry), p->nodes) >> 1 | 1, &is_new);
-    if (!is_new) return 0;
+    if (!image || !is_new_for(p, image->entry)) return 0;
     p->lacks_image = false;
-    send_to(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){0});
+    request_for_node(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){0});
     if (remote_sync(r) || !p->lacks_image) return 0; /* the problem of a host is reported later */
     fprintf(stderr, "harrow: copying the image %s to host %s\n", image->name, p->name);
-    if (tree_read(image->entry, "*", send_image_piece, &(struct delivery){h, node}, e)) return -1;
-    send_to(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){0});
+    if (tree_read(image->entry, "*", send_piece, &(struct delivery){h, node, .waits = true, .of_image = true}, e))
+        return -1;
+    request_for_node(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){0});
     return 0;
 }
 
@@ -151,7 +141,7 @@ static int fetch(struct files *f, uint8_t node, const char *from, const char *pa
     snprintf(f->writer.folder, sizeof f->writer.folder, "%s", to);
     snprintf(f->writer.pattern, sizeof f->writer.pattern, "%s", pattern);
     f->fetch_error = (struct error){""};
-    send_to(f->remote->host, node, TO_AGENT_FETCH, json_pack("{s:s*}", "from", from), bytes_str(pattern));
+    request_for_node(f->remote->host, node, TO_AGENT_FETCH, json_pack("{s:s*}", "from", from), bytes_str(pattern));
     for (struct link_message m; f->source && link_wait(p->link, &m, FETCH_SILENCE_NS);) remote_handle(p, &m);
     if (f->source) error_set(&f->fetch_error, "%s", link_lost(p->link) ? link_lost(p->link) : "it does not answer");
     f->source = NULL;
@@ -167,7 +157,7 @@ static int copy_disk(struct host *h, uint8_t from, uint8_t to, struct error *e) 
 static int need(struct host *h, uint8_t node, struct host_program p, struct error *e) {
     if (p.image) return local_files.need(h, node, p, e);
     supply(h, node, bytes_str(p.argv[0]));
-    send_to(h, node, TO_AGENT_NEED, json_object(), bytes_str(p.argv[0]));
+    request_for_node(h, node, TO_AGENT_NEED, json_object(), bytes_str(p.argv[0]));
     return 0;
 }
 
@@ -176,7 +166,7 @@ static char *follow(struct host *h, uint8_t node, uint8_t program, const char *s
     char **folder = &remote_of(h)->files->assertions[node][program];
     free(*folder);
     *folder = xformat("%s/n%u/data%s", h->user.config->output.folder, node + 1u, suffix);
-    send_to(h, node, TO_AGENT_FOLLOW, json_pack("{s:i}", "program", program), bytes_str(suffix));
+    request_for_node(h, node, TO_AGENT_FOLLOW, json_pack("{s:i}", "program", program), bytes_str(suffix));
     return xstrdup(*folder);
 }
 

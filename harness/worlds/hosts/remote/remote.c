@@ -1,11 +1,16 @@
-/* The controller: starts and ends the agents, takes their reports, and notices a host that is lost or late. */
+/* The controller: starts and ends the agents, and notices a host that is lost or late. It sends its requests about
+ * processes and faults without waiting. The agents answer with exits and with evidence, which completes the faults'
+ * records at the end of the run. */
 #include "harness/worlds/hosts/remote/remote_internal.h"
 
-#include <stdarg.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/wait.h>
 
 #include "base/clock.h"
+#include "targets/node/channel.h"
 
 #define TICK_MS 100
 #define HOST_LATE_NS NS_PER_S          /* a longer delay makes the run unknown; a shorter one marks late windows */
@@ -13,6 +18,15 @@
 
 static struct host_list *hosts; /* like the namespaces, it lasts as long as the process */
 static enum tunnel_links links_wanted;
+
+#define CONTROL_BYTES_MAX (256u << 10)
+
+struct remote_fault {
+    uint32_t record;           /* its number in the history, plus one; 0 if no agent had a part in it */
+    int64_t affected, offered; /* what to add to the evidence that the controller has counted */
+    uint64_t first_ns;         /* when its first part began, on the controller's clock; 0: not known */
+    uint64_t last_ns;          /* when an agent last worked on it */
+};
 
 int remote_prepare(const struct hosts_options *o, struct error *e) {
     static const char *const names[] = {
@@ -40,7 +54,8 @@ void remote_problem(struct peer *p, const char *format, ...) {
     r->host->user.world->caveats.machine_fault = r->host->user.world->caveats.host_problem = r->problem;
 }
 
-void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns) {
+/* The times are on the controller's clock. */
+static void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns) {
     struct remote *r = p->remote;
     from_ns = remote_run_ns(r, from_ns);
     to_ns = remote_run_ns(r, to_ns);
@@ -50,6 +65,19 @@ void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns) {
     if (late_ns > LATE_NS) local_mark_late(r->host, from_ns, to_ns, late_ns, 0);
     if (late_ns > HOST_LATE_NS)
         remote_problem(p, "was more than %lu s late at %.1f s", HOST_LATE_NS / NS_PER_S, (double)from_ns / 1e9);
+}
+
+static void report_exit(struct remote_node *n, uint8_t program, int status) {
+    struct host *h = n->peer->remote->host;
+    n->process[program] = 0;
+    h->user.on_exit(h->user.ctx, n->id, program, status);
+}
+
+/* Reports exits for the peer's processes, so that a start fails at once. */
+static void abandon_processes(struct peer *p) {
+    for (struct remote_node *n = p->remote->node; n < p->remote->node + NODES_MAX; n++)
+        for (uint8_t i = 0; n->peer == p && i < PROGRAMS_MAX; i++)
+            if (n->process[i]) report_exit(n, i, NOT_STARTED_STATUS);
 }
 
 /* A silent host looks late before it is lost, so the loss replaces its lateness as the problem. */
@@ -65,7 +93,7 @@ static void lose_peer(struct peer *p, const char *why) {
         world_stop(r->host->user.world);
     } else {
         remote_problem(p, "was lost: %s", why);
-        requests_abandon(p);
+        abandon_processes(p);
     }
 }
 
@@ -116,15 +144,50 @@ static void on_no_effect(const struct world_caller *caller, const struct remote_
     free(why);
 }
 
+static void on_applied(struct peer *p, const struct link_message *m) {
+    struct remote *r = p->remote;
+    uint64_t id = (uint64_t)message_number(m, "fault"), sent_ns = (uint64_t)message_number(m, "sent");
+    uint64_t at_ns = (uint64_t)message_number(m, "time") - (uint64_t)link_status(p->link).offset_ns;
+    if (id >= r->faults_count) return;
+    if (at_ns > monotonic_ns()) at_ns = monotonic_ns(); /* the offset is not exact */
+    if (at_ns < sent_ns) at_ns = sent_ns;
+    struct remote_fault *f = &r->faults[id];
+    f->affected += message_number(m, "affected");
+    f->offered += message_number(m, "offered");
+    if (!f->first_ns || at_ns < f->first_ns) f->first_ns = at_ns;
+    if (at_ns > f->last_ns) f->last_ns = at_ns;
+    remote_note_delay(p, sent_ns, at_ns);
+}
+
+/* The cluster has already recorded a kill, so an exit that overtook it can only be noted. */
+static void note_exit_before_kill(const struct remote_node *n, int status) {
+    struct world *w = n->peer->remote->host->user.world;
+    if (n->powerless || n->signalled) return;
+    world_log(w, n->id, "had %s %d just before harrow killed it",
+              WIFEXITED(status) ? "exited by itself with status" : "died of signal",
+              WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+    world_warn(w, "a node exited while a kill was on its way to its host; no check has judged that exit");
+}
+
+static void on_program_exit(struct remote_node *n, const struct link_message *m) {
+    uint64_t program = (uint64_t)message_number(m, "program");
+    int status = (int)message_number(m, "status");
+    if (!n || program >= PROGRAMS_MAX || n->peer->remote->finished) return;
+    if (n->process[program] && n->process[program] == message_number(m, "process"))
+        report_exit(n, (uint8_t)program, status);
+    else
+        note_exit_before_kill(n, status);
+}
+
 void remote_handle(struct peer *p, const struct link_message *m) {
     struct remote_node *n = message_node(p, m);
     switch (m->type) {
     case FROM_AGENT_READY: on_ready(p, m); break;
-    case FROM_AGENT_EXIT: requests_on_exit(n, m); break;
+    case FROM_AGENT_EXIT: on_program_exit(n, m); break;
     case FROM_AGENT_CONTROL:
         if (n) control_deliver(&n->control, m);
         break;
-    case FROM_AGENT_APPLIED: requests_on_applied(p, m); break;
+    case FROM_AGENT_APPLIED: on_applied(p, m); break;
     case FROM_AGENT_SAMPLE: on_sample(p->remote, n, m); break;
     case FROM_AGENT_NO_EFFECT: on_no_effect(&p->remote->host->user.world->caller, n, m); break;
     case FROM_AGENT_COUNTERS: message_struct(m, &p->counters, sizeof p->counters); break;
@@ -173,6 +236,29 @@ static void on_tick(uv_timer_t *timer) {
     }
 }
 
+/* Returns the fault that is just beginning or ending, or NULL. */
+static struct remote_fault *changing_fault(struct remote *r) {
+    uint32_t id = r->host->user.faults->changing;
+    while (r->faults_count <= id) {
+        ARRAY_ROOM(r->faults, r->faults_count, r->faults_capacity);
+        r->faults[r->faults_count++] = (struct remote_fault){0};
+    }
+    if (!id) return NULL;
+    /* The caller of a world adds a fault to the history right after it has begun. */
+    if (!r->faults[id].record && r->host->user.faults->begins)
+        r->faults[id].record = r->host->user.world->caller.history->faults_count + 1;
+    return &r->faults[id];
+}
+
+/* Takes over `json`. If a fault is just beginning or ending, the agent answers with its evidence. */
+static void remote_request(struct peer *p, enum message_type type, json_t *json, struct bytes data) {
+    const struct faults *all = p->remote->host->user.faults;
+    if (changing_fault(p->remote))
+        json_object_update_new(json, json_pack("{s:I, s:b, s:I}", "fault", (json_int_t)all->changing, "begins",
+                                               all->begins, "sent", (json_int_t)monotonic_ns()));
+    link_send(p->link, LINK_CONTROL, (uint8_t)type, json, data);
+}
+
 static void begin_run(struct host *h) {
     struct remote *r = remote_of(h);
     r->start_ns = monotonic_ns();
@@ -201,23 +287,48 @@ static void sum_counters(const struct host *h, struct world_counters *out) {
 static json_t *describe_peer(const struct peer *p) {
     struct link_status s = link_status(p->link);
     json_t *nodes = json_array();
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        if (p->nodes >> i & 1) json_array_append_new(nodes, json_sprintf("n%u", i + 1));
+    EACH_PLACE(node, p->nodes) json_array_append_new(nodes, json_sprintf("n%u", node + 1));
     return json_pack("{s:o?, s:o, s:f, s:f, s:f, s:b}", "name", json_string(p->name), "nodes", nodes, "clock_offset",
                      (double)s.wall_offset_ns / 1e9, "round_trip", (double)s.round_trip_ns / 1e9, "longest_delay",
                      (double)p->late_worst_ns / 1e9, "lost", p->lost);
+}
+
+static uint64_t corrected(uint64_t count, int64_t correction) {
+    return (int64_t)count + correction > 0 ? count + (uint64_t)correction : 0;
+}
+
+/* Adds the agents' evidence and times to the history. */
+static void complete_faults(struct remote *r) {
+    struct history *h = r->host->user.world->caller.history;
+    uint64_t now_ns = world_now_ns(r->host->user.world);
+    for (size_t id = r->faults_count; id-- > 0;) {
+        const struct remote_fault *f = &r->faults[id];
+        if (!f->record || f->record > h->faults_count) continue;
+        struct fault_record *record = &h->faults[f->record - 1];
+        uint64_t first_ns = remote_run_ns(r, f->first_ns), last_ns = remote_run_ns(r, f->last_ns);
+        record->affected = corrected(record->affected, f->affected);
+        record->offered = corrected(record->offered, f->offered);
+        if (last_ns > record->end_ns) record->end_ns = last_ns < now_ns ? last_ns : now_ns;
+        if (f->record < h->faults_count && first_ns > record[1].start_ns) first_ns = record[1].start_ns; /* in order */
+        if (first_ns > record->start_ns && first_ns <= record->end_ns) record->start_ns = first_ns;
+    }
+    h->faults_revised = true;
+}
+
+static void request_for_all(struct remote *r, enum message_type type, json_t *json, struct bytes data) {
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) remote_request(p, type, json_copy(json), data);
+    json_decref(json);
 }
 
 static void finish_run(struct host *h) {
     struct remote *r = remote_of(h);
     struct world *w = h->user.world;
     on_tick(&r->tick);
-    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++)
-        remote_request(p, TO_AGENT_FINISH, json_object(), (struct bytes){0});
+    request_for_all(r, TO_AGENT_FINISH, json_object(), (struct bytes){0});
     remote_sync(r);
     r->finished = true;
     r->local->add_final_samples(h);
-    requests_complete_faults(r);
+    complete_faults(r);
     w->caveats.links = tunnel_report(r->tunnel);
     w->caveats.hosts = json_array();
     for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++)
@@ -278,6 +389,89 @@ static int start_agents(struct remote *r, struct error *e) {
     return remote_sync(r) ? error_set(e, "%s", r->problem) : tunnel_connect(r->tunnel, links_wanted, e);
 }
 
+/* Appends each string with its final zero, and returns their number. Unlike JSON, this takes any bytes. */
+static int pack_strings(struct buffer *out, const char *const *strings) {
+    int count = 0;
+    for (; strings && strings[count]; count++) buffer_append(out, strings[count], strlen(strings[count]) + 1);
+    return count;
+}
+
+static int spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
+    struct remote *r = remote_of(h);
+    struct remote_node *n = &r->node[node];
+    if (n->peer->lost) return error_set(e, "its host %s is lost", n->peer->name);
+    int control = p->control < 0 ? -1 : fcntl(p->control, F_DUPFD_CLOEXEC, 0);
+    if (p->control >= 0 && control < 0) return error_set(e, "cannot keep the control socket: %s", strerror(errno));
+    n->signalled = false;
+    uint32_t process = n->process[p->program] = ++r->processes;
+    if (control >= 0) control_open(&n->control, h, control, n->peer->link, TO_AGENT_CONTROL, node, process);
+    struct buffer strings = {0};
+    int arguments = pack_strings(&strings, p->argv), variables = pack_strings(&strings, p->env);
+    pack_strings(&strings, (const char *const[]){p->directory ? p->directory : "", NULL});
+    buffer_append(&strings, p->input.data, p->input.size);
+    request_for_node(h, node, TO_AGENT_SPAWN,
+                     json_pack("{s:i, s:I, s:i, s:i, s:b, s:s*}", "program", p->program, "process", (json_int_t)process,
+                               "arguments", arguments, "variables", variables, "control", control >= 0, "image",
+                               image_key(p->image)),
+                     bytes_of(strings.data, strings.size));
+    buffer_free(&strings);
+    return 0;
+}
+
+static void send_signal(struct host *h, uint8_t node, uint8_t program, int signal) {
+    remote_of(h)->node[node].signalled = true;
+    request_for_node(h, node, TO_AGENT_SIGNAL, json_pack("{s:i, s:i}", "program", program, "signal", signal),
+                     (struct bytes){0});
+}
+
+/* A fault counts its kills when it begins. That count is taken back, until the agents have seen the nodes dead. */
+static void kill_nodes(struct host *h, uint32_t nodes, uint32_t programs) {
+    struct remote *r = remote_of(h);
+    if (h->user.faults->begins) changing_fault(r)->affected -= __builtin_popcount(nodes);
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++)
+        if (nodes & p->nodes)
+            remote_request(
+                p, TO_AGENT_KILL,
+                json_pack("{s:I, s:I}", "nodes", (json_int_t)(nodes & p->nodes), "programs", (json_int_t)programs),
+                (struct bytes){0});
+    EACH_PLACE(node, nodes & first_nodes(h->layout.size))
+        EACH_PLACE(i, programs & first_nodes(PROGRAMS_MAX)) r->node[node].process[i] = 0;
+}
+
+/* Every switch stops the frames from its own endpoints to the node. */
+static int set_power(struct host *h, uint8_t node, bool on, struct error *e) {
+    struct remote *r = remote_of(h);
+    if (r->node[node].powerless == !on) return 0;
+    r->node[node].powerless = !on;
+    request_for_all(r, TO_AGENT_POWER, json_pack("{s:i, s:b}", "node", node, "on", on), (struct bytes){0});
+    return r->local->power(h, node, on, e);
+}
+
+/* The controller's switch goes first, because it refuses a filter that does not compile. */
+static int link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e) {
+    struct remote *r = remote_of(h);
+    if (r->local->link(h, f, begins, e)) return -1;
+    for (uint32_t from = h->layout.size; begins && from < ENDPOINTS_MAX; from++)
+        if (f->spec.links[from]) changing_fault(r)->first_ns = monotonic_ns();
+    for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) {
+        bool sends = false;
+        for (uint32_t from = 0; from < h->layout.size; from++) sends |= p->nodes >> from & 1 && f->spec.links[from];
+        if (sends) remote_request(p, TO_AGENT_LINK, json_object(), bytes_of(&f->spec, sizeof f->spec));
+    }
+    return 0;
+}
+
+static bool apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
+    request_for_node(h, node, TO_AGENT_APPLY, json_pack("{s:i}", "kind", kind), bytes_of(c, sizeof *c));
+    return false;
+}
+
+static struct fault_evidence count_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end) {
+    if (spec->kind != FAULT_KILL && spec->kind != FAULT_POWER)
+        request_for_node(h, node, TO_AGENT_COUNT, json_pack("{s:b}", "at_end", at_end), bytes_of(spec, sizeof *spec));
+    return (struct fault_evidence){0};
+}
+
 struct host *remote_host_new(const struct host_user *user, struct error *e) {
     assert(hosts && "remote_prepare was called");
     struct host_user only_clients = *user;
@@ -292,7 +486,14 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     r->ops.begin = begin_run;
     r->ops.counters = sum_counters;
     r->ops.add_final_samples = finish_run;
-    requests_install(&r->ops);
+    r->ops.spawn = spawn;
+    r->ops.signal = send_signal;
+    r->ops.kill = kill_nodes;
+    r->ops.reap = NULL;
+    r->ops.power = set_power;
+    r->ops.link = link_fault;
+    r->ops.apply = apply_condition;
+    r->ops.count = count_evidence;
     h->ops = &r->ops;
     h->capabilities = UINT32_MAX; /* what all agents can do */
     user->world->no_fuse = NULL;  /* the controller has no disks */
@@ -302,4 +503,37 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     user->world->caveats.machine_fault = user->world->caveats.host_problem = NULL; /* e has the reason */
     free_remote(h);
     return NULL;
+}
+
+static void on_control_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
+    const struct control *c = ctx;
+    link_send(c->link, LINK_CONTROL, c->message,
+              json_pack("{s:i, s:I, s:i}", "node", c->node, "process", (json_int_t)c->process, "type", type), payload);
+}
+
+static void on_control_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
+    ((struct control *)ctx)->channel = NULL;
+}
+
+void control_open(struct control *c, struct host *h, int fd, struct link *link, enum message_type message, uint8_t node,
+                  uint32_t process) {
+    static const struct channel_events events = {.on_frame = on_control_frame, .on_close = on_control_close};
+    control_close(c);
+    *c = (struct control){channel_open(h->hub, fd, CONTROL_BYTES_MAX, &events, c), link, process, (uint8_t)message,
+                          node};
+}
+
+void control_deliver(struct control *c, const struct link_message *m) {
+    if (c->channel && c->process == message_number(m, "process"))
+        channel_send(c->channel, (enum wire_type)message_number(m, "type"), &m->data, 1);
+}
+
+void control_close(struct control *c) {
+    if (c->channel) channel_close(c->channel);
+    c->channel = NULL;
+}
+
+void request_for_node(struct host *h, uint8_t node, enum message_type type, json_t *json, struct bytes data) {
+    json_object_set_new(json, "node", json_integer(node));
+    remote_request(remote_of(h)->node[node].peer, type, json, data);
 }

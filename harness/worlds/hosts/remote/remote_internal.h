@@ -1,6 +1,5 @@
 /* Private to harness/worlds/hosts/remote.
- *   remote.c      the controller: starts and ends the agents, and notices lost and late hosts
- *   requests.c    the controller's requests about processes and faults, and the evidence that comes back
+ *   remote.c      the controller: starts and ends the agents, sends them requests, and notices lost and late hosts
  *   node_files.c  the controller's side of the nodes' disks, logs and assertions. No path is translated: a target file
  *                 sees each node's folder as that node does
  *   agent.c       the agent: executes the requests on its local host, and reports
@@ -151,17 +150,8 @@ int remote_sync(struct remote *r);
 controller_handler remote_handle; /* passes a message to the handler for its type */
 /* Makes the run unknown, with the text "host NAME " and then this one. */
 void remote_problem(struct peer *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void remote_note_delay(struct peer *p, uint64_t from_ns, uint64_t to_ns); /* on the controller's clock */
-
-/* requests.c */
-/* Queues a request, and takes over `json`, which must be an object. If a fault is just beginning or ending, the agent
- * answers with its evidence. */
-void remote_request(struct peer *p, enum message_type type, json_t *json, struct bytes data);
-void requests_install(struct host_ops *ops);
-void requests_on_exit(struct remote_node *n, const struct link_message *m); /* accepts NULL */
-controller_handler requests_on_applied;
-void requests_abandon(struct peer *p);           /* reports exits for its processes, so that a start fails at once */
-void requests_complete_faults(struct remote *r); /* adds the agents' evidence and times to the history */
+/* Queues a request for the node's agent, and takes over `json`, which must be an object. */
+void request_for_node(struct host *h, uint8_t node, enum message_type type, json_t *json, struct bytes data);
 /* Each end of the control socket of `harrow node` has a socket, and passes on its frames. This takes over the socket,
  * and sends its frames as messages of this type. */
 void control_open(struct control *c, struct host *h, int fd, struct link *link, enum message_type message, uint8_t node,

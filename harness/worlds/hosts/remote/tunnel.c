@@ -108,11 +108,9 @@ static void on_piece(void *ctx, struct bytes piece) {
 
 struct tunnel *tunnel_new(const struct tunnel_options *o) {
     assert(o->self < o->hosts && o->hosts <= TUNNEL_HOSTS_MAX);
-    struct tunnel *t = xcalloc(1, sizeof *t);
-    t->options = *o;
+    struct tunnel *t = xmalloc(sizeof *t);
+    *t = (struct tunnel){*o, direct_new(o->self, o->socket, o->net_switch), .lock = PTHREAD_MUTEX_INITIALIZER};
     t->options.name[0] = "the controller";
-    t->direct = direct_new(o->self, o->socket, o->net_switch);
-    pthread_mutex_init(&t->lock, NULL);
     for (uint8_t host = 0; host < o->hosts; host++)
         if (o->link[host]) link_on_frame(o->link[host], on_piece, t);
     switch_tunnel(o->net_switch, send_packet, t);
@@ -125,7 +123,6 @@ void tunnel_free(struct tunnel *t) {
     for (uint8_t host = 0; host < t->options.hosts; host++)
         if (t->options.link[host]) link_on_frame(t->options.link[host], NULL, NULL);
     direct_free(t->direct);
-    pthread_mutex_destroy(&t->lock);
     free(t);
 }
 

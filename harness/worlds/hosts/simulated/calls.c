@@ -15,7 +15,6 @@
 
 #define STACK_BYTES ((size_t)1 << 20) /* address space only; few pages are touched */
 #define GUARD_BYTES ((size_t)4096)
-#define WAIT_DESCRIPTORS_MAX 4
 
 #ifdef __SANITIZE_ADDRESS__
 #define HAS_ASAN
@@ -40,7 +39,7 @@ struct stack {
     void *(*body)(void *);
     void *arg;
     uint8_t endpoint;
-    struct pollfd fds[WAIT_DESCRIPTORS_MAX];
+    struct pollfd *fds; /* those of io_wait's caller */
     uint32_t count;
     uint64_t deadline_ns;
     int ready;
@@ -58,12 +57,7 @@ struct stacks {
     size_t fds_capacity;
 };
 
-struct stacks *stacks_new(void) {
-    return xcalloc(1, sizeof(struct stacks));
-}
-
 void stacks_free(struct stacks *s) {
-    if (!s) return;
     for (size_t i = 0; i < s->count; i++) {
         munmap(s->list[i]->memory, STACK_BYTES);
         free(s->list[i]);
@@ -89,41 +83,6 @@ static void stack_main(unsigned high, unsigned low) {
     switch_to_main(s, stack, true);
 }
 
-static void stacks_start(struct stacks *s, uint8_t endpoint, void *(*body)(void *), void *arg) {
-    struct stack *stack = NULL;
-    for (size_t i = 0; i < s->count && !stack; i++)
-        if (s->list[i]->state == STACK_FREE) stack = s->list[i];
-    if (!stack) {
-        ARRAY_ROOM(s->list, s->count, s->capacity);
-        stack = s->list[s->count++] = xcalloc(1, sizeof *stack);
-        stack->memory = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
-        if (stack->memory == MAP_FAILED) out_of_memory(STACK_BYTES);
-        mprotect(stack->memory, GUARD_BYTES, PROT_NONE);
-    }
-    getcontext(&stack->context);
-    stack->context.uc_stack.ss_sp = stack->memory;
-    stack->context.uc_stack.ss_size = STACK_BYTES;
-    uint64_t self = (uint64_t)(uintptr_t)s;
-    makecontext(&stack->context, (void (*)(void))(uintptr_t)stack_main, 2, (unsigned)(self >> 32), (unsigned)self);
-    stack->state = STACK_STARTED;
-    stack->endpoint = endpoint;
-    stack->body = body;
-    stack->arg = arg;
-}
-
-/* Suspends the running stack until a descriptor is ready or the deadline passes. Returns the number of ready ones. */
-static int stacks_wait(struct stacks *s, struct pollfd *fds, uint32_t count, uint64_t deadline_ns) {
-    struct stack *stack = s->running;
-    assert(stack && count <= WAIT_DESCRIPTORS_MAX);
-    stack->state = STACK_WAITS;
-    stack->count = count;
-    stack->deadline_ns = deadline_ns;
-    memcpy(stack->fds, fds, count * sizeof *fds);
-    switch_to_main(s, stack, false);
-    memcpy(fds, stack->fds, count * sizeof *fds);
-    return stack->ready;
-}
-
 uint8_t stacks_endpoint(const struct stacks *s) {
     return s->running->endpoint;
 }
@@ -139,13 +98,11 @@ static void switch_to_stack(struct stacks *s, struct stack *stack) {
 /* Polls the descriptors of all waiting stacks with one call, and stores the results in each stack. */
 static void poll_waiting_stacks(struct stacks *s) {
     size_t count = 0;
-    if (s->fds_capacity < s->count * WAIT_DESCRIPTORS_MAX) {
-        s->fds_capacity = s->capacity * WAIT_DESCRIPTORS_MAX;
-        s->fds = xrealloc(s->fds, s->fds_capacity * sizeof *s->fds);
-    }
     for (size_t i = 0; i < s->count; i++)
-        for (uint32_t n = 0; s->list[i]->state == STACK_WAITS && n < s->list[i]->count; n++)
+        for (uint32_t n = 0; s->list[i]->state == STACK_WAITS && n < s->list[i]->count; n++) {
+            ARRAY_ROOM(s->fds, count, s->fds_capacity);
             s->fds[count++] = s->list[i]->fds[n];
+        }
     while (count && poll(s->fds, count, 0) < 0 && errno == EINTR) continue;
     count = 0;
     for (size_t i = 0; i < s->count; i++) {
@@ -183,11 +140,19 @@ static uint64_t io_random(void *ctx) {
     return prng_next(&((struct simulated *)ctx)->host.client_prng);
 }
 
+/* Suspends the running stack until a descriptor is ready or the deadline passes. Returns the number of ready ones. */
 static int io_wait(void *ctx, struct pollfd *fds, uint32_t count, uint64_t deadline_ns) {
     struct simulated *s = ctx;
+    struct stack *stack = s->stacks->running;
     if (deadline_ns <= io_now(s)) return 0;
+    assert(stack);
     kernel_set_timer(s->kernel, deadline_ns, TAG_STACK_DEADLINE);
-    return stacks_wait(s->stacks, fds, count, deadline_ns);
+    stack->state = STACK_WAITS;
+    stack->fds = fds;
+    stack->count = count;
+    stack->deadline_ns = deadline_ns;
+    switch_to_main(s->stacks, stack, false);
+    return stack->ready;
 }
 
 static int io_connect(void *ctx, uint32_t address, uint16_t port, uint64_t deadline_ns,
@@ -210,18 +175,37 @@ static void io_kill_program(void *ctx, int program) {
 }
 
 static void io_start_call(void *ctx, void *(*body)(void *), void *arg) {
-    struct simulated *s = ctx;
-    stacks_start(s->stacks, s->calling_from, body, arg);
+    const struct simulated *host = ctx;
+    struct stacks *s = host->stacks;
+    struct stack *stack = NULL;
+    for (size_t i = 0; i < s->count && !stack; i++)
+        if (s->list[i]->state == STACK_FREE) stack = s->list[i];
+    if (!stack) {
+        ARRAY_ROOM(s->list, s->count, s->capacity);
+        stack = s->list[s->count++] = xcalloc(1, sizeof *stack);
+        stack->memory = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+        if (stack->memory == MAP_FAILED) out_of_memory(STACK_BYTES);
+        mprotect(stack->memory, GUARD_BYTES, PROT_NONE);
+    }
+    getcontext(&stack->context);
+    stack->context.uc_stack = (stack_t){.ss_sp = stack->memory, .ss_size = STACK_BYTES};
+    uint64_t self = (uint64_t)(uintptr_t)s;
+    makecontext(&stack->context, (void (*)(void))(uintptr_t)stack_main, 2, (unsigned)(self >> 32), (unsigned)self);
+    stack->state = STACK_STARTED;
+    stack->endpoint = host->calling_from;
+    stack->body = body;
+    stack->arg = arg;
 }
 
-struct third_party_io make_target_io(struct simulated *s) {
-    return (struct third_party_io){s,
-                                   io_now,
-                                   io_wall_clock,
-                                   io_random,
-                                   io_wait,
-                                   io_connect,
-                                   simulated_run_command,
-                                   io_kill_program,
-                                   io_start_call};
+void calls_begin(struct simulated *s) {
+    s->stacks = xcalloc(1, sizeof *s->stacks);
+    s->io = (struct third_party_io){s,
+                                    io_now,
+                                    io_wall_clock,
+                                    io_random,
+                                    io_wait,
+                                    io_connect,
+                                    simulated_run_command,
+                                    io_kill_program,
+                                    io_start_call};
 }

@@ -10,7 +10,7 @@ static void refresh_link_conditions(struct simulated *s) {
             struct simulated_link *l = &s->links[from][to];
             l->condition =
                 (struct link_condition){.jitter_ns = s->config->jitter_ns, .rate_bytes_per_s = s->config->bandwidth};
-            l->faults = faults_on_link(s->faults, from, to, &l->condition);
+            l->faults = faults_on_link(s->host.user.faults, from, to, &l->condition);
         }
     }
 }
@@ -37,7 +37,7 @@ static uint32_t links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size
     uint64_t now = kernel_now(s->kernel);
     bool is_limited = link_queue_limit(&l->queue, l->condition.rate_bytes_per_s, now, size, &fate);
     if (is_limited) world_queued(s->world, l->queue.free_at_ns - now);
-    if (l->faults) faults_on_frame(s->faults, from, to, &fate, is_limited);
+    if (l->faults) faults_on_frame(s->host.user.faults, from, to, &fate, is_limited);
     if (from < s->nodes && to < s->nodes) {
         s->counters.messages++;
         s->counters.message_bytes += size;
@@ -54,7 +54,7 @@ static bool links_is_impaired(void *ctx, uint8_t from, uint8_t to) {
 }
 
 static void links_describe(void *ctx, uint8_t from, uint8_t to, struct buffer *line) {
-    faults_print_link(((const struct simulated *)ctx)->faults, from, to, line);
+    faults_print_link(((const struct simulated *)ctx)->host.user.faults, from, to, line);
 }
 
 static void links_on_data(void *ctx, uint8_t *data, size_t size) {
@@ -72,7 +72,7 @@ static bool links_on_arrival(void *ctx, uint8_t from, uint8_t to, uint64_t sent_
         return true;
     }
     struct frame_fate lost = {.copies = 0};
-    faults_on_frame(s->faults, from, to, &lost, false);
+    faults_on_frame(s->host.user.faults, from, to, &lost, false);
     return false;
 }
 
@@ -88,7 +88,7 @@ int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct
 }
 
 static void pause_or_resume(struct simulated *s, uint8_t node) {
-    kernel_pause(s->kernel, node, faults_on_node(s->faults, node).paused || s->node[node].stopped_by_slice);
+    kernel_pause(s->kernel, node, faults_on_node(s->host.user.faults, node).paused || s->node[node].stopped_by_slice);
 }
 
 void toggle_slow_node(struct simulated *s, uint8_t node) {
@@ -104,7 +104,7 @@ void toggle_slow_node(struct simulated *s, uint8_t node) {
 
 /* Repeats itself as long as the node has a read fault. */
 void expire_reads(struct simulated *s, uint8_t node) {
-    struct disk_condition c = faults_on_node(s->faults, node).disk;
+    struct disk_condition c = faults_on_node(s->host.user.faults, node).disk;
     s->node[node].expires_reads = c.read_error_ppm || c.read_rot_ppm;
     if (!s->node[node].expires_reads) return;
     filesystem_expire_reads(s->host.node[node].filesystem);

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mount.h>
@@ -17,7 +16,6 @@
 #include "nemesis/process/process.h"
 
 #define LINKS_FOLDER SIMULATED_FOLDER "/bin"
-#define STANDARD_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define SIMULATED_PATH LINKS_FOLDER ":" STANDARD_PATH
 
 static bool is_same_file(const char *a, const char *b) {
@@ -28,10 +26,9 @@ static bool is_same_file(const char *a, const char *b) {
 /* Returns whether a program looks for its files beside the path that it was started by, without following links.
  * Scripts do, and the interpreter of a virtual environment of Python. */
 static bool needs_own_path(const char *folder, const char *program) {
-    char start[2] = "", *marker = xformat("%s/../pyvenv.cfg", folder);
-    int file = open(program, O_RDONLY | O_CLOEXEC);
-    bool needs = access(marker, F_OK) == 0 || (read(file, start, 2) == 2 && memcmp(start, "#!", 2) == 0);
-    if (file >= 0) close(file);
+    char start[3], *marker = xformat("%s/../pyvenv.cfg", folder);
+    read_file_at(AT_FDCWD, program, start, sizeof start);
+    bool needs = access(marker, F_OK) == 0 || strcmp(start, "#!") == 0;
     free(marker);
     return needs;
 }
@@ -77,16 +74,11 @@ static int link_program(const struct host *h, const char *earlier, const char *f
     return failed;
 }
 
-/* Returns whether this is one of the large system folders. Their order among themselves is not kept. */
-static bool is_system_folder(const char *folder) {
-    static const char *const folders[] = {"/usr/bin", "/usr/sbin", "/bin", "/sbin"};
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
-        if (strcmp(folder, folders[i]) == 0) return true;
-    return false;
-}
-
 static int link_folder(const struct host *h, const char *earlier, const char *folder, struct error *e) {
-    DIR *d = is_system_folder(folder) ? NULL : opendir(folder);
+    /* The large system folders get no links. Their order among themselves is not kept. */
+    static const char *const large[] = {"/usr/bin", "/usr/sbin", "/bin", "/sbin"};
+    bool is_system = history_name_index(bytes_str(folder), large, sizeof large / sizeof *large) >= 0;
+    DIR *d = is_system ? NULL : opendir(folder);
     if (!d) return 0;
     int failed = 0;
     for (const struct dirent *entry; !failed && (entry = readdir(d));)

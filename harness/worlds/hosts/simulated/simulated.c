@@ -1,11 +1,10 @@
 /* The host in simulated time. The processes are real; the kernel around them is simulated, and owns the clock. */
 #include <fcntl.h>
-#include <sched.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "harness/worlds/hosts/simulated/simulated_internal.h"
 #include "nemesis/capture.h"
 
@@ -154,8 +153,8 @@ static int set_power(struct host *h, uint8_t node, bool on, struct error *e) {
 }
 
 static void kill_nodes(struct host *h, uint32_t nodes, uint32_t programs) {
-    for (uint8_t node = 0; node < NODES_MAX; node++)
-        if (nodes >> node & 1) kernel_kill_programs(simulated_of(h)->kernel, node, programs);
+    EACH_PLACE(node, nodes & first_nodes(NODES_MAX))
+        kernel_kill_programs(simulated_of(h)->kernel, (uint8_t)node, programs);
 }
 
 static void enter_endpoint(struct host *h, uint8_t endpoint) {
@@ -190,11 +189,10 @@ static void check_machine(struct host *h) {
 static void save_replay_log(const struct simulated *s, uint8_t node, const char *log) {
     char *path =
         xformat("%s/n%u%s" SIMULATED_REPLAY_SUFFIX, s->config->output.disks_folder, node + 1u, strrchr(log, '/'));
-    int from = open(log, O_RDONLY | O_CLOEXEC);
-    int to = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-    while (sendfile(to, from, NULL, INT32_MAX) > 0) continue;
-    if (from >= 0) close(from);
-    if (to >= 0) close(to);
+    struct buffer text = {0};
+    file_read(log, SIZE_MAX, &text);
+    file_write(path, bytes_of(text.data, text.size));
+    buffer_free(&text);
     free(path);
 }
 
@@ -265,12 +263,10 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
     h->reads_below = user->target->folder; /* its scripts and modules are part of the system */
     s->config = c;
     s->world = user->world;
-    s->faults = user->faults;
     s->nodes = c->nodes;
     s->endpoints = regions_endpoints(&c->regions, c->nodes);
     s->calling_from = (uint8_t)c->nodes;
-    s->stacks = stacks_new();
-    s->io = make_target_io(s);
+    calls_begin(s);
     s->events = (struct kernel_events){.ctx = s,
                                        .on_time = on_time,
                                        .on_idle = on_idle,

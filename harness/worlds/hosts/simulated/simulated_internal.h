@@ -10,7 +10,6 @@
 #include "harness/kernel/kernel.h"
 #include "harness/worlds/hosts/host.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
-#include "nemesis/filesystem/filesystem.h"
 
 /* Tags of the host's own timers. */
 #define TAG_STACK_DEADLINE HOST_TAG_END
@@ -32,13 +31,10 @@ struct simulated_node {
     uint64_t syncs, syncs_disturbed, slices;
 };
 
-struct stacks;
-
 struct simulated {
     struct host host;
     const struct world_config *config;
     struct world *world;
-    struct faults *faults;
     uint32_t nodes, endpoints;
     struct programs written; /* files that programs opened for writing: data, and no part of the system */
     struct kernel *kernel;
@@ -82,8 +78,7 @@ void expire_reads(struct simulated *s, uint8_t node);
 void toggle_slow_node(struct simulated *s, uint8_t node);
 
 /* calls.c */
-struct third_party_io make_target_io(struct simulated *s);
-struct stacks *stacks_new(void);
+void calls_begin(struct simulated *s);           /* sets up `stacks` and `io` */
 void stacks_free(struct stacks *s);              /* abandons the calls in progress */
 uint8_t stacks_endpoint(const struct stacks *s); /* returns the network endpoint of the running stack */
 /* Runs each stack that is ready, and returns whether there was one. */
