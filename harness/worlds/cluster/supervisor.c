@@ -325,15 +325,13 @@ static struct error describe_wait(const struct cluster *c, uint8_t node, uint64_
     return text;
 }
 
-/* In real time, this is an error. A simulated run halts, as it does if the kernel's watchdog sees the interrupt. */
-static int interrupt_start(struct cluster *c, uint8_t node, uint64_t waited_ns, struct error *e) {
+/* The run halts, as it does if the simulated kernel's watchdog sees the interrupt. */
+static void interrupt_start(struct cluster *c, uint8_t node, uint64_t waited_ns) {
     struct history *h = c->world.caller.history;
     struct error text;
     error_set(&text, "interrupted before n%u answered requests, %s", node + 1u, describe_wait(c, node, waited_ns).text);
-    if (c->host->real_time) return error_set(e, "%s", text.text);
     world_warn(&c->world, history_text(h, history_intern(h, text.text)));
     c->world.caveats.halted = true;
-    return 0;
 }
 
 /* Checks a node that is not up yet. Returns -1 and sets e if it has exited or has taken too long to start. */
@@ -345,8 +343,8 @@ static int check_start_progress(struct cluster *c, uint8_t node, struct start_wa
         return error_set(e, "the cluster did not start: n%u %.*s%s", node + 1u,
                          (int)(sizeof e->text - strlen(advice)) - 32, c->node[node].ended, advice);
     if (world_is_interrupted(&c->world) && (halted || real_ns >= START_INTERRUPTED_NS_MAX))
-        return interrupt_start(c, node, waited_ns, e);
-    if (halted) return 0;
+        interrupt_start(c, node, waited_ns);
+    if (c->world.caveats.halted) return 0;
     bool mistake = c->driver->report(c, node).mistake;
     if (waited_ns >= w->limit_ns || (mistake && waited_ns >= START_MISTAKE_NS_MAX))
         return error_set(e, "n%u still does not answer requests %s%s", node + 1u,

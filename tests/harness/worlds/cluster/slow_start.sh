@@ -43,8 +43,8 @@ expect_said "sim: a slow start is shown, and after ^C its reason is in the resul
     '^note +interrupted before n1 .*replaying the journal'
 await has_waited_twice local || true
 interrupt local
-expect_said "local: a slow start is shown, and after ^C its reason is in the error" 254 \
-    '^waiting +up to 86400 s; n1 .*replaying the journal' 'interrupted before n1 .*replaying the journal'
+expect_said "local: a slow start is shown, and after ^C the verdict is unknown, with the reason" 2 \
+    '^waiting +up to 86400 s; n1 .*replaying the journal' '^note +interrupted before n1 .*replaying the journal'
 for name in quiet hunt; do
     expect "$name: the start still waits" kill -0 "${pids[$name]}"
     interrupt $name

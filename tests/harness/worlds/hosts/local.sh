@@ -154,13 +154,16 @@ LUA
     expect_found "a daemon is told to stay in the foreground" 'status 0.*stay in the foreground' "$(cat err.txt)"
 
     sed 's/echo there.*7/echo never ready; sleep 1000/' "$temporary/dies.lua" >"$temporary/silent.lua"
-    "$harrow" run "$scenarios/calm.lua" --world local --target "$temporary/silent.lua" --out "$store" \
+    echo 'return { workload = register { mix = { read = 1 } } }' >"$temporary/reads.lua"
+    "$harrow" run "$temporary/reads.lua" --world local --target "$temporary/silent.lua" --out "$store" \
         >out.txt 2>err.txt &
     pid=$!
     await grep -rqs --include=log 'never ready' "$store" || true
     kill -TERM "$pid"
-    wait "$pid" || true
-    expect_found "SIGTERM ends the wait for nodes that do not serve" 'interrupted before n1 answered' "$(cat err.txt)"
+    status=0
+    wait "$pid" || status=$?
+    expect_status "SIGTERM ends the wait for nodes that do not serve, with the verdict unknown" 2
+    expect_found "and a note says so" 'interrupted before n1 answered' "$(cat out.txt)"
 
     printf '%s\n' 'return { time = 5, workload = register {},' \
         ' nemesis = function(c) c:start(partition.halves { filter = "tcp prot 1" }) end }' >"$temporary/filter.lua"
