@@ -65,11 +65,6 @@ static const uint8_t *find_copy(struct bytes text, const char *file) {
     return at ? at + strlen(heading) : NULL;
 }
 
-size_t lua_bundle_own_size(struct bytes text) {
-    const uint8_t *at = find(text, HEADING);
-    return at ? (size_t)(at - text.data) : text.size;
-}
-
 /* Lua also ends a line at a carriage return, so each kind of line break becomes a newline. */
 static void append_copy(struct buffer *text, const char *file, struct bytes content) {
     buffer_printf(text, HEADING "%s:\n" LUA_BUNDLE_MARGIN, file);

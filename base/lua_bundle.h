@@ -18,7 +18,6 @@ int lua_source(struct bytes *text, struct error *e);
 int lua_bundle(const char *path, struct buffer *text, struct error *e);
 /* The same for the embedded files in the subfolders of `folder`, which ends with a slash. */
 void lua_bundle_embedded(const char *folder, struct buffer *text);
-size_t lua_bundle_own_size(struct bytes text); /* returns the size of the text without the appended files */
 
 /* Implements require(name) for the file `path`. `compile` pushes the function of a required file, or raises an error.
  * `chunk` is the path of that file after a "=". */

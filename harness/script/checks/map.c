@@ -59,9 +59,6 @@ static uint32_t read_text(struct fields *f, const char *field, struct history *h
 /* Stores the top table as the operation. Returns whether it differs. */
 static bool read_op(lua_State *L, struct history *h, uint32_t op) {
     struct fields f = fields_of(L, lua_gettop(L), "the returned operation");
-    const char *known[16]; /* or each operation would allocate this list */
-    f.known = known;
-    f.known_capacity = sizeof known / sizeof *known;
     const char *name = history_text(h, read_text(&f, "f", h));
     uint16_t function = *name ? history_function(h, name) : FUNCTION_NONE;
     if (function == FUNCTION_NONE) fields_fail(&f, "f", "f must be a name, one of at most 256");

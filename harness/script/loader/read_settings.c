@@ -191,11 +191,7 @@ static void read_writeback(struct fields *f, const struct setting_row *row, stru
 static uint32_t read_leader(struct fields *f, const struct world_config *w) {
     int64_t node = 0;
     const char *region = "any";
-    if (!fields_any(f, "leader")) return 0;
-    bool number = lua_type(f->L, -1) == LUA_TNUMBER;
-    lua_pop(f->L, 1);
-    f->known_count--;
-    if (number) {
+    if (fields_type(f, "leader") == LUA_TNUMBER) {
         fields_integer(f, "leader", 1, w->nodes, &node);
         return UINT32_C(1) << (node - 1);
     }

@@ -281,7 +281,6 @@ static int core_begin_fault(lua_State *L) {
     struct fields f = fields_of(L, 1, "fault");
     size_t kind;
     world_of(L);
-    fields_scan(&f);
     fields_string(&f, "name", &r.name);
     f.what = r.name;
     fields_string(&f, "detail", &r.detail);
@@ -292,10 +291,10 @@ static int core_begin_fault(lua_State *L) {
     r.spec.nodes = core_nodes_field(&f);
     if (read_links(&f, &r.spec, regions_endpoints(&w->regions, w->nodes)) && kind != FAULT_LINK)
         warn_of_ignored_field(&f, r.spec.kind, "links");
-    for (const struct fault_field *row = fault_fields; row < fault_fields + fault_fields_count && f.unread; row++) {
-        int unread = f.unread;
+    EACH_FAULT_FIELD(row) {
+        if (fields_type(&f, row->name) == LUA_TNIL) continue;
         read_fault_field(&f, row, &r.spec);
-        if (f.unread < unread && !(row->kinds >> kind & 1)) warn_of_ignored_field(&f, r.spec.kind, row->name);
+        if (!(row->kinds >> kind & 1)) warn_of_ignored_field(&f, r.spec.kind, row->name);
     }
     fields_end(&f);
     struct error e;

@@ -35,34 +35,22 @@ _Noreturn void fields_fail(const struct fields *f, const char *field, const char
     script_fail_at(f->L, lua_text_field_line(s->text, f->outer, field), "%s: %s", f->what, text);
 }
 
-static void grow_known_fields(struct fields *f) {
-    f->known_capacity = f->known_capacity ? 2 * f->known_capacity : 32;
-    const char **larger = arena_alloc(&script_of(f->L)->arena, f->known_capacity * sizeof *larger);
-    if (f->known_count) memcpy(larger, f->known, f->known_count * sizeof *larger);
-    f->known = larger;
-}
-
-static uint64_t bloom_filter_bit(const char *field) {
-    return UINT64_C(1) << (*field ? (field[0] * 11 + field[1]) & 63 : 0);
-}
-
-void fields_scan(struct fields *f) {
-    f->absent = UINT64_MAX;
-    for (lua_pushnil(f->L); lua_next(f->L, f->table); lua_pop(f->L, 1), f->unread++)
-        if (lua_type(f->L, -2) == LUA_TSTRING) f->absent &= ~bloom_filter_bit(lua_tostring(f->L, -2));
-}
-
 bool fields_any(struct fields *f, const char *field) {
-    if (f->known_count == f->known_capacity) grow_known_fields(f);
-    f->known[f->known_count++] = field;
-    if (f->absent & bloom_filter_bit(field)) return false;
-    lua_pushstring(f->L, field);
-    if (lua_rawget(f->L, f->table) == LUA_TNIL) {
-        lua_pop(f->L, 1);
-        return false;
+    if (!f->known_count || f->known[f->known_count - 1] != field) {
+        assert(f->known_count < FIELDS_MAX);
+        f->known[f->known_count++] = field;
     }
-    f->unread--;
-    return true;
+    lua_pushstring(f->L, field);
+    bool given = lua_rawget(f->L, f->table) != LUA_TNIL;
+    lua_pop(f->L, !given);
+    return given;
+}
+
+int fields_type(struct fields *f, const char *field) {
+    if (!fields_any(f, field)) return LUA_TNIL;
+    int type = lua_type(f->L, -1);
+    lua_pop(f->L, 1);
+    return type;
 }
 
 static void report(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
@@ -156,7 +144,6 @@ static bool is_known_field(const struct fields *f, int at) {
 
 void fields_end(struct fields *f) {
     lua_State *L = f->L;
-    if (f->absent && f->unread == 0) return;
     bool expected = true;
     for (lua_pushnil(L); lua_next(L, f->table); lua_pop(L, 1)) expected &= is_known_field(f, -2);
     if (expected) return;

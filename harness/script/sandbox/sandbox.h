@@ -93,24 +93,21 @@ void set_value(lua_State *L, const char *field, const struct history *h, struct 
 void set_nodes(lua_State *L, const char *field, uint32_t mask);
 void set_closure(lua_State *L, const char *field, lua_CFunction function); /* first pops its only upvalue */
 
+#define FIELDS_MAX 100u /* that a table can have; a fault has the most */
 /* Reads a Lua table field by field, and raises errors for wrong types, ranges and names. */
 struct fields {
     lua_State *L;
-    int table;          /* absolute stack index */
-    const char *what;   /* for messages: "register", "the scenario" */
-    bool in_scenario;   /* the table is part of the scenario's table, so errors find their line in the source */
-    const char *outer;  /* name of the scenario's field in which this table is nested, or NULL */
-    const char **known; /* all fields that were asked for, for "did you mean"; in the script's arena */
-    size_t known_count, known_capacity;
-    int unread;      /* after fields_scan: the number of fields that have not been read yet */
-    uint64_t absent; /* after fields_scan: an inverted Bloom filter of the table's keys */
+    int table;         /* absolute stack index */
+    const char *what;  /* for messages: "register", "the scenario" */
+    bool in_scenario;  /* the table is part of the scenario's table, so errors find their line in the source */
+    const char *outer; /* name of the scenario's field in which this table is nested, or NULL */
+    const char *known[FIELDS_MAX]; /* all fields that were asked for */
+    size_t known_count;
 };
 struct fields fields_of(lua_State *L, int at, const char *what);
 struct fields fields_within(const struct fields *f, const char *outer, const char *what); /* reads the top table */
 /* Reads the only argument of a constructor, which is a table or nil. `example` shows a correct call. */
 struct fields fields_of_argument(lua_State *L, const char *what, const char *example);
-/* Speeds up reading when most fields are absent. Afterwards, do not change the table or read a field twice. */
-void fields_scan(struct fields *f);
 _Noreturn void fields_fail(const struct fields *f, const char *field, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Each returns false and leaves *out unchanged if the field is nil. */
 bool fields_integer(struct fields *f, const char *field, int64_t low, int64_t high, int64_t *out);
@@ -121,6 +118,7 @@ bool fields_boolean(struct fields *f, const char *field, bool *out);
 bool fields_string(struct fields *f, const char *field, const char **out); /* copied to the script's arena */
 bool fields_choice(struct fields *f, const char *field, const char *const *options, size_t count, size_t *out);
 bool fields_any(struct fields *f, const char *field);   /* pushes the value unless it is nil */
+int fields_type(struct fields *f, const char *field);   /* the field may be read next */
 bool fields_table(struct fields *f, const char *field); /* pushes the table unless it is nil */
 /* Returns element i of the list of seconds at `at`, in nanoseconds. `field` names the list in errors. */
 uint64_t fields_list_seconds(const struct fields *f, const char *field, int at, lua_Integer i);

@@ -104,7 +104,8 @@ check_exits() { # world
     expect_run "a target can allow exits, and the summary lists each" 0 \
         'why .*passed; 2 exits: n1 at 1.0 s \(may_exit\), n1 at 3.0 s \(may_exit\)'
     go s.lua "${w[@]}" --time 10.5
-    expect_run "but of many exits only a few" 0 'passed; [5-9] exits: (n1 at [0-9.]+ s \(may_exit\),? ){3}and [2-6] more;'
+    expect_run "but of many exits only a few" 0 \
+        'passed; [5-9] exits: (n1 at [0-9.]+ s \(may_exit\),? ){3}and [2-6] more;'
 }
 
 check_restart_after_failed_writes() {

@@ -28,7 +28,8 @@ expect "shrinking continues from its own result, to the end" [ "$(field stopped_
 expect "which is smaller" [ "$(wc -l <small.lua)" -lt "$(wc -l <one.lua)" ]
 stored=$("$harrow" show last)
 run shrink last --write again.lua --no-report
-expect_says "shrink counts the operations that the file lists" "$out" " and $(grep -c ' f = ' again.lua) operations?[ ,]"
+expect_says "shrink counts the operations that the file lists" "$out" \
+    " and $(grep -c ' f = ' again.lua) operations?[ ,]"
 run run small.lua --no-report --json
 expect_says "the stored run is that of the file" "$stored" "trace hash $(field trace_hash <out.txt)"
 expect_says "which fails like the original" "$err" '^why +linearizable'
