@@ -220,9 +220,9 @@ static void print_row(FILE *out, const struct row *row, const char *name, const 
             correct ? "" : ", but another verdict was expected: ", correct ? "" : f->detail,
             meets_goal(row, f) ? "met" : "missed");
     if (f->check_ms > row->check_ms_goal) fprintf(out, "; the check is too slow");
-    if (row->parse_ms_goal && f->parse_ms > row->parse_ms_goal)
+    if (row->parse_ms_goal > 0 && f->parse_ms > row->parse_ms_goal)
         fprintf(out, "; parsing may take %.0f ms", row->parse_ms_goal);
-    if (row->memory_mib_goal && memory_mib(f) > row->memory_mib_goal)
+    if (row->memory_mib_goal > 0 && memory_mib(f) > row->memory_mib_goal)
         fprintf(out, "; memory may be %.0f MiB", row->memory_mib_goal);
     fputc('\n', out);
     fflush(out);
