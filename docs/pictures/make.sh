@@ -1,0 +1,61 @@
+#!/usr/bin/env bash
+# Makes the pictures of the README and the manual from real runs. Needs chromium, pngquant, python3 and etcd.
+# HARROW names the program.
+set -euo pipefail
+
+pictures=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
+docs=$pictures/..
+harrow=${HARROW:-$docs/../build/harrow}
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+
+save_block() { # page, name of a block of code in it
+    awk -v name="$2" '/^```/ {inside = $2 == name; next} inside' "$docs/$1" >"$2"
+}
+
+# Runs harrow with the store `name`. Some of the runs are meant to be invalid.
+run() { # name, arguments...
+    "$harrow" "${@:2}" --out "$1" >/dev/null || [ $? -eq 1 ]
+}
+
+photograph() { # name, height, page
+    local flags=(--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking
+        --disable-component-update --disable-sync --host-resolver-rules='MAP * ~NOTFOUND' --hide-scrollbars)
+    [ "$(id -u)" -ne 0 ] || flags+=(--no-sandbox)
+    chromium "${flags[@]}" --user-data-dir="$work/browser" --window-size="1280,$2" --screenshot=shot.png \
+        "file://$work/$3" >browser.log 2>&1
+    pngquant --force --output "$pictures/$1.png" shot.png
+}
+
+save_block ../README.md first.lua
+run timeline run first.lua --seed 1
+photograph timeline 800 timeline/*/report.html
+
+run valid run leader-isolation --seed 7
+photograph valid 800 valid/*/report.html
+
+save_block guides/write-a-scenario.md split.lua
+run scenario run split.lua --seed 1
+photograph scenario 800 scenario/*/report.html
+
+run failure run stale-reads --mutant raft/leader-reads-locally --no-invariants --seed 1
+photograph failure 800 failure/*/report.html
+
+save_block guides/your-own-system.md store.py
+save_block guides/your-own-system.md store.lua
+run your-own-system run leader-kill --target ./store.lua:flush=never --set nodes=1 --time 20 --seed 1
+photograph your-own-system 800 your-own-system/*/report.html
+
+run index test leader-kill leader-isolation power-loss --seeds 1..5 --mutant raft/no-append-fsync
+photograph index 600 index/index.html
+
+run hunt hunt --target etcd --seeds 1..12 --keep-going --no-shrink
+photograph hunt 800 hunt/hunt.html
+
+run compare compare leader-kill --targets raft,epaxos
+photograph compare 800 compare/compare.html
+
+run latency run leader-kill --seed 1 --set rate=500
+run latency report --latency last
+photograph latency 800 latency/*/latency/latency.html
