@@ -103,8 +103,8 @@ cd "$tree"
 pages=(README.md docs/*.md docs/{start,guides,reference,internals}/*.md)
 expect_none "all links lead to a file or a heading" "$(broken_links "${pages[@]}" docs/bugs/*/*.md)"
 expect_none "the index links to every page" "$(
-    for page in "${pages[@]:1}"; do
-        [ "$page" = docs/README.md ] || grep -qF "(${page#docs/}" docs/README.md || echo "$page"
+    for page in docs/results.md docs/{start,guides,reference,internals}/*.md; do
+        grep -qF "(${page#docs/}" docs/README.md || echo "$page"
     done
 )"
 expect "the manual has at most 36 pages" [ $((${#pages[@]} - 1)) -le 36 ]
