@@ -102,7 +102,8 @@ local function headline_of(job)
 end
 
 local function folded_results(folder, title, rows)
-  return rows[1] and page.folded { title = title, note = #rows, page.filter(), results_table(folder, rows) }
+  return rows[1]
+    and page.folded { class = "stacked", title = title, note = #rows, page.filter(), results_table(folder, rows) }
 end
 
 function index.write(store)
@@ -117,7 +118,7 @@ function index.write(store)
   local rest = list.filter(others, function(row) return not has_failed(row) end)
   p.verdict, p.headline = headline_of(job)
   p.lead = job[1].kind == "hunt" and link(store.folder, "hunt.html", "Its causes and its coverage")
-  p[1] = page.section { id = "latest", results_table(store.folder, job) }
+  p[1] = page.section { id = "latest", class = "stacked", results_table(store.folder, job) }
   p[2] = trends(rows)
   p[3] = folded_results(store.folder, "Other failures", list.filter(others, has_failed))
   p[4] = folded_results(store.folder, "Other results", rest)

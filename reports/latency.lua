@@ -11,6 +11,7 @@ local text = require "reports.text"
 local RANKS = { "p50", "p90", "p99", "p99.9", "max" }
 local PHASES = { "before", "during", "after" }
 local FAULTS_SHOWN_MAX = 40 -- on the page; the CSV has all
+local SHADE_STEPS = 500 -- across a chart
 local PERCENTILE_TICKS = { { 2, "p50" }, { 10, "p90" }, { 100, "p99" }, { 1e3, "p99.9" }, { 1e4, "p99.99" },
   { 1e5, "p99.999" } }
 local OTHER_FIGURES = { { "availability", "availability", "%" }, { "failover_median", "failover, median", "ms" },
@@ -129,14 +130,20 @@ local function with_axes(c)
   return list.pluck(points, "y")[1] and c
 end
 
+-- Keeps one of the shades that would look the same, since a long run may have thousands.
+local function thinned(shades, end_s)
+  local function key(shade) return shade.from * SHADE_STEPS // end_s .. " " .. shade.to * SHADE_STEPS // end_s end
+  return list.pluck(list.groups(shades, key), 1)
+end
+
 local function group_chart(run, group, name)
-  local faults = list.map(run.faults, function(f)
+  local faults = thinned(list.map(run.faults, function(f)
     return { from = f.from, to = f.to, colour = "fail", opacity = 0.13, label = f.name }
-  end)
-  local late = list.map(list.groups(run.late_windows, function(window) return window end), function(same)
-    local from = same.key * run.window_seconds
+  end), group.to)
+  local late = thinned(list.map(run.late_windows, function(window)
+    local from = window * run.window_seconds
     return { from = from, to = from + run.window_seconds, colour = "late", opacity = 0.3 }
-  end)
+  end), group.to)
   return with_axes {
     name = name, title = "Over time", shades = list.flat { faults, late },
     note = text.list(list.present { faults[1] and "faults are pink", late[1] and "harrow was late where it is grey" }),

@@ -80,7 +80,8 @@ static int print_results(const struct cli *c, const struct grid *s) {
     const char *form = c->given[OPTION_CSV] ? "csv" : c->verbose ? "whole" : "brief";
     if (whole && !c->json)
         fputs(render_text(text_printf("compare.%s.%s", s->sweeps_count ? "sweep" : "terminal", form), root), stdout);
-    warnings_report(out, root);
+    warnings_report(NULL, root);
+    fputs(render_text("compare.terminal.warnings", json_object_get(root, "warnings")), out);
     print_runs_not_valid(out, root, "points", whole);
     if (!whole) fprintf(out, "%lu run%s recorded%s\n", done, plural(done), interrupt_count ? ", interrupted" : "");
     if (whole && interrupt_count) fprintf(out, "interrupted\n");

@@ -74,7 +74,7 @@ void worker_measure(const char *rundb_path, const struct run_options *o, const v
 /* Adds the findings of a run to the array *all, which it creates if needed: kind, program, what, seed and seeds. */
 void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed);
 /* The pool collects the warnings from all reports. If there are any, warnings_report prints them,
- * and adds them to the result as "warnings". */
+ * unless `out` is NULL, and adds them to the result as "warnings". */
 void warnings_collect(const struct pool_report *r);
 void warnings_report(FILE *out, json_t *result);
 

@@ -97,7 +97,7 @@ void warnings_report(FILE *out, json_t *result) {
     json_t *item;
     if (warnings) json_object_set_new(result, "warnings", json_array());
     json_object_foreach(warnings, text, item) {
-        fprintf(out, "note     %s\n", text);
+        if (out) fprintf(out, "note     %s\n", text);
         json_array_append(json_object_get(result, "warnings"), item);
     }
 }

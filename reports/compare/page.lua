@@ -29,7 +29,8 @@ end
 
 function compare.runs_table(rows)
   local columns = { { "target", class = "k" }, { "seed", class = "r" }, { "", class = "t" }, "reason and command" }
-  return {
+  return html.div {
+    class = "stacked",
     page.table(columns, list.slice(rows, 1, RUNS_SHOWN_MAX)),
     #rows > RUNS_SHOWN_MAX and page.notes { ("And %d more."):format(#rows - RUNS_SHOWN_MAX) },
   }

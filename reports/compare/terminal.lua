@@ -74,6 +74,10 @@ function terminal.brief(c)
   })
 end
 
+function terminal.warnings(warnings)
+  return text.lines(list.map(warnings, function(warning) return text.wrap("note     " .. warning) end))
+end
+
 -- A number is no formula, so only texts need protection.
 function terminal.csv_line(fields)
   return table.concat(list.map(fields, function(field)

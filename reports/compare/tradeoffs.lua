@@ -199,7 +199,7 @@ function tradeoffs.write(study)
     headline = headline,
     lead = lead,
     command = study.again,
-    #choices > 0 and page.section { id = "advice", class = "advice", page.table(columns, choices) },
+    #choices > 0 and page.section { id = "advice", class = "advice stacked", page.table(columns, choices) },
     page.section {
       id = "glance", class = "matrix", title = "The evidence", note = "medians of the runs; the best are marked",
       matrix(evidence), page.notes(explain_marks(evidence)),

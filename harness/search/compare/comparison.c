@@ -415,10 +415,9 @@ static json_t *latencies_json(const struct compared_target *t) {
     }
     json_t *points = json_array();
     for (uint32_t b = 0; b < LATENCY_BUCKETS; b++) {
-        if (sums[b] == 0) continue;
-        double ms = (double)MAX(latency_bucket_us(b), 1) / 1000;
-        if (so_far == 0) json_array_append_new(points, json_pack("[f, f]", ms, 0.0));
         so_far += sums[b];
+        if (sums[b] == 0 && (b + 1 == LATENCY_BUCKETS || sums[b + 1] == 0)) continue; /* a step starts one earlier */
+        double ms = (double)MAX(latency_bucket_us(b), 1) / 1000;
         json_array_append_new(points, json_pack("[f, f]", ms, 100 * (double)so_far / (double)all));
     }
     return points;
