@@ -101,7 +101,7 @@ local function advice(evidence)
     return { name = t.name, wins = wins, choose = needs(wins), avoid = needs(losses) }
   end)
   return list.map(list.groups(all, function(a) return a.choose .. "\n" .. a.avoid end), function(same)
-    same[1].names = figure.names(same)
+    same[1].names = list.pluck(same, "name")
     return same[1]
   end)
 end
@@ -134,7 +134,8 @@ end
 function tradeoffs.brief(study)
   local evidence = all_evidence(study)
   local lines = list.map(advice(evidence), function(a)
-    local choose = (a.wins[1] and "Choose %s if you need %s." or "No figure favours %s."):format(a.names, a.choose)
+    local sentence = a.wins[1] and "Choose %s if you need %s." or "No figure favours %s."
+    local choose = sentence:format(text.list(a.names), a.choose)
     return text.wrap(choose .. (a.avoid ~= "" and (" Not if you need %s."):format(a.avoid) or ""))
   end)
   return text.lines(list.flat {
@@ -188,9 +189,11 @@ function tradeoffs.write(study)
   local headline, lead = headline_of(evidence)
   local choices = list.map(advice(evidence), function(a)
     -- The section of the question does not repeat this cause.
-    local explained = list.find(a.wins, function(e) return e.claim.causes[1] end)
+    local explained = list.find(a.wins, function(e)
+      return list.has(a.names, e.claim.ranking.first.name) and e.claim.causes[1]
+    end)
     local cause = explained and { text.capital(explained.label), ": ", table.remove(explained.claim.causes, 1) }
-    return { a.names, { a.choose, cause and html.p { class = "note", cause } }, a.avoid }
+    return { text.list(a.names), { a.choose, cause and html.p { class = "note", cause } }, a.avoid }
   end)
   local columns = { { "", class = "k" }, "Choose it if you need", "Avoid it if you need" }
   return compare.render(study.comparisons, {
